@@ -78,15 +78,18 @@ var layout = map[string]row{
 		},
 		why: "the product does not contain its tests",
 	},
-	"cmd/solevip-lab": {may: []string{"test/lab"}, why: "the lab drives the built binary from outside, as a user does"},
+	"cmd/solevip-lab": {may: []string{"test/guest", "test/lab"}, why: "the lab drives the built binary from outside, as a user does"},
 
 	"test/bmc":        {why: "a simulated device knows nothing of who calls it"},
 	"test/redfishbmc": {why: "a simulated device knows nothing of who calls it"},
 	"test/smtpd":      {why: "a mail server knows nothing of who calls it"},
-	"test/lab":        {may: []string{"api", "cert", "test/bmc"}, why: "the lab drives the built binary from outside, as a user does"},
+	"test/lab":        {may: []string{"api", "cert", "test/bmc", "test/guest"}, why: "the lab drives the built binary from outside, as a user does"},
 	"test/aged":       {why: leaf},
 	"test/golden":     {why: leaf},
 	"test/rules":      {why: leaf},
+
+	"test/guest":           {why: "a virtual machine knows nothing of what runs in it"},
+	"test/guest/guesttest": {may: []string{"test/guest"}, why: "a virtual machine knows nothing of what runs in it"},
 }
 
 // pure names the packages that take an event and a time and hand back actions, or facts and hand back findings.

@@ -1,0 +1,123 @@
+//go:build linux
+
+package guest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Machine is one guest. It has one processor and an Intel 6300ESB watchdog (module i6300esb).
+type Machine struct {
+	Image
+	Shared   string           // a directory that the guest sees under the same path
+	Dir      string           // the machine's own files: Shared, or a directory below it
+	Boot     string           // shell commands that every boot runs
+	Disk     bool             // it has a disk, mounted at /disk, which keeps what was synced
+	MemoryMB int              // 512 unless given
+	MAC      net.HardwareAddr // of its network card, if it has one
+}
+
+func (m Machine) path(name string) string { return filepath.Join(m.Dir, name) }
+
+// Emulator's and kernel's settings that every guest has. Without no_timer_check a boot on a busy
+// host can hang, and without tsc=reliable the kernel may distrust its clock there. The rest saves
+// time.
+const (
+	hardware = "-accel tcg,tb-size=128 -cpu qemu64,+rdrand -nodefaults -no-user-config -display none " +
+		"-device i6300esb -action watchdog=reset"
+	kernelOptions = "console=ttyS0 loglevel=4 no_timer_check tsc=reliable mitigations=off cryptomgr.notests " +
+		"init_on_alloc=0 nowatchdog lsm=capability initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
+)
+
+// Prepare returns the emulator's process. Starting it switches the power on, and killing it cuts
+// the power. With a tap from [OpenTap] the guest has a network card (module virtio_net).
+func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
+	if strings.ContainsAny(m.Dir, ", \"") {
+		return nil, fmt.Errorf("guest in %q: use a directory without spaces, commas and quotes", m.Dir)
+	}
+	if err := m.prepareFiles(); err != nil {
+		return nil, fmt.Errorf("guest in %s: %w", m.Dir, err)
+	}
+	// The shell records the process id and keeps the emulator's own errors with the console.
+	cmd := exec.Command("/bin/sh", "-c", `echo $$ >pid; exec "$@" >>console 2>&1`, "sh", m.Emulator)
+	cmd.Dir = m.Dir
+	cmd.Args = append(cmd.Args, strings.Fields(hardware)...)
+	cmd.Args = append(cmd.Args, "-m", strconv.Itoa(cmp.Or(m.MemoryMB, 512)),
+		"-kernel", m.Kernel, "-initrd", m.Initramfs, "-append", kernelOptions+" shared="+m.Shared+" dir="+m.Dir,
+		"-serial", "stdio", "-serial", "pipe:jobs", "-qmp", "unix:monitor,server=on,wait=off",
+		"-virtfs", "local,mount_tag=modules,security_model=none,readonly=on,path="+m.Modules,
+		"-virtfs", "local,mount_tag=shared,security_model=none,multidevs=remap,path="+m.Shared)
+	if m.Disk {
+		cmd.Args = append(cmd.Args, "-drive", "file=disk,if=virtio,format=raw,cache=unsafe")
+	}
+	if tap != nil {
+		cmd.ExtraFiles = []*os.File{tap}
+		cmd.Args = append(cmd.Args, "-netdev", "tap,id=net,fd=3", "-device", "virtio-net-pci,netdev=net,romfile=,mac="+m.MAC.String())
+	}
+	return cmd, nil
+}
+
+func (m Machine) prepareFiles() error {
+	for _, name := range []string{"booted", "pid", "jobs.in", "jobs.out"} {
+		if err := os.RemoveAll(m.path(name)); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Stat(m.path("disk")); m.Disk && err != nil {
+		if _, err := output("mkfs.ext4", "-q", m.path("disk"), "64M"); err != nil {
+			return err
+		}
+	}
+	return errors.Join(syscall.Mkfifo(m.path("jobs.in"), 0o600), os.Symlink(os.DevNull, m.path("jobs.out")),
+		os.WriteFile(m.path("boot.sh"), []byte(m.Boot), 0o600))
+}
+
+// BootID is the kernel's id of the last boot that was completed since the power came on, or "".
+func (m Machine) BootID() string {
+	text, _ := os.ReadFile(m.path("booted"))
+	return strings.TrimSpace(string(text))
+}
+
+// Console is the end of what the kernel, the boot script and the emulator have printed.
+func (m Machine) Console() string {
+	text, _ := os.ReadFile(m.path("console"))
+	return string(text[max(0, len(text)-4000):])
+}
+
+// ended reports whether the emulator was started and runs no more.
+func (m Machine) ended() bool {
+	pid, _ := os.ReadFile(m.path("pid"))
+	if len(pid) == 0 {
+		return false
+	}
+	_, err := os.Readlink("/proc/" + strings.TrimSpace(string(pid)) + "/cwd") // a zombie has none
+	return os.IsNotExist(err)
+}
+
+// await polls until done reports true, the power is off, or ctx ends.
+func (m Machine) await(ctx context.Context, done func() bool) error {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for !done() {
+		if m.ended() {
+			return fmt.Errorf("the guest is off; its console ends with: %s", m.Console())
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return fmt.Errorf("no answer from the guest: %w", context.Cause(ctx))
+		}
+	}
+	return nil
+}

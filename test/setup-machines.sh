@@ -1,0 +1,87 @@
+#!/bin/sh
+# Gets what the lab's virtual machines need: qemu, and the kernels of the Debian releases that are
+# named as arguments (default: bookworm). Kernels are unpacked into a cache folder, not installed.
+# If something can't be had, this says why, and the tests that need it are skipped.
+set -eu
+
+folder=${SOLEVIP_MACHINES:-${XDG_CACHE_HOME:-$HOME/.cache}/solevip/machines}
+PATH=$PATH:/usr/sbin:/sbin
+export DEBIAN_FRONTEND=noninteractive
+
+without() {
+	echo "setup: tests in virtual machines are skipped: $*"
+	exit 0
+}
+quietly() {
+	"$@" >"$work/log" 2>&1 || without "$(tail -n 1 "$work/log")"
+}
+
+[ "$(uname -sm)" = "Linux x86_64" ] || without "they need Linux on x86-64"
+[ "$(id -u)" = 0 ] || without "they need root"
+mkdir -p "$folder"
+work=$(mktemp -d "$folder/new.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+
+missing=
+for package in qemu-system-x86 kmod e2fsprogs cpio xz-utils zstd libpopt0 libnl-genl-3-200 debian-archive-keyring; do
+	dpkg-query -W -f '${Status}' $package 2>/dev/null | grep -q 'ok installed' || missing="$missing $package"
+done
+if [ -n "$missing" ] || [ ! -d "$folder/tools" ]; then
+	quietly apt-get update
+fi
+if [ -n "$missing" ]; then
+	echo "setup: installing from this system's package sources:$missing"
+	quietly apt-get -o DPkg::Lock::Timeout=300 install -y --no-install-recommends $missing
+fi
+
+# Installing these two would rebuild this system's initramfs and add a service.
+if [ ! -d "$folder/tools" ]; then
+	quietly apt-get download busybox-static ipvsadm
+	mkdir tools
+	for package in ./*.deb; do
+		quietly dpkg-deb -x "$package" unpacked
+	done
+	find unpacked -type f \( -path '*bin/busybox' -o -path '*bin/ipvsadm' \) -exec cp {} tools \;
+	mv tools "$folder"
+fi
+
+# apt_in_release runs an apt program with the package lists of one release, apart from the system's.
+apt_in_release() {
+	program=$1
+	shift
+	"$program" -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$PWD/lists" \
+		-o Dir::State::Status=/dev/null -o Dir::Cache="$PWD" -o Acquire::Languages=none "$@"
+}
+
+# uncompress prints the kernel inside a vmlinuz, which saves an emulated processor several seconds
+# of every boot. The offsets are those of Linux's Documentation/arch/x86/boot.rst.
+uncompress() {
+	sectors=$(od -An -tu1 -j 497 -N 1 "$1") offset=$(od -An -tu4 -j 584 -N 4 "$1") length=$(od -An -tu4 -j 588 -N 4 "$1")
+	tail -c +$((($sectors + 1) * 512 + $offset + 1)) "$1" | head -c $(($length - 4)) >payload
+	xz -dc <payload 2>/dev/null || zstd -dc <payload
+}
+
+for release in "${@:-bookworm}"; do
+	[ ! -d "$folder/$release" ] || continue
+	mirror=${SOLEVIP_DEBIAN_MIRROR:-$(apt-get indextargets --format '$(ORIGIN) $(REPO_URI)' 'Created-By: Packages' |
+		sed -n 's/^Debian //p' | grep -v security | head -n 1)}
+	[ -n "$mirror" ] || without "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
+	echo "setup: unpacking the kernel of Debian $release into $folder/$release"
+	mkdir -p "$work/$release/lists/partial" "$work/$release/kernel/lib"
+	cd "$work/$release"
+	echo "deb [arch=amd64 signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $release main" >sources.list
+	quietly apt_in_release apt-get update
+	package=$(apt_in_release apt-cache depends linux-image-amd64 | sed -n 's/^ *Depends: \(linux-image-.*\)/\1/p')
+	quietly apt_in_release apt-get download "$package"
+	quietly dpkg-deb -x ./*.deb all
+	uncompress all/boot/vmlinuz-* >kernel/vmlinux || without "the kernel of $release can't be uncompressed"
+	quietly mv "$(find all -maxdepth 3 -path '*/lib/modules')" kernel/lib
+	# Most of the package drives hardware that the guests don't have.
+	for unused in sound drivers/gpu drivers/media drivers/scsi drivers/infiniband drivers/net/ethernet drivers/net/wireless; do
+		rm -rf kernel/lib/modules/*/kernel/$unused
+	done
+	quietly find kernel -name '*.ko.xz' -exec xz -d {} +
+	quietly depmod -b kernel "$(ls kernel/lib/modules)"
+	mv kernel "$folder/$release"
+done
