@@ -37,6 +37,7 @@ func TestASlowReaderMissesNoNewestRecord(t *testing.T) {
 						if Write(there, r, MaxReply) != nil {
 							return
 						}
+						time.Sleep(time.Millisecond) // so the reader has the first before the second comes
 					}
 					time.Sleep(time.Second)
 				}()
