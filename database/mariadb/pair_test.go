@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -25,6 +24,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/ports"
 )
 
 // patience is for what must happen, on a busy machine too.
@@ -204,12 +204,11 @@ func newNode(t *testing.T, name string, id int, options ...string) *node {
 }
 
 func freePort(t *testing.T) uint16 {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := ports.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return uint16(l.Addr().(*net.TCPAddr).Port)
+	return port
 }
 
 func (n *node) ctx() context.Context {

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/solevip/solevip/test/ports"
 )
 
 // pair is two servers that replicate from each other, each through a link that can be cut, and the
@@ -130,9 +132,11 @@ func listen(t *testing.T, port int) net.Listener {
 }
 
 func freePort(t *testing.T) int {
-	l := listen(t, 0)
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
+	port, err := ports.Reserve()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return int(port)
 }
 
 func (p *pair) run(command ...string) {

@@ -85,6 +85,8 @@ var layout = map[string]row{
 	"test/smtpd":      {why: "a mail server knows nothing of who calls it"},
 	"test/lab":        {may: []string{"api", "cert", "test/bmc", "test/guest"}, why: "the lab drives the built binary from outside, as a user does"},
 	"test/aged":       {why: leaf},
+	"test/ports":      {why: leaf},
+	"test/postgres":   {why: leaf},
 	"test/golden":     {why: leaf},
 	"test/rules":      {why: leaf},
 
