@@ -86,7 +86,7 @@ func TestCopy(t *testing.T) {
 	if left, _ := filepath.Glob(b.dir + "/data/.solevip*"); left != nil {
 		t.Errorf("the old data stay: %v", left)
 	}
-	if slots := a.Start(a.ctx(), database.Replica); slots != nil || a.get("SELECT count(*) FROM pg_replication_slots") != "0" {
+	if slots := a.Start(a.ctx(), database.Replica); slots != nil || a.get("SELECT count(*) FROM pg_replication_slots WHERE slot_name !~ '^solevip_standby_'") != "0" {
 		t.Errorf("a copy left its slot, or %v", slots)
 	}
 }

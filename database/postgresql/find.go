@@ -19,10 +19,6 @@ func (o *Options) find() error {
 	o.Unit = cmp.Or(o.Unit, unitOf(o.Data))
 	o.Socket = cmp.Or(o.Socket, "/run/postgresql")
 	o.Port = cmp.Or(o.Port, 5432)
-	if o.Programs == "" {
-		version, _ := os.ReadFile(filepath.Join(o.Data, "PG_VERSION"))
-		o.Programs = programsOf(strings.TrimSpace(string(version)))
-	}
 	return nil
 }
 
@@ -56,6 +52,21 @@ func unitOf(data string) string {
 		return "postgresql-" + parts[3] + ".service"
 	}
 	return "postgresql.service"
+}
+
+// programs is the directory of pg_rewind and the others. They must be of the server's version, so
+// those beside the program that last ran these data come first.
+func (s *Server) programs() string {
+	if s.o.Programs != "" {
+		return s.o.Programs
+	}
+	started, _ := os.ReadFile(s.file("postmaster.opts")) // the program, then its quoted arguments
+	program, _, _ := strings.Cut(strings.TrimSpace(string(started)), ` "`)
+	if _, err := os.Stat(filepath.Join(filepath.Dir(program), "pg_rewind")); err == nil && filepath.IsAbs(program) {
+		return filepath.Dir(program)
+	}
+	version, _ := os.ReadFile(s.file("PG_VERSION"))
+	return programsOf(strings.TrimSpace(string(version)))
 }
 
 func programsOf(version string) string {

@@ -73,10 +73,16 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err := s.writePassword(password); err != nil {
 		return err
 	}
-	want := conninfo(writer, who)
-	if err := c.do(ctx, "ALTER SYSTEM SET primary_conninfo = "+quote(want), "ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()"); err != nil {
+	slot, err := s.slotAt(ctx, c, writer)
+	if err != nil {
 		return err
 	}
+	err = c.do(ctx, "ALTER SYSTEM SET primary_slot_name = "+quote(slot), "ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(writer, who)),
+		"ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()")
+	if err != nil {
+		return err
+	}
+	s.dropIdleSlots(ctx, c) // from its time as the writer
 	return until(ctx, func() (bool, error) {
 		f, err := c.facts(ctx)
 		switch {

@@ -188,5 +188,5 @@ func (t *tail) list(from io.Reader) {
 
 // program is one of the server's, run as its owner.
 func (s *Server) program(name string, out io.Writer, args ...string) proc.Command {
-	return proc.Command{Path: filepath.Join(s.o.Programs, name), Args: args, Env: proc.Env(), Stdout: out, User: s.owner}
+	return proc.Command{Path: filepath.Join(s.programs(), name), Args: args, Env: proc.Env(), Stdout: out, User: s.owner}
 }

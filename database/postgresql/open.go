@@ -85,6 +85,9 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if err := s.waitFor(ctx, c, who); err != nil || !f.standby() {
 		return err
 	}
+	if _, err := c.reserve(ctx, awaySlot); err != nil {
+		s.o.Log.Warn("no replication slot for the former writer; it may need a new copy", "err", err)
+	}
 	if err := c.promote(ctx); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()

@@ -21,7 +21,10 @@ func TestOnlyItsLogHasIt(t *testing.T) {
 	a, b := newPair(t)
 	life := b.Look(b.ctx()).Life
 	b.do("SELECT pg_wal_replay_pause()")
-	b.await("nothing is applied", func() bool { return b.get("SELECT pg_get_wal_replay_pause_state()") == "paused" })
+	a.do("SELECT pg_logical_emit_message(true, 'test', '')") // version 13 pauses at the next record
+	b.await("nothing is applied", func() bool {
+		return b.get("SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'") == "RecoveryPause"
+	})
 	orders := a.shop(3)
 	orders.more(50)
 	must(t, a.Kill(a.ctx()))

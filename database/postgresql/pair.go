@@ -85,6 +85,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := until(ctx, func() (bool, error) { return c.has(ctx, who, since) }); err != nil {
 		return err
 	}
+	s.dropIdleSlots(ctx, c)
 	n := s.note()
 	n.With, n.Since = strings.TrimPrefix(who, partnerName), since
 	return s.writeNote(n)

@@ -8,12 +8,9 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
-	"os/user"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +22,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/test/ports"
+	"github.com/solevip/solevip/test/postgres"
 )
 
 // patience is for what must happen, on a busy machine too.
@@ -39,35 +38,7 @@ type node struct {
 	peer database.Peer
 }
 
-// programs is where the server's are: installed, or unpacked by test/setup.sh and copied to where
-// its user may read them.
-var programs = sync.OnceValues(func() (string, error) {
-	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) > 0 {
-		return filepath.Dir(slices.Max(found)), nil
-	}
-	found, _ := filepath.Glob("../../bin/tools/usr/lib/postgresql/*/bin/initdb")
-	if len(found) == 0 {
-		return "", errors.New("needs PostgreSQL: run test/setup.sh")
-	}
-	dir, err := newDir()
-	if err != nil {
-		return "", err
-	}
-	version := filepath.Base(filepath.Dir(filepath.Dir(slices.Max(found))))
-	out, err := exec.Command("sh", "-c", `cd ../../bin/tools && cp -r --parents usr/lib/postgresql usr/share/postgresql "$0" && chmod -R a+rX "$0"`, dir).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return filepath.Join(dir, "usr/lib/postgresql", version, "bin"), nil
-})
-
-// owner is as whom servers run: they refuse root.
-func owner() string {
-	if _, err := user.Lookup("postgres"); err == nil {
-		return "postgres"
-	}
-	return "daemon" // every system has it
-}
+var programs, owner = postgres.Programs, postgres.Owner
 
 var (
 	dirs   []string
@@ -99,6 +70,7 @@ func TestMain(m *testing.M) {
 	for _, dir := range dirs {
 		os.RemoveAll(dir)
 	}
+	postgres.Remove()
 	os.Exit(code)
 }
 
@@ -112,7 +84,7 @@ var template = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	port, err := freePort()
+	port, err := ports.Reserve()
 	if err != nil {
 		return "", err
 	}
@@ -154,6 +126,7 @@ var template = sync.OnceValues(func() (string, error) {
 		return "", fmt.Errorf("%w: %s", err, log)
 	}
 	err = s.with(func(c *session, ctx context.Context) error {
+		s.dropIdleSlots(ctx, c) // copies of these data are new servers
 		return c.do(ctx, "CREATE ROLE app LOGIN", "CREATE TABLE public.orders (id bigint PRIMARY KEY, who text)", "GRANT ALL ON public.orders TO app")
 	})(ctx)
 	return dir, errors.Join(err, s.stop(ctx))
@@ -185,10 +158,10 @@ func newNode(t *testing.T, name string, more ...string) *node {
 	if out, err := exec.Command("cp", "-a", from+"/data/.", dir+"/data").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	port, err := freePort()
+	port, err := ports.Reserve()
 	must(t, err)
 	must(t, furnish(dir, bin, port, more...))
-	s, err := New(Options{Socket: dir + "/run", Data: dir + "/data", Port: port, Control: dir + "/control", Programs: bin, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name)})
+	s, err := New(Options{Socket: dir + "/run", Data: dir + "/data", Port: port, Control: dir + "/control", Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name)})
 	must(t, err)
 	must(t, s.configure(setting{"fsync", "off"}, setting{"listen_addresses", "127.0.0.1"}))
 	n := &node{s, t, name, dir, database.Peer{Node: name, Address: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)}}
@@ -202,15 +175,6 @@ func newNode(t *testing.T, name string, more ...string) *node {
 		os.RemoveAll(dir)
 	})
 	return n
-}
-
-func freePort() (uint16, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return uint16(l.Addr().(*net.TCPAddr).Port), nil
 }
 
 func (n *node) ctx() context.Context {
@@ -381,7 +345,9 @@ func TestTakeOver(t *testing.T) {
 		must(t, a.Start(a.ctx(), database.Replica))
 		must(t, a.Follow(a.ctx(), b.peer, true))
 		must(t, b.Pair(b.ctx(), a.peer))
+		next.mu.Lock()
 		next.acked = append(next.acked, orders.acked...)
+		next.mu.Unlock()
 		a, b, orders = b, a, next
 	}
 }

@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,7 +17,7 @@ const (
 	leastFree   = 0.1 // part of the disk
 	keepLog     = 1024
 	leastLog    = 64 // MB of log that are kept
-	surveyEvery = 10 * time.Minute
+	surveyEvery = 5 * time.Second
 )
 
 // rule is what a setting must be.
@@ -107,17 +108,17 @@ func (s *Server) surveyed(ctx context.Context, c *session, f facts) []database.P
 // can fill the disk.
 func (c *session) survey(ctx context.Context, f facts) ([]database.Problem, error) {
 	all, err := c.all(ctx, `SELECT concat_ws(' in ', 'role ' || quote_ident(rolname), 'database ' || quote_ident(datname)) AS who,
-		'ALTER ' || CASE WHEN rolname IS NULL THEN 'DATABASE ' || quote_ident(datname) ELSE 'ROLE ' || quote_ident(rolname) || coalesce(' IN DATABASE ' || quote_ident(datname), '') END
+		'ALTER ' || CASE WHEN setrole = 0 AND setdatabase = 0 THEN 'ROLE ALL' WHEN rolname IS NULL THEN 'DATABASE ' || quote_ident(datname) ELSE 'ROLE ' || quote_ident(rolname) || coalesce(' IN DATABASE ' || quote_ident(datname), '') END
 			|| ' RESET synchronous_commit' AS remedy
 		FROM pg_db_role_setting LEFT JOIN pg_roles AS r ON r.oid = setrole LEFT JOIN pg_database AS d ON d.oid = setdatabase
-		WHERE EXISTS (SELECT FROM unnest(setconfig) AS one WHERE one ~ '^synchronous_commit=(off|local|remote_write|false|no|0)$') ORDER BY 1;
+		WHERE EXISTS (SELECT FROM unnest(setconfig) AS one WHERE one ~* '^synchronous_commit=(off|local|remote_write|false|no|0)$') ORDER BY 1;
 		SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1`)
 	if err != nil {
 		return nil, err
 	}
 	var out []database.Problem
 	for _, r := range all[0] {
-		out = append(out, database.Problem{Text: "commits of " + r["who"] + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: true})
+		out = append(out, database.Problem{Text: "commits of " + cmp.Or(r["who"], "all roles") + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: true})
 	}
 	if len(all[1]) > 0 && f.set["max_slot_wal_keep_size"] == "-1" {
 		var names []string

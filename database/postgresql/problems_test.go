@@ -3,6 +3,7 @@
 package postgresql
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -36,13 +37,15 @@ func TestProblems(t *testing.T) {
 		{"ALTER ROLE app SET synchronous_commit = off", "commits of role app don't wait"},
 		{"ALTER DATABASE postgres SET synchronous_commit = local", "commits of database postgres don't wait"},
 		{"ALTER ROLE app IN DATABASE postgres SET synchronous_commit = off", "commits of role app in database postgres don't wait"},
-		{"SELECT pg_create_physical_replication_slot('theirs')", "slots have no limit"},
+		{"ALTER ROLE app SET synchronous_commit = 'OFF'", "commits of role app don't wait"},
+		{"ALTER ROLE ALL SET synchronous_commit = off", "commits of all roles don't wait"},
+		{"SELECT pg_create_physical_replication_slot('theirs'); ALTER SYSTEM RESET max_slot_wal_keep_size", "slots have no limit"},
 	} {
-		a.do(row.do, "SELECT pg_reload_conf()")
+		a.do(append(strings.Split(row.do, "; "), "SELECT pg_reload_conf()")...)
 		var remedy string
 		look := func() bool {
 			a.mu.Lock()
-			a.survey.at = time.Time{} // it is looked for every few minutes
+			a.survey.at = time.Time{} // it is looked for every few seconds
 			a.mu.Unlock()
 			for _, p := range a.Look(a.ctx()).Problems {
 				if strings.Contains(p.Text, row.want) {
@@ -67,13 +70,15 @@ func TestSetup(t *testing.T) {
 	want := []string{
 		"let solevip_replica connect from other machines: two lines in HBA",
 		"ALTER SYSTEM SET fsync = 'on'; ALTER SYSTEM SET restart_after_crash = 'off'; ALTER SYSTEM SET wal_log_hints = 'on'; " +
-			"ALTER SYSTEM SET listen_addresses = '*'; ALTER SYSTEM SET wal_receiver_timeout = '10s'; ALTER SYSTEM SET wal_retrieve_retry_interval = '500ms'",
+			"ALTER SYSTEM SET listen_addresses = '*'; ALTER SYSTEM SET max_slot_wal_keep_size = 'LIMIT'; " +
+			"ALTER SYSTEM SET wal_receiver_timeout = '10s'; ALTER SYSTEM SET wal_retrieve_retry_interval = '500ms'",
 		"restart the server, for wal_log_hints, listen_addresses: its clients are cut off",
 		"create the schema solevip, and the account solevip_replica with REPLICATION, pg_monitor, and the functions that pg_rewind needs",
 	}
 	got := append([]string{}, setupSteps...)
 	got[0], _, _ = strings.Cut(got[0], " in /")
 	got[0] += " in HBA"
+	got[1] = regexp.MustCompile(`\d+MB`).ReplaceAllString(got[1], "LIMIT") // it depends on the disk
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("steps on a new server (-want +got):\n%s", d)
 	}

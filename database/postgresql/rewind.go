@@ -81,7 +81,7 @@ func (s *Server) rewind(ctx context.Context, c, there *session, writer database.
 	// Pages came while the writer went on. Until the server has the log of that time, it answers
 	// nobody.
 	source = conninfo(writer, replicaName+s.note().Life)
-	if err := errors.Join(s.writePassword(password), s.configure(setting{"primary_conninfo", source}, setting{"synchronous_standby_names", ""})); err != nil {
+	if err := errors.Join(s.writePassword(password), s.configure(setting{"primary_conninfo", source}, setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""})); err != nil {
 		return err
 	}
 	return s.Start(ctx, database.Replica)

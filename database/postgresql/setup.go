@@ -138,6 +138,9 @@ func (s *Server) settings(f facts) []database.Step {
 	if mb, _ := strconv.Atoi(f.set["wal_keep_size"]); mb < leastLog {
 		want("wal_keep_size", fmt.Sprintf("%dMB", keepLog), false)
 	}
+	if f.set["max_slot_wal_keep_size"] == "-1" {
+		want("max_slot_wal_keep_size", fmt.Sprintf("%dMB", s.slotLimit()), false)
+	}
 	if ms, _ := strconv.Atoi(f.set["wal_receiver_timeout"]); ms == 0 || ms > 10000 {
 		want("wal_receiver_timeout", "10s", false)
 	}

@@ -20,6 +20,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/postgres"
 )
 
 var (
@@ -66,6 +67,7 @@ func runAll(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	defer postgres.Remove()
 	workshop, solevip, solevipLab = dir, filepath.Join(dir, "solevip"), filepath.Join(dir, "solevip-lab")
 	build := exec.Command("go", "build", "-o", dir+"/", "../../cmd/solevip", "../../cmd/solevip-lab")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")

@@ -10,9 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"testing"
 
@@ -21,13 +19,17 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/postgres"
 )
 
 // TestPostgreSQL plays the scenarios with it.
 func TestPostgreSQL(t *testing.T) {
 	for _, s := range scenarios {
-		if !s.short && !*all || s.name[:2] == "12" { // a standby's data are the writer's: nothing can be in their way
+		if !s.short && !*all {
 			continue
+		}
+		if s.name[:2] == "12" {
+			s.befall = tablespaceOnTheWriterAlone
 		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -37,36 +39,32 @@ func TestPostgreSQL(t *testing.T) {
 	}
 }
 
+// tablespaceOnTheWriterAlone is how a standby fails to apply: no row of its own can be in the way,
+// but it ends when the log names a directory that its machine lacks.
+func tablespaceOnTheWriterAlone(b *bed, writer, partner string) {
+	makeRoom := func(node string) {
+		b.must(exec.Command("install", "-d", "-o", postgres.Owner(), b.file(node, "space")).Run())
+	}
+	makeRoom(writer)
+	_, err := b.do(writer, "CREATE TABLESPACE odd LOCATION '"+private+"/space'", "DROP TABLESPACE odd")
+	b.must(err)
+	b.more(300)
+	b.must(b.PowerOff(writer))
+	b.refuses(partner, writer)
+	makeRoom(partner)
+}
+
 // postgreSQL is Debian's. more is added to the settings of both servers.
 type postgreSQL struct{ more string }
 
-// programs is the newest version's directory.
 func (postgreSQL) programs() string {
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
-	unpacked, _ := filepath.Glob("../../bin/tools/usr/lib/postgresql/*/bin/initdb") // as test/setup.sh does
-	if len(found) == 0 {
-		found = unpacked
-	}
-	if len(found) == 0 {
-		return ""
-	}
-	path, _ := filepath.Abs(filepath.Dir(slices.Max(found)))
-	return path
+	dir, _ := postgres.Programs() // missing reports the error
+	return dir
 }
 
-// owner is as whom it runs: it refuses root.
-func (postgreSQL) owner() string {
-	if _, err := user.Lookup("postgres"); err == nil {
-		return "postgres"
-	}
-	return "daemon" // every system has it
-}
-
-func (p postgreSQL) missing() error {
-	if p.programs() == "" {
-		return errors.New("needs PostgreSQL: run test/setup.sh")
-	}
-	return nil
+func (postgreSQL) missing() error {
+	_, err := postgres.Programs()
+	return err
 }
 
 func (p postgreSQL) install(dir string) error {
@@ -77,7 +75,7 @@ cd /
 setpriv --reuid="$1" --regid="$1" --init-groups "$2/initdb" -D "$tmp/data" -U postgres --auth=trust --no-sync --wal-segsize=1 >/dev/null
 cp -r "$tmp/data" "$0"
 rm -r "$tmp"`
-	out, err := exec.Command("sh", "-c", script, dir, p.owner(), p.programs()).CombinedOutput()
+	out, err := exec.Command("sh", "-c", script, dir, postgres.Owner(), p.programs()).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
@@ -129,8 +127,8 @@ func (p postgreSQL) furnish(dir string, n lab.Node) error {
 	err := errors.Join(
 		os.WriteFile(filepath.Join(dir, "data/postgresql.conf"), fmt.Appendf(nil, postgreSQLSettings, n.Name, p.more), 0o600),
 		os.WriteFile(filepath.Join(dir, "data/pg_hba.conf"), []byte("local all,replication all trust\nhost all all all trust\n"), 0o600),
-		os.WriteFile(filepath.Join(dir, "server"), fmt.Appendf(nil, postgreSQLControl, p.owner(), p.programs()), 0o755))
-	out, failed := exec.Command("sh", "-c", script, dir, p.owner()).CombinedOutput()
+		os.WriteFile(filepath.Join(dir, "server"), fmt.Appendf(nil, postgreSQLControl, postgres.Owner(), p.programs()), 0o755))
+	out, failed := exec.Command("sh", "-c", script, dir, postgres.Owner()).CombinedOutput()
 	if failed != nil {
 		err = errors.Join(err, fmt.Errorf("%w: %s", failed, out))
 	}
@@ -190,7 +188,7 @@ func (postgreSQL) say(what phrase) []string {
 		waitBriefly: {"ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()"}, // it has no time-out
 		slowWrite:   {"BEGIN", "INSERT INTO shop.odd VALUES (2)", "SELECT pg_sleep(60)"},
 		secretWrite: {"INSERT INTO shop.odd VALUES (77)"},
-		purgeLogs: {"ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()", "SELECT pg_switch_wal()", "CHECKPOINT",
+		purgeLogs: {"ALTER SYSTEM SET wal_keep_size = 0", "ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()", "SELECT pg_switch_wal()", "CHECKPOINT",
 			"SELECT pg_switch_wal()", "CHECKPOINT"},
 	}[what]
 }
