@@ -17,7 +17,32 @@ func (r Record) Up(group string) bool {
 }
 
 // IsDown reports whether a group that the node's boot holds is not up.
-func (n Node) IsDown(group string) bool { return slices.Contains(strings.Fields(n.Down), group) }
+func (n Node) IsDown(group string) bool {
+	// The list is in order, and is asked for each of thousands of groups: halve it.
+	for list := n.Down; list != ""; {
+		begin := strings.LastIndexByte(list[:len(list)/2], ' ') + 1
+		name, after, _ := strings.Cut(list[begin:], " ")
+		switch {
+		case name == group:
+			return true
+		case name < group:
+			list = after
+		default:
+			list = list[:max(begin-1, 0)]
+		}
+	}
+	return false
+}
+
+// withDown returns the record with a node's Down replaced.
+func (r Record) withDown(node, down string) Record {
+	n := r.Nodes[node]
+	if n.Down == down {
+		return r
+	}
+	n.Down = down
+	return r.withNode(node, n)
+}
 
 // Down is the text of [Node.Down] for groups.
 func Down(groups ...string) string {

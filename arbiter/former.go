@@ -63,16 +63,16 @@ func (c Succeed) apply(r Record) (Record, error) {
 	}
 	n := r.Nodes[c.Boot.Node]
 	n.Beat++
-	next := r.withNode(c.Boot.Node, n)
+	next := map[string]Group{}
 	for _, name := range c.Groups {
 		g := r.Groups[name]
 		if !c.Boot.Follows(g.Suspect) {
 			return r, refuse(Stale, "%v can't answer for %v, the suspect of %s", c.Boot, g.Suspect, name)
 		}
 		g.Suspect = c.Boot
-		next = next.withGroup(name, g)
+		next[name] = g
 	}
-	return next, nil
+	return r.withNode(c.Boot.Node, n).withGroups(next), nil
 }
 
 // leftAtOnce is how many groups one [Succeed] names at most: etcd bounds what a transaction may
@@ -85,17 +85,26 @@ func (r Record) Answers() bool { return r.AtLeast(succession) }
 // LeftTo names groups of which a former daemon of the boot's node is the suspect, and for which the
 // boot can answer. They are those of its file, which has their addresses by their names.
 func (r Record) LeftTo(b Boot, file map[string]string) []string {
-	if !r.Answers() {
+	if !r.Answers() || !r.suspectsFormer(b) {
 		return nil
 	}
 	var out []string
 	names := slices.Sorted(maps.Keys(file))
 	for _, name := range names {
-		others := slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
-		name = r.NameOf(name, file[name], others) // the file may have another one for it
+		name = r.NameOf(name, file[name], names) // the file may have another one for it
 		if b.Follows(r.Groups[name].Suspect) && !slices.Contains(out, name) && len(out) < leftAtOnce {
 			out = append(out, name)
 		}
 	}
 	return out
+}
+
+// suspectsFormer reports whether a boot can answer for the suspect of any group.
+func (r Record) suspectsFormer(b Boot) bool {
+	for _, g := range r.Groups {
+		if g.Suspect.Node == b.Node && b.Follows(g.Suspect) {
+			return true
+		}
+	}
+	return false
 }

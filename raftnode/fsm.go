@@ -74,22 +74,29 @@ func (m *machine) Apply(l *raft.Log) any {
 		return m.stop(fmt.Errorf("entry %d of the ledger can't be read by this version (upgrade this node): %w", l.Index, err))
 	}
 	out := make([]outcome, len(items))
-	changed := map[*space]bool{}
+	changed := map[*space]*arbiter.Batch{}
 	for i, c := range commands {
 		s := m.space(items[i].Space)
-		next, err := arbiter.Apply(s.record, c)
+		if changed[s] == nil {
+			changed[s] = arbiter.NewBatch(s.record)
+		}
+		batch := changed[s]
+		beat := batch.Beat(c.Actor())
+		err := batch.Apply(c)
 		refusal, refused := errors.AsType[*arbiter.Refusal](err)
 		if err != nil && !refused {
 			panic(fmt.Sprintf("raftnode: apply %v at %d: %v", c, l.Index, err)) // Apply only refuses
 		}
 		if items[i].Space != own { // what these nodes don't all know can't be in force among their guests
-			next.Version = min(next.Version, m.spaces[own].record.Version)
+			batch.Limit(m.spaces[own].record.Version)
 		}
-		if node := c.Actor(); next.Nodes[node] != s.record.Nodes[node] {
+		if node := c.Actor(); batch.Beat(node) != beat {
 			s.beats[node] = m.when(l)
 		}
-		s.record = next
-		changed[s], out[i].Refusal = true, refusal
+		out[i].Refusal = refusal
+	}
+	for s, batch := range changed {
+		s.record = batch.Record()
 	}
 	if err := m.spaces[own].record.KnownTo(m.node, m.knows); err != nil {
 		return m.stop(err)
