@@ -20,12 +20,16 @@ var layout = map[string]row{
 	"arbiter": {why: "it is pure: the ledger as values"},
 	"claim":   {may: []string{"arbiter"}, why: "it is pure: the rule knows the ledger's words and nothing that acts"},
 
-	"api":      {why: leaf},
-	"api/page": {may: []string{"api"}, why: "it shows the words of a status, and knows nothing of who found them"},
-	"cert":     {why: leaf},
+	"api":      {may: []string{"internal/limit", "internal/printable"}, why: "everybody uses its types, so it knows no other part"},
+	"api/page": {may: []string{"api", "internal/limit", "internal/printable"}, why: "it shows the words of a status, and knows nothing of who found them"},
+	"cert":     {may: []string{"internal/input"}, why: "it makes and reads certificates, and knows nothing of who uses them"},
 	"durable":  {why: leaf},
 	"proc":     {why: leaf},
 	"signals":  {why: "whatever it imported would be initialised before it, and it must be among the first"},
+
+	"internal/input":     {why: leaf},
+	"internal/limit":     {why: leaf},
+	"internal/printable": {why: leaf},
 
 	"fence":             {why: "it declares Fencer and runs levels; devices know it, not the other way round"},
 	"fence/ipmi":        {may: []string{"fence"}, why: adapter},
@@ -42,15 +46,15 @@ var layout = map[string]row{
 	"hook":                {may: []string{"proc"}, why: adapter},
 	"watchdog":            {why: adapter},
 	"health":              {may: []string{"internal/mask", "proc"}, why: adapter},
-	"raftnode":            {may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire"}, why: adapter},
+	"raftnode":            {may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire", "internal/limit", "internal/printable"}, why: adapter},
 	"arbiter/feed":        {may: []string{"arbiter"}, why: "every backend shows its newest record by it"},
 	"arbiter/wire":        {may: []string{"arbiter"}, why: "it carries the ledger's words between nodes, and knows neither Raft nor who may say what"},
 	"arbiter/remote":      {may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire"}, why: adapter + "; Raft runs elsewhere"},
-	"arbiter/etcd":        {may: []string{"arbiter", "arbiter/feed", "durable"}, why: adapter},
+	"arbiter/etcd":        {may: []string{"arbiter", "arbiter/feed", "durable", "internal/input"}, why: adapter},
 	"arbiter/arbitertest": {may: []string{"arbiter"}, why: "one suite for every backend knows none of them"},
 
 	"database":          {may: []string{"arbiter"}, why: "it keeps the order between a server and the ledger, and knows neither which server nor who asks"},
-	"database/transfer": {may: []string{"cert"}, why: adapter + "; what a copy consists of is the servers'"},
+	"database/transfer": {may: []string{"cert", "internal/limit"}, why: adapter + "; what a copy consists of is the servers'"},
 	"database/local":    {may: []string{"durable"}, why: "it knows this machine, and no kind of server"},
 	"database/mariadb":  {may: []string{"database", "database/local", "internal/mask", "proc"}, why: adapter},
 
@@ -65,16 +69,16 @@ var layout = map[string]row{
 	"notify/webhook": {may: []string{"notify", "internal/mask", "internal/web"}, why: adapter},
 
 	"daemon": {
-		may: []string{"api", "arbiter", "claim", "database", "durable", "fence", "health", "hook", "notify", "vrrp"},
+		may: []string{"api", "arbiter", "claim", "database", "durable", "fence", "health", "hook", "notify", "vrrp", "internal/printable"},
 		why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
 	},
 	"doctor":     {may: []string{"api"}, why: "it judges what others have seen, and looks at nothing"},
-	"config":     {why: "it turns a file into values, and only cmd reads them"},
+	"config":     {may: []string{"internal/input", "internal/printable"}, why: "it turns a file into values, and only cmd reads them"},
 	"keepalived": {why: "it turns another program's file into text, and runs nothing"},
 
 	"cmd/solevip": {
 		may: []string{
-			"api/...", "arbiter/...", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog",
+			"api/...", "arbiter/...", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/printable",
 		},
 		why: "the product does not contain its tests",
 	},
@@ -155,6 +159,7 @@ var modules = []foreign{
 	{"golang.org/x/net/ipv6", []string{"vrrp/conn", "tests"}, "VRRP's sockets are vrrp/conn's"},
 	{"golang.org/x/net/icmp", []string{"tests"}, "probes are for tests"},
 	{"golang.org/x/sys/unix", []string{"daemon", "database/local", "database/postgresql", "notify/fifo", "proc", "raftnode", "vip", "vrrp/conn", "watchdog", "test", "tests"}, "system calls are the adapters', and the clock is daemon's"},
+	{"golang.org/x/time/rate", []string{"internal/limit"}, "clients are limited in one place"},
 	{"github.com/spf13/viper", []string{"config"}, "how the file is read stops at config"},
 	{"github.com/go-viper/mapstructure", []string{"config"}, "how the file is read stops at config"},
 	{"go.yaml.in/yaml", []string{"config", "tests"}, "how the file is read stops at config"},

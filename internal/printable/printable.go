@@ -1,0 +1,101 @@
+// Package printable makes text from hooks, devices, files and operators safe to show. Such text
+// cannot move the cursor, start a line of its own, or reverse the text after it.
+//
+// It is for output that people read. JSON and the log keep the original text, and quote it.
+package printable
+
+import (
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+var colour = regexp.MustCompile("\x1b\\[[0-9;:]*[mK]")
+
+// Line returns the text as one line. Colours are removed, line breaks and tabs become spaces, and
+// other control characters are written as escapes, such as \x1b.
+func Line(text string) string {
+	if !strings.ContainsFunc(text, isControl) && utf8.ValidString(text) {
+		return text
+	}
+	var b strings.Builder
+	for _, r := range colour.ReplaceAllString(text, "") {
+		switch {
+		case !isControl(r):
+			b.WriteRune(r)
+		case unicode.IsSpace(r):
+			b.WriteByte(' ')
+		default:
+			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+		}
+	}
+	return b.String()
+}
+
+func isControl(r rune) bool {
+	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+}
+
+// Lines is [Line] for a text whose line breaks are intended.
+func Lines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i := range lines {
+		lines[i] = Line(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Shorten cuts a text to at most limit bytes. It leaves out the middle, because a message has its
+// subject at the start and its cause at the end.
+func Shorten(text string, limit int) string {
+	const gap = "[...]"
+	if len(text) <= limit {
+		return text
+	}
+	half := (limit - len(gap)) / 2
+	return strings.ToValidUTF8(text[:half]+gap+text[len(text)-half:], "")
+}
+
+// Copy returns a copy of v with [Line] applied to every exported string in it.
+func Copy[T any](v T) T {
+	clean(reflect.ValueOf(&v).Elem())
+	return v
+}
+
+// clean changes v, but nothing that v refers to: that is copied first.
+func clean(v reflect.Value) {
+	if !v.CanSet() || v.IsZero() {
+		return
+	}
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString(Line(v.String()))
+	case reflect.Struct:
+		for i := range v.NumField() {
+			clean(v.Field(i))
+		}
+	case reflect.Pointer:
+		v.Set(cleaned(v.Elem()).Addr())
+	case reflect.Slice:
+		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
+		for i := range v.Len() {
+			clean(v.Index(i))
+		}
+	case reflect.Map:
+		m := reflect.MakeMap(v.Type())
+		for key, value := range v.Seq2() {
+			m.SetMapIndex(cleaned(key), cleaned(value))
+		}
+		v.Set(m)
+	}
+}
+
+func cleaned(v reflect.Value) reflect.Value {
+	c := reflect.New(v.Type()).Elem()
+	c.Set(v)
+	clean(c)
+	return c
+}
