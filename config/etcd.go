@@ -17,6 +17,9 @@ type Etcd struct {
 	TLS       TLS      `mapstructure:"tls"`
 	Username  string   `mapstructure:"username"`
 
+	Dedicated bool `mapstructure:"dedicated" default:"false"` // only solevip uses it, and may compact it
+	QuotaMiB  int  `mapstructure:"quota_mib" range:"1-1048576"`
+
 	PasswordFile string `mapstructure:"password_file"`
 	PasswordEnv  string `mapstructure:"password_env"`
 	Password     Secret `mapstructure:"-"`

@@ -33,7 +33,7 @@
 // understood, makes every node refuse with the name of the key.
 //
 // A beat is a write of some 200 bytes, and etcd keeps every revision until it is compacted: run it with
-// --auto-compaction-mode=periodic --auto-compaction-retention=1h, or whatever else relies on it does it.
+// --auto-compaction-mode=periodic --auto-compaction-retention=1h, or set [Options.Dedicated].
 // A leader's death costs etcd up to two election time-outs (1 s each by default), which ttl - beat -
 // margin must cover: 4 s is the least ttl to go with the defaults, 3 s with --election-timeout=500.
 //

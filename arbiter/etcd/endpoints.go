@@ -267,7 +267,7 @@ func codeOf(err error) codes.Code {
 // hint says what an operator can do about a permanent error.
 func hint(err error) string {
 	if errors.Is(err, rpctypes.ErrNoSpace) {
-		return "etcd is out of space: compact, defragment, then etcdctl alarm disarm"
+		return "etcd is full: " + freeSpace
 	}
 	switch codeOf(err) {
 	case codes.PermissionDenied:

@@ -32,6 +32,8 @@ type Ledger struct {
 	moved   chan struct{} // a read showed something new
 	turn    chan struct{} // full while a command is under way that gives a group another address
 
+	compacted int64 // the revision that etcd was compacted to; only probe uses it
+
 	closing  sync.Once
 	closeErr error
 

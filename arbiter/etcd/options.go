@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/input"
 )
 
 // DefaultPrefix is where ledgers are kept unless Options say otherwise.
@@ -32,7 +32,13 @@ type Options struct {
 	TTL       time.Duration
 	Log       *slog.Logger
 
-	knows int // the newest version of the ledger that this node is to know; 0: all that the program does
+	// Dedicated says that only solevip uses this etcd, so its history may be compacted.
+	Dedicated bool
+	// Quota is etcd's --quota-backend-bytes, for servers that do not report it; 0: etcd's default.
+	Quota int64
+
+	keep  int64 // revisions that compaction leaves; 0: keptRevisions
+	knows int   // the newest version of the ledger that this node is to know; 0: all that the program does
 }
 
 // TLS names PEM files. Cert and Key may be empty where etcd asks for no client certificate; they
@@ -134,7 +140,7 @@ func (o *Options) keyPrefix() string {
 
 // config reads the files once, so that mistakes show at the start.
 func (t *TLS) config() (*tls.Config, error) {
-	pem, err := os.ReadFile(t.CA)
+	pem, err := input.PEM(t.CA)
 	if err != nil {
 		return nil, fmt.Errorf("etcd's CA: %w", err)
 	}
@@ -146,7 +152,7 @@ func (t *TLS) config() (*tls.Config, error) {
 		return c, nil
 	}
 	load := func() (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
+		pair, err := input.KeyPair(t.Cert, t.Key)
 		if err != nil {
 			return nil, fmt.Errorf("certificate for etcd: %w", err)
 		}

@@ -34,6 +34,7 @@ type survey struct {
 	versions []string
 	problems []string
 	warnings []string
+	full     bool // etcd still answers reads then
 }
 
 // Status tells how this node's access to the ledger stands.
@@ -45,7 +46,7 @@ func (l *Ledger) Status() Status {
 		s.Ledger, s.Index = l.newest.meta.ID, l.newest.index()
 	}
 	answered := !l.answered.IsZero() && time.Since(l.answered) < l.timing.quorum
-	s.Quorum = answered && !l.doubt && !s.WentBack && l.life.Err() == nil
+	s.Quorum = answered && !l.doubt && !s.WentBack && !l.survey.full && l.life.Err() == nil
 	if answered {
 		s.Leader = l.survey.leader
 	}
@@ -110,7 +111,7 @@ func (l *Ledger) probeOnce(ctx context.Context, whole bool) {
 	}
 }
 
-// inspect asks every member for its version, its alarms and the leader.
+// inspect asks every member for its version, size, alarms and leader, and compacts when it is due.
 func (l *Ledger) inspect(ctx context.Context) {
 	var s survey
 	var leader uint64
@@ -131,14 +132,18 @@ func (l *Ledger) inspect(ctx context.Context) {
 		}
 		problems, warnings := flawsOf(got.Version)
 		s.problems, s.warnings = append(s.problems, problems...), append(s.warnings, warnings...)
+		s.warnings = append(s.warnings, l.opt.spaceWarning(got))
 		s.versions = append(s.versions, got.Version)
 		for _, e := range got.Errors {
 			if strings.Contains(e, "NOSPACE") {
-				e += ": etcd takes no writes: compact, defragment, then etcdctl alarm disarm"
+				s.full, s.problems = true, append(s.problems, fullProblem)
+				continue
 			}
 			s.problems = append(s.problems, "etcd says "+e)
 		}
 	}
+	s.warnings = append(s.warnings, l.compact(ctx))
+	s.warnings = slices.DeleteFunc(s.warnings, func(text string) bool { return text == "" })
 	s.leader = l.memberName(ctx, leader)
 	for _, list := range []*[]string{&s.versions, &s.problems, &s.warnings} {
 		slices.Sort(*list)

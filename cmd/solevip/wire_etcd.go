@@ -15,6 +15,7 @@ func (w *wiring) etcd(ctx context.Context) (daemon.Arbiter, error) {
 	o := etcd.Options{
 		Self: w.node, Cluster: w.conf.Cluster.Name, Endpoints: c.Endpoints, Prefix: c.Prefix, User: c.Username,
 		Password: c.Password.Reveal(), Dir: w.flags.stateDir, TTL: w.conf.Timing.TTL, Log: w.log.With("component", "ledger"),
+		Dedicated: c.Dedicated, Quota: int64(c.QuotaMiB) << 20,
 	}
 	if t := w.tlsFiles(etcdTLS, c.TLS); t.CA != "" {
 		o.TLS = &etcd.TLS{CA: t.CA, Cert: t.Cert, Key: t.Key}

@@ -8,6 +8,8 @@ ledger:
     endpoints: ["https://10.0.0.21:2379", "https://10.0.0.22:2379", "https://10.0.0.23:2379"]
     prefix: /vips
     tls: {ca: /etc/solevip/etcd-ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
+    dedicated: true
+    quota_mib: 8192
     username: solevip
     password_file: /etc/solevip/etcd.pass
 groups:
