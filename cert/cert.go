@@ -24,6 +24,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"time"
+
+	"github.com/solevip/solevip/internal/input"
 )
 
 // The files of an authority's directory. A node's files are named after the node.
@@ -202,7 +204,7 @@ func readCertificate(path string) (*x509.Certificate, error) {
 }
 
 func readPEM(path, kind string) ([]byte, error) {
-	b, err := os.ReadFile(path)
+	b, err := input.PEM(path)
 	if err != nil {
 		return nil, err
 	}

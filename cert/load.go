@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/internal/input"
 )
 
 // TLS is a node's end of every connection between nodes. Both configurations demand TLS 1.3 and a
@@ -38,7 +40,7 @@ func Load(ca, certificate, key string) (*TLS, error) {
 func load(files Files, guest bool) (*TLS, error) {
 	ca := files.CA
 	t := &TLS{files: files, roots: x509.NewCertPool(), guest: guest}
-	text, err := os.ReadFile(ca)
+	text, err := input.PEM(ca)
 	if err != nil {
 		return nil, fmt.Errorf("cluster authority: %w", err)
 	}
@@ -127,7 +129,7 @@ func (t *TLS) current() (*tls.Certificate, error) {
 
 // read reads the files, and sees when the certificate ends.
 func (t *TLS) read() (c tls.Certificate, end End, err error) {
-	c, err = tls.LoadX509KeyPair(t.files.Cert, t.files.Key)
+	c, err = input.KeyPair(t.files.Cert, t.files.Key)
 	if err != nil {
 		return c, end, fmt.Errorf("node certificate %s: %w", t.files.Cert, err)
 	}

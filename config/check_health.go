@@ -14,6 +14,8 @@ const (
 	longestDSN = 4096 // bytes
 )
 
+const maxCheckName = 1024
+
 // checkChecks looks at a group's health checks, and names those that have no name.
 func (d *document) checkChecks(conf *Config, g *Group, path string) {
 	if len(g.Checks) > maxChecks {
@@ -65,6 +67,9 @@ func (d *document) checkCheck(g *Group, c *Check, p string) {
 			d.wrong(p, "has not exactly one kind", "write one of script, tcp, http, tls, mysql, interface, file, process, ping, arp")
 		}
 		return
+	}
+	if len(c.Name) > maxCheckName {
+		d.wrong(p+".name", fmt.Sprintf("is longer than %d bytes", maxCheckName), "shorten it: it is shown in the status and in metrics")
 	}
 	if c.Name == "" {
 		c.Name = strings.TrimSpace(kind + " " + at)

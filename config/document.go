@@ -11,10 +11,15 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/solevip/solevip/internal/printable"
 )
 
-// maxBytes is the size of the largest file that is read.
-const maxBytes = 1 << 20
+// MaxBytes is the size of the largest file that is read.
+const MaxBytes = 4 << 20
+
+// maxMessage bounds each part of a problem, in bytes: it may quote a value of any length.
+const maxMessage = 2048
 
 // mark is a place in the file.
 type mark struct{ line, column int }
@@ -51,7 +56,8 @@ func (d *document) mentions(path string) bool {
 }
 
 func (d *document) problem(m mark, path, what, hint string) Problem {
-	return Problem{File: d.file, Line: m.line, Column: m.column, Key: path, What: what, Hint: hint}
+	short := func(text string) string { return printable.Shorten(text, maxMessage) }
+	return Problem{File: d.file, Line: m.line, Column: m.column, Key: short(path), What: short(what), Hint: short(hint)}
 }
 
 // wrong notes a mistake at a path.
@@ -77,11 +83,11 @@ func (d *document) doubt(path, what, hint string) {
 
 // parse reads the one YAML document of a file; nil when there is none to look at.
 func (d *document) parse(b []byte) *yaml.Node {
-	b = decoded(b)
-	if len(b) > maxBytes {
-		d.wrong("", fmt.Sprintf("the file has more than %d bytes", maxBytes), "is this the right file?")
+	if len(b) > MaxBytes {
+		d.wrong("", fmt.Sprintf("the file is larger than the limit of %d MiB", MaxBytes>>20), "is this the right file?")
 		return nil
 	}
+	b = decoded(b)
 	if m, ok := notText(b); ok {
 		d.wrongs = append(d.wrongs, d.problem(m, "", "the file is not UTF-8 text", "save it as UTF-8"))
 		return nil
@@ -140,7 +146,7 @@ func lastYAML(b []byte) int {
 		}
 	}
 	end := len(b) - len(lines.rest)
-	for range maxLinesBack {
+	for range min(maxLinesBack, 8*MaxBytes/(end+1)) { // each try parses the file again
 		if end = bytes.LastIndexByte(b[:max(end-1, 0)], '\n') + 1; isYAML(b[:end]) {
 			return bytes.Count(b[:end], []byte("\n"))
 		}

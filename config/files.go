@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// maxSecret is the size of the largest secret file, in bytes.
-const maxSecret = 64 << 10
+// maxSecret is the size of the largest secret or certificate file. A system's CA bundle must fit.
+const maxSecret = 1 << 20
 
 // reader looks at the files and variables that a configuration names, for one node or for all.
 type reader struct {

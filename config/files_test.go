@@ -147,7 +147,7 @@ func TestFilesThatWillNotDo(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, "is not a regular file; correct the path"},
-		{"a huge secret", pass(strings.Repeat("x", maxSecret+1), 0o600), "the file has 65537 bytes, more than 65536; correct the path"},
+		{"a huge secret", pass(strings.Repeat("x", maxSecret+1), 0o600), "the file has 1048577 bytes, more than 1048576; correct the path"},
 		{"a hook that can't be run", func(t *testing.T, dir string) { put(t, dir, "promote.sh", "", 0o644) }, "is not executable; run chmod +x promote.sh"},
 		{"no hook", func(t *testing.T, dir string) { os.Remove(filepath.Join(dir, "demote.sh")) }, "no such file or directory; put the program there"},
 		{"a private key for everybody", func(t *testing.T, dir string) { put(t, dir, "db1.key", "", 0o604) }, "every user of the machine may use the file (0604); run chmod o= db1.key"},
@@ -217,7 +217,7 @@ func TestAFileThatCannotBeRead(t *testing.T) {
 	if _, err := Load(dir, Options{}); err == nil || errors.As(err, &wrong) {
 		t.Errorf("a directory: %v", err)
 	}
-	put(t, dir, "big.yaml", strings.Repeat("#\n", maxBytes), 0o644)
+	put(t, dir, "big.yaml", strings.Repeat("#\n", MaxBytes), 0o644)
 	if _, err := Load(filepath.Join(dir, "big.yaml"), Options{}); !errors.As(err, &wrong) {
 		t.Errorf("too big: %v", err)
 	}

@@ -2,16 +2,16 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"reflect"
 	"time"
 
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/solevip/solevip/internal/input"
 )
 
 // Files says what becomes of the files that a configuration names: secrets, certificates, hooks.
@@ -98,41 +98,14 @@ func Load(path string, o Options) (Config, error) {
 
 // Read returns the text of the file at a path, and no more of a large one than [Parse] needs to refuse it.
 func Read(path string) ([]byte, error) {
-	f, err := open(path)
-	if err != nil {
-		return nil, fmt.Errorf("configuration: %w", err)
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	if err != nil {
+	b, err := input.Read(path, MaxBytes)
+	switch {
+	case errors.Is(err, input.ErrTooLarge):
+		return b, nil // not decoded: a cut file must not shrink below the limit
+	case err != nil:
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
 	return decoded(b), nil
-}
-
-// writerPatience is how long a named pipe may have nobody who writes to it.
-const writerPatience = 5 * time.Second
-
-// open waits for the writer of a named pipe, but not for ever.
-func open(path string) (*os.File, error) {
-	if info, err := os.Stat(path); err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
-		return os.Open(path)
-	}
-	type opened struct {
-		*os.File
-		error
-	}
-	done := make(chan opened, 1)
-	go func() { // stays when nobody comes: the kernel lets go of it with the process
-		f, err := os.Open(path)
-		done <- opened{f, err}
-	}()
-	select {
-	case o := <-done:
-		return o.File, o.error
-	case <-time.After(writerPatience):
-		return nil, fmt.Errorf("%s is a named pipe, and nobody writes to it", path)
-	}
 }
 
 // Parse reads a file from memory; the name is for the messages. With SkipFiles it reads nothing

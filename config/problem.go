@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/printable"
 )
 
 // Problem is one thing that is wrong with a file, where, and what to do about it.
@@ -34,7 +36,7 @@ func (p Problem) String() string {
 	if p.Hint != "" {
 		fmt.Fprintf(&b, "; %s", p.Hint)
 	}
-	return b.String()
+	return printable.Line(b.String())
 }
 
 // Errors is everything that is wrong with a file, in the order of the file; never empty.

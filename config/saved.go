@@ -11,6 +11,8 @@ import (
 	"unicode/utf16"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/solevip/solevip/internal/input"
 )
 
 // Editors, chats and web pages put more into a text than people see. What is marked is read as it was meant; what may be meant is a warning.
@@ -38,6 +40,9 @@ func decoded(b []byte) []byte {
 
 // marked reports whether a file begins with a byte-order mark.
 func marked(file string) bool {
+	if input.IsSpecial(file) {
+		return false
+	}
 	f, err := os.Open(file)
 	if err != nil {
 		return false

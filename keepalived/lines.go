@@ -23,7 +23,7 @@ const (
 	includeCost = 4 << 10
 )
 
-var errTooMuch = fmt.Errorf("the configuration comes to more than %d lines or %d bytes when its macros and sequences are written out", maxLines, maxBytes)
+var errTooMuch = fmt.Errorf("the configuration is too large: the limit is %d lines or %d MiB, counting every include, macro and sequence", maxLines, maxBytes>>20)
 
 // line is one line as keepalived's parser sees it: included, chosen, substituted.
 type line struct {
@@ -197,7 +197,7 @@ func (r *reader) include(pattern, strict string, at Place, files int) error {
 	}
 	for _, p := range paths {
 		if r.work += includeCost; r.work > maxWork {
-			return errTooMuch
+			return fmt.Errorf("%v: include %s: %w; see whether files include each other", at, pattern, errTooMuch)
 		}
 		if err := r.file(p, files+1); errors.Is(err, errTooMuch) || errors.Is(err, errNotText) {
 			return err

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/input"
 	"github.com/solevip/solevip/raftnode"
 )
 
@@ -125,11 +125,14 @@ func importLedger(ctx context.Context, f ledgerImportFlags, file string, in io.R
 	return nil
 }
 
+// maxBackup is several times the largest ledger that nodes can send each other.
+const maxBackup = 64 << 20
+
 // readBackup reads a backup strictly: half a ledger would free what is held.
 func readBackup(file, cluster string) (api.LedgerBackup, arbiter.Record, error) {
 	var b api.LedgerBackup
 	var r arbiter.Record
-	raw, err := os.ReadFile(file)
+	raw, err := input.Read(file, maxBackup)
 	if err == nil {
 		err = strictly(raw, &b)
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/input"
 )
 
 // The sections of the file that name a certificate of this node.
@@ -36,7 +36,7 @@ func certificateEnd(section string, t config.TLS) cert.End {
 		}
 		return own.End()
 	}
-	pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
+	pair, err := input.KeyPair(t.Cert, t.Key)
 	if err != nil {
 		return cert.End{Fault: fmt.Sprintf("etcd can't know this node: %v; put both files there anew", err)}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/keepalived"
 )
 
@@ -54,6 +56,10 @@ func newImport() *cobra.Command {
 			err = hint{fmt.Errorf("a router's configuration includes what isn't here: %s", strings.Join(res.Missing, ", ")),
 				"copy it from that router to this place; or put an empty file there, if the router has none either"}
 		}
+		if err == nil && len(res.File) > config.MaxBytes {
+			err = hint{fmt.Errorf("the result would be larger than %d MiB, the limit of a configuration file", config.MaxBytes>>20),
+				"split the instances among several clusters"}
+		}
 		if err != nil {
 			return err
 		}
@@ -88,7 +94,7 @@ func importSources(args []string) []keepalived.Source {
 func reportImport(w io.Writer, res keepalived.Result) {
 	count := map[keepalived.Fate]int{}
 	for _, n := range res.Notes {
-		fmt.Fprintln(w, n)
+		fmt.Fprintln(w, printable.Lines(n.String()))
 		count[n.Fate]++
 	}
 	fmt.Fprintf(w, "solevip: %d mapped, %d changed, %d dropped, %d unknown\n",

@@ -4,21 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/input"
 )
 
 // misdirected are the fence devices that cut another node than the file says, as the daemon that runs
 // here found. It knows that only of what is written as in the file that it runs with.
 func misdirected(ctx context.Context, file, runDir string) (all []config.Problem) {
 	is, known := inForce(file, runDir)
-	if !known {
+	if !known || input.IsSpecial(file) { // a pipe cannot be read again
 		return nil
 	}
-	text, errFile := os.ReadFile(file)
+	text, errFile := config.Read(file)
 	next, errParse := config.Parse(file, text, config.Options{})
 	status, errStatus := api.NewClient(runDir).Status(ctx)
 	if errors.Join(errFile, errParse, errStatus) != nil {

@@ -179,6 +179,9 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 	if err != nil {
 		return fence.PowerUnknown, err
 	}
+	if len(body) > bodyLimit {
+		return fence.PowerUnknown, fmt.Errorf("status answer: more than %d bytes", bodyLimit)
+	}
 	off, err := d.isOff.Match(body)
 	switch {
 	case err != nil:
@@ -222,7 +225,7 @@ func (d *Device) exchange(c *http.Client, req *http.Request) ([]byte, error) {
 	if resp.StatusCode/100 != 2 {
 		return nil, fmt.Errorf("answer %s: %q", mask.Secrets(resp.Status, d.secrets), web.Said(resp.Body, d.secrets, errorLimit))
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, bodyLimit))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, bodyLimit+1))
 	if err != nil {
 		return nil, fmt.Errorf("answer: %w", err)
 	}

@@ -187,7 +187,7 @@ func TestAnswersThatProveNothing(t *testing.T) {
 		"null":             {200, `{"power":{"state":null}}`, "no string"},
 		"empty":            {200, "", "empty"},
 		"no content":       {204, "", "empty"},
-		"cut off":          {200, `{"power":{"state":"off"},"padding":"` + strings.Repeat("x", bodyLimit) + `"}`, "not JSON"},
+		"cut off":          {200, `{"power":{"state":"off"},"padding":"` + strings.Repeat("x", bodyLimit) + `"}`, "more than 1048576 bytes"},
 		"an error":         {500, `{"power":{"state":"off"}}`, "answer 500"},
 		"not allowed":      {401, `{"power":{"state":"off"}}`, "answer 401"},
 		"redirect nowhere": {302, `{"power":{"state":"off"}}`, "302"},
