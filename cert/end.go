@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -130,8 +131,15 @@ func (t *TLS) ended(err error, now time.Time) error {
 	switch {
 	case !ok || bad.Reason != x509.Expired:
 		return err
+	case !t.signed(bad.Cert): // x509 checks the dates first, and renewing would not help
+		return fmt.Errorf("the certificate is not valid now, and the authority in %s did not sign it: %w", t.files.CA, err)
 	case now.Before(bad.Cert.NotBefore):
 		return over{fmt.Sprintf("the certificate of %s begins on %s: set the clocks right", bad.Cert.Subject.CommonName, bad.Cert.NotBefore.Format(time.RFC3339)), err}
 	}
 	return over{endOf(bad.Cert, "").over(), err}
+}
+
+// signed reports whether a certificate is one of the authorities, or was signed by one.
+func (t *TLS) signed(c *x509.Certificate) bool {
+	return slices.ContainsFunc(t.authorities, func(ca *x509.Certificate) bool { return c.Equal(ca) || c.CheckSignatureFrom(ca) == nil })
 }

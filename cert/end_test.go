@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"crypto/x509"
 	"os"
 	"path/filepath"
 	"strings"
@@ -176,5 +177,26 @@ func TestWhatIsOverIsNotLoaded(t *testing.T) {
 	}
 	if _, err := Load(f.CA, f.Cert, f.Key); err != nil {
 		t.Errorf("under the renewed authority: %v", err)
+	}
+}
+
+func TestNobodyIsAskedToRenewAStrangersCertificate(t *testing.T) {
+	var nodes []*TLS
+	for range 2 {
+		f, err := Issue(authorityIn(t), "db1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		x, err := Load(f.CA, f.Cert, f.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		nodes = append(nodes, x)
+	}
+	expired := x509.CertificateInvalidError{Cert: nodes[0].loaded.Leaf, Reason: x509.Expired}
+	for i, want := range []string{"cert issue db1 --renew", "did not sign it"} {
+		if err := nodes[i].Explain(expired); !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }

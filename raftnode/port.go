@@ -39,9 +39,6 @@ type port struct {
 	wg     sync.WaitGroup
 }
 
-// maxHandshakes is how many connections there may be that haven't yet proved who they are.
-const maxHandshakes = 64
-
 // caller is who is at the other end: a node of this cluster (space is own), or a guest.
 type caller struct {
 	node, space string
@@ -49,7 +46,7 @@ type caller struct {
 
 // accept runs until the listener is closed.
 func (p *port) accept(ctx context.Context) {
-	slots := make(chan struct{}, maxHandshakes)
+	limitsOf := handshakesBySender(p.opt.Peers)
 	for {
 		conn, err := p.ln.Accept()
 		if err != nil {
@@ -66,10 +63,12 @@ func (p *port) accept(ctx context.Context) {
 			}
 			continue
 		}
-		select {
-		case slots <- struct{}{}:
-		default:
-			conn.Close()
+		limits := limitsOf(conn)
+		closed := limits.Add(conn)
+		if closed != nil {
+			limits.logRefusal(p.log, closed, "too many unauthenticated connections at once")
+		}
+		if closed == conn {
 			continue
 		}
 		if !p.begin() {
@@ -79,11 +78,11 @@ func (p *port) accept(ctx context.Context) {
 		go func() {
 			defer p.wg.Done()
 			kind, who, c, err := p.welcome(ctx, conn)
-			<-slots
+			limits.Remove(conn)
 			if err != nil {
 				conn.Close()
-				if !errors.Is(err, errProbe) && p.said.ok(err.Error()) {
-					p.log.Warn("ledger port: connection refused", "remote", conn.RemoteAddr().String(), "err", err)
+				if !errors.Is(err, errProbe) && !errors.Is(err, net.ErrClosed) {
+					limits.logRefusal(p.log, conn, err.Error())
 				}
 				return
 			}

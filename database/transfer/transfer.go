@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/limit"
 )
 
 // Options are what a node needs to give and to get copies.
@@ -47,6 +48,7 @@ func New(o Options) *Service {
 	mux.HandleFunc("GET /v1/copy/{group}", s.give)
 	// What is wrong with a connection is told to whoever asked, and a stranger's attempt is no news.
 	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
+	limit.Handshakes(s.server)
 	return s
 }
 
