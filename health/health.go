@@ -41,6 +41,8 @@ type Check struct {
 	o     Options
 	probe Probe
 	hangs <-chan answer // of a question that didn't end in time; nil: there is none
+
+	skipping bool // the last answer was ignored, see [Check.skips]
 }
 
 // New is a check that [Check.Run] runs.
@@ -69,8 +71,10 @@ func (c *Check) Run(ctx context.Context, tell func(Standing)) {
 		if c.o.Observe != nil {
 			c.o.Observe(err, time.Since(began))
 		}
-		if s, changed := t.Answer(n, err); changed {
-			tell(s)
+		if !c.skips(err) {
+			if s, changed := t.Answer(n, err); changed {
+				tell(s)
+			}
 		}
 		select {
 		case <-every.C:

@@ -43,6 +43,9 @@ func (p MySQL) Probe(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, mysql.ErrCleartextPassword) { // the driver would advise to allow that
+		return errors.New("the server asks for the password in clear text, and it was not sent; use an account with password hashing, or see that this is the right server")
+	}
 	if text := mask.Secrets(err.Error(), []string{p.dsn.Passwd}); text != err.Error() { // a server, or a proxy before it, may repeat it
 		return errors.New(text)
 	}

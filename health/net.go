@@ -33,6 +33,8 @@ type Interface struct{ Name string }
 func (p Interface) Probe(context.Context) error {
 	i, err := net.InterfaceByName(p.Name)
 	switch {
+	case outOfDescriptors(err):
+		return err
 	case err != nil:
 		return no("interface %s: %v", p.Name, err) // it isn't there
 	case i.Flags&net.FlagUp == 0:
