@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/solevip/solevip/internal/printable"
 )
 
 // Socket is the control socket's path in a run directory.
@@ -19,6 +21,10 @@ func Socket(runDir string) string { return filepath.Join(runDir, "control.sock")
 
 // Client talks to the daemon of a run directory.
 type Client struct {
+	// Printable makes every text of an answer one line without control characters, for a terminal.
+	// The texts quote hooks, devices and operators.
+	Printable bool
+
 	runDir   string
 	patience time.Duration // for a status, and between two looks at whether the daemon is alive
 	http     *http.Client
@@ -26,10 +32,7 @@ type Client struct {
 
 // NewClient is a client of the daemon that runs with a run directory.
 func NewClient(runDir string) *Client {
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", Socket(runDir))
-	}
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return dialDaemon(ctx, runDir) }
 	return &Client{runDir: runDir, patience: statusTimeout, http: &http.Client{Transport: &http.Transport{DialContext: dial}}}
 }
 
@@ -163,13 +166,16 @@ func (c *Client) watch(ctx context.Context, each func(Status) error) error {
 		case err != nil: // the stream has no end of its own
 			return fmt.Errorf("%w any more at %s (%v)", ErrNoDaemon, Socket(c.runDir), err)
 		}
-		if err := each(s); err != nil {
+		if err := each(shown(c, s)); err != nil {
 			return err
 		}
 	}
 }
 
 func (c *Client) do(ctx context.Context, method, path string, in any) (*http.Response, error) {
+	if err := checkTexts(in); err != nil { // the daemon may hang up before it has read all of it
+		return nil, err
+	}
 	var payload io.Reader
 	if in != nil {
 		b, err := json.Marshal(in)
@@ -207,7 +213,7 @@ func refusal(resp *http.Response) error {
 	if json.NewDecoder(resp.Body).Decode(e) != nil || e.What == "" {
 		e = &Error{What: "the daemon answered " + resp.Status}
 	}
-	return e
+	return printable.Copy(e)
 }
 
 func call[T any](ctx context.Context, c *Client, method, path string, in any) (T, error) {
@@ -223,5 +229,12 @@ func call[T any](ctx context.Context, c *Client, method, path string, in any) (T
 	if err := json.NewDecoder(resp.Body).Decode(&out); err != nil {
 		return out, fmt.Errorf("answer of the daemon: %w", err)
 	}
-	return out, nil
+	return shown(c, out), nil
+}
+
+func shown[T any](c *Client, answer T) T {
+	if c.Printable {
+		return printable.Copy(answer)
+	}
+	return answer
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/solevip/solevip/internal/limit"
 )
 
 // ReloadPath is where a reload is asked for.
@@ -50,6 +52,7 @@ const (
 
 func reloadRoute(mux *http.ServeMux, n Node) {
 	mux.HandleFunc("POST "+ReloadPath, func(w http.ResponseWriter, r *http.Request) {
+		limit.Pin(r)
 		c, err := n.Reload(r.Context())
 		answer(w, c, err)
 	})

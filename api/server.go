@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+
+	"github.com/solevip/solevip/internal/limit"
 )
 
 // Node is what the handler asks; package daemon implements it.
@@ -38,6 +40,8 @@ type Node interface {
 type Error struct {
 	What string `json:"error"`
 	Hint string `json:"hint,omitempty"`
+	// Unconfirmed says that the request will be carried out if the operator confirms it.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 func (e *Error) Error() string { return e.What }
@@ -48,10 +52,10 @@ const maxBody = 64 << 10
 // Handler serves a node's control socket.
 func Handler(n Node) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET /v1/status", limit.Share(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s, err := n.Status(r.Context())
 		answer(w, s, err)
-	})
+	})))
 	mux.HandleFunc("GET /v1/watch", func(w http.ResponseWriter, r *http.Request) { watch(w, r, n) })
 	mux.HandleFunc("POST /v1/switchover", func(w http.ResponseWriter, r *http.Request) {
 		req, err := body[SwitchoverRequest](w, r)
@@ -130,19 +134,25 @@ func body[T any](w http.ResponseWriter, r *http.Request) (T, error) {
 	if err := d.Decode(&v); err != nil {
 		return v, &Error{What: fmt.Sprintf("malformed request: %v", err)}
 	}
-	return v, nil
+	limit.Pin(r) // closing the connection would cancel the order
+	return v, checkTexts(v)
 }
 
 func answer(w http.ResponseWriter, v any, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	if err != nil {
-		e, ok := errors.AsType[*Error](err)
-		if !ok {
-			e = &Error{What: err.Error()}
-		}
-		w.WriteHeader(http.StatusConflict)
-		v = e
+	if err == nil {
+		reply(w, http.StatusOK, v)
+		return
 	}
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		e = &Error{What: err.Error()}
+	}
+	reply(w, http.StatusConflict, e)
+}
+
+func reply(w http.ResponseWriter, code int, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
 	// The only failure left is a client that went away.
 	_ = json.NewEncoder(w).Encode(v)
 }

@@ -242,6 +242,8 @@ type ConfirmRequest struct {
 	Reason   string `json:"reason"`
 	// Former says that only its former daemons are: the node may run.
 	Former bool `json:"former,omitempty"`
+	// IgnoreAdvertsFrom lists other machines' addresses, with commas: their adverts prove nothing.
+	IgnoreAdvertsFrom string `json:"ignore_adverts_from,omitempty"`
 }
 
 // The changes of a cluster.
@@ -254,6 +256,8 @@ const (
 type ClusterRequest struct {
 	Do   string `json:"do"`
 	Node string `json:"node"`
+	// Confirmed allows a removal that leaves a single voter.
+	Confirmed bool `json:"confirmed,omitempty"`
 }
 
 // ClusterAnswer is what came of it.

@@ -16,10 +16,13 @@ type background struct {
 	life    context.Context
 	end     context.CancelFunc
 	onPanic func() // comes before the process dies of a panic
+	// watching is held by the one watcher that fetches a status. A thousand at once would fill the
+	// inbox and delay the beats.
+	watching chan struct{}
 }
 
 func newBackground(onPanic func()) *background {
-	b := &background{inbox: make(chan func(time.Duration), 256), onPanic: onPanic}
+	b := &background{inbox: make(chan func(time.Duration), 256), onPanic: onPanic, watching: make(chan struct{}, 1)}
 	b.life, b.end = context.WithCancel(context.Background())
 	return b
 }

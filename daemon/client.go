@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/printable"
 )
 
 // client is the ledger for whatever runs beside the loop: operators' requests, shots and checks.
@@ -123,13 +124,19 @@ func disagreement(err error) error {
 	}
 }
 
+const maxDetail = 4096 // bytes
+
 // stamp adds the wall clock to commands that tell people when they were made: those with a field
-// At. Nothing compares it.
+// At. Nothing compares it. It also shortens what a fence device said: a command that is too large
+// to send would never be agreed.
 func stamp(c arbiter.Command) arbiter.Command {
 	v := reflect.New(reflect.TypeOf(c)).Elem()
 	v.Set(reflect.ValueOf(c))
 	if at := v.FieldByName("At"); at.IsValid() {
 		at.SetInt(time.Now().UnixMilli())
+	}
+	if detail := v.FieldByName("Detail"); detail.IsValid() {
+		detail.SetString(printable.Shorten(detail.String(), maxDetail))
 	}
 	return v.Interface().(arbiter.Command)
 }

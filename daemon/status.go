@@ -260,12 +260,20 @@ func (w watchers) wake() {
 func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
 	poke := make(chan struct{}, 1)
 	defer d.post(func(time.Duration) { delete(d.watchers, poke) })
-	s, err := ask(ctx, d.background, func(now time.Duration) api.Status {
-		d.watchers[poke] = true
-		return d.status(now)
-	})
-	for last := ""; err == nil; s, err = d.Status(ctx) {
-		if key := substance(s); key != last {
+	d.post(func(time.Duration) { d.watchers[poke] = true })
+	for last := ""; ; {
+		select {
+		case d.watching <- struct{}{}:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		s, err := d.Status(ctx)
+		key := substance(s)
+		<-d.watching
+		if err != nil {
+			return err
+		}
+		if key != last {
 			last = key
 			if err := each(s); err != nil {
 				return err
@@ -279,5 +287,4 @@ func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
 			return errStopped
 		}
 	}
-	return err
 }

@@ -25,4 +25,5 @@ scripts:
   preremove: packaging/scripts/preremove.sh
   postremove: packaging/scripts/postremove.sh
 overrides:
-  deb: {recommends: [iproute2, fence-agents]}
+  deb: {depends: [nftables, passwd], recommends: [iproute2, fence-agents]}
+  rpm: {depends: [nftables, /usr/sbin/groupadd]}

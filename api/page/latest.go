@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/printable"
 )
 
 const (
@@ -41,7 +42,7 @@ func (l *latest) page() ([]byte, error) {
 	defer l.mu.Unlock()
 	l.refresh()
 	if l.html == nil {
-		v := newView(l.now, l.at)
+		v := newView(printable.Copy(l.now), l.at)
 		if l.err != nil {
 			v = view{Status: api.Status{Node: l.name}, Now: l.at, Silent: l.err.Error()}
 		}

@@ -17,6 +17,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/limit"
 )
 
 // Node is who is asked for a status; package daemon implements it.
@@ -63,7 +64,7 @@ func Handler(name string, n Node) http.Handler {
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		respond(w, "text/html", codeOf(err), html)
 	})
-	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
+	mux.Handle("GET /v1/status", limit.Share(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s, err := now.status()
 		var v any = s
 		if err != nil {
@@ -74,7 +75,7 @@ func Handler(name string, n Node) http.Handler {
 			panic(broken) // plain values
 		}
 		respond(w, "application/json", codeOf(err), append(b, '\n'))
-	})
+	})))
 	holder := func(w http.ResponseWriter, r *http.Request) {
 		s, err := now.status()
 		code, text := codeOf(err), fmt.Sprint(err)

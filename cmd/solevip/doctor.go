@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/internal/printable"
 )
 
 const doctorUsage = `doctor looks at everything that must be right on a node before an address depends on it: the file,
@@ -61,7 +62,7 @@ func printFindings(c *cobra.Command, found []doctor.Finding, problems int) error
 		}
 		rows = append(rows, []string{string(x.Level), x.About, x.Text()})
 	}
-	if err := table(c.OutOrStdout(), rows...); err != nil {
+	if err := table(c.OutOrStdout(), printable.Copy(rows)...); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(c.ErrOrStderr(), "%s, %s\n", count(problems, "problem"), count(warnings, "warning"))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/api/page"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/limit"
 	"github.com/solevip/solevip/metrics"
 )
 
@@ -58,7 +59,7 @@ func (w *wiring) serveMetrics(n metrics.Node) {
 	log := w.log.With("component", "metrics")
 	mux := http.NewServeMux()
 	mux.Handle("/", page.Handler(w.node, n))
-	mux.Handle("/metrics", metrics.Handler(metrics.Options{Node: n, Cluster: w.conf.Cluster.Name, Version: version(), Counters: w.counters, Log: log}))
+	mux.Handle("/metrics", limit.Share(metrics.Handler(metrics.Options{Node: n, Cluster: w.conf.Cluster.Name, Version: version(), Counters: w.counters, Log: log})))
 	s := &http.Server{
 		Handler:           mux,
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 20 * time.Second, IdleTimeout: 2 * time.Minute,
@@ -68,6 +69,7 @@ func (w *wiring) serveMetrics(n metrics.Node) {
 	if a, ok := w.metrics.Addr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
 		s.Handler = nearby(mux)
 	}
+	limit.Server(s, limit.Clients(), log)
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(w.metrics) }()
 	w.undo.onStop("metrics", func() error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/printable"
 )
 
 // client is a client of the daemon whose run directory the flags name.
@@ -43,8 +44,13 @@ func addOutputFlag(c *cobra.Command, to *string) {
 	}
 }
 
-func (f *client) json() bool       { return f.output == "json" }
-func (f *client) api() *api.Client { return api.NewClient(f.runDir) }
+func (f *client) json() bool { return f.output == "json" }
+
+func (f *client) api() *api.Client {
+	c := api.NewClient(f.runDir)
+	c.Printable = !f.json()
+	return c
+}
 
 func printJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
@@ -76,9 +82,9 @@ func complain(w io.Writer, err error) {
 		fmt.Fprintf(w, "solevip: error: %s in the configuration\n", count(len(bad), "mistake"))
 		return
 	}
-	fmt.Fprintf(w, "solevip: error: %v\n", err)
+	fmt.Fprintf(w, "solevip: error: %s\n", printable.Lines(err.Error()))
 	if text := hintOf(err); text != "" {
-		fmt.Fprintf(w, "solevip: hint: %s\n", text)
+		fmt.Fprintf(w, "solevip: hint: %s\n", printable.Lines(text))
 	}
 }
 
@@ -93,7 +99,7 @@ func hintOf(err error) string {
 	case answered:
 		return e.Hint
 	case denied && nobody:
-		return "ask as root; the control socket is root's"
+		return "ask as root; members of group solevip may read the status"
 	case denied:
 		return "run it as root"
 	case errors.Is(err, api.ErrHangs):

@@ -28,7 +28,7 @@ holds stays up. A file with a mistake changes nothing: every mistake is told, an
 
   solevip reload
 
-It waits for a hook or a fence that is under way. A group that the new file takes away from this node is handed over first.`
+It waits for a hook, a fence or another reload that is under way. A group that the new file takes away from this node is handed over first.`
 
 func newReload() *cobra.Command {
 	c := &cobra.Command{Use: "reload", Short: "put the changed file into force, with the addresses up", Long: reloadUsage, Args: exactly()}
@@ -111,6 +111,9 @@ const (
 // Reload implements api.Node. When nothing is refused the daemon ends, and run goes on with [proc.Replace].
 func (r *reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	c := r.source.configuration()
+	if len(r.turn) > 0 {
+		r.log.Info("reload waits for an earlier reload to finish")
+	}
 	select {
 	case r.turn <- struct{}{}:
 		defer func() { <-r.turn }()

@@ -2,6 +2,8 @@
 # After an installation and after an upgrade, of the .deb and of the .rpm. A daemon that runs goes over to the new program with the
 # addresses up; where it refuses, the old one goes on.
 set -e
+# Members of this group may read the status. It stays after a purge, as system groups do.
+getent group solevip >/dev/null || groupadd --system solevip
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 if systemctl --quiet is-active solevip.service; then

@@ -36,6 +36,7 @@ say() { echo "== $*"; cat /asked 2>/dev/null || true; rm -f /asked; }
 install_it
 say installed
 /usr/sbin/solevip version >/dev/null
+grep -q ^solevip: /etc/group
 stat -c "%a %n" /etc/solevip
 grep -q ExecStart=/usr/sbin/solevip /lib/systemd/system/solevip.service
 zcat /usr/share/man/man8/solevip-switchover.8.gz | grep -q "move a group"
