@@ -33,6 +33,9 @@ func (d *Daemon) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, clusterTime, fmt.Errorf("not done after %v", clusterTime))
 	defer cancel()
+	if err := checkLastVoter(ctx, ledger, req); err != nil {
+		return api.ClusterAnswer{}, err
+	}
 	voters, changed, err := do(ctx, req.Node)
 	if err != nil {
 		return api.ClusterAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip status; running the command again does no harm"}
@@ -43,6 +46,27 @@ func (d *Daemon) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api
 		a.Keeps = keeps(d.client.newest(), req.Node)
 	}
 	return a, nil
+}
+
+// checkLastVoter refuses an unconfirmed removal that would leave the ledger on a single disk.
+func checkLastVoter(ctx context.Context, ledger Members, req api.ClusterRequest) error {
+	l, ok := ledger.(interface {
+		Voters(context.Context) ([]string, error)
+	})
+	if !ok || req.Do != api.ClusterRemove || req.Confirmed {
+		return nil
+	}
+	voters, err := l.Voters(ctx)
+	if err != nil {
+		return &api.Error{What: err.Error(), Hint: "nothing was changed; see solevip status"}
+	}
+	if i := slices.Index(voters, req.Node); i >= 0 && len(voters) == 2 {
+		return &api.Error{
+			What: fmt.Sprintf("%s would be the only voter: if it fails, all protected addresses go down, and no other disk has the ledger", voters[1-i]),
+			Hint: "add another voter first, or confirm with --yes-i-mean " + req.Node, Unconfirmed: true,
+		}
+	}
+	return nil
 }
 
 // keeps names the groups that stay a node's whether it votes or not: those that it holds or may

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,6 +66,15 @@ func (n *Node) AddNode(ctx context.Context, name string) (Membership, error) {
 // is no error. What the node holds in the ledger stays as it is.
 func (n *Node) RemoveNode(ctx context.Context, name string) (Membership, error) {
 	return n.askChange(ctx, change{Do: removeNode, Node: name})
+}
+
+// Voters asks the leader who votes. This node's own view lags, and stands still once it is removed.
+func (n *Node) Voters(ctx context.Context) ([]string, error) {
+	m, err := n.RemoveNode(ctx, "") // removes nobody, and leaders of every release answer it
+	if err != nil {
+		return nil, fmt.Errorf("the ledger's voters are not known: %w", cmp.Or(errors.Unwrap(err), err))
+	}
+	return m.Voters, nil
 }
 
 // askChange asks whichever node leads until it is done or denied.

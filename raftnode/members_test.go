@@ -216,3 +216,23 @@ func TestWithoutAQuorumNobodyIsAddedOrRemoved(t *testing.T) {
 		}
 	})
 }
+
+func TestARemovedNodeReportsAQuorumWhileItsBeatsAreAgreed(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		c.propose(arbiter.Register{Boot: boot("a")})
+		if _, err := c.remove("b", "a"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		c.propose(arbiter.Beat{Boot: boot("a")})
+		if s := c.nodes["a"].Status(); !s.Quorum || s.State != Unlisted {
+			t.Errorf("after a beat: %+v", s)
+		}
+		c.crash("b")
+		time.Sleep(c.nodes["a"].opt.TTL)
+		if s := c.nodes["a"].Status(); s.Quorum {
+			t.Errorf("with one of two voters: %+v", s)
+		}
+	})
+}

@@ -70,6 +70,7 @@ type Node struct {
 	// contested is what this node and another one differ in, until it is known which of them is right.
 	contested contest
 	odd       map[raft.ServerID]bool // disks whose log isn't what a majority has
+	agreed    time.Time              // when the leader last answered a proposal or read of ours
 	doubt     bool                   // a proposal of ours went unanswered, and nothing was agreed since
 	failure   error
 	closed    bool

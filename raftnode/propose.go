@@ -158,7 +158,7 @@ func (n *Node) settled(r arbiter.Record) {
 	n.feed.Confirmed(r)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.doubt = false
+	n.doubt, n.agreed = false, time.Now()
 }
 
 func (n *Node) doubted() {

@@ -53,7 +53,7 @@ func (n *Node) Status() Status {
 	n.mu.Lock()
 	s := Status{State: Forming, Problem: n.problem, Ledger: n.ledger, LastContact: -1, Disk: string(n.store.id()), Insecure: n.opt.Insecure}
 	lost, unlisted, doubt, failure, closed := n.lost, n.unlisted, n.doubt, n.failure, n.closed
-	r, split := n.raft, n.split
+	r, split, agreed := n.raft, n.split, n.agreed
 	n.mu.Unlock()
 	s.Leader, _ = n.leader.get()
 	if rec, known := n.feed.Record(); known {
@@ -74,6 +74,10 @@ func (n *Node) Status() Status {
 		s.Strangers = append(s.Strangers, split)
 	}
 	slices.Sort(s.Strangers)
+	// A removed node gets no heartbeats from the leader, but its beats are still agreed.
+	if removed := unlisted || r != nil && !slices.Contains(s.Voters, n.opt.Self); removed {
+		s.Quorum = s.Quorum || time.Since(agreed) < n.opt.TTL/2
+	}
 	s.Quorum = s.Quorum && s.Leader != "" && !doubt
 	switch {
 	case closed:

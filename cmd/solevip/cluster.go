@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -33,15 +34,25 @@ func newCluster() *cobra.Command {
 		newClusterChange(api.ClusterAdd, "give a node a vote in the ledger", `add gives a node that is in the file, and runs, a vote in the ledger: it copies the ledger first. It
 waits until the node votes. A node that votes already is no error.`),
 		newClusterChange(api.ClusterRemove, "take a node's vote in the ledger away", `remove takes a node's vote away. It is refused when the nodes that are up would be no quorum any
-more. A node without a vote is no error.`))
+more. It asks before it leaves a single voter. A node without a vote is no error.`))
 	return c
 }
 
 func newClusterChange(do, short, long string) *cobra.Command {
 	c := &cobra.Command{Use: do + " NODE", Short: short, Long: long + "\n\n  solevip cluster " + do + " db3", Args: exactly("NODE")}
 	f := addClientFlags(c)
+	var sure string
+	if do == api.ClusterRemove {
+		c.Flags().StringVar(&sure, "yes-i-mean", "", "the node's name again, instead of typing it when asked")
+	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		a, err := f.api().ChangeCluster(c.Context(), api.ClusterRequest{Do: do, Node: args[0]})
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Unconfirmed {
+			if err := confirmName(c, e.What+". Remove "+args[0]+"?", args[0], sure, "no vote was removed"); err != nil {
+				return err
+			}
+			a, err = f.api().ChangeCluster(c.Context(), api.ClusterRequest{Do: do, Node: args[0], Confirmed: true})
+		}
 		if err != nil {
 			return err
 		}
