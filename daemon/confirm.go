@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/vrrp"
 )
 
 // FenceConfirm records an operator's word that a node is dead, after asking whether anything says
@@ -20,7 +22,14 @@ func (d *Daemon) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error
 	if req.Former {
 		return d.client.confirmFormer(ctx, d.o.Node, req)
 	}
-	t, err := decide(ctx, d, func(v *view) (target, error) { return v.looksDead(req.Node) })
+	ignored := strings.Fields(strings.ReplaceAll(req.IgnoreAdvertsFrom, ",", " "))
+	if len(ignored) > maxIgnored {
+		return &api.Error{What: fmt.Sprintf("at most %d senders of adverts can be ignored", maxIgnored), Hint: "drop their adverts in the firewall"}
+	}
+	if len(ignored) > 0 {
+		req.Reason += " (ignoring adverts from " + strings.Join(ignored, ", ") + ")"
+	}
+	t, err := decide(ctx, d, func(v *view) (target, error) { return v.looksDead(req.Node, ignored...) })
 	if err != nil {
 		return err
 	}
@@ -46,11 +55,11 @@ type target struct {
 
 // looksDead finds the boot that is meant, and refuses when it gave a sign of life. The node may be back with a new boot, which gives such signs
 // of its own.
-func (v *view) looksDead(node string) (target, error) {
+func (v *view) looksDead(node string, ignored ...string) (target, error) {
 	n, known := v.record.Nodes[node]
 	former := v.suspectOf(node, n.Boot)
 	if former.Kernel != n.Boot.Kernel && v.record.Current(n.Boot) {
-		if sign := v.advertOf(node, former); sign != "" {
+		if sign := v.advertOf(node, former, ignored); sign != "" {
 			return target{}, alive(node, sign)
 		}
 		return target{former, n.Beat, true}, nil
@@ -62,7 +71,7 @@ func (v *view) looksDead(node string) (target, error) {
 	case v.now < silent:
 		return target{}, alive(node, fmt.Sprintf("its beat was seen %d ms ago; %v of silence are needed", (v.now-seen).Milliseconds(), silent-seen))
 	}
-	if sign := v.advertOf(node, arbiter.Boot{}); sign != "" {
+	if sign := v.advertOf(node, arbiter.Boot{}, ignored); sign != "" {
 		return target{}, alive(node, sign)
 	}
 	return target{former, n.Beat, false}, nil
@@ -71,7 +80,7 @@ func (v *view) looksDead(node string) (target, error) {
 // advertOf tells of an advert heard lately that a node sent, or may have sent: where it is a group's
 // holder or suspect, one for that group from an address that no other node is known by. Where a former boot is named, only the groups
 // that it is suspected of count.
-func (v *view) advertOf(node string, former arbiter.Boot) string {
+func (v *view) advertOf(node string, former arbiter.Boot, ignored []string) string {
 	for _, g := range v.groups {
 		in := v.record.Groups[g.o.Name]
 		if !former.IsZero() && in.Suspect != former {
@@ -79,16 +88,15 @@ func (v *view) advertOf(node string, former arbiter.Boot) string {
 		}
 		involved := in.Holder.Node == node || in.Suspect.Node == node
 		for _, r := range g.routers {
-			h, at, ok := r.fsm.Last()
-			if !ok || v.now >= at+claim.Takeover(v.o.TTL, v.o.Margin) {
-				continue
-			}
-			ago := fmt.Sprintf("was heard from %v %d ms ago", h.From, (v.now - at).Milliseconds())
-			switch name := nameOf(v.o.Nodes, h); {
-			case name == node:
-				return fmt.Sprintf("its advert for %s %s", g.o.Name, ago)
-			case involved && name == h.From.String():
-				return fmt.Sprintf("an advert for %s, which it had, %s: find out who sends them, and stop it", g.o.Name, ago)
+			for _, s := range r.senders {
+				ago := fmt.Sprintf("was heard from %v %d ms ago", s.from, (v.now - s.at).Milliseconds())
+				switch name := nameOf(v.o.Nodes, vrrp.Heard{From: s.from}); {
+				case v.now >= s.at+claim.Takeover(v.o.TTL, v.o.Margin):
+				case name == node:
+					return fmt.Sprintf("its advert for %s %s", g.o.Name, ago)
+				case involved && name == s.from.String() && !slices.Contains(ignored, name):
+					return fmt.Sprintf("an advert for its group %s %s; find out who sends them, and if it is another machine, add --ignore-adverts-from %s", g.o.Name, ago, name)
+				}
 			}
 		}
 	}

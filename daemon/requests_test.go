@@ -226,6 +226,28 @@ func TestConfirm(t *testing.T) {
 			}
 		})
 	})
+	t.Run("ignores a stranger that the operator names, but never the node itself", func(t *testing.T) {
+		story(t, func(t *testing.T, c *cluster) {
+			stuck(c)
+			time.Sleep(takeover)
+			db1, db2 := c.machine["db1"].address, c.machine["db2"].running
+			ignoring := func(addresses string) error {
+				db2.links[0].inbox <- heard{advert, db1.Next().Next()}
+				synctest.Wait()
+				return db2.FenceConfirm(t.Context(), api.ConfirmRequest{Node: "db1", Operator: "ann", Reason: "unplugged", IgnoreAdvertsFrom: addresses})
+			}
+			c.says(ignoring("10.0.0.9"), "add --ignore-adverts-from 10.0.0.3")
+			db2.links[0].inbox <- heard{advert, db1}
+			c.says(ignoring("10.0.0.1,10.0.0.3"), "its advert for db was heard from 10.0.0.1")
+			time.Sleep(takeover)
+			c.machine["db1"].kernel.forget()
+			if err := ignoring("10.0.0.3"); err != nil {
+				t.Fatal(err)
+			}
+			c.await("db2 binds db epoch", 3*takeover)
+			c.want("the record", c.status("db2").Fences[0].Reason, "unplugged (ignoring adverts from 10.0.0.3)")
+		})
+	})
 	t.Run("is refused while its machine answers", func(t *testing.T) {
 		story(t, func(t *testing.T, c *cluster) {
 			stuck(c)

@@ -157,6 +157,7 @@ func newFenceConfirm() *cobra.Command {
 	reason := c.Flags().String("reason", "", "how you know it; without it you are asked")
 	sure := c.Flags().String("yes-i-mean", "", "the node's name again, instead of typing it when asked")
 	former := c.Flags().Bool("former", false, "only its former daemons are dead: the node itself may run")
+	ignored := c.Flags().StringSlice("ignore-adverts-from", nil, "`address` of another machine that sends VRRP adverts for the node's groups")
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		node := args[0]
@@ -175,7 +176,7 @@ func newFenceConfirm() *cobra.Command {
 			return err
 		}
 		operator := operatorName()
-		if err := f.api().FenceConfirm(c.Context(), api.ConfirmRequest{Node: node, Operator: operator, Reason: *reason, Former: *former}); err != nil {
+		if err := f.api().FenceConfirm(c.Context(), api.ConfirmRequest{Node: node, Operator: operator, Reason: *reason, Former: *former, IgnoreAdvertsFrom: strings.Join(*ignored, ",")}); err != nil {
 			return err
 		}
 		if f.json() {
