@@ -124,6 +124,9 @@ func begin(ts *testscript.TestScript, neg bool, args []string) {
 		if running.small[node] { // a disk of its own, in a mount namespace that ends with the daemon
 			command = append(command, "unshare", "-m", "sh", "-c", `mount -t tmpfs -o size=2m tmpfs "$0" && exec "$@"`, state)
 		}
+		if script := ts.Getenv("UNDER"); script != "" { // it limits the daemon, and execs its arguments
+			command = append(command, "env", "-C", ts.MkAbs("."), "sh", script)
+		}
 		command = append(command, "solevip", "run", "-c", ts.MkAbs(args[0]), "--node", node, "--state-dir", state, "--run-dir", run)
 		c := exec.Command("ip", command...)
 		c.Stdout, c.Stderr, c.Env = log, log, append(os.Environ(), "PATH="+ts.Getenv("PATH"))
@@ -183,4 +186,16 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	log, _ := os.ReadFile(ts.MkAbs(args[0] + ".log")) // there is none before it began
 	ts.Fatalf("after 30 s %s does not show %s:\n%s\nits log ends:\n%s", args[0], args[1], out, log[max(0, len(log)-4000):])
+}
+
+// awaitFile waits until a file's text matches: awaitfile PATTERN FILE
+func awaitFile(ts *testscript.TestScript, _ bool, args []string) {
+	want := regexp.MustCompile(args[0])
+	var text []byte
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		if text, _ = os.ReadFile(ts.MkAbs(args[1])); want.Match(text) {
+			return
+		}
+	}
+	ts.Fatalf("after a minute %s does not have %s:\n%s", args[1], want, text)
 }

@@ -21,7 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"solevip": main, "answering": answering, "scrape": scrape, "age": grow, "get": get})
+	testscript.Main(m, map[string]func(){"solevip": main, "answering": answering, "scrape": scrape, "age": grow, "get": get, "crowd": crowd})
 }
 
 // grow has a certificate end so many days from now: age PKI FILE DAYS.
@@ -47,9 +47,11 @@ func TestCommand(t *testing.T) {
 			e.Setenv("USER", "ann")
 			e.Setenv("SUDO_USER", "")
 			e.Setenv("SOLEVIP_NODE", "")
-			return nil
+			packaging, err := filepath.Abs("../../packaging")
+			e.Setenv("PACKAGING", packaging)
+			return err
 		},
-		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"code": wantCode, "waitsocket": waitSocket,
+		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"code": wantCode, "waitsocket": waitSocket, "awaitfile": awaitFile,
 			"isolated": isolated, "begin": begin, "halt": halt, "crash": crash, "in": inside, "small": small, "roomy": roomy, "fill": fill, "ends": ends, "eventually": eventually, "next": next},
 	})
 }
