@@ -19,7 +19,7 @@ func Restored(r Record, groups ...string) Record {
 		n.Watchdog = Watchdog{}
 		nodes[name] = n
 	}
-	out := Record{Index: r.Index, Version: r.Version, Nodes: nodes, Groups: map[string]Group{}, Fences: append([]Fence{}, r.Fences...), Devices: r.Devices}
+	out := Record{Index: r.Index, Version: r.Version, Nodes: nodes, Groups: map[string]Group{}, Fences: append([]Fence{}, r.Fences...), Devices: r.Devices, History: r.History}
 	for _, name := range groups {
 		out.Groups[name] = Group{Epoch: restoreLeap}
 	}

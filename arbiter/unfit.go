@@ -53,3 +53,16 @@ func (n Node) WhyUnfit(group string) string {
 	}
 	return ""
 }
+
+// AllUnfit is [Node.WhyUnfit] for all groups, or nil.
+func (n Node) AllUnfit() map[string]string {
+	if n.Unfit == "" {
+		return nil
+	}
+	why := map[string]string{}
+	for line := range strings.Lines(n.Unfit) {
+		name, reason, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
+		why[name] = reason
+	}
+	return why
+}

@@ -30,6 +30,7 @@ func Run(t *testing.T, world World, open Open) {
 		{"random commands", randomCommands},
 		{"a database's partner takes over", databases},
 		{"fences beyond the history", manyFences},
+		{"findings and history", published},
 		{"many groups at once", manyGroups},
 		{"watch", watches},
 		{"one of many takers wins", takers},

@@ -49,6 +49,14 @@ func (v *view) difference(next arbiter.Record, op string) difference {
 			d.puts[deviceKey(node)] = encode(deviceValue{devices, v.trail(deviceKey(node), op)})
 		}
 	}
+	for node, text := range next.Findings {
+		if key := findingsPrefix + node; text != v.record.Findings[node] {
+			d.puts[key] = encode(textValue{text, v.trail(key, op)})
+		}
+	}
+	if next.History != v.record.History {
+		d.puts[historyKey] = encode(textValue{string(next.History), v.trail(historyKey, op)})
+	}
 	v.fenceDifference(next.Fences, op, &d)
 	return d
 }

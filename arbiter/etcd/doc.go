@@ -27,6 +27,8 @@
 //	group/<name>  {"epoch":7,"holder":{...},"suspect":{...},"protection":"fence",...,"ops":[...]}
 //	shared/<name> {"shared":"...","ops":[...]}: what the node's registration said of its file
 //	device/<name> {"devices":{...},"ops":[...]}: whose power the node's fence devices cut
+//	findings/<name> {"text":"...","ops":[...]}: the node's warnings, for the status on other nodes
+//	history       {"text":"...","ops":[...]}: the latest changes of holder
 //	fence/<n>     {"target":{...},"by":{...},"state":"off",...,"ops":[...]}; n counts up, with leading zeros
 //
 // etcdctl get --prefix /solevip/orders/v1/ shows all of it. What is written by hand, or isn't

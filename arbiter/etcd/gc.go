@@ -81,6 +81,9 @@ func leftovers(v *view, nodes, groups []string, op string) (Leftovers, differenc
 		if !of {
 			name, of = strings.CutPrefix(key, devicePrefix)
 		}
+		if !of {
+			name, of = strings.CutPrefix(key, findingsPrefix)
+		}
 		_, stays := v.record.Nodes[name]
 		if of && !slices.Contains(nodes, name) && (!stays || slices.Contains(d.deletes, nodeKey(name))) {
 			d.deletes = append(d.deletes, key)

@@ -25,6 +25,9 @@ const (
 	maintenanceKey = "maintenance"
 	// devicePrefix and a node: whose power its fence devices cut.
 	devicePrefix = "device/"
+	// findingsPrefix and a node, and historyKey: what the nodes published for people.
+	findingsPrefix = "findings/"
+	historyKey     = "history"
 )
 
 func nodeKey(name string) string  { return nodePrefix + name }
@@ -84,6 +87,10 @@ type (
 	maintenanceValue struct {
 		arbiter.Maintenance
 		Ops []string `json:"ops"`
+	}
+	textValue struct {
+		Text string   `json:"text"`
+		Ops  []string `json:"ops"`
 	}
 	deviceValue struct {
 		Devices map[string]arbiter.Device `json:"devices"`

@@ -23,7 +23,7 @@ type memory struct {
 	Revision int64            `json:"revision"`
 	Base     uint64           `json:"base,omitempty"`
 	Created  map[string]int64 `json:"created"` // the revision that created each node's key
-	Record   arbiter.Record   `json:"record"`  // without fences
+	Record   arbiter.Record   `json:"record"`  // without fences, findings and history
 }
 
 const (
@@ -45,7 +45,7 @@ func memoryOf(v *view, o *Options) memory {
 		Format: memoryFormat, Ledger: v.meta.ID, Cluster: o.Cluster, Prefix: o.Prefix, Revision: v.rev, Base: v.meta.Base,
 		Created: map[string]int64{}, Record: v.record,
 	}
-	m.Record.Fences = nil
+	m.Record.Fences, m.Record.Findings, m.Record.History = nil, nil, ""
 	for key, s := range v.keys {
 		if name, isNode := strings.CutPrefix(key, nodePrefix); isNode {
 			m.Created[name] = s.created

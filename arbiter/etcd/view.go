@@ -82,7 +82,7 @@ func (v *view) merge(changes []change, rev int64) (*view, error) {
 	}
 	r := &next.record
 	r.Nodes, r.Groups, r.Fences = maps.Clone(r.Nodes), maps.Clone(r.Groups), slices.Clone(r.Fences)
-	r.Devices = maps.Clone(r.Devices)
+	r.Devices, r.Findings = maps.Clone(r.Devices), maps.Clone(r.Findings)
 	for _, c := range changes {
 		var err error
 		if c.deleted {
@@ -162,6 +162,21 @@ func (v *view) put(key string, kv *mvccpb.KeyValue) error {
 			r.Devices = map[string]map[string]arbiter.Device{}
 		}
 		r.Devices[key[len(devicePrefix):]], s.ops = d.Devices, d.Ops
+	case strings.HasPrefix(key, findingsPrefix):
+		var t textValue
+		if err := decode(kv.Value, &t); err != nil {
+			return err
+		}
+		if r.Findings == nil {
+			r.Findings = map[string]string{}
+		}
+		r.Findings[key[len(findingsPrefix):]], s.ops = t.Text, t.Ops
+	case key == historyKey:
+		var t textValue
+		if err := decode(kv.Value, &t); err != nil {
+			return err
+		}
+		r.History, s.ops = arbiter.History(t.Text), t.Ops
 	default:
 		return fmt.Errorf("not part of the ledger's layout, schema %d", schema)
 	}
@@ -212,6 +227,10 @@ func (v *view) remove(key string) error {
 		delete(v.record.Groups, key[len(groupPrefix):])
 	case key == maintenanceKey:
 		v.record.Maintenance = arbiter.Maintenance{}
+	case key == historyKey:
+		v.record.History = ""
+	case strings.HasPrefix(key, findingsPrefix):
+		delete(v.record.Findings, key[len(findingsPrefix):])
 	case strings.HasPrefix(key, devicePrefix):
 		delete(v.record.Devices, key[len(devicePrefix):])
 	case strings.HasPrefix(key, fencePrefix):
