@@ -67,6 +67,9 @@ func (f Fence) Cause() string {
 	return strings.Join(slices.Compact(out), "; ")
 }
 
+// Cause is why a check of a device failed, in a few words.
+func (p FencePath) Cause() string { return p.Device + ": " + cause(p.Error) }
+
 // Brief is a text of the status, with a few words instead of all that fence devices said.
 func (s Status) Brief(text string) string {
 	for _, f := range s.Fences {
@@ -77,7 +80,7 @@ func (s Status) Brief(text string) string {
 	for _, n := range s.Nodes {
 		for _, p := range n.FencePaths {
 			if p.Error != "" {
-				text = strings.ReplaceAll(text, fmt.Sprintf("%s: %s (power %s)", p.Device, p.Error, p.Power), p.Device+": "+cause(p.Error))
+				text = strings.ReplaceAll(text, fmt.Sprintf("%s: %s (power %s)", p.Device, p.Error, p.Power), p.Cause())
 			}
 		}
 	}

@@ -31,6 +31,8 @@ type FenceOffRequest struct {
 	Force bool `json:"force,omitempty"`
 	// ThenOn says that the machine is to get its power back once it is proved off, and that is on record.
 	ThenOn bool `json:"then_on,omitempty"`
+	// DryRun only checks whether the order would be accepted. The answer then has no outcome.
+	DryRun bool `json:"dry_run,omitempty"`
 }
 
 // FenceOffAnswer is what came of it.

@@ -22,6 +22,8 @@ type Status struct {
 	Groups        []Group       `json:"groups"`
 	Fences        []Fence       `json:"fences"`           // newest first
 	Served        []Served      `json:"served,omitempty"` // other clusters whose ledger these nodes keep
+	// History lists the latest changes of holder, newest first.
+	History []Change `json:"history,omitempty"`
 	// Upgrade says which version of the ledger is in force, while the nodes are upgraded; null when
 	// nothing waits.
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
@@ -79,6 +81,10 @@ type Machine struct {
 	// Watchdog is what the ledger knows of its hardware watchdog; null when it has none, or another
 	// node's is not armed.
 	Watchdog *Watchdog `json:"watchdog,omitempty"`
+	// Findings are what another node reports of itself, and Unfit is why it can't take groups, by
+	// group. Both are left out while it is silent.
+	Findings *Findings         `json:"findings,omitempty"`
+	Unfit    map[string]string `json:"unfit,omitempty"`
 }
 
 // Watchdog is a device that resets its node unless it is fed.
@@ -244,6 +250,8 @@ type ConfirmRequest struct {
 	Former bool `json:"former,omitempty"`
 	// IgnoreAdvertsFrom lists other machines' addresses, with commas: their adverts prove nothing.
 	IgnoreAdvertsFrom string `json:"ignore_adverts_from,omitempty"`
+	// DryRun only checks whether it would be accepted.
+	DryRun bool `json:"dry_run,omitempty"`
 }
 
 // The changes of a cluster.

@@ -53,7 +53,7 @@ func (n Machine) State() string {
 func (n Machine) registration() string {
 	switch {
 	case n.Fenced:
-		return "this boot is dead"
+		return "fenced, off"
 	case n.Standby != "":
 		return "on standby"
 	case n.Barred:

@@ -62,6 +62,18 @@ func (c *client) agree(ctx context.Context, command arbiter.Command) error {
 	return err
 }
 
+// try returns the error that an operator would get for a command, without proposing it.
+func (c *client) try(ctx context.Context, command arbiter.Command) error {
+	r, err := c.readNow(ctx)
+	if err != nil {
+		return disagreement(fmt.Errorf("%w: %w", arbiter.ErrNotProposed, err))
+	}
+	if _, err := arbiter.Apply(r, command); err != nil {
+		return disagreement(err)
+	}
+	return nil
+}
+
 // readNow reads the ledger afresh.
 func (c *client) readNow(ctx context.Context) (arbiter.Record, error) {
 	ctx, done := c.within(ctx, c.ttl)

@@ -36,10 +36,11 @@ func (d *Daemon) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error
 	if d.o.Reachable != nil && !t.back && d.o.Reachable(ctx, req.Node) {
 		return alive(req.Node, "its machine answers at the cluster port")
 	}
-	err = d.client.agree(ctx, arbiter.Attest{
-		Node: d.o.Node, Target: t.boot, Seen: t.beat, Operator: req.Operator, Reason: req.Reason,
-	})
-	if err != nil {
+	attest := arbiter.Attest{Node: d.o.Node, Target: t.boot, Seen: t.beat, Operator: req.Operator, Reason: req.Reason}
+	if req.DryRun {
+		return d.client.try(ctx, attest)
+	}
+	if err := d.client.agree(ctx, attest); err != nil {
 		return disagreement(err)
 	}
 	d.log.Warn("an operator attested that a boot is dead", "target", req.Node, "boot", t.boot.String(), "operator", req.Operator, "reason", req.Reason)
@@ -130,8 +131,11 @@ func (c *client) confirmFormer(ctx context.Context, self string, req api.Confirm
 		return &api.Error{What: fmt.Sprintf("no group waits for a former daemon of %s", req.Node), Hint: "see solevip status; if the machine itself is dead: solevip fence confirm " + req.Node}
 	}
 	for _, b := range suspects {
-		err := c.agree(ctx, arbiter.Attest{Node: self, Target: b, Operator: req.Operator, Reason: req.Reason})
-		if err != nil {
+		attest := arbiter.Attest{Node: self, Target: b, Operator: req.Operator, Reason: req.Reason}
+		if req.DryRun {
+			return c.try(ctx, attest)
+		}
+		if err := c.agree(ctx, attest); err != nil {
 			return disagreement(err)
 		}
 		c.log.Warn("an operator attested that a former daemon is dead", "target", req.Node, "boot", b.String(), "operator", req.Operator, "reason", req.Reason)

@@ -40,6 +40,7 @@ type Daemon struct {
 	certificates []api.Certificate
 	notices      *notices // nil: nobody is notified
 	watchers     watchers
+	publisher    publisher
 }
 
 // New is a daemon that has done nothing yet.
@@ -64,6 +65,7 @@ func New(o Options) (*Daemon, error) {
 		paths:      paths{},
 		watchers:   watchers{},
 		otherFiles: fileCheck{o.Shared, map[string]compared{}},
+		publisher:  publisher{down: map[string]groupSet{}},
 		notices:    newNotices(o),
 		workers:    newWorkers(o),
 		session:    newSession(o),

@@ -45,6 +45,7 @@ func (d *Daemon) loop(ctx context.Context) {
 			d.kernel.begin()
 		}
 		d.reportReady()
+		d.publish(now)
 		if d.mayLeave(now) || d.stopping && (d.idle() && d.watchdog.idle() || now >= d.stopBy) {
 			return
 		}

@@ -27,6 +27,12 @@ func (d *Daemon) FenceOff(ctx context.Context, req api.FenceOffRequest) (api.Fen
 			What: fmt.Sprintf("%s could not be switched on again: %v", req.Node, plan.CanRevive()),
 			Hint: "cut it with solevip fence off " + req.Node + ", and switch it on yourself",
 		}
+	case req.DryRun:
+		order, err := decide(ctx, d, func(v *view) (arbiter.Order, error) { return v.order(req, d.orders) })
+		if err == nil {
+			err = d.client.try(ctx, order)
+		}
+		return api.FenceOffAnswer{Node: req.Node}, err
 	}
 	done := make(chan carried, 1)
 	begun := d.post(func(now time.Duration) { // tasks start in the loop

@@ -27,9 +27,8 @@ func (d *Daemon) status(now time.Duration) api.Status {
 		Warnings: slices.Clone(d.o.Warnings), Certificates: d.certificates,
 	}
 	s.Configuration.InForce = d.ready
-	if refused := d.o.File.Refused; len(refused) > 0 {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("%s is not in force as it is now, but as it was before: %s; correct it, then: solevip reload", d.o.File.File, refused[0]))
-	}
+	s.History = d.publisher.changesOf(d.record.History)
+	s.Warnings = append(s.Warnings, v.refusedFile()...)
 	if d.o.Ledger != nil {
 		l := d.o.Ledger.Status()
 		s.Leader, s.Quorum = l.Leader, l.Quorum
@@ -54,14 +53,8 @@ func (d *Daemon) status(now time.Duration) api.Status {
 		s.Groups = append(s.Groups, v.groupStatus(g, s.Quorum))
 	}
 	s.Warnings = append(s.Warnings, s.Dangers()...)
-	if d.watchdog != nil {
-		s.Warnings = append(s.Warnings, d.watchdog.warnings(d.o.Node, d.groups)...)
-	}
-	s.Warnings = slices.Concat(s.Warnings, v.unidentified(), v.barred(), v.standby(), v.unrecorded(), v.unreturned(), v.unheard(), v.mismatches(), v.rivals(), v.outOfReach(),
-		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record))
-	if d.o.Troubles != nil {
-		s.Warnings = append(s.Warnings, d.o.Troubles()...)
-	}
+	s.Warnings = slices.Concat(s.Warnings, v.unidentified(), v.barred(), v.standby(), v.unrecorded(), v.unreturned(),
+		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record), v.localWarnings())
 	for _, n := range d.o.Nodes {
 		s.Nodes = append(s.Nodes, v.machineStatus(n))
 	}
@@ -69,6 +62,27 @@ func (d *Daemon) status(now time.Duration) api.Status {
 		s.Fences = append(s.Fences, fenceStatus(f))
 	}
 	return s
+}
+
+// refusedFile warns that the last reload failed.
+func (v *view) refusedFile() []string {
+	if refused := v.o.File.Refused; len(refused) > 0 {
+		return []string{fmt.Sprintf("%s is not in force as it is now, but as it was before: %s; correct it, then: solevip reload", v.o.File.File, refused[0])}
+	}
+	return nil
+}
+
+// localWarnings are about this node's own machine and network. It publishes them for the others.
+func (v *view) localWarnings() []string {
+	var out []string
+	if v.watchdog != nil {
+		out = v.watchdog.warnings(v.o.Node, v.groups)
+	}
+	out = slices.Concat(out, v.unheard(), v.mismatches(), v.rivals(), v.outOfReach())
+	if v.o.Troubles != nil {
+		out = append(out, v.o.Troubles()...)
+	}
+	return out
 }
 
 // barred names the nodes that wait for an operator's word.
@@ -119,6 +133,9 @@ func (v *view) machineStatus(n Node) api.Machine {
 		m.Barred, m.Standby = p.Node.Barred, v.record.Nodes[n.Name].Standby
 		m.Silent = v.now >= v.silentAt(n.Name)
 		m.Boot = p.Node.Boot.Kernel + "/" + p.Node.Boot.Incarnation
+		if n.Name != v.o.Node && !m.Silent && !m.Fenced {
+			m.Findings, m.Unfit = decodeFindings(v.record.Findings[n.Name]), p.Node.AllUnfit()
+		}
 	}
 	return m
 }

@@ -29,13 +29,14 @@ var (
 	nodeInfo  = desc("solevip_node_info", "Who this is; always 1.", "node")
 	quorum    = desc("solevip_ledger_quorum", "1 while this node can have something agreed. Not shown without a ledger.")
 	leader    = desc("solevip_ledger_leader", "1 for the node that leads the ledger, as this node sees it.", "leader")
-	warnings  = desc("solevip_warnings", "Warnings that solevip status shows here.")
+	warnings  = desc("solevip_warnings", "Warnings of this node, as in solevip status -o json.")
 	pause     = desc("solevip_maintenance_remaining_seconds", "How long nobody is fenced automatically; 0 without a maintenance.")
 	certEnds  = desc("solevip_certificate_expiration_timestamp_seconds", "When this node's certificate of a section of the file ends, or its authority's, if that is before.", "section")
 
 	nodeBeat   = desc("solevip_node_beat_age_seconds", "Time since this node saw a node's beat change; +Inf when it never did. Not shown without a ledger.", "node")
 	nodeFenced = desc("solevip_node_fenced", "1 when the node's present boot was proved or attested dead.", "node")
 	nodeBarred = desc("solevip_node_barred", "1 when the node came back after a fence and waits to be unfenced.", "node")
+	nodeIdle   = desc("solevip_node_standby", "1 while an operator has put the node on standby.", "node")
 	nodePath   = desc("solevip_node_fence_path_ok", "1 when some level of the node's fence devices would work, by this node's last check.", "node")
 	nodeDog    = desc("solevip_node_watchdog_armed", "1 when the node's hardware watchdog is armed and its reset would be evidence. Not shown for a node without one.", "node")
 	deviceOK   = desc("solevip_fence_device_ok", "1 when the device answered this node's last check as it should.", "node", "level", "device")
@@ -148,6 +149,7 @@ func (g gauges) machine(n api.Machine, ledger bool) {
 		g.value(nodeBeat, age, n.Name)
 		g.truth(nodeFenced, n.Fenced, n.Name)
 		g.truth(nodeBarred, n.Barred, n.Name)
+		g.truth(nodeIdle, n.Standby != "", n.Name)
 		if n.Watchdog != nil {
 			g.truth(nodeDog, n.Watchdog.Evidence, n.Name)
 		}

@@ -13,21 +13,30 @@ type change struct {
 	At     moment
 	Groups []string
 	Text   string
-	Times  int
+	Times  int // how many groups, or how often
 }
 
 // Who names the groups.
-func (c change) Who() string { return listed(c.Groups) }
+func (c change) Who() string { return listedOf(c.Groups, c.Times) }
 
 // recent is how many changes are shown.
 const recent = 10
 
-// changes are the newest that the ledger remembers: the last of each group, and the fences. What happened to several groups together, or
-// over and over, is one.
+// changes are the latest moves, fences, and nodes that fell silent. What happened to several groups
+// together, or over and over, is one change.
 func changes(s api.Status, now time.Time) []change {
 	var all []change
+	for _, c := range s.History {
+		all = append(all, change{newMoment(c.At, now), slices.Clone(c.Groups), c.Text(), c.Count})
+	}
+	for _, n := range s.Nodes {
+		if n.Silent && s.Quorum { // without a quorum all nodes seem silent
+			age := time.Duration(n.BeatAgeMS) * time.Millisecond
+			all = append(all, change{moment{now.Add(-age).UTC(), span(age), now.UTC()}, nil, n.Name + " fell silent", 1})
+		}
+	}
 	for _, g := range s.Groups {
-		if at := newMoment(g.Since, now); !at.IsZero() {
+		if at := newMoment(g.Since, now); !at.IsZero() && !inHistory(s, g) {
 			all = append(all, change{at, []string{g.Name}, passed(g), 1})
 		}
 	}
@@ -38,7 +47,7 @@ func changes(s api.Status, now time.Time) []change {
 	var out []change
 	for _, c := range all {
 		last := len(out) - 1
-		if last < 0 || out[last].Text != c.Text {
+		if last < 0 || out[last].Text != c.Text || len(c.Groups) > 0 && slices.Contains(out[last].Groups, c.Groups[0]) {
 			out = append(out, c)
 			continue
 		}
@@ -46,6 +55,15 @@ func changes(s api.Status, now time.Time) []change {
 		out[last].Times += c.Times
 	}
 	return out[:min(len(out), recent)]
+}
+
+// inHistory reports whether the history has the move by which a group came to its holder. A change
+// of several groups has the epoch of only one, and may not name all.
+func inHistory(s api.Status, g api.Group) bool {
+	return g.Suspect == "" && slices.ContainsFunc(s.History, func(c api.Change) bool {
+		named := slices.Contains(c.Groups, g.Name) || c.Count > len(c.Groups)
+		return named && c.To == g.Holder && (c.Epoch == g.Epoch || c.Count > 1)
+	})
 }
 
 // passed is how a group came to be where it is.

@@ -27,7 +27,7 @@ func newGroup(s api.Status, g api.Group, now time.Time) group {
 	}
 	switch {
 	case g.Unknown():
-		x.mark, x.Who, x.Why = unknown, "not known here", s.Node+" hears no adverts of it; the members know"
+		x.mark, x.Who, x.Why = unknown, "not known here", s.Node+" receives no adverts for it; ask a member"
 	case g.Protection != "vrrp" && !s.Quorum:
 		x.mark, x.Why, x.Since = unknown, fmt.Sprintf("when %s last had a quorum", s.Node), moment{}
 	case g.Held:
@@ -52,7 +52,7 @@ func whyNot(s api.Status, g api.Group) string {
 	case g.Suspect != "" && g.Blocked != "":
 		return may + ", and could not be fenced"
 	case g.Suspect != "" && g.Holder != "":
-		return fmt.Sprintf("%s; %s sees to that, then takes it", may, g.Holder)
+		return fmt.Sprintf("%s; %s takes it once that is ruled out", may, g.Holder)
 	case g.Suspect != "":
 		return may
 	case g.Holder == s.Node:
@@ -60,7 +60,7 @@ func whyNot(s api.Status, g api.Group) string {
 	case g.Holder != "":
 		return g.Holder + " has claimed it, and its addresses are not up"
 	case g.Role == "arbiter": // the rule that matched is a member's
-		return "no member has taken it; their own status says why"
+		return "no member has taken it; solevip status on a member says why"
 	}
 	return g.Reason
 }
@@ -71,7 +71,7 @@ func besides(s api.Status, g api.Group) string {
 	case g.Next != "" && g.Next != g.Holder:
 		return "it is moving to " + g.Next
 	case g.Role == "fault":
-		return fmt.Sprintf("%s could not take it over: %s", s.Node, brief(g.Reason))
+		return fmt.Sprintf("%s can't take it over: %s", s.Node, brief(g.Reason))
 	}
 	return ""
 }
@@ -123,7 +123,7 @@ func held(groups []group) answer {
 	}
 	switch all := len(groups); {
 	case all == 0:
-		return answer{mark: none, Text: "No groups here", More: "This cluster keeps the ledger of others."}
+		return answer{mark: none, Text: "No groups here", More: "This cluster keeps the ledgers of other clusters."}
 	case len(of[no]) == all && all > 1:
 		return answer{mark: no, Text: fmt.Sprintf("None of the %d groups is held", all)}
 	case len(of[no]) > 0:

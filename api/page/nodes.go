@@ -27,9 +27,9 @@ func quorum(s api.Status) answer {
 	case !s.Protected():
 		return answer{mark: none, Text: "No quorum is needed", More: "VRRP alone decides: no group has a lease."}
 	case !s.Quorum:
-		return answer{mark: no, Text: "No quorum here", More: fmt.Sprintf("%s can have nothing agreed: it claims nothing, and what it holds ends at its deadline.", s.Node)}
+		return answer{mark: no, Text: "No quorum here", More: fmt.Sprintf("%s can't reach a majority. It takes no group, and drops its addresses when their lease ends.", s.Node)}
 	}
-	a := answer{mark: yes, Text: "There is a quorum", More: fmt.Sprintf("%d of %d nodes beat", len(heard), len(s.Nodes))}
+	a := answer{mark: yes, Text: "There is a quorum", More: fmt.Sprintf("%d of %d nodes respond", len(heard), len(s.Nodes))}
 	if len(silent) > 0 {
 		a.More += fmt.Sprintf("; %s %s not", listed(silent), plural(len(silent), "does", "do"))
 	}
@@ -40,53 +40,87 @@ func quorum(s api.Status) answer {
 	return a
 }
 
-// target is a node and whether it can be fenced from here.
+// target is a member and whether it can be fenced.
 type target struct {
 	api.Machine
 	mark
-	Failed bool // the last fence did, and somebody waits for it
+	Failed bool   // the last fence did, and a group waits for it
+	Cause  string // of that failure
+	// Works and Broken name the other nodes whose last check of its devices succeeded, or failed.
+	Works, Broken string
 }
 
-// fencing answers the third question, as far as this node can: each member asks the devices of the others.
-func fencing(s api.Status) (answer, []target) {
-	var targets []target
-	of := map[mark][]string{}
-	arbiter := false
+// needsFence reports whether any group is protected by fencing.
+func needsFence(s api.Status) bool {
+	return slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Protection == "fence" })
+}
+
+// targets are the members. A node doesn't check its own devices, and an arbiter checks none, so
+// those are left out unless another node has published a check.
+func targets(s api.Status, arbiter bool) []target {
+	var out []target
 	for _, n := range s.Nodes {
-		switch {
-		case n.Name == s.Node:
-			arbiter = n.Role == "arbiter"
-		case n.Role == "member":
-			t := target{Machine: n, mark: reach(n)}
-			if len(blocked(s, n.Name)) > 0 {
-				t.mark, t.Failed = no, true
-			}
-			of[t.mark] = append(of[t.mark], n.Name)
-			targets = append(targets, t)
+		t := target{Machine: n, mark: reach(s, n), Works: listed(checkedBy(s, n.Name, true)), Broken: listed(checkedBy(s, n.Name, false))}
+		if n.Role != "member" || t.mark == unknown && (arbiter || n.Name == s.Node) {
+			continue
 		}
+		if t.Failed = len(blocked(s, n.Name)) > 0; t.Failed {
+			last, _ := s.LastFailed(n.Name)
+			t.Cause = brief(last.Cause())
+		}
+		out = append(out, t)
+	}
+	return out
+}
+
+// fencing answers the third question.
+func fencing(s api.Status) (answer, []target) {
+	arbiter := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool { return n.Name == s.Node && n.Role == "arbiter" })
+	all := targets(s, arbiter)
+	of := map[mark][]string{}
+	for _, t := range all {
+		of[t.mark] = append(of[t.mark], t.Name)
 	}
 	switch {
-	case len(targets) == 0 || !slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Protection == "fence" }):
-		return answer{mark: none, Text: "Nobody needs to be fenced", More: "No group here has protection: fence."}, nil
-	case arbiter:
-		return answer{mark: none, Text: "The members know who can be fenced", More: s.Node + " only votes, and asks no fence device."}, nil
+	case !needsFence(s):
+		return answer{mark: none, Text: "Fencing is not used", More: "No group here has protection: fence."}, nil
+	case len(all) == 0 && arbiter:
+		return answer{mark: none, Text: "Ask a member whether fencing works", More: s.Node + " only votes, and no member has reported a check."}, nil
+	case len(all) == 0:
+		return answer{mark: none, Text: "There is no other member to fence"}, nil
 	case s.Maintenance != nil:
 		left := span(time.Duration(s.Maintenance.LeftMS) * time.Millisecond)
-		return answer{mark: todo, Text: "Nobody is fenced for another " + left, More: "That is a maintenance. A crash is an outage meanwhile."}, targets
+		return answer{mark: todo, Text: "Fencing is paused for another " + left, More: "Maintenance is on. If a holder crashes now, its groups stay down."}, all
 	case len(of[no]) > 0:
-		return answer{mark: no, Text: listed(of[no]) + " can't be fenced"}, targets
+		return answer{mark: no, Text: listed(of[no]) + " can't be fenced"}, all
 	case len(of[unknown]) > 0:
-		return answer{mark: unknown, Text: "Not known yet whether " + listed(of[unknown]) + " can be fenced"}, targets
+		return answer{mark: unknown, Text: "Not known yet whether " + listed(of[unknown]) + " can be fenced"}, all
 	}
-	return answer{mark: yes, Text: listed(of[yes]) + " can be fenced", More: "Whether " + s.Node + " can be, the other members know."}, targets
+	a := answer{mark: yes, Text: listed(of[yes]) + " can be fenced"}
+	if !arbiter && !slices.Contains(of[yes], s.Node) {
+		a.More = "No running member has reported whether it can fence " + s.Node + "."
+	}
+	return a, all
+}
+
+// FencePath reports whether a node's fence devices work, by the checks of all nodes and by the last
+// fence. One failure outweighs all successes. It is nil when nothing is known.
+func FencePath(s api.Status, n api.Machine) *bool {
+	switch {
+	case len(blocked(s, n.Name)) > 0 || len(checkedBy(s, n.Name, false)) > 0:
+		return new(false)
+	case n.FencePathOK == nil && len(checkedBy(s, n.Name, true)) > 0:
+		return new(true)
+	}
+	return n.FencePathOK
 }
 
 // reach is whether some level of a node's devices would work, or else its watchdog.
-func reach(n api.Machine) mark {
-	switch {
-	case n.FencePathOK != nil && !*n.FencePathOK:
+func reach(s api.Status, n api.Machine) mark {
+	switch ok := FencePath(s, n); {
+	case ok != nil && !*ok:
 		return no
-	case n.FencePathOK != nil || n.Watchdog != nil && n.Watchdog.Evidence:
+	case ok != nil || n.Watchdog != nil && n.Watchdog.Evidence:
 		return yes
 	}
 	return unknown

@@ -99,7 +99,16 @@ func states() map[string]api.Status {
 		Node: "arb1", Cluster: "arbiters", Quorum: true, Leader: "arb2", Nodes: []api.Machine{{Name: "arb1", Role: "arbiter", BeatAgeMS: 10}, {Name: "arb2", Role: "arbiter", BeatAgeMS: 20}},
 		Served: []api.Served{{Cluster: "shop", Nodes: []api.ServedNode{{Name: "s1", BeatAgeMS: 400, Holds: []string{"web", "db"}}, {Name: "s2", BeatAgeMS: -1}}}},
 	}
-	return map[string]api.Status{"healthy": orders(), "claimed": claimed, "blocked": crashed(), "spared": spared, "cut-off": cutOff, "busy": day, "many": many, "voter": voter, "arbiters": arbiters}
+	whole := orders() // as the arbiter sees it, by what the members have published
+	whole.Node, whole.Warnings = "arb", []string{"cluster.insecure is on"}
+	whole.Nodes[0] = api.Machine{Name: "db1", Role: "member", Findings: &api.Findings{CanFence: map[string]bool{"db2": false}, Warnings: []string{"cluster.insecure is on", "mail can't be sent"}}}
+	whole.Nodes[1].Findings = &api.Findings{CanFence: map[string]bool{"db1": true}, Warnings: []string{"mail can't be sent"}, MoreWarnings: 2}
+	whole.Nodes[1].Unfit = map[string]string{"mysql": "check disk: full"}
+	whole.History = []api.Change{
+		{At: ago(50 * time.Hour), Groups: []string{"mysql"}, Count: 1, Epoch: 7, From: "db2", To: "db1", Why: "switchover to db1", DownMS: 12},
+		{At: ago(99 * time.Hour), Groups: []string{"a", "b"}, Count: 900, From: "db1", To: "db2", Why: "db1 stopped responding", DownMS: 4200},
+	}
+	return map[string]api.Status{"whole": whole, "healthy": orders(), "claimed": claimed, "blocked": crashed(), "spared": spared, "cut-off": cutOff, "busy": day, "many": many, "voter": voter, "arbiters": arbiters}
 }
 
 // truth is the part of the page that a status decides.

@@ -11,7 +11,8 @@ import (
 // task is something for a human, with the command to type, if one does it.
 type task struct{ Text, Command string }
 
-// tasks are what somebody must do, worst first: for the nodes in trouble, then what else the node that was asked warns of.
+// tasks are what somebody must do, worst first: for the nodes in trouble, then what else the node that was asked warns of,
+// then what the others do.
 func tasks(s api.Status) []task {
 	out, told := fences(s)
 	if s.Quorum {
@@ -24,7 +25,7 @@ func tasks(s api.Status) []task {
 			out = append(out, split(s, s.Brief(text)))
 		}
 	}
-	return out
+	return append(out, peerTasks(s)...)
 }
 
 // fences are for the nodes that can't be fenced, whether somebody waits for that or not yet; and the commands at the end of the warnings
@@ -39,17 +40,26 @@ func fences(s api.Status) (out []task, told []string) {
 			if f, failed := s.LastFailed(n.Name); failed && f.Detail != "" {
 				why = " (" + brief(f.Cause()) + ")"
 			}
-			text := fmt.Sprintf("%s can't be proved off%s, so nobody may take %s. Mend its fence device, or boot it; or see for yourself that it has no power, then:", n.Name, why, listed(waiting))
+			text := fmt.Sprintf("%s can't be proved off%s, so no node may take %s. Repair its fence device, or boot it. Or make sure that it has no power, then:", n.Name, why, listed(waiting))
 			out = append(out, task{text, confirm + ` --reason "WHAT YOU SAW"`})
-		case reach(n) == no:
-			text := fmt.Sprintf("%s could not take over from %s, because it can't fence it. Mend the fence device, then:", s.Node, n.Name)
-			out = append(out, task{text, test})
+		case n.FencePathOK != nil && !*n.FencePathOK:
+			out = append(out, cannotFence(s.Node, n.Name, n.FencePaths...))
 		default:
 			continue
 		}
 		told = append(told, confirm, test)
 	}
 	return out, told
+}
+
+// cannotFence is the task for a member whose check of another's fence devices failed.
+func cannotFence(node, target string, paths ...api.FencePath) task {
+	why := ""
+	if i := slices.IndexFunc(paths, func(p api.FencePath) bool { return p.Error != "" }); i >= 0 {
+		why = " (" + paths[i].Cause() + ")"
+	}
+	text := fmt.Sprintf("%s can't fence %s%s, so it can't take over if %[2]s fails. Repair the fence device, then run on %[1]s:", node, target, why)
+	return task{text, "solevip fence test " + target}
 }
 
 // blocked are the groups that nobody may take, because a node could not be proved harmless.
@@ -70,7 +80,7 @@ func spared(s api.Status, g api.Group) bool {
 	return g.Blocked != "" && (runs || strings.Contains(g.Blocked, "begun anew"))
 }
 
-// returns are for the nodes that are missing, and that nobody is at.
+// returns are for the nodes that are missing, unless they are being fenced.
 func returns(s api.Status) []task {
 	if !s.Protected() { // nobody beats
 		return nil
@@ -78,7 +88,7 @@ func returns(s api.Status) []task {
 	var fenced, silent []string
 	for _, n := range s.Nodes {
 		switch {
-		case n.Name == s.Node || n.BeatAgeMS >= 0 && !n.Silent:
+		case n.Name == s.Node || n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced:
 		case s.Quorum && (fencerOf(s, n.Name) != "" || len(blocked(s, n.Name)) > 0):
 		case n.Fenced:
 			fenced = append(fenced, n.Name)
@@ -88,7 +98,7 @@ func returns(s api.Status) []task {
 	}
 	var out []task
 	if len(silent) > 0 {
-		out = append(out, task{listed(silent) + plural(len(silent), " is", " are") + " silent. See that the machine runs and is reached, and start the daemon there:", "systemctl start solevip"})
+		out = append(out, task{listed(silent) + plural(len(silent), " is", " are") + " silent. Check that the machine is up and reachable, then start the daemon there:", "systemctl start solevip"})
 	}
 	if len(fenced) > 0 {
 		out = append(out, task{Text: listed(fenced) + plural(len(fenced), " was", " were") + " fenced. Find out why, then switch the machine on."})
@@ -101,7 +111,7 @@ func returns(s api.Status) []task {
 func split(s api.Status, text string) task {
 	commands := []string{"solevip maintenance off"}
 	for _, n := range s.Nodes {
-		commands = append(commands, "solevip fence test "+n.Name, "solevip fence unfence "+n.Name, "solevip fence confirm "+n.Name+" --former")
+		commands = append(commands, "solevip fence test "+n.Name, "solevip fence unfence "+n.Name, "solevip node online "+n.Name, "solevip fence confirm "+n.Name+" --former")
 	}
 	for _, c := range commands {
 		if before, ends := strings.CutSuffix(text, ": "+c); ends {

@@ -44,6 +44,7 @@ type view struct {
 	Tasks   []task
 	Changes []change
 	Checks  []check
+	Unfit   []string
 
 	Databases []database
 }
@@ -56,6 +57,7 @@ func newView(s api.Status, now time.Time) view {
 	}
 	slices.SortStableFunc(groups, func(a, b group) int { return rank(a.mark) - rank(b.mark) })
 	v.Held, v.Bundles = held(groups), bundles(groups)
+	v.Unfit = unfit(s)
 	v.Fencing, v.Targets = fencing(s)
 	switch len(v.Tasks) {
 	case 0:

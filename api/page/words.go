@@ -7,11 +7,15 @@ import (
 )
 
 // listed names a few things, and counts the rest.
-func listed(names []string) string {
+func listed(names []string) string { return listedOf(names, len(names)) }
+
+// listedOf is listed where only some of the names are known.
+func listedOf(names []string, count int) string {
 	const most = 3
 	rest := ""
-	if len(names) > most+1 {
-		names, rest = names[:most], fmt.Sprintf("%d more", len(names)-most)
+	if count > min(len(names), most+1) {
+		names = names[:min(len(names), most)]
+		rest = fmt.Sprintf("%d more", count-len(names))
 	} else if len(names) > 1 {
 		names, rest = names[:len(names)-1], names[len(names)-1]
 	}

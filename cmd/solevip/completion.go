@@ -31,13 +31,13 @@ func complete(c *cobra.Command) {
 	}
 }
 
-// names are those of the daemon's groups or nodes; none without a daemon.
+// names are those of the daemon's groups, nodes or members; none without a daemon.
 func names(c *cobra.Command, what string) []string {
 	runDir := defaultRunDir
 	if f := c.Flags().Lookup("run-dir"); f != nil {
 		runDir = f.Value.String()
 	}
-	if what != "GROUP" && what != "NODE" {
+	if what != "GROUP" && what != "NODE" && what != "MEMBER" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), completionTime)
@@ -54,7 +54,9 @@ func names(c *cobra.Command, what string) []string {
 		return out
 	}
 	for _, n := range s.Nodes {
-		out = append(out, n.Name)
+		if what == "NODE" || n.Role == "member" {
+			out = append(out, n.Name)
+		}
 	}
 	return out
 }

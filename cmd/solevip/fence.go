@@ -94,6 +94,7 @@ func newFenceTest() *cobra.Command {
 	}
 	shoot := c.Flags().Bool("shoot", false, "then cut its power for real, after you typed its name, and give it back")
 	sure := c.Flags().String("yes-i-mean", "", "with --shoot: the node's name again, instead of typing it when asked")
+	dry := c.Flags().Bool("dry-run", false, "with --shoot: test the devices, but only check whether the power cut would be accepted")
 	replaced := c.Flags().Bool("replaced", false, "the machine or its device is another one now: record what the devices say")
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -116,7 +117,7 @@ func newFenceTest() *cobra.Command {
 		if err != nil || !*shoot {
 			return err
 		}
-		return shootNode(c, f, api.FenceOffRequest{Node: args[0], Reason: "fence test --shoot", ThenOn: true}, *sure)
+		return shootNode(c, f, api.FenceOffRequest{Node: args[0], Reason: "fence test --shoot", ThenOn: true, DryRun: *dry}, *sure)
 	}
 	return c
 }
@@ -156,6 +157,7 @@ func newFenceConfirm() *cobra.Command {
 	c := &cobra.Command{Use: "confirm NODE", Short: "give your word that a node is dead", Long: confirmUsage, Args: exactly("NODE")}
 	reason := c.Flags().String("reason", "", "how you know it; without it you are asked")
 	sure := c.Flags().String("yes-i-mean", "", "the node's name again, instead of typing it when asked")
+	dry := c.Flags().Bool("dry-run", false, "only check whether the confirmation would be accepted")
 	former := c.Flags().Bool("former", false, "only its former daemons are dead: the node itself may run")
 	ignored := c.Flags().StringSlice("ignore-adverts-from", nil, "`address` of another machine that sends VRRP adverts for the node's groups")
 	f := addClientFlags(c)
@@ -165,6 +167,13 @@ func newFenceConfirm() *cobra.Command {
 		if *former {
 			who = "the former daemon of " + node
 			question = fmt.Sprintf("If anything of %s is left, its service perhaps, two nodes may write at once. Is all of it stopped?", who)
+		}
+		if *dry {
+			r := api.ConfirmRequest{Node: node, Operator: operatorName(), Reason: "dry run", Former: *former, DryRun: true}
+			if err := f.api().FenceConfirm(c.Context(), r); err != nil {
+				return err
+			}
+			return f.printFencePreview(c, node, who+" would be recorded as dead")
 		}
 		if *reason == "" && *sure == "" { // the command as the status names it
 			*reason, _ = ask(c, fmt.Sprintf("How do you know that %s is dead?", who)) // nobody has no reason

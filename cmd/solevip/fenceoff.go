@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -23,8 +24,12 @@ func newFenceOff() *cobra.Command {
 	reason := c.Flags().String("reason", "", "why, for the ledger; without it you are asked")
 	force := c.Flags().Bool("force", false, "shoot it although it holds a group and is well, or was declared dead before")
 	sure := c.Flags().String("yes-i-mean", "", "the node's name again, instead of typing it when asked")
+	dry := c.Flags().Bool("dry-run", false, "only check whether the order would be accepted")
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if *dry {
+			return shootNode(c, f, api.FenceOffRequest{Node: args[0], Reason: "dry run", Force: *force, DryRun: true}, "")
+		}
 		if *reason == "" && *sure == "" { // the command as hints name it
 			*reason, _ = ask(c, fmt.Sprintf("Why is the power of %s to be cut?", args[0])) // nobody has no reason
 		}
@@ -38,10 +43,16 @@ func newFenceOff() *cobra.Command {
 
 // shootNode asks for the node's name and has its power cut.
 func shootNode(c *cobra.Command, f *client, r api.FenceOffRequest, sure string) error {
+	r.Operator = operatorName()
+	if r.DryRun {
+		if _, err := f.api().FenceOff(c.Context(), r); err != nil {
+			return err
+		}
+		return f.printFencePreview(c, r.Node, "the power of "+r.Node+" would be cut")
+	}
 	if err := confirmName(c, fmt.Sprintf("The power of %s will be cut.", r.Node), r.Node, sure, "nobody was shot"); err != nil {
 		return err
 	}
-	r.Operator = operatorName()
 	a, err := f.api().FenceOff(c.Context(), r)
 	if err != nil {
 		return err
@@ -54,6 +65,25 @@ func shootNode(c *cobra.Command, f *client, r api.FenceOffRequest, sure string) 
 		next = fmt.Sprintf("then %s: %s", a.Then, a.ThenDetail)
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "%s is %s, by %s in %d ms: %s\n%s\n", a.Node, a.Outcome, a.Method, a.TookMS, a.Detail, next)
+	return err
+}
+
+// printFencePreview ends a dry run that was accepted, with the groups that the node would lose.
+func (f *client) printFencePreview(c *cobra.Command, node, text string) error {
+	s, err := f.api().Status(c.Context())
+	if err != nil {
+		return err
+	}
+	groups := []string{}
+	for _, g := range s.Groups {
+		if g.Holder == node || g.Suspect == node {
+			groups = append(groups, g.Name)
+		}
+	}
+	if f.json() {
+		return printJSON(c.OutOrStdout(), map[string]any{"node": node, "dry_run": true, "groups": groups})
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "%s; groups affected: %s\n", text, cmp.Or(strings.Join(groups, ", "), "none"))
 	return err
 }
 

@@ -98,7 +98,7 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usage{hint{err, "see " + c.CommandPath() + " --help"}}
 	})
-	root.AddCommand(newRun(), newStatus(), newWatch(), newSwitchover(), newFence(), newMaintenance(), newCluster(), newLedger(), newDB(), newNode(), newReload(), newCheck(), newDoctor(), newImport(), newCert(), newVersion())
+	root.AddCommand(newRun(), newStatus(), newWatch(), newHistory(), newSwitchover(), newFence(), newMaintenance(), newCluster(), newLedger(), newDB(), newNode(), newReload(), newCheck(), newDoctor(), newImport(), newCert(), newVersion())
 	complete(root)
 	root.SetVersionTemplate(versionLine())
 	root.InitDefaultCompletionCmd()
@@ -115,6 +115,16 @@ func meant(c *cobra.Command, word string) string {
 		return fmt.Sprintf("did you mean %s %s?", c.CommandPath(), near[0])
 	}
 	return "see " + c.CommandPath() + " --help"
+}
+
+// optional allows one argument, or none.
+func optional(name string) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return exactly(name)(c, args)
+	}
 }
 
 // exactly is cobra.ExactArgs with the usage's exit code and names for what is missing.

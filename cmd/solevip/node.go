@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,9 +28,13 @@ func newNode() *cobra.Command {
 	}
 	standby := &cobra.Command{Use: "standby NODE", Short: "hand over its groups, and take none", Long: nodeUsage, Args: exactly("NODE")}
 	reason := standby.Flags().String("reason", "", "why, for the ledger (required)")
+	dry := standby.Flags().Bool("dry-run", false, "only show where its groups would move")
 	online := &cobra.Command{Use: "online NODE", Short: "let it take groups again", Long: nodeUsage, Args: exactly("NODE")}
 	s, o := addClientFlags(standby), addClientFlags(online)
 	standby.RunE = func(c *cobra.Command, args []string) error {
+		if *dry {
+			return s.previewStandby(c, args[0])
+		}
 		if strings.TrimSpace(*reason) == "" {
 			return usage{hint{fmt.Errorf("a standby needs a reason"), `say why: --reason "new disks"`}}
 		}
@@ -55,4 +60,32 @@ func (f *client) standby(c *cobra.Command, r api.StandbyRequest) error {
 	}
 	_, err := fmt.Fprintln(c.OutOrStdout(), text)
 	return err
+}
+
+// previewStandby shows where a node's groups would move. It fails if one would be left without a holder.
+func (f *client) previewStandby(c *cobra.Command, node string) error {
+	s, err := f.api().Status(c.Context())
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(machines(s), func(n api.Machine) bool { return n.Name == node }) {
+		return hint{fmt.Errorf("the ledger knows no node %q", node), "see the names in solevip status"}
+	}
+	held := slices.DeleteFunc(s.Groups, func(g api.Group) bool { return g.Holder != node })
+	moves, err := previewMoves(c.Context(), f.api(), held, api.SwitchoverRequest{})
+	if err != nil {
+		return err
+	}
+	var down []string
+	for i, g := range held {
+		if g.Protection == "vrrp" {
+			moves[i].To, moves[i].Refused = "(elected by VRRP)", ""
+		} else if moves[i].To == "" {
+			down = append(down, g.Name)
+		}
+	}
+	if err := f.printMoves(c.OutOrStdout(), moves); err != nil || len(down) == 0 {
+		return err
+	}
+	return fmt.Errorf("with %s on standby, no node would hold %s", node, strings.Join(down, ", "))
 }

@@ -4,31 +4,28 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/page"
 )
 
-const statusUsage = `status shows who holds what, since which epoch, and why.
+const statusUsage = `status shows whether every group is held, and what needs a human. Tables of the groups and the nodes
+follow. It includes the warnings of all nodes that reach the ledger, so you can run it on any node.
 
   solevip status
   solevip status mysql -o json
 
 Exit codes: 0 every group is held, 1 can't tell (no daemon, no quorum), 2 some group isn't held,
-3 wrong usage.`
+3 wrong usage. Warnings don't change the exit code. NO_COLOR=1 turns the colours off.`
 
 func newStatus() *cobra.Command {
-	c := &cobra.Command{Use: "status [GROUP]", Short: "show who holds what, and why", Long: statusUsage}
+	c := &cobra.Command{Use: "status [GROUP]", Short: "show which node holds each group, and what needs a human", Long: statusUsage, Args: optional("GROUP")}
 	f := addClientFlags(c)
-	c.Args = func(c *cobra.Command, args []string) error {
-		if len(args) > 1 {
-			return exactly("GROUP")(c, args)
-		}
-		return nil
-	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		s, err := f.api().Status(c.Context())
 		if err != nil {
@@ -64,6 +61,9 @@ func only(s api.Status, group string) (api.Status, error) {
 	for _, g := range s.Groups {
 		if g.Name == group {
 			s.Groups = []api.Group{g}
+			s.History = slices.DeleteFunc(s.History, func(c api.Change) bool { // a change of many groups doesn't name all
+				return c.Count == len(c.Groups) && !slices.Contains(c.Groups, group)
+			})
 			return s, nil
 		}
 		names = append(names, g.Name)
@@ -107,6 +107,8 @@ func holder(s api.Status, g api.Group) string {
 
 func printStatus(w io.Writer, s api.Status) error {
 	fmt.Fprintf(w, "cluster %s, seen from %s: %s%s\n", dash(s.Cluster), s.Node, ledgerWords(s), maintenanceWords(s.Maintenance))
+	summary := page.Summarize(s, time.Now())
+	printHeadlines(w, summary)
 	if len(s.Groups) > 0 { // arbiters of other clusters have none
 		fmt.Fprintln(w)
 		if err := table(w, groupRows(s)...); err != nil {
@@ -124,6 +126,7 @@ func printStatus(w io.Writer, s api.Status) error {
 	if err := printNodes(w, s); err != nil {
 		return err
 	}
+	printParagraph(w, summary.Unfit)
 	if len(s.Served) > 0 {
 		fmt.Fprintln(w)
 		if err := table(w, served(s)...); err != nil {
@@ -133,18 +136,41 @@ func printStatus(w io.Writer, s api.Status) error {
 	if err := printFences(w, s); err != nil {
 		return err
 	}
-	for _, text := range s.Warnings {
-		fmt.Fprintf(w, "\nwarning: %s\n", s.Brief(text))
-	}
+	printParagraph(w, summary.Changes[:min(len(summary.Changes), shownChanges)])
 	return nil
+}
+
+// shownChanges is how many changes of holder status shows; history has all.
+const shownChanges = 3
+
+// printHeadlines writes the answers of the status page, and below the last one what needs a human.
+func printHeadlines(w io.Writer, s page.Summary) {
+	colours := paletteFor(w)
+	fmt.Fprintln(w)
+	for _, h := range s.Headlines {
+		fmt.Fprintln(w, colours.paint(h.Class, h.Sign+" "+h.Text))
+	}
+	for _, text := range s.Tasks {
+		fmt.Fprintln(w, colours.paint("todo", "warning:"), text)
+	}
+}
+
+// printParagraph writes an empty line and some lines, if there are any.
+func printParagraph(w io.Writer, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, line := range lines {
+		fmt.Fprintln(w, line)
+	}
 }
 
 // printFences writes the fences that are news, and says where the others are.
 func printFences(w io.Writer, s api.Status) error {
-	rows := [][]string{{"FENCE OF", "BY", "GROUP", "EPOCH", "METHOD", "OUTCOME", "EVIDENCE", "AT"}}
+	rows := [][]string{{"FENCE OF", "BY", "GROUP", "EPOCH", "METHOD", "OUTCOME", "EVIDENCE", "WHEN"}}
 	for _, x := range s.News(time.Now()) {
 		if len(rows) <= 5 {
-			rows = append(rows, []string{x.Target, x.By, dash(x.Group), fmt.Sprint(x.Epoch), dash(x.Method), outcome(x), dash(x.Evidence), x.At})
+			rows = append(rows, []string{x.Target, x.By, dash(x.Group), fmt.Sprint(x.Epoch), dash(x.Method), outcome(x), dash(x.Evidence), dash(page.Ago(x.At, time.Now()))})
 		}
 	}
 	if len(rows) > 1 {
@@ -171,13 +197,21 @@ func outcome(x api.Fence) string {
 func printNodes(w io.Writer, s api.Status) error {
 	rows := [][]string{{"NODE", "ROLE", "LAST BEAT", "FENCE PATH", "STATE"}}
 	for _, n := range machines(s) {
-		rows = append(rows, []string{n.Name, n.Role, age(n.BeatAgeMS), path(n.FencePathOK), n.State()})
+		rows = append(rows, []string{n.Name, n.Role, age(n.BeatAgeMS), path(page.FencePath(s, n)), n.State() + otherVersion(s, n)})
 	}
 	if len(rows) == 1 {
 		return nil
 	}
 	fmt.Fprintln(w)
 	return table(w, rows...)
+}
+
+// otherVersion names a node's version if it differs from this node's.
+func otherVersion(s api.Status, n api.Machine) string {
+	if n.Findings == nil || n.Findings.Version == s.Version {
+		return ""
+	}
+	return ", version " + n.Findings.Version
 }
 
 // machines are the nodes that beat: none where there is no ledger.
@@ -214,7 +248,7 @@ func served(s api.Status) [][]string {
 		for _, n := range c.Nodes {
 			is := "registered"
 			if n.Fenced {
-				is = "this boot is dead"
+				is = "fenced, off"
 			}
 			rows = append(rows, []string{c.Cluster, n.Name, age(n.BeatAgeMS), dash(strings.Join(n.Holds, " ")), is})
 		}

@@ -2,49 +2,138 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
 )
 
-const switchoverUsage = `switchover moves a group to another node: demote hook, addresses down, release, promote hook,
-addresses up. It waits until a node has the addresses up again. If the new node can't take the group, another
-one does, and switchover fails with the reason. Nobody is fenced.
+const switchoverUsage = `switchover moves a group to another node. The holder demotes its service and takes the addresses
+down; then the new node promotes its service and brings them up. No node is fenced.
 
+  solevip switchover
   solevip switchover mysql
   solevip switchover mysql --to db2
   solevip switchover mysql --dry-run
 
-A node whose checks are bad is refused. --force asks it nevertheless. Where another machine has the
-address of a group that no node ever held, --force has this node claim it.`
+Without a group it lists the possible moves and, on a terminal, asks which one to make.
+
+It waits until the addresses are up again. If the new node can't take the group, another node takes
+it, and switchover fails with the reason.
+
+--force tries a node even though its health checks fail. It also makes this node claim a new group
+whose address is still in use on a machine outside the cluster.`
 
 func newSwitchover() *cobra.Command {
-	c := &cobra.Command{Use: "switchover GROUP", Short: "move a group to another node, planned", Long: switchoverUsage, Args: exactly("GROUP")}
-	to := c.Flags().String("to", "", "node to move to (default: the other member with the highest priority)")
-	force := c.Flags().Bool("force", false, "move it also to a node that says it can't take it; if it still can't, another one does")
-	dry := c.Flags().Bool("dry-run", false, "only say where it would go, or why not")
-	completeFlag(c, "to", func(c *cobra.Command) []string { return names(c, "NODE") })
+	c := &cobra.Command{Use: "switchover [GROUP]", Short: "move a group to another node", Long: switchoverUsage}
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) == 2 {
+			return usage{hint{fmt.Errorf("%s does not take %q", c.CommandPath(), args[1]), fmt.Sprintf("did you mean solevip switchover %s --to %s?", args[0], args[1])}}
+		}
+		return optional("GROUP")(c, args)
+	}
+	var r api.SwitchoverRequest
+	c.Flags().StringVar(&r.To, "to", "", "node to move to (default: the other member with the highest priority)")
+	c.Flags().BoolVar(&r.Force, "force", false, "try the node even though it reports that it can't take the group")
+	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "only show where the group would move, or why it can't")
+	completeFlag(c, "to", func(c *cobra.Command) []string { return names(c, "MEMBER") })
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		a, err := f.api().Switchover(c.Context(), api.SwitchoverRequest{Group: args[0], To: *to, Force: *force, DryRun: *dry})
-		if err != nil {
-			return err
+		if len(args) == 0 {
+			return f.offerMoves(c, r)
 		}
-		if f.json() {
-			return printJSON(c.OutOrStdout(), a)
-		}
-		if a.From == a.To {
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s is its holder already, epoch %d\n", a.Group, a.To, a.Epoch)
-			return err
-		}
-		if *dry {
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s would move: %s -> %s\n", a.Group, cmp.Or(a.From, "nobody"), a.To)
-			return err
-		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s -> %s, epoch %d, up after %d ms\n", a.Group, cmp.Or(a.From, "nobody"), a.To, a.Epoch, a.TookMS)
-		return err
+		r.Group = args[0]
+		return f.switchover(c, r)
 	}
 	return c
+}
+
+func (f *client) switchover(c *cobra.Command, r api.SwitchoverRequest) error {
+	a, err := f.api().Switchover(c.Context(), r)
+	switch out, from := c.OutOrStdout(), cmp.Or(a.From, "nobody"); {
+	case err != nil:
+	case f.json():
+		err = printJSON(out, a)
+	case a.From == a.To:
+		_, err = fmt.Fprintf(out, "%s: %s is its holder already, epoch %d\n", a.Group, a.To, a.Epoch)
+	case r.DryRun:
+		_, err = fmt.Fprintf(out, "%s would move: %s -> %s\n", a.Group, from, a.To)
+	default:
+		_, err = fmt.Fprintf(out, "%s: %s -> %s, epoch %d, up after %d ms\n", a.Group, from, a.To, a.Epoch, a.TookMS)
+	}
+	return err
+}
+
+// offerMoves lists the possible moves, and makes the one that an operator picks. For a script a
+// missing group is a usage error, even if there is only one group.
+func (f *client) offerMoves(c *cobra.Command, r api.SwitchoverRequest) error {
+	missing := errors.New("solevip switchover needs GROUP")
+	s, err := f.api().Status(c.Context())
+	if err != nil {
+		return usage{hint{missing, fmt.Sprintf("the groups can't be listed: %v", err)}}
+	}
+	moves, err := previewMoves(c.Context(), f.api(), s.Groups, r)
+	if err != nil {
+		return err
+	}
+	if err := f.printMoves(c.OutOrStdout(), moves); err != nil || r.DryRun {
+		return err
+	}
+	first := slices.IndexFunc(moves, func(m movePreview) bool { return m.To != "" })
+	switch {
+	case first < 0:
+		return usage{hint{missing, "no group can be moved now; see solevip status"}}
+	case f.json() || !isTerminal(c.InOrStdin()):
+		return usage{hint{missing, fmt.Sprintf("for example: solevip switchover %s --to %s", moves[first].Group, moves[first].To)}}
+	}
+	if r.Group, err = ask(c, "Group to move (Enter to cancel):"); err != nil || r.Group == "" {
+		return errors.New("nothing was moved")
+	}
+	for _, m := range moves {
+		if m.Group == r.Group {
+			r.To = cmp.Or(r.To, m.To) // the node that was shown, whatever has changed since
+		}
+	}
+	return f.switchover(c, r)
+}
+
+// movePreview is where a switchover would take a group, or why it would be refused.
+type movePreview struct {
+	Group   string `json:"group"`
+	From    string `json:"from"`
+	To      string `json:"to"`
+	Refused string `json:"refused,omitempty"`
+}
+
+// previewMoves makes a dry run of a request for each group.
+func previewMoves(ctx context.Context, daemon *api.Client, groups []api.Group, r api.SwitchoverRequest) ([]movePreview, error) {
+	moves := []movePreview{}
+	for _, g := range groups {
+		r.Group, r.DryRun = g.Name, true
+		a, err := daemon.Switchover(ctx, r)
+		m := movePreview{Group: g.Name, From: g.Holder, To: a.To}
+		if refusal, ok := errors.AsType[*api.Error](err); ok {
+			m.Refused = refusal.What
+		} else if err != nil {
+			return nil, err
+		}
+		moves = append(moves, m)
+	}
+	return moves, nil
+}
+
+func (f *client) printMoves(w io.Writer, moves []movePreview) error {
+	if f.json() {
+		return printJSON(w, moves)
+	}
+	rows := [][]string{{"GROUP", "HOLDER", "WOULD MOVE TO"}}
+	for _, m := range moves {
+		rows = append(rows, []string{m.Group, dash(m.From), cmp.Or(m.To, "nowhere: "+m.Refused)})
+	}
+	return table(w, rows...)
 }

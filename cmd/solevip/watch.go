@@ -10,16 +10,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/page"
 )
 
-const watchUsage = `watch prints a line whenever something changes, until it is interrupted; with -o json, a whole
-status per line. When the daemon ends it says so, and goes on with the next one.
+const watchUsage = `watch prints a line whenever something changes, until you interrupt it. With -o json it prints the
+whole status on each line. If the daemon stops, watch says so and waits for it to start again.
 
   solevip watch
   solevip watch -o json | jq -r '.groups[].holder'`
 
 func newWatch() *cobra.Command {
-	c := &cobra.Command{Use: "watch", Short: "print every change", Long: watchUsage, Args: exactly()}
+	c := &cobra.Command{Use: "watch", Short: "print changes as they happen", Long: watchUsage, Args: exactly()}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		out := c.OutOrStdout()
@@ -30,11 +31,12 @@ func newWatch() *cobra.Command {
 				return lines.Encode(s)
 			}
 			at := time.Now().Format("15:04:05.000")
+			before := last
+			last = map[string]string{} // so that a warning that comes back is printed again
 			for key, text := range changes(s) {
-				if last[key] == text {
+				if last[key] = text; before[key] == text {
 					continue
 				}
-				last[key] = text
 				if _, err := fmt.Fprintf(out, "%s  %s\n", at, text); err != nil {
 					return err
 				}
@@ -93,17 +95,20 @@ func changes(s api.Status) func(yield func(string, string) bool) {
 			}
 		}
 		for _, n := range machines(s) {
-			if !yield("node "+n.Name, fmt.Sprintf("%s: %s, fence path %s", n.Name, n.State(), path(n.FencePathOK))) {
+			if !yield("node "+n.Name, fmt.Sprintf("%s: %s, fence path %s", n.Name, n.State(), path(page.FencePath(s, n)))) {
 				return
 			}
 		}
 		for _, x := range s.Fences {
-			if !yield("fence "+x.At+x.Target, x.Text()) {
+			if !yield("fence "+x.At+x.Text(), x.Text()) {
 				return
 			}
 		}
-		for _, text := range s.Warnings {
-			if text = s.Brief(text); !yield("warning "+text, "warning: "+text) {
+		if len(s.History) > 0 && !yield("change "+s.History[0].At, page.Moved(s.History[0])+" "+s.History[0].Text()) {
+			return
+		}
+		for _, text := range page.Summarize(s, time.Now()).Tasks {
+			if !yield("warning "+text, "warning: "+text) {
 				return
 			}
 		}

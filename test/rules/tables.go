@@ -166,6 +166,7 @@ var modules = []foreign{
 	{"github.com/spf13/cobra", []string{"cmd/solevip", "cmd/solevip-lab"}, "verbs and flags are the commands'"},
 	{"github.com/go-sql-driver/mysql", []string{"database/mariadb", "health", "tests"}, "a database's protocol stops at its probe and its adapter"},
 	{"github.com/jackc/pgx", []string{"database/postgresql", "tests"}, "a database's protocol stops at its adapter"},
+	{"golang.org/x/term", []string{"cmd/solevip"}, "the terminal is the command's"},
 	{"github.com/coreos/go-systemd", []string{"cmd/solevip"}, "the service manager is the command's"},
 	{"github.com/prometheus/client_golang", []string{"metrics", "tests"}, "how metrics are shown stops at metrics"},
 	{"github.com/prometheus/common", []string{"tests"}, "it reads scrapes in tests"},

@@ -1,0 +1,12 @@
+package api
+
+// Findings are what a node has published about itself in the ledger. They are a few seconds old at
+// most.
+type Findings struct {
+	Version string `json:"version"`
+	// CanFence says for each other member whether its fence devices answered this node's last check.
+	CanFence map[string]bool `json:"can_fence,omitempty"`
+	Warnings []string        `json:"warnings,omitempty"`
+	// MoreWarnings counts those that did not fit. The node's own status has all.
+	MoreWarnings int `json:"more_warnings,omitempty"`
+}

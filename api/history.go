@@ -1,0 +1,75 @@
+package api
+
+import (
+	"fmt"
+	"time"
+)
+
+// Change says that groups came up on a node under a new epoch. Groups that moved together for the
+// same reason share one change, with the epoch and the times of the slowest.
+type Change struct {
+	At       string   `json:"at"`     // RFC 3339: when they were up, by the wall clock of To
+	Groups   []string `json:"groups"` // of very many groups, only some
+	Count    int      `json:"count"`  // how many groups there were
+	Epoch    uint64   `json:"epoch"`
+	From     string   `json:"from"` // "" for a group's first holder
+	To       string   `json:"to"`
+	Why      string   `json:"why"`
+	Evidence string   `json:"evidence,omitempty"` // why From was harmless
+	// Failures counts the holders in between that never brought it up. Failure is the last one's reason.
+	Failures int    `json:"failures,omitempty"`
+	Failure  string `json:"failure,omitempty"`
+
+	DemoteMS  int64 `json:"demote_ms"`  // from the request of a switchover to the release
+	WaitMS    int64 `json:"wait_ms"`    // from the release, or the last beat of From, until To had the lease
+	FenceMS   int64 `json:"fence_ms"`   // from then until From was proved harmless
+	PromoteMS int64 `json:"promote_ms"` // from then until the addresses were up
+	DownMS    int64 `json:"down_ms"`    // wait, fence and promote: how long clients had no address
+	// Partial says that the daemon of To started after the outage began: wait and down are lower bounds.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Down is how long clients had no address, in words; "" for a group's first holder.
+func (c Change) Down() string {
+	switch {
+	case c.From == "":
+		return ""
+	case c.Partial:
+		return "at least " + Took(c.DownMS)
+	}
+	return Took(c.DownMS)
+}
+
+// Cause is why the groups moved, and what failed on the way.
+func (c Change) Cause() string {
+	switch c.Failures {
+	case 0:
+		return c.Why
+	case 1:
+		return fmt.Sprintf("%s; one attempt failed (%s)", c.Why, c.Failure)
+	}
+	return fmt.Sprintf("%s; %d attempts failed (the last on %s)", c.Why, c.Failures, c.Failure)
+}
+
+// Text is a change on one line, to follow the names of its groups.
+func (c Change) Text() string {
+	switch c.From {
+	case "":
+		return fmt.Sprintf("came up on %s: %s", c.To, c.Cause())
+	case c.To:
+		return fmt.Sprintf("came back up on %s, down for %s: %s", c.To, c.Down(), c.Cause())
+	}
+	return fmt.Sprintf("moved from %s to %s, down for %s: %s", c.From, c.To, c.Down(), c.Cause())
+}
+
+// Took is a number of milliseconds for people.
+func Took(ms int64) string {
+	switch d := time.Duration(ms) * time.Millisecond; {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", ms)
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	default:
+		return d.Round(time.Second).String()
+	}
+}

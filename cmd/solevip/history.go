@@ -1,0 +1,91 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/api/page"
+)
+
+const historyUsage = `history lists the changes of holder, newest first: why each happened, and how long it took.
+
+  solevip history
+  solevip history mysql -o json
+
+The times are:
+
+  DOWN     how long clients had no address: WAIT + FENCE + PROMOTE
+  DEMOTE   in a switchover, the old holder stops its service, with the address still up
+  WAIT     from the old holder's release, or its last beat, until the new one has the lease
+  FENCE    until the old holder is proved harmless
+  PROMOTE  until the service is promoted and the address is up
+
+The ledger keeps about 80 changes. Groups that move together share a line, with the times of the
+slowest. Groups with protection: vrrp are not in the ledger; their changes are in the log.`
+
+func newHistory() *cobra.Command {
+	c := &cobra.Command{Use: "history [GROUP]", Short: "list past failovers and switchovers, with their downtime", Long: historyUsage, Args: optional("GROUP")}
+	f := addClientFlags(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		s, err := f.api().Status(c.Context())
+		if err != nil {
+			return err
+		}
+		if len(args) == 1 {
+			if s, err = only(s, args[0]); err != nil {
+				return usage{err}
+			}
+		}
+		if note := historyNote(s); note != "" {
+			fmt.Fprintln(c.ErrOrStderr(), "solevip:", note)
+		}
+		if f.json() {
+			return printJSON(c.OutOrStdout(), append([]api.Change{}, s.History...))
+		}
+		return printHistory(c.OutOrStdout(), s.History)
+	}
+	return c
+}
+
+// historyNote says why changes may be missing.
+func historyNote(s api.Status) string {
+	switch {
+	case !s.Protected():
+		return "groups with protection: vrrp have no history; see the log: journalctl -u solevip"
+	case !s.Quorum:
+		return s.Node + " has no quorum, so the latest changes may be missing"
+	case len(s.History) > 0:
+		return ""
+	case s.Upgrade != nil:
+		return "the history begins when all nodes run this release"
+	}
+	return "no change of holder is recorded yet"
+}
+
+func printHistory(w io.Writer, changes []api.Change) error {
+	stage := func(ms int64) string {
+		if ms == 0 {
+			return "-"
+		}
+		return api.Took(ms)
+	}
+	rows := [][]string{{"UP AT", "GROUP", "FROM", "TO", "EPOCH", "DOWN", "DEMOTE", "WAIT", "FENCE", "PROMOTE", "WHY"}}
+	for _, c := range changes {
+		at, why := c.At, c.Cause()
+		if t, err := time.Parse(time.RFC3339, at); err == nil {
+			at = t.Local().Format(time.DateTime + " MST")
+		}
+		if c.Evidence != "" && c.Evidence != "released" {
+			why += " (" + c.Evidence + ")"
+		}
+		rows = append(rows, []string{
+			at, page.Moved(c), dash(c.From), c.To, fmt.Sprint(c.Epoch), dash(c.Down()),
+			stage(c.DemoteMS), stage(c.WaitMS), stage(c.FenceMS), stage(c.PromoteMS), why,
+		})
+	}
+	return table(w, rows...)
+}

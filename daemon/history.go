@@ -1,0 +1,170 @@
+package daemon
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+)
+
+// Every member times each outage of its groups on its own clock, so the figures don't depend on
+// synchronised clocks. The member that ends the outage publishes them, after the addresses are up.
+
+// sighting is a group as this node sees it at one moment.
+type sighting struct {
+	now   time.Duration
+	group arbiter.Group
+	up    bool        // by this node's kernel if it is the holder, or else by the holder's last beat
+	pulse claim.Pulse // of the holder
+	// suspectRuns says that the suspect is still its node's registered boot.
+	suspectRuns bool
+}
+
+// stopwatch times the outages of one group.
+type stopwatch struct {
+	started bool
+	last    sighting
+	askedAt time.Duration // when a planned move was requested
+	// After a holder was silent, its first beats may be old ones that still say "up". They don't end
+	// an outage before this time.
+	doubtUntil time.Duration
+	outage     *outage // nil while the group is up
+}
+
+// outage is a change of holder in progress.
+type outage struct {
+	arbiter.Change
+	began, taken, cleared time.Duration
+	claimed               bool // a take was seen
+}
+
+// see notes a sighting. It returns a change when the group has just come up under a new epoch.
+func (w *stopwatch) see(is sighting, ttl time.Duration) *arbiter.Change {
+	if !w.started {
+		w.start(is)
+	}
+	was := w.last
+	w.last = is
+	if was.group.Next == "" {
+		w.askedAt = is.now
+	}
+	silent := !was.group.Holder.IsZero() && is.now-was.pulse.At > ttl
+	if silent {
+		w.doubtUntil = is.now + ttl
+	}
+	if w.outage == nil {
+		if is.up && !silent && is.group.Epoch == was.group.Epoch {
+			return nil
+		}
+		w.begin(was, is, silent)
+	}
+	o := w.outage
+	o.advance(was, is)
+	switch {
+	case is.up && o.claimed:
+		w.outage, w.doubtUntil = nil, 0
+		return o.end(is)
+	case is.up && is.now >= w.doubtUntil: // the holder has kept it
+		w.outage = nil
+	}
+	return nil
+}
+
+// start takes the first sighting. The group may have been down for any time by then.
+func (w *stopwatch) start(is sighting) {
+	w.started, w.last, w.askedAt = true, is, is.now
+	if g := is.group; !is.up {
+		w.outage = &outage{began: is.now}
+		w.outage.From, w.outage.Partial = cmp.Or(g.Suspect.Node, g.Holder.Node, g.Previous), g.Epoch > 0
+		if g.Holder.IsZero() || !g.Suspect.IsZero() {
+			w.outage.Why = is.whyLeft(w.outage.From)
+		}
+	}
+}
+
+// begin starts an outage: now if the holder reported it, or else at the holder's last beat.
+func (w *stopwatch) begin(was, is sighting, silent bool) {
+	o := &outage{began: is.now}
+	o.From = was.group.Holder.Node
+	switch {
+	case silent || is.group.Holder != was.group.Holder && !is.released():
+		o.began, o.Partial = was.pulse.At, was.pulse.At == was.pulse.Began
+	case was.group.Next != "":
+		o.DemoteMS = (is.now - w.askedAt).Milliseconds()
+	}
+	w.outage = o
+}
+
+// advance notes the stages that ended between two sightings.
+func (o *outage) advance(was, is sighting) {
+	taken := is.group.Epoch != was.group.Epoch
+	switch holder := was.group.Holder; {
+	case holder.IsZero() || holder == is.group.Holder && !taken:
+	case o.Why == "":
+		o.Why = is.whyLeft(holder.Node)
+	default:
+		o.Failures++
+		o.Failure = holder.Node + ": " + is.whyLeft(holder.Node)
+	}
+	if taken {
+		o.claimed, o.taken = true, is.now
+	}
+	if taken || !was.group.Suspect.IsZero() {
+		o.cleared = is.now
+	}
+	if o.Evidence == "" && o.Why != "" && is.group.Suspect.IsZero() {
+		o.Evidence = is.group.Evidence
+	}
+}
+
+func (o *outage) end(is sighting) *arbiter.Change {
+	o.To, o.Epoch, o.Count = is.group.Holder.Node, is.group.Epoch, 1
+	o.WaitMS = (o.taken - o.began).Milliseconds()
+	o.FenceMS = (o.cleared - o.taken).Milliseconds()
+	o.PromoteMS = (is.now - o.cleared).Milliseconds()
+	return &o.Change
+}
+
+// released reports whether the last holder gave the group up itself. After a failed demote hook
+// it remains the suspect.
+func (s sighting) released() bool {
+	if s.group.Suspect.IsZero() {
+		return s.group.Evidence == arbiter.Released
+	}
+	return s.group.Holder.IsZero() && s.suspectRuns
+}
+
+// whyLeft is why a node is no longer the holder.
+func (s sighting) whyLeft(node string) string {
+	g := s.group
+	switch to, planned := strings.CutPrefix(g.Why, "it moves to "); {
+	case node == "":
+		return "first start"
+	case s.released() && planned:
+		return "switchover to " + to
+	case s.released():
+		return cmp.Or(g.Why, node+" released it")
+	case !g.Holder.IsZero():
+		return node + " stopped responding"
+	case !g.Suspect.IsZero() || g.Evidence == arbiter.NewBoot:
+		return node + " restarted"
+	}
+	return node + " was fenced or confirmed dead"
+}
+
+// historyStatus is a history for people, newest first.
+func historyStatus(h arbiter.History) []api.Change {
+	var out []api.Change
+	for _, c := range slices.Backward(h.Changes()) {
+		out = append(out, api.Change{
+			At: wallTime(c.At), Groups: c.Groups, Count: int(c.Count), Epoch: c.Epoch, From: c.From, To: c.To, Why: c.Why,
+			Evidence: string(c.Evidence), Failures: int(c.Failures), Failure: c.Failure, Partial: c.Partial,
+			DemoteMS: c.DemoteMS, WaitMS: c.WaitMS, FenceMS: c.FenceMS, PromoteMS: c.PromoteMS, DownMS: c.DownMS(),
+		})
+	}
+	return out
+}

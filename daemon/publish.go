@@ -1,0 +1,149 @@
+package daemon
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+)
+
+// publisher collects what only this node knows, for the ledger: its findings, and the changes of
+// holder that ended here. A node with nothing new proposes nothing.
+type publisher struct {
+	dueAt   time.Duration    // when the findings are compared with the ledger's again
+	busy    bool             // a proposal is under way
+	changes []arbiter.Change // not proposed yet
+	unsure  arbiter.History  // proposed, and not agreed yet
+
+	// These save parsing the same text for every group, and for every status.
+	down    map[string]groupSet // by node
+	history arbiter.History
+	shown   []api.Change
+}
+
+// groupSet is a parsed [arbiter.Node.Down].
+type groupSet struct {
+	index uint64 // of the record that it is from
+	names []string
+}
+
+// see times a group after each step of its machine.
+func (p *publisher) see(v *view, g *group) {
+	if !v.known || !g.protected() || v.o.PublishEvery == 0 {
+		return
+	}
+	in := v.record.Groups[g.o.Name]
+	is := sighting{now: v.now, group: in, pulse: v.pulses[in.Holder.Node], suspectRuns: v.record.Current(in.Suspect)}
+	mine := in.Holder == v.o.Boot
+	if mine {
+		is.up = g.machine.Serves(v.now)
+	} else {
+		is.up = !in.Holder.IsZero() && in.Suspect.IsZero() && !p.isDown(&v.record, in.Holder.Node, g.o.Name)
+	}
+	if c := g.stopwatch.see(is, max(v.ttl, is.pulse.Node.TTL())); c != nil && mine {
+		c.At, c.Groups = time.Now().UnixMilli(), []string{g.o.Name}
+		p.add(*c)
+	}
+}
+
+func (p *publisher) isDown(r *arbiter.Record, node, group string) bool {
+	set := p.down[node]
+	if set.index != r.Index {
+		set = groupSet{r.Index, strings.Fields(r.Nodes[node].Down)}
+		p.down[node] = set
+	}
+	_, found := slices.BinarySearch(set.names, group)
+	return found
+}
+
+// maxUnpublished bounds the changes that wait for the ledger, which would not keep more anyway.
+const maxUnpublished = 128
+
+func (p *publisher) add(c arbiter.Change) {
+	for i := range p.changes {
+		if p.changes[i].Merge(c) {
+			return
+		}
+	}
+	p.changes = append(p.changes[max(0, len(p.changes)+1-maxUnpublished):], c)
+}
+
+// changesOf is the ledger's history for the status.
+func (p *publisher) changesOf(h arbiter.History) []api.Change {
+	if h != p.history {
+		p.history, p.shown = h, historyStatus(h)
+	}
+	return p.shown
+}
+
+// publish proposes what is new. Changes go out as soon as all groups of this node are up, so that
+// they don't compete with a takeover; otherwise they go with the findings.
+func (d *Daemon) publish(now time.Duration) {
+	p := &d.publisher
+	if d.o.PublishEvery == 0 || d.session == nil || !d.session.Registered() || p.busy {
+		return
+	}
+	if settled := len(p.changes) > 0 && d.record.Nodes[d.o.Node].Down == ""; !settled && now < p.dueAt {
+		return
+	}
+	p.dueAt = now + d.o.PublishEvery
+	p.unsure, p.changes = p.unsure.Append(arbiter.HistoryOf(p.changes...)), nil
+	findings := d.view(now).findings(d.alarms.shown(now), d.certificates, d.dangers)
+	c := arbiter.Publish{Node: d.o.Node, Findings: encodeFindings(findings), History: p.unsure}
+	if c.History == "" && c.Findings == d.record.Findings[c.Node] || d.record.Readable(c) != nil {
+		return
+	}
+	p.busy = true
+	d.propose(c, func(_ time.Duration, answer claim.Proposed) {
+		p.busy = false
+		if answer.Err == nil || arbiter.RefusedAs(answer.Err) != "" {
+			p.unsure = ""
+		}
+	})
+}
+
+// findings are what the other nodes can't read from the ledger or see for themselves.
+func (v *view) findings(alarms []string, certificates []api.Certificate, dangers dangers) api.Findings {
+	f := api.Findings{Version: v.o.Version, CanFence: map[string]bool{}}
+	for node, p := range v.paths {
+		f.CanFence[node] = p.fault == nil
+	}
+	for x, why := range dangers {
+		switch x.kind {
+		case contestedKind:
+			f.Warnings = append(f.Warnings, x.String()+": "+why)
+		case databaseKind:
+			f.Warnings = append(f.Warnings, fmt.Sprintf("database of %s: %s", x.group, why))
+		}
+	}
+	slices.Sort(f.Warnings)
+	f.Warnings = slices.Concat(v.refusedFile(), api.Status{Certificates: certificates}.Dangers(), f.Warnings, alarms, v.localWarnings(), v.o.Warnings)
+	return f
+}
+
+// encodeFindings leaves out the warnings that don't fit into the ledger, and counts them.
+func encodeFindings(f api.Findings) string {
+	const mostWarnings = 10
+	all := f.Warnings
+	for n := min(len(all), mostWarnings); n >= 0; n-- {
+		f.Warnings, f.MoreWarnings = all[:n], len(all)-n
+		if b, err := json.Marshal(f); err == nil && len(b) <= arbiter.MaxFindings {
+			return string(b)
+		}
+	}
+	return ""
+}
+
+// decodeFindings returns nil for a node that has published none.
+func decodeFindings(text string) *api.Findings {
+	var f api.Findings
+	if text == "" || json.Unmarshal([]byte(text), &f) != nil {
+		return nil
+	}
+	return &f
+}
