@@ -27,6 +27,7 @@ type Counter interface {
 type Options struct {
 	Name     string
 	Interval time.Duration // from one question to the next
+	Retry    time.Duration // replaces Interval after a bad answer of a check that is still good; 0: none
 	Timeout  time.Duration // for an answer; none in time is a bad one
 	Rise     int           // so many good answers in a row make it good
 	Fall     int           // so many bad ones in a row make it bad
@@ -76,8 +77,12 @@ func (c *Check) Run(ctx context.Context, tell func(Standing)) {
 				tell(s)
 			}
 		}
+		next := every.C
+		if err != nil && t.now.State == Good && c.o.Retry > 0 {
+			next = time.After(c.o.Retry)
+		}
 		select {
-		case <-every.C:
+		case <-next:
 		case <-ctx.Done():
 			return
 		}

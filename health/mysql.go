@@ -38,6 +38,13 @@ func NewMySQL(o MySQLOptions) (MySQL, error) {
 	return MySQL{dsn: c, readOnly: o.ReadOnly, query: o.Query, expect: o.Expect}, nil
 }
 
+// At returns the same check of another server than the DSN names.
+func (p MySQL) At(address string, from Source) MySQL {
+	p.dsn = p.dsn.Clone()
+	p.dsn.Net, p.dsn.Addr, p.dsn.DialFunc = "tcp", address, from.dialer("tcp").DialContext
+	return p
+}
+
 func (p MySQL) Probe(ctx context.Context) error {
 	err := p.probe(ctx)
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -77,6 +76,13 @@ type HTTP struct {
 	Status []int          // allowed; none: 200 to 399
 	Body   *regexp.Regexp // must be found in the first [bodyLimit] bytes; nil: anything
 	Roots  *x509.CertPool // trusted besides none; nil: the system's
+
+	NotBody    *regexp.Regexp // must not be found there
+	MD5        string         // of the whole body, in hex
+	Host       string         // the Host header; empty: the URL's
+	ServerName string         // of the certificate; empty: the URL's host
+	Insecure   bool           // any certificate is accepted
+	From       Source
 }
 
 const bodyLimit = 1 << 20
@@ -87,8 +93,12 @@ func (p HTTP) Probe(ctx context.Context) error {
 		return errors.New("the URL is not one")
 	}
 	req.Header.Set("User-Agent", "solevip")
+	req.Host = p.Host
 	// A connection of its own each time: one that is kept proves that the old process lives, not that a new client is served.
-	t := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: p.Roots}}
+	t := &http.Transport{
+		DisableKeepAlives: true, DialContext: p.From.dialer("tcp").DialContext,
+		TLSClientConfig: &tls.Config{RootCAs: p.Roots, ServerName: p.ServerName, InsecureSkipVerify: p.Insecure},
+	}
 	defer t.CloseIdleConnections()
 	c := http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	res, err := c.Do(req)
@@ -99,17 +109,7 @@ func (p HTTP) Probe(ctx context.Context) error {
 	if !p.allows(res.StatusCode) {
 		return fmt.Errorf("status %d %s", res.StatusCode, http.StatusText(res.StatusCode)) // the server's own words may repeat the URL
 	}
-	if p.Body == nil {
-		return nil
-	}
-	b, err := io.ReadAll(io.LimitReader(res.Body, bodyLimit))
-	switch {
-	case err != nil:
-		return fmt.Errorf("body: %w", err)
-	case !p.Body.Match(b):
-		return fmt.Errorf("the body doesn't match %s", p.Body)
-	}
-	return nil
+	return p.checkBody(res.Body)
 }
 
 func (p HTTP) allows(status int) bool {
@@ -138,10 +138,11 @@ type TLS struct {
 	ValidFor time.Duration // at least
 	Roots    *x509.CertPool
 	Now      func() time.Time // nil: the machine's clock
+	From     Source
 }
 
 func (p TLS) Probe(ctx context.Context) error {
-	d := tls.Dialer{Config: &tls.Config{ServerName: p.Name, RootCAs: p.Roots, Time: p.Now}}
+	d := tls.Dialer{NetDialer: p.From.dialer("tcp"), Config: &tls.Config{ServerName: p.Name, RootCAs: p.Roots, Time: p.Now}}
 	c, err := d.DialContext(ctx, "tcp", p.Address)
 	if err != nil {
 		return err

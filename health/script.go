@@ -17,8 +17,14 @@ type Script struct {
 }
 
 func (s Script) Probe(ctx context.Context) error {
+	_, err := s.run(ctx)
+	return err
+}
+
+// run also returns the exit status, if the program ended by itself.
+func (s Script) run(ctx context.Context) (int, error) {
 	if err := proc.CheckAs(s.Path, s.User); err != nil {
-		return err
+		return 0, err
 	}
 	res, err := proc.RunText(ctx, proc.Command{Path: s.Path, Args: s.Args, Env: proc.Env(s.Env...), User: s.User})
 	if hangs, ok := errors.AsType[*proc.Hanging](err); ok {
@@ -26,11 +32,11 @@ func (s Script) Probe(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
-		return err
+		return 0, err
 	case res.Code != 0 && res.LastLine() != "":
-		return no("%s: exit status %d: %s", s.Path, res.Code, res.LastLine())
+		return res.Code, no("%s: exit status %d: %s", s.Path, res.Code, res.LastLine())
 	case res.Code != 0:
-		return no("%s: exit status %d", s.Path, res.Code)
+		return res.Code, no("%s: exit status %d", s.Path, res.Code)
 	}
-	return nil
+	return 0, nil
 }

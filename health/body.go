@@ -1,0 +1,33 @@
+package health
+
+import (
+	"crypto/md5"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// checkBody compares a page with the patterns and the digest. MD5 is what keepalived's files have;
+// it detects a changed page, and is no protection against a forged one.
+func (p HTTP) checkBody(body io.Reader) error {
+	if p.Body == nil && p.NotBody == nil && p.MD5 == "" {
+		return nil
+	}
+	digest := md5.New()
+	b, err := io.ReadAll(io.TeeReader(io.LimitReader(body, bodyLimit), digest))
+	if err == nil && p.MD5 != "" {
+		_, err = io.Copy(digest, body)
+	}
+	switch sum := hex.EncodeToString(digest.Sum(nil)); {
+	case err != nil:
+		return fmt.Errorf("body: %w", err)
+	case p.Body != nil && !p.Body.Match(b):
+		return fmt.Errorf("the body doesn't match %s", p.Body)
+	case p.NotBody != nil && p.NotBody.Match(b):
+		return fmt.Errorf("the body matches %s", p.NotBody)
+	case p.MD5 != "" && !strings.EqualFold(sum, p.MD5):
+		return fmt.Errorf("the body has MD5 %s, not %s", sum, p.MD5)
+	}
+	return nil
+}
