@@ -35,11 +35,14 @@ type guard struct {
 	prerouting, input, output, forward *nftables.Chain
 	arpInput, arpOutput                *nftables.Chain
 	translatedIn, translatedOut        *nftables.Chain
+	balancedIn, balancedOut            *nftables.Chain
 	four, six, local, gates            sets // in inet
 	arpFour, arpGates                  sets // in arp
 
 	plan        // what the sets must have
 	judges bool // there are rules about translated connections
+
+	balanced Balanced
 
 	installed map[byte]table      // the tables by family, as installed
 	rules     map[string][]uint64 // handles by family and chain, as installed
@@ -136,13 +139,15 @@ func (g *guard) describe() {
 	g.forward = chain(g.inet, "forward", unix.NF_INET_FORWARD, -310)
 	g.translatedIn = chain(g.inet, "translatedin", unix.NF_INET_LOCAL_IN, afterNAT)
 	g.translatedOut = chain(g.inet, "translatedout", unix.NF_INET_POST_ROUTING, afterNAT)
+	g.balancedIn = chain(g.inet, "balancedin", unix.NF_INET_LOCAL_IN, beforeIPVS)
+	g.balancedOut = chain(g.inet, "balancedout", unix.NF_INET_FORWARD, afterNAT)
 	// The arp family counts its hooks itself (NF_ARP_IN, NF_ARP_OUT); the library's ChainHookOutput is inet's.
 	g.arpInput = chain(g.arp, "input", nfARPIn, 0)
 	g.arpOutput = chain(g.arp, "output", nfARPOut, 0)
 }
 
 func (g *guard) chains() []*nftables.Chain {
-	return []*nftables.Chain{g.prerouting, g.input, g.output, g.forward, g.arpInput, g.arpOutput}
+	return append([]*nftables.Chain{g.prerouting, g.input, g.output, g.forward, g.arpInput, g.arpOutput}, g.balancedChains()...)
 }
 
 // of lists the sets that have a say in a subject. The first may have it deaf.
@@ -199,6 +204,9 @@ func (g *guard) install(p plan) error {
 		return err
 	}
 	g.plan, g.settled = p, false
+	if err := g.removeBalancedChains(); err != nil {
+		return err
+	}
 	fixed := g.fixed()
 	for _, s := range slices.AppendSeq(g.timed(), maps.Keys(fixed)) {
 		if err := g.conn.AddSet(s, nil); err != nil {

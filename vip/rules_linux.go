@@ -63,6 +63,7 @@ func (g *guard) addRules() {
 	g.addLocalRules()
 	g.addGateRules()
 	g.addAcceptRules()
+	g.addBalancedRules()
 }
 
 // addLocalRules queues the same for link-local addresses, which are known by their link, too. What the machine says to itself goes by
