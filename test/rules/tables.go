@@ -60,6 +60,11 @@ var layout = map[string]row{
 
 	"database/postgresql": {may: []string{"database", "database/local", "durable", "internal/mask", "proc"}, why: adapter},
 
+	"balance":             {may: []string{"api"}, why: "it is pure: what the kernel's load balancer should contain"},
+	"balance/director":    {may: []string{"api", "balance", "health", "proc"}, why: "it stands beside the daemon, and is handed the kernel"},
+	"balance/balancetest": {may: []string{"balance"}, why: "a model of the kernel knows nothing of who calls it"},
+	"ipvs":                {may: []string{"balance"}, why: adapter},
+
 	"metrics":        {may: []string{"api"}, why: "it shows the words of a status, and knows nothing of who found them"},
 	"notify":         {may: []string{"api"}, why: "it is pure: what is told, in which order, how often; in the words of a status"},
 	"notify/courier": {may: []string{"notify"}, why: "it takes events to targets and knows none of them"},
@@ -78,7 +83,7 @@ var layout = map[string]row{
 
 	"cmd/solevip": {
 		may: []string{
-			"api/...", "arbiter/...", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/printable",
+			"api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/printable",
 		},
 		why: "the product does not contain its tests",
 	},
@@ -99,7 +104,7 @@ var layout = map[string]row{
 }
 
 // pure names the packages that take an event and a time and hand back actions, or facts and hand back findings.
-var pure = []string{"vrrp", "arbiter", "claim", "notify", "doctor"}
+var pure = []string{"vrrp", "arbiter", "claim", "notify", "balance", "doctor"}
 
 // ban is a standard package, and what is below it, that a pure package may not import.
 type ban struct {
@@ -151,7 +156,10 @@ var modules = []foreign{
 	{"github.com/google/nftables", []string{"vip"}, "nftables' types stop at vip"},
 	{"github.com/mdlayher/arp", []string{"vip"}, "announcements are vip's"},
 	{"github.com/mdlayher/ndp", []string{"vip"}, "announcements are vip's"},
-	{"github.com/mdlayher/netlink", []string{"vip"}, "netlink's types stop at vip"},
+	{"github.com/mdlayher/netlink", []string{"vip", "ipvs"}, "netlink's types stop at the kernel's adapters"},
+	{"github.com/mdlayher/genetlink", []string{"ipvs"}, "netlink's types stop at the kernel's adapters"},
+	{"github.com/cloudflare/ipvs", []string{"ipvs"}, "the library's types stop at its adapter"},
+	{"golang.org/x/net/dns/dnsmessage", []string{"health"}, "a protocol stops at its probe"},
 	{"github.com/mdlayher/socket", []string{"vip"}, "who answers for an address is vip's to hear"},
 	{"github.com/bougou/go-ipmi", []string{"fence/ipmi"}, "a device's protocol stops at its fencer"},
 	{"golang.org/x/net/bpf", []string{"vip"}, "what of a link is heard is vip's to say"},
