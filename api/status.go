@@ -24,6 +24,8 @@ type Status struct {
 	Served        []Served      `json:"served,omitempty"` // other clusters whose ledger these nodes keep
 	// History lists the latest changes of holder, newest first.
 	History []Change `json:"history,omitempty"`
+	// VirtualServers are those that this node runs, as holder or as backup.
+	VirtualServers []VirtualServer `json:"virtual_servers,omitempty"`
 	// Upgrade says which version of the ledger is in force, while the nodes are upgraded; null when
 	// nothing waits.
 	Upgrade *Upgrade `json:"upgrade,omitempty"`

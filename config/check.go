@@ -22,6 +22,7 @@ func (d *document) check(c *Config, o Options) {
 	d.checkCluster(c)
 	d.checkFencing(c, o)
 	d.checkGroups(c)
+	d.checkBalancing(c)
 	d.checkNotify(c)
 	d.checkMetrics(c)
 	if o.Node != "" && len(c.Cluster.Nodes) > 0 {

@@ -217,3 +217,17 @@ func (r reader) checks(g *Group, path string) {
 		}
 	}
 }
+
+// dsn reads how a check logs in to a database server.
+func (r reader) dsn(path string, c *MySQLCheck) {
+	switch {
+	case c.DSNFile != "":
+		if b, ok := r.private(path+".dsn_file", c.DSNFile); ok {
+			c.DSN = r.secret(path+".dsn_file", strings.TrimSpace(string(b)), longestDSN)
+		}
+	case c.DSNEnv != "":
+		if v, ok := r.variable(path+".dsn_env", c.DSNEnv); ok {
+			c.DSN = r.secret(path+".dsn_env", strings.TrimSpace(v), longestDSN)
+		}
+	}
+}

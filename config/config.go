@@ -33,7 +33,10 @@ type Config struct {
 	Ledger  Ledger    `mapstructure:"ledger"`
 	Fencing []Fencing `mapstructure:"fencing" entry:"NODE" hint:"write db1: {levels: [[{ipmi: {...}}]]}; leave a node out that can't be fenced"`
 	Groups  []Group   `mapstructure:"groups" entry:"GROUP" hint:"describe at least one group of addresses under groups"`
-	Metrics Metrics   `mapstructure:"metrics" hint:"write metrics: {listen: 127.0.0.1:9420}"`
+	// VirtualServers are those that belong to no group.
+	VirtualServers []VirtualServer `mapstructure:"virtual_servers" entry:"NAME" json:",omitempty" hint:"write www: {addresses: [...], forwarding: direct, real_servers: [...]}"`
+	IPVS           IPVS            `mapstructure:"ipvs" json:",omitzero"`
+	Metrics        Metrics         `mapstructure:"metrics" hint:"write metrics: {listen: 127.0.0.1:9420}"`
 	// Notify is who is told after a change. Nothing waits for it.
 	Notify []Notify `mapstructure:"notify" hint:"write notify: [{script: /etc/solevip/notify.sh}]: a list, one kind in each"`
 	Log    Log      `mapstructure:"log"`

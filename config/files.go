@@ -57,6 +57,7 @@ func (d *document) readFiles(c *Config, o Options) {
 			d.wrongs = d.wrongs[:before]
 		}
 	}
+	r.virtualServers()
 	for i := range c.Notify {
 		r.notify(&c.Notify[i], fmt.Sprintf("notify[%d]", i))
 	}

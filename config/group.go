@@ -42,6 +42,8 @@ type Group struct {
 	Announce Announce `mapstructure:"announce"`
 	// Checks say whether a node is fit to hold the group. Every member runs them.
 	Checks []Check `mapstructure:"checks" hint:"write checks: [{tcp: {address: \"127.0.0.1:3306\"}}]: a list, one kind in each"`
+	// VirtualServers balance the group's addresses over real servers.
+	VirtualServers []VirtualServer `mapstructure:"virtual_servers" entry:"NAME" json:",omitempty" hint:"write www: {addresses: [...], forwarding: direct, real_servers: [...]}"`
 }
 
 // MayHold reports whether a node is a member of the group.

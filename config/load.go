@@ -42,7 +42,9 @@ type Options struct {
 	// group's health check, and a way to notify somebody. An error about one key is a [KeyError]. Nil: none is made.
 	CheckDevice func(Device) error
 	CheckProbe  func(group string, c Check) error
-	CheckNotify func(Notify) error
+	// CheckServerProbe is CheckProbe for the checks of real servers.
+	CheckServerProbe func(ServerCheck) error
+	CheckNotify      func(Notify) error
 	// Machine is asked with Node only, as on other machines all may be different.
 	Machine Machine
 	// Kept is what files and variables said when the file was read before: that counts, whatever became of them. What isn't there is read.

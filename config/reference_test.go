@@ -65,7 +65,7 @@ func TestTheReferenceLeadsToTheExample(t *testing.T) {
 // TestEveryKeyIsUsed finds every key of the schema in a file of the tests that is right.
 func TestEveryKeyIsUsed(t *testing.T) {
 	used := map[string]bool{}
-	for _, file := range []string{"full.yaml", "etcd.yaml", "etcd-env.yaml", "remote.yaml", "database.yaml", "checks.yaml"} {
+	for _, file := range []string{"full.yaml", "../virtual-servers.yaml", "etcd.yaml", "etcd-env.yaml", "remote.yaml", "database.yaml", "checks.yaml"} {
 		b, err := os.ReadFile("testdata/files/" + file)
 		if err != nil {
 			t.Fatal(err)
@@ -87,6 +87,9 @@ func TestEveryKeyIsUsed(t *testing.T) {
 func generic(path string) string {
 	parts := strings.Split(path, ".")
 	for i, p := range parts {
+		if i > 0 && parts[i-1] == "virtual_servers" {
+			parts[i] = "NAME"
+		}
 		name, rest, indexed := strings.Cut(p, "[")
 		if indexed {
 			parts[i] = name + strings.Repeat("[]", strings.Count("["+rest, "["))

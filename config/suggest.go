@@ -17,6 +17,8 @@ var elsewhere = map[string]string{
 	"garp_master_delay":          "write announce: {delay: ...} in the group",
 	"garp_master_refresh":        "write announce: {refresh: ...} in the group",
 	"garp_master_repeat":         "write announce: {repeat: ...} in the group",
+	"lb_algo":                    "write scheduler",
+	"lb_kind":                    "write forwarding: direct, nat or tunnel",
 	"nopreempt":                  "remove it: a returning node never takes a group back by itself, unless preempt: true",
 	"notify_backup":              "write hooks: {demote: ...}, which runs before the addresses go",
 	"notify_master":              "write hooks: {promote: ...}, which runs before the addresses come",
@@ -53,6 +55,9 @@ func unknown(key string, fields []field) (what, hint string) {
 	if why, ok := later[key]; ok {
 		return why, "remove it"
 	}
+	if len(here) == 0 {
+		return what, "this kind has no keys of its own; write them beside it: {tcp: {}, port: 80}"
+	}
 	if instead, ok := elsewhere[key]; ok {
 		return what, instead
 	}
@@ -86,6 +91,7 @@ func onlyPlace(key string) (string, bool) {
 	for _, k := range everyKey() {
 		switch {
 		case !strings.HasSuffix(k.Path, "."+key) && k.Path != key:
+		case strings.Contains(k.Path, "virtual_servers."), strings.HasPrefix(k.Path, "ipvs."): // they repeat common names
 		case strings.Contains(k.Path, "[]"):
 			items = append(items, k.Path)
 		default:

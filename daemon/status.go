@@ -55,6 +55,9 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	s.Warnings = append(s.Warnings, s.Dangers()...)
 	s.Warnings = slices.Concat(s.Warnings, v.unidentified(), v.barred(), v.standby(), v.unrecorded(), v.unreturned(),
 		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record), v.localWarnings())
+	if d.o.Balancer != nil {
+		s.VirtualServers = d.o.Balancer.Status()
+	}
 	for _, n := range d.o.Nodes {
 		s.Nodes = append(s.Nodes, v.machineStatus(n))
 	}
@@ -79,6 +82,9 @@ func (v *view) localWarnings() []string {
 		out = v.watchdog.warnings(v.o.Node, v.groups)
 	}
 	out = slices.Concat(out, v.unheard(), v.mismatches(), v.rivals(), v.outOfReach())
+	if v.o.Balancer != nil {
+		out = append(out, v.o.Balancer.Warnings()...)
+	}
 	if v.o.Troubles != nil {
 		out = append(out, v.o.Troubles()...)
 	}

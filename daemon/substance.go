@@ -44,6 +44,7 @@ func substance(s api.Status) string {
 		s.Groups[i].DeadlineMS = 0
 		s.Groups[i].Database = stillDatabase(s.Groups[i].Database)
 	}
+	s.VirtualServers = stillServers(s.VirtualServers)
 	b, err := json.Marshal(s)
 	if err != nil {
 		panic(err) // a Status is plain values

@@ -76,6 +76,11 @@ var whole = api.Status{
 				Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
 		{Name: "web", Protection: "vrrp", Role: "arbiter"},
 	},
+	VirtualServers: []api.VirtualServer{{Name: "www", Group: "web", Quorum: true, RealServers: []api.RealServer{
+		{Address: "10.0.0.11", State: "up", Weight: 2, ActiveConnections: 3, InactiveConnections: 4, Connections: 5, BytesIn: 6, BytesOut: 7,
+			Checks: []api.ServerCheck{{Name: "tcp", State: "good"}}},
+		{Address: "10.0.0.11", State: "draining"},
+	}}},
 	Served: []api.Served{{Cluster: "shop", Nodes: []api.ServedNode{{Name: "s1", BeatAgeMS: 400}, {Name: "s2", BeatAgeMS: -1}}}},
 }
 

@@ -108,6 +108,7 @@ func (g gauges) one(d *prometheus.Desc, words []string, is string, labels ...str
 
 func (g gauges) status(s api.Status) {
 	g.value(nodeInfo, 1, s.Node)
+	g.virtualServers(s.VirtualServers)
 	g.value(warnings, float64(len(s.Warnings)))
 	left := 0.0
 	if s.Maintenance != nil {

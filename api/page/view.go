@@ -59,6 +59,9 @@ func newView(s api.Status, now time.Time) view {
 	v.Held, v.Bundles = held(groups), bundles(groups)
 	v.Unfit = unfit(s)
 	v.Fencing, v.Targets = fencing(s)
+	if len(groups) == 0 && len(s.VirtualServers) > 0 {
+		v.Held.More = "" // it is about arbiters
+	}
 	switch len(v.Tasks) {
 	case 0:
 		v.Human = answer{mark: yes, Text: "Nothing needs a human"}

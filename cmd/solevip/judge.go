@@ -13,6 +13,7 @@ func judgedAs(ctx context.Context, node string, a *agents) config.Options {
 		Node: node, Files: config.NeedFiles, Machine: machine(node), AgentTime: a.time(ctx),
 		CheckAgent: a.check(ctx), CheckDevice: checkDevice, CheckProbe: checkProbe(node), CheckNotify: checkNotify(node),
 	}
+	o.CheckServerProbe = checkServerProbe
 	if node == "" {
 		o.Files = config.WarnFiles
 	}

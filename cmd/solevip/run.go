@@ -173,6 +173,7 @@ func work(ctx context.Context, f runFlags, s *source, stderr io.Writer) error {
 	if err := d.Run(life); err != nil {
 		return err
 	}
+	w.stopped = true
 	if failed, ok := errors.AsType[broken](context.Cause(life)); ok {
 		return failed
 	}

@@ -60,6 +60,7 @@ func only(s api.Status, group string) (api.Status, error) {
 	var names []string
 	for _, g := range s.Groups {
 		if g.Name == group {
+			s.VirtualServers = virtualServersOf(s, group)
 			s.Groups = []api.Group{g}
 			s.History = slices.DeleteFunc(s.History, func(c api.Change) bool { // a change of many groups doesn't name all
 				return c.Count == len(c.Groups) && !slices.Contains(c.Groups, group)
@@ -119,6 +120,9 @@ func printStatus(w io.Writer, s api.Status) error {
 		if g.Database != nil {
 			fmt.Fprintf(w, "\ndatabase of %s: %s\n", g.Name, g.Data())
 		}
+	}
+	if err := printVirtualServers(w, s.VirtualServers); err != nil {
+		return err
 	}
 	if err := printChecks(w, s.Groups); err != nil {
 		return err
