@@ -40,9 +40,10 @@ func TestDocument(t *testing.T) {
 			yield(k)
 		}
 		for k := range topDropped {
-			if !strings.HasPrefix(k, "virtual_server") {
-				yield(k)
-			}
+			yield(k)
+		}
+		for k := range checkers {
+			yield(k)
 		}
 	})
 }

@@ -95,7 +95,7 @@ var instanceRules = func() map[string]func(*instance, statement) {
 			in.untracked = true
 			in.mapped(s, "groups.GROUP.instances[].track_interface")
 		},
-		"lvs_sync_daemon_interface":  dropped(noLVS),
+		"lvs_sync_daemon_interface":  (*instance).readSyncInterface,
 		"smtp_alert":                 (*instance).readAlert,
 		"notify_priority_changes":    dropped(noPriority),
 		"notify_master":              (*instance).readNotify,

@@ -110,7 +110,7 @@ func Import(sources []Source, o Options) (Result, error) {
 	nameRouters(routers, o.Host, log)
 	c := merge(routers, log)
 	res := Result{Notes: log.sorted(sources), Nodes: len(c.nodes), Group: len(c.groups), Missing: log.missing}
-	if len(c.groups) == 0 {
+	if len(c.groups)+len(c.balancers) == 0 {
 		return res, ErrNothing
 	}
 	res.File = c.write()

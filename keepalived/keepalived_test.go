@@ -26,6 +26,8 @@ var stories = map[string][]Source{
 	"tracks":   {{Path: "testdata/tracks/a.conf"}, {Path: "testdata/tracks/b.conf"}},
 	"state":    {{Path: "testdata/state/a.conf"}, {Path: "testdata/state/b.conf"}},
 	"notify":   {{Path: "testdata/notify/a.conf"}, {Path: "testdata/notify/b.conf"}},
+	"lvs":      {{Path: "testdata/lvs/a.conf"}, {Path: "testdata/lvs/b.conf"}},
+	"checkers": {{Path: "../test/balancing/testdata/keepalived.conf"}},
 	"broken":   {{Path: "testdata/broken/keepalived.conf"}},
 }
 

@@ -1,6 +1,9 @@
 package keepalived
 
-import "strings"
+import (
+	"maps"
+	"strings"
+)
 
 // The tables say what becomes of keepalived's keywords. They are complete for 2.2.7 and the VRRP side of 2.4: a
 // keyword that is in none of them is told as unknown.
@@ -22,7 +25,6 @@ func (g globalRule) apply(r *router, s statement) {
 }
 
 const (
-	noLVS      = "IPVS is not solevip's: go on balancing with keepalived's checkers alone (keepalived -C)"
 	noSched    = "scheduling is left to the service manager (CPUSchedulingPolicy= and the like in the unit)"
 	noSNMP     = "SNMP and D-Bus have no counterpart: ask solevip status -o json"
 	noDump     = "there are no dump files: ask solevip status -o json"
@@ -86,9 +88,6 @@ var globalRules = func() map[string]globalRule {
 		"vmac_addr_prefix":          {Dropped, noVMAC, nil},
 	}
 	for text, words := range map[string]string{
-		noLVS: `lvs_timeouts lvs_flush lvs_flush_on_stop lvs_flush_onstop lvs_sync_daemon rs_init_notifies no_checker_emails
-			checker_log_all_failures smtp_alert_checker lvs_notify_fifo lvs_notify_fifo_script nftables_ipvs nftables_ipvs_priority
-			nftables_ipvs_start_fwmark`,
 		noSched: `max_auto_priority min_auto_priority_delay vrrp_priority vrrp_no_swap vrrp_rt_priority vrrp_cpu_affinity
 			vrrp_rlimit_rttime vrrp_rlimit_rtime checker_priority checker_no_swap checker_rt_priority checker_cpu_affinity
 			checker_rlimit_rttime checker_rlimit_rtime bfd_priority bfd_no_swap bfd_rt_priority bfd_cpu_affinity bfd_rlimit_rttime
@@ -123,18 +122,18 @@ var globalRules = func() map[string]globalRule {
 		t[w] = globalRule{read: (*router).fifo}
 		t[w+"_script"] = globalRule{read: (*router).fifoReader}
 	}
+	maps.Copy(t, lvsGlobals())
 	return t
 }()
 
 // topDropped are the blocks that nothing stands for.
 var topDropped = map[string]string{
-	"virtual_server":       noLVS + ". A director that is one of the real servers, too, can't have solevip: it takes the address off lo, and drops packets to it, where the group isn't held",
-	"virtual_server_group": noLVS,
-	"static_ipaddress":     "addresses that don't move belong to the system's network configuration",
-	"static_routes":        "routes that don't move belong to the system's network configuration",
-	"static_rules":         "rules that don't move belong to the system's network configuration",
-	"track_group":          "it goes with the static addresses that it is for",
-	"garp_group":           noPacing,
-	"bfd_instance":         "BFD is not in this version: a silent router is noticed by its adverts",
-	"linkbeat_interfaces":  "an interface's carrier is asked of the kernel",
+	"SSL":                 "checks send no client certificate; to verify the servers, replace insecure by ca_file in each http check",
+	"static_ipaddress":    "addresses that don't move belong to the system's network configuration",
+	"static_routes":       "routes that don't move belong to the system's network configuration",
+	"static_rules":        "rules that don't move belong to the system's network configuration",
+	"track_group":         "it goes with the static addresses that it is for",
+	"garp_group":          noPacing,
+	"bfd_instance":        "BFD is not in this version: a silent router is noticed by its adverts",
+	"linkbeat_interfaces": "an interface's carrier is asked of the kernel",
 }

@@ -19,6 +19,9 @@ type cluster struct {
 	routers []*router
 	told    []told
 	log     *journal
+
+	balancers []*balancer
+	ipvs      pairs
 }
 
 // group is one entry of groups.
@@ -85,6 +88,7 @@ func merge(routers []*router, log *journal) *cluster {
 	c.compareNotify()
 	c.nameVMACs()
 	c.withoutDoubles()
+	c.mergeBalancers()
 	return c
 }
 

@@ -21,6 +21,7 @@ type router struct {
 	delays    map[string]linkDelay // by interface
 	rules     map[bool]int         // how many had no priority, of IPv6 or not
 	letters   letters
+	lvs       lvs
 	fifos     map[string]*fifo // by keyword
 	log       *journal
 }
@@ -120,6 +121,7 @@ func readRouter(s Source, o Options, log *journal) (*router, error) {
 	for _, g := range r.groups {
 		g.own.resolve()
 	}
+	r.readLVS(all)
 	r.unused()
 	return r, nil
 }
@@ -129,7 +131,7 @@ func (r *router) note(s statement, f Fate, text string) { r.log.add(s.at, f, s.k
 // top reads a statement outside all blocks.
 func (r *router) top(s statement) {
 	switch k := s.keyword(); k {
-	case "global_defs":
+	case "global_defs", "virtual_server", "virtual_server_group":
 	case "vrrp_instance":
 		r.instance(s)
 	case "vrrp_sync_group":

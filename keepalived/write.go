@@ -15,6 +15,9 @@ import (
 // raises a group to protection fence.
 
 func (c *cluster) write() []byte {
+	if len(c.groups) == 0 {
+		return c.writeWithoutGroups()
+	}
 	var b bytes.Buffer
 	p := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	for i, s := range c.sources {
@@ -51,7 +54,9 @@ func (c *cluster) write() []byte {
 	p("groups:")
 	for _, g := range c.groups {
 		c.writeGroup(p, g)
+		c.writeBalancers(p, g)
 	}
+	c.writeBalancers(p, nil)
 	c.writeNotify(p)
 	return b.Bytes()
 }
