@@ -62,8 +62,7 @@ fuzz: ## fuzz every parser for TIME each
 # The table that docs/performance.md explains goes to bin/bench.md; "make bench BENCH=Scale" measures a part of it.
 BENCH ?= .
 bench: setup build ## measure, beside keepalived and fence agents (root)
-	SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test ./test/bench -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 30m
-	$(GO) test ./vip ./raftnode -run '^$$' -bench . -benchtime 1s
+	SOLEVIP_BENCH_BIN=$(CURDIR)/bin SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test ./test/bench -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 30m
 
 lint: ## gofmt, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }

@@ -3,70 +3,65 @@
 package bench_test
 
 import (
-	"slices"
-	"strings"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
 )
 
-// BenchmarkFailover is how long a client has no answer when a daemon is stopped and when its machine loses
-// power, at the advert intervals that people use.
+// BenchmarkFailover is what one address costs, and how long a client has no answer when it moves,
+// with the default timing: adverts every second, and a ttl of 3 s.
 func BenchmarkFailover(b *testing.B) {
-	for _, advert := range []time.Duration{time.Second, 100 * time.Millisecond, 10 * time.Millisecond} {
-		at := "advert " + advert.String() + ": "
-		failover(b, lab.Options{Program: lab.Keepalived, Advert: advert}, at+"planned stop", at+"crash, protection vrrp")
-		failover(b, lab.Options{Program: lab.Solevip, Advert: advert, Protection: "vrrp"}, at+"planned stop, protection vrrp", at+"crash, protection vrrp")
-		failover(b, lab.Options{Program: lab.Solevip, Advert: advert, Protection: "lease"}, at+"planned stop", "")
+	const lease, fence = "one group, lease", "one group, fence"
+	with(b, lab.Options{Program: lab.Keepalived}, 0, func(c *cluster) {
+		c.idle().note(c.Program, lease)
+		c.outages(1, lab.Stopped, lease+": SIGTERM") // always the skew time
+		c.outages(tries, lab.Crash, lease+": crash")
+	})
+	with(b, lab.Options{Program: lab.Solevip, Protection: "lease"}, 0, func(c *cluster) {
+		c.idle().note(c.Program, lease)
+		c.outages(tries, lab.Stopped, lease+": SIGTERM")
+		c.outages(tries, lab.Crash, lease+": crash")
+		all := c.switchovers(100)
+		noteTime(c.Program, lease+": switchover, outage, median of 100", percentile(all, 50))
+		noteTime(c.Program, lease+": switchover, outage, p99", percentile(all, 99))
+	})
+	with(b, lab.Options{Program: lab.Solevip, Protection: "fence"}, 0, func(c *cluster) {
+		c.outages(tries, lab.Crash, fence+": crash")
+		c.outages(tries, lab.Killed, fence+": daemon killed")
+	})
+	if binary, err := os.Stat(solevip); err == nil {
+		note(lab.Solevip, "binary", float64(binary.Size())/1e6, "MB")
 	}
-	failover(b, lab.Options{Program: lab.Keepalived, Advert: time.Second}, "", "crash, protection fence, ttl 3s")
-	failover(b, lab.Options{Program: lab.Solevip, Protection: "fence", TTL: 3 * time.Second}, "", "crash, protection fence, ttl 3s")
-	failover(b, lab.Options{Program: lab.Solevip, Protection: "lease", TTL: 3 * time.Second}, "", "crash, protection lease, ttl 3s")
-	failover(b, lab.Options{Program: lab.Solevip, Protection: "lease", TTL: smallest}, "", "crash, protection lease, ttl "+smallest.String()+", the smallest")
 }
 
-// smallest is the least ttl that the configuration accepts.
-const smallest = 700 * time.Millisecond
-
-// tries is how often each fault is played: when in its interval it comes decides much.
-const tries = 3
-
-// failover plays planned stops and crashes, each if it has a name, and notes the medians.
-func failover(b *testing.B, o lab.Options, stop, crash string) {
-	b.Run(o.Program+" "+o.Protection+" "+o.Advert.String()+" "+o.TTL.String(), func(b *testing.B) {
-		for b.Loop() {
-			with(b, o, 0, func(c *cluster) {
-				for what, f := range map[string]lab.Fault{stop: lab.Stopped, crash: lab.Crash} {
-					if what == "" {
-						continue
-					}
-					var outages []time.Duration
-					for range tries {
-						out, r := c.play(f)
-						outages = append(outages, out)
-						c.must(r.Fault.Mend(b.Context(), c.Lab, r.Holder))
-						c.settled()
-					}
-					slices.Sort(outages)
-					median := milliseconds(outages[tries/2])
-					note(o.Program, what, median, "ms outage")
-					b.ReportMetric(median, "ms-"+strings.Fields(f.Name)[1])
-				}
-			})
+// outages notes the median outage of a fault. Where the silence must be watched first, it also
+// notes the time after that, which doesn't depend on when between two beats the fault came.
+func (c *cluster) outages(times int, f lab.Fault, what string) {
+	var outages, claims []time.Duration
+	c.repeat(times, f, func(m move) {
+		outages = append(outages, m.Outage.Length())
+		if c.hasLedger() && !f.Planned {
+			claims = append(claims, m.last.Sub(c.decided(m)))
 		}
 	})
+	noteTime(c.Program, what+", outage", percentile(outages, 50))
+	if len(claims) > 0 {
+		noteTime(c.Program, what+", decision to address", percentile(claims, 50))
+	}
 }
 
-// settled waits until the machine that is back is a part of the cluster, and one answers.
-func (c *cluster) settled() {
-	c.b.Helper()
-	ctx, cancel := c.within()
-	defer cancel()
-	if c.Program == lab.Solevip && c.Protection != "vrrp" {
-		c.must(c.AwaitWhole(ctx))
+// switchovers moves the address to and fro, and returns the outages.
+func (c *cluster) switchovers(times int) (outages []time.Duration) {
+	for range times {
+		ctx, cancel := c.within()
+		to, from := lab.Other(c.holder()), time.Now()
+		c.must(c.Switchover(ctx, to))
+		c.must(c.judge.Await(ctx, func(holders []string) bool { return len(holders) == 1 && holders[0] == to }))
+		c.watch(50 * time.Millisecond)
+		outages = append(outages, c.judge.Report(from, time.Now()).Outage.Length())
+		cancel()
 	}
-	// Keepalived's router with the higher priority takes the VIP back meanwhile, and a ledger's steers its leader.
-	c.must(c.judge.Watch(ctx, 2*time.Second+4*c.Advert))
-	c.must(c.judge.Await(ctx, func(holders []string) bool { return len(holders) == 1 }))
+	return outages
 }

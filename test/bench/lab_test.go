@@ -3,6 +3,7 @@
 package bench_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -24,8 +25,20 @@ type cluster struct {
 	judge *lab.Observer
 }
 
-// with brings a cluster up, has it measured, and takes it away.
+// seldom is how often the client asks where its outage is not what is measured.
+const seldom = 20 * time.Millisecond
+
+// with measures a cluster in a benchmark of its own. Its client asks every so often; 0: as the lab does.
 func with(b *testing.B, o lab.Options, every time.Duration, measure func(c *cluster)) {
+	b.Run(fmt.Sprintf("%s %d", cmp.Or(o.Protection, o.Program), o.Extra+1), func(b *testing.B) {
+		for b.Loop() {
+			runLab(b, o, every, measure)
+		}
+	})
+}
+
+// runLab brings a cluster up, has it measured, and takes it away.
+func runLab(b *testing.B, o lab.Options, every time.Duration, measure func(c *cluster)) {
 	b.Helper()
 	if err := lab.Available(o.Program); err != nil {
 		b.Skip(err)
@@ -44,6 +57,7 @@ func with(b *testing.B, o lab.Options, every time.Duration, measure func(c *clus
 	c.must(err)
 	defer func() { c.must(c.judge.Stop()) }()
 	c.must(c.Up())
+	c.gather()
 	c.whole()
 	measure(c)
 }
@@ -79,16 +93,30 @@ func (c *cluster) within() (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(c.b.Context(), patience, fmt.Errorf("it took more than %v", patience))
 }
 
-// whole waits until db1 has everything and, with a ledger, all nodes beat.
+// gather moves all groups to one member: a start on a busy machine may leave each with some.
+func (c *cluster) gather() {
+	ctx, cancel := c.within()
+	defer cancel()
+	if !c.hasLedger() || c.Extra == 0 {
+		return
+	}
+	c.must(c.AwaitWhole(ctx))
+	holder := c.holder()
+	c.must(c.Stop(ctx, lab.Other(holder)))
+	c.must(c.AwaitVIPs(ctx, holder))
+	c.must(c.Start(lab.Other(holder)))
+}
+
+// whole waits until one member has everything and, with a ledger, all nodes beat.
 func (c *cluster) whole() {
 	c.b.Helper()
 	ctx, cancel := c.within()
 	defer cancel()
-	if c.Program == lab.Solevip && c.Protection != "vrrp" {
+	if c.hasLedger() {
 		c.must(c.AwaitWhole(ctx))
 	}
 	c.must(c.AwaitVIPs(ctx, c.holder()))
-	c.must(c.judge.Watch(ctx, 2*time.Second)) // what comes with a beginning is over
+	c.watch(2 * time.Second) // what comes with a beginning is over
 }
 
 // holder is who answers.
@@ -100,12 +128,10 @@ func (c *cluster) holder() string {
 	return name
 }
 
-// play inflicts a fault and returns how long a client had no answer.
-func (c *cluster) play(f lab.Fault) (time.Duration, lab.Result) {
+func (c *cluster) hasLedger() bool { return c.Program == lab.Solevip && c.Protection != "vrrp" }
+
+// watch lets time pass.
+func (c *cluster) watch(d time.Duration) {
 	c.b.Helper()
-	ctx, cancel := c.within()
-	defer cancel()
-	r, err := c.Play(ctx, c.judge, f, 0)
-	c.must(err)
-	return r.Outage.Length(), r
+	c.must(c.judge.Watch(c.b.Context(), d))
 }

@@ -5,6 +5,7 @@
 package bench_test
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,9 +29,11 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	given := os.Getenv("SOLEVIP_BENCH_BIN") // a directory with both programs, of any release
+	dir = cmp.Or(given, dir)
 	solevip, solevipLab = filepath.Join(dir, "solevip"), filepath.Join(dir, "solevip-lab")
-	if lab.Available(lab.Solevip) == nil {
-		build := exec.Command("go", "build", "-trimpath", "-tags", "grpcnotrace", "-o", dir+"/", "../../cmd/solevip", "../../cmd/solevip-lab")
+	if given == "" && lab.Available(lab.Solevip) == nil {
+		build := exec.Command("go", "build", "-trimpath", "-tags", "grpcnotrace", "-ldflags", "-s -w", "-o", dir+"/", "../../cmd/solevip", "../../cmd/solevip-lab")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
 			fmt.Printf("build: %v\n%s", err, out)
@@ -47,9 +50,9 @@ func run(m *testing.M) int {
 
 // row is one line of the table: how something went with others, and with solevip.
 type row struct {
-	what         string
-	theirs, ours float64
-	unit         string
+	what                string
+	theirs, ours, floor float64
+	unit                string
 }
 
 // table collects rows, in the order in which they were first named.
@@ -62,7 +65,7 @@ var results = table{rows: map[string]*row{}}
 
 func (t *table) row(what, unit string) *row {
 	if t.rows[what] == nil {
-		t.rows[what] = &row{what: what, unit: unit, theirs: -1, ours: -1}
+		t.rows[what] = &row{what: what, unit: unit, theirs: -1, ours: -1, floor: -1}
 		t.order = append(t.order, what)
 	}
 	return t.rows[what]
@@ -71,12 +74,20 @@ func (t *table) row(what, unit string) *row {
 // note keeps a figure, of a program: the lab's names, or a tool's.
 func note(program, what string, value float64, unit string) {
 	r := results.row(what, unit)
-	if program == lab.Solevip {
+	switch program {
+	case lab.Solevip:
 		r.ours = value
-	} else {
+	case kernel:
+		r.floor = value
+	default:
 		r.theirs = value
 	}
 }
+
+// kernel stands for a program in figures of what the kernel alone needs.
+const kernel = "kernel"
+
+func noteTime(program, what string, d time.Duration) { note(program, what, milliseconds(d), "ms") }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
@@ -86,7 +97,7 @@ func (t *table) print() error {
 		return nil
 	}
 	var b strings.Builder
-	b.WriteString("\n| what | unit | others | solevip | ratio |\n|---|---|---|---|---|\n")
+	b.WriteString("\n| what | unit | others | solevip | ratio | kernel's floor |\n|---|---|---|---|---|---|\n")
 	figure := func(v float64) string {
 		switch {
 		case v < 0:
@@ -102,7 +113,7 @@ func (t *table) print() error {
 		if r.theirs > 0 && r.ours >= 0 {
 			ratio = fmt.Sprintf("%.2f", r.ours/r.theirs)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", r.what, r.unit, figure(r.theirs), figure(r.ours), ratio)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", r.what, r.unit, figure(r.theirs), figure(r.ours), ratio, figure(r.floor))
 	}
 	fmt.Println(b.String())
 	if path := os.Getenv("SOLEVIP_BENCH"); path != "" {

@@ -90,7 +90,7 @@ groups:
     protection: {{$.Lab.Protection}}
     priority: {db1: 200, db2: 100}
     instances:
-      - {interface: {{$.Link}}, vrid: {{.VRID}}, addresses: [{{.Joined}}], advert_interval: {{$.Lab.Advert}}}
+      - {interface: {{.Link}}, vrid: {{.VRID}}, addresses: [{{.Joined}}], advert_interval: {{$.Lab.Advert}}}
 {{- end}}
 {{- with .Lab.Notify}}
 notify:
@@ -164,7 +164,7 @@ const keepalivedScripts = `    notify_master "%[1]s MASTER"
 }
 `
 
-func keepalivedInstance(name string, vrid, priority int, advert time.Duration, addresses string) string {
+func keepalivedInstance(name, link string, vrid, priority int, advert time.Duration, addresses string) string {
 	return fmt.Sprintf(`vrrp_instance %s {
     state BACKUP
     interface %s
@@ -175,7 +175,7 @@ func keepalivedInstance(name string, vrid, priority int, advert time.Duration, a
         %s
     }
 }
-`, name, nodeLink, vrid, priority, advert.Seconds(), addresses)
+`, name, link, vrid, priority, advert.Seconds(), addresses)
 }
 
 func (keepalived) configure(l *Lab) error {
@@ -184,12 +184,12 @@ func (keepalived) configure(l *Lab) error {
 		version = 3
 	}
 	for _, n := range Nodes {
-		text := fmt.Sprintf(keepalivedGlobal, n.Name, version) + keepalivedInstance(groupName, vrid, n.Priority, l.Advert, VIP.String()+"/32")
+		text := fmt.Sprintf(keepalivedGlobal, n.Name, version) + keepalivedInstance(groupName, nodeLink, vrid, n.Priority, l.Advert, VIP.String()+"/32")
 		if l.Hook != "" {
 			text = "global_defs {\n    script_user root\n}\n" + strings.TrimSuffix(text, "}\n") + fmt.Sprintf(keepalivedScripts, l.Hook)
 		}
 		for _, x := range l.extras() {
-			text += keepalivedInstance(x.Name, x.VRID, n.Priority, l.Advert, strings.ReplaceAll(x.Joined(), ",", "\n        "))
+			text += keepalivedInstance(x.Name, x.Link, x.VRID, n.Priority, l.Advert, strings.ReplaceAll(x.Joined(), ",", "\n        "))
 		}
 		if err := os.WriteFile(l.path(n.Name, "keepalived.conf"), []byte(text), 0o600); err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ const PerInstance = 4
 // extra is a virtual router beside the one that is judged: only its cost and its addresses are looked at.
 type extra struct {
 	Name      string
+	Link      string
 	VRID      int
 	Addresses []netip.Prefix
 }
@@ -35,24 +35,37 @@ func (x extra) Joined() string {
 	return strings.Join(out, ",")
 }
 
-// extras are the lab's further virtual routers; there is room for 254.
+// perLink is how many further virtual routers one link has room for.
+const perLink = 254
+
+// extras are the lab's further virtual routers. Those that the first link has no room for are on
+// further links, see [Lab.plugSegments].
 func (o Options) extras() []extra {
 	var out []extra
-	for id := 1; len(out) < o.Extra && id < 256; id++ {
-		if id == vrid {
-			continue
+	for i := range o.Extra {
+		segment, id := i/perLink, i%perLink+1
+		if id >= vrid {
+			id++
 		}
-		x := extra{Name: fmt.Sprintf("x%03d", id), VRID: id}
-		for a := range PerInstance {
-			x.Addresses = append(x.Addresses, netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 78, byte(id), byte(a + 1)}), 32))
+		x := extra{Name: fmt.Sprintf("x%03d", segment*1000+id), Link: segmentLink(segment), VRID: id}
+		for a := range o.perExtra() {
+			ip := [4]byte{10, 78, byte(id), byte(segment*PerInstance + a + 1)}
+			x.Addresses = append(x.Addresses, netip.PrefixFrom(netip.AddrFrom4(ip), 32))
 		}
 		out = append(out, x)
 	}
 	return out
 }
 
+func (o Options) perExtra() int {
+	if o.Single {
+		return 1
+	}
+	return PerInstance
+}
+
 // VIPs is how many virtual addresses the lab has.
-func (o Options) VIPs() int { return 1 + len(o.extras())*PerInstance }
+func (o Options) VIPs() int { return 1 + o.Extra*o.perExtra() }
 
 // isVIP reports whether an address is one of them.
 func (o Options) isVIP(a netip.Addr) bool {
@@ -153,26 +166,5 @@ func (c *Comings) Await(ctx context.Context, n int) (first, last time.Time, err 
 	return times[0], times[len(times)-1], nil
 }
 
-// CPU is the processor time that all processes on a machine have used so far.
-func (l *Lab) CPU(node string) (time.Duration, error) {
-	const tick = 10 * time.Millisecond // USER_HZ is 100 on every architecture that Go knows
-	pids, err := processes(l.Namespace(node))
-	if err != nil {
-		return 0, err
-	}
-	var total time.Duration
-	for _, pid := range pids {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue // it ended meanwhile
-		}
-		_, fields, _ := strings.Cut(string(text), ") ") // the name before may have spaces
-		var user, system int64
-		if f := strings.Fields(fields); len(f) > 12 {
-			fmt.Sscan(f[11], &user)
-			fmt.Sscan(f[12], &system)
-		}
-		total += time.Duration(user+system) * tick
-	}
-	return total, nil
-}
+// CPU is [Lab.Processor].
+func (l *Lab) CPU(node string) (time.Duration, error) { return l.Processor(node) }

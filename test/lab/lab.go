@@ -43,6 +43,7 @@ type Options struct {
 	TTL        time.Duration `json:"ttl"`        // 3 s unless given
 	Advert     time.Duration `json:"advert"`     // between adverts; 1 s unless given
 	Extra      int           `json:"extra"`      // further virtual routers with [PerInstance] addresses each
+	Single     bool          `json:"single"`     // they have one address each instead
 	Protection string        `json:"protection"` // "fence" unless given
 	PDU        bool          `json:"pdu"`        // a power strip as the second level of fencing
 	ThenOn     bool          `json:"then_on"`    // fenced machines get their power back

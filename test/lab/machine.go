@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // Up powers all machines on.
@@ -94,6 +95,9 @@ func (l *Lab) PowerOnWithLeftover(ctx context.Context, node string) error {
 // plugIn is how a machine normally comes up: the network, then the daemon.
 func (l *Lab) plugIn(n Node) error {
 	if err := inside(l.Namespace("sw"), func() error { return linkUp(n.Name) }); err != nil {
+		return err
+	}
+	if err := l.plugSegments(n); err != nil {
 		return err
 	}
 	if err := l.runInit(n); err != nil {
@@ -330,21 +334,12 @@ func (l *Lab) Processor(node string) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	const tick = 10 * time.Millisecond // USER_HZ
 	var total time.Duration
 	for _, pid := range pids {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue // it ended meanwhile
-		}
-		// proc(5): utime and stime are the 14th and 15th field; the name, the second, may hold anything.
-		fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-		for _, f := range fields[11:13] {
-			n, err := strconv.ParseInt(f, 10, 64)
-			if err != nil {
-				return 0, fmt.Errorf("/proc/%d/stat: %w", pid, err)
-			}
-			total += time.Duration(n) * tick
+		// The clock of clock_getcpuclockid(3) counts nanoseconds; /proc counts in steps of 10 ms.
+		var used unix.Timespec
+		if unix.ClockGettime(int32(^pid<<3|2), &used) == nil { // or it ended meanwhile
+			total += time.Duration(used.Nano())
 		}
 	}
 	return total, nil
