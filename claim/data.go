@@ -12,7 +12,7 @@ func (Served) event() {}
 
 // whyNoData says why this node may not ask for the group because of the database behind it, or "".
 func (f *facts) whyNoData() string {
-	name := f.rec.DataIn(f.cfg.Group, f.cfg.Addresses) // the file may have a new name for it
+	name := f.near.DataIn(f.cfg.Group, f.cfg.Addresses) // the file may have a new name for it
 	switch known := f.rec.Groups[name].Data.Known(); {
 	case !known && !f.cfg.Database:
 		return ""

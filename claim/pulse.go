@@ -57,10 +57,15 @@ type Pulses map[string]Pulse
 
 // Observe takes a newer record, and reports whether anybody has beaten.
 func (p Pulses) Observe(now time.Duration, r arbiter.Record) (renewed bool) {
+	return p.observe(now, r, nil)
+}
+
+// observe dates each beat by when the node first saw it, as far as shared knows.
+func (p Pulses) observe(now time.Duration, r arbiter.Record, shared *Shared) (renewed bool) {
 	for name, n := range r.Nodes {
 		seen := p[name]
 		renewed = renewed || seen.beats(n)
-		seen.Observe(now, n)
+		seen.Observe(shared.seenAt(now, r, name), n)
 		p[name] = seen
 	}
 	return renewed

@@ -2,8 +2,6 @@ package claim
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -29,11 +27,9 @@ func (f *facts) sparesReturned(now time.Duration) string {
 	if !is || f.group.Protection == arbiter.ProtectLease || f.still(back.Node, now) {
 		return ""
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.rec.Groups)) {
-		if g := f.rec.Groups[name]; g.Holder == back && g.Suspect.IsZero() {
-			return fmt.Sprintf("%s is back and holds %s, so its power is not cut; if what ran as %s before is certainly off: solevip fence confirm %s",
-				back.Node, name, back.Node, back.Node)
-		}
+	if name, holds := f.cfg.Shared.indexOf(f.rec).firstHeld[back]; holds {
+		return fmt.Sprintf("%s is back and holds %s, so its power is not cut; if what ran as %s before is certainly off: solevip fence confirm %s",
+			back.Node, name, back.Node, back.Node)
 	}
 	for _, shot := range f.rec.Fences { // the oldest first
 		switch {

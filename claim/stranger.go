@@ -92,6 +92,9 @@ func (s sighting) gone() time.Duration {
 
 // sure lists those that are real.
 func (s *strangers) sure() []Stranger {
+	if len(s.found) == 0 {
+		return nil
+	}
 	var out []Stranger
 	for _, address := range slices.Sorted(maps.Keys(s.found)) {
 		if x := s.found[address]; x.sure() {

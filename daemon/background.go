@@ -21,8 +21,9 @@ type background struct {
 	watching chan struct{}
 }
 
-func newBackground(onPanic func()) *background {
-	b := &background{inbox: make(chan func(time.Duration), 256), onPanic: onPanic, watching: make(chan struct{}, 1)}
+// newBackground has room for a message about each group, so that one turn of the loop takes them all.
+func newBackground(groups int, onPanic func()) *background {
+	b := &background{inbox: make(chan func(time.Duration), 256+groups), onPanic: onPanic, watching: make(chan struct{}, 1)}
 	b.life, b.end = context.WithCancel(context.Background())
 	return b
 }
@@ -59,12 +60,9 @@ func (b *background) post(f func(now time.Duration)) bool {
 	}
 }
 
-// drainAtOnce bounds how many messages are taken before time is looked at again.
-const drainAtOnce = 256
-
-// drain runs in the loop what was posted by now.
+// drain runs in the loop what was posted by now: one full inbox at most, before timers get a turn.
 func (b *background) drain(clock func() time.Duration) {
-	for range drainAtOnce {
+	for range cap(b.inbox) {
 		select {
 		case f := <-b.inbox:
 			f(clock())

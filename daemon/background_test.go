@@ -8,7 +8,7 @@ import (
 )
 
 func TestWhatIsAskedIsAnsweredByTheLoop(t *testing.T) {
-	b := newBackground(func() {})
+	b := newBackground(0, func() {})
 	b.task(func(ctx context.Context) { // which stands for the loop
 		for ctx.Err() == nil {
 			b.drain(func() time.Duration { return time.Minute })
@@ -29,7 +29,7 @@ func TestWhatIsAskedIsAnsweredByTheLoop(t *testing.T) {
 
 func TestAPanicIsNotTheLastWord(t *testing.T) {
 	last := false
-	b := newBackground(func() { last = true })
+	b := newBackground(0, func() { last = true })
 	func() {
 		defer func() { _ = recover() }()
 		b.guard(func() { panic("an invariant is broken") })

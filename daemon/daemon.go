@@ -61,7 +61,7 @@ func New(o Options) (*Daemon, error) {
 		o: o, log: o.Log.With("component", "daemon"),
 		ledger:     ledger{pulses: claim.Pulses{}, ttl: o.TTL, margin: o.Margin},
 		orders:     orders{},
-		roster:     roster{byName: map[string]*group{}, routers: map[routerKey]*router{}},
+		roster:     roster{byName: map[string]*group{}, routers: map[routerKey]*router{}, inFile: o.groupNames()},
 		paths:      paths{},
 		watchers:   watchers{},
 		otherFiles: fileCheck{o.Shared, map[string]compared{}},
@@ -70,7 +70,8 @@ func New(o Options) (*Daemon, error) {
 		workers:    newWorkers(o),
 		session:    newSession(o),
 	}
-	d.background = newBackground(func() { letGo(o.Kernel, d.mayHold(), d.log) })
+	d.shared = &claim.Shared{Pulses: d.pulses}
+	d.background = newBackground(len(o.Groups), func() { letGo(o.Kernel, d.mayHold(), d.log) })
 	d.client = &client{Arbiter: o.Ledger, ttl: o.TTL, log: d.log, life: d.life, learnt: func(r arbiter.Record) {
 		_, _ = ask(d.life, d.background, func(now time.Duration) bool { d.learn(now, r); return true })
 	}}

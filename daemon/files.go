@@ -174,11 +174,13 @@ func writeFile(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
+	next, b := path+".new", append(b, '\n')
+	if err = os.WriteFile(next, b, 0o644); err != nil { // the first file of its directory, perhaps
+		if err = os.MkdirAll(filepath.Dir(path), 0o755); err == nil {
+			err = os.WriteFile(next, b, 0o644)
+		}
 	}
-	next := path + ".new"
-	if err := os.WriteFile(next, append(b, '\n'), 0o644); err != nil {
+	if err != nil {
 		return err
 	}
 	return os.Rename(next, path) // readers see the old one or the new one
@@ -200,7 +202,7 @@ func (w *fileWriter) writeGroup(v *view, g *group, leaves bool) {
 		is.Deadline = 0
 	}
 	left := v.leftover(g)
-	if !leaves && sameButLater(g.filed, is) && g.owes == (left != nil) && g.version == v.record.Version && (!lease || g.filed.Deadline-v.now > v.o.TTL/2) {
+	if !leaves && sameButLater(g.filed, is) && g.owes == (left != nil) && g.version == v.record.Version && (g.filed.Deadline == is.Deadline || g.filed.Deadline-v.now > v.o.TTL/2) {
 		return
 	}
 	g.filed, g.owes, g.version = is, left != nil, v.record.Version

@@ -14,7 +14,10 @@ import (
 // taken just now, or its next beat would say that this group is up.
 func (v *view) tell(s *claim.Session) (news bool) {
 	var down []string
-	for _, name := range v.record.HeldBy(v.o.Boot) {
+	for name, in := range v.record.Groups {
+		if in.Holder != v.o.Boot {
+			continue
+		}
 		if g := v.byName[name]; g == nil || !g.machine.Serves(v.now) {
 			down = append(down, name)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -42,8 +41,9 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 // keepOnly ends the inheritance of groups whose addresses the kernel has not up any more. A file
 // alone is no proof: its writer may have taken the group down and given it back since.
 func (r *roster) keepOnly(kept []string, log *slog.Logger) {
+	up := setOf(kept)
 	for _, g := range r.groups {
-		if g.in() == nil || slices.Contains(kept, g.o.Name) {
+		if g.in() == nil || up[g.o.Name] {
 			continue
 		}
 		log.Info("an earlier process of this boot held it, but the addresses are not up any more", "group", g.o.Name, "epoch", g.in().Epoch)
@@ -69,9 +69,9 @@ func (r *roster) limitInherited(now time.Duration, k Kernel, log *slog.Logger) e
 		}
 	}
 	if len(permits) > 0 {
-		err := k.Bind(permits...)
+		errorOf := errorsOf(k.Bind(permits...))
 		for _, p := range permits {
-			if err := errorOf(err, p.Group()); err != nil {
+			if err := errorOf(p.Group()); err != nil {
 				log.Warn("what an earlier process left up can't be kept", "group", p.Group(), "error", err)
 				over = append(over, p.Group())
 			}
@@ -83,10 +83,8 @@ func (r *roster) limitInherited(now time.Duration, k Kernel, log *slog.Logger) e
 	if err := k.Unbind(over...); err != nil {
 		return fmt.Errorf("addresses that an earlier process left up: %w", err)
 	}
-	for _, g := range r.groups {
-		if slices.Contains(over, g.o.Name) {
-			g.inheritNothing()
-		}
+	for _, name := range over {
+		r.byName[name].inheritNothing()
 	}
 	return nil
 }

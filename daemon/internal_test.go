@@ -35,7 +35,7 @@ func TestErrorOfABatchIsToldToWhomItConcerns(t *testing.T) {
 		{"one that names the group", aboutGroups{"mail", "db"}, true},
 		{"one that names another", aboutGroups{"mail"}, false},
 	} {
-		if err := errorOf(tt.err, "db"); (err != nil) != tt.failed {
+		if err := errorsOf(tt.err)("db"); (err != nil) != tt.failed {
 			t.Errorf("%s: %v", tt.name, err)
 		}
 	}
@@ -80,7 +80,7 @@ func TestManyGroupsAreBoundTogether(t *testing.T) {
 		want []int
 	}{
 		{"what is up already in one call, once the loop has asked for all", (*kernelWorker).extend, []int{100}},
-		{"the first that come up need not wait for the last", (*kernelWorker).raise, []int{1, raisedAtOnce, 99 - raisedAtOnce}},
+		{"the first that come up need not wait for the last", (*kernelWorker).raise, []int{1, raisedFirst, 99 - raisedFirst}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

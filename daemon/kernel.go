@@ -3,15 +3,14 @@ package daemon
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/solevip/solevip/claim"
 )
 
-// kernelWorker does what the loop asks of the kernel, in the order in which it was asked. What waits is done in as few calls as the
-// order allows, so that many groups cost one batch.
+// kernelWorker does what the loop asks of the kernel, for each group in the order in which it was
+// asked. What waits is done in as few calls as that allows, so that many groups cost one batch.
 type kernelWorker struct {
 	kernel Kernel
 	log    *slog.Logger
@@ -45,9 +44,9 @@ const (
 	reconcileJob
 )
 
-// raisedAtOnce is how many groups come up in one call: of hundreds that a node takes over, the first need not wait for the last, and
-// all are up as soon.
-const raisedAtOnce = 64
+// raisedFirst is how many groups come up in the first call, so that they need not wait for hundreds
+// of others. Later calls take more and more, because each call reads back all that is up.
+const raisedFirst = 64
 
 func newKernelWorker(k Kernel, log *slog.Logger) *kernelWorker {
 	return &kernelWorker{kernel: k, log: log, wake: make(chan struct{}, 1), ended: make(chan struct{})}
@@ -64,6 +63,11 @@ func (w *kernelWorker) add(j kernelJob) {
 
 // begin has done what waits.
 func (w *kernelWorker) begin() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.queue) == 0 {
+		return
+	}
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -104,24 +108,35 @@ func (w *kernelWorker) run(ctx context.Context) {
 		jobs := w.queue
 		w.queue = nil
 		w.mu.Unlock()
-		for len(jobs) > 0 && ctx.Err() == nil {
-			n := slices.IndexFunc(jobs, func(j kernelJob) bool { return j.kind != jobs[0].kind })
-			if n < 0 {
-				n = len(jobs)
-			}
+		for raise := raisedFirst; len(jobs) > 0 && ctx.Err() == nil; {
+			most := len(jobs)
 			if jobs[0].kind == raiseJob {
-				n = min(n, raisedAtOnce)
+				most, raise = raise, min(4*raise, len(jobs))
 			}
-			w.do(ctx, jobs[:n])
-			jobs = jobs[n:]
+			var batch []kernelJob
+			batch, jobs = nextBatch(jobs, most)
+			w.do(ctx, batch)
 		}
 	}
 }
 
+// nextBatch takes the first job and others of its kind. No job overtakes one of its own group.
+func nextBatch(jobs []kernelJob, most int) (batch, rest []kernelJob) {
+	kind, waits := jobs[0].kind, map[string]bool{}
+	batch = jobs[:0]
+	for _, j := range jobs {
+		if j.kind == kind && len(batch) < most && !waits[j.group] {
+			batch = append(batch, j)
+		} else {
+			rest, waits[j.group] = append(rest, j), true
+		}
+	}
+	return batch, rest
+}
+
 // do does jobs of one kind in one call and tells each group its own part of the result.
 func (w *kernelWorker) do(ctx context.Context, jobs []kernelJob) {
-	var groups []string
-	var permits []claim.Permit
+	groups, permits := make([]string, 0, len(jobs)), make([]claim.Permit, 0, len(jobs))
 	repeat := 1
 	for _, j := range jobs {
 		groups, permits, repeat = append(groups, j.group), append(permits, j.permit), max(repeat, j.repeat)
@@ -144,8 +159,9 @@ func (w *kernelWorker) do(ctx context.Context, jobs []kernelJob) {
 		}
 		w.survey()
 	}
+	errorOf := errorsOf(err)
 	for _, j := range jobs {
-		j.done(errorOf(err, j.group))
+		j.done(errorOf(j.group))
 	}
 }
 
@@ -162,16 +178,24 @@ func (w *kernelWorker) tell(ctx context.Context, groups []string, repeat int) {
 	}
 }
 
-// errorOf is the part of a batch's error that concerns a group: all of it, unless the error says
-// which groups it is about.
-func errorOf(err error, group string) error {
-	type aboutGroups interface{ FailedGroups() []string }
-	if about, ok := err.(aboutGroups); ok {
-		if failed := about.FailedGroups(); len(failed) > 0 && !slices.Contains(failed, group) {
-			return nil
+// errorsOf returns the part of a batch's error that concerns each group: all of it, unless the error
+// says which groups it is about.
+func errorsOf(err error) func(group string) error {
+	parts := map[string]error{}
+	switch about := err.(type) {
+	case interface{ ByGroup() map[string]error }:
+		parts = about.ByGroup()
+	case interface{ FailedGroups() []string }:
+		for _, group := range about.FailedGroups() {
+			parts[group] = err
 		}
 	}
-	return err
+	return func(group string) error {
+		if len(parts) == 0 {
+			return err
+		}
+		return parts[group]
+	}
 }
 
 // reconcilePause is how often the kernel is compared even when nothing said that it changed.

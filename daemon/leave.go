@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -194,8 +193,9 @@ func (v *view) unfinished(begun orders) string {
 // handOver gives up the groups that aren't in keep, one after the other, and says which one it
 // waits for.
 func (d *Daemon) handOver(now time.Duration, keep []string) string {
+	kept := setOf(keep)
 	for _, g := range d.groups {
-		if !g.o.Member || slices.Contains(keep, g.o.Name) {
+		if !g.o.Member || kept[g.o.Name] {
 			continue
 		}
 		if g.dropped == "" {

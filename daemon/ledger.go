@@ -13,7 +13,9 @@ type ledger struct {
 	record      arbiter.Record // the newest that came
 	known       bool           // one came
 	undelivered bool           // the machines have not seen it
+	delivered   arbiter.Record // the one that they saw, or skipped, last
 	pulses      claim.Pulses
+	shared      *claim.Shared // by the machines
 	ttl, margin time.Duration
 	health      LedgerStatus // as of a second ago, at most
 	stoodBy     string       // why this node took no part, by the record that was delivered last

@@ -33,8 +33,11 @@ func (v *view) leftover(g *group) *leftover {
 		return nil
 	}
 	left := &leftover{Protection: g.o.Protection, Demote: g.o.Demote}
+	if g.o.Database == nil {
+		return left
+	}
 	for _, o := range v.groups {
-		if g.o.Database != nil && o.o.Database == g.o.Database && !o.left {
+		if o.o.Database == g.o.Database && !o.left {
 			left.Addresses = o.o.unique()
 		}
 	}
@@ -47,12 +50,15 @@ func leftovers(o Options) []Group {
 	if o.RunDir == "" || o.Ledger == nil || o.Kernel == nil {
 		return nil
 	}
+	given := map[string]bool{}
+	for _, g := range o.Groups {
+		given[g.Name] = g.Member
+	}
 	var out []Group
 	paths, _ := filepath.Glob(groupPath(o.RunDir, "*"))
 	for _, path := range paths {
 		f, err := readGroup(path)
-		given := slices.ContainsFunc(o.Groups, func(g Group) bool { return g.Name == f.Group && g.Member })
-		if err != nil || f.Left == nil || f.Boot != o.Boot && !o.answersFor(f.Boot) || given {
+		if err != nil || f.Left == nil || f.Boot != o.Boot && !o.answersFor(f.Boot) || given[f.Group] {
 			continue
 		}
 		if h := f.Left.Demote; h.Path != "" {
@@ -81,7 +87,7 @@ func (o Options) answersFor(former arbiter.Boot) bool { return o.Alone && o.Boot
 
 // dropLeftovers forgets the groups that were given back.
 func (d *Daemon) dropLeftovers(now time.Duration) {
-	if d.session == nil || !d.session.Registered() {
+	if len(d.leftovers) == 0 || d.session == nil || !d.session.Registered() {
 		return
 	}
 	for _, g := range slices.Clone(d.groups) {

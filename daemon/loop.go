@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -70,19 +71,33 @@ func (d *Daemon) deliver(now time.Duration) {
 		return
 	}
 	d.undelivered = false
-	d.view(now).tell(d.session)
-	d.stepSession(now, claim.Seen{Record: d.record})
+	was := d.delivered
+	d.delivered = d.record
+	routine := claim.Routine(was, d.record)
+	var concerned []*group
 	for _, g := range d.groups {
+		if routine && g.maySkip(d.record) {
+			g.behind = true
+		} else {
+			concerned = append(concerned, g)
+		}
+	}
+	d.moved = d.moved || !routine || len(concerned) > 0 || was.Nodes[d.o.Node].Down != d.record.Nodes[d.o.Node].Down
+	if d.moved {
+		d.view(now).tell(d.session)
+	}
+	seen := claim.Event(claim.Seen{Record: d.record})
+	d.stepSession(now, seen)
+	for _, g := range concerned {
 		if d.stoodBy != d.onStandby() || g.o.Reads != "" {
 			d.assess(now, g)
 		}
-		d.step(now, g, claim.Seen{Record: d.record})
+		d.step(now, g, seen)
 		d.tendDatabase(now, g)
 	}
 	d.stoodBy = d.onStandby()
 	d.closeForgotten(now)
 	d.notices.delivered()
-	d.moved = true
 	d.watchers.wake()
 }
 
@@ -93,13 +108,18 @@ func (d *Daemon) tick(now time.Duration) {
 			d.stepSession(now, claim.Ticked{})
 		}
 	}
-	for _, g := range d.groups {
+	var batches []*advertBatch
+	for _, g := range d.agenda.takeDue(now) {
 		if now >= g.wake {
 			d.step(now, g, claim.Ticked{})
 		}
 		for _, r := range g.routers {
-			if now >= r.wake {
+			switch {
+			case now < r.wake:
+			case r.batch == nil || r.fsm.State() != vrrp.Active:
 				d.route(now, r, vrrp.Ticked{})
+			case !slices.Contains(batches, r.batch):
+				batches = append(batches, r.batch)
 			}
 		}
 		if now >= g.bursts.at {
@@ -109,6 +129,10 @@ func (d *Daemon) tick(now time.Duration) {
 			g.begins = never
 			d.assess(now, g)
 		}
+		d.agenda.update(g)
+	}
+	for _, b := range batches {
+		b.send(now, d.route, d.log)
 	}
 }
 
@@ -144,7 +168,7 @@ const never = time.Duration(1<<63 - 1)
 
 // untilNext is how long the loop may sleep.
 func (d *Daemon) untilNext(now time.Duration) time.Duration {
-	next := now + lookPause
+	next := min(now+lookPause, d.agenda.next())
 	if d.stopping {
 		next = min(next, d.stopBy)
 	}
@@ -159,12 +183,6 @@ func (d *Daemon) untilNext(now time.Duration) time.Duration {
 	if d.watchdog != nil {
 		if at, ok := d.watchdog.Wake(); ok {
 			next = min(next, at)
-		}
-	}
-	for _, g := range d.groups {
-		next = min(next, g.wake, g.bursts.at, g.begins)
-		for _, r := range g.routers {
-			next = min(next, r.wake)
 		}
 	}
 	return max(next-now, 0)
@@ -204,9 +222,10 @@ func (d *Daemon) renewed(now time.Duration, p claim.Proposed) {
 	if r, ok := p.Command.(arbiter.Register); ok {
 		d.log.Info("registered", "boot", r.Boot.String())
 	}
+	renewal := claim.Event(claim.Renewed{Sent: p.Sent, Record: p.Record})
 	for _, g := range d.groups {
 		if g.protected() {
-			d.step(now, g, claim.Renewed{Sent: p.Sent, Record: p.Record})
+			d.step(now, g, renewal)
 		}
 	}
 	d.stepWatchdog(now, claim.Renewed{Sent: p.Sent, Record: p.Record})

@@ -50,7 +50,7 @@ func (d *Daemon) perform(now time.Duration, g *group, a claim.Action) {
 		bind(a.Permit, func(err error) {
 			d.post(func(now time.Duration) {
 				changed := d.o.Trial && g.in() != nil && !g.renewed // the new file may have an address on another link
-				added := g.told.Role == claim.Holder && arbiter.Without(may, g.told.Addresses) != ""
+				added := g.told.Role == claim.Holder && may != g.told.Addresses && arbiter.Without(may, g.told.Addresses) != ""
 				if err == nil && (changed || added) {
 					g.renewed = true
 					g.bursts.begin(now)
@@ -81,9 +81,13 @@ func (d *Daemon) perform(now time.Duration, g *group, a claim.Action) {
 
 // logDecision logs an action: once, however often it is tried.
 func (g *group) logDecision(now time.Duration, a claim.Action, log *slog.Logger) {
-	text, level := describe(now, a), log.Info
 	_, bind := a.(claim.Bind)
-	if extension := bind && g.told.Up; extension || text == g.decided {
+	extension := bind && g.told.Up
+	if extension && !log.Enabled(context.Background(), slog.LevelDebug) {
+		return
+	}
+	text, level := describe(now, a), log.Info
+	if extension || text == g.decided {
 		level = log.Debug
 	}
 	if !bind {

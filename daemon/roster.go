@@ -1,13 +1,19 @@
 package daemon
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // roster is the groups at work on this node, and their virtual routers.
 type roster struct {
 	groups  []*group
 	byName  map[string]*group
 	routers map[routerKey]*router
-	moved   bool // some group is not as it was when the session was told
+	batches map[batchKey]*advertBatch
+	agenda  agenda
+	inFile  []string // the names of the file's groups
+	moved   bool     // some group is not as it was when the session was told
 }
 
 // routerKey finds the virtual router that an advert is for.
@@ -17,18 +23,34 @@ type routerKey struct {
 }
 
 func (r *roster) add(g *group) {
+	g.slot.order = len(r.groups)
 	r.groups = append(r.groups, g)
 	r.byName[g.o.Name] = g
 	for i, one := range g.routers {
 		if one.link != nil {
 			r.routers[routerKey{one.link, g.o.Instances[i].Router.VRID}] = one
+			r.join(one, g.o.Instances[i].Router.Interval)
 		}
 	}
+}
+
+// join puts a virtual router in the batch that its adverts are sent with.
+func (r *roster) join(one *router, interval time.Duration) {
+	if r.batches == nil {
+		r.batches = map[batchKey]*advertBatch{}
+	}
+	key := batchKey{one.link, interval}
+	if r.batches[key] == nil {
+		r.batches[key] = &advertBatch{link: one.link}
+	}
+	one.batch = r.batches[key]
+	one.batch.routers = append(one.batch.routers, one)
 }
 
 func (r *roster) remove(g *group) {
 	r.groups = slices.DeleteFunc(r.groups, func(o *group) bool { return o == g })
 	delete(r.byName, g.o.Name)
+	r.agenda.remove(g)
 }
 
 // idle reports whether nothing is left to hand over.
@@ -67,4 +89,12 @@ func (r *roster) names(which func(*group) bool) []string {
 		}
 	}
 	return out
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
 }

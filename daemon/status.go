@@ -195,7 +195,7 @@ func (g *group) nameIn(r arbiter.Record) string {
 	if g.o.Protection == arbiter.ProtectVRRP {
 		return g.o.Name
 	}
-	return r.NameOf(g.o.Name, g.config.Addresses, g.config.Others)
+	return g.config.Shared.Near(r, g.o.Name, g.config.Addresses).NameOf(g.o.Name, g.config.Addresses, g.config.Others)
 }
 
 // upgrade says how far the ledger's upgrade is; nil when all is in force that this program knows.

@@ -36,6 +36,7 @@ func (d *Daemon) surveyed(moved []string, unreachable map[string][]string) {
 			if g := d.byName[name]; g != nil && g.machine.View().Up {
 				d.log.Info("telling the neighbours anew where the addresses are: their interface is another one, or was gone", "group", name)
 				g.bursts.begin(now)
+				d.agenda.update(g)
 			}
 		}
 		for _, g := range d.groups {

@@ -24,6 +24,24 @@ type Watchdog interface {
 type watchdog struct {
 	*claim.Watchdog
 	told claim.WatchdogView // what the log was last told
+
+	need    claim.Need // as it was worked out last
+	current bool       // no group made a step since
+}
+
+// groupStepped notes that the groups may need something else now.
+func (w *watchdog) groupStepped() {
+	if w != nil {
+		w.current = false
+	}
+}
+
+// needOf is [watchdogNeed], which looks at all groups, only when its answer may have changed.
+func (w *watchdog) needOf(groups []*group, untold, ending bool) claim.Need {
+	if !w.current || w.need.Untold != untold || w.need.Ending != ending {
+		w.need, w.current = watchdogNeed(groups, untold, ending), true
+	}
+	return w.need
 }
 
 // newWatchdog begins with what an earlier process of this boot holds.
@@ -62,7 +80,7 @@ func (d *Daemon) tendWatchdog(now time.Duration) {
 	if d.watchdog == nil {
 		return
 	}
-	need := watchdogNeed(d.groups, d.session.Untold(), d.stopping)
+	need := d.watchdog.needOf(d.groups, d.session.Untold(), d.stopping)
 	d.stepWatchdog(now, need)
 	if d.session.Tell(d.watchdog.Tells()) {
 		d.stepSession(now, claim.Ticked{})

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ type links struct {
 	handle *netlink.Handle
 	sock   *nl.NetlinkSocket // for changes; its port number marks their echoes
 	port   uint32
-	seq    uint32
+	answers
 
 	networks []network      // on all links, when addresses were listed last
 	placed   map[int]string // what links were called when a link-local address was put on them
@@ -81,37 +82,31 @@ func (l *links) close() {
 
 // list finds every address for which guarded says yes, on any link.
 func (l *links) list(guarded func(subject) bool) ([]found, error) {
-	var all []netlink.Addr
-	for try := 0; ; try++ {
-		var err error
-		all, err = l.handle.AddrList(nil, netlink.FAMILY_ALL)
-		if err == nil {
-			break
-		}
-		if try == 4 || !errors.Is(err, netlink.ErrDumpInterrupted) {
+	const tries = 5
+	for range tries {
+		var list []found
+		var networks []network
+		changed, err := l.dump(l.sock.GetFd(), unix.RTM_GETADDR, make([]byte, unix.SizeofIfAddrmsg), func(body []byte) {
+			f, isIP := readAddress(body)
+			if !isIP {
+				return
+			}
+			if f.prefix < f.addr.BitLen() {
+				networks = append(networks, network{netip.PrefixFrom(f.addr, f.prefix), f.index})
+			}
+			if f.subject = l.subject(f.addr, f.index); guarded(f.subject) {
+				list = append(list, f)
+			}
+		})
+		if err != nil {
 			return nil, fmt.Errorf("list of addresses: %w", err)
 		}
-	}
-	var list []found
-	l.networks = l.networks[:0]
-	for _, raw := range all {
-		if raw.IPNet == nil {
-			continue
-		}
-		addr, ok := netip.AddrFromSlice(raw.IP)
-		if !ok {
-			continue
-		}
-		s := l.subject(addr.Unmap(), raw.LinkIndex)
-		f := describe(raw, s)
-		if f.prefix < s.addr.BitLen() {
-			l.networks = append(l.networks, network{netip.PrefixFrom(s.addr, f.prefix), f.index})
-		}
-		if guarded(s) {
-			list = append(list, f)
+		if !changed {
+			l.networks = networks
+			return list, nil
 		}
 	}
-	return list, nil
+	return nil, fmt.Errorf("list of addresses: %w", netlink.ErrDumpInterrupted)
 }
 
 // subject is what an address on a link is to the guard. One that we put on a link which was renamed
@@ -126,19 +121,27 @@ func (l *links) subject(addr netip.Addr, index int) subject {
 	return subject{addr: addr}
 }
 
-func describe(raw netlink.Addr, s subject) found {
-	f := found{subject: s, peer: s.addr, index: raw.LinkIndex, life: raw.ValidLft}
-	f.prefix, _ = raw.Mask.Size()
-	if raw.Peer != nil {
-		f.prefix, _ = raw.Peer.Mask.Size()
-		if peer, ok := netip.AddrFromSlice(raw.Peer.IP); ok {
-			f.peer = peer.Unmap()
+// readAddress reads a struct ifaddrmsg and its attributes (rtnetlink(7)).
+func readAddress(body []byte) (f found, isIP bool) {
+	if len(body) < unix.SizeofIfAddrmsg || body[0] != unix.AF_INET && body[0] != unix.AF_INET6 {
+		return f, false
+	}
+	f.prefix, f.index = int(body[1]), int(binary.NativeEndian.Uint32(body[ifaIndex:]))
+	for kind, value := range attributes(body[unix.SizeofIfAddrmsg:]) {
+		switch {
+		case kind == unix.IFA_LOCAL:
+			f.addr, _ = netip.AddrFromSlice(value)
+		case kind == unix.IFA_ADDRESS:
+			f.peer, _ = netip.AddrFromSlice(value)
+		case kind == unix.IFA_CACHEINFO && len(value) >= unix.SizeofIfaCacheinfo:
+			if valid := binary.NativeEndian.Uint32(value[4:]); valid != forever {
+				f.life = int(valid)
+			}
 		}
 	}
-	if uint32(raw.ValidLft) == forever {
-		f.life = 0
-	}
-	return f
+	// Without a peer, IPv6 has the local address in IFA_ADDRESS alone.
+	f.addr, f.peer = cmp.Or(f.addr, f.peer).Unmap(), cmp.Or(f.peer, f.addr).Unmap()
+	return f, f.addr.IsValid()
 }
 
 const forever = 0xffffffff // INFINITY_LIFE_TIME
@@ -231,7 +234,7 @@ func addressRequest(kind, flags int, addr netip.Prefix, scope uint8, index int) 
 	if addr.Addr().Is6() {
 		family = netlink.FAMILY_V6
 	}
-	req := nl.NewNetlinkRequest(kind, flags|unix.NLM_F_ACK)
+	req := nl.NewNetlinkRequest(kind, flags)
 	body := nl.NewIfAddrmsg(family)
 	body.Prefixlen = uint8(addr.Bits())
 	body.Scope = scope
@@ -284,7 +287,10 @@ func (l *links) send(requests []*nl.NetlinkRequest) []error {
 	return errs
 }
 
+// sendPacket asks for an acknowledgement of the last request only. The kernel works through them in
+// order and reports each failure, so the others succeeded unless a report came before it.
 func (l *links) sendPacket(requests []*nl.NetlinkRequest) []error {
+	requests[len(requests)-1].Flags |= unix.NLM_F_ACK
 	first := l.seq + 1
 	var packet []byte
 	for _, r := range requests {
@@ -293,38 +299,19 @@ func (l *links) sendPacket(requests []*nl.NetlinkRequest) []error {
 		packet = append(packet, r.Serialize()...)
 		packet = append(packet, make([]byte, -len(packet)&(unix.NLMSG_ALIGNTO-1))...)
 	}
-	errs := make([]error, len(requests))
-	missing := errors.New("kernel gave no answer")
-	for i := range errs {
-		errs[i] = missing
-	}
-	fail := func(err error) []error {
-		for i := range errs {
-			if errs[i] == missing {
-				errs[i] = err
-			}
-		}
-		return errs
-	}
 	if err := unix.Sendto(l.sock.GetFd(), packet, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
-		return fail(fmt.Errorf("netlink send: %w", err))
+		return slices.Repeat([]error{fmt.Errorf("netlink send: %w", err)}, len(requests))
 	}
-	for answers := 0; answers < len(requests); {
-		messages, _, err := l.sock.Receive()
-		if err != nil {
-			return fail(fmt.Errorf("netlink answer: %w", err))
+	errs := make([]error, len(requests))
+	err := l.read(l.sock.GetFd(), func(h unix.NlMsghdr, body []byte) bool {
+		if h.Type != unix.NLMSG_ERROR || h.Seq-first >= uint32(len(errs)) {
+			return false // left over from an earlier packet
 		}
-		for _, m := range messages {
-			i := int(m.Header.Seq - first)
-			if m.Header.Type != unix.NLMSG_ERROR || i < 0 || i >= len(errs) || len(m.Data) < 4 {
-				continue // left over from an earlier packet
-			}
-			answers++
-			errs[i] = nil
-			if code := int32(binary.NativeEndian.Uint32(m.Data)); code != 0 {
-				errs[i] = unix.Errno(-code)
-			}
-		}
+		errs[h.Seq-first] = errorIn(body)
+		return h.Seq == l.seq
+	})
+	if err != nil { // a report may be lost, so nothing is known to have succeeded
+		return slices.Repeat([]error{err}, len(requests))
 	}
 	return errs
 }

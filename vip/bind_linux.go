@@ -41,12 +41,10 @@ func (k *Kernel) Bind(permits ...claim.Permit) error {
 			errs = append(errs, &GroupError{p.Group(), fmt.Errorf("%w: %v", ErrNoPermit, p)})
 		default:
 			found[0].allow(p)
-			if !slices.Contains(groups, found[0]) {
-				groups = append(groups, found[0])
-			}
+			groups = append(groups, found[0])
 		}
 	}
-	if len(groups) == 0 {
+	if groups = distinct(groups); len(groups) == 0 {
 		return errors.Join(errs...)
 	}
 	if _, err := k.checkGuard(); err != nil {
@@ -100,9 +98,11 @@ func (k *Kernel) arm(groups []*group) ([]*group, error) {
 		}
 		entries, short := k.entries(groups)
 		for _, g := range short {
-			errs = append(errs, &GroupError{g.name, fmt.Errorf("%w: too little is left of %v", ErrNoPermit, g.permit)}, k.lower([]*group{g}))
-			groups = slices.DeleteFunc(groups, func(other *group) bool { return other == g })
+			errs = append(errs, &GroupError{g.name, fmt.Errorf("%w: too little is left of %v", ErrNoPermit, g.permit)})
 		}
+		errs = append(errs, k.lower(short))
+		lowered := setOf(short)
+		groups = slices.DeleteFunc(groups, func(g *group) bool { return lowered[g] })
 		if len(groups) == 0 {
 			break
 		}
@@ -149,6 +149,11 @@ func (k *Kernel) prepare(groups []*group) error {
 
 // entries words what the guard is asked for; groups with too little left come back in short.
 func (k *Kernel) entries(groups []*group) (entries []entry, short []*group) {
+	count := 0
+	for _, g := range groups {
+		count += len(g.opened)
+	}
+	entries = make([]entry, 0, count)
 	slew, err := k.readSlew()
 	now := k.clock()
 	for _, g := range groups {
@@ -263,9 +268,9 @@ func (k *Kernel) place(groups []*group) error {
 	links, _ := k.links.find(k.interfaces(groups))
 	links, err := k.lift(groups, links)
 	var errs []error
-	if missing := FailedGroups(err); len(missing) > 0 {
+	if missing := ByGroup(err); len(missing) > 0 {
 		errs = append(errs, err)
-		groups = slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return slices.Contains(missing, g.name) })
+		groups = slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return missing[g.name] != nil })
 	} else if err != nil {
 		return k.blame(groups, err)
 	}
@@ -304,19 +309,20 @@ func (k *Kernel) place(groups []*group) error {
 		}
 	}
 	for _, g := range groups {
-		if len(failed[g]) == 0 {
+		if len(failed[g]) == 0 && g.leads() {
 			failed[g] = append(failed[g], k.direct(g))
 		}
 	}
 	now = k.clock()
+	var ended []*group
 	for _, g := range groups {
 		if !g.permit.Valid(now) {
-			failed[g] = append(failed[g], ErrNoPermit, k.lower([]*group{g}))
+			failed[g], ended = append(failed[g], ErrNoPermit), append(ended, g)
 		}
 		if err := errors.Join(failed[g]...); err != nil {
 			g.lives = 0
 			errs = append(errs, &GroupError{g.name, err})
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, k.lower(ended))...)
 }

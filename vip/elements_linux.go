@@ -2,6 +2,7 @@ package vip
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -17,13 +18,8 @@ import (
 
 // elements reads a set.
 func (g *guard) elements(set *nftables.Set, found func(s subject, left time.Duration)) error {
-	replies, err := g.sock.Execute(message(nftType(unix.NFT_MSG_GETSETELEM), netlink.Dump, byte(set.Table.Family), 0, nameOf(set)))
-	if err != nil {
-		g.drain()
-		return fmt.Errorf("read back nftables set %s %s: %w", set.Table.Name, set.Name, err)
-	}
-	for _, r := range replies {
-		for kind, list := range attributes(r.Data[min(4, len(r.Data)):]) {
+	err := g.dump(message(nftType(unix.NFT_MSG_GETSETELEM), 0, byte(set.Table.Family), 0, nameOf(set)), func(body []byte) {
+		for kind, list := range attributes(body[min(4, len(body)):]) {
 			if kind != unix.NFTA_SET_ELEM_LIST_ELEMENTS {
 				continue
 			}
@@ -31,8 +27,20 @@ func (g *guard) elements(set *nftables.Set, found func(s subject, left time.Dura
 				found(readElement(set, element))
 			}
 		}
+	})
+	if err != nil {
+		g.drain()
+		return fmt.Errorf("read back nftables set %s %s: %w", set.Table.Name, set.Name, err)
 	}
 	return nil
+}
+
+func (g *guard) dump(request netlink.Message, found func(body []byte)) (err error) {
+	raw, closed := g.sock.SyscallConn()
+	if closed == nil {
+		closed = raw.Control(func(fd uintptr) { _, err = g.answers.dump(int(fd), uint16(request.Header.Type), request.Data, found) })
+	}
+	return errors.Join(closed, err)
 }
 
 func readElement(set *nftables.Set, element []byte) (s subject, left time.Duration) {
@@ -49,7 +57,7 @@ func readElement(set *nftables.Set, element []byte) (s subject, left time.Durati
 
 const (
 	elementsPerMessage = 1000 // a netlink attribute is at most 64 KiB
-	longestElement     = 56   // bytes
+	aroundKey          = 24   // bytes of an element beside its key
 )
 
 // adding and deleting word changes of a set.
@@ -63,7 +71,7 @@ func deleting(set *nftables.Set, entries []entry) []netlink.Message {
 
 func alter(kind uint16, set *nftables.Set, entries []entry) (messages []netlink.Message) {
 	for chunk := range slices.Chunk(entries, elementsPerMessage) {
-		body := attribute(slices.Grow(nameOf(set), len(chunk)*longestElement), unix.NFTA_SET_ELEM_LIST_ELEMENTS|unix.NLA_F_NESTED, func(b []byte) []byte {
+		body := attribute(slices.Grow(nameOf(set), unix.SizeofNlAttr+len(chunk)*(aroundKey+int(set.KeyType.Bytes))), unix.NFTA_SET_ELEM_LIST_ELEMENTS|unix.NLA_F_NESTED, func(b []byte) []byte {
 			for _, e := range chunk {
 				b = attribute(b, unix.NFTA_LIST_ELEM|unix.NLA_F_NESTED, e.write)
 			}

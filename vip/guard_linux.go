@@ -26,10 +26,11 @@ import (
 // From Linux 6.9 the tables are owned by this socket and persist: no other process can change or flush them, and when
 // this process ends they stay, with their elements running out, until the next daemon adopts them.
 type guard struct {
-	conn  *nftables.Conn
-	sock  *netlink.Conn // conn's own socket: the owner of the tables
-	name  string
-	owned bool // wanted before the tables are claimed, got afterwards
+	conn    *nftables.Conn
+	sock    *netlink.Conn // conn's own socket: the owner of the tables
+	answers answers
+	name    string
+	owned   bool // wanted before the tables are claimed, got afterwards
 
 	inet, arp                          *nftables.Table
 	prerouting, input, output, forward *nftables.Chain
@@ -43,6 +44,8 @@ type guard struct {
 	judges bool // there are rules about translated connections
 
 	balanced Balanced
+
+	letThrough int // how many subjects the last look found
 
 	installed map[byte]table      // the tables by family, as installed
 	rules     map[string][]uint64 // handles by family and chain, as installed
@@ -287,7 +290,7 @@ func (g *guard) shut(subjects []subject) error {
 
 // look reads back what is let through, if not by every set that has a say in it then by some.
 func (g *guard) look() (map[subject]span, error) {
-	seen := make(map[subject]span, len(g.guarded))
+	seen := make(map[subject]span, g.letThrough)
 	for _, set := range g.timed() {
 		err := g.elements(set, func(s subject, left time.Duration) {
 			is, before := seen[s]
@@ -300,6 +303,7 @@ func (g *guard) look() (map[subject]span, error) {
 			return nil, err
 		}
 	}
+	g.letThrough = len(seen)
 	return seen, nil
 }
 
@@ -350,6 +354,9 @@ func (g *guard) split(entries []entry) map[*nftables.Set][]entry {
 	parts := map[*nftables.Set][]entry{}
 	for _, e := range entries {
 		for _, kind := range g.of(e.subject) {
+			if parts[kind.live] == nil {
+				parts[kind.live] = make([]entry, 0, len(entries))
+			}
 			parts[kind.live] = append(parts[kind.live], e)
 		}
 	}

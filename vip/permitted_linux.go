@@ -50,12 +50,22 @@ func (g *group) lacks(addr netip.Addr) bool {
 	return slices.ContainsFunc(g.addrs, is) && !slices.ContainsFunc(g.allowed, is)
 }
 
-func setOf(all []subject) map[subject]bool {
-	set := map[subject]bool{}
+func setOf[T comparable](all []T) map[T]bool {
+	set := make(map[T]bool, len(all))
 	for _, s := range all {
 		set[s] = true
 	}
 	return set
+}
+
+// distinct removes all but the first mention of each group.
+func distinct(groups []*group) []*group {
+	seen := make(map[*group]bool, len(groups))
+	return slices.DeleteFunc(groups, func(g *group) bool {
+		again := seen[g]
+		seen[g] = true
+		return again
+	})
 }
 
 // fit makes groups that are up fit for other addresses than those before, and returns the groups
@@ -90,7 +100,7 @@ func (k *Kernel) lowerLeftOut(groups []*group) ([]*group, error) {
 		return groups, nil
 	}
 	if err := k.takeDown(gone); err != nil {
-		return slices.DeleteFunc(groups, func(g *group) bool { return slices.Contains(concerned, g) }), k.blame(concerned, err)
+		return slices.DeleteFunc(groups, func(g *group) bool { return len(g.leftOut) > 0 }), k.blame(concerned, err)
 	}
 	for _, g := range concerned {
 		g.leftOut = nil

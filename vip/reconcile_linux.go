@@ -77,6 +77,9 @@ func (k *Kernel) lapse() ([]Change, error) {
 // closeStrays closes the guard for what has no permit.
 func (k *Kernel) closeStrays(seen sight) ([]Change, error) {
 	now := k.clock()
+	if k.allPermitted(now, seen.open) {
+		return nil, nil
+	}
 	owner := map[subject]*group{}
 	for _, g := range k.groups {
 		for _, s := range g.opened {
@@ -98,6 +101,24 @@ func (k *Kernel) closeStrays(seen sight) ([]Change, error) {
 		changes = append(changes, change)
 	}
 	return changes, k.shut(stray)
+}
+
+// allPermitted reports whether everything that the guard lets through has a permit.
+func (k *Kernel) allPermitted(now time.Duration, open map[subject]span) bool {
+	permitted := make(map[subject]bool, len(open))
+	for _, g := range k.inOrder {
+		if g.may(now) {
+			for _, s := range g.opened {
+				permitted[s] = true
+			}
+		}
+	}
+	for s := range open {
+		if !permitted[s] {
+			return false
+		}
+	}
+	return true
 }
 
 // removeStrays deletes guarded addresses without a permit, on another link, or with another prefix than configured, and
@@ -127,7 +148,7 @@ func (k *Kernel) removeStrays(seen sight) ([]Change, error) {
 
 // restore brings back what a valid permit allows and the kernel has lost: guard, address, or its end of life.
 func (k *Kernel) restore(seen sight) ([]Change, error) {
-	on := map[subject]found{}
+	on := make(map[subject]found, len(seen.present))
 	var outgrown []found
 	for _, f := range seen.present {
 		if k.outgrown(f) {
@@ -167,11 +188,11 @@ func (k *Kernel) restore(seen sight) ([]Change, error) {
 		}
 	}
 	errs := []error{k.raise(closed), k.place(missing)}
-	failed := FailedGroups(errs[1])
+	placed, failed := setOf(missing), ByGroup(errs[1])
 	outgrown = slices.DeleteFunc(outgrown, func(f found) bool { // the right form has to be there first
 		g := k.owner[f.subject]
 		_, there := on[f.subject]
-		return !there && (!slices.Contains(missing, g) || slices.Contains(failed, g.name))
+		return !there && (!placed[g] || failed[g.name] != nil)
 	})
 	return changes, errors.Join(append(errs, k.drop(outgrown))...)
 }

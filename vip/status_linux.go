@@ -18,6 +18,10 @@ func (k *Kernel) Status() (Status, error) {
 		return s, err
 	}
 	links, _ := k.links.find(k.interfaces(k.sorted())) // one that is missing has no addresses
+	places := map[subject][]found{}
+	for _, f := range present {
+		places[f.subject] = append(places[f.subject], f)
+	}
 	now := k.clock()
 	for _, g := range k.sorted() {
 		status := GroupStatus{Group: g.name, Epoch: g.permit.Epoch(), Up: len(g.allowed) > 0 || g.may(now)}
@@ -25,7 +29,7 @@ func (k *Kernel) Status() (Status, error) {
 			status.Until = g.until()
 		}
 		for _, a := range g.allowed {
-			on := slices.ContainsFunc(present, func(f found) bool { return f.is(a, links) })
+			on := slices.ContainsFunc(places[a.subject()], func(f found) bool { return f.is(a, links) })
 			open := live[a.subject()]
 			if open.lacks > 0 {
 				open = span{}
@@ -48,7 +52,9 @@ func (k *Kernel) interfaces(groups []*group) []string {
 	var names []string
 	for _, g := range groups {
 		for _, a := range g.addrs {
-			names = append(names, a.Interface)
+			if len(names) == 0 || names[len(names)-1] != a.Interface { // most are on the same
+				names = append(names, a.Interface)
+			}
 		}
 		for _, l := range g.links {
 			names = append(names, l.Name)

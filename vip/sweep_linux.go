@@ -39,12 +39,13 @@ func (k *Kernel) Sweep(keep []string) error {
 	}
 	now := k.clock()
 	var rest []*group
+	keeps := setOf(kept)
 	for _, g := range k.sorted() {
 		if g.may(now) {
 			continue // bound in this life: nothing is left over
 		}
 		open, all := g.span(live)
-		if slices.Contains(kept, g) && all && len(g.addrs) > 0 {
+		if keeps[g] && all && len(g.addrs) > 0 {
 			g.adopted, g.open = now+open.last, now+open.first
 			g.tenure = g.adopted
 			k.log.Info("addresses adopted", "group", g.name, "for", open.first)
@@ -82,7 +83,8 @@ func (k *Kernel) widen(groups []*group) error {
 		return nil
 	}
 	// Nothing is let in before the address is added.
-	present, err := k.links.list(func(s subject) bool { return slices.Contains(added, s) })
+	isAdded := setOf(added)
+	present, err := k.links.list(func(s subject) bool { return isAdded[s] })
 	if err == nil {
 		err = k.drop(present)
 	}
@@ -112,7 +114,8 @@ func (k *Kernel) sweepFormer() error {
 	if err := k.shut(k.former); err != nil {
 		return err
 	}
-	present, err := k.links.list(func(s subject) bool { return slices.Contains(k.former, s) })
+	former := setOf(k.former)
+	present, err := k.links.list(func(s subject) bool { return former[s] })
 	if err != nil {
 		return err
 	}

@@ -5,12 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net/netip"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/mdlayher/netlink"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
 
@@ -54,6 +55,7 @@ func (k *Kernel) Watch(ctx context.Context) <-chan struct{} {
 		}
 	}
 	routes, tables := k.events.routes, k.events.tables
+	_ = k.events.ignore(k.links.port) // without the filter, concerns sorts them out
 	err := errors.Join(
 		routes.SetReadDeadline(time.Time{}), tables.SetReadDeadline(time.Time{}), // an earlier Watch left them in the past
 		routes.JoinGroup(unix.RTNLGRP_LINK), routes.JoinGroup(unix.RTNLGRP_IPV4_IFADDR), routes.JoinGroup(unix.RTNLGRP_IPV6_IFADDR))
@@ -114,7 +116,8 @@ func (k *Kernel) concerns(m netlink.Message) bool {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	g := k.owner[k.links.subject(eventAddress(m), int(binary.NativeEndian.Uint32(m.Data[ifaIndex:])))]
+	f, _ := readAddress(m.Data)
+	g := k.owner[k.links.subject(f.addr, f.index)]
 	if g == nil {
 		return true // the machine's own: routes, and the form of addresses, go by it
 	}
@@ -124,23 +127,25 @@ func (k *Kernel) concerns(m netlink.Message) bool {
 	return g.may(k.clock()) == (m.Header.Type == unix.RTM_DELADDR)
 }
 
-// eventAddress is the local address that an event is about.
-func eventAddress(m netlink.Message) netip.Addr {
-	attributes, err := netlink.NewAttributeDecoder(m.Data[unix.SizeofIfAddrmsg:])
+// ignore has the kernel drop the echoes of our own changes, which would wake us for each address.
+func (e *events) ignore(port uint32) error {
+	const portAt = 12 // in struct nlmsghdr; a filter reads it as big-endian
+	own := binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, port))
+	filter, err := bpf.Assemble([]bpf.Instruction{
+		bpf.LoadAbsolute{Off: 4, Size: 2}, // the type
+		bpf.JumpIf{Val: asLoaded(unix.RTM_NEWADDR), SkipTrue: 1},
+		bpf.JumpIf{Val: asLoaded(unix.RTM_DELADDR), SkipFalse: 3},
+		bpf.LoadAbsolute{Off: portAt, Size: 4},
+		bpf.JumpIf{Val: own, SkipFalse: 1},
+		bpf.RetConstant{Val: 0},
+		bpf.RetConstant{Val: math.MaxUint32},
+	})
 	if err != nil {
-		return netip.Addr{}
+		return err
 	}
-	var remote, local netip.Addr // IPv6 has the local address in IFA_ADDRESS alone
-	for attributes.Next() {
-		switch attributes.Type() {
-		case unix.IFA_ADDRESS:
-			remote, _ = netip.AddrFromSlice(attributes.Bytes())
-		case unix.IFA_LOCAL:
-			local, _ = netip.AddrFromSlice(attributes.Bytes())
-		}
-	}
-	if local.IsValid() {
-		return local
-	}
-	return remote
+	return e.routes.SetBPF(filter)
+}
+
+func asLoaded(kind uint16) uint32 {
+	return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, kind)))
 }

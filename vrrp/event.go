@@ -44,6 +44,10 @@ type Revoked struct{ Yield bool }
 // Ticked says that the time [Machine.Wake] asked for may have come.
 type Ticked struct{}
 
+// Prompted is [Ticked] at a moment when other routers of the link advertise. An active router whose
+// advert is due soon sends it now, and is in step with them from then on. No advert comes later for it.
+type Prompted struct{}
+
 // Reprioritised changes the priority, from the next advert and the next timer on. Zero, which would
 // say that the router gives up, counts as 1.
 type Reprioritised struct{ Priority uint8 }
@@ -56,6 +60,7 @@ func (Stopped) event()       {}
 func (Heard) event()         {}
 func (Granted) event()       {}
 func (Revoked) event()       {}
+func (Prompted) event()      {}
 func (Ticked) event()        {}
 func (Reprioritised) event() {}
 func (Readdressed) event()   {}
@@ -71,6 +76,7 @@ func (e Revoked) String() string {
 	return "revoked"
 }
 func (Ticked) String() string          { return "ticked" }
+func (Prompted) String() string        { return "prompted" }
 func (e Reprioritised) String() string { return fmt.Sprintf("reprioritised to %d", e.Priority) }
 func (e Readdressed) String() string   { return fmt.Sprintf("readdressed to %v", e.Address) }
 

@@ -85,6 +85,8 @@ func (m *Machine) Step(now time.Duration, e Event) []Action {
 		m.heard(e)
 	case Ticked:
 		m.ticked()
+	case Prompted:
+		m.prompted()
 	case Reprioritised:
 		m.priority = max(e.Priority, 1)
 	case Readdressed:
@@ -220,6 +222,14 @@ func (m *Machine) ticked() {
 		m.send()
 		m.arm(m.cfg.Interval)
 	}
+}
+
+// prompted is a tick for which Adver_Timer may fire early, by half an interval at most.
+func (m *Machine) prompted() {
+	if m.state == Active && !m.unsure && m.due-m.now <= m.cfg.Interval/2 {
+		m.due = min(m.due, m.now)
+	}
+	m.ticked()
 }
 
 // late reports whether our adverts stood still for so long that another router may have become active: the process, or

@@ -101,6 +101,8 @@ type link struct{ *conn.Follower }
 
 func (l link) Send(a vrrp.Advert) error { return l.Follower.Send(a) }
 
+func (l link) SendAll(adverts []vrrp.Advert) error { return l.Follower.Send(adverts...) }
+
 func (w *wiring) link(o conn.Options) (link, error) {
 	key := fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.Peers, o.TTL, o.MinTTL, o.Frames)
 	if l, open := w.links[key]; open {

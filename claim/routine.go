@@ -1,0 +1,53 @@
+package claim
+
+import (
+	"maps"
+	"reflect"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// Most records bring a beat, or a change of a few groups among many. A machine that would decide
+// nothing new for such a record may skip it. It catches up before its next step, so it never decides
+// by an older record, and [Shared] knows when the skipped beats were seen.
+
+// Routine reports whether a record differs from the one before only in beats, in groups, and in
+// which groups are down.
+func Routine(was, is arbiter.Record) bool {
+	sameNodes := maps.EqualFunc(was.Nodes, is.Nodes, func(a, b arbiter.Node) bool {
+		a.Beat, a.Down = b.Beat, b.Down
+		return a == b
+	})
+	was.Index, was.Nodes, was.Groups = is.Index, is.Nodes, is.Groups
+	return sameNodes && reflect.DeepEqual(was, is)
+}
+
+// MaySkip reports whether the machine needs no step for a [Routine] record. The caller then owes it
+// a [Machine.CatchUp].
+func (m *Machine) MaySkip(r arbiter.Record) bool {
+	if m.cfg.Protection == arbiter.ProtectVRRP {
+		return true
+	}
+	// The first match wins: every reason to look at the record comes before those to skip it.
+	switch g := &m.group; {
+	case !m.seen || m.cfg.Shared == nil || r.Groups[m.cfg.Group] != *g:
+		return false
+	case m.fromName != m.cfg.Group || len(m.cfg.Left) > 0 || m.cfg.Database || g.Data.Known() || g.Next != "":
+		return false
+	case m.pursuit.running || m.pursuit.proof != nil || m.revival != revival{}:
+		return false
+	case m.proposing && !m.any(): // the answer brings the next step
+		return true
+	case g.Holder.IsZero() || !m.clear() || r.KnowsAddresses() && g.Addresses != m.cfg.Addresses:
+		return false
+	case m.mine():
+		return true
+	default: // a backup wakes by itself when the holder may have fallen silent
+		return m.now < m.silentAt() && r.Nodes[g.Holder.Node].IsDown(m.cfg.Group) == m.rec.Nodes[g.Holder.Node].IsDown(m.cfg.Group)
+	}
+}
+
+// CatchUp shows a machine that skipped records the newest one. It decides nothing: a [Machine.Step]
+// must follow at once.
+func (m *Machine) CatchUp(now time.Duration, r arbiter.Record) { m.observe(now, r) }

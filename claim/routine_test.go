@@ -1,0 +1,105 @@
+package claim_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+)
+
+// heldByA is a record in which node a holds the group "db", and b is its backup.
+func heldByA(beat uint64) arbiter.Record {
+	a, b := arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}, arbiter.Boot{Node: "b", Kernel: "l", Incarnation: "j"}
+	return arbiter.Record{
+		Index: beat, Version: arbiter.Version,
+		Nodes:  map[string]arbiter.Node{"a": {Boot: a, Beat: beat}, "b": {Boot: b, Beat: 1}},
+		Groups: map[string]arbiter.Group{"db": {Epoch: 1, Holder: a, Protection: arbiter.ProtectLease, Addresses: "10.0.0.1"}},
+	}
+}
+
+// backupOfA has seen the first beat of a at one second.
+func backupOfA() (*claim.Machine, claim.Config) {
+	r := heldByA(1)
+	c := claim.Config{
+		Group: "db", Self: r.Nodes["b"].Boot, Protection: arbiter.ProtectLease, Addresses: "10.0.0.1", Demoted: true,
+		TTL: 3 * time.Second, Margin: 100 * time.Millisecond, Shared: &claim.Shared{Pulses: claim.Pulses{}},
+	}
+	m := claim.New(c)
+	c.Shared.Pulses.Observe(time.Second, r)
+	m.Step(time.Second, claim.Seen{Record: r})
+	return m, c
+}
+
+func TestABackupThatSkipsBeatsTakesOverNeitherSoonerNorLater(t *testing.T) {
+	m, c := backupOfA()
+	c.Shared.Pulses.Observe(2*time.Second, heldByA(2))
+	c.Shared.Pulses.Observe(3*time.Second, heldByA(3))
+	for at, wakes := m.Wake(); wakes; at, wakes = m.Wake() {
+		m.CatchUp(at, heldByA(3))
+		if actions := m.Step(at, claim.Ticked{}); len(actions) > 0 {
+			if want := 3*time.Second + claim.Takeover(c.TTL, c.Margin); at != want {
+				t.Errorf("%v at %v, want at %v", actions, at, want)
+			}
+			return
+		}
+	}
+	t.Errorf("it never takes over: %s", m.View().Reason)
+}
+
+func TestWhichRecordsABackupSkips(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		alter func(r *arbiter.Record, holder *arbiter.Node)
+		skips bool
+	}{
+		{"a beat", func(*arbiter.Record, *arbiter.Node) {}, true},
+		{"another group is taken", func(r *arbiter.Record, n *arbiter.Node) {
+			r.Groups["web"], n.Down = arbiter.Group{Holder: n.Boot}, "web"
+		}, true},
+		{"its group is released", func(r *arbiter.Record, _ *arbiter.Node) { r.Groups["db"] = arbiter.Group{Epoch: 1} }, false},
+		{"its group is down", func(_ *arbiter.Record, n *arbiter.Node) { n.Down = "db" }, false},
+		{"the holder has another ttl", func(_ *arbiter.Record, n *arbiter.Node) { n.TTLMS = 9000 }, false},
+		{"a maintenance", func(r *arbiter.Record, _ *arbiter.Node) { r.Maintenance.On = true }, false},
+		{"a fence", func(r *arbiter.Record, _ *arbiter.Node) { r.Fences = []arbiter.Fence{{}} }, false},
+	} {
+		m, _ := backupOfA()
+		r := heldByA(2)
+		holder := r.Nodes["a"]
+		tt.alter(&r, &holder)
+		r.Nodes["a"] = holder
+		if skips := claim.Routine(heldByA(1), r) && m.MaySkip(r); skips != tt.skips {
+			t.Errorf("%s: skips is %v", tt.name, skips)
+		}
+	}
+}
+
+func TestNearAnswersAsTheWholeRecord(t *testing.T) {
+	random, shared := rand.New(rand.NewPCG(1, 2)), &claim.Shared{}
+	pool := []string{"10.0.0.1", "10.0.0.11", "10.0.0.2", "10.0.0.3", "fd00::1", "fe80::1%a=eth0", "fe80::1%a=eth1"}
+	for range 2000 {
+		r := arbiter.Record{Version: arbiter.Version, Groups: map[string]arbiter.Group{}}
+		has := map[int][]string{}
+		for _, address := range pool {
+			i := random.IntN(8)
+			has[i] = append(has[i], address)
+		}
+		for i := range random.IntN(9) {
+			r.Groups[fmt.Sprint(i)] = arbiter.Group{
+				Epoch: random.Uint64N(3), Addresses: arbiter.Addresses(has[i]...),
+				Holder: arbiter.Boot{Node: "a"[:random.IntN(2)]}, Data: arbiter.Data{Writer: "a"[:random.IntN(2)]},
+			}
+		}
+		group, file := fmt.Sprint(random.IntN(8)), arbiter.Addresses(pool[random.IntN(7)], pool[random.IntN(7)])
+		answers := func(r arbiter.Record) string {
+			name := r.NameOf(group, file, nil)
+			other, which := r.InUse(group, file)
+			return fmt.Sprintln(name, other, which, r.LastHeld(name, file), r.Available(group, name, file), r.DataIn(group, file), append(r.Unrecorded(group), "")[0])
+		}
+		if got, want := answers(shared.Near(r, group, file)), answers(r); got != want {
+			t.Fatalf("%s with %s in %+v:\n%swant\n%s", group, file, r.Groups, got, want)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package daemon
+
+import (
+	"log/slog"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/vrrp"
+)
+
+func TestAgendaGivesWhatIsDueInOrder(t *testing.T) {
+	var a agenda
+	var groups []*group
+	for i, wake := range []time.Duration{5, 3, 9, 3, 1, 2} {
+		g := &group{wake: wake, begins: never, bursts: bursts{at: never}, slot: slot{order: i}}
+		groups = append(groups, g)
+		a.update(g)
+	}
+	groups[2].routers, groups[4].wake = []*router{{wake: 2}}, 7
+	a.update(groups[2])
+	a.update(groups[4])
+	a.remove(groups[5])
+	var got []int
+	for _, g := range a.takeDue(5) {
+		got = append(got, g.slot.order)
+	}
+	if want := []int{2, 1, 3, 0}; !slices.Equal(got, want) || a.next() != 7 {
+		t.Errorf("due are %v, want %v; the next at %v", got, want, a.next())
+	}
+}
+
+func TestKernelJobsAreBatchedInEachGroupsOrder(t *testing.T) {
+	jobs := []kernelJob{
+		{kind: unbindJob, group: "a"}, {kind: extendJob, group: "b"}, {kind: unbindJob, group: "c"},
+		{kind: unbindJob, group: "b"}, {kind: extendJob, group: "d"},
+	}
+	got := ""
+	for len(jobs) > 0 {
+		var batch []kernelJob
+		batch, jobs = nextBatch(jobs, len(jobs))
+		for _, j := range batch {
+			got += j.group
+		}
+		got += "|"
+	}
+	if want := "ac|bd|b|"; got != want {
+		t.Errorf("batches %s, want %s", got, want)
+	}
+}
+
+// batchSizes is a link that notes how many adverts come with each call.
+type batchSizes struct {
+	Link
+	sizes []int
+}
+
+func (l *batchSizes) Send(a vrrp.Advert) error { return l.SendAll([]vrrp.Advert{a}) }
+
+func (l *batchSizes) SendAll(all []vrrp.Advert) error {
+	l.sizes = append(l.sizes, len(all))
+	return nil
+}
+
+func TestAdvertsFallIntoStepAndNoneIsLate(t *testing.T) {
+	link := &batchSizes{}
+	b := &advertBatch{link: link}
+	sent := map[*router]time.Duration{}
+	for i := range 10 {
+		r := &router{link: link, batch: b, fsm: vrrp.NewMachine(vrrp.Config{
+			VRID: uint8(i + 1), Priority: 100, Address: netip.MustParseAddr("10.0.0.1"), Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.100")},
+		})}
+		sent[r] = time.Duration(i) * 95 * time.Millisecond
+		r.fsm.Step(0, vrrp.Started{})
+		r.fsm.Step(sent[r], vrrp.Granted{})
+		b.routers = append(b.routers, r)
+	}
+	route := func(now time.Duration, r *router, e vrrp.Event) {
+		for _, a := range r.fsm.Step(now, e) {
+			if gap := now - sent[r]; gap < time.Second/2 || gap > time.Second {
+				t.Errorf("router %d: %v between two adverts", r.fsm.VRID(), gap)
+			}
+			sent[r] = now
+			if err := r.send(a.(vrrp.Send).Priority); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	for range 3 {
+		next := never
+		for _, r := range b.routers {
+			at, _ := r.fsm.Wake()
+			next = min(next, at)
+		}
+		b.send(next, route, slog.New(slog.DiscardHandler))
+	}
+	if want := []int{6, 10, 10}; !slices.Equal(link.sizes, want) {
+		t.Errorf("batches of %v adverts, want %v", link.sizes, want)
+	}
+}
