@@ -32,6 +32,7 @@ type Daemon struct {
 	maintenance maintenance
 	orders      orders
 	paths       paths
+	early       earlyReadings
 
 	// These are for people.
 	alarms       alarms
@@ -63,6 +64,7 @@ func New(o Options) (*Daemon, error) {
 		orders:     orders{},
 		roster:     roster{byName: map[string]*group{}, routers: map[routerKey]*router{}, inFile: o.groupNames()},
 		paths:      paths{},
+		early:      earlyReadings{},
 		watchers:   watchers{},
 		otherFiles: fileCheck{o.Shared, map[string]compared{}},
 		publisher:  publisher{down: map[string]groupSet{}},

@@ -108,6 +108,7 @@ func (d *Daemon) tick(now time.Duration) {
 			d.stepSession(now, claim.Ticked{})
 		}
 	}
+	d.early.start(d.view(now), d.task)
 	var batches []*advertBatch
 	for _, g := range d.agenda.takeDue(now) {
 		if now >= g.wake {
@@ -168,7 +169,7 @@ const never = time.Duration(1<<63 - 1)
 
 // untilNext is how long the loop may sleep.
 func (d *Daemon) untilNext(now time.Duration) time.Duration {
-	next := min(now+lookPause, d.agenda.next())
+	next := min(now+lookPause, d.agenda.next(), d.early.next(d.view(now)))
 	if d.stopping {
 		next = min(next, d.stopBy)
 	}

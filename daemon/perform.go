@@ -134,7 +134,7 @@ func (d *Daemon) fence(g *group, a claim.Fence) {
 	plan := d.o.Fencing[a.Suspect.Node]
 	shot := d.o.compared(fence.Shot{
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: d.o.Node, Epoch: a.Epoch, Group: a.Group,
-	}, d.record)
+	}, d.record).SilentSince(d.record.Nodes[a.Suspect.Node].Beat)
 	ctx, stop := context.WithCancelCause(d.life)
 	g.stopFence = stop
 	intent := arbiter.Intent{Group: a.Group, Boot: d.o.Boot, Epoch: a.Epoch, Suspect: a.Suspect}

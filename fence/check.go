@@ -72,10 +72,13 @@ func (p *Plan) Distrust(level int) {
 	p.distrusted[level] = true
 }
 
-// heard ends the distrust of a level that reads on.
+// heard ends the distrust of a level that reads on. Anything but off ends an early reading.
 func (p *Plan) heard(level int, power PowerState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if power != PowerOff {
+		p.early = nil
+	}
 	if power == PowerOn {
 		delete(p.distrusted, level)
 	}

@@ -74,6 +74,7 @@ type Shot struct {
 	guard      func() error
 	identities map[string]string
 	machines   Machines
+	beat       uint64 // see [Shot.SilentSince]
 }
 
 // WithGuard returns the shot with what [Shot.Allowed] asks.
@@ -218,6 +219,7 @@ type Plan struct {
 	// distrusted are the levels, by number, that were off while their node was running.
 	distrusted map[int]bool
 	obeyed     map[*lane]obeyed // see [Guesser]
+	early      *earlyOff        // nil after any command, and any reading that isn't off
 }
 
 // level is a Level with its number for people, from 1.

@@ -61,6 +61,7 @@ func (r *runner) noteOrder(d *lane, a Action, err error) {
 	r.plan.mu.Lock()
 	defer r.plan.mu.Unlock()
 	delete(r.plan.obeyed, d)
+	r.plan.early = nil
 	if a == ActionOff && err == nil {
 		r.plan.obeyed[d] = obeyed{r.shot.Boot, time.Now()}
 	}

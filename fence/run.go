@@ -118,12 +118,16 @@ func (r *runner) level(ctx context.Context, l level) (string, error) {
 	if err := r.identify(ctx, l); err != nil {
 		return "", err
 	}
+	apart, readBefore := r.takeEarly(l)
 	off, err := r.read(ctx, l)
 	if err != nil {
 		return "", err
 	}
 	if off && !r.plan.trusts(l.number) {
 		return "", fmt.Errorf("%s: %w", l.names(), ErrNotBelieved)
+	}
+	if off && readBefore {
+		return fmt.Sprintf("already off: read twice, %v apart", apart), nil
 	}
 	if off {
 		err := r.confirm(ctx, l)
