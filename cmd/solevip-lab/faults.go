@@ -26,6 +26,8 @@ func machineCommands(p *place) []*cobra.Command {
 		on,
 		machineCommand(p, "power-off NODE", "pull a machine's plug",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.PowerOff(node) }),
+		machineCommand(p, "hang NODE", "make a virtual machine's kernel panic; it keeps its power",
+			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.Hang(node) }),
 		machineCommand(p, "kill NODE", "kill the daemon with SIGKILL; its kernel lives on",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.Kill(node) }),
 		machineCommand(p, "freeze NODE", "stop the daemon in its tracks (SIGSTOP); its kernel lives on",

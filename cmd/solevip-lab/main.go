@@ -23,6 +23,7 @@ and a simulated BMC for each member that really cuts its power. It needs root, i
 package openipmi) and nft (package nftables); nothing outside the namespaces is touched.
 
   solevip-lab up                   start it: db1 and db2 share 10.77.0.50
+  solevip-lab up --machines        the same in virtual machines (needs test/setup-machines.sh)
   solevip-lab status               who holds the address, and what the daemons say
   solevip-lab power-off db1        pull a machine's plug
   solevip-lab logs                 what happened, all in one story
@@ -72,7 +73,7 @@ func command() *cobra.Command {
 	root.PersistentFlags().StringVar(&p.dir, "dir", "", "where the lab keeps its files (default "+lab.DefaultRoot+"/NAME)")
 	root.AddCommand(upCommand(&p), downCommand(&p), statusCommand(&p), logsCommand(&p), switchoverCommand(&p))
 	root.AddCommand(machineCommands(&p)...)
-	root.AddCommand(cutCommand(&p), healCommand(&p), bmcCommand(&p))
+	root.AddCommand(cutCommand(&p), healCommand(&p), bmcCommand(&p), execCommand(&p))
 	root.AddCommand(demoCommand(), chassisCommand(&p), pduCommand(&p))
 	return root
 }

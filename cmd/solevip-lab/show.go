@@ -32,7 +32,7 @@ func showStatus(ctx context.Context, out io.Writer, l *lab.Lab) error {
 	if err != nil {
 		return err
 	}
-	err = o.Watch(ctx, 300*time.Millisecond)
+	err = o.Watch(ctx, stretched(l, 300*time.Millisecond))
 	holders := o.Holders()
 	if stop := o.Stop(); err == nil {
 		err = stop
@@ -61,7 +61,7 @@ func showStatus(ctx context.Context, out io.Writer, l *lab.Lab) error {
 
 // showDaemon doesn't wait long for a daemon that is frozen.
 func showDaemon(ctx context.Context, out io.Writer, l *lab.Lab, node string) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, stretched(l, 2*time.Second))
 	defer cancel()
 	said, err := l.Ask(ctx, node, "", "status")
 	if err != nil && said == "" {

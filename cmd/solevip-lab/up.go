@@ -70,19 +70,25 @@ func (f *flags) binary(self string) (string, error) {
 func upCommand(p *place) *cobra.Command {
 	var f flags
 	var remote bool
+	var guests guestFlags
 	c := &cobra.Command{
 		Use: "up", Short: "start a cluster", Args: cobra.NoArgs,
-		Example: "  solevip-lab up\n  solevip-lab up --ttl 1.5s --protection lease\n  solevip-lab up --name ka --program keepalived",
+		Example: "  solevip-lab up\n  solevip-lab up --ttl 1.5s --protection lease\n  solevip-lab up --name ka --program keepalived\n" +
+			"  solevip-lab up --machines --watchdog",
 		RunE: func(c *cobra.Command, _ []string) error {
 			o, err := f.options(p, f.program)
 			if err != nil {
 				return err
 			}
 			o.Remote = remote
+			if err := guests.apply(c, &o); err != nil {
+				return err
+			}
 			return up(c, o)
 		},
 	}
 	f.register(c)
+	guests.register(c)
 	c.Flags().StringVar(&f.program, "program", lab.Solevip, "the daemon to run: solevip or keepalived")
 	c.Flags().BoolVar(&remote, "remote", false, "arb, arb2 and arb3 are a cluster of their own that keeps the ledger of db1 and db2")
 	return c
@@ -104,8 +110,12 @@ func up(c *cobra.Command, o lab.Options) error {
 		return fmt.Errorf("the machines run, but nobody answers for %s (%w): see `solevip-lab logs`", lab.VIP, err)
 	}
 	fmt.Fprintf(c.OutOrStdout(), "%s answers for %s\n\n", holder, lab.VIP)
-	fmt.Fprintf(c.OutOrStdout(), "  log in:      ip netns exec %s bash\n", l.Namespace(holder))
-	if l.Program == lab.Solevip {
+	if l.Virtual() {
+		fmt.Fprintf(c.OutOrStdout(), "  look inside: solevip-lab exec %s -- ip address\n", holder)
+	} else {
+		fmt.Fprintf(c.OutOrStdout(), "  log in:      ip netns exec %s bash\n", l.Namespace(holder))
+	}
+	if l.Program == lab.Solevip && !l.Virtual() {
 		fmt.Fprintf(c.OutOrStdout(), "  its page:    http://127.0.0.1:9420, for a browser in the same namespace\n")
 	}
 	fmt.Fprintf(c.OutOrStdout(), "  the client:  ip netns exec %s ping %s\n", l.Namespace("client"), lab.VIP)
@@ -114,7 +124,8 @@ func up(c *cobra.Command, o lab.Options) error {
 }
 
 func firstHolder(ctx context.Context, l *lab.Lab) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, settle, fmt.Errorf("after %v", settle))
+	limit := stretched(l, settle)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("after %v", limit))
 	defer cancel()
 	o, err := l.Observe(ctx, 0)
 	if err != nil {

@@ -59,7 +59,7 @@ func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 		"-virtfs", "local,mount_tag=modules,security_model=none,readonly=on,path="+m.Modules,
 		"-virtfs", "local,mount_tag=shared,security_model=none,multidevs=remap,path="+m.Shared)
 	if m.Disk {
-		cmd.Args = append(cmd.Args, "-drive", "file=disk,if=virtio,format=raw,cache=unsafe")
+		cmd.Args = append(cmd.Args, "-drive", "file=disk,if=virtio,format=raw,cache=unsafe,file.locking=off")
 	}
 	if tap != nil {
 		cmd.ExtraFiles = []*os.File{tap}

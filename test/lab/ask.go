@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
 
 	"github.com/solevip/solevip/api"
@@ -19,6 +20,9 @@ import (
 func (l *Lab) Ask(ctx context.Context, node, input string, args ...string) (string, error) {
 	if err := l.known(node); err != nil {
 		return "", err
+	}
+	if l.Virtual() {
+		return l.runInGuest(ctx, node, input, append([]string{filepath.Base(l.Binary)}, args...))
 	}
 	cmd := exec.CommandContext(ctx, l.Binary, append(args, "--run-dir", l.RunDir(node))...)
 	var out, talk bytes.Buffer

@@ -40,6 +40,9 @@ var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
 {{- with .Lab.Rejoin}}
   rejoin: {{.}}
 {{- end}}
+{{- if .Lab.Watchdog}}
+  watchdog: {device: /dev/watchdog0}
+{{- end}}
   nodes:
 {{- range .Nodes}}
     {{.Name}}: {address: {{.Addr}}{{if not .Member}}, role: arbiter{{end}}}
@@ -60,12 +63,14 @@ ledger:
 fencing:
 {{- range .Nodes}}{{if .Member}}
   {{.Name}}:
+{{- if not $.Lab.Virtual}}
     verify_timeout: 3s
+{{- end}}
 {{- if $.Lab.ThenOn}}
     then: on
 {{- end}}
     levels:
-      - - ipmi: {address: {{.BMC}}, username: {{$.User}}, password_file: {{$.Lab.Dir}}/bmc.pass, timeout: 2s, connect_timeout: {{$.Connect}}}
+      - - ipmi: {address: {{.BMC}}, username: {{$.User}}, password_file: {{$.Lab.Dir}}/bmc.pass{{if not $.Lab.Virtual}}, timeout: 2s, connect_timeout: {{$.Connect}}{{end}}}
 {{- if $.Lab.PDU}}
       - - script: {path: {{index $.Lab.Switch 0}}, args: [{{$.PDU}}, {{.Name}}], timeout: 2s}
 {{- end}}{{end}}{{end}}
@@ -149,6 +154,9 @@ func (solevip) command(l *Lab, n Node) (argv, env []string) {
 
 type keepalived struct{}
 
+// KeepalivedFile is the configuration of keepalived on a machine.
+func (l *Lab) KeepalivedFile(node string) string { return l.path(node, "keepalived.conf") }
+
 // keepalivedGlobal and keepalivedInstance make the VRRP setup that most people have. Version 3 where version 2 can't tell
 // the interval.
 const keepalivedGlobal = `global_defs {
@@ -191,7 +199,7 @@ func (keepalived) configure(l *Lab) error {
 		for _, x := range l.extras() {
 			text += keepalivedInstance(x.Name, x.Link, x.VRID, n.Priority, l.Advert, strings.ReplaceAll(x.Joined(), ",", "\n        "))
 		}
-		if err := os.WriteFile(l.path(n.Name, "keepalived.conf"), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(l.KeepalivedFile(n.Name), []byte(text), 0o600); err != nil {
 			return err
 		}
 	}
@@ -202,8 +210,7 @@ func (keepalived) command(l *Lab, n Node) (argv, env []string) {
 	if !n.Member {
 		return nil, nil // VRRP has no arbiter
 	}
-	dir := l.path(n.Name)
 	// Without -G each line goes to syslog, too, and without a syslog daemon to the console: a serial line, at times.
-	return []string{"keepalived", "-n", "-l", "-G", "-D", "-P", "-f", filepath.Join(dir, "keepalived.conf"),
+	return []string{"keepalived", "-n", "-l", "-G", "-D", "-P", "-f", l.KeepalivedFile(n.Name),
 		"-p", filepath.Join(l.RunDir(n.Name), "keepalived.pid"), "-r", filepath.Join(l.RunDir(n.Name), "vrrp.pid")}, nil
 }

@@ -3,6 +3,7 @@
 // one Ethernet switch that is a namespace of its own, so that the machine's own network gets
 // nothing but the names of the namespaces. The ledger is the embedded one, an etcd that somebody
 // else runs, or that of three arbiters which are a cluster of their own ([Options]).
+// With [Options.Kernel] the members and arbiters are virtual machines on the same switch.
 //
 // It owns the topology ([Create], [Open], [Lab.Destroy]), the power of the simulated machines and
 // what happens to the daemons on them ([Lab.PowerOff], [Lab.Kill], [Lab.Freeze]), the faults of

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/guest"
 )
 
 // The daemons that a lab can run.
@@ -57,6 +58,11 @@ type Options struct {
 	Group      []string      `json:"group"`      // further keys of the VIP's group, each as YAML in a line; none unless given
 	OwnDirs    []string      `json:"own_dirs"`   // directories that each machine has for itself ([Lab.Own]); none unless given
 	Init       []string      `json:"init"`       // a program that a member's boot runs before the daemon, with its arguments; none unless given
+
+	Kernel      guest.Kernel `json:"kernel"`       // the machines are guests that boot it; namespaces unless given
+	Image       guest.Image  `json:"image"`        // what guests boot from; Create fills it in
+	Watchdog    bool         `json:"watchdog"`     // the members, which must be guests, use their hardware watchdog
+	RealServers bool         `json:"real_servers"` // the switch also has the namespaces of [RealServers]
 }
 
 func (o Options) withDefaults() (Options, error) {
@@ -127,6 +133,9 @@ func Create(ctx context.Context, o Options) (*Lab, error) {
 	if err := Available(o.Program); err != nil {
 		return nil, err
 	}
+	if err := o.checkGuests(); err != nil {
+		return nil, err
+	}
 	if exists(o) {
 		return nil, fmt.Errorf("lab %s: %w", o.Name, ErrExists)
 	}
@@ -150,6 +159,9 @@ func (l *Lab) create(ctx context.Context) error {
 				return err
 			}
 		}
+	}
+	if err := l.buildImage(); err != nil {
+		return err
 	}
 	if err := l.write("lab.json", l.Options); err != nil {
 		return err

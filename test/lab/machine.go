@@ -77,6 +77,9 @@ func (l *Lab) PowerOn(node string) error { return l.powerOn(node, l.plugIn) }
 // whose switch port comes up only when the daemon has swept that away: a leftover that is
 // reachable for a moment would be two holders whatever the daemon does.
 func (l *Lab) PowerOnWithLeftover(ctx context.Context, node string) error {
+	if l.Virtual() {
+		return errors.New("a virtual machine can't boot with a leftover address")
+	}
 	return l.powerOn(node, func(n Node) error {
 		if err := inside(l.Namespace(node), plantVIP); err != nil {
 			return err
@@ -116,18 +119,26 @@ func (l *Lab) powerOn(node string, start func(Node) error) error {
 			return nil
 		}
 		l.tell(node, "power on "+node)
-		if err := os.WriteFile(l.path(node, "boot"), []byte(newBootID()), 0o600); err != nil {
-			return err
-		}
-		p := port{addr: n.Addr, far: bmcNet}
-		if err := inside(l.Namespace(node), func() error { return configure(p) }); err != nil {
-			return fmt.Errorf("power on %s: %w", node, err)
-		}
-		if err := start(n); err != nil {
+		if err := l.bootMachine(n, start); err != nil {
 			return fmt.Errorf("power on %s: %w", node, err)
 		}
 		return os.WriteFile(l.path(node, "power"), []byte("on"), 0o600)
 	})
+}
+
+// bootMachine gives a namespace what a boot would, and calls start. A guest boots by itself.
+func (l *Lab) bootMachine(n Node, start func(Node) error) error {
+	if l.Virtual() {
+		return l.startGuest(n)
+	}
+	if err := os.WriteFile(l.path(n.Name, "boot"), []byte(newBootID()), 0o600); err != nil {
+		return err
+	}
+	p := port{addr: n.Addr, far: bmcNet}
+	if err := inside(l.Namespace(n.Name), func() error { return configure(p) }); err != nil {
+		return err
+	}
+	return start(n)
 }
 
 // newBootID is what /proc/sys/kernel/random/boot_id looks like: a random UUID.
@@ -168,6 +179,9 @@ func (l *Lab) HasVIP(node string) (bool, error) {
 
 // Holds lists which of the addresses that move the interfaces of a machine have, as its kernel says.
 func (l *Lab) Holds(node string) (held []netip.Addr, err error) {
+	if l.Virtual() {
+		return l.guestHolds(node)
+	}
 	err = inside(l.Namespace(node), func() error {
 		addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 		for _, vip := range []netip.Addr{VIP, VIPLocal, VIP6} {
@@ -181,30 +195,28 @@ func (l *Lab) Holds(node string) (held []netip.Addr, err error) {
 }
 
 // Kill kills every process on a machine with SIGKILL. Its kernel lives on, with all it was told.
-func (l *Lab) Kill(node string) error {
-	if err := l.mustBeOn(node); err != nil {
-		return err
-	}
-	l.tell(node, "kill -9 the daemon on "+node)
-	return killAll(l.Namespace(node))
-}
+func (l *Lab) Kill(node string) error { return l.signal(node, "kill -9", syscall.SIGKILL) }
 
 // Freeze stops every process on a machine (SIGSTOP). Its kernel lives on.
-func (l *Lab) Freeze(node string) error {
-	if err := l.mustBeOn(node); err != nil {
-		return err
-	}
-	l.tell(node, "freeze (SIGSTOP) the daemon on "+node)
-	return signalAll(l.Namespace(node), syscall.SIGSTOP)
-}
+func (l *Lab) Freeze(node string) error { return l.signal(node, "freeze (SIGSTOP)", syscall.SIGSTOP) }
 
 // Thaw lets a frozen machine go on.
-func (l *Lab) Thaw(node string) error {
+func (l *Lab) Thaw(node string) error { return l.signal(node, "thaw", syscall.SIGCONT) }
+
+// signal reaches every process on a machine; in a guest, the daemon's process group.
+func (l *Lab) signal(node, verb string, sig syscall.Signal) error {
 	if err := l.mustBeOn(node); err != nil {
 		return err
 	}
-	l.tell(node, "thaw the daemon on "+node)
-	return signalAll(l.Namespace(node), syscall.SIGCONT)
+	event := verb + " the daemon on " + node
+	if l.Virtual() {
+		return l.inGuest(node, event, fmt.Sprintf("kill -%d -%s", sig, guestPID))
+	}
+	l.tell(node, event)
+	if sig == syscall.SIGKILL {
+		return killAll(l.Namespace(node))
+	}
+	return signalAll(l.Namespace(node), sig)
 }
 
 // Start starts the daemon of a machine whose daemon was killed or stopped, on the same boot.
@@ -212,10 +224,13 @@ func (l *Lab) Start(node string) error {
 	if err := l.mustBeOn(node); err != nil {
 		return err
 	}
+	n, _ := NodeNamed(node)
+	if l.Virtual() {
+		return l.inGuest(node, "start the daemon on "+node, guestMustIdle+l.guestStart(n))
+	}
 	if pids, err := processes(l.Namespace(node)); err != nil || len(pids) > 0 {
 		return errors.Join(err, fmt.Errorf("start the daemon on %s: processes %v still run there", node, pids))
 	}
-	n, _ := NodeNamed(node)
 	l.tell(node, "start the daemon on "+node)
 	return l.startDaemon(n)
 }
@@ -224,6 +239,9 @@ func (l *Lab) Start(node string) error {
 func (l *Lab) Stop(ctx context.Context, node string) error {
 	if err := l.mustBeOn(node); err != nil {
 		return err
+	}
+	if l.Virtual() {
+		return l.inGuest(node, "stop (SIGTERM) the daemon on "+node, guestStop)
 	}
 	text, err := os.ReadFile(l.path(node, "pid"))
 	if err != nil {

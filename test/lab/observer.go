@@ -16,7 +16,10 @@ import (
 )
 
 // interval is how often the observer asks, unless told otherwise.
-const interval = 2 * time.Millisecond
+const (
+	interval      = 2 * time.Millisecond
+	guestInterval = 100 * time.Millisecond // every packet keeps an emulated processor busy
+)
 
 // Observer is the judge: it asks from the client's place, all the time, three ways. A broadcast
 // "who has the VIP", to which every holder answers, so that all are seen; an echo request for the VIP
@@ -39,10 +42,14 @@ type Observer struct {
 	changed   chan struct{}     // closed and replaced when an answer comes
 }
 
-// Observe starts an observer, which works until ctx ends or [Observer.Stop]. An interval of zero is 2 ms.
+// Observe starts an observer, which works until ctx ends or [Observer.Stop]. An interval of zero is 2 ms,
+// or 100 ms for guests, whose addresses it sees from outside only.
 func (l *Lab) Observe(ctx context.Context, every time.Duration) (*Observer, error) {
 	if every == 0 {
 		every = interval
+		if l.Virtual() {
+			every = guestInterval
+		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	o := &Observer{interval: every, cancel: cancel, answers: map[string][]Answer{}, links: map[string][]Span{}, changed: make(chan struct{})}

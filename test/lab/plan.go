@@ -59,6 +59,13 @@ var furtherArbiters = []Node{
 	{Name: "arb3", Addr: netip.MustParseAddr("10.77.0.15")},
 }
 
+// RealServers are namespaces without a daemon, for servers behind a load balancer.
+var RealServers = []Node{
+	{Name: "web1", Addr: netip.MustParseAddr("10.77.0.21")},
+	{Name: "web2", Addr: netip.MustParseAddr("10.77.0.22")},
+	{Name: "sorry", Addr: netip.MustParseAddr("10.77.0.23")},
+}
+
 // Machines are those of a lab.
 func (o Options) Machines() []Node {
 	if o.Remote {
@@ -68,7 +75,7 @@ func (o Options) Machines() []Node {
 }
 
 // largest is a lab that has all that any has.
-var largest = Options{Remote: true}
+var largest = Options{Remote: true, RealServers: true}
 
 // NodeNamed finds a machine.
 func NodeNamed(name string) (Node, bool) { return largest.machine(name) }
@@ -123,6 +130,11 @@ func (o Options) ports() []port {
 		ps = append(ps, port{name: n.Name, mac: macOf(n.Addr), addr: n.Addr, far: bmcNet})
 		if n.Member {
 			ps = append(ps, port{name: n.Name + bmcSuffix, mac: macOf(n.BMC), addr: n.BMC, far: nodeNet})
+		}
+	}
+	if o.RealServers {
+		for _, n := range RealServers {
+			ps = append(ps, port{name: n.Name, mac: macOf(n.Addr), addr: n.Addr, far: bmcNet})
 		}
 	}
 	return ps

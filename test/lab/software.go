@@ -44,6 +44,9 @@ func (l *Lab) On(ctx context.Context, node string, argv ...string) *exec.Cmd {
 
 // RunOn runs a command on a machine and returns what it prints.
 func (l *Lab) RunOn(ctx context.Context, node string, argv ...string) (string, error) {
+	if l.Virtual() && isMachine(node) {
+		return l.runInGuest(ctx, node, "", argv)
+	}
 	out, err := l.On(ctx, node, argv...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s on %s: %w: %s", strings.Join(argv, " "), node, err, strings.TrimSpace(string(out)))
@@ -83,11 +86,15 @@ func (l *Lab) SignalDaemon(node string, sig syscall.Signal) error {
 	if err := l.mustBeOn(node); err != nil {
 		return err
 	}
+	event := fmt.Sprintf("%v for the daemon on %s", sig, node)
+	if l.Virtual() {
+		return l.inGuest(node, event, fmt.Sprintf("kill -%d %s", sig, guestPID))
+	}
 	pid, err := l.daemonPID(node)
 	if err != nil {
 		return err
 	}
-	l.tell(node, fmt.Sprintf("%v for the daemon on %s", sig, node))
+	l.tell(node, event)
 	return syscall.Kill(pid, sig)
 }
 

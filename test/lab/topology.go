@@ -30,6 +30,12 @@ func (l *Lab) wire() error {
 		if err := makeNamespace(ns); err != nil {
 			return err
 		}
+		if l.Virtual() && isMachine(p.name) {
+			if err := inside(sw, func() error { return plugGuest(p) }); err != nil {
+				return fmt.Errorf("cable of %s: %w", p.name, err)
+			}
+			continue
+		}
 		if err := inside(sw, func() error { return plug(p, ns) }); err != nil {
 			return fmt.Errorf("cable of %s: %w", p.name, err)
 		}
