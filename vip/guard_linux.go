@@ -397,20 +397,22 @@ func (g *guard) committed(err error) error {
 	return err
 }
 
-// drain empties the socket. The kernel answers while it is asked, so whatever belongs to a request is there by now.
+// drain empties the socket. The kernel answers while it is asked, so every answer is there by now.
+// It uses no read deadline: on a busy machine a short one passes before the first read.
 func (g *guard) drain() {
-	defer g.sock.SetReadDeadline(time.Time{})
-	for range 10_000 {
-		g.sock.SetReadDeadline(time.Now().Add(time.Millisecond))
-		if _, err := g.sock.Receive(); err != nil && isTimeout(err) {
-			return
-		}
+	raw, err := g.sock.SyscallConn()
+	if err != nil {
+		return // the socket is closed
 	}
-}
-
-func isTimeout(err error) bool {
-	var t interface{ Timeout() bool }
-	return errors.As(err, &t) && t.Timeout()
+	raw.Control(func(fd uintptr) {
+		var first [1]byte // the rest of a datagram is discarded
+		for {
+			_, _, err := unix.Recvfrom(int(fd), first[:], unix.MSG_DONTWAIT)
+			if err != nil && err != unix.ENOBUFS { // an overflow is reported before the answers that fitted
+				return
+			}
+		}
+	})
 }
 
 // remove deletes both tables.
