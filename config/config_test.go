@@ -52,11 +52,21 @@ func TestTimingFollowsFromTheTTL(t *testing.T) {
 		"3s":    {TTL: 3000 * ms, Margin: 100 * ms, Beat: 750 * ms, Heartbeat: 500 * ms, Takeover: 3130 * ms},
 		"1.5s":  {TTL: 1500 * ms, Margin: 75 * ms, Beat: 375 * ms, Heartbeat: 200 * ms, Takeover: 1590 * ms},
 		"600ms": {TTL: 600 * ms, Margin: 60 * ms, Beat: 150 * ms, Heartbeat: 50 * ms, Takeover: 666 * ms},
-		"60s":   {TTL: 60000 * ms, Margin: 1050 * ms, Beat: 15000 * ms, Heartbeat: 500 * ms, Takeover: 61650 * ms},
+		"10s":   {TTL: 10000 * ms, Margin: 217 * ms, Beat: 2500 * ms, Heartbeat: 1200 * ms, Takeover: 10317 * ms},
+		"60s":   {TTL: 60000 * ms, Margin: 1050 * ms, Beat: 15000 * ms, Heartbeat: 2000 * ms, Takeover: 61650 * ms},
 	} {
 		c := parse(t, strings.Replace(string(Example), "ttl: 3s", "ttl: "+ttl, 1))
 		if diff := cmp.Diff(want, c.Timing); diff != "" {
 			t.Errorf("ttl %s (-want +got):\n%s", ttl, diff)
+		}
+	}
+}
+
+func TestALongMarginShortensTheHeartbeat(t *testing.T) {
+	for margin, want := range map[string]time.Duration{"3.5s": time.Second, "5.5s": 500 * time.Millisecond} {
+		c := parse(t, strings.Replace(string(Example), "ttl: 3s", "ttl: 10s\n  margin: "+margin, 1))
+		if c.Timing.Heartbeat != want {
+			t.Errorf("margin %s: heartbeat %v, want %v", margin, c.Timing.Heartbeat, want)
 		}
 	}
 }

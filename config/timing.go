@@ -17,7 +17,8 @@ type Timing struct {
 const (
 	longestTTL      = time.Minute
 	shortHeartbeat  = 50 * time.Millisecond // and the step between heartbeats
-	longHeartbeat   = 500 * time.Millisecond
+	usualHeartbeat  = 500 * time.Millisecond
+	longHeartbeat   = 2 * time.Second
 	usualMargin     = 250 * time.Millisecond // the heartbeat leaves room for a margin of this
 	electionTakes   = 4                      // heartbeats, at worst
 	clockRatesApart = 1                      // per cent, at most, between two machines
@@ -28,13 +29,18 @@ func defaultMargin(ttl time.Duration) time.Duration {
 	return (50*time.Millisecond + ttl/60).Round(time.Millisecond)
 }
 
-// timingOf works the times out. The heartbeat follows from the ttl alone, as the ledger derives
-// it: the longest of which an election still fits between a beat that just missed the old leader
-// and the addresses' end.
+// timingOf works the times out. An election must fit between a beat that just missed the old leader
+// and the addresses' end. Up to a ttl of 3 s the heartbeat is the longest that allows this. Beyond
+// that it grows by a tenth of the ttl, if the margin leaves room: a long ttl is for a slow network,
+// where an election may need a second round.
 func timingOf(ttl, margin time.Duration) Timing {
 	t := Timing{TTL: ttl, Margin: margin, Beat: ttl / 4, Takeover: ttl + ttl*clockRatesApart/100 + margin}
 	fits := (t.TTL - t.Beat - usualMargin) / electionTakes
-	t.Heartbeat = min(fits.Truncate(shortHeartbeat), longHeartbeat)
+	t.Heartbeat = min(fits.Truncate(shortHeartbeat), usualHeartbeat)
+	if t.Heartbeat == usualHeartbeat {
+		longer := min(ttl/10+200*time.Millisecond, t.Slack()/electionTakes, longHeartbeat)
+		t.Heartbeat = max(usualHeartbeat, longer.Truncate(shortHeartbeat))
+	}
 	return t
 }
 

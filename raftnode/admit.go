@@ -36,7 +36,7 @@ func (n *Node) admit(ctx context.Context) {
 		again, err := n.admitStep(ctx)
 		if err != nil && ctx.Err() == nil {
 			n.setProblem(err.Error())
-			again = n.timing.Heartbeat
+			again = n.timing.Pace
 		}
 		wire.Pause(ctx, nil, again)
 	}
@@ -44,9 +44,9 @@ func (n *Node) admit(ctx context.Context) {
 
 // admitStep does the next thing and says when to look again.
 func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
-	hb := n.timing.Heartbeat
+	pace := n.timing.Pace
 	if n.ended() != nil {
-		return hb, nil
+		return pace, nil
 	}
 	r := n.currentRaft()
 	leader, _ := n.leader.get()
@@ -63,11 +63,11 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	}
 	switch {
 	case votes && waits != "":
-		return hb, errors.New(waits)
+		return pace, errors.New(waits)
 	case votes && leader == n.opt.Self: // so that it soon knows whom it doesn't reach
-		return hb, nil
+		return pace, nil
 	case votes && leader != "":
-		return 2 * hb, nil
+		return 2 * pace, nil
 	}
 	for name, i := range peers { // this may be why there's no leader
 		switch {
@@ -85,11 +85,11 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	case r == nil && formed == nil:
 		return formPoll, n.form(peers, errs)
 	case r == nil, formed != nil && formed.Leads && (n.isLost() || !n.votes(formed)):
-		return hb, n.seekAdmission(ctx, r, formed, errs)
+		return pace, n.seekAdmission(ctx, r, formed, errs)
 	case n.isLost():
-		return hb, fmt.Errorf("%s; no leader is known to ask%s", n.lostText(""), because(errs))
+		return pace, fmt.Errorf("%s; no leader is known to ask%s", n.lostText(""), because(errs))
 	}
-	return hb, fmt.Errorf("the ledger has no leader: a majority of %s must be up and reach each other%s", strings.Join(nodeNames(n.opt.Peers), ", "), because(errs))
+	return pace, fmt.Errorf("the ledger has no leader: a majority of %s must be up and reach each other%s", strings.Join(nodeNames(n.opt.Peers), ", "), because(errs))
 }
 
 // votes says whether this disk is a voter in a peer's configuration.

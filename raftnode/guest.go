@@ -150,7 +150,7 @@ func (a *asker) shine(ctx context.Context, id uint64) error {
 	n := a.node
 	records, end := n.fsm.feed(a.space).Watch()
 	defer end()
-	tick := time.NewTicker(n.timing.Heartbeat / 3)
+	tick := time.NewTicker(n.timing.Pace / 3)
 	defer tick.Stop()
 	var newest arbiter.Record
 	told := uint64(0)

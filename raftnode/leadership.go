@@ -56,7 +56,7 @@ func (n *Node) trackLeader(ctx context.Context) {
 		return false
 	})
 	var registered *raft.Raft
-	tick := time.NewTicker(n.timing.Heartbeat / 5)
+	tick := time.NewTicker(n.timing.Pace / 5)
 	defer tick.Stop()
 	for {
 		if r := n.currentRaft(); r != nil {
@@ -87,7 +87,7 @@ func (n *Node) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		leader, reign := n.leader.get()
 		if leader == "" || leader == n.opt.Self {
-			wire.Pause(ctx, reign.Done(), n.timing.Heartbeat)
+			wire.Pause(ctx, reign.Done(), n.timing.Pace)
 			continue
 		}
 		sub, cancel := context.WithCancel(ctx)
@@ -103,7 +103,7 @@ func (n *Node) follow(ctx context.Context) {
 		if err != nil && !errors.Is(err, context.Canceled) {
 			n.log.Debug("ledger push ended", "leader", leader, "err", err)
 		}
-		wire.Pause(ctx, reign.Done(), n.timing.Heartbeat/10)
+		wire.Pause(ctx, reign.Done(), n.timing.Pace/10)
 	}
 }
 
@@ -114,6 +114,6 @@ func (n *Node) openFeed(ctx context.Context) {
 		if _, err := n.Read(ctx); err == nil {
 			return
 		}
-		wire.Pause(ctx, nil, n.timing.Heartbeat/2)
+		wire.Pause(ctx, nil, n.timing.Pace/2)
 	}
 }

@@ -101,7 +101,7 @@ func (n *Node) askChange(ctx context.Context, c change) (Membership, error) {
 				last = err
 			}
 		}
-		wire.Pause(ctx, reign.Done(), n.timing.Heartbeat)
+		wire.Pause(ctx, reign.Done(), n.timing.Pace)
 	}
 	return m, fmt.Errorf("%s node %s: not done yet: %w", c.Do, c.Node, last)
 }

@@ -84,7 +84,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	if err := opt.check(); err != nil {
 		return nil, err
 	}
-	timing, err := TimingFor(opt.TTL)
+	timing, err := opt.timing()
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	}
 	ln := opt.Listener
 	if ln == nil {
-		if ln, err = listenTCP(ctx, opt.Listen); err != nil {
+		if ln, err = opt.tcp().listen(ctx, opt.Listen); err != nil {
 			return nil, errors.Join(fmt.Errorf("ledger port: %w", err), s.close())
 		}
 	}
@@ -190,7 +190,7 @@ func (n *Node) startRaft(ids []string) error {
 		MaxRPCsInFlight: 1, // a pipeline can wedge on a follower whose disk stalled (hashicorp/raft issue 612)
 	})
 	trans := &patient{
-		NetworkTransport: wire, every: n.timing.Heartbeat / 2, wanted: n.leads, done: n.life.Done(),
+		NetworkTransport: wire, every: n.timing.Pace / 2, wanted: n.leads, done: n.life.Done(),
 		stalled: n.guard.stalled, marks: n.marks, short: n.putBack, ballot: &n.ballot, judged: make(chan raft.RPC),
 		vouch: func(id raft.ServerID) error { return n.vouch(n.life, id) },
 	}

@@ -33,7 +33,9 @@ type Options struct {
 	// Insecure must be spelt out to run without TLS: names are then taken on trust.
 	Insecure bool
 	TTL      time.Duration
-	Log      *slog.Logger
+	// Heartbeat lengthens the time-outs that follow from TTL, see [Timing.Stretched].
+	Heartbeat time.Duration
+	Log       *slog.Logger
 
 	// Listener and Dial replace the network, for clusters in one process. Nil means TCP.
 	Listener net.Listener
@@ -46,6 +48,7 @@ type Options struct {
 // Timing is what follows from the ttl.
 type Timing struct {
 	Heartbeat time.Duration // Raft's heartbeat and election time-out
+	Pace      time.Duration // the unit of pauses between polls, retries and keep-alives
 	Lease     time.Duration // after which a leader without a quorum steps down
 	Commit    time.Duration // a follower's log learns of a commit this late, were nothing pushed
 	Attempt   time.Duration // one try of a proposal at one leader
@@ -70,8 +73,37 @@ func TimingFor(ttl time.Duration) (Timing, error) {
 		return Timing{}, fmt.Errorf("ttl %v is too short for the ledger: an election takes up to 4 heartbeats of %v or more, within ttl - ttl/4 - %v: 600ms is the least", ttl, minHeartbeat, timingMargin)
 	}
 	hb = min(hb, maxHeartbeat)
-	return Timing{Heartbeat: hb, Lease: hb / 2, Commit: hb / 10, Attempt: hb, Slow: hb / 2, Stall: stallLimit}, nil
+	return Timing{Heartbeat: hb, Pace: hb, Lease: hb / 2, Commit: hb / 10, Attempt: hb, Slow: hb / 2, Stall: stallLimit}, nil
 }
+
+// Stretched is the timing with a longer heartbeat, which a long ttl has room for. Only the time-outs
+// grow. Pace and Commit stay, so a leader sends often enough for followers that have a shorter
+// heartbeat, as they do while a new ttl or release is rolled out. Safety rests on none of these
+// times: every grant is a committed entry.
+func (t Timing) Stretched(heartbeat time.Duration) Timing {
+	if heartbeat <= t.Heartbeat {
+		return t
+	}
+	t.Lease += heartbeat - t.Heartbeat
+	// A follower's proposal takes up to three round trips: its own, the leader's previous message
+	// to a follower, and the entry.
+	t.Attempt += 3 * (heartbeat - t.Heartbeat)
+	t.Heartbeat, t.Slow, t.Stall = heartbeat, heartbeat/2, max(t.Stall, 2*heartbeat)
+	return t
+}
+
+func (o *Options) timing() (Timing, error) {
+	t, err := TimingFor(o.TTL)
+	if len(o.Peers) > 1 { // a node that is alone would only wait longer to elect itself
+		t = t.Stretched(o.Heartbeat)
+	}
+	return t, err
+}
+
+// tcp is the real network. The kernel gives a connection up when its peer is silent for deadPeer.
+type tcp struct{ deadPeer time.Duration }
+
+func (o *Options) tcp() tcp { return tcp{deadPeer: 4 * max(o.Heartbeat, maxHeartbeat)} }
 
 // check reports every mistake at once.
 func (o *Options) check() error {
@@ -123,7 +155,7 @@ func (o *Options) check() error {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Dial == nil {
-		o.Dial = dialTCP
+		o.Dial = o.tcp().dial
 	}
 	if o.knows == 0 {
 		o.knows = arbiter.Version

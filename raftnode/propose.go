@@ -61,7 +61,7 @@ func (n *Node) part(ctx context.Context, cmd arbiter.Command) (arbiter.Record, e
 		}
 		peer := others[tries%len(others)]
 		tries++
-		return wire.Try{Reign: n.life, Beat: n.timing.Heartbeat, Ask: func(ctx context.Context) (wire.Agreed, error) {
+		return wire.Try{Reign: n.life, Beat: n.timing.Pace, Ask: func(ctx context.Context) (wire.Agreed, error) {
 			var a wire.Agreed
 			return a, n.links[peer].Call(ctx, wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)}, &a)
 		}}, nil
@@ -109,7 +109,7 @@ func (n *Node) repeat(ctx context.Context, harmless bool, try func(context.Conte
 			return wire.Try{}, err
 		}
 		leader, reign := n.leader.get()
-		t := wire.Try{Reign: reign, Beat: n.timing.Heartbeat}
+		t := wire.Try{Reign: reign, Beat: n.timing.Pace}
 		if leader != "" {
 			t.Ask = func(ctx context.Context) (wire.Agreed, error) { return n.attempt(ctx, leader, harmless, try) }
 		}

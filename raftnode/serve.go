@@ -137,7 +137,7 @@ func (a *asker) push(ctx context.Context, id uint64) error {
 	n := a.node
 	records, end := n.feed.Watch()
 	defer end()
-	tick := time.NewTicker(n.timing.Heartbeat / 3)
+	tick := time.NewTicker(n.timing.Pace / 3)
 	defer tick.Stop()
 	for {
 		news := func(*wire.Reply) {}

@@ -53,11 +53,11 @@ func (n *Node) rank(node string) int {
 
 // steer hands leadership over where that is better, until the node closes.
 func (n *Node) steer(ctx context.Context) {
-	hb := n.timing.Heartbeat
+	pace := n.timing.Pace
 	wait, led := steerFirst, false
 	var notBefore, last time.Time
 	for ctx.Err() == nil {
-		wire.Pause(ctx, n.reach.fewer, hb+rand.N(hb/2))
+		wire.Pause(ctx, n.reach.fewer, pace+rand.N(pace/2))
 		r := n.currentRaft()
 		leads := r != nil && r.State() == raft.Leader
 		settled := leads && led // for a whole round

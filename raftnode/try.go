@@ -12,7 +12,7 @@ import (
 // certificate, or another file.
 func Greet(ctx context.Context, o Options, peer string) error {
 	if o.Dial == nil {
-		o.Dial = dialTCP
+		o.Dial = o.tcp().dial
 	}
 	o.knows = arbiter.Version
 	p := &port{opt: &o, identity: func() (ledger, server string) { return "", "" }, record: func(string) arbiter.Record { return arbiter.Record{} }}

@@ -179,7 +179,7 @@ func (e *exam) lookAtDisk() []doctor.Finding {
 	found, err := raftnode.TryDisk(dir)
 	d := doctor.Disk{Dir: dir, Free: found.Free, InMemory: found.InMemory, Err: err}
 	if t, err := raftnode.TimingFor(e.conf.Timing.TTL); err == nil && e.keepsLedger() {
-		d.Commits, d.Slow = found.Commits, t.Slow
+		d.Commits, d.Slow = found.Commits, t.Stretched(e.conf.Timing.Heartbeat).Slow
 	}
 	return d.Judge()
 }
