@@ -153,7 +153,7 @@ func (w *Watchdog) decide(now time.Duration) (Action, string) {
 		return nil, fmt.Sprintf("not fed: %s does not come down, so this machine is to be reset", w.need.Hung)
 	case w.open && !w.mayFeed(now):
 		return nil, "not fed: no beat was agreed in time"
-	case w.open && !waits && now >= w.fedAt+w.pause():
+	case w.open && !waits && now >= w.feedAt():
 		return FeedWatchdog{}, "armed"
 	case w.open:
 		return nil, "armed"
@@ -165,8 +165,24 @@ func (w *Watchdog) decide(now time.Duration) (Action, string) {
 	return nil, "not needed"
 }
 
-// pause is how long a device is not fed again: short enough for three more tries.
-func (w *Watchdog) pause() time.Duration { return w.timeout / 4 }
+const (
+	// feedPause is the longest time between two feeds. A stall of the daemon resets the machine
+	// when it lasts for the timeout less this pause.
+	feedPause = 250 * time.Millisecond
+	// lastFeedLead is how late a timer may be for the last covered feed. It is less than the
+	// default margin, so the reset comes after the time at which the addresses go anyway.
+	lastFeedLead = 50 * time.Millisecond
+)
+
+// feedAt is when the next feed is due. One is due just before the cover ends, so that a late beat
+// which still saves the lease also prevents the reset. Whether it is allowed is for mayFeed alone.
+func (w *Watchdog) feedAt() time.Duration {
+	at := w.fedAt + min(w.timeout/4, feedPause)
+	if last := w.covered - w.timeout - lastFeedLead; w.fedAt < last {
+		return min(at, last)
+	}
+	return at
+}
 
 // wanted reports whether the device is to be armed.
 func (w *Watchdog) wanted(now time.Duration) bool {
@@ -203,7 +219,7 @@ func (w *Watchdog) Tells() arbiter.Watchdog {
 func (w *Watchdog) Wake() (time.Duration, bool) {
 	at := w.retryAt
 	if w.open && w.mayFeed(w.now) {
-		at = max(at, w.fedAt+w.pause())
+		at = max(at, w.feedAt())
 	}
 	return at, at > w.now && !w.busy
 }
