@@ -68,6 +68,9 @@ func insideLocked(name string, f func() error) error {
 
 // makeNamespace makes an empty namespace with a name, as `ip netns add` does.
 func makeNamespace(name string) error {
+	if err := shareNetnsDir(); err != nil {
+		return fmt.Errorf("make network namespace %s: %s: %w", name, netnsDir, err)
+	}
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() // never unlocked: the thread is in the new namespace and ends here
@@ -86,6 +89,30 @@ func makeNamespace(name string) error {
 		return fmt.Errorf("make network namespace %s: %w", name, err)
 	}
 	return nil
+}
+
+// shareNetnsDir makes the directory a shared mount, under the same lock as `ip netns add`. Otherwise
+// the first use of that command would mount over our namespaces, and they could not be deleted.
+func shareNetnsDir() error {
+	if err := os.MkdirAll(netnsDir, 0o755); err != nil {
+		return err
+	}
+	dir, err := os.Open(netnsDir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX); err != nil {
+		return err
+	}
+	share := func() error { return unix.Mount("", netnsDir, "none", unix.MS_SHARED|unix.MS_REC, "") }
+	if err := share(); !errors.Is(err, unix.EINVAL) { // EINVAL: it is no mount point yet
+		return err
+	}
+	if err := unix.Mount(netnsDir, netnsDir, "none", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+		return err
+	}
+	return share()
 }
 
 // namespacesOf lists the parts of a lab that exist, also when its files are gone.
