@@ -11,10 +11,10 @@ BUILD   := CGO_ENABLED=0 $(GO) build -trimpath -tags grpcnotrace -ldflags "-s -w
 # What test/setup.sh unpacked, and where Debian keeps servers.
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 
-.PHONY: help build setup demo test test-db race sim fuzz bench lint install packages clean
+.PHONY: help build setup demo test test-db test-machines race sim fuzz bench lint install packages clean
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 12
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
 
 build: ## build bin/solevip and bin/solevip-lab
 	$(BUILD) -o bin/solevip ./cmd/solevip
@@ -30,12 +30,14 @@ demo: setup build ## show a failover with a fenced peer, beside keepalived (root
 # by side. The figures are those of the faults that it inflicts on solevip and on keepalived in this run.
 test: setup ## run all tests (root, for those with real packets)
 	@test/setup-mysql.sh
+	@test/setup-machines.sh
 	$(GO) vet ./...
 	@rm -f bin/figures.txt; mkdir -p bin
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 3 ./test/db
+	$(GO) test -timeout 30m ./test/machines
 	@cat bin/figures.txt 2>/dev/null || true
-	$(GO) test -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns$$ -e /test/db$$)
+	$(GO) test -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns$$ -e /test/db$$ -e /test/machines$$)
 
 # Each scenario is followed by one more crash. The table that docs/databases.md explains goes to bin/databases.md.
 test-db: setup ## play all scenarios of a database under load, beside keepalived (root)
@@ -43,8 +45,17 @@ test-db: setup ## play all scenarios of a database under load, beside keepalived
 	SOLEVIP_FIGURES=$(CURDIR)/bin/databases.md $(GO) test -timeout 3h -parallel 3 ./test/db -args -db.all; \
 		code=$$?; cat bin/databases.md; exit $$code
 
+# Emulated processors are slow, so one package runs at a time. "make test-machines KERNELS=trixie" uses one kernel.
+KERNELS ?= bookworm trixie
+test-machines: setup ## run the tests in virtual machines, with the kernels of Debian 12 and 13 (root)
+	@test/setup-machines.sh $(KERNELS)
+	for kernel in $(KERNELS); do \
+		SOLEVIP_KERNEL=$$kernel $(GO) test -v -count 1 -p 1 -timeout 1h -run '^TestGuest' \
+			$$(grep -rl --include='*_test.go' 'test/guest/guesttest"' . | xargs -n1 dirname | sort -u) || exit 1; \
+	done
+
 race: ## run the tests without network namespaces under the race detector
-	$(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns -e /test/db)
+	$(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns -e /test/db -e /test/machines)
 
 # One process for each processor: within one, seeds could not be replayed if goroutines ran at the same time.
 sim: ## simulate SEEDS clusters, from seed FROM

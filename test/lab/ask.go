@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/api"
 )
@@ -55,7 +56,7 @@ func (l *Lab) Status(ctx context.Context, node string) (api.Status, error) {
 func (l *Lab) AwaitStatus(ctx context.Context, node string, says func(api.Status) bool) (api.Status, error) {
 	var last api.Status
 	var lastErr error
-	err := poll(ctx, func() bool {
+	err := pollEvery(ctx, l.statusInterval(), func() bool {
 		last, lastErr = l.Status(ctx, node)
 		return lastErr == nil && says(last)
 	})
@@ -63,6 +64,14 @@ func (l *Lab) AwaitStatus(ctx context.Context, node string, says func(api.Status
 		return last, errors.Join(fmt.Errorf("await status of %s (now: %+v): %w", node, last, err), lastErr)
 	}
 	return last, nil
+}
+
+// statusInterval is long for guests, where starting the client takes much of the processor's time.
+func (l *Lab) statusInterval() time.Duration {
+	if l.Virtual() {
+		return 2 * time.Second
+	}
+	return pollInterval
 }
 
 // GroupOf is the lab's one group in a status.

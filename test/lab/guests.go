@@ -122,6 +122,9 @@ func (l *Lab) startGuest(n Node) error {
 	if err := inside(l.Namespace(n.Name), func() error { return startFirst(emulator) }); err != nil {
 		return err
 	}
+	// Where the kernel shares processors out by session, only the session's niceness counts. Other
+	// kernels don't have this file.
+	os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", emulator.Process.Pid), []byte("-10"), 0)
 	l.children.Go(func() { emulator.Wait() })
 	return nil
 }
@@ -159,7 +162,6 @@ func (l *Lab) Hang(node string) error {
 
 // Pause stops a guest's emulator for a while, as a busy host does. The guest's clocks go on.
 func (l *Lab) Pause(node string, d time.Duration) error {
-	l.tell(node, fmt.Sprintf("pause %s for %v", node, d))
 	err := signalAll(l.Namespace(node), syscall.SIGSTOP)
 	time.Sleep(d)
 	return errors.Join(err, signalAll(l.Namespace(node), syscall.SIGCONT))

@@ -313,8 +313,12 @@ func (l *Lab) mustBeOn(node string) error {
 }
 
 // poll asks until the answer is yes or ctx ends. What it asks about has no way to say so itself.
-func poll(ctx context.Context, ask func() bool) error {
-	tick := time.NewTicker(5 * time.Millisecond)
+func poll(ctx context.Context, ask func() bool) error { return pollEvery(ctx, pollInterval, ask) }
+
+const pollInterval = 5 * time.Millisecond
+
+func pollEvery(ctx context.Context, interval time.Duration, ask func() bool) error {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for !ask() {
 		select {
