@@ -31,6 +31,7 @@ demo: setup build ## show a failover with a fenced peer, beside keepalived (root
 test: setup ## run all tests (root, for those with real packets)
 	@test/setup-mysql.sh
 	@test/setup-machines.sh
+	@test/setup-clouds.sh
 	$(GO) vet ./...
 	@rm -f bin/figures.txt; mkdir -p bin
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
