@@ -135,6 +135,9 @@ func (r *run) run(c Command) {
 		return
 	}
 	if r.err = ordinarily(cmd.Start); r.err != nil {
+		if why := CheckStart(c.Path); why != nil {
+			r.err = fmt.Errorf("%w: %w", withoutPath(r.err), why)
+		}
 		return
 	}
 	r.started(cmd.Process.Pid)

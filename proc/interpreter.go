@@ -1,0 +1,77 @@
+package proc
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// headLength is how much of a program the kernel reads to find its interpreter (BINPRM_BUF_SIZE).
+const headLength = 256
+
+// CheckStart says why the kernel would not start a script, with the remedy behind a semicolon. The
+// kernel's own errors mislead: it says "no such file" of a script with Windows line endings. A file
+// that can't be read is not judged.
+func CheckStart(path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	head, err := io.ReadAll(io.LimitReader(f, headLength))
+	if err != nil {
+		return nil
+	}
+	words, err := interpreterOf(path, head)
+	if len(words) == 0 {
+		return err
+	}
+	return checkInterpreter(path, words)
+}
+
+// interpreterOf returns the words behind #!, and none for a binary.
+func interpreterOf(path string, head []byte) ([]string, error) {
+	line, _, _ := strings.Cut(string(head), "\n")
+	rest, script := strings.CutPrefix(line, "#!")
+	switch {
+	case strings.HasPrefix(line, "\xff\xfe"), strings.HasPrefix(line, "\xfe\xff"):
+		return nil, fmt.Errorf("%s is saved as UTF-16, so it can't be started; save it as UTF-8 without a byte-order mark", path)
+	case strings.HasPrefix(line, "\ufeff"):
+		return nil, fmt.Errorf("%s begins with a byte-order mark, so it can't be started; save it as UTF-8 without one", path)
+	case !script && bytes.IndexByte(head, 0) >= 0:
+		return nil, nil
+	case !script || strings.TrimSpace(rest) == "":
+		return nil, fmt.Errorf("%s doesn't begin with #! and an interpreter, so it can't be started; make its first line #!/bin/sh", path)
+	case strings.Contains(rest, "\r") && !toleratesCR(rest):
+		return nil, fmt.Errorf(`%s has Windows line endings (CRLF), so it can't be started; run sed -i 's/\r$//' %[1]s`, path)
+	}
+	return strings.Fields(rest), nil
+}
+
+// toleratesCR reports whether a first line works with a carriage return at its end. Perl ignores
+// one behind its options.
+func toleratesCR(line string) bool {
+	return strings.Contains(line, "/perl ")
+}
+
+func checkInterpreter(path string, words []string) error {
+	name := words[0]
+	_, err := exec.LookPath(filepath.Join("/", name)) // programs run in the root directory
+	if err == nil && filepath.Base(name) == "env" && len(words) == 2 && !strings.HasPrefix(words[1], "-") && os.Getenv("PATH") != "" {
+		name = words[1]
+		_, err = exec.LookPath(name)
+	}
+	if err != nil && (os.Geteuid() == 0 || !errors.Is(err, fs.ErrPermission)) {
+		return fmt.Errorf("%s needs the interpreter %q, which is no program on this machine; install it, or correct the script's first line", path, name)
+	}
+	return nil
+}
