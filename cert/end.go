@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -106,7 +107,7 @@ func (o over) Error() string   { return o.text }
 func (o over) Unwrap() []error { return []error{ErrOver, o.cause} }
 
 // Explain says what to run where a handshake, or the first read after it, failed because of a certificate's end: this node's, or the
-// other side's. Any other error stays as it is.
+// other side's; or because of another authority. Any other error stays as it is.
 func (t *TLS) Explain(err error) error {
 	if t == nil || err == nil {
 		return err
@@ -115,7 +116,17 @@ func (t *TLS) Explain(err error) error {
 	if end := t.End(); !now.Before(end.At) {
 		return over{end.over(), err}
 	}
-	return t.ended(err, now)
+	if err = t.ended(err, now); !errors.Is(err, ErrOver) && otherAuthority(err) {
+		return fmt.Errorf("%w; the two have different authorities: run solevip cert init only once, issue all certificates there, and give every node that ca.crt", err)
+	}
+	return err
+}
+
+// otherAuthority reports whether one side doesn't know who signed the other's certificate. The
+// other side says so by an alert, for which crypto/tls exports no type.
+func otherAuthority(err error) bool {
+	_, here := errors.AsType[x509.UnknownAuthorityError](err)
+	return here || strings.HasSuffix(err.Error(), "remote error: tls: unknown certificate authority")
 }
 
 // ended is the error of a verification, in our words where the reason is a certificate's time.

@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -32,6 +33,9 @@ type TLS struct {
 	since  time.Time
 }
 
+// ErrKeyAsAuthority is the cause when a key was copied in place of the authority's certificate.
+var ErrKeyAsAuthority = errors.New("a private key; put ca.crt there, and keep ca.key away from the nodes")
+
 // Load reads a node's files and checks that they belong together and were issued by that authority.
 func Load(ca, certificate, key string) (*TLS, error) {
 	return load(Files{CA: ca, Cert: certificate, Key: key}, false)
@@ -49,6 +53,9 @@ func load(files Files, guest bool) (*TLS, error) {
 			t.roots.AddCert(c)
 			t.authorities = append(t.authorities, c)
 		}
+	}
+	if len(t.authorities) == 0 && bytes.Contains(text, []byte("PRIVATE KEY-----")) {
+		return nil, fmt.Errorf("cluster authority: %s holds no certificate but %w", ca, ErrKeyAsAuthority)
 	}
 	if len(t.authorities) == 0 {
 		return nil, fmt.Errorf("cluster authority: %s holds no certificate", ca)
