@@ -99,6 +99,8 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 		got, err := n.read(ctx, own)
 		a.agreed(req.ID, got, err)
 		return
+	case askCallBack:
+		body = n.callBack(ctx, a.peer)
 	case askEntry:
 		body, err = n.appliedEntry(req.Body)
 	case askProposeFor, askReadFor:

@@ -1,7 +1,7 @@
 package raftnode
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"os"
 	"time"
@@ -21,7 +21,7 @@ func TryDisk(dir string) (d Disk, err error) {
 	if err := unix.Statfs(dir, &s); err != nil {
 		return d, fmt.Errorf("disk of %s: %w", dir, err)
 	}
-	d.Free = s.Bavail * uint64(s.Bsize)
+	d.Free, d.Measured = s.Bavail*uint64(s.Bsize), true
 	d.InMemory = s.Type == unix.TMPFS_MAGIC || s.Type == unix.RAMFS_MAGIC
 	f, err := os.OpenFile(dir, os.O_RDWR|unix.O_TMPFILE, 0o600)
 	if err != nil {
@@ -30,11 +30,11 @@ func TryDisk(dir string) (d Disk, err error) {
 	defer f.Close()
 	write := func(at int64) error {
 		_, err := f.WriteAt(make([]byte, page), at*page)
-		return errors.Join(err, unix.Fdatasync(int(f.Fd())))
+		return cmp.Or(err, unix.Fdatasync(int(f.Fd())))
 	}
 	for i := range int64(tries + 1) {
 		began := time.Now()
-		if err := errors.Join(write(1), write(0)); err != nil {
+		if err := cmp.Or(write(1), write(0)); err != nil {
 			return d, fmt.Errorf("try the disk of %s: %w", dir, err)
 		}
 		if i > 0 { // the first one makes the file

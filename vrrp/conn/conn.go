@@ -42,6 +42,7 @@ type Conn struct {
 	wire   wire
 	own    ownAddresses
 	drops  *drops
+	echoes echoes
 	frames *frames // for SendAs; nil: none
 	closed sync.Once
 	sent   atomic.Uint64
@@ -217,6 +218,9 @@ func (c *Conn) Run(ctx context.Context, take func(vrrp.Heard)) error {
 		}
 		for _, p := range packets[:n] {
 			r, d := c.inspect(p)
+			if d == nil && !r.From.IsValid() {
+				continue // an echo
+			}
 			if d != nil {
 				c.drops.add(*d)
 			} else {
@@ -237,6 +241,7 @@ func (c *Conn) ours(src netip.Addr) bool {
 
 // inspect is RFC 9568 section 7.1, as far as it needs no virtual router: the advert in a packet, or why it
 // is dropped. Order is policy: what isn't meant for us first, so that it can't raise other alarms.
+// An echo that passes the same checks is handled here, and the result is empty.
 func (c *Conn) inspect(m message) (vrrp.Heard, *drop) {
 	p, err := c.wire.open(m)
 	if err != nil {
@@ -255,6 +260,10 @@ func (c *Conn) inspect(m message) (vrrp.Heard, *drop) {
 		return out(NotPeer, "it is not a configured peer")
 	case p.ttl < least:
 		return out(WrongTTL, fmt.Sprintf("ttl %d: it was routed farther than is allowed (%d is required)", p.ttl, least))
+	}
+	if e, ok := parseEcho(p.payload); ok {
+		c.handleEcho(e, p.src)
+		return vrrp.Heard{}, nil
 	}
 	a, err := vrrp.Parse(p.payload, p.src, p.dst)
 	if err != nil {

@@ -35,6 +35,8 @@ type Options struct {
 
 	Frames bool // SendAs is needed, too
 
+	Name string // by which other nodes ask this one for a reply, see [Try]; "": it never replies
+
 	Log *slog.Logger // zero: nothing is logged
 }
 
