@@ -20,6 +20,12 @@ func Open(Options) (*Kernel, error) { return nil, errNotLinux }
 // Try fails: see Kernel.
 func Try() (owned bool, err error) { return false, errNotLinux }
 
+// Unroutable fails: see Kernel.
+func Unroutable([]Address) ([]string, error) { return nil, errNotLinux }
+
+// WhoHas fails: see Kernel.
+func WhoHas(context.Context, []Address) (map[string]claim.Stranger, error) { return nil, errNotLinux }
+
 // Sweep fails: see Kernel.
 func (*Kernel) Sweep([]string) error { return errNotLinux }
 

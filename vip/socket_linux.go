@@ -65,7 +65,7 @@ func (s *sockets) destroy(gone func(addr netip.Addr, link int) bool) (int, error
 func (s *sockets) destroyOf(family, protocol byte, gone func(netip.Addr, int) bool) (int, error) {
 	all, err := s.conn.Execute(diagMessage(diagByFamily, netlink.Dump, family, protocol, nil))
 	if err != nil {
-		return 0, fmt.Errorf("list of sockets: %w", err)
+		return 0, fmt.Errorf("list of sockets (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG): %w", err)
 	}
 	killed := 0
 	for _, m := range all {

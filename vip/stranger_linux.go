@@ -138,14 +138,9 @@ func listenAdvertisements() (*socket.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	var blocked unix.ICMPv6Filter // RFC 3542 §3.2
-	for i := range blocked.Data {
-		blocked.Data[i] = ^uint32(0)
-	}
-	blocked.Data[neighbourAdvertise/32] &^= 1 << (neighbourAdvertise % 32)
 	const filterOption = 1 // ICMPV6_FILTER
 	err = errors.Join(
-		c.SetsockoptICMPv6Filter(unix.IPPROTO_ICMPV6, filterOption, &blocked),
+		c.SetsockoptICMPv6Filter(unix.IPPROTO_ICMPV6, filterOption, onlyICMP6(neighbourAdvertise)),
 		c.SetsockoptInt(unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1),
 		c.SetsockoptInt(unix.IPPROTO_IPV6, unix.IPV6_RECVHOPLIMIT, 1),
 	)
@@ -198,11 +193,7 @@ func (k *Kernel) questions(names []string) ([]question, error) {
 	var out []question
 	for _, g := range groups {
 		for _, a := range g.allowed {
-			q := question{group: g.name, address: a, link: a.Interface}
-			if i := slices.IndexFunc(g.links, func(l Link) bool { return l.Name == a.Interface }); i >= 0 {
-				q.link = g.links[i].Parent
-			}
-			out = append(out, q)
+			out = append(out, question{group: g.name, address: a, link: g.below(a.Interface)})
 		}
 	}
 	return out, err

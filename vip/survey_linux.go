@@ -29,9 +29,10 @@ func (k *Kernel) Survey() (Survey, error) {
 	}
 	links, _ := k.links.find(k.interfaces(up))
 	var errs []error
+	s.Moved = k.verify(up, links)
 	for _, g := range up {
 		if g.moved(links) {
-			s.Moved = append(s.Moved, g.name)
+			s.Moved, g.verified = append(s.Moved, g.name), nil
 		}
 		for _, a := range g.allowed {
 			why, err := k.unreachable(g, a, links)
@@ -67,24 +68,42 @@ func (g *group) missed(a Address) {
 	}
 }
 
-// unreachable says why clients can't reach an address that is up, or "": no answer leads back to its
-// network by its link. Of an address without a network nobody knows where its clients are.
+// unreachable says why clients can't reach an address that is up, or "".
 func (k *Kernel) unreachable(g *group, a Address, links map[string]link) (string, error) {
 	on := links[a.Interface]
-	if !on.running || a.Prefix.IsSingleIP() || perLink(a.IP()) {
+	if !on.running {
 		return "", nil
 	}
-	name, ways := a.Interface, []int{on.index}
-	if i := slices.IndexFunc(g.links, func(l Link) bool { return l.Name == a.Interface }); i >= 0 {
-		name = g.links[i].Parent // by which answers leave
+	if v := g.verified[a.subject()]; v != nil && v.fails() {
+		return v.why, nil
+	}
+	name, ways := g.below(a.Interface), []int{on.index}
+	if name != a.Interface {
 		parent, err := k.links.find([]string{name})
 		if err != nil {
 			return "", err
 		}
 		ways = append(ways, parent[name].index)
 	}
+	return k.links.noRoute(a, "is up", name, ways...)
+}
+
+// below is the link by which answers leave: the parent of a virtual MAC's, or else that link itself.
+func (g *group) below(name string) string {
+	if i := slices.IndexFunc(g.links, func(l Link) bool { return l.Name == name }); i >= 0 {
+		return g.links[i].Parent
+	}
+	return name
+}
+
+// noRoute says that none of some links leads to an address's network, or "". Of an address without
+// a network nobody knows where its clients are.
+func (l *links) noRoute(a Address, verb, name string, ways ...int) (string, error) {
+	if a.Prefix.IsSingleIP() || perLink(a.IP()) {
+		return "", nil
+	}
 	var there []string
-	for _, n := range k.links.networks {
+	for _, n := range l.networks {
 		switch {
 		case !slices.Contains(ways, n.index) || n.Addr().Is6() != a.IP().Is6():
 		case n.Contains(a.IP()):
@@ -95,7 +114,7 @@ func (k *Kernel) unreachable(g *group, a Address, links map[string]link) (string
 	}
 	for _, index := range ways { // one that came without an address, as routers advertise them
 		routes, err := retry(func() ([]netlink.Route, error) {
-			return k.links.handle.RouteListFiltered(familyOf(a.IP().Is6()), &netlink.Route{LinkIndex: index}, netlink.RT_FILTER_OIF)
+			return l.handle.RouteListFiltered(familyOf(a.IP().Is6()), &netlink.Route{LinkIndex: index}, netlink.RT_FILTER_OIF)
 		})
 		if err != nil {
 			return "", fmt.Errorf("list of routes: %w", err)
@@ -110,6 +129,6 @@ func (k *Kernel) unreachable(g *group, a Address, links map[string]link) (string
 	if len(there) > 0 {
 		have = strings.Join(there, " and ")
 	}
-	return fmt.Sprintf("%v is up on %s, which has %s: no route leads to clients in %v; give %s an address there, or correct the address in the file",
-		a.IP(), name, have, a.Prefix.Masked(), name), nil
+	return fmt.Sprintf("%v %s on %s, which has %s: no route leads to clients in %v; give %s an address there, or correct the address in the file",
+		a.IP(), verb, name, have, a.Prefix.Masked(), name), nil
 }
