@@ -144,6 +144,10 @@ type Group struct {
 	Blocked string `json:"blocked,omitempty"`
 	// Contested lists the machines outside of the cluster that have an address of the group, too.
 	Contested []Stranger `json:"contested,omitempty"`
+	// Unreachable says why clients can't reach addresses that are up on this node.
+	Unreachable []string `json:"unreachable,omitempty"`
+	// Rivals describes the routers of other clusters that use a VRID of the group.
+	Rivals []string `json:"rivals,omitempty"`
 	// Database is what is known of the data behind it; null without a database.
 	Database *Database `json:"database,omitempty"`
 	// Instances are the group's virtual routers on this node, in the order of the file.

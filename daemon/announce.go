@@ -79,15 +79,17 @@ const (
 )
 
 // contest answers an advert that did not make an active router yield: whoever sent it is active,
-// too, or was until now, and may have told the neighbours that the addresses are there.
-func (g *group) contest(now time.Duration, from string, log *slog.Logger) {
+// too, or was until now, and may have told the neighbours that the addresses are there. It
+// reports whether this is news.
+func (g *group) contest(now time.Duration, from string, log *slog.Logger) (news bool) {
 	if now < g.contestedAt+claimPause || g.bursts.fresh(now) {
-		return
+		return false
 	}
 	g.contestedAt = now
-	if now >= g.contestTold+contestPause {
+	if news = now >= g.contestTold+contestPause; news {
 		g.contestTold = now
 		log.Warn("another router is active, too; repeating our announcements until it stops", "group", g.o.Name, "from", from)
 	}
 	g.bursts.begin(now)
+	return news
 }

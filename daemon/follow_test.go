@@ -119,5 +119,7 @@ func TestWhoStaysActiveAfterASplitAnnounces(t *testing.T) {
 		if n := c.tape.count("db1 announces db") - before; n == 0 {
 			t.Error("db1 said nothing when the split healed")
 		}
+		time.Sleep(10 * time.Second)
+		c.want("alarms of db1", len(c.tape.ordered("db1 notifies alarm")), 1)
 	})
 }

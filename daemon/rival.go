@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -14,17 +14,18 @@ import (
 func (v *view) rivals() []string {
 	var out []string
 	for _, g := range v.groups {
-		for i, r := range g.routers {
-			h, at, heard := r.fsm.Last()
-			if !heard || v.now >= at+r.fsm.DownInterval() || !v.isRival(h, g.o.Instances[i].Router.Addresses) {
-				continue
-			}
-			var theirs []string
-			for _, a := range h.Advert.Addresses {
-				theirs = append(theirs, a.String())
-			}
-			out = append(out, fmt.Sprintf("group %s: %v is of another cluster and has virtual router %d as well, for %s; each takes the other's adverts for its own, so give one of the two clusters another vrid, on all of its nodes",
-				g.o.Name, h.From, r.fsm.VRID(), strings.Join(theirs, " ")))
+		for _, text := range v.rivalsOf(g) {
+			out = append(out, fmt.Sprintf("group %s: %s", g.o.Name, text))
+		}
+	}
+	return out
+}
+
+func (v *view) rivalsOf(g *group) (out []string) {
+	for i, r := range g.routers {
+		h, at, heard := r.fsm.Last()
+		if heard && v.now < at+r.fsm.DownInterval() && v.isRival(h, g.o.Instances[i].Router.Addresses) {
+			out = append(out, api.RivalText(h.From, r.fsm.VRID(), h.Advert.Addresses))
 		}
 	}
 	return out

@@ -81,7 +81,7 @@ func (v *view) localWarnings() []string {
 	if v.watchdog != nil {
 		out = v.watchdog.warnings(v.o.Node, v.groups)
 	}
-	out = slices.Concat(out, v.unheard(), v.mismatches(), v.rivals(), v.outOfReach())
+	out = slices.Concat(out, v.unheard(), v.unsent(), v.mismatches(), v.rivals(), v.outOfReach())
 	if v.o.Balancer != nil {
 		out = append(out, v.o.Balancer.Warnings()...)
 	}
@@ -173,6 +173,7 @@ func (v *view) groupStatus(g *group, quorum bool) api.Group {
 	s.Epoch, s.Suspect, s.Next = ledger.Epoch, ledger.Suspect.Node, ledger.Next
 	s.Unprotected, s.Blocked = v.unprotected(g), v.blocked(ledger)
 	s.Contested, s.Instances = g.contested(), g.instances()
+	v.describeNetwork(g, &s)
 	s.Evidence, s.Previous = string(ledger.Evidence), ledger.Previous
 	s.Since = wallTime(cmp.Or(ledger.At, g.passed.at))
 	if is.Deadline > v.now {

@@ -3,6 +3,8 @@ package daemon
 import (
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/api"
 )
 
 // Surveyor is a [Kernel] that can say how the addresses that are up stand to the network around them.
@@ -34,7 +36,7 @@ func (d *Daemon) surveyed(moved []string, unreachable map[string][]string) {
 	d.post(func(now time.Duration) {
 		for _, name := range moved {
 			if g := d.byName[name]; g != nil && g.machine.View().Up {
-				d.log.Info("telling the neighbours anew where the addresses are: their interface is another one, or was gone", "group", name)
+				d.log.Info("announcing the addresses again: their interface changed, or the gateway has not learnt where they are", "group", name)
 				g.bursts.begin(now)
 				d.agenda.update(g)
 			}
@@ -66,4 +68,18 @@ func (v *view) outOfReach() (all []string) {
 		}
 	}
 	return all
+}
+
+// describeNetwork adds to a group's status what in the network keeps clients from it.
+func (v *view) describeNetwork(g *group, s *api.Group) {
+	s.Rivals = v.rivalsOf(g)
+	if !s.Up {
+		return
+	}
+	switch s.Unreachable = g.unreachable; {
+	case len(s.Unreachable) > 0:
+		s.Reason = "up, but clients can't reach it"
+	case len(s.Contested) > 0:
+		s.Reason = "up, but another machine has the address, too"
+	}
 }

@@ -73,6 +73,7 @@ func TestVRRPCrashAndPreemption(t *testing.T) {
 		c.awaitFrom(from, "db2 demote db", 5*time.Second)
 		time.Sleep(10 * time.Second)
 		c.want("up on db2", c.upOn("db2"), false)
+		c.want("alarms about an orderly preemption", len(c.tape.ordered("db1 notifies alarm", "db2 notifies alarm")), 0)
 	})
 }
 
