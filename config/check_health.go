@@ -64,7 +64,7 @@ func (d *document) checkCheck(g *Group, c *Check, p string) {
 	kind, at := c.Kind()
 	if kind == "" {
 		if !d.anyWrong(p) {
-			d.wrong(p, "has not exactly one kind", "write one of script, tcp, http, tls, mysql, interface, file, process, ping, arp")
+			d.wrong(p, "has not exactly one kind", "write one of script, tcp, http, tls, mysql, postgresql, interface, file, process, ping, arp")
 		}
 		return
 	}
@@ -108,7 +108,9 @@ func (d *document) checkProbe(c *Check, p string) {
 		d.checkHostPort(p+".address", c.TLS.Address)
 		d.absolute(p+".ca_file", c.TLS.CAFile)
 	case c.MySQL != nil:
-		d.checkDSN(p, c.MySQL)
+		d.checkDSN(p, c.MySQL, "mysql", "user:password@tcp(127.0.0.1:3306)/")
+	case c.PostgreSQL != nil:
+		d.checkDSN(p, c.PostgreSQL, "postgresql", "postgresql://user:password@127.0.0.1/postgres")
 	case c.File != nil:
 		d.absolute(p+".path", c.File.Path)
 	case c.Interface != nil:
@@ -168,11 +170,11 @@ func (d *document) checkPage(path, text string) {
 	}
 }
 
-func (d *document) checkDSN(p string, m *MySQLCheck) {
+func (d *document) checkDSN(p string, m *MySQLCheck, kind, example string) {
 	switch {
 	case (m.DSNFile == "") == (m.DSNEnv == ""):
 		if !d.anyWrong(p) {
-			d.wrong(p, "has not exactly one of dsn_file and dsn_env", "write dsn_file: /etc/solevip/mysql.dsn, and into the file user:password@tcp(127.0.0.1:3306)/")
+			d.wrong(p, "has not exactly one of dsn_file and dsn_env", "write dsn_file: /etc/solevip/"+kind+".dsn, and into the file "+example)
 		}
 	default:
 		d.absolute(p+".dsn_file", m.DSNFile)
@@ -202,14 +204,10 @@ func (r reader) checks(g *Group, path string) {
 			c.HTTP.CA = r.present(p+".http.ca_file", c.HTTP.CAFile)
 		case c.TLS != nil:
 			c.TLS.CA = r.present(p+".tls.ca_file", c.TLS.CAFile)
-		case c.MySQL != nil && c.MySQL.DSNFile != "":
-			if b, ok := r.private(p+".mysql.dsn_file", c.MySQL.DSNFile); ok {
-				c.MySQL.DSN = r.secret(p+".mysql.dsn_file", strings.TrimSpace(string(b)), longestDSN)
-			}
-		case c.MySQL != nil && c.MySQL.DSNEnv != "":
-			if v, ok := r.variable(p+".mysql.dsn_env", c.MySQL.DSNEnv); ok {
-				c.MySQL.DSN = r.secret(p+".mysql.dsn_env", strings.TrimSpace(v), longestDSN)
-			}
+		case c.MySQL != nil:
+			r.dsn(p+".mysql", c.MySQL)
+		case c.PostgreSQL != nil:
+			r.dsn(p+".postgresql", c.PostgreSQL)
 		}
 		if r.o.CheckProbe != nil && r.fine(p, before) && (r.node != "" || c.Script == nil) { // its user is the node's
 			kind, _ := c.Kind()

@@ -92,6 +92,10 @@ func (d *document) parse(b []byte) *yaml.Node {
 		d.wrongs = append(d.wrongs, d.problem(m, "", "the file is not UTF-8 text", "save it as UTF-8"))
 		return nil
 	}
+	if keepalivedBlock.Match(b) {
+		d.wrong("", "this is a configuration of keepalived", "convert it: solevip import "+d.file+" -f solevip.yaml")
+		return nil
+	}
 	dec := yaml.NewDecoder(bytes.NewReader(b))
 	var doc, next yaml.Node
 	if err := dec.Decode(&doc); errors.Is(err, io.EOF) || err == nil && len(doc.Content) == 0 {
@@ -108,6 +112,8 @@ func (d *document) parse(b []byte) *yaml.Node {
 	}
 	return doc.Content[0]
 }
+
+var keepalivedBlock = regexp.MustCompile(`(?m)^(global_defs|vrrp_instance\s+\S+)\s*\{`)
 
 var yamlError = regexp.MustCompile(`(?s)^yaml: (?:line (\d+): )?(.*)$`)
 

@@ -336,6 +336,12 @@ func (r reader) program(path, file, user string) {
 	case r.machine.Program != nil && r.there(user) == nil:
 		r.refused(path, r.machine.Program(file, user))
 	}
+	if r.o.CheckStart != nil && !r.anyWrong(path) {
+		if !r.o.MustStart {
+			r.report = r.doubt
+		}
+		r.refused(path, r.o.CheckStart(file))
+	}
 }
 
 // link makes sure that an interface is there.

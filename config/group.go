@@ -131,4 +131,5 @@ type Announce struct {
 	Delay         time.Duration `mapstructure:"delay" default:"5s" range:"0s-1h"`         // until the second burst; 0: none
 	Refresh       time.Duration `mapstructure:"refresh" default:"1m" range:"0s-24h"`      // between later bursts; 0: none
 	RefreshRepeat int           `mapstructure:"refresh_repeat" default:"1" range:"1-100"` // announcements in each of these
+	Verify        bool          `mapstructure:"verify" default:"true"`                    // pings find out whether the gateway has learnt
 }

@@ -11,17 +11,18 @@ import (
 // Check is a health check; exactly one of its kinds is set.
 type Check struct {
 	// Name is for people, in the log and the status.
-	Name      string          `mapstructure:"name" computed:"the kind, and what it looks at"`
-	Script    *ScriptCheck    `mapstructure:"script"`
-	TCP       *TCPCheck       `mapstructure:"tcp"`
-	HTTP      *HTTPCheck      `mapstructure:"http"`
-	TLS       *TLSCheck       `mapstructure:"tls"`
-	MySQL     *MySQLCheck     `mapstructure:"mysql"`
-	Interface *InterfaceCheck `mapstructure:"interface"`
-	File      *FileCheck      `mapstructure:"file"`
-	Process   *ProcessCheck   `mapstructure:"process"`
-	Ping      *PingCheck      `mapstructure:"ping" short:"address"`
-	ARP       *ARPCheck       `mapstructure:"arp"`
+	Name       string           `mapstructure:"name" computed:"the kind, and what it looks at"`
+	Script     *ScriptCheck     `mapstructure:"script"`
+	TCP        *TCPCheck        `mapstructure:"tcp"`
+	HTTP       *HTTPCheck       `mapstructure:"http"`
+	TLS        *TLSCheck        `mapstructure:"tls"`
+	MySQL      *MySQLCheck      `mapstructure:"mysql"`
+	PostgreSQL *PostgreSQLCheck `mapstructure:"postgresql"`
+	Interface  *InterfaceCheck  `mapstructure:"interface"`
+	File       *FileCheck       `mapstructure:"file"`
+	Process    *ProcessCheck    `mapstructure:"process"`
+	Ping       *PingCheck       `mapstructure:"ping" short:"address"`
+	ARP        *ARPCheck        `mapstructure:"arp"`
 	// Nodes are those that the check is for.
 	Nodes []string `mapstructure:"nodes" computed:"every member" hint:"write nodes: [db1]"`
 	// HolderOnly is a check of what runs only where the group is.
@@ -81,6 +82,9 @@ type MySQLCheck struct {
 	Expect   string `mapstructure:"expect" plain:"true"`
 }
 
+// PostgreSQLCheck asks a PostgreSQL server. It has the same keys.
+type PostgreSQLCheck = MySQLCheck
+
 // InterfaceCheck wants an interface up, with a carrier.
 type InterfaceCheck struct {
 	Name string `mapstructure:"name" required:"true" hint:"write the name of an interface"`
@@ -133,6 +137,7 @@ func (c Check) Kind() (kind, at string) {
 	add(c.HTTP != nil, "http", func() string { return withoutQuery(c.HTTP.URL) })
 	add(c.TLS != nil, "tls", func() string { return c.TLS.Address })
 	add(c.MySQL != nil, "mysql", func() string { return "" })
+	add(c.PostgreSQL != nil, "postgresql", func() string { return "" })
 	add(c.Interface != nil, "interface", func() string { return c.Interface.Name })
 	add(c.File != nil, "file", func() string { return c.File.Path })
 	add(c.Process != nil, "process", func() string { return cmp.Or(c.Process.Name, strings.Join(c.Process.Command, " ")) })

@@ -45,6 +45,10 @@ type Options struct {
 	// CheckServerProbe is CheckProbe for the checks of real servers.
 	CheckServerProbe func(ServerCheck) error
 	CheckNotify      func(Notify) error
+	// CheckStart says why a script can't be started. That is a warning, so that one broken script
+	// keeps no daemon from starting, unless MustStart is set.
+	CheckStart func(path string) error
+	MustStart  bool
 	// Machine is asked with Node only, as on other machines all may be different.
 	Machine Machine
 	// Kept is what files and variables said when the file was read before: that counts, whatever became of them. What isn't there is read.

@@ -31,7 +31,7 @@ func Guard(owned bool, err error) Finding {
 	case err != nil:
 		return Finding{Problem, about, err.Error(), "install the modules, or a kernel that has them: Linux 5.10 or newer"}
 	case !owned:
-		return Finding{OK, about, "has what the guard needs; before Linux 6.9 who flushes all of nftables removes it, and the addresses are down until it is back", ""}
+		return Finding{OK, about, "has what the guard needs; before Linux 6.9 nft flush ruleset removes the guard, and the addresses are down until it is back", ""}
 	}
 	return Finding{OK, about, "has what the guard needs, and nobody else can remove it", ""}
 }
@@ -44,6 +44,9 @@ type Disk struct {
 	Commits  []time.Duration // what writes of the ledger's log take; none when they matter to nobody
 	Slow     time.Duration   // who takes as long doesn't lead the ledger
 	Err      error
+
+	Measured   bool // Free is known in spite of Err
+	Unwritable bool // Err is the disk's fault: it is full, read-only or broken
 }
 
 const (
@@ -57,11 +60,13 @@ func (d Disk) Judge() []Finding {
 	var out []Finding
 	free := fmt.Sprintf("%d MiB are free for %s", d.Free>>20, d.Dir)
 	switch {
-	case d.Free == 0 && d.Err != nil: // not seen
+	case d.Unwritable:
+		return []Finding{{Problem, about, "nothing can be written: " + d.Err.Error(), "the daemon can't work without its state directory: make room, or repair the file system (df -h, df -i, dmesg)"}}
+	case d.Free == 0 && d.Err != nil && !d.Measured:
+	case d.Free < fullDisk && (!d.InMemory || d.Free == 0):
+		out = append(out, Finding{Problem, about, free, "a node whose disk is full leaves the ledger: make room"})
 	case d.InMemory:
 		out = append(out, Finding{Warning, about, d.Dir + " is in memory: a machine that restarts has lost its part in the ledger, and two of them lose the ledger", "put --state-dir on a disk"})
-	case d.Free < fullDisk:
-		out = append(out, Finding{Problem, about, free, "a node whose disk is full leaves the ledger: make room"})
 	case d.Free < nearlyFull:
 		out = append(out, Finding{Warning, about, free, "a node whose disk is full leaves the ledger: make room"})
 	default:
@@ -89,6 +94,8 @@ func (d Disk) Judge() []Finding {
 // Peer is another machine that this one must reach.
 type Peer struct {
 	Name, Address string
+	Runs          bool  // the ledger shows that its daemon does
+	Unproved      bool  // no certificate or password was tried
 	Refused       bool  // it answers, and nobody listens there
 	Err           error // what keeps the two apart; what to do stands behind a semicolon
 }
@@ -96,8 +103,14 @@ type Peer struct {
 // Judge says whether it is reached.
 func (p Peer) Judge() Finding {
 	about := "peer " + p.Name
+	if p.Err == nil && p.Unproved {
+		return Finding{Unknown, about, "accepts connections at " + p.Address + ", but only a daemon with a quorum shows that it accepts this node", ""}
+	}
 	if p.Err == nil {
 		return Finding{OK, about, "answers at " + p.Address + ", and the two know each other", ""}
+	}
+	if p.Refused && p.Runs {
+		return Finding{Problem, about, "its daemon runs, but connections to " + p.Address + " are refused", "see that no firewall rejects the port"}
 	}
 	if p.Refused {
 		return Finding{Warning, about, "no daemon runs there: nobody listens at " + p.Address, "start it"}

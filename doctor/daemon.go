@@ -15,7 +15,7 @@ func Daemon(s api.Status, command string, told []string) []Finding {
 	out := []Finding{{OK, about, "runs as " + s.Node, ""}}
 	switch {
 	case s.Protected() && !s.Quorum:
-		out[0] = Finding{Problem, about, "has no quorum: nothing is claimed, and a holder stops at its deadline", "bring more of the nodes up that keep the ledger"}
+		out[0] = Finding{Problem, about, "has no quorum: nothing is claimed, and a holder stops at its deadline", "a majority of the ledger's nodes must run and reach each other: see the lines about the peers"}
 	case s.Protected():
 		out[0].What += fmt.Sprintf("; quorum, ledger led by %s", s.Leader)
 		if !slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, api.OtherFile) }) {
@@ -32,7 +32,13 @@ func Daemon(s api.Status, command string, told []string) []Finding {
 		})
 	}
 	out = append(append(out, groups(s.Groups)...), contested(s.Groups)...)
+	out = append(out, service(s)...)
 	told = append(s.Dangers(), told...)
+	for _, g := range s.Groups {
+		for _, why := range g.NetworkProblems() {
+			told = append(told, fmt.Sprintf("group %s: %s", g.Name, why))
+		}
+	}
 	for _, w := range s.Warnings {
 		if !slices.Contains(told, w) {
 			what, remedy, _ := strings.Cut(w, "; ")
@@ -55,15 +61,59 @@ func groups(all []api.Group) []Finding {
 	}
 	var out []Finding
 	for _, why := range slices.Sorted(maps.Keys(by)) {
-		names, what := by[why], "can't be taken over: "
-		about := "group " + names[0]
-		if more := len(names) - 1; more > 0 {
-			about += fmt.Sprintf(" and %d more", more)
-		}
 		reason, remedy, _ := strings.Cut(why, "; ")
-		out = append(out, Finding{Problem, about, what + reason, remedy})
+		out = append(out, Finding{Problem, aboutGroups(by[why]), "can't be taken over: " + reason, remedy})
 	}
 	return out
+}
+
+// service finds the groups that serve no clients, or could not do so here. Groups with the same
+// trouble share a finding.
+func service(s api.Status) []Finding {
+	var out []Finding
+	names := map[Finding][]string{}
+	for _, g := range s.Groups {
+		for _, f := range troubles(g, s.Quorum) {
+			if names[f] = append(names[f], g.Name); len(names[f]) == 1 {
+				out = append(out, f)
+			}
+		}
+	}
+	for i, f := range out {
+		out[i].About = aboutGroups(names[f])
+	}
+	return out
+}
+
+func troubles(g api.Group, quorum bool) (out []Finding) {
+	add := func(level Level, text string) {
+		what, remedy, _ := strings.Cut(text, "; ")
+		out = append(out, Finding{Level: level, What: what, Remedy: remedy})
+	}
+	for _, why := range slices.Concat(g.Unreachable, g.Rivals) {
+		add(Problem, why)
+	}
+	if g.Database != nil {
+		for _, why := range g.Database.Warnings {
+			add(Warning, "its database: "+why)
+		}
+	}
+	// Only a node with a virtual router hears who holds a vrrp group.
+	known := quorum && g.Protection != "vrrp" || g.Protection == "vrrp" && len(g.Instances) > 0
+	switch explained := g.Blocked != "" || len(g.NetworkProblems()) > 0; {
+	case known && !g.Held && !explained:
+		add(Problem, "is held by no node: "+g.Reason)
+	case g.Role == "fault":
+		add(Warning, "can't be held by this node now: "+g.Reason)
+	}
+	return out
+}
+
+func aboutGroups(names []string) string {
+	if len(names) > 1 {
+		return fmt.Sprintf("group %s and %d more", names[0], len(names)-1)
+	}
+	return "group " + names[0]
 }
 
 // Certificates judges those by which others know this node.

@@ -72,14 +72,16 @@ type Machine struct {
 	Links []Link
 	// Daemon says that the node's daemon answers.
 	Daemon bool
+	Tried  Tried
 }
 
 // Link is a network interface.
 type Link struct {
-	Name      string
-	Index     int
-	Addresses []netip.Prefix
-	Fault     error // why nobody is reached by it
+	Name       string
+	Index      int
+	Addresses  []netip.Prefix
+	Fault      error // why nobody is reached by it
+	InfiniBand bool
 }
 
 func (m Machine) link(name string) Link {

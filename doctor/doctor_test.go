@@ -285,7 +285,7 @@ func TestFirewall(t *testing.T) {
 		return "table inet filter {\n\tchain input {\n\t\ttype filter hook input priority filter; policy drop;\n\t\tct state established,related counter packets 7 bytes 800 accept\n\t\tiif \"lo\" accept\n" + rules + "\t}\n}\n"
 	}
 	const (
-		fine   = "ok firewall: no rule is seen that would drop what the nodes say to each other"
+		fine   = "unknown firewall: not seen to pass in both directions: VRRP and TCP port 7420..."
 		noVRRP = "warning firewall: chain input of table inet filter drops what no rule lets in, and none speaks of VRRP; let IP protocol 112 in from the other members"
 		noPort = "warning firewall: chain input of table inet filter drops what no rule lets in, and none speaks of TCP port 7420; let TCP port 7420 in from the other nodes"
 	)
@@ -380,7 +380,7 @@ func TestWhatWasAsked(t *testing.T) {
 
 func TestDaemon(t *testing.T) {
 	group := func(name string, unprotected ...string) api.Group {
-		return api.Group{Name: name, Protection: "fence", Unprotected: unprotected}
+		return api.Group{Name: name, Protection: "fence", Held: true, Unprotected: unprotected}
 	}
 	const path = "no fence path to db2 works (dead); mend it, then: solevip fence test db2"
 	s := api.Status{Node: "db1", Version: "1", Quorum: true, Leader: "arb", Groups: []api.Group{group("mysql")}}

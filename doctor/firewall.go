@@ -13,7 +13,10 @@ type filter struct {
 	family, name string
 	closed       string // the chain for what comes in that drops what no rule lets through; "": there is none
 	accepts      []string
+	drops        []rule // in chains that this machine's own packets may pass
 }
+
+type rule struct{ chain, text string }
 
 var (
 	tableLine = regexp.MustCompile(`^table (\w+) (\S+) \{`)
@@ -21,10 +24,12 @@ var (
 	// counters stand between what a rule looks at and what it does.
 	counters = regexp.MustCompile(`counter packets \d+ bytes \d+ ?`)
 	// narrow is what makes a rule be about something else than where a packet is from.
-	narrow  = regexp.MustCompile(`\b(dport|sport|protocol|l4proto|nexthdr|icmp|icmpv6|tcp|udp|ct|fib|type|mark|pkttype)\b|"lo"`)
-	vrrp    = regexp.MustCompile(`\b(protocol|l4proto|nexthdr) (\{[^}]*\b(112|vrrp)\b[^}]*\}|112|vrrp|@)`)
-	ports   = regexp.MustCompile(`\bdport (\{[^}]*\}|\S+)`)
-	numbers = regexp.MustCompile(`(\d+)(?:-(\d+))?`)
+	narrow   = regexp.MustCompile(`\b(dport|sport|protocol|l4proto|nexthdr|icmp|icmpv6|tcp|udp|ct|fib|type|mark|pkttype)\b|"lo"`)
+	vrrp     = regexp.MustCompile(`\b(protocol|l4proto|nexthdr) (\{[^}]*\b(112|vrrp)\b[^}]*\}|112|vrrp|@)`)
+	ports    = regexp.MustCompile(`\bdport (\{[^}]*\}|\S+)`)
+	dropping = regexp.MustCompile(`(^| )(drop|reject|xt target "?REJECT)\b`)
+	comment  = regexp.MustCompile(` comment ".*`)
+	numbers  = regexp.MustCompile(`(\d+)(?:-(\d+))?`)
 )
 
 // filters reads what `nft list ruleset` prints.
@@ -50,6 +55,8 @@ func filters(ruleset string) []filter {
 			if strings.Contains(line, "policy drop") {
 				t.closed = chain
 			}
+		case strings.Contains(line, "hook forward"):
+			chain = ""
 		case line == "}":
 			if hooked && (strings.HasPrefix(last, "drop") || strings.HasPrefix(last, "reject")) {
 				t.closed = chain
@@ -57,6 +64,9 @@ func filters(ruleset string) []filter {
 			chain = ""
 		default:
 			last = line
+			if bare := comment.ReplaceAllString(line, ""); dropping.MatchString(bare) {
+				t.drops = append(t.drops, rule{chain, bare})
+			}
 			if strings.HasSuffix(line, "accept") || strings.Contains(line, "accept comment") {
 				t.accepts = append(t.accepts, line)
 			}
@@ -101,32 +111,90 @@ func passesPort(rule string, port uint16) bool {
 	return strings.Contains(rule, unread)
 }
 
-// Firewall judges the rules for what comes in, as `nft list ruleset` prints them: whether some rule speaks of VRRP and of the port
-// between the nodes, where the rest is dropped. More can't be seen without packets.
+// Tried is the worst result of the trials with real packets; "" where there was none.
+type Tried struct {
+	Adverts, Port Level
+	// Unicast adverts passed less surely than they seem to: a firewall that tracks connections lets
+	// in a reply, and may still drop an advert that nobody asked for.
+	Unicast bool
+}
+
+// traffic is one kind of packets between the nodes.
+type traffic struct {
+	name, remedy string
+	matches      func(rule string) bool
+	tried        Level
+	proved       bool // it passes, whatever the rules seem to say
+}
+
+func (m Machine) traffic(n Node) (all []traffic) {
+	if t := m.Tried; len(n.Virtual) > 0 || t.Adverts != "" {
+		all = append(all, traffic{"VRRP", "let IP protocol 112 in from the other members", passesVRRP, t.Adverts, t.Adverts == OK && !t.Unicast})
+	}
+	if n.Port != 0 {
+		name, matches := fmt.Sprintf("TCP port %d", n.Port), func(rule string) bool { return passesPort(rule, n.Port) }
+		all = append(all, traffic{name, "let " + name + " in from the other nodes", matches, m.Tried.Port, m.Tried.Port == OK})
+	}
+	return all
+}
+
+// Firewall is ok only where packets were seen to pass; see [Machine.Tried]. The rules, as `nft list
+// ruleset` prints them, serve to name the likely cause where they didn't, or weren't tried.
 func (m Machine) Firewall(ruleset string, n Node) []Finding {
+	tables := slices.DeleteFunc(filters(ruleset), func(t filter) bool { return !t.concerns(n) })
+	var out []Finding
+	var unproved []string
+	for _, kind := range m.traffic(n) {
+		if kind.tried != OK {
+			unproved = append(unproved, kind.name)
+		}
+		for _, t := range tables {
+			out = append(out, t.obstacles(kind)...)
+		}
+	}
+	if len(unproved) > 0 && strings.Contains(m.read("proc/net/ip_tables_names"), "filter") {
+		out = append(out, Finding{Unknown, "firewall", "the rules of iptables-legacy", "see that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"})
+	}
+	switch {
+	case len(out) > 0:
+		return out
+	case len(unproved) > 0:
+		return []Finding{{Unknown, "firewall", "not seen to pass in both directions: " + strings.Join(unproved, " and "), "no rule on this node was found to be the cause"}}
+	}
+	return []Finding{{OK, "firewall", "test packets passed between this node and the others, in both directions", ""}}
+}
+
+// concerns reports whether a node's packets pass the table, and it isn't our own guard.
+func (t filter) concerns(n Node) bool {
 	four, six := n.Address.Is4(), n.Address.Is6()
 	for _, v := range n.Virtual {
 		four, six = four || v.Address.Is4(), six || v.Address.Is6()
 	}
-	var out []Finding
-	for _, t := range filters(ruleset) {
-		ours := strings.HasPrefix(t.name, "solevip_")
-		if t.closed == "" || ours || t.family == "ip" && !four || t.family == "ip6" && !six || t.family != "ip" && t.family != "ip6" && t.family != "inet" {
-			continue
-		}
-		where := fmt.Sprintf("chain %s of table %s %s drops what no rule lets in, and none speaks of ", t.closed, t.family, t.name)
-		if len(n.Virtual) > 0 && !t.lets(passesVRRP) {
-			out = append(out, Finding{Warning, "firewall", where + "VRRP", "let IP protocol 112 in from the other members"})
-		}
-		if n.Port != 0 && !t.lets(func(rule string) bool { return passesPort(rule, n.Port) }) {
-			out = append(out, Finding{Warning, "firewall", fmt.Sprintf("%sTCP port %d", where, n.Port), fmt.Sprintf("let TCP port %d in from the other nodes", n.Port)})
-		}
+	return !strings.HasPrefix(t.name, "solevip_") && (t.family == "inet" || t.family == "ip" && four || t.family == "ip6" && six)
+}
+
+// obstacles are the rules of a table that seem to stop some traffic.
+func (t filter) obstacles(kind traffic) (out []Finding) {
+	if kind.proved {
+		return nil
 	}
-	if strings.Contains(m.read("proc/net/ip_tables_names"), "filter") {
-		out = append(out, Finding{Unknown, "firewall", "the rules of iptables-legacy", "see that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"})
+	level := Warning
+	if kind.tried == Problem {
+		level = Problem
 	}
-	if len(out) == 0 {
-		out = append(out, Finding{OK, "firewall", "no rule is seen that would drop what the nodes say to each other", ""})
+	if t.closed != "" && !t.lets(kind.matches) {
+		what := fmt.Sprintf("chain %s of table %s %s drops what no rule lets in, and none speaks of %s", t.closed, t.family, t.name, kind.name)
+		out = append(out, Finding{level, "firewall", what, kind.remedy})
+	}
+	if kind.tried == Warning && !slices.ContainsFunc(t.accepts, kind.matches) { // no reply came, and the drop has no exception
+		level = Problem
+	}
+	for _, r := range t.drops {
+		vague := strings.Contains(r.text, unread) || strings.Contains(r.text, "port @")
+		if !vague && kind.matches(strings.ReplaceAll(r.text, "sport", "dport")) {
+			what := fmt.Sprintf("chain %s of table %s %s has a rule against %s: %s", r.chain, t.family, t.name, kind.name, r.text)
+			out = append(out, Finding{level, "firewall", what, "remove the rule, or exempt the other nodes from it"})
+		}
 	}
 	return out
 }

@@ -47,6 +47,7 @@ func newCheck() *cobra.Command {
 		if o.Machine.File = guarded(daemon); os.Geteuid() != 0 {
 			o.Machine.File = nil // see exposure
 		}
+		o.MustStart = *runDir == "" // a running daemon only warns
 		away := apart{}
 		if *runDir != "" { // the daemon there does without them
 			o.Apart = away
@@ -59,6 +60,7 @@ func newCheck() *cobra.Command {
 			err = bad
 		}
 		conf.Warnings = append(conf.Warnings, misdirected(c.Context(), *file, cmp.Or(*runDir, defaultRunDir))...)
+		conf.Warnings = append(conf.Warnings, outOfReach(c.Context(), *file, cmp.Or(*runDir, defaultRunDir), *node, conf)...)
 		if bad, ok := errors.AsType[config.Errors](err); ok && output == "json" {
 			err := printJSON(c.OutOrStdout(), map[string]any{"ok": false, "mistakes": bad, "warnings": problems(conf.Warnings)})
 			return errors.Join(err, exit(exitFailed))

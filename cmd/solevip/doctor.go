@@ -16,6 +16,7 @@ const doctorUsage = `doctor looks at everything that must be right on a node bef
 the daemon and the peers, certificates, fence devices, interfaces, the kernel and its settings, who
 else has a hand in the addresses, the firewall, the disk, the clock, and the service. It prints a line
 for each, with what to do about it, and changes nothing. The daemon may run or not.
+The firewall is tried with real packets, which the daemons of the other nodes answer.
 
   solevip doctor
   solevip doctor -c /etc/solevip/solevip.yaml --node db1 -o json
@@ -55,17 +56,19 @@ func newDoctor() *cobra.Command {
 
 func printFindings(c *cobra.Command, found []doctor.Finding, problems int) error {
 	var rows [][]string
-	warnings := 0
+	levels := map[doctor.Level]int{}
 	for _, x := range found {
-		if x.Level == doctor.Warning {
-			warnings++
-		}
+		levels[x.Level]++
 		rows = append(rows, []string{string(x.Level), x.About, x.Text()})
 	}
 	if err := table(c.OutOrStdout(), printable.Copy(rows)...); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(c.ErrOrStderr(), "%s, %s\n", count(problems, "problem"), count(warnings, "warning"))
+	sum := count(problems, "problem") + ", " + count(levels[doctor.Warning], "warning")
+	if n := levels[doctor.Unknown]; n > 0 {
+		sum += fmt.Sprintf(", %d not checked", n)
+	}
+	_, err := fmt.Fprintln(c.ErrOrStderr(), sum)
 	return err
 }
 

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/netip"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/arbiter/remote"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/doctor"
@@ -44,10 +43,11 @@ func examine(ctx context.Context, f runFlags, node string) []doctor.Finding {
 	agents := newAgents()
 	o := judgedAs(ctx, node, agents)
 	o.Machine.File = guarded(daemonOf(f.runDir, f.stateDir))
+	o.MustStart = true
 	conf, err := config.Load(f.config, o)
 	err = withMistakes(f.exposed(daemonOf(f.runDir, f.stateDir)), err)
 	found := fileFindings(f.config, node, conf, err)
-	e := &exam{wiring: &wiring{conf: conf, node: node, flags: f, agents: agents}}
+	e := &exam{wiring: &wiring{conf: conf, node: node, flags: f, agents: agents, log: slog.New(slog.DiscardHandler)}}
 	e.self, _ = conf.Node(node)
 	var told []string
 	for _, w := range conf.Warnings {
@@ -68,7 +68,7 @@ func examine(ctx context.Context, f runFlags, node string) []doctor.Finding {
 	}
 	disk := e.lookAtDisk() // alone, as the rest would keep it busy
 	parts := []func(context.Context) []doctor.Finding{
-		e.lookAtCertificates, e.lookAtPeers, e.lookAtFences, e.lookAtMachine, e.lookAtKernel, e.lookAtFirewall, e.lookAtWatchdog, e.lookAtUnit,
+		e.lookAtCertificates, e.lookAtNetwork, e.lookAtFences, e.lookAtMachine, e.lookAtRoutes, e.lookAtKernel, e.lookAtWatchdog, e.lookAtUnit,
 	}
 	for _, more := range append(atOnce(parts, func(look func(context.Context) []doctor.Finding) []doctor.Finding { return look(ctx) }), disk) {
 		found = append(found, more...)
@@ -110,6 +110,7 @@ func links(ctx context.Context) []doctor.Link {
 	all, _ := net.Interfaces()
 	for _, i := range all {
 		l := doctor.Link{Name: i.Name, Index: i.Index, Fault: health.Interface{Name: i.Name}.Probe(ctx)}
+		l.InfiniBand = len(i.HardwareAddr) == 20 // RFC 4391 section 9.1.1
 		addresses, _ := i.Addrs()
 		for _, a := range addresses {
 			if p, err := netip.ParsePrefix(a.String()); err == nil {
@@ -123,7 +124,7 @@ func links(ctx context.Context) []doctor.Link {
 
 func (e *exam) lookAtMachine(context.Context) []doctor.Finding {
 	var out []doctor.Finding
-	for _, judge := range []func(doctor.Node) []doctor.Finding{e.machine.Addresses, e.machine.Settings, e.machine.Managers, e.machine.PowerKey} {
+	for _, judge := range []func(doctor.Node) []doctor.Finding{e.machine.Addresses, e.machine.Settings, e.machine.Managers, e.machine.Platform, e.machine.PowerKey} {
 		out = append(out, judge(e.wants)...)
 	}
 	return append(out, e.newBoot().Judge()...)
@@ -169,7 +170,7 @@ func (e *exam) lookAtWatchdog(context.Context) []doctor.Finding {
 }
 
 func (e *exam) lookAtDisk() []doctor.Finding {
-	if !e.conf.Protected() {
+	if len(e.conf.Cluster.Nodes) == 0 { // the file has a mistake
 		return nil
 	}
 	dir := e.flags.stateDir
@@ -177,7 +178,11 @@ func (e *exam) lookAtDisk() []doctor.Finding {
 		dir = filepath.Dir(dir) // the daemon makes it
 	}
 	found, err := raftnode.TryDisk(dir)
-	d := doctor.Disk{Dir: dir, Free: found.Free, InMemory: found.InMemory, Err: err}
+	d := doctor.Disk{Dir: dir, Free: found.Free, InMemory: found.InMemory, Err: err, Measured: found.Measured}
+	d.Unwritable = slices.ContainsFunc([]error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, syscall.ENOTDIR}, func(cause error) bool { return errors.Is(err, cause) })
+	if !e.conf.Protected() && !d.Unwritable { // without a ledger the daemon writes next to nothing
+		return nil
+	}
 	if t, err := raftnode.TimingFor(e.conf.Timing.TTL); err == nil && e.keepsLedger() {
 		d.Commits, d.Slow = found.Commits, t.Stretched(e.conf.Timing.Heartbeat).Slow
 	}
@@ -197,17 +202,6 @@ func printed(ctx context.Context, program string, args ...string) (string, error
 		err = fmt.Errorf("%s: %w: %s", program, err, says)
 	}
 	return string(out), err
-}
-
-func (e *exam) lookAtFirewall(ctx context.Context) []doctor.Finding {
-	if len(e.wants.Virtual) == 0 && e.wants.Port == 0 {
-		return nil
-	}
-	rules, err := printed(ctx, "nft", "list", "ruleset")
-	if err != nil {
-		return []doctor.Finding{{Level: doctor.Unknown, About: "firewall", What: "its rules: " + err.Error(), Remedy: "ask as root, with nft installed"}}
-	}
-	return e.machine.Firewall(rules, e.wants)
 }
 
 func (e *exam) lookAtUnit(ctx context.Context) []doctor.Finding {
@@ -281,66 +275,4 @@ func atOnce[T, F any](all []T, look func(T) F) []F {
 	}
 	looks.Wait()
 	return out
-}
-
-// peer is a machine that this one must reach, and how the daemon does.
-type peer struct {
-	name, address string
-	greet         func(context.Context) error
-}
-
-func (e *exam) lookAtPeers(ctx context.Context) []doctor.Finding {
-	peers, err := e.peers()
-	if err != nil {
-		return []doctor.Finding{{Level: doctor.Problem, About: "peers", What: err.Error()}}
-	}
-	return atOnce(peers, func(p peer) doctor.Finding {
-		err := p.greet(ctx)
-		return doctor.Peer{Name: p.name, Address: p.address, Refused: errors.Is(err, syscall.ECONNREFUSED), Err: err}.Judge()
-	})
-}
-
-// peers are those with which this node agrees on who holds what.
-func (e *exam) peers() ([]peer, error) {
-	var out []peer
-	switch l := e.conf.Ledger; {
-	case l.Etcd != nil:
-		for _, endpoint := range l.Etcd.Endpoints {
-			u, err := url.Parse(endpoint)
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, peer{"etcd", u.Host, func(ctx context.Context) error { return connect(ctx, u.Host) }})
-		}
-	case len(l.Arbiters) > 0:
-		own, err := e.certificate(ledgerTLS, l.TLS)
-		if err != nil {
-			return nil, err
-		}
-		o := remote.Options{Cluster: e.conf.Cluster.Name, Node: e.node, TLS: own}
-		for _, a := range l.Arbiters {
-			out = append(out, peer{"arbiter", a, func(ctx context.Context) error { return remote.Greet(ctx, o, a) }})
-		}
-	case e.keepsLedger():
-		o, err := e.raftOptions()
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range o.Peers {
-			if p.Name != e.node {
-				out = append(out, peer{p.Name, p.Address, func(ctx context.Context) error { return raftnode.Greet(ctx, o, p.Name) }})
-			}
-		}
-	}
-	return out, nil
-}
-
-// connect sees whether somebody listens.
-func connect(ctx context.Context, address string) error {
-	d := net.Dialer{Timeout: lookTime}
-	c, err := d.DialContext(ctx, "tcp", address)
-	if err != nil {
-		return err
-	}
-	return c.Close()
 }

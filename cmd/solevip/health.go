@@ -127,7 +127,9 @@ func probe(node, group string, c config.Check) (health.Probe, error) {
 		roots, err := roots(c.TLS.CAFile, c.TLS.CA)
 		return health.TLS{Address: c.TLS.Address, Name: c.TLS.ServerName, ValidFor: c.TLS.ValidFor, Roots: roots}, err
 	case c.MySQL != nil:
-		return mysqlProbe(c.MySQL)
+		return databaseProbe(c.MySQL, health.NewMySQL)
+	case c.PostgreSQL != nil:
+		return databaseProbe(c.PostgreSQL, health.NewPostgreSQL)
 	case c.Interface != nil:
 		if c.Interface.Address.IsValid() {
 			return health.Address{Interface: c.Interface.Name, Address: c.Interface.Address}, nil
@@ -167,13 +169,13 @@ func httpProbe(c *config.HTTPCheck) (health.Probe, error) {
 	return p, err
 }
 
-func mysqlProbe(c *config.MySQLCheck) (health.Probe, error) {
+func databaseProbe[P health.Probe](c *config.MySQLCheck, newProbe func(health.MySQLOptions) (P, error)) (health.Probe, error) {
 	o := health.MySQLOptions{DSN: c.DSN.Reveal(), Query: c.Query, Expect: c.Expect}
 	if c.ReadOnly != "any" {
 		on := c.ReadOnly == "on"
 		o.ReadOnly = &on
 	}
-	p, err := health.NewMySQL(o)
+	p, err := newProbe(o)
 	switch {
 	case err == nil:
 		return p, nil

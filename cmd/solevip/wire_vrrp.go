@@ -65,13 +65,17 @@ func (w *wiring) instance(g config.Group, in config.Instance) (daemon.Instance, 
 	return out, nil
 }
 
+func announcements(a config.Announce) daemon.Announce {
+	return daemon.Announce{Repeat: a.Repeat, Interval: a.Interval, Delay: a.Delay, Refresh: a.Refresh, RefreshRepeat: a.RefreshRepeat}
+}
+
 func virtualMAC(in config.Instance) net.HardwareAddr { return vip.VirtualMAC(in.VRID, in.IPv6()) }
 
 // connOptions say how the adverts of an instance travel.
 func (w *wiring) connOptions(g config.Group, in config.Instance) conn.Options {
 	o := conn.Options{
 		Interface: in.Interface[w.node], IPv6: in.IPv6(), Group: in.MulticastGroup, Source: in.Source[w.node], Log: w.log.With("component", "vrrp"),
-		Frames: in.VirtualMAC.Enabled && in.VirtualMAC.Adverts == config.FromVirtual,
+		Frames: in.VirtualMAC.Enabled && in.VirtualMAC.Adverts == config.FromVirtual, Name: w.echoName(w.node),
 	}
 	for _, g := range w.conf.Groups {
 		for _, other := range g.Instances {
@@ -96,6 +100,14 @@ func (w *wiring) connOptions(g config.Group, in config.Instance) conn.Options {
 	return o
 }
 
+// echoName tells a node from those of other clusters on the same network.
+func (w *wiring) echoName(node string) string { return w.conf.Cluster.Name + "/" + node }
+
+// linkKey is the same for virtual routers that can share a socket.
+func linkKey(o conn.Options) string {
+	return fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.Peers, o.TTL, o.MinTTL, o.Frames)
+}
+
 // link is a VRRP socket that sends one advert at a time, as the daemon does.
 type link struct{ *conn.Follower }
 
@@ -104,7 +116,7 @@ func (l link) Send(a vrrp.Advert) error { return l.Follower.Send(a) }
 func (l link) SendAll(adverts []vrrp.Advert) error { return l.Follower.Send(adverts...) }
 
 func (w *wiring) link(o conn.Options) (link, error) {
-	key := fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.Peers, o.TTL, o.MinTTL, o.Frames)
+	key := linkKey(o)
 	if l, open := w.links[key]; open {
 		return l, nil
 	}

@@ -74,6 +74,12 @@ func TestImportedPairDoesAsKeepalived(t *testing.T) {
 				{"the cable of a is pulled", func() { p.ip("sw", "link", "set", "dev", "a", "down") }, "b"},
 				{"and plugged in", func() { p.ip("sw", "link", "set", "dev", "a", "up") }, "a"},
 				{"somebody removes the address", func() { p.ip("a", "address", "del", "192.0.2.100", "dev", "eth0") }, "a"},
+				{"b hears no adverts", func() { p.run("ip", "netns", "exec", p.name+"b", "nft", firewall("input", "ip protocol 112 drop")) }, "a b"},
+				{"and hears them again", func() { p.run("ip", "netns", "exec", p.name+"b", "nft", "delete table inet fw") }, "a"},
+				{"the service dies on both", func() { p.remove("a/runs"); p.remove("b/runs") }, ""},
+				{"and is back on both", func() { p.write("a/runs", ""); p.write("b/runs", "") }, "a"},
+				{"a loses its own address", func() { p.ip("a", "address", "del", "192.0.2.1/24", "dev", "eth0") }, "b"},
+				{"and gets another", func() { p.ip("a", "address", "add", "192.0.2.3/24", "dev", "eth0") }, "a"},
 				{"a is stopped", func() { p.stop("a") }, "b"},
 			} {
 				e.does()

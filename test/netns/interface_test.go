@@ -59,4 +59,14 @@ func TestInterfacesComeLateAndAnew(t *testing.T) {
 		time.Sleep(2 * time.Second) // longer than any of them waits for the other
 		r.eventually("one of them has it after the interface of "+node.name+" was made anew", one)
 	}
+
+	holder, other := "lb1", "lb2"
+	if has(other) {
+		holder, other = other, holder
+	}
+	r.ip("-n", r.ns(holder), "link", "set", "front", "down")
+	r.ip("-n", r.ns(holder), "link", "set", "front", "name", "back")
+	r.eventually("the other has it after the holder's interface was renamed", func() bool { return has(other) && one() })
+	r.ip("-n", r.ns(holder), "link", "set", "back", "name", "front", "address", "02:00:00:00:00:07", "up")
+	r.prints(other, "doctor", "^ok +adverts "+holder) // with its old name and a new MAC address
 }

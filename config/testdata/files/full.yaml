@@ -108,12 +108,14 @@ groups:
       promote: {path: /etc/solevip/promote.sh, args: [mysql], timeout: 1m}
       demote: {path: /etc/solevip/demote.sh, args: [mysql], timeout: 5s}
       post: {path: /etc/solevip/tell.sh, args: [mysql], timeout: 10s}
-    announce: {repeat: 3, interval: 100ms, delay: 0s, refresh: 0, refresh_repeat: 2}
+    announce: {repeat: 3, interval: 100ms, delay: 0s, refresh: 0, refresh_repeat: 2, verify: false}
     checks:
       - {name: server, mysql: {dsn_file: /etc/solevip/mysql.dsn, read_only: "off", query: SELECT 1, expect: 1}, interval: 2s, timeout: 1s, rise: 3, fall: 4}
       - mysql: {dsn_env: MYSQL_DSN}
       - interface: {name: eth0}
       - tcp: {address: "127.0.0.1:3306"}
+      - {name: standby, postgresql: {dsn_file: /etc/solevip/mysql.dsn, read_only: "on", query: SELECT true, expect: t}}
+      - postgresql: {dsn_env: MYSQL_DSN}
   nfs:
     protection: lease
     instances:
