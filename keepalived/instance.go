@@ -90,7 +90,7 @@ var instanceRules = func() map[string]func(*instance, statement) {
 			in.strict = truth(s.word(0))
 			in.drop(s, "solevip is strict where the standard is")
 		},
-		"track_bfd": dropped("BFD is not in this version: a silent router is noticed by its adverts"),
+		"track_bfd": remembered(noBFD),
 		"dont_track_primary": func(in *instance, s statement) {
 			in.untracked = true
 			in.mapped(s, "groups.GROUP.instances[].track_interface")

@@ -71,7 +71,7 @@ var globalRules = func() map[string]globalRule {
 		"vrrp_down_timer_adverts": {read: func(r *router, s statement) { r.defaults.downTimer = r.downTimer(s, "") }},
 		"vrrp_startup_delay":      {read: (*router).startDelay},
 		"vrrp_delay_after_boot":   {read: (*router).startDelay},
-		"dynamic_interfaces":      {Dropped, "interfaces must be there when the daemon starts", nil},
+		"dynamic_interfaces":      {Mapped, "a group always waits for its interface", nil},
 		"script_user": {read: func(r *router, s statement) {
 			r.defaults.user = r.user(s, checksKey+"[].script.user, and that of notify")
 		}},
@@ -134,6 +134,6 @@ var topDropped = map[string]string{
 	"static_rules":        "rules that don't move belong to the system's network configuration",
 	"track_group":         "it goes with the static addresses that it is for",
 	"garp_group":          noPacing,
-	"bfd_instance":        "BFD is not in this version: a silent router is noticed by its adverts",
+	"bfd_instance":        noBFD,
 	"linkbeat_interfaces": "an interface's carrier is asked of the kernel",
 }

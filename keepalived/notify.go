@@ -15,7 +15,7 @@ import (
 const (
 	notifyKey  = "notify[].keepalived"
 	noDeleted  = "a virtual router that leaves the file goes when the daemon is started anew: notify_stop is told then"
-	noForeign  = "the addresses are announced anew; nothing is run. In a protected group a foreign claim is an alarm: notify: [{script: ..., events: [alarm]}]"
+	noForeign  = "the addresses are announced again, and an alarm is raised. To run a script for alarms: notify: [{script: ..., events: [alarm]}]"
 	noPriority = "changes of a priority are in the log and the status only"
 	noReload2  = "a daemon that starts tells every state"
 )

@@ -27,6 +27,8 @@ type tracked struct {
 	line statement
 }
 
+const noBFD = "BFD is not built in, so a session that is down moves nothing: let BIRD run it, and add the check bfd.sh (docs/keepalived.md, BFD)"
+
 const checksKey = "groups.GROUP.checks"
 
 // track notes what an instance tracks.

@@ -9,8 +9,8 @@ needs="ip=iproute2 nft=nftables fence_ipmilan=fence-agents ping=iputils-ping ps=
 	keepalived=keepalived aiosmtpd=python3-aiosmtpd tcpdump=tcpdump tshark=tshark mariadbd=mariadb-server-core mariadb=mariadb-client-core
 	mariadb-backup=mariadb-backup mariadb-binlog=mariadb-client nova=python3-novaclient"
 # The same, but only unpacked here, in bin/tools: to install it would start a service.
-unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr initdb=postgresql"
-PATH=$PATH:/usr/sbin:/sbin:$PWD/bin/tools/usr/bin:/usr/lib/frr:$PWD/bin/tools/usr/lib/frr
+unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql"
+PATH=$PATH:/usr/sbin:/sbin:$PWD/bin/tools/usr/bin:$PWD/bin/tools/usr/sbin:/usr/lib/frr:$PWD/bin/tools/usr/lib/frr
 for dir in /usr/lib/postgresql/*/bin "$PWD"/bin/tools/usr/lib/postgresql/*/bin; do
 	PATH=$PATH:$dir
 done
