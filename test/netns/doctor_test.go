@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/lab"
 )
 
 // commandPrints repeats a command of solevip in a namespace until each pattern matches in its output.
@@ -43,19 +45,20 @@ func firewall(hook, rules string) string {
 	return "add table inet fw; delete table inet fw; table inet fw { chain c { type filter hook " + hook + " priority 0; " + rules + "; }; }"
 }
 
-// The cluster works by the connections that it has, and would break at the next restart.
+// db2 drops adverts and rejects new connections from db1. The cluster goes on working, by the
+// connections that it has and through the arbiter.
 func TestDoctorTriesTheFirewall(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
+	c := newCluster(t, func(o *lab.Options) { o.Protection, o.TTL = "lease", 3*time.Second })
 	doctor := func(node string, patterns ...string) {
 		t.Helper()
 		commandPrints(t, c.Namespace(node), []string{"doctor", "-c", c.ConfigFile(), "--node", node, "--run-dir", c.RunDir(node), "--state-dir", t.TempDir()}, patterns...)
 	}
 	doctor("db2", `^ok +firewall`, `^ok +adverts db1`, `^ok +peer arb +connects to this node`)
-	if out, err := c.in("db2", "nft", firewall("input", "ip protocol 112 drop; tcp dport 7420 tcp flags syn reject with tcp reset")); err != nil {
+	if out, err := c.in("db2", "nft", firewall("input", "ip protocol 112 drop; ip saddr 10.77.0.11 tcp dport 7420 tcp flags syn reject with tcp reset")); err != nil {
 		t.Fatal(out)
 	}
-	doctor("db2", `^problem +firewall .*against VRRP`, `^problem +firewall .*tcp dport 7420`, `^problem +peer arb +can't connect to this node`)
+	doctor("db2", `^problem +firewall .*against VRRP`, `^problem +firewall .*tcp dport 7420`, `^problem +peer db1 +can't connect to this node`)
 	doctor("db1", `^problem +adverts db2 +db2 runs, but`, `^problem +peer db2 +its daemon runs, but`, `^unknown +firewall`)
 }
 

@@ -119,6 +119,8 @@ func newPair(t *testing.T, keepalived bool) *pair {
 		p.ip(node, "address", "add", fmt.Sprintf("192.0.2.%d/24", i+1), "dev", "eth0")
 		p.ip(node, "link", "set", "eth0", "up")
 		p.ip(node, "link", "set", "lo", "up")
+		// A namespace inherits this from the machine, and it decides what goes with a node's own address.
+		p.run("ip", "netns", "exec", p.name+node, "sysctl", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0")
 		p.write(node+"/runs", "")
 		p.write(node+"/check", "#!/bin/sh\n[ \"$1/$2/$#\" = 'the service/a&b/2' ] && [ -e \"${0%/*}/runs\" ]\n")
 		text := strings.NewReplacer("NODE", node, "HERE", filepath.Join(dir, node), "PRIORITY", fmt.Sprint(150-50*i), "EVERY", fmt.Sprint(1+i)).Replace(oneOfAPair)
