@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -78,8 +79,8 @@ func (v *view) describeNetwork(g *group, s *api.Group) {
 	}
 	switch s.Unreachable = g.unreachable; {
 	case len(s.Unreachable) > 0:
-		s.Reason = "up, but clients can't reach it"
+		s.Reason = strings.Replace(s.Reason, "holding", "up, but clients can't reach it", 1)
 	case len(s.Contested) > 0:
-		s.Reason = "up, but another machine has the address, too"
+		s.Reason = strings.Replace(s.Reason, "holding", "up, but another machine has the address, too", 1)
 	}
 }
