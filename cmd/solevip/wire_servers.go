@@ -140,7 +140,7 @@ func (s checkedServer) probe(c config.ServerCheck) (health.Probe, error) {
 	case c.Ping != nil:
 		return health.Ping{Address: s.at.Addr()}, nil
 	case c.MySQL != nil:
-		p, err := mysqlProbe(c.MySQL)
+		p, err := databaseProbe(c.MySQL, health.NewMySQL)
 		if err != nil {
 			return nil, err
 		}
