@@ -45,8 +45,8 @@ func TestFailedFenceInAFewWords(t *testing.T) {
 func TestBrokenPathInAFewWords(t *testing.T) {
 	check := fence.Health{Level: 1, Device: "ipmi 10.1.0.5", Err: fmt.Errorf("%w (user fence): suite 17: ...", ipmi.ErrAuth)}
 	s := api.Status{Nodes: []api.Machine{{Name: "db1", FencePaths: []api.FencePath{{Device: check.Device, Power: check.Power.String(), Error: check.Err.Error()}}}}}
-	got := s.Brief(fmt.Sprintf("no fence path to db1 works (%v); mend it, then: solevip fence test db1", fence.Fault([]fence.Health{check})))
-	if want := "no fence path to db1 works (ipmi 10.1.0.5: wrong user name, password or rights); mend it, then: solevip fence test db1"; got != want {
+	got := s.Brief(fmt.Sprintf("no fence path to db1 works (%v); repair it, then: solevip fence test db1", fence.Fault([]fence.Health{check})))
+	if want := "no fence path to db1 works (ipmi 10.1.0.5: wrong user name, password or rights); repair it, then: solevip fence test db1"; got != want {
 		t.Errorf("got %q", got)
 	}
 }

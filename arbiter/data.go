@@ -76,7 +76,7 @@ func (d Data) mayWrite(group, node, life string) error {
 	case life == "":
 		return fmt.Errorf("the database server of %s is not up", node)
 	case d.Life != life:
-		return fmt.Errorf("the database server of %s restarted since it was complete, and may have forgotten what it acknowledged; %s wrote last", node, d.Writer)
+		return fmt.Errorf("the database server of %s has restarted, and may have lost writes that it acknowledged; %s wrote last", node, d.Writer)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ const (
 // checkLife refuses what is no life of a server: it is one word.
 func checkLife(life string) error {
 	if !isLife(life) {
-		return refuse(Unacceptable, "%.40q is no life of a server", life)
+		return refuse(Unacceptable, "%.40q is not a valid id of a server run", life)
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func (c Pair) apply(r Record) (Record, error) {
 	case g.Data.Serial == c.Seen+1 && g.Data.Partner == c.Partner && g.Data.Life == c.Life:
 		return r, nil // it was agreed before, and the answer was lost
 	case g.Data.Serial != c.Seen:
-		return r, refuse(Stale, "who has the data of %s was changed since it was seen (%d, now %d)", c.Group, c.Seen, g.Data.Serial)
+		return r, refuse(Stale, "the database record of %s changed since it was read (%d, now %d)", c.Group, c.Seen, g.Data.Serial)
 	case checkLife(c.Life) != nil:
 		return r, checkLife(c.Life)
 	case c.Partner == c.Boot.Node:
@@ -117,7 +117,7 @@ func (c Pair) apply(r Record) (Record, error) {
 	case n.Boot.IsZero() || n.Fenced:
 		return r, refuse(Unacceptable, "%s is not a running node of this cluster", c.Partner)
 	case told.Life != c.Life:
-		return r, refuse(Stale, "the database server of %s lives %q, not %q", c.Partner, told.Life, c.Life)
+		return r, refuse(Stale, "the database server of %s has the run id %q, not %q", c.Partner, told.Life, c.Life)
 	}
 	g.Data.Partner, g.Data.Life = c.Partner, c.Life
 	g.Data.Serial++

@@ -38,7 +38,7 @@ func (c Identify) apply(r Record) (Record, error) {
 	was := r.Devices[c.Target][c.Device].Identity
 	switch {
 	case c.Target == "" || c.Device == "" || c.Identity == "" || c.Operator == "":
-		return r, refuse(Unacceptable, "an identity needs a node, a device, what it said, and who looked")
+		return r, refuse(Unacceptable, "an identity needs a node, a device, the device's answer, and an operator")
 	case c.Target == c.Node:
 		return r, refuse(Unacceptable, "%s can't vouch for its own fence devices", c.Node)
 	case was != c.Was:

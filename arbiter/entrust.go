@@ -32,7 +32,7 @@ func (c Entrust) apply(r Record) (Record, error) {
 	to := r.Nodes[c.To]
 	switch {
 	case c.Group == "" || c.Operator == "" || c.Reason == "":
-		return r, refuse(Unacceptable, "to say who has the data of a group takes an operator and a reason")
+		return r, refuse(Unacceptable, "naming the node with a group's data needs an operator and a reason")
 	case g.Epoch != c.Epoch:
 		return r, refuse(Stale, "%s is at epoch %d, not %d", c.Group, g.Epoch, c.Epoch)
 	case c.To != "" && to.Boot.IsZero():

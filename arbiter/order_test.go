@@ -17,7 +17,7 @@ func TestAShotStandsWhileItsReasonDoes(t *testing.T) {
 		{"another node took the group", func(r *Record) { r.Groups["db"] = Group{Epoch: 3, Holder: boot("db3", "k"), Suspect: db1} }, false, true},
 		{"the fencer took it once more", func(r *Record) { r.Groups["db"] = Group{Epoch: 4, Holder: db2, Suspect: db1} }, false, true},
 		{"the order has a result", func(r *Record) { r.Fences[0].State = FenceFailed }, true, false},
-		{"another node is at it", func(r *Record) { r.Fences[0].By = boot("db3", "k") }, true, false},
+		{"another node is admitting it", func(r *Record) { r.Fences[0].By = boot("db3", "k") }, true, false},
 		{"it is a later boot's", func(r *Record) { r.Fences[0].Target = boot("db1", "l") }, true, false},
 		{"it is for a group", func(r *Record) { r.Fences[0].Group = "db" }, true, false},
 		{"the fencer was declared dead", func(r *Record) {

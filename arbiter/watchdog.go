@@ -64,7 +64,7 @@ func (c Arm) apply(r Record) (Record, error) {
 	case len(c.Watchdog.Device) > maxDevice:
 		return r, refuse(Unacceptable, "%d bytes are too many for the name of a watchdog", len(c.Watchdog.Device))
 	case !c.Watchdog.Armed() && c.Watchdog != Watchdog{}:
-		return r, refuse(Unacceptable, "a watchdog without a timeout is none")
+		return r, refuse(Unacceptable, "a watchdog needs a timeout")
 	case n.Beat != c.Seen:
 		return r, refuse(Stale, "%v beat after it was seen at %d (now %d)", c.Boot, c.Seen, n.Beat)
 	}
@@ -88,7 +88,7 @@ func (c Clear) assume(r Record) (Record, error) {
 	case n.Beat != c.Seen:
 		return r, refuse(Stale, "%v beat after it was seen at %d (now %d): it is alive", c.Suspect, c.Seen, n.Beat)
 	case !n.Watchdog.Proves():
-		return r, refuse(Unacceptable, "the last beat of %v tells of no watchdog that proves anything", c.Suspect)
+		return r, refuse(Unacceptable, "the last beat of %v reports no watchdog that counts as evidence", c.Suspect)
 	case !g.Accept.Takes(WatchdogAssumed):
 		return r, refuse(Unacceptable, "%s does not accept %s", c.Group, WatchdogAssumed)
 	}

@@ -64,11 +64,11 @@ func (m *Machine) whyNot(now time.Duration) string {
 	case m.suspectedBefore():
 		return m.withTrouble(fmt.Sprintf("a former boot of %s may still have it up elsewhere: %s: solevip fence confirm %s", self, m.orElse(), self))
 	case m.from.Suspect.Node == self:
-		return m.withTrouble("this machine is the suspect: its own release or a peer's take-over ends that")
+		return m.withTrouble("this machine is the suspect: it must release the group, or another node must take it over")
 	case m.service != demoted:
 		return "the promote hook of an earlier epoch has not ended yet"
 	case m.formerName() != "":
-		return m.withTrouble("this node still gives back what it had as " + m.formerName())
+		return m.withTrouble("this node is still releasing it under its former name " + m.formerName())
 	}
 	return ""
 }

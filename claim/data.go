@@ -60,7 +60,7 @@ func (f *facts) orElse() string {
 	if data := f.from.Data; data.Known() && (data.Partner == "" || !f.maySucceed(data.Partner)) {
 		return "if it is certainly off"
 	}
-	return "a peer's fence ends that, or"
+	return "wait until another node fences it, or"
 }
 
 // maySucceed reports whether another node may have the group's database, as far as it told of its server.

@@ -41,7 +41,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	case known.spared(now) != "":
 		return nil, known.withTrouble(known.spared(now))
 	case !leased && now < known.heardBy():
-		return nil, fmt.Sprintf("the ledger stood still until now; listening whether %s beats", suspect.Node)
+		return nil, fmt.Sprintf("the ledger was unavailable until now; waiting to see whether %s beats", suspect.Node)
 	case known.sparesReturned(now) != "":
 		return nil, known.sparesReturned(now)
 	case !p.may(now, known, owns) && now >= known.heldBack:

@@ -156,9 +156,9 @@ func (s *Session) decide(now time.Duration) (Action, string) {
 		s.proposing = true
 		return Propose{s.beat()}, "registered"
 	case s.mayBeCopy() && now < s.listens():
-		return nil, "listening whether a copy of this machine beats"
+		return nil, "checking that no copy of this machine is running"
 	case s.mustWatch() && now < s.pulse.SilentAt(s.ttl, s.margin):
-		return nil, fmt.Sprintf("watching that no other machine beats as %s", s.self.Node)
+		return nil, fmt.Sprintf("checking that no other machine is running as %s", s.self.Node)
 	}
 	s.proposing, s.twin.spoke = true, true
 	return Propose{arbiter.Register{

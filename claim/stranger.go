@@ -202,7 +202,7 @@ func (s *strangers) listen(now time.Duration, group, addresses string) (Action, 
 		return Ask{group}, unheldReason
 	}
 	if x := s.inTheWay(addresses); x != nil && x.sure() {
-		return nil, fmt.Sprintf("another machine has %s, so it is not claimed; nobody ever held it by this ledger", x.Address)
+		return nil, fmt.Sprintf("another machine has %s, so it is not claimed; the ledger has no earlier holder of it", x.Address)
 	}
 	return nil, unheldReason
 }

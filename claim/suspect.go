@@ -63,7 +63,7 @@ func (f *facts) shotNeeded() bool {
 // maintenance says who holds shots back.
 func (f *facts) maintenance() string {
 	p := f.rec.Maintenance
-	return fmt.Sprintf("maintenance by %s (%s) holds shots back", p.Operator, p.Reason)
+	return fmt.Sprintf("maintenance by %s (%s) suspends fencing", p.Operator, p.Reason)
 }
 
 // intends reports whether an open fence is for this group and epoch.

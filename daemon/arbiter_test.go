@@ -58,7 +58,7 @@ func TestArbitersWithoutGroupsTakeNoMaintenance(t *testing.T) {
 			Nodes:  []daemon.Node{{Name: "arb1", Arbiter: true}},
 		})
 		_, err := d.Maintenance(t.Context(), api.MaintenanceRequest{On: true, ForMS: 60_000, Operator: "ann", Reason: "new switches"})
-		c.says(err, "has no group", "on a node of each that is meant")
+		c.says(err, "has no group", "on a node of that cluster")
 		c.want("agreed", c.ledger.record().Maintenance.On, false)
 	})
 }

@@ -132,7 +132,7 @@ func disagreement(err error) error {
 	}
 	return &api.Error{
 		What: fmt.Sprintf("the ledger gave no answer, so the outcome is unknown: %v", err),
-		Hint: "solevip status shows what came of it; without a quorum nothing can be agreed",
+		Hint: "solevip status shows the result; without a quorum nothing can be agreed",
 	}
 }
 

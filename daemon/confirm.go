@@ -119,7 +119,7 @@ func (v *view) suspectOf(node string, newest arbiter.Boot) arbiter.Boot {
 func alive(node, sign string) error {
 	return &api.Error{
 		What: fmt.Sprintf("%s shows signs of life: %s", node, sign),
-		Hint: "cut its power first; confirming a living node dead is how two nodes come to write one database",
+		Hint: "cut its power first; if you confirm a running node as dead, two nodes may write to one database",
 	}
 }
 

@@ -16,6 +16,6 @@ func (o *Options) disown(log *slog.Logger) {
 		return
 	}
 	if err := o.Disown(); err != nil {
-		log.Error("the next daemon will be taken for the copy again: delete incarnation.json in the state directory", "error", err)
+		log.Error("after a restart this daemon will again be treated as a copy: delete incarnation.json in the state directory", "error", err)
 	}
 }

@@ -132,7 +132,7 @@ func (d *Daemon) work(ctx context.Context) error {
 	defer d.end()
 	if d.former != nil { // nobody else is to believe what is true until something is done
 		if err := os.Remove(handoverPath(d.o.RunDir)); err != nil {
-			return fmt.Errorf("what the former process told: %w", err)
+			return fmt.Errorf("hand-over file of the former process: %w", err)
 		}
 	}
 	if d.o.Kernel != nil {
@@ -167,7 +167,7 @@ func letGo(k Kernel, groups []string, log *slog.Logger) {
 		return
 	}
 	if err := k.Unbind(groups...); err != nil {
-		log.Error("addresses not taken down after a panic; the kernel does when the permit ends", "error", err)
+		log.Error("addresses not taken down after a panic; the kernel removes them when the permit ends", "error", err)
 	}
 }
 

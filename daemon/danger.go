@@ -95,7 +95,7 @@ func (v *view) unreachable(g *group, node string) string {
 	case v.o.Fencing[node] == nil:
 		return fmt.Sprintf("no fence device of %s is known here; name one under fencing.%s", node, node)
 	case fault != nil:
-		return fmt.Sprintf("no fence path to %s works (%v); mend it, then: solevip fence test %s", node, fault, node)
+		return fmt.Sprintf("no fence path to %s works (%v); repair it, then: solevip fence test %s", node, fault, node)
 	}
 	return ""
 }

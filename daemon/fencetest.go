@@ -34,7 +34,7 @@ func (d *Daemon) FenceTest(ctx context.Context, req api.FenceTestRequest) ([]api
 	}
 	if busy(checks) {
 		return nil, &api.Error{
-			What: fmt.Sprintf("%s is being fenced by this node, which uses the devices: nothing is known to be wrong with them", req.Node),
+			What: fmt.Sprintf("%s is being fenced by this node, so its devices are busy and were not tested", req.Node),
 			Hint: "ask again when the attempt has ended: solevip fence history",
 		}
 	}
@@ -145,7 +145,7 @@ func (d *Daemon) identify(ctx context.Context, ledger arbiter.Record, req api.Fe
 		return "", ""
 	}
 	if twin := d.o.twin(ledger, req, h.Identity); twin != "" && d.o.machines(ledger).Owner(h.Identity) != req.Node {
-		return "not recorded", fmt.Sprintf("it says %s, as the device %s does: is it the address of that machine? Where the machines do share a UUID, no shot can be held against it; if the file was corrected: solevip fence test %s --replaced", h.Identity, twin, req.Node)
+		return "not recorded", fmt.Sprintf("it says %s, as the device %s does: is it the address of that machine? Where the machines do share a UUID, their identity cannot be checked before a fence; if the file was corrected: solevip fence test %s --replaced", h.Identity, twin, req.Node)
 	}
 	err := d.client.agree(ctx, arbiter.Identify{
 		Node: d.o.Node, Target: req.Node, Device: h.Device, Identity: h.Identity, Was: was, Operator: req.Operator,

@@ -72,7 +72,7 @@ func (r *roster) limitInherited(now time.Duration, k Kernel, log *slog.Logger) e
 		errorOf := errorsOf(k.Bind(permits...))
 		for _, p := range permits {
 			if err := errorOf(p.Group()); err != nil {
-				log.Warn("what an earlier process left up can't be kept", "group", p.Group(), "error", err)
+				log.Warn("cannot keep the addresses that an earlier process left up", "group", p.Group(), "error", err)
 				over = append(over, p.Group())
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 // How [Daemon.Run] ends when another process of this boot is to go on at once: everything is left up.
 var (
-	ErrLeft     = errors.New("left to a successor") // as [Daemon.Leave] asked
+	ErrLeft     = errors.New("replaced by a new process") // as [Daemon.Leave] asked
 	ErrUnagreed = errors.New("with it no beat was agreed in time: check its node addresses, port and certificates")
 )
 
@@ -78,7 +78,7 @@ func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 	case unprepared != nil:
 		return unwritable(d.o.RunDir, unprepared)
 	}
-	return &api.Error{What: why + ": that is not cut off", Hint: "ask again when it is over; see solevip status"}
+	return &api.Error{What: why + "; a reload does not interrupt that", Hint: "ask again when it is over; see solevip status"}
 }
 
 // LedgerInForce is the version of the ledger that this node saw last; 0 when it has seen none
@@ -180,7 +180,7 @@ func (v *view) unfinished(begun orders) string {
 		switch left := is.Deadline - v.now; {
 		case !g.o.Member:
 		case g.machine.Pending() != "":
-			return g.o.Name + " is not at rest: " + g.machine.Pending()
+			return g.o.Name + " is not in a stable state: " + g.machine.Pending()
 		case g.posts > 0:
 			return "the post hook of " + g.o.Name + " runs"
 		case is.Up && left < v.o.TTL*3/4:

@@ -109,7 +109,7 @@ func TestADaemonLeavesWhenNothingIsUnderWay(t *testing.T) {
 		}
 		c.start("db1")
 		c.await("db1 promote db", 3*takeover)
-		if err := c.leave("db1", 500*time.Millisecond, "db"); err == nil || !strings.Contains(err.Error(), "db is not at rest: promoting: that is not cut off") {
+		if err := c.leave("db1", 500*time.Millisecond, "db"); err == nil || !strings.Contains(err.Error(), "db is not in a stable state: promoting; a reload does not interrupt that") {
 			t.Errorf("while the promote hook runs: %v", err)
 		}
 		c.await("db1 announces db", time.Second)

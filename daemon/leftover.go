@@ -115,7 +115,7 @@ func (v *view) unreturned() []string {
 	for name, g := range v.record.Groups {
 		if (g.Holder == v.o.Boot || g.Suspect == v.o.Boot) && !v.returns(name) {
 			out = append(out, "by the ledger "+v.o.Node+" still has group "+name+", and its file says otherwise, so no other node can take it: "+
-				"have the file say of it what it said before, then: solevip reload; after that it can be changed")
+				"restore the group's former settings in the file and run solevip reload, then make the change")
 		}
 	}
 	slices.Sort(out)

@@ -193,7 +193,7 @@ func TestAGroupWhoseHookIsGoneIsNotGivenBack(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.want("shots", c.tape.count("db2 shoots"), 0)
 		c.want("releases", c.tape.count("ledger db1: release"), 0)
-		if told := strings.Join(c.status("db1").Warnings, "\n"); !strings.Contains(told, "what it said before, then: solevip reload") {
+		if told := strings.Join(c.status("db1").Warnings, "\n"); !strings.Contains(told, "former settings in the file and run solevip reload") {
 			t.Errorf("nothing says what helps: %s", told)
 		}
 		file(1)

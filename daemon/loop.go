@@ -206,7 +206,7 @@ func (d *Daemon) stepSession(now time.Duration, e claim.Event) {
 		})
 	}
 	if end := d.session.End(); end != was {
-		d.log.Error("this node may do nothing more", "reason", end)
+		d.log.Error("this node has stopped holding and claiming groups", "reason", end)
 		if d.session.Copied() {
 			d.o.disown(d.log)
 		}
@@ -278,7 +278,7 @@ func (d *Daemon) start(now time.Duration) {
 			d.routeAll(now, g, vrrp.Started{})
 		}
 		if in := g.in(); in != nil {
-			d.log.Info("keeps what an earlier process of this boot had up", "group", g.o.Name, "epoch", in.Epoch)
+			d.log.Info("keeping the addresses that an earlier process of this boot had up", "group", g.o.Name, "epoch", in.Epoch)
 			d.routeAll(now, g, vrrp.Granted{})
 			g.bursts.resume(now)
 			if g.o.Protection == arbiter.ProtectVRRP {
@@ -316,7 +316,7 @@ func (d *Daemon) finish() error {
 		if !g.o.Member || g.machine.Idle() {
 			continue
 		}
-		d.log.Warn("ended before the group was handed over", "group", g.o.Name, "reason", g.machine.View().Reason)
+		d.log.Warn("the daemon stopped before the group was handed over", "group", g.o.Name, "reason", g.machine.View().Reason)
 		<-d.kernel.ended
 		if g.left {
 			continue // nothing of it is up

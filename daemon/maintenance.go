@@ -55,7 +55,7 @@ func (d *Daemon) Maintenance(ctx context.Context, req api.MaintenanceRequest) (a
 	if len(d.o.Groups) == 0 { // arbiters: those that they serve wouldn't hear of it
 		return none, &api.Error{
 			What: "this cluster has no group: nobody is fenced in it",
-			Hint: "a maintenance is for one cluster: ask on a node of each that is meant; solevip status lists those served here",
+			Hint: "a maintenance applies to one cluster: run the command on a node of that cluster; solevip status lists the clusters served here",
 		}
 	}
 	err := d.client.agree(ctx, arbiter.Maintain{

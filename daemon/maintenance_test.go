@@ -31,7 +31,7 @@ func TestMaintenanceHoldsShotsBackForItsTime(t *testing.T) {
 		time.Sleep(50 * time.Second)
 		c.want("shots", c.tape.count("db2 shoots"), 0)
 		c.want("holder", c.db("db2").Holder, "db1") // nothing was taken from it
-		c.says(errors.New(c.db("db2").Reason), "maintenance by ann (new switches) holds shots back")
+		c.says(errors.New(c.db("db2").Reason), "maintenance by ann (new switches) suspends fencing")
 		at := c.await("db2 binds db epoch 2", 20*time.Second)
 		if at < began+time.Minute {
 			t.Errorf("taken over after %v", at-began)

@@ -116,7 +116,7 @@ func (n *notices) state(v *view) {
 	}
 	if v.ended != n.ended {
 		n.ended = v.ended
-		n.send(n.Alarm(time.Now(), "", v.o.Node+" may do nothing more: "+v.ended))
+		n.send(n.Alarm(time.Now(), "", v.o.Node+" has stopped holding and claiming groups: "+v.ended))
 	}
 }
 

@@ -79,7 +79,7 @@ func TestFenceAndBlockAreNotifiedOnce(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.notices = len(c.tape.ordered("db1 notifies", "db2 notifies")) - 1
 		c.notified("the fence path",
-			"db2 notifies unprotected: db is unprotected: no fence path to db1 works (bmc db1: no route to host (power unknown)); mend it, then: solevip fence test db1")
+			"db2 notifies unprotected: db is unprotected: no fence path to db1 works (bmc db1: no route to host (power unknown)); repair it, then: solevip fence test db1")
 		c.kill("db1")
 		time.Sleep(5 * time.Minute) // it is tried again and again
 		c.notified("the fence that fails",

@@ -74,12 +74,12 @@ func (v *view) order(req api.FenceOffRequest, begun orders) (arbiter.Order, erro
 	case n.Fenced && !req.Force:
 		return arbiter.Order{}, &api.Error{
 			What: fmt.Sprintf("%s was declared dead before", req.Node),
-			Hint: "if it runs nevertheless: solevip fence off " + req.Node + " --force",
+			Hint: "if it is still running: solevip fence off " + req.Node + " --force",
 		}
 	case well && !req.Force && len(held) > 0:
 		return arbiter.Order{}, &api.Error{
 			What: fmt.Sprintf("%s holds %s and is well", req.Node, held[0]),
-			Hint: "move what it holds away first: solevip switchover " + held[0] + "; or, to shoot it nevertheless: solevip fence off " + req.Node + " --force",
+			Hint: "move its groups away first: solevip switchover " + held[0] + "; or, to fence it anyway: solevip fence off " + req.Node + " --force",
 		}
 	}
 	c := arbiter.Order{

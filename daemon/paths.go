@@ -81,7 +81,7 @@ func (c *client) check(ctx context.Context, plan *fence.Plan, look fence.Shot) [
 	for i, h := range checks {
 		if wrong(h) {
 			plan.Distrust(h.Level)
-			checks[i].Err = fmt.Errorf("it says off, and %s is running: it cuts another machine, or lies", look.Target)
+			checks[i].Err = fmt.Errorf("it says off, and %s is running: the device controls another machine, or reports a wrong state", look.Target)
 		}
 	}
 	return checks

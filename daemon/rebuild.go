@@ -30,7 +30,7 @@ func (d *Daemon) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Rebui
 		case "":
 			return plan{}, &api.Error{What: "nobody said yet which node has the data of " + req.Group, Hint: "on that node: solevip db init " + req.Group}
 		case v.o.Node:
-			return plan{}, &api.Error{What: fmt.Sprintf("%s has the data that count; they aren't replaced", v.o.Node), Hint: "run it on the node that needs a copy"}
+			return plan{}, &api.Error{What: fmt.Sprintf("%s has the authoritative data, so it cannot be rebuilt", v.o.Node), Hint: "run it on the node that needs a copy"}
 		}
 		return plan{g.keeper, writer}, nil
 	})
@@ -38,7 +38,7 @@ func (d *Daemon) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Rebui
 		return api.RebuildAnswer{}, err
 	}
 	failed := func(err error) error {
-		return &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: "the old data are as they were; mend that, and ask again"}
+		return &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: "the old data is unchanged; fix the cause and run the command again"}
 	}
 	stream, err := d.o.Copies.Get(ctx, p.from, req.Group)
 	if err != nil {

@@ -116,7 +116,7 @@ func TestSwitchoverThatTimesOutIsTakenBack(t *testing.T) {
 		}
 		c.held()
 		_, err := c.switchover("db2", "db2")
-		c.says(err, "not done after 19s", "taken back")
+		c.says(err, "not done after 19s", "being cancelled")
 		c.await("ledger db2: move", beat)
 		if next := c.ledger.record().Groups["db"].Next; next != "" {
 			t.Errorf("it may still move to %s", next)

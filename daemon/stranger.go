@@ -120,7 +120,7 @@ func (d *Daemon) claimContested(ctx context.Context, req api.SwitchoverRequest) 
 		}
 		limit := switchoverTime + g.o.Promote.Timeout
 		if req.To == "" || req.To == d.o.Node {
-			d.log.Warn("an operator has the group claimed although another machine has its addresses", "group", req.Group, "strangers", fmt.Sprint(g.machine.Strangers()))
+			d.log.Warn("an operator forces the claim although another machine has its addresses", "group", req.Group, "strangers", fmt.Sprint(g.machine.Strangers()))
 			d.step(now, g, claim.Insisted{Until: now + limit})
 		}
 		return limit
@@ -130,7 +130,7 @@ func (d *Daemon) claimContested(ctx context.Context, req api.SwitchoverRequest) 
 		return a, false, err
 	case req.To != "" && req.To != d.o.Node:
 		return a, true, &api.Error{
-			What: fmt.Sprintf("another machine has the addresses of %s; only the node that is to claim it can do so nevertheless", req.Group),
+			What: fmt.Sprintf("another machine has the addresses of %s; --force works only on the node that is to claim it", req.Group),
 			Hint: fmt.Sprintf("on %s: solevip switchover %s --force", req.To, req.Group),
 		}
 	}

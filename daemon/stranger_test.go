@@ -119,7 +119,7 @@ func TestStrangerAtTheFirstClaim(t *testing.T) {
 		}
 		c.want("notifications", c.tape.count("db1 notifies alarm: group db is contested"), 1)
 		_, err := c.machine["db2"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", To: "db1", Force: true})
-		if err == nil || !strings.Contains(err.Error(), "only the node that is to claim it") {
+		if err == nil || !strings.Contains(err.Error(), "only on the node that is to claim it") {
 			t.Errorf("asked of the other node: %v", err)
 		}
 		a, err := c.machine["db1"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", Force: true})

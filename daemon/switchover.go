@@ -49,17 +49,17 @@ func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api
 	case err == nil:
 		return answer, &api.Error{
 			What: fmt.Sprintf("%s did not take %s: %s; %s has it now, at epoch %d", p.to, req.Group, declined(r, req.Group, p.to), g.Holder.Node, g.Epoch),
-			Hint: "mend that first; the log of " + p.to + " has the details",
+			Hint: "fix that first; the log of " + p.to + " has the details",
 		}
 	case g.Epoch <= p.from.Epoch:
 		d.later(takeBack)
 		return answer, &api.Error{
 			What: fmt.Sprintf("the switchover of %s to %s was not done: %v", req.Group, p.to, err),
-			Hint: "see the reasons in solevip status on both nodes; the request is being taken back",
+			Hint: "see the reasons in solevip status on both nodes; the request is being cancelled",
 		}
 	}
 	return answer, &api.Error{
-		What: fmt.Sprintf("%s left %s, and no node has it up yet: %v; of %s is known: %s", req.Group, p.from.Holder.Node, err, p.to, declined(r, req.Group, p.to)),
+		What: fmt.Sprintf("%s left %s, and no node has it up yet: %v; last report of %s: %s", req.Group, p.from.Holder.Node, err, p.to, declined(r, req.Group, p.to)),
 		Hint: "see the reasons in solevip status on both nodes",
 	}
 }
@@ -88,7 +88,7 @@ func (v *view) plan(req api.SwitchoverRequest) (move, error) {
 	if why := v.whyUnfit(g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
 		err = &api.Error{
 			What: fmt.Sprintf("%s can't take %s: %s", to, g.o.Name, why),
-			Hint: "mend that first, or add --force: if it still can't, another node takes the group",
+			Hint: "fix that first, or add --force: if it still can't, another node takes the group",
 		}
 	}
 	return move{from, to, switchoverTime + g.o.Promote.Timeout + g.o.demoteTime()}, err
@@ -184,7 +184,7 @@ func (c *client) waitMoved(ctx context.Context, group string, epoch uint64, limi
 			return r, nil
 		}
 		if g.Epoch == epoch && !g.Holder.IsZero() && g.Next == "" {
-			return r, fmt.Errorf("%s keeps it, because its service could not be given up in time", g.Holder.Node)
+			return r, fmt.Errorf("%s keeps it, because its service could not be demoted in time", g.Holder.Node)
 		}
 		select {
 		case <-tick.C:
@@ -200,6 +200,6 @@ func (c *client) waitMoved(ctx context.Context, group string, epoch uint64, limi
 func (c *client) takeBack(ctx context.Context, m arbiter.Move) {
 	m.To = ""
 	if err := c.agree(ctx, m); err != nil && arbiter.RefusedAs(err) == "" {
-		c.log.Warn("the switchover's request could not be taken back", "group", m.Group, "error", err)
+		c.log.Warn("the switchover request could not be cancelled", "group", m.Group, "error", err)
 	}
 }

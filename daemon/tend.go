@@ -12,7 +12,7 @@ func tended(l Arbiter) (Tended, error) {
 	if t, ok := l.(Tended); ok {
 		return t, nil
 	}
-	return nil, &api.Error{What: "this cluster's ledger needs neither", Hint: "ledger gc and ledger confirm are for backend: etcd"}
+	return nil, &api.Error{What: "this cluster's ledger is not on etcd", Hint: "ledger gc and ledger confirm are for backend: etcd"}
 }
 
 // LedgerGC removes from the ledger what is left of nodes and groups that the file doesn't name.

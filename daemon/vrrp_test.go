@@ -241,7 +241,7 @@ func TestAMismatchIsShownWhileItLasts(t *testing.T) {
 		c.want("shown, put right", shown(), false)
 		synctest.Wait()
 		c.want("lines when it began", strings.Count(log.String(), `level=WARN msg="another router is configured otherwise"`), 1)
-		c.want("lines when it ended", strings.Count(log.String(), `level=INFO msg="no longer: another router is configured otherwise"`), 1)
+		c.want("lines when it ended", strings.Count(log.String(), `level=INFO msg="the configuration mismatch with another router has ended"`), 1)
 	})
 }
 

@@ -140,7 +140,7 @@ func (w *watchdog) report(log *slog.Logger) (changed bool) {
 // it can't be stopped.
 func (w *watchdog) reportEnd(log *slog.Logger) {
 	if v := w.View(); v.Open {
-		log.Error("the watchdog is left armed and resets this machine, unless the daemon is started again before", "device", v.Device.Name, "timeout", v.Device.Timeout)
+		log.Error("the watchdog is left armed and resets this machine, unless the daemon is restarted in time", "device", v.Device.Name, "timeout", v.Device.Timeout)
 	}
 }
 
@@ -149,7 +149,7 @@ func (w *watchdog) warnings(node string, groups []*group) []string {
 	var out []string
 	v := w.View()
 	if v.Trouble != "" {
-		out = append(out, "the watchdog of "+node+" is not in order: "+v.Trouble)
+		out = append(out, "the watchdog of "+node+" does not work: "+v.Trouble)
 	}
 	if v.Starved {
 		out = append(out, "the watchdog of "+node+" is "+v.Reason)

@@ -310,7 +310,7 @@ func TestADeviceThatCannotBeArmedIsTold(t *testing.T) {
 		c.machine["db1"].dog.set(func(d *dog) { d.fail = errors.New("device or resource busy") })
 		c.held()
 		c.want("role", c.db("db1").Role, "holder")
-		c.says(errors.New(strings.Join(c.status("db1").Warnings, "; ")), "watchdog of db1 is not in order: device or resource busy")
+		c.says(errors.New(strings.Join(c.status("db1").Warnings, "; ")), "watchdog of db1 does not work: device or resource busy")
 		c.want("told", c.ledger.record().Nodes["db1"].Watchdog.Armed(), false)
 		c.machine["db1"].dog.set(func(d *dog) { d.fail = nil })
 		c.await("db1 arms its watchdog", 10*time.Second)

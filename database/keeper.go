@@ -357,7 +357,7 @@ func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	g, serves := k.standing, k.serves != 0
 	k.mu.Unlock()
 	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
-		return fmt.Errorf("%s has the data that count; they aren't replaced", g.Self)
+		return fmt.Errorf("%s has the authoritative data, so it cannot be rebuilt", g.Self)
 	}
 	if err := k.o.Server.Replace(ctx, from); err != nil {
 		return err

@@ -382,7 +382,7 @@ func TestDaemon(t *testing.T) {
 	group := func(name string, unprotected ...string) api.Group {
 		return api.Group{Name: name, Protection: "fence", Held: true, Unprotected: unprotected}
 	}
-	const path = "no fence path to db2 works (dead); mend it, then: solevip fence test db2"
+	const path = "no fence path to db2 works (dead); repair it, then: solevip fence test db2"
 	s := api.Status{Node: "db1", Version: "1", Quorum: true, Leader: "arb", Groups: []api.Group{group("mysql")}}
 	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1; quorum, ledger led by arb", "ok file: no node is known to have been started with another one")
 
@@ -396,7 +396,7 @@ func TestDaemon(t *testing.T) {
 		"ok daemon: runs as db1; quorum, ledger led by arb",
 		"warning daemon: is version 1, and this command 2; solevip reload, on one node after the other",
 		"problem group nfs: can't be taken over: db2 is not proved off; mend it",
-		"problem group mysql and 1 more: can't be taken over: no fence path to db2 works (dead); mend it, then: solevip fence test db2",
+		"problem group mysql and 1 more: can't be taken over: no fence path to db2 works (dead); repair it, then: solevip fence test db2",
 		"warning daemon: db2 was started with another file than this node: ledger.ttl is 3s here and 4s on db2; use the same file",
 	)
 	says(t, Certificates(s.Certificates), "warning certificate cluster.tls: it ends; renew it")

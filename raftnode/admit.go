@@ -194,7 +194,7 @@ func (n *Node) form(peers map[string]introduction, errs map[string]error) error 
 		}
 	}
 	if !slices.Equal(mine, want) {
-		return fmt.Errorf("no ledger yet: this node agreed to form one of the disks %v, and now they are %v: stop all nodes, move the raft directory away on each, and start them again", mine, want)
+		return fmt.Errorf("no ledger yet: this node agreed to form it with the disks %v, and now they are %v: stop all nodes, move the raft directory away on each, and start them again", mine, want)
 	}
 	for _, i := range peers {
 		if !slices.Equal(i.Pledge, mine) {
@@ -255,7 +255,7 @@ func (n *Node) seekAdmission(ctx context.Context, r *raft.Raft, formed *introduc
 	if err := l.Call(ctx, wire.AskReadmit, ask, &got); err != nil {
 		return fmt.Errorf("%s; the leader's answer: %w", n.lostText(other), err)
 	}
-	n.setProblem(n.lostText(other) + "; the leader " + leader + " is at it")
+	n.setProblem(n.lostText(other) + "; the leader " + leader + " is admitting it")
 	if r == nil {
 		return n.join(got.Ledger)
 	}
@@ -280,7 +280,7 @@ func (n *Node) setProblem(text string) {
 	lasted := now.Sub(n.troubled)
 	n.mu.Unlock()
 	if text != "" && lasted >= 4*n.timing.Heartbeat && n.said.ok("problem") {
-		n.log.Warn("no full part in the ledger", "problem", text)
+		n.log.Warn("this node cannot take full part in the ledger", "problem", text)
 	}
 }
 

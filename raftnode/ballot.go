@@ -214,11 +214,11 @@ func (n *Node) examine(ctx context.Context, r *raft.Raft, peers map[string]intro
 	before, lapsed := n.ballot.hear(string(n.store.id()), peers, log, leads)
 	switch {
 	case !lapsed && before:
-		n.log.Warn("this node was given what it had forgotten, and votes again", "index", log.Index)
+		n.log.Warn("this node has recovered its missing log entries, and votes again", "index", log.Index)
 	case lapsed:
 		if !before {
 			n.marks.restored(n.opt.Self, 0)
-			n.log.Error("this node's disk was put back to an older copy, or lost writes: it doesn't vote until the others have told it how much it forgot", "index", log.Index)
+			n.log.Error("this node's disk was put back to an older copy, or lost writes: it doesn't vote until the other voters have reported which entries it lost", "index", log.Index)
 		}
 		heard, missing := n.otherVoters(ctx, peers)
 		n.ballot.judge(n.opt.Self, log, heard, missing)
@@ -279,7 +279,7 @@ func (n *Node) logEnd(r *raft.Raft) end {
 func (n *Node) putBack(id raft.ServerID, has, had uint64) {
 	n.marks.restored(nodeOf(id), 0)
 	if n.said.ok("put back " + string(id)) {
-		n.log.Warn("a voter's disk was put back to an older copy, or lost writes; it is given what it lacks", "target", nodeOf(id), "index", has, "had", had)
+		n.log.Warn("a voter's disk was put back to an older copy, or lost writes; sending it the missing entries", "target", nodeOf(id), "index", has, "had", had)
 	}
 }
 
@@ -344,7 +344,7 @@ func (n *Node) vouch(ctx context.Context, id raft.ServerID) error {
 	i, err := n.helloNow(ctx, nodeOf(id))
 	switch {
 	case err != nil:
-		n.log.Debug("a vote counts unseen", "target", nodeOf(id), "err", err)
+		n.log.Debug("counting a vote although the voter's log could not be checked", "target", nodeOf(id), "err", err)
 	case len(i.Servers) == 0: // it is being stopped, and says nothing of its log any more
 	case i.ID == string(id) && i.Last < had && !i.Lapsed:
 		return fmt.Errorf("%w: its log ends at entry %d and had %d", errForgot, i.Last, had)

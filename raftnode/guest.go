@@ -42,7 +42,7 @@ func (p *port) judgeGuest(g wire.Greeting, who caller, proved error) error {
 	case g.Cluster != who.space || g.From != who.node:
 		return fmt.Errorf("the certificate is for node %q of cluster %q, not for %q of %q", who.node, who.space, g.From, g.Cluster)
 	case g.Ledger != "" && ledger != "" && g.Ledger != ledger:
-		return fmt.Errorf("%s is part of ledger %s, not of %s, where node %s of cluster %s has been: the arbiters were made anew, or these are others", p.opt.Self, ledger, g.Ledger, g.From, g.Cluster)
+		return fmt.Errorf("%s is part of ledger %s, not of %s, where node %s of cluster %s has been: the arbiters were reinstalled, or these are the wrong arbiters", p.opt.Self, ledger, g.Ledger, g.From, g.Cluster)
 	}
 	return p.record(who.space).KnownTo(who.node, g.Version)
 }

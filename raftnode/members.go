@@ -94,7 +94,7 @@ func (n *Node) askChange(ctx context.Context, c change) (Membership, error) {
 				m.Voters = got.Voters
 				return m, nil
 			case err == nil:
-				last = fmt.Errorf("%s is taken in and has yet to catch up", c.Node)
+				last = fmt.Errorf("%s was added and is still catching up", c.Node)
 			case answered && w.Code == wire.Denied:
 				return m, fmt.Errorf("%s node %s: %w: %s", c.Do, c.Node, ErrDenied, w.Text)
 			default:
@@ -172,11 +172,11 @@ func (n *Node) add(ctx context.Context, r *raft.Raft, limit time.Duration, serve
 		case nodeOf(s.ID) == name:
 			return changed{Voters: voters}, nil
 		default:
-			return changed{}, denied("%s is still being taken in; one at a time: wait until it votes, or remove it", nodeOf(s.ID))
+			return changed{}, denied("%s is still being added; one at a time: wait until it votes, or remove it", nodeOf(s.ID))
 		}
 	}
 	if !up {
-		return changed{}, denied("%s is not reached at its address %s: start its daemon first (%v)", name, n.opt.peer(name).Address, errs[name])
+		return changed{}, denied("%s cannot be reached at its address %s: start its daemon first (%v)", name, n.opt.peer(name).Address, errs[name])
 	}
 	for _, v := range voters {
 		if i, answers := peers[v]; answers && !slices.Contains(i.Nodes, name) {
@@ -272,7 +272,7 @@ func strangers(peers []Peer, servers []raft.Server) []string {
 		switch {
 		case slices.Contains(voters, name):
 		case listed:
-			out = append(out, name+" is being taken into the ledger: it votes when it has caught up")
+			out = append(out, name+" is being added to the ledger: it votes when it has caught up")
 		default:
 			out = append(out, fmt.Sprintf("%s is in the file but has no vote in the ledger: take it in with solevip cluster add %s, or out of the file on every node", name, name))
 		}

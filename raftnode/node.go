@@ -344,7 +344,7 @@ func (n *Node) StepDown(ctx context.Context) {
 		return
 	}
 	if err := await(r.LeadershipTransfer(), 2*n.timing.Heartbeat, ctx.Done()); err != nil {
-		n.log.Debug("no hand-over of leadership", "err", err)
+		n.log.Debug("leadership transfer failed", "err", err)
 	}
 }
 

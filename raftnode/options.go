@@ -136,7 +136,7 @@ func (o *Options) check() error {
 	}
 	switch {
 	case o.TLS == nil && !o.Insecure:
-		add("no certificate is given: make one with solevip cert, or spell out insecure")
+		add("no certificate is given: make one with solevip cert, or set cluster.insecure: true")
 	case o.TLS != nil && o.Insecure:
 		add("a certificate and insecure exclude each other")
 	case o.TLS != nil && o.TLS.Node() != o.Self:

@@ -100,7 +100,7 @@ func (n *Node) committedServers(ctx context.Context, r *raft.Raft, limit time.Du
 func (n *Node) confirmDisk(ctx context.Context, peer, id string) error {
 	var i introduction
 	if err := n.links[peer].Call(ctx, wire.AskHello, nil, &i); err != nil {
-		return nothing("%s asks to be admitted, but isn't reached at its address %s: %v", peer, n.opt.peer(peer).Address, err)
+		return nothing("%s asks to be admitted, but cannot be reached at its address %s: %v", peer, n.opt.peer(peer).Address, err)
 	}
 	if i.ID != id {
 		return &wire.Error{Code: wire.Denied, Text: fmt.Sprintf("%s asks to be admitted as %s, but at its address %s there is %s: two machines have the same name", peer, id, n.opt.peer(peer).Address, i.ID)}

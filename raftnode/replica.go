@@ -96,7 +96,7 @@ func sumOf(l *raft.Log) string {
 
 // errContradicts is what a leader hears that sends such an entry. The answer's last entry is that
 // one.
-var errContradicts = errors.New("this node has another entry than the leader sent: one of the voters was put back to an older copy")
+var errContradicts = errors.New("this node's log entry differs from the leader's: one of the voters was put back to an older copy")
 
 // contest is an entry in which this node and another one differ. One of them was sent it by the
 // other, as the leader.
@@ -113,7 +113,7 @@ func (n *Node) contest(index uint64, with raft.ServerID) {
 	}
 	n.mu.Unlock()
 	if n.said.ok("contest") {
-		n.log.Error("this node's log of the ledger has another entry than a peer's: one of the voters was put back to an older copy. The others are asked which one they have", "index", index, "target", nodeOf(with))
+		n.log.Error("this node's log of the ledger differs from a peer's: one of the voters was put back to an older copy. Asking the other voters which entry is right", "index", index, "target", nodeOf(with))
 	}
 }
 
@@ -167,7 +167,7 @@ func (n *Node) settle(ctx context.Context, r *raft.Raft, peers map[string]introd
 			n.endContest(true)
 			return "", ""
 		default:
-			return fmt.Sprintf("entry %d was agreed otherwise", at), ""
+			return fmt.Sprintf("entry %d differs from the majority's", at), ""
 		}
 	}
 	return "", fmt.Sprintf("entry %d of the ledger's log isn't the same on the leader and on a follower, and too few voters say which one they have: this node keeps its vote, and lets no group be taken while it leads. Start the other voters, with the same release as here", at)
@@ -350,7 +350,7 @@ func (n *Node) compareReplicas(ctx context.Context, r *raft.Raft, peers map[stri
 	leave, open := n.settle(ctx, r, peers)
 	n.setSplit(v, open)
 	if v.odd {
-		leave = fmt.Sprintf("after entry %d a majority has another record", v.index)
+		leave = fmt.Sprintf("after entry %d this node's record differs from the majority's", v.index)
 	}
 	if leave != "" {
 		n.leave(leave)

@@ -63,7 +63,7 @@ func (n *Node) Status() Status {
 		n.statusOf(r, &s)
 	}
 	for node, ago := range n.marks.lately() {
-		text := fmt.Sprintf("%s's disk was put back to an older copy, or lost writes, as was noticed at %s. It votes again by itself when the others have given it what it lacks; find out why it happened", node, time.Now().Add(-ago).Format(time.TimeOnly))
+		text := fmt.Sprintf("%s's disk was put back to an older copy, or lost writes, as was noticed at %s. It votes again by itself when it has received the missing entries; find out why it happened", node, time.Now().Add(-ago).Format(time.TimeOnly))
 		// A cloned machine begins with an older copy, too, and no leader talks to it.
 		if node == n.opt.Self && s.Leader == "" {
 			text += fmt.Sprintf(". If %s runs on another machine as well, this one is a copy: stop it", node)

@@ -80,7 +80,7 @@ func (n *Node) steer(ctx context.Context) {
 		last, notBefore = now, now.Add(wait+rand.N(wait/2))
 		wait = min(2*wait, steerMost)
 		err := n.TransferLeadership(ctx, to)
-		n.log.Info("leadership handed over", "to", to, "reason", "a holder's crash should cost no election", "err", err)
+		n.log.Info("leadership handed over", "to", to, "reason", "the leader should not be a holder, whose crash would also force an election", "err", err)
 	}
 }
 

@@ -97,7 +97,7 @@ type patient struct {
 
 var (
 	errStalled = errors.New("this node's disk hangs")
-	errDeposed = errors.New("another node has more of the log than this leader")
+	errDeposed = errors.New("another node has a longer log than this leader")
 )
 
 // silence says why this node must not be heard as the leader of a term.

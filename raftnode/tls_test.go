@@ -296,7 +296,7 @@ func TestStartRefusesWhatCannotWork(t *testing.T) {
 	}{
 		{"a node that isn't listed", func(o *Options) { o.Self = "z" }, "is not among the nodes [a b c]"},
 		{"no cluster name", func(o *Options) { o.Cluster = "" }, "no name"},
-		{"no certificate and no word about it", func(o *Options) { o.TLS = nil }, "spell out insecure"},
+		{"no certificate and no word about it", func(o *Options) { o.TLS = nil }, "cluster.insecure: true"},
 		{"both a certificate and insecure", func(o *Options) { o.Insecure = true }, "exclude each other"},
 		{"another node's certificate", func(o *Options) { o.TLS = certs["b"] }, `is for node "b"`},
 		{"a ttl too short for an election", func(o *Options) { o.TTL = 300 * time.Millisecond }, "600ms is the least"},

@@ -46,7 +46,7 @@ func crashed() api.Status {
 	g.Held, g.Holder, g.Suspect, g.Epoch, g.Since, g.Previous, g.Evidence, g.Role = false, "db2", "db1", 8, ago(92*time.Second), "db1", "", "claiming"
 	g.Reason = "fencing db1 failed (unknown: no answer); trying again; if it is certainly off: solevip fence confirm db1"
 	g.Blocked = "db1 is not proved off (unknown: no answer); mend its fence device, or, if it is certainly off: solevip fence confirm db1"
-	g.Unprotected = []string{"no fence path to db1 works (no answer); mend it, then: solevip fence test db1"}
+	g.Unprotected = []string{"no fence path to db1 works (no answer); repair it, then: solevip fence test db1"}
 	s.Warnings = []string{"group mysql is blocked: " + g.Blocked, "group mysql is unprotected: " + g.Unprotected[0]}
 	s.Fences = []api.Fence{{Target: "db1", By: "db2", Group: "mysql", Epoch: 8, Method: "ipmi 10.1.0.5", Outcome: "unknown", State: "failed", At: ago(20 * time.Second), Times: 3}}
 	return s

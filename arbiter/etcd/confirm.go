@@ -33,11 +33,11 @@ func (l *Ledger) Confirm(ctx context.Context, operator, reason string, groups ..
 	why, since := l.wentBack, l.since
 	l.mu.Unlock()
 	if why == "" {
-		return fmt.Errorf("confirm the ledger: it didn't go back as far as this node knows; there is nothing to confirm: %w", arbiter.ErrNotProposed)
+		return fmt.Errorf("confirm the ledger: this node has seen no rollback; there is nothing to confirm: %w", arbiter.ErrNotProposed)
 	}
 	pause(ctx, l.timing.wait-time.Since(since))
 	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("confirm the ledger: until every holder's time is up: %w: %w", err, arbiter.ErrNotProposed)
+		return fmt.Errorf("confirm the ledger: waiting for all leases to expire: %w: %w", err, arbiter.ErrNotProposed)
 	}
 	_, now, _, err := l.fetchUnjudged(ctx)
 	if err != nil {

@@ -198,7 +198,7 @@ func (l *Ledger) remember(ctx context.Context) {
 		l.mu.Unlock()
 		pause(ctx, early)
 		if err := l.keep(); err != nil {
-			l.log.Error("can't save how far the ledger has come: after a restart this node would not notice a ledger that went back", "err", err)
+			l.log.Error("cannot save the ledger's position: after a restart this node would not notice a rollback of etcd", "err", err)
 		}
 	}
 }

@@ -62,28 +62,28 @@ func recall(o *Options) (*view, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("memory of the ledger: %w", err)
+		return nil, fmt.Errorf("saved position of the ledger: %w", err)
 	}
 	var m memory
 	if err := decode(b, &m); err != nil || m.Format != memoryFormat || m.Ledger == "" {
-		return nil, fmt.Errorf("memory of the ledger: %s can't be read (format %d, want %d): %w; if you are sure that etcd was not restored, remove it", path, m.Format, memoryFormat, errors.Join(err, errUnreadable))
+		return nil, fmt.Errorf("saved position of the ledger: %s can't be read (format %d, want %d): %w; if you are sure that etcd was not restored, remove it", path, m.Format, memoryFormat, errors.Join(err, errUnreadable))
 	}
 	if m.Cluster != o.Cluster || m.Prefix != o.Prefix {
-		return nil, fmt.Errorf("memory of the ledger: %s is of cluster %q at %s, not of %q at %s: give each its own state directory, or remove it", path, m.Cluster, m.Prefix, o.Cluster, o.Prefix)
+		return nil, fmt.Errorf("saved position of the ledger: %s is of cluster %q at %s, not of %q at %s: give each its own state directory, or remove it", path, m.Cluster, m.Prefix, o.Cluster, o.Prefix)
 	}
 	return m.view(), nil
 }
 
-var errUnreadable = errors.New("not a memory that this version wrote")
+var errUnreadable = errors.New("not a file that this version wrote")
 
 // keep writes the memory so that a crash leaves the old one or the new one.
 func (m memory) keep(dir string) error {
 	b, err := json.Marshal(m)
 	if err != nil {
-		return fmt.Errorf("memory of the ledger: %w", err)
+		return fmt.Errorf("saved position of the ledger: %w", err)
 	}
 	if err := durable.WriteFile(filepath.Join(dir, memoryFile), b); err != nil {
-		return fmt.Errorf("memory of the ledger: %w", err)
+		return fmt.Errorf("saved position of the ledger: %w", err)
 	}
 	return nil
 }

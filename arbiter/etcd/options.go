@@ -167,7 +167,7 @@ func (t *TLS) config() (*tls.Config, error) {
 
 // ErrWentBack says that etcd's ledger is not the one that was acted on: nothing is proposed or
 // shown until an operator confirms it.
-var ErrWentBack = errors.New("the ledger is not the one it was")
+var ErrWentBack = errors.New("the ledger was rolled back or replaced")
 
 // errClosed ends whatever is under way.
 var errClosed = fmt.Errorf("the ledger is closed: %w", arbiter.ErrNotProposed)

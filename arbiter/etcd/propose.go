@@ -91,7 +91,7 @@ func (l *Ledger) admit(ctx context.Context, cmd arbiter.Command) error {
 		pause(ctx, left)
 	}
 	if ctx.Err() != nil {
-		return fmt.Errorf("this node has met the ledger only now, and waits %v before it takes anything: %w", l.timing.wait, arbiter.ErrNotProposed)
+		return fmt.Errorf("this node has just seen the ledger for the first time, and waits %v before it takes anything: %w", l.timing.wait, arbiter.ErrNotProposed)
 	}
 	return nil
 }

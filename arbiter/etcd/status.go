@@ -54,7 +54,7 @@ func (l *Ledger) Status() Status {
 	case l.life.Err() != nil:
 		s.Problem = "closed"
 	case s.WentBack:
-		s.Problem = fmt.Sprintf("the ledger is not the one it was: %s. Was etcd restored or emptied? When no node has anything up any more, confirm it: solevip ledger confirm", l.wentBack)
+		s.Problem = fmt.Sprintf("the ledger was rolled back or replaced: %s. Was etcd restored or emptied? When no node has anything up any more, confirm it: solevip ledger confirm", l.wentBack)
 	case l.trouble != nil:
 		s.Problem = l.trouble.Error()
 	case !answered:
@@ -155,7 +155,7 @@ func (l *Ledger) inspect(ctx context.Context) {
 	l.mu.Unlock()
 	for _, text := range append(s.problems, s.warnings...) {
 		if !slices.Contains(was.problems, text) && !slices.Contains(was.warnings, text) {
-			l.log.Warn("about this etcd", "what", text)
+			l.log.Warn("etcd needs attention", "what", text)
 		}
 	}
 }

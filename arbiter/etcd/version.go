@@ -48,7 +48,7 @@ var flaws = []flaw{
 	{release{3, 5, 0}, release{3, 5, 3}, "members can end up with different data after a crash (etcd-io/etcd issue 13766)", true},
 	{release{3, 5, 0}, release{3, 5, 6}, "members can end up with different data (kubernetes pull request 114093)", true},
 	{release{3, 4, 20}, release{3, 4, 22}, "members can end up with different data (kubernetes pull request 114093)", true},
-	{release{0, 0, 0}, release{3, 4, 0}, "it is older than solevip is made for", true},
+	{release{0, 0, 0}, release{3, 4, 0}, "it is older than 3.4, which solevip needs", true},
 	{release{3, 4, 0}, release{3, 5, 0}, "it gets no fixes any more", false},
 	{release{3, 4, 0}, release{3, 4, 38}, "leases can be renewed after they were revoked (etcd-io/etcd pull request 20590)", false},
 	{release{3, 5, 0}, release{3, 5, 23}, "leases can be renewed after they were revoked (etcd-io/etcd pull request 20590)", false},
@@ -65,7 +65,7 @@ func flawsOf(version string) (problems, warnings []string) {
 		if r.before(f.first) || !r.before(f.fixed) {
 			continue
 		}
-		text := fmt.Sprintf("etcd %s: %s; 3.5.23, 3.6.5 and later are well", version, f.what)
+		text := fmt.Sprintf("etcd %s: %s; upgrade to 3.5.23, 3.6.5 or later", version, f.what)
 		if f.data {
 			problems = append(problems, text)
 		} else {

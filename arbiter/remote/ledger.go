@@ -26,7 +26,7 @@ type Ledger struct {
 	closed bool
 	doubt  bool // a proposal went unanswered, and nothing was agreed since
 	memory memory
-	other  error // the arbiters keep another ledger than before
+	other  error // the arbiters have a different ledger than before
 
 	// The arbiter to ask; nil when none is known that leads or knows who does. reign ends at the
 	// next change.
@@ -217,7 +217,7 @@ func (l *Ledger) Status() Status {
 		s.Warnings = append(s.Warnings, slow)
 	}
 	if to == nil {
-		s.Problem = "no arbiter is reached that leads or knows the leader: a majority of them must be up and reach each other"
+		s.Problem = "no reachable arbiter knows a leader: a majority of them must be up and reach each other"
 	}
 	return s
 }

@@ -37,7 +37,7 @@ func openMemory(dir string) (memory, error) {
 		err = json.Unmarshal(b, &r)
 	}
 	if err != nil || r.Ledger == "" {
-		return m, fmt.Errorf("which ledger this node has been part of: %s can't be read (%v): stop the whole cluster, see that no address of it is up, and delete the file", m.path, err)
+		return m, fmt.Errorf("saved id of the ledger: %s can't be read (%v): stop the whole cluster, see that no address of it is up, and delete the file", m.path, err)
 	}
 	m.ledger = r.Ledger
 	return m, nil
@@ -50,7 +50,7 @@ func (m *memory) is(ledger string) error {
 		return nil
 	case "":
 	default:
-		return fmt.Errorf("%w: %s, and this node has been part of %s: mend the list of arbiters; or, if theirs was lost, stop the whole cluster, see that no address of it is up, and delete %s on every node",
+		return fmt.Errorf("%w: %s, and this node has been part of %s: correct the list of arbiters; or, if theirs was lost, stop the whole cluster, see that no address of it is up, and delete %s on every node",
 			ErrOtherLedger, ledger, m.ledger, m.path)
 	}
 	if err := os.MkdirAll(filepath.Dir(m.path), 0o700); err != nil {

@@ -51,7 +51,7 @@ func (o *Options) check() error {
 		add("no state directory is given")
 	}
 	if o.TTL <= 0 {
-		add("ttl %v is not a time", o.TTL)
+		add("ttl %v is not positive", o.TTL)
 	}
 	if len(bad) > 0 {
 		return fmt.Errorf("ledger of node %s with remote arbiters: %w", o.Node, errors.Join(bad...))
@@ -88,4 +88,4 @@ func tooSlow(ttl, heartbeat time.Duration) string {
 }
 
 // ErrOtherLedger says that the arbiters keep another ledger than the one this node was part of.
-var ErrOtherLedger = errors.New("the arbiters keep another ledger than before")
+var ErrOtherLedger = errors.New("the arbiters have a different ledger than before")

@@ -274,7 +274,7 @@ func TestAnotherLedgerIsRefused(t *testing.T) {
 		}
 		l := open(t, o)
 		until(t, "told", func() bool {
-			return strings.Contains(fmt.Sprint(l.Status().Warnings), "the arbiters were made anew, or these are others")
+			return strings.Contains(fmt.Sprint(l.Status().Warnings), "the arbiters were reinstalled, or these are the wrong arbiters")
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
