@@ -279,6 +279,10 @@ func (w watchers) wake() {
 	}
 }
 
+// maxWatchRest bounds the pause after a watcher's turn. The pause keeps all watchers together to
+// about a quarter of a processor, which the daemon takes at real-time priority.
+const maxWatchRest = 25 * time.Millisecond
+
 // Watch hands each a status now and whenever something but an age or a deadline changed, until ctx
 // or the daemon ends, or each fails.
 func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
@@ -291,9 +295,10 @@ func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+		began := time.Now()
 		s, err := d.Status(ctx)
 		key := substance(s)
-		<-d.watching
+		time.AfterFunc(min(3*time.Since(began), maxWatchRest), func() { <-d.watching })
 		if err != nil {
 			return err
 		}
