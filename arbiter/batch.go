@@ -32,6 +32,9 @@ func (b *Batch) Record() Record {
 // Beat is the [Node.Beat] of a node after the commands so far.
 func (b *Batch) Beat(node string) uint64 { return b.record.Nodes[node].Beat }
 
+// Version is the version in force after the commands so far.
+func (b *Batch) Version() int { return b.record.Version }
+
 // Limit keeps the version in force from exceeding one.
 func (b *Batch) Limit(version int) { b.record.Version = min(b.record.Version, version) }
 

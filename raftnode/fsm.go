@@ -75,6 +75,7 @@ func (m *machine) Apply(l *raft.Log) any {
 	}
 	out := make([]outcome, len(items))
 	changed := map[*space]*arbiter.Batch{}
+	inForce := m.spaces[own].record.Version // a command of this entry may raise it
 	for i, c := range commands {
 		s := m.space(items[i].Space)
 		if changed[s] == nil {
@@ -88,7 +89,9 @@ func (m *machine) Apply(l *raft.Log) any {
 			panic(fmt.Sprintf("raftnode: apply %v at %d: %v", c, l.Index, err)) // Apply only refuses
 		}
 		if items[i].Space != own { // what these nodes don't all know can't be in force among their guests
-			batch.Limit(m.spaces[own].record.Version)
+			batch.Limit(inForce)
+		} else {
+			inForce = batch.Version()
 		}
 		if node := c.Actor(); batch.Beat(node) != beat {
 			s.beats[node] = m.when(l)
