@@ -27,7 +27,7 @@ func TestTLSAndAUserOfItsOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := startEtcdAt(t, "https", &TLS{CA: client.CA, Cert: client.Cert, Key: client.Key}, debianEtcd(t),
+	e := startEtcdAt(t, "https", &TLS{CA: client.CA, Cert: client.Cert, Key: client.Key}, debianEtcd(t), "--bcrypt-cost", "4",
 		"--cert-file", server.Cert, "--key-file", server.Key, "--trusted-ca-file", server.CA, "--client-cert-auth")
 	root := e.client()
 	enableAuth(t, root)
