@@ -169,7 +169,7 @@ func newFenceConfirm() *cobra.Command {
 			question = fmt.Sprintf("If anything of %s is left, its service perhaps, two nodes may write at once. Is all of it stopped?", who)
 		}
 		if *dry {
-			r := api.ConfirmRequest{Node: node, Operator: operatorName(), Reason: "dry run", Former: *former, DryRun: true}
+			r := api.ConfirmRequest{Node: node, Operator: operatorName(), Reason: "dry run", Former: *former, IgnoreAdvertsFrom: strings.Join(*ignored, ","), DryRun: true}
 			if err := f.api().FenceConfirm(c.Context(), r); err != nil {
 				return err
 			}
@@ -217,7 +217,7 @@ func ask(c *cobra.Command, question string) (string, error) {
 	fmt.Fprint(c.ErrOrStderr(), question, " ")
 	in := bufio.NewReader(c.InOrStdin())
 	c.SetIn(in) // it may have read the next answer, too
-	line, err := in.ReadString('\n')
+	line, err := interruptible(c.Context(), func() (string, error) { return in.ReadString('\n') })
 	if err != nil && line == "" {
 		return "", err
 	}

@@ -98,7 +98,7 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usage{hint{err, "see " + c.CommandPath() + " --help"}}
 	})
-	root.AddCommand(newRun(), newStatus(), newWatch(), newHistory(), newSwitchover(), newFence(), newMaintenance(), newCluster(), newLedger(), newDB(), newNode(), newReload(), newCheck(), newDoctor(), newImport(), newCert(), newVersion())
+	root.AddCommand(newInit(), newRun(), newStatus(), newWatch(), newHistory(), newSwitchover(), newFence(), newMaintenance(), newCluster(), newLedger(), newDB(), newNode(), newReload(), newCheck(), newDoctor(), newImport(), newCert(), newVersion())
 	complete(root)
 	root.SetVersionTemplate(versionLine())
 	root.InitDefaultCompletionCmd()
