@@ -35,13 +35,13 @@ $dist/teller completion zsh >$root/usr/share/zsh/vendor-completions/_solevip
 $dist/teller completion fish >$root/usr/share/fish/vendor_completions.d/solevip.fish
 rm $dist/teller
 
-cp README.md CHANGELOG.md LICENSE packaging/prometheus.rules.yaml $root/usr/share/doc/solevip/
+cp README.md CHANGELOG.md LICENSE packaging/prometheus.rules.yaml packaging/grafana.dashboard.json $root/usr/share/doc/solevip/
 cp -r docs packaging/examples $root/usr/share/doc/solevip/
 
 name=solevip-$PACKAGE_VERSION-linux-$ARCH
 tar -C $root --owner=0 --group=0 --sort=name --mtime=@"$SOURCE_DATE_EPOCH" --transform "s,^\.,$name," -czf "$dist/$name.tar.gz" .
 for kind in deb rpm; do
-	$GO run $NFPM package --config packaging/nfpm.yaml --packager $kind --target "$dist/"
+	GOARCH='' $GO run $NFPM package --config packaging/nfpm.yaml --packager $kind --target "$dist/"
 done
 rm -rf $root
 ls -1 "$dist"
