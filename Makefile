@@ -11,7 +11,7 @@ BUILD   := CGO_ENABLED=0 $(GO) build -trimpath -tags grpcnotrace -ldflags "-s -w
 # What test/setup.sh unpacked, and where Debian keeps servers.
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 
-.PHONY: help build setup demo test test-db test-machines race sim fuzz bench lint install packages clean
+.PHONY: help build setup demo test test-db test-machines race sim fuzz bench lint install packages pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
@@ -32,6 +32,7 @@ test: setup ## run all tests (root, for those with real packets)
 	@test/setup-mysql.sh
 	@test/setup-machines.sh
 	@test/setup-clouds.sh
+	@test/setup-root.sh
 	$(GO) vet ./...
 	@rm -f bin/figures.txt; mkdir -p bin
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
@@ -88,6 +89,9 @@ install: build ## install the binary and the systemd unit
 
 packages: ## build a .deb, a .rpm and a tarball, in dist
 	packaging/packages.sh
+
+pictures: setup build ## make the README's pictures from a failover in the lab (root)
+	test/pictures.sh
 
 clean: ## remove what was built
 	rm -rf bin dist

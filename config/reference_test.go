@@ -57,7 +57,7 @@ func TestTheReferenceLeadsToTheExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(b), "](../config/example.yaml)") { // the README shows it
+	if !strings.Contains(string(b), "](../config/example.yaml)") {
 		t.Errorf("%s doesn't lead to example.yaml", reference)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 )
 
@@ -39,6 +40,7 @@ say installed
 grep -q ^solevip: /etc/group
 stat -c "%a %n" /etc/solevip
 grep -q ExecStart=/usr/sbin/solevip /lib/systemd/system/solevip.service
+ls /usr/share/doc/solevip/prometheus.rules.yaml /usr/share/doc/solevip/grafana.dashboard.json >/dev/null
 zcat /usr/share/man/man8/solevip-switchover.8.gz | grep -q "move a group"
 ls /usr/share/doc/solevip/docs/databases.md /usr/share/doc/solevip/examples/postgresql.sh /usr/share/bash-completion/completions/solevip
 
@@ -77,16 +79,37 @@ ledger
 systemctl daemon-reload
 `
 
-func TestInstallUpgradeRemovePurge(t *testing.T) {
+// built is the directory with the packages, once a test has asked for them.
+var built string
+
+func TestMain(m *testing.M) {
+	m.Run()
+	os.RemoveAll(built)
+}
+
+var build = sync.OnceValues(func() (out []byte, err error) {
+	if built, err = os.MkdirTemp("", "solevip-packages"); err != nil {
+		return nil, err
+	}
+	c := exec.Command("../../packaging/packages.sh")
+	c.Env = append(os.Environ(), "DIST="+built)
+	return c.CombinedOutput()
+})
+
+// packages builds them once for all tests, and returns their directory.
+func packages(t *testing.T) string {
+	t.Helper()
 	if _, err := exec.LookPath("dpkg"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs root and dpkg")
 	}
-	dist := t.TempDir()
-	build := exec.Command("../../packaging/packages.sh")
-	build.Env = append(os.Environ(), "DIST="+dist)
-	if out, err := build.CombinedOutput(); err != nil {
+	if out, err := build(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
+	return built
+}
+
+func TestInstallUpgradeRemovePurge(t *testing.T) {
+	dist := packages(t)
 	for _, kind := range []string{"*.deb", "*.rpm", "*.tar.gz"} {
 		if found, _ := filepath.Glob(filepath.Join(dist, kind)); len(found) != 1 {
 			t.Errorf("%s: %v", kind, found)

@@ -65,8 +65,11 @@ func TestConfigurationWorksWhenPasted(t *testing.T) {
 			}
 		}
 	}
-	if b := blocks(documents(t)["README.md"], "yaml"); len(b) != 1 || b[0] != string(config.Example) {
-		t.Error("README.md does not show config/example.yaml as it is")
+	if !slices.Contains(blocks(documents(t)["docs/configuration.md"], "yaml"), string(config.Example)) {
+		t.Error("docs/configuration.md does not show config/example.yaml as it is")
+	}
+	if c, err := config.Load(root+"/packaging/examples/without-bmc.yaml", config.Options{}); err != nil || len(c.Warnings) > 0 {
+		t.Errorf("the example without a BMC: %v %v", err, c.Warnings)
 	}
 }
 

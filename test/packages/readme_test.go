@@ -1,0 +1,103 @@
+//go:build linux
+
+package packages
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/test/bmc"
+)
+
+// TestFromNothingToAProtectedAddress types the README's commands on three new machines. Then it
+// upgrades the holder, pulls its cable, and removes the package.
+func TestFromNothingToAProtectedAddress(t *testing.T) {
+	if err := bmc.Available(); err != nil {
+		t.Skip(err)
+	}
+	dist := packages(t)
+	s := newSite(t)
+	s.boot("db1", "10.0.0.5", "10.1.0.5")
+	s.boot("db2", "10.0.0.6", "10.1.0.6")
+	s.boot("arb", "10.0.0.7", "")
+	s.followREADME(dist)
+	s.eventually(`ssh root@arb solevip status | grep -A 9 'db1 and db2 can be fenced' | grep 'Nothing needs a human'`)
+	s.eventually(`ssh root@arb solevip history | grep 'switchover to db'`)
+
+	// On a terminal, status has colours, and switchover asks.
+	s.eventually(`script -qec 'ssh root@db1 solevip status' /dev/null | grep -F '[32m✓ mysql is held'`)
+	s.eventually(`echo mysql | script -qec 'ssh root@db1 solevip switchover' /dev/null | grep 'mysql: db. -> db.'`)
+
+	holder := s.status("db1").Groups[0].Holder
+	other := map[string]string{"db1": "db2", "db2": "db1"}[holder]
+	s.eventually(fmt.Sprintf(`ssh root@%s solevip node standby %s --dry-run | grep '^mysql .* %[1]s$'`, other, holder))
+	s.eventually(fmt.Sprintf(`ssh root@%s solevip fence off %s --force --dry-run | grep 'groups affected: mysql'`, other, holder))
+	s.upgrade(holder)
+
+	s.run("test ! -e " + holder + ".off; ip link set " + holder + " nomaster")
+	s.eventually("ssh root@arb solevip history | grep '" + holder + " stopped responding (power-off-verified)'")
+	s.eventually("test -e " + holder + ".off; ping -c 1 10.0.0.100")
+	s.eventually("ssh root@arb solevip status | grep '^warning: " + holder + " was fenced'")
+
+	on := "ssh root@" + other + " "
+	s.run(on + "apt-get remove -y solevip")
+	if left := s.run("nsenter -n -t $(cat " + other + ".pid) ip address"); strings.Contains(left, "10.0.0.100") {
+		t.Errorf("the address outlives the package:\n%s", left)
+	}
+	s.run(on + "ls /etc/solevip/solevip.yaml '/var/lib/solevip/*'")
+	s.run(on + "apt-get purge -y solevip; " + on + "test ! -e /etc/solevip -a ! -e /var/lib/solevip")
+}
+
+// followREADME runs its three blocks of shell commands.
+func (s *site) followREADME(dist string) {
+	readme, err := os.ReadFile("../../README.md")
+	steps := regexp.MustCompile("(?ms)^```sh\n(.*?)\n```").FindAllStringSubmatch(string(readme), -1)
+	if err != nil || len(steps) != 3 {
+		s.t.Fatalf("%d steps in the README: %v", len(steps), err)
+	}
+	s.run(fmt.Sprintf(`ln -s '%s' dist; dpkg-deb -x dist/*.deb built; ln -s built/usr/sbin bin`, dist))
+	write := strings.TrimPrefix(steps[0][1], "make build packages\n") // they are built already
+	s.t.Log(s.run(`printf 'secret-db1\nsecret-db2\n' | ` + write))
+	s.run(`sed -i 's/ttl: 3s/ttl: 10s/' orders/*/solevip.yaml`) // other tests keep this machine busy
+	s.run(steps[1][1])
+	for command := range strings.SplitSeq(steps[2][1], "\n") {
+		s.eventually(command)
+	}
+}
+
+// upgrade installs the package again on the holder. The daemon must change to the new file of the
+// program, and the kernel must not report that the address was removed.
+func (s *site) upgrade(node string) {
+	s.eventually("ssh root@" + node + " solevip status >/dev/null")
+	before := s.status(node)
+	events := s.run(fmt.Sprintf(`nsenter -n -t $(cat %[1]s.pid) ip -o monitor address >events 2>&1 &
+		trap "kill $!" EXIT
+		mark() { # returns when the monitor has reported all that happened before
+			until grep -q $1 events; do nsenter -n -t $(cat %[1]s.pid) ip address replace $1/8 dev lo; sleep 0.1; done
+		}
+		mark 127.0.0.2
+		ssh root@%[1]s dpkg -i /tmp/solevip.deb
+		mark 127.0.0.3
+		cat events`, node))
+	s.eventually("ssh root@" + node + " solevip status >/dev/null")
+	if after := s.status(node); after.Groups[0].Epoch != before.Groups[0].Epoch || regexp.MustCompile(`Deleted.* 10\.0\.0\.100`).MatchString(events) {
+		s.t.Errorf("the upgrade interrupted the address: %+v\n%s", after.Groups[0], events)
+	}
+	if program := s.run("ssh root@" + node + " 'readlink /proc/$(cat /run/solevip.pid)/exe'"); program != "/usr/sbin/solevip" {
+		s.t.Errorf("the daemon runs %s\n%s", program, events)
+	}
+}
+
+func (s *site) status(node string) (status api.Status) {
+	s.t.Helper()
+	out, _ := s.try("ssh root@" + node + " solevip status -o json") // the exit code is about the groups
+	if err := json.Unmarshal([]byte(out), &status); err != nil {
+		s.t.Fatalf("%v:\n%s", err, out)
+	}
+	return status
+}
