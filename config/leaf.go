@@ -76,11 +76,18 @@ func (d *document) duration(n *yaml.Node, f field, path string) (any, bool) {
 	return nil, false
 }
 
+func hasPort(text string) bool {
+	_, err := netip.ParseAddrPort(text)
+	return err == nil
+}
+
 func (d *document) addr(n *yaml.Node, f field, path string) (any, bool) {
 	v, err := netip.ParseAddr(n.Value)
 	switch {
 	case err != nil && strings.Contains(n.Value, "/"):
 		d.wrong(path, fmt.Sprintf("%q has a prefix length", n.Value), "write the address alone")
+	case err != nil && hasPort(n.Value):
+		d.wrong(path, fmt.Sprintf("%q has a port", n.Value), "write the address alone; the port between the nodes is cluster.port")
 	case err != nil:
 		d.wrong(path, fmt.Sprintf("%q is not an IP address", n.Value), "write the address itself: a name needs DNS, which may be down when it matters")
 	case v.Zone() != "" || v.Is4In6():

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -90,7 +91,11 @@ func (r reader) tls(section string, t TLS) {
 		at = section + ".ca"
 	}
 	if r.machine.Certificate != nil {
-		r.refused(at, r.machine.Certificate(section, t))
+		err := r.machine.Certificate(section, t)
+		if key, ok := errors.AsType[KeyError](err); ok {
+			at, err = section+"."+key.Key, key.Err
+		}
+		r.refused(at, err)
 	}
 	if r.machine.Doubtful != nil && t.Cert != "" && len(r.wrongs) == before {
 		r.report = r.doubt

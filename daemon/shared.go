@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/api"
@@ -120,6 +121,7 @@ func differences(facts map[string]string, node, theirs string) []string {
 func difference(key, node string, here, there map[string]string) string {
 	mine, isHere := here[key]
 	their, isThere := there[key]
+	key = asInFile(key)
 	switch {
 	case mine == their && isHere == isThere:
 		return ""
@@ -131,6 +133,15 @@ func difference(key, node string, here, there map[string]string) string {
 		return fmt.Sprintf("%s is only here", whole(key, there))
 	}
 	return fmt.Sprintf("%s is only on %s", whole(key, here), node)
+}
+
+// asInFile writes the key of an instance as check does. The ledger counts instances from 1.
+func asInFile(key string) string {
+	group, number, _ := strings.Cut(key, ".instances.")
+	if n, err := strconv.Atoi(number); err == nil {
+		return fmt.Sprintf("%s.instances[%d]", group, n-1)
+	}
+	return key
 }
 
 // whole is the key's group when the other side has nothing of it, else the key.

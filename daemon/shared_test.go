@@ -38,7 +38,7 @@ func TestDifferencesAreTold(t *testing.T) {
 		},
 		"a long value differs somewhere": {
 			mine: map[string]string{"groups.mysql.instances.1": long}, their: map[string]string{"groups.mysql.instances.1": long + "x"},
-			want: []string{"groups.mysql.instances.1 differs"},
+			want: []string{"groups.mysql.instances[0] differs"},
 		},
 		"a long value is the same": {
 			mine: map[string]string{"groups.mysql.instances.1": long}, their: map[string]string{"groups.mysql.instances.1": long},

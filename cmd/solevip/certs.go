@@ -32,12 +32,7 @@ the end of either. Then replace it, and copy what is printed to where the old fi
 func newCert() *cobra.Command {
 	c := &cobra.Command{
 		Use: "cert", Short: "make the cluster's certificates", Long: certUsage,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", "cert "+args[0]), "see solevip cert --help"}}
-			}
-			return c.Help()
-		},
+		RunE: helpOrUnknown,
 		Args: cobra.ArbitraryArgs,
 	}
 	c.AddCommand(newCertInit(), newCertIssue())

@@ -22,12 +22,7 @@ removed. To take a node's vote away frees nothing: what it holds, or may still h
 func newCluster() *cobra.Command {
 	c := &cobra.Command{
 		Use: "cluster", Short: "change which nodes vote in the ledger", Long: clusterUsage,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", "cluster "+args[0]), "see solevip cluster --help"}}
-			}
-			return c.Help()
-		},
+		RunE: helpOrUnknown,
 		Args: cobra.ArbitraryArgs,
 	}
 	c.AddCommand(

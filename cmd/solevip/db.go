@@ -21,12 +21,7 @@ do when that isn't enough.
 func newDB() *cobra.Command {
 	c := &cobra.Command{
 		Use: "db", Short: "look after the databases behind groups", Long: dbUsage,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", "db "+args[0]), "see solevip db --help"}}
-			}
-			return c.Help()
-		},
+		RunE: helpOrUnknown,
 		Args: cobra.ArbitraryArgs,
 	}
 	c.AddCommand(newDBStatus(), newDBInit(), newDBRebuild(), newDBExtra(), newDBRole(), newDBLeave(), newDBAcceptLoss())

@@ -25,12 +25,7 @@ const fenceUsage = `fence shows and proves how nodes are cut off.
 func newFence() *cobra.Command {
 	c := &cobra.Command{
 		Use: "fence", Short: "show, test and confirm fencing", Long: fenceUsage,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", "fence "+args[0]), "see solevip fence --help"}}
-			}
-			return c.Help()
-		},
+		RunE: helpOrUnknown,
 		Args: cobra.ArbitraryArgs,
 	}
 	c.AddCommand(newFenceStatus(), newFenceHistory(), newFenceTest(), newFenceOff(), newFenceUnfence(), newFenceConfirm())

@@ -21,12 +21,7 @@ or groups left the file (gc), and when etcd was restored from a backup (confirm)
 func newLedger() *cobra.Command {
 	c := &cobra.Command{
 		Use: "ledger", Short: "look after the record of who holds what", Long: ledgerUsage,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", "ledger "+args[0]), "see solevip ledger --help"}}
-			}
-			return c.Help()
-		},
+		RunE: helpOrUnknown,
 		Args: cobra.ArbitraryArgs,
 	}
 	c.AddCommand(newLedgerExport(), newLedgerImport(), newLedgerGC(), newLedgerConfirm())

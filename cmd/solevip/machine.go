@@ -46,7 +46,9 @@ func machine(node string) config.Machine {
 			}
 			own, err := loadCertificate(section, files)
 			switch {
-			case errors.Is(err, cert.ErrOver), errors.Is(err, cert.ErrKeyAsAuthority):
+			case errors.Is(err, cert.ErrKeyAsAuthority):
+				return config.KeyError{Key: "ca", Err: err}
+			case errors.Is(err, cert.ErrOver):
 				return err
 			case err != nil:
 				return fmt.Errorf("%w; make the files with solevip cert issue %s", err, node)

@@ -87,13 +87,8 @@ func newRoot() *cobra.Command {
 		Use: "solevip", Short: "a virtual-IP manager for services that must never run twice", Long: rootUsage,
 		SilenceErrors: true, SilenceUsage: true,
 		Version: version(),
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", args[0]), meant(c, args[0])}}
-			}
-			return c.Help()
-		},
-		Args: cobra.ArbitraryArgs,
+		RunE:    helpOrUnknown,
+		Args:    cobra.ArbitraryArgs,
 	}
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usage{hint{err, "see " + c.CommandPath() + " --help"}}
@@ -106,6 +101,18 @@ func newRoot() *cobra.Command {
 		c.Short = "write what makes a shell complete this command"
 	}
 	return root
+}
+
+// helpOrUnknown runs for a command that only has subcommands, when none of them was named.
+func helpOrUnknown(c *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return c.Help()
+	}
+	typed := args[0]
+	if c.HasParent() {
+		typed = c.Name() + " " + typed
+	}
+	return usage{hint{fmt.Errorf("unknown command %q", typed), meant(c, args[0])}}
 }
 
 // meant is what to do about a command that there isn't.

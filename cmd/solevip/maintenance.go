@@ -20,12 +20,7 @@ it lasts a crash is an outage. Planned switchovers and solevip fence off work as
 func newMaintenance() *cobra.Command {
 	c := &cobra.Command{
 		Use: "maintenance", Short: "hold automatic fencing back for a while", Long: maintenanceUsage, Args: cobra.ArbitraryArgs,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", "maintenance "+args[0]), "write maintenance on, or maintenance off"}}
-			}
-			return c.Help()
-		},
+		RunE: helpOrUnknown,
 	}
 	c.AddCommand(newMaintenanceOn(), newMaintenanceOff())
 	return c

@@ -19,12 +19,7 @@ whatever is restarted. It goes on voting.
 func newNode() *cobra.Command {
 	c := &cobra.Command{
 		Use: "node", Short: "take a node out of service for a while", Long: nodeUsage, Args: cobra.ArbitraryArgs,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usage{hint{fmt.Errorf("unknown command %q", "node "+args[0]), "write node standby, or node online"}}
-			}
-			return c.Help()
-		},
+		RunE: helpOrUnknown,
 	}
 	standby := &cobra.Command{Use: "standby NODE", Short: "hand over its groups, and take none", Long: nodeUsage, Args: exactly("NODE")}
 	reason := standby.Flags().String("reason", "", "why, for the ledger (required)")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -98,6 +99,8 @@ func hintOf(err error) string {
 	switch {
 	case answered:
 		return e.Hint
+	case errors.Is(err, os.ErrNotExist) && strings.HasPrefix(err.Error(), "configuration: "):
+		return "name the file with -c, or write a new one with solevip init"
 	case denied && nobody:
 		return "ask as root; members of group solevip may read the status"
 	case denied:

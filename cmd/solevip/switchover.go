@@ -30,7 +30,7 @@ it, and switchover fails with the reason.
 whose address is still in use on a machine outside the cluster.`
 
 func newSwitchover() *cobra.Command {
-	c := &cobra.Command{Use: "switchover [GROUP]", Short: "move a group to another node", Long: switchoverUsage}
+	c := &cobra.Command{Use: "switchover [GROUP]", Short: "move a group to another node", Long: switchoverUsage, SuggestFor: []string{"failover", "move"}}
 	c.Args = func(c *cobra.Command, args []string) error {
 		if len(args) == 2 {
 			return usage{hint{fmt.Errorf("%s does not take %q", c.CommandPath(), args[1]), fmt.Sprintf("did you mean solevip switchover %s --to %s?", args[0], args[1])}}
