@@ -29,9 +29,9 @@ import (
 func newLedgerExport() *cobra.Command {
 	c := &cobra.Command{
 		Use: "export", Short: "write a backup of the ledger to standard output", Args: exactly(),
-		Long: "export writes the ledger, as a majority agrees on it now, to standard output as JSON.\n\n  solevip ledger export > ledger.json",
+		Long: "export writes the current ledger to standard output, as JSON. It needs a quorum.\n\n  solevip ledger export > ledger.json",
 	}
-	stale := c.Flags().Bool("stale", false, "without a quorum: what this node saw last")
+	stale := c.Flags().Bool("stale", false, "without a quorum, export this node's last copy")
 	runDir := c.Flags().String("run-dir", defaultRunDir, "run directory of the daemon to ask")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		b, err := api.NewClient(*runDir).LedgerExport(c.Context(), *stale)
@@ -46,16 +46,15 @@ func newLedgerExport() *cobra.Command {
 	return c
 }
 
-const ledgerImportUsage = `import makes this node the first of a new generation of the embedded ledger, from a backup. It is
-for a ledger that has lost its majority for good: two of three disks, say. While two of three are
-well, nothing needs it: a lost disk is replaced by itself.
+const ledgerImportUsage = `import starts a new embedded ledger on this node, from a backup. Use it only when a majority is lost
+for good, such as two of three disks. A single node that lost its disk rejoins by itself.
 
   solevip ledger import ledger.json -c /etc/solevip/solevip.yaml
   solevip ledger import ledger.json --off db2 --yes-i-mean orders      (in scripts)
 
-Stop the daemons of all nodes first. Whoever held a group becomes its suspect: it is freed by its own
-word, by a new boot, or by a fence. Epochs jump ahead. The new ledger agrees to nothing until a
-majority of the nodes was taken into it.`
+Stop the daemons of all nodes first. No group is held until you have added a majority of the nodes
+with solevip cluster add. Each previous holder must then release its groups, have rebooted, or be
+fenced. Epochs jump ahead.`
 
 type ledgerImportFlags struct {
 	config, node, stateDir, sure string
@@ -63,12 +62,12 @@ type ledgerImportFlags struct {
 }
 
 func newLedgerImport() *cobra.Command {
-	c := &cobra.Command{Use: "import FILE", Short: "begin the ledger anew from a backup, on one node", Long: ledgerImportUsage, Args: exactly("FILE")}
+	c := &cobra.Command{Use: "import FILE", Short: "restore the ledger from a backup, on one node", Long: ledgerImportUsage, Args: exactly("FILE")}
 	var f ledgerImportFlags
 	c.Flags().StringVarP(&f.config, "config", "c", defaultConfig, "configuration file")
 	c.Flags().StringVar(&f.node, "node", "", "this node's name in the file")
 	c.Flags().StringVar(&f.stateDir, "state-dir", defaultStateDir, "the node's state directory")
-	c.Flags().StringSliceVar(&f.off, "off", nil, "a node that is not reached, and is known to have no power")
+	c.Flags().StringSliceVar(&f.off, "off", nil, "an unreachable node that you know is powered off")
 	c.Flags().StringVar(&f.sure, "yes-i-mean", "", "the cluster's name, instead of typing it when asked")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return importLedger(c.Context(), f, args[0], c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr())

@@ -9,22 +9,22 @@ import (
 	"github.com/solevip/solevip/cert"
 )
 
-const certUsage = `cert makes the certificates with which the nodes know each other: an authority once, then one
-certificate for each node. Copy ca.crt and the node's own two files to the node, and keep ca.key
-away from all of them.
+const certUsage = `cert makes the TLS certificates with which the nodes authenticate each other. Make the authority
+once, then a certificate for each node. Copy ca.crt and the node's own two files to the node. Keep
+ca.key off the nodes. For a new cluster, solevip init does all this.
 
   solevip cert init --dir ./pki --cluster orders
   solevip cert issue db1 --dir ./pki
   solevip cert issue db2 --dir ./pki
   solevip cert issue arb --dir ./pki
 
-With --cluster it admits a node of another cluster, that has its ledger with this authority's nodes
-as remote arbiters: the files go to DIR/CLUSTER.
+If this cluster's arbiters keep the ledger of another cluster, that cluster's nodes need certificates
+from this authority too. Issue them with --cluster; the files go to DIR/CLUSTER.
 
   solevip cert issue db1 --dir ./pki --cluster shop
 
 A node's certificate lasts two years, the authority's ten. solevip status warns from 60 days before
-the end of either. Then replace it, and copy what is printed to where the old files are:
+either expires. Then renew it, and copy the new files over the old ones:
 
   solevip cert issue db1 --dir ./pki --renew
   solevip cert init --dir ./pki --renew`
@@ -40,10 +40,10 @@ func newCert() *cobra.Command {
 }
 
 func newCertInit() *cobra.Command {
-	c := &cobra.Command{Use: "init", Short: "make the cluster's authority", Long: certUsage, Args: exactly()}
+	c := &cobra.Command{Use: "init", Short: "make the cluster's certificate authority", Long: certUsage, Args: exactly()}
 	dir := c.Flags().String("dir", ".", "directory for the authority's files")
-	cluster := c.Flags().String("cluster", "", "the cluster's name (required, but with --renew)")
-	renew := c.Flags().Bool("renew", false, "make a certificate that lasts longer, for the same key: the nodes' stay good")
+	cluster := c.Flags().String("cluster", "", "the cluster's name (required, except with --renew)")
+	renew := c.Flags().Bool("renew", false, "extend the authority's certificate; the nodes' certificates stay valid")
 	var output string
 	addOutputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -63,7 +63,7 @@ func newCertInit() *cobra.Command {
 func newCertIssue() *cobra.Command {
 	c := &cobra.Command{Use: "issue NODE", Short: "make a node's certificate", Long: certUsage, Args: exactly("NODE")}
 	dir := c.Flags().String("dir", ".", "directory with the authority's files")
-	cluster := c.Flags().String("cluster", "", "another cluster, whose node is admitted to its ledger here")
+	cluster := c.Flags().String("cluster", "", "issue it for a node of this other cluster, which keeps its ledger here")
 	addresses := c.Flags().StringSlice("address", nil, "further IP address or DNS name of the node")
 	renew := c.Flags().Bool("renew", false, "replace the node's certificate and key by new ones, for the same names")
 	var output string

@@ -17,10 +17,12 @@ import (
 	"github.com/solevip/solevip/proc"
 )
 
-const checkUsage = `check reads a configuration as run does, tells every mistake at once, and prints the timing that
-follows from it. With --node it is as strict as run on that node; without, files that only a node
-has (passwords, certificates, hooks) may be missing, with a warning, and its users and interfaces are not looked at.
-With --run-dir it also says what keeps the daemon that runs there from going over to it by a reload.
+const checkUsage = `check reads a configuration, reports all its mistakes, and prints the resulting failover times.
+
+With --node it is as strict as run is on that node. Without it, missing passwords, certificates and
+hooks are only warnings, and users and interfaces are not checked.
+
+With --run-dir it also checks whether the running daemon could reload this file.
 
   solevip check
   solevip check solevip.yaml
@@ -30,7 +32,7 @@ func newCheck() *cobra.Command {
 	c := &cobra.Command{Use: "check [FILE]", Short: "check a configuration", Long: checkUsage}
 	file := c.Flags().StringP("config", "c", defaultConfig, "configuration file")
 	node := c.Flags().String("node", "", "check as this node")
-	runDir := c.Flags().String("run-dir", "", "run directory of a daemon that is to go over to it")
+	runDir := c.Flags().String("run-dir", "", "run directory of the daemon that will reload this file")
 	var output string
 	addOutputFlag(c, &output)
 	c.Args = func(c *cobra.Command, args []string) error {

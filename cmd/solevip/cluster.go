@@ -11,13 +11,13 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-const clusterUsage = `cluster changes which nodes vote in the embedded ledger, one at a time. Ask any node that votes.
+const clusterUsage = `cluster changes which nodes vote in the embedded ledger, one at a time. Run it on a node that votes.
 
   solevip cluster add db3
   solevip cluster remove db3
 
-The file says who the nodes are; it is changed first when one is added, and last when one is
-removed. To take a node's vote away frees nothing: what it holds, or may still have up, stays its.`
+To add a node, put it in the configuration first. To remove one, take it out of the configuration
+last. A node that loses its vote keeps its groups.`
 
 func newCluster() *cobra.Command {
 	c := &cobra.Command{
@@ -26,8 +26,8 @@ func newCluster() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 	}
 	c.AddCommand(
-		newClusterChange(api.ClusterAdd, "give a node a vote in the ledger", `add gives a node that is in the file, and runs, a vote in the ledger: it copies the ledger first. It
-waits until the node votes. A node that votes already is no error.`),
+		newClusterChange(api.ClusterAdd, "give a node a vote in the ledger", `add gives a node a vote in the ledger. The node must be in the configuration, and running. add waits
+until the node has copied the ledger and votes. It also succeeds if the node already votes.`),
 		newClusterChange(api.ClusterRemove, "take a node's vote in the ledger away", `remove takes a node's vote away. It is refused when the nodes that are up would be no quorum any
 more. It asks before it leaves a single voter. A node without a vote is no error.`))
 	return c

@@ -10,8 +10,7 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-const dbUsage = `db looks after the databases behind groups: who writes, who has every acknowledged write, and what to
-do when that isn't enough.
+const dbUsage = `db sets up and repairs the databases behind groups, and shows which server may take over.
 
   solevip db status
   solevip db init orders
@@ -20,7 +19,7 @@ do when that isn't enough.
 
 func newDB() *cobra.Command {
 	c := &cobra.Command{
-		Use: "db", Short: "look after the databases behind groups", Long: dbUsage,
+		Use: "db", Short: "set up, show and repair the databases behind groups", Long: dbUsage,
 		RunE: helpOrUnknown,
 		Args: cobra.ArbitraryArgs,
 	}
@@ -31,8 +30,8 @@ func newDB() *cobra.Command {
 func newDBStatus() *cobra.Command {
 	c := &cobra.Command{
 		Use: "status [GROUP]", Short: "show who writes, and who may take over", Args: cobra.MaximumNArgs(1),
-		Long: "status shows who writes, who has every acknowledged write, and who may take over, or why not. Exit codes:\n" +
-			"0 every database has a writer and a partner, 2 one has not, 1 can't tell.",
+		Long: "status shows which server takes writes, and which has all of them and may take over.\n" +
+			"Exit codes: 0 every database has both, 2 some database does not, 1 can't tell.",
 	}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -140,16 +139,16 @@ func joined(by string, parts ...string) string {
 	return strings.Join(out, by)
 }
 
-const acceptLossUsage = `accept-loss has a group go on with the data of one node, though another one wrote last and may have
-acknowledged writes that this node lacks. They are lost for the service; the former writer keeps them, and is
-not joined again by itself. The decision stands in the ledger, with your name and the reason.
+const acceptLossUsage = `accept-loss continues with one node's data, even though that node may lack acknowledged writes.
+Clients lose those writes. They stay on the previous writer, which does not rejoin automatically.
+The ledger records your name and reason.
 
   solevip db accept-loss orders --to db2 --reason "db1 burnt down"`
 
 func newDBAcceptLoss() *cobra.Command {
 	c := &cobra.Command{Use: "accept-loss GROUP", Short: "go on with a copy that may lack writes", Long: acceptLossUsage, Args: exactly("GROUP")}
-	to := c.Flags().String("to", "", "the node whose data count from now on (required)")
-	reason := c.Flags().String("reason", "", "why, for the ledger (required)")
+	to := c.Flags().String("to", "", "the node whose data to continue with (required)")
+	reason := c.Flags().String("reason", "", "reason to record (required)")
 	completeFlag(c, "to", func(c *cobra.Command) []string { return names(c, "NODE") })
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -17,11 +17,11 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-const dbInitUsage = `init prepares the database server of this node for solevip: its settings, the account by which servers
-copy from each other, and a start in which it takes no writes. It shows what it will do, and asks.
+const dbInitUsage = `init prepares this node's database server for solevip. It writes the settings, creates the replication
+account, and makes the server start read-only. It shows its plan and asks first.
 
-Run it first on the node that has the data: then the ledger knows it. Run it on the other nodes
-afterwards: there it ends with a copy of the data, and whatever the server had goes.
+Run it first on the node that has the data. Then run it on the other nodes: there it REPLACES the
+server's data with a copy from the first node.
 
   solevip db init orders
   solevip db init orders --dry-run`

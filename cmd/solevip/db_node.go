@@ -15,8 +15,8 @@ import (
 func newDBRebuild() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rebuild GROUP", Short: "replace this node's data by a new copy", Args: exactly("GROUP"),
-		Long: "rebuild replaces the data of this node's server by a copy of the writer's, which goes on working. The old\n" +
-			"data stay until the copy is whole. It refuses on the node that has the data that count.",
+		Long: "rebuild replaces this node's data with a copy from the writer, which keeps serving. The old data\n" +
+			"is kept until the copy is complete. It refuses to run on the node that has the current data.",
 	}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -51,8 +51,8 @@ func (f *client) databaseHere(c *cobra.Command, group string) (api.Status, *api.
 
 func newDBExtra() *cobra.Command {
 	c := &cobra.Command{
-		Use: "extra GROUP", Short: "show what this node's server has and the writer lacks", Args: exactly("GROUP"),
-		Long: "extra shows the transactions that keep this node's server from following the writer. To give them up:\n" +
+		Use: "extra GROUP", Short: "show transactions that this server has and the writer lacks", Args: exactly("GROUP"),
+		Long: "extra shows the transactions that keep this node's server from following the writer. To discard them:\n" +
 			"solevip db rebuild GROUP.",
 	}
 	f := addClientFlags(c)

@@ -12,11 +12,10 @@ import (
 	"github.com/solevip/solevip/internal/printable"
 )
 
-const doctorUsage = `doctor looks at everything that must be right on a node before an address depends on it: the file,
-the daemon and the peers, certificates, fence devices, interfaces, the kernel and its settings, who
-else has a hand in the addresses, the firewall, the disk, the clock, and the service. It prints a line
-for each, with what to do about it, and changes nothing. The daemon may run or not.
-The firewall is tried with real packets, which the daemons of the other nodes answer.
+const doctorUsage = `doctor checks whether this node is ready to hold an address: configuration, daemon, peers,
+certificates, fence devices, interfaces, kernel, other address managers, firewall, disk, clock and
+systemd unit. It prints a line for each, with the remedy. It changes nothing, and also works while
+the daemon is stopped. It tests the firewall with real packets, which the other daemons answer.
 
   solevip doctor
   solevip doctor -c /etc/solevip/solevip.yaml --node db1 -o json
@@ -24,7 +23,7 @@ The firewall is tried with real packets, which the daemons of the other nodes an
 Exit codes: 0 no problem (warnings aside), 1 some problem, 3 wrong usage.`
 
 func newDoctor() *cobra.Command {
-	c := &cobra.Command{Use: "doctor", Short: "check everything that must be right on this node", Long: doctorUsage, Args: exactly()}
+	c := &cobra.Command{Use: "doctor", Short: "find problems on this node, and say how to fix them", Long: doctorUsage, Args: exactly()}
 	var f runFlags
 	f.add(c)
 	var output string

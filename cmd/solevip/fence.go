@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-const fenceUsage = `fence shows and proves how nodes are cut off.
+const fenceUsage = `fence shows, tests and uses the devices that cut a node's power.
 
   solevip fence status
   solevip fence history
@@ -33,7 +33,7 @@ func newFence() *cobra.Command {
 }
 
 func newFenceStatus() *cobra.Command {
-	c := &cobra.Command{Use: "status", Short: "show fence paths and what was fenced", Args: exactly()}
+	c := &cobra.Command{Use: "status", Short: "show the last check of each fence device, and past fences", Args: exactly()}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		s, err := f.api().Status(c.Context())
@@ -68,29 +68,30 @@ func newFenceStatus() *cobra.Command {
 	return c
 }
 
-const testUsage = `test asks every fence device of a node for its power and for whose power it cuts, with the real
-address and password, and shoots nobody. A device that cuts another node is refused. For any other,
-see that the identity is the node's (on the node: /sys/class/dmi/id/product_uuid): it is recorded,
-and compared before each shot from then on.
+const testUsage = `test logs in to each fence device of a node, and reads the power state and the machine's identity.
+It cuts no power. Run it on another member.
+
+A device that belongs to another node is refused. Otherwise the identity is recorded, and checked
+before every fence. Compare it with /sys/class/dmi/id/product_uuid on the node.
 
   solevip fence test db1
   solevip fence test db1 --replaced      (new machine or BMC: record what it says now)
   solevip fence test db1 --shoot         (then really cut its power, prove it, and switch it on)
 
-With --shoot the node must hold nothing, or be silent. It is cut off, proved off, switched on and seen
-to be on; with rejoin: manual it then waits for solevip fence unfence.
+With --shoot the node must hold no group, or be silent. With rejoin: manual it needs
+solevip fence unfence afterwards.
 
-Exit code 0: every device of some level answered.`
+Exit code 0: all devices of at least one level answered.`
 
 func newFenceTest() *cobra.Command {
 	c := &cobra.Command{
-		Use: "test NODE", Short: "ask a node's fence devices for its power and identity; nobody is shot", Args: exactly("NODE"),
+		Use: "test NODE", Short: "test a node's fence devices without cutting its power", Args: exactly("NODE"),
 		Long: testUsage,
 	}
-	shoot := c.Flags().Bool("shoot", false, "then cut its power for real, after you typed its name, and give it back")
+	shoot := c.Flags().Bool("shoot", false, "then really power the node off and on again; asks first")
 	sure := c.Flags().String("yes-i-mean", "", "with --shoot: the node's name again, instead of typing it when asked")
 	dry := c.Flags().Bool("dry-run", false, "with --shoot: test the devices, but only check whether the power cut would be accepted")
-	replaced := c.Flags().Bool("replaced", false, "the machine or its device is another one now: record what the devices say")
+	replaced := c.Flags().Bool("replaced", false, "the machine or its BMC was replaced: record the new identity")
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		checks, err := f.api().FenceTest(c.Context(), api.FenceTestRequest{Node: args[0], Operator: operatorName(), Replaced: *replaced})
@@ -132,28 +133,26 @@ func usable(checks []api.DeviceCheck) bool {
 	return false
 }
 
-const confirmUsage = `confirm records your word that a node is dead, when no fence device can prove it. The groups that
-it held are then free to be taken. It is refused while the node shows any sign of life, and your
-name and reason are kept in the ledger.
+const confirmUsage = `confirm declares a node dead when no fence device can prove it. Other nodes may then take its groups.
+It is refused while the node shows any sign of life. The ledger records your name and reason.
 
-You become the fence: make sure that the machine has no power. A living node that is confirmed
-dead may go on writing.
+First make sure that the machine has no power. If it still runs, two nodes may write at once.
 
   solevip fence confirm db1 --reason "pulled both power cords"
   solevip fence confirm db1 --reason "rack burnt down" --yes-i-mean db1      (in scripts)
 
-A node that runs and lost its state directory may be asked to account for a former daemon that it can't
-see, in a container that was replaced, say. Then solevip status names this command, for which the node
-may be well. See that nothing of the former daemon is left, and that the service is stopped:
+--former is for a running node that lost its state directory, for example in a replaced container.
+It can't tell whether its previous daemon is gone, and solevip status asks you to confirm that.
+First check that the previous daemon and its service have stopped:
 
   solevip fence confirm db1 --former --reason "the old container is removed"`
 
 func newFenceConfirm() *cobra.Command {
-	c := &cobra.Command{Use: "confirm NODE", Short: "give your word that a node is dead", Long: confirmUsage, Args: exactly("NODE")}
-	reason := c.Flags().String("reason", "", "how you know it; without it you are asked")
+	c := &cobra.Command{Use: "confirm NODE", Short: "declare a node dead when it can't be fenced", Long: confirmUsage, Args: exactly("NODE")}
+	reason := c.Flags().String("reason", "", "how you know that it is dead (asked if missing)")
 	sure := c.Flags().String("yes-i-mean", "", "the node's name again, instead of typing it when asked")
 	dry := c.Flags().Bool("dry-run", false, "only check whether the confirmation would be accepted")
-	former := c.Flags().Bool("former", false, "only its former daemons are dead: the node itself may run")
+	former := c.Flags().Bool("former", false, "declare only the node's previous daemon dead; the node may be running")
 	ignored := c.Flags().StringSlice("ignore-adverts-from", nil, "`address` of another machine that sends VRRP adverts for the node's groups")
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

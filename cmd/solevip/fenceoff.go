@@ -10,10 +10,9 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-const offUsage = `off cuts a node's power by its fence devices and proves it: the order is in the ledger first, with
-your name and reason, so that one node shoots, once. A node that holds a group and is well is not
-shot: move its groups away, or spell it out with --force. What it holds is free to be taken once its
-power is proved off.
+const offUsage = `off cuts a node's power and verifies that it is off. Other nodes may then take its groups. The ledger
+records your name and reason. A healthy node that holds a group is refused: move its groups first,
+or add --force.
 
   solevip fence off db1 --reason "it smokes"
   solevip fence off db1 --reason "it smokes" --force
@@ -21,8 +20,8 @@ power is proved off.
 
 func newFenceOff() *cobra.Command {
 	c := &cobra.Command{Use: "off NODE", Short: "cut a node's power and prove it", Long: offUsage, Args: exactly("NODE")}
-	reason := c.Flags().String("reason", "", "why, for the ledger; without it you are asked")
-	force := c.Flags().Bool("force", false, "shoot it although it holds a group and is well, or was declared dead before")
+	reason := c.Flags().String("reason", "", "reason to record (asked if missing)")
+	force := c.Flags().Bool("force", false, "cut the power even if it is a healthy holder, or was already declared dead")
 	sure := c.Flags().String("yes-i-mean", "", "the node's name again, instead of typing it when asked")
 	dry := c.Flags().Bool("dry-run", false, "only check whether the order would be accepted")
 	f := addClientFlags(c)
@@ -87,8 +86,8 @@ func (f *client) printFencePreview(c *cobra.Command, node, text string) error {
 	return err
 }
 
-const unfenceUsage = `unfence lets a node hold groups again that was fenced and came back, where the file says
-rejoin: manual. See first that it is well.
+const unfenceUsage = `unfence allows a fenced node to hold groups again after it has rebooted. This is needed only with
+rejoin: manual. First check that the node is healthy.
 
   solevip fence unfence db1`
 
@@ -111,8 +110,8 @@ func newFenceUnfence() *cobra.Command {
 
 func newFenceHistory() *cobra.Command {
 	c := &cobra.Command{
-		Use: "history", Short: "show every fence that the ledger remembers, and who ordered it", Args: exactly(),
-		Long: "history shows the fences that the ledger remembers (the last 64), newest first, with who ordered them.\nAttempts that failed alike are one of them: the last one AT, the first one SINCE.\n\n  solevip fence history\n  solevip fence history -o json",
+		Use: "history", Short: "list past fences, and who ordered them", Args: exactly(),
+		Long: "history lists the last 64 fences, newest first, and who ordered them.\nRepeated failures share a line: SINCE is the first attempt, and AT is the last.\n\n  solevip fence history\n  solevip fence history -o json",
 	}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {

@@ -16,8 +16,8 @@ import (
 )
 
 const importUsage = `import reads the keepalived configuration of one router or of several, and writes one file for
-solevip with the same virtual routers, as groups with protection: vrrp. What became of each line (mapped, changed,
-dropped, unknown) is told on standard error, with file and line.
+solevip with the same virtual routers, as groups with protection: vrrp. On standard error it reports
+for each line whether it was mapped, changed, dropped or unknown.
 
   solevip import /etc/keepalived/keepalived.conf
   solevip import lb1/keepalived.conf lb2/keepalived.conf -f solevip.yaml
@@ -26,10 +26,11 @@ A file with conditional lines (@main ...) becomes a node for each of its ids; to
 
   solevip import main=keepalived.conf backup=keepalived.conf
 
-Copy what a router's file includes beside it: lb1/conf.d for /etc/keepalived/conf.d. This machine's own files are never read in its place.`
+Copy included files next to each router's file: lb1/conf.d for its /etc/keepalived/conf.d.
+This machine's own files are never used instead.`
 
 func newImport() *cobra.Command {
-	c := &cobra.Command{Use: "import [ID=]FILE...", Short: "make a configuration of keepalived's", Long: importUsage}
+	c := &cobra.Command{Use: "import [ID=]FILE...", Short: "convert a keepalived configuration", Long: importUsage}
 	file := c.Flags().StringP("file", "f", "", "write the configuration to this file, not to standard output")
 	force := c.Flags().Bool("force", false, "replace the file if it is there")
 	var output string

@@ -9,9 +9,11 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-const ledgerUsage = `ledger looks after the record of who holds what. export and import are its backup; import is for the
-embedded one, when its majority is lost for good. With backend: etcd there is something to do when nodes
-or groups left the file (gc), and when etcd was restored from a backup (confirm).
+const ledgerUsage = `ledger maintains the cluster's record of which node holds which group.
+
+export writes a backup. import restores the embedded ledger after a majority of its disks was lost.
+gc and confirm are for backend: etcd. Run gc after removing nodes or groups from the configuration,
+and confirm after etcd was restored from a backup.
 
   solevip ledger export > ledger.json
   solevip ledger import ledger.json
@@ -20,7 +22,7 @@ or groups left the file (gc), and when etcd was restored from a backup (confirm)
 
 func newLedger() *cobra.Command {
 	c := &cobra.Command{
-		Use: "ledger", Short: "look after the record of who holds what", Long: ledgerUsage,
+		Use: "ledger", Short: "back up, restore or clean the ledger", Long: ledgerUsage,
 		RunE: helpOrUnknown,
 		Args: cobra.ArbitraryArgs,
 	}
@@ -30,9 +32,9 @@ func newLedger() *cobra.Command {
 
 func newLedgerGC() *cobra.Command {
 	c := &cobra.Command{
-		Use: "gc", Short: "remove what is left of nodes and groups that the file doesn't name", Args: exactly(),
-		Long: "gc removes from a ledger on etcd what is left of nodes and groups that the daemon's file doesn't\n" +
-			"name. What still matters to safety stays, and is listed with the reason.",
+		Use: "gc", Short: "remove old nodes and groups from a ledger on etcd", Args: exactly(),
+		Long: "gc removes nodes and groups that are no longer in the configuration from a ledger on etcd.\n" +
+			"It keeps entries that are still needed for safety, and says why.",
 	}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -59,10 +61,9 @@ func newLedgerGC() *cobra.Command {
 
 func newLedgerConfirm() *cobra.Command {
 	c := &cobra.Command{
-		Use: "confirm", Short: "give your word that a ledger which went back may be acted on", Args: exactly(),
-		Long: "A ledger on etcd that is older than what this node has seen of it (a restored backup, another etcd)\n" +
-			"moves nothing until you confirm it. Whoever held a group becomes its suspect: it releases by its own word,\n" +
-			"or is fenced.",
+		Use: "confirm", Short: "accept a ledger on etcd that was restored from a backup", Args: exactly(),
+		Long: "confirm accepts a ledger on etcd that is older than the one this node has seen, as after a restore.\n" +
+			"No group is held until you do. Each previous holder must then release its groups, or it is fenced.",
 	}
 	reason := c.Flags().String("reason", "", "what happened to etcd (required)")
 	f := addClientFlags(c)

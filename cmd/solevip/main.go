@@ -67,20 +67,30 @@ func execute(ctx context.Context, args []string) int {
 	return exitFailed
 }
 
-const rootUsage = `solevip keeps a virtual IP on exactly one node: a lease that a majority agreed on, and proof
-that the former holder is harmless, before the address comes up anywhere else.
+const rootUsage = `solevip keeps a virtual IP on at most one node. Before a node brings the address up, it needs a lease
+from a majority of the nodes, and proof that the old holder has released it or is powered off.
+
+Once, for a new cluster:
+  solevip init
 
 On every node:
   solevip check -c /etc/solevip/solevip.yaml
-  solevip run   -c /etc/solevip/solevip.yaml
+  solevip run   -c /etc/solevip/solevip.yaml      (or: systemctl enable --now solevip)
   solevip doctor
 
-On any node, as an operator:
+On any node, day by day:
   solevip status
   solevip switchover mysql --to db2
-  solevip fence test db1
+  solevip history
 
-Exit codes: 0 done, 1 failed, 3 wrong usage; those of status are in its own help.`
+Terms:
+  group   addresses that move together; the node that has them is the holder
+  ledger  the cluster's shared record of which node holds which group
+  beat    a node's regular renewal of its leases
+  epoch   a number that grows with each change of holder
+  fence   to cut a node's power, so that it can't go on writing
+
+Exit codes: 0 done, 1 failed, 3 wrong usage; status has its own: see solevip status --help.`
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -98,7 +108,7 @@ func newRoot() *cobra.Command {
 	root.SetVersionTemplate(versionLine())
 	root.InitDefaultCompletionCmd()
 	if c, _, err := root.Find([]string{"completion"}); err == nil {
-		c.Short = "write what makes a shell complete this command"
+		c.Short = "print a completion script for your shell"
 	}
 	return root
 }

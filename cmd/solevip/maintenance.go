@@ -10,16 +10,16 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-const maintenanceUsage = `maintenance holds automatic fencing back, on every node, for a bounded time. What holds a group goes on
-holding it. A silent holder of a group under protection fence is neither taken from nor shot, so while
-it lasts a crash is an outage. Planned switchovers and solevip fence off work as ever.
+const maintenanceUsage = `maintenance pauses automatic fencing on all nodes for a limited time. Groups stay where they are.
+If a holder crashes meanwhile, its groups with protection: fence stay down. Switchovers and
+solevip fence off still work.
 
   solevip maintenance on --for 30m --reason "new switches in rack 7"
   solevip maintenance off`
 
 func newMaintenance() *cobra.Command {
 	c := &cobra.Command{
-		Use: "maintenance", Short: "hold automatic fencing back for a while", Long: maintenanceUsage, Args: cobra.ArbitraryArgs,
+		Use: "maintenance", Short: "pause automatic fencing for a while", Long: maintenanceUsage, Args: cobra.ArbitraryArgs,
 		RunE: helpOrUnknown,
 	}
 	c.AddCommand(newMaintenanceOn(), newMaintenanceOff())
@@ -27,9 +27,9 @@ func newMaintenance() *cobra.Command {
 }
 
 func newMaintenanceOn() *cobra.Command {
-	c := &cobra.Command{Use: "on", Short: "nobody is fenced from now on, for a while", Long: maintenanceUsage, Args: exactly()}
+	c := &cobra.Command{Use: "on", Short: "pause automatic fencing", Long: maintenanceUsage, Args: exactly()}
 	length := c.Flags().Duration("for", 30*time.Minute, "how long, at most 24h")
-	reason := c.Flags().String("reason", "", "why, for the ledger (required)")
+	reason := c.Flags().String("reason", "", "reason to record (required)")
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		switch {
@@ -45,7 +45,7 @@ func newMaintenanceOn() *cobra.Command {
 }
 
 func newMaintenanceOff() *cobra.Command {
-	c := &cobra.Command{Use: "off", Short: "fence again", Long: maintenanceUsage, Args: exactly()}
+	c := &cobra.Command{Use: "off", Short: "resume automatic fencing", Long: maintenanceUsage, Args: exactly()}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return maintain(c, f, api.MaintenanceRequest{Operator: operatorName()}, "the maintenance is over")

@@ -10,8 +10,8 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-const nodeUsage = `node takes a node out of service, and back into it. On standby it hands over all groups, and takes none,
-whatever is restarted. It goes on voting.
+const nodeUsage = `node takes a node out of service, or puts it back. A node on standby hands over all its groups and
+takes none, even after a reboot. It still votes in the ledger.
 
   solevip node standby db1 --reason "new disks"
   solevip node online db1`
@@ -21,10 +21,10 @@ func newNode() *cobra.Command {
 		Use: "node", Short: "take a node out of service for a while", Long: nodeUsage, Args: cobra.ArbitraryArgs,
 		RunE: helpOrUnknown,
 	}
-	standby := &cobra.Command{Use: "standby NODE", Short: "hand over its groups, and take none", Long: nodeUsage, Args: exactly("NODE")}
-	reason := standby.Flags().String("reason", "", "why, for the ledger (required)")
+	standby := &cobra.Command{Use: "standby NODE", Short: "move a node's groups away, and keep them away", Long: nodeUsage, Args: exactly("NODE")}
+	reason := standby.Flags().String("reason", "", "reason to record (required)")
 	dry := standby.Flags().Bool("dry-run", false, "only show where its groups would move")
-	online := &cobra.Command{Use: "online NODE", Short: "let it take groups again", Long: nodeUsage, Args: exactly("NODE")}
+	online := &cobra.Command{Use: "online NODE", Short: "let a node take groups again", Long: nodeUsage, Args: exactly("NODE")}
 	s, o := addClientFlags(standby), addClientFlags(online)
 	standby.RunE = func(c *cobra.Command, args []string) error {
 		if *dry {

@@ -23,15 +23,15 @@ import (
 	"github.com/solevip/solevip/proc"
 )
 
-const reloadUsage = `reload puts the daemon's file, as it is now, into force, and the program, if it was upgraded. What the node
-holds stays up. A file with a mistake changes nothing: every mistake is told, and the exit code is 1.
+const reloadUsage = `reload makes the daemon read its configuration again, and switch to an upgraded binary. The addresses
+stay up. If the file has mistakes, reload prints them, changes nothing, and exits with 1.
 
   solevip reload
 
-It waits for a hook, a fence or another reload that is under way. A group that the new file takes away from this node is handed over first.`
+It waits for running hooks and fences. If this node may no longer hold a group, it hands it over first.`
 
 func newReload() *cobra.Command {
-	c := &cobra.Command{Use: "reload", Short: "put the changed file into force, with the addresses up", Long: reloadUsage, Args: exactly()}
+	c := &cobra.Command{Use: "reload", Short: "apply a changed configuration or an upgrade, with the addresses up", Long: reloadUsage, Args: exactly()}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		began := time.Now()

@@ -34,10 +34,11 @@ const runUsage = `run is the daemon of a node. It needs root (CAP_NET_ADMIN and 
   solevip run -c /etc/solevip/solevip.yaml
   solevip run -c /etc/solevip/solevip.yaml --node db1
 
-The node's name is --node, else $SOLEVIP_NODE, else the host name. SIGTERM hands every group over:
-demote hook, addresses down, release, priority 0. SIGHUP is solevip reload. Started again on the same boot
-within its lease (after a crash), it keeps what it had up; if the file was changed meanwhile and does not
-work, it goes on with the one before.`
+The node's name is --node, else $SOLEVIP_NODE, else the host name.
+SIGTERM hands all groups over, then stops the daemon. SIGHUP does the same as solevip reload.
+
+A crashed daemon keeps its addresses if it restarts before its lease ends. If the configuration was
+broken in the meantime, it uses the previous one.`
 
 // runFlags are the flags of run, and of who looks at what run needs.
 type runFlags struct{ config, node, stateDir, runDir string }
@@ -45,8 +46,8 @@ type runFlags struct{ config, node, stateDir, runDir string }
 func (f *runFlags) add(c *cobra.Command) {
 	c.Flags().StringVarP(&f.config, "config", "c", defaultConfig, "configuration file")
 	c.Flags().StringVar(&f.node, "node", "", "this node's name in the file")
-	c.Flags().StringVar(&f.stateDir, "state-dir", defaultStateDir, "what must survive a restart: the ledger's log, the boot record")
-	c.Flags().StringVar(&f.runDir, "run-dir", defaultRunDir, "control socket, and a file per group with its epoch")
+	c.Flags().StringVar(&f.stateDir, "state-dir", defaultStateDir, "directory for state that must survive a reboot, such as the ledger")
+	c.Flags().StringVar(&f.runDir, "run-dir", defaultRunDir, "directory for the control socket and the groups' epoch files")
 }
 
 func newRun() *cobra.Command {
