@@ -68,5 +68,5 @@ sleep 5 # so that the ages in the pictures are not all zero
 # Chromium does not start as root with its sandbox.
 ip netns exec solevip-$name-db2 "$browser" --headless --no-sandbox --disable-gpu --disable-quic --no-first-run --no-proxy-server \
 	--disable-background-networking --disable-component-update --disable-sync --user-data-dir="$tmp/browser" \
-	--hide-scrollbars --window-size=780,1000 --screenshot="$out/page.png" http://127.0.0.1:9420 >"$tmp/log" 2>&1 || { cat "$tmp/log"; exit 1; }
+	--hide-scrollbars --window-size=780,962 --screenshot="$out/page.png" http://127.0.0.1:9420 >"$tmp/log" 2>&1 || { cat "$tmp/log"; exit 1; }
 ls -1 docs/pictures/*

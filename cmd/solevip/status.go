@@ -231,8 +231,10 @@ func printChecks(w io.Writer, groups []api.Group) error {
 	rows := [][]string{{"CHECK", "GROUP", "STATE", "WEIGHT", "REASON"}}
 	for _, g := range groups {
 		for _, c := range g.Checks {
-			weight := fmt.Sprintf("%+d", c.Weight)
-			if c.Weight == 0 {
+			weight := "-"
+			if c.Weight != 0 {
+				weight = fmt.Sprintf("%+d", c.Weight)
+			} else if c.State != "good" {
 				weight = "fault"
 			}
 			rows = append(rows, []string{c.Name, g.Name, c.State, weight, dash(c.Reason)})

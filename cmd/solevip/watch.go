@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,7 +36,8 @@ func newWatch() *cobra.Command {
 			before := last
 			last = map[string]string{} // so that a warning that comes back is printed again
 			for key, text := range changes(s) {
-				if last[key] = text; before[key] == text {
+				past := len(before) == 0 && strings.HasPrefix(key, moveKey)
+				if last[key] = text; before[key] == text || past {
 					continue
 				}
 				if _, err := fmt.Fprintf(out, "%s  %s\n", at, text); err != nil {
@@ -78,6 +81,9 @@ func follow(ctx context.Context, daemon *api.Client, talk io.Writer, each func(a
 // watchPause is how often a daemon that ended is looked for.
 const watchPause = 500 * time.Millisecond
 
+// moveKey begins the key of an entry of the history. Those from before the watch are not printed.
+const moveKey = "move "
+
 // changes are the lines that a status stands for, each under what it is about, in order.
 func changes(s api.Status) func(yield func(string, string) bool) {
 	return func(yield func(string, string) bool) {
@@ -95,7 +101,11 @@ func changes(s api.Status) func(yield func(string, string) bool) {
 			}
 		}
 		for _, n := range machines(s) {
-			if !yield("node "+n.Name, fmt.Sprintf("%s: %s, fence path %s", n.Name, n.State(), path(page.FencePath(s, n)))) {
+			text := n.Name + ": " + n.State()
+			if ok := page.FencePath(s, n); ok != nil {
+				text += ", fence path " + path(ok)
+			}
+			if !yield("node "+n.Name, text) {
 				return
 			}
 		}
@@ -104,8 +114,10 @@ func changes(s api.Status) func(yield func(string, string) bool) {
 				return
 			}
 		}
-		if len(s.History) > 0 && !yield("change "+s.History[0].At, page.Moved(s.History[0])+" "+s.History[0].Text()) {
-			return
+		for _, c := range slices.Backward(s.History) {
+			if text := page.Moved(c) + " " + c.Text(); !yield(moveKey+c.At+text, text) {
+				return
+			}
 		}
 		for _, text := range page.Summarize(s, time.Now()).Tasks {
 			if !yield("warning "+text, "warning: "+text) {

@@ -56,7 +56,10 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 		{Target: "db2", By: "db1", Group: "mysql", Epoch: 7, Method: "ipmi", Outcome: "off", Evidence: "power-off-verified", At: "2"},
 		{Target: "db1", By: "db2", Group: "mysql", Epoch: 6, At: "1"},
 	}}
+	old := api.Change{At: "1", Groups: []string{"mysql"}, Count: 1, To: "db2", Why: "first start"}
+	claiming.History = []api.Change{old}
 	holding := claiming
+	holding.History = []api.Change{{At: "3", Groups: old.Groups, Count: 1, From: "db2", To: "db1", Why: "db2 stopped responding", DownMS: 4000}, old}
 	holding.Groups = group("holder", "holding", true)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -78,6 +81,7 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 		"fence of db2 by db1 for mysql epoch 7: off, power-off-verified (ipmi)",
 		"fence of db1 by db2 for mysql epoch 6: begins",
 		"mysql: held, holder db1, epoch 7; db1 is holder: holding",
+		"mysql moved from db2 to db1, down for 4.0 s: db2 stopped responding",
 	}
 	if got := strings.Join(lines, "\n"); got != strings.Join(want, "\n") {
 		t.Errorf("got:\n%s", got)
