@@ -15,8 +15,9 @@ import (
 type History string
 
 const (
-	maxHistory = 8 << 10 // bytes of a history
-	maxNames   = 200     // bytes of group names in one change
+	maxHistory   = 8 << 10 // bytes of a history
+	shortHistory = 2 << 10 // the same, see [Publish.Short]
+	maxNames     = 200     // bytes of group names in one change
 )
 
 // Change says that groups came up on a node under a new epoch. Groups that moved together for the
@@ -74,7 +75,7 @@ func HistoryOf(changes ...Change) History {
 		}
 		text.WriteByte('\n')
 	}
-	return History(text.String()).bounded()
+	return History(text.String()).bounded(maxHistory)
 }
 
 // Changes are those of a history, oldest first. Lines and trailing fields that this program doesn't
@@ -102,12 +103,12 @@ func (h History) Append(more History) History {
 			h += History(line)
 		}
 	}
-	return h.bounded()
+	return h.bounded(maxHistory)
 }
 
-func (h History) bounded() History {
+func (h History) bounded(limit int) History {
 	text := string(h)
-	for len(text) > maxHistory {
+	for len(text) > limit {
 		_, text, _ = strings.Cut(text, "\n")
 	}
 	return History(text)

@@ -41,6 +41,10 @@ func TestTheHistoryKeepsTheNewestChangesOnce(t *testing.T) {
 	if len(r.History) > maxHistory || len(kept) < 80 || kept[0].Epoch != uint64(500-len(kept)) {
 		t.Errorf("%d bytes, %d changes: %+v", len(r.History), len(kept), kept)
 	}
+	short, _ := Apply(r, Publish{Node: "db2", Short: true})
+	if h := short.History; len(h) > shortHistory || len(h.Changes()) < 20 || !strings.HasSuffix(string(r.History), string(h)) {
+		t.Errorf("the short history is:\n%s", h)
+	}
 }
 
 func TestThousandsOfGroupsAreOneChange(t *testing.T) {

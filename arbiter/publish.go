@@ -19,6 +19,9 @@ type Publish struct {
 	Findings string `json:"findings,omitempty"`
 	// History is appended to [Record.History].
 	History History `json:"history,omitempty"`
+	// Short keeps a quarter of the usual history. It is for arbiters that send the records of
+	// thousands of clusters with every beat.
+	Short bool `json:"short,omitempty"`
 }
 
 // Actor is the node in whose name the command acts.
@@ -36,6 +39,9 @@ func (c Publish) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "the last line of the history is incomplete")
 	}
 	history := r.History.Append(c.History)
+	if c.Short {
+		history = history.bounded(shortHistory)
+	}
 	if c.Findings != r.Findings[c.Node] {
 		findings := map[string]string{}
 		maps.Copy(findings, r.Findings)

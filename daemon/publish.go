@@ -94,7 +94,7 @@ func (d *Daemon) publish(now time.Duration) {
 	p.dueAt = now + d.o.PublishEvery
 	p.unsure, p.changes = p.unsure.Append(arbiter.HistoryOf(p.changes...)), nil
 	findings := d.view(now).findings(d.alarms.shown(now), d.certificates, d.dangers)
-	c := arbiter.Publish{Node: d.o.Node, Findings: encodeFindings(findings), History: p.unsure}
+	c := arbiter.Publish{Node: d.o.Node, Findings: encodeFindings(findings), History: p.unsure, Short: d.o.ShortHistory}
 	if c.History == "" && c.Findings == d.record.Findings[c.Node] || d.record.Readable(c) != nil {
 		return
 	}

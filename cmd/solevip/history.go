@@ -24,8 +24,8 @@ The times are:
   FENCE    until the old holder is proved harmless
   PROMOTE  until the service is promoted and the address is up
 
-The ledger keeps about 80 changes. Groups that move together share a line, with the times of the
-slowest. Groups with protection: vrrp are not in the ledger; their changes are in the log.`
+The ledger keeps about 80 changes, or 20 on shared arbiters. Groups that move together share a line,
+with the times of the slowest. Groups with protection: vrrp have no history; see the log.`
 
 func newHistory() *cobra.Command {
 	c := &cobra.Command{Use: "history [GROUP]", Short: "list past failovers and switchovers, with their downtime", Long: historyUsage, Args: optional("GROUP")}
