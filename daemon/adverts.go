@@ -41,7 +41,8 @@ func (b *advertBatch) send(now time.Duration, route func(time.Duration, *router,
 	b.open = false
 	if err := sendAll(b.link, b.adverts); err != nil {
 		for _, r := range b.senders {
-			r.logUnsent(now, firstOf(err), log)
+			r.unsent = firstOf(err)
+			r.logUnsent(now, r.unsent, log)
 		}
 	}
 }
