@@ -1,7 +1,6 @@
 package page
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -59,12 +58,4 @@ func (l *latest) refresh() {
 	defer cancel()
 	l.now, l.err = l.node.Status(ctx)
 	l.at, l.html = time.Now(), nil
-}
-
-func render(v view) []byte {
-	var b bytes.Buffer
-	if err := layout.Execute(&b, v); err != nil {
-		panic(err) // a view is plain values, and the tests show every part of the page
-	}
-	return b.Bytes()
 }

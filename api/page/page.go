@@ -12,7 +12,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"html/template"
 	"net/http"
 	"slices"
 
@@ -26,24 +25,15 @@ type Node interface {
 }
 
 var (
-	//go:embed page.html
-	markup string
 	//go:embed style.css
-	style string
+	style markup
 	//go:embed follow.js
-	script string
+	script markup
 )
-
-var layout = template.Must(template.New("page").Funcs(template.FuncMap{
-	"style":  func() template.CSS { return template.CSS(style) },
-	"script": func() template.JS { return template.JS(script) },
-	"beat":   beat,
-	"brief":  brief,
-}).Parse(markup))
 
 // policy lets the page load nothing and send nothing: it has its own style and script, and may ask again where it came from.
 var policy = fmt.Sprintf("default-src 'none'; style-src '%s'; script-src '%s'; connect-src 'self'; img-src data:; "+
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'", hash(style), hash(script))
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'", hash(string(style)), hash(string(script)))
 
 func hash(text string) string {
 	sum := sha256.Sum256([]byte(text))

@@ -142,6 +142,7 @@ func TestWhatOthersSayIsText(t *testing.T) {
 		g.Database = &api.Database{Writer: words, Partner: words}
 		g.Checks[0] = api.Check{Name: words, State: words, Reason: words}
 		s.Fences[0] = api.Fence{Target: words, By: words, Group: words, Method: words, Outcome: words, Evidence: words, At: s.Fences[0].At}
+		s.VirtualServers = []api.VirtualServer{{Name: words, RealServers: []api.RealServer{{Address: words, State: words}}}}
 		s.Served = []api.Served{{Cluster: words, Nodes: []api.ServedNode{{Name: words, Holds: []string{words}}}}}
 		return s
 	}

@@ -93,19 +93,26 @@ Terms:
 Exit codes: 0 done, 1 failed, 3 wrong usage; status has its own: see solevip status --help.`
 
 func newRoot() *cobra.Command {
+	var showVersion bool
 	root := &cobra.Command{
 		Use: "solevip", Short: "a virtual-IP manager for services that must never run twice", Long: rootUsage,
 		SilenceErrors: true, SilenceUsage: true,
-		Version: version(),
-		RunE:    helpOrUnknown,
-		Args:    cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, args []string) error {
+			if showVersion {
+				_, err := fmt.Fprint(c.OutOrStdout(), versionLine())
+				return err
+			}
+			return helpOrUnknown(c, args)
+		},
+		Args: cobra.ArbitraryArgs,
 	}
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usage{hint{err, "see " + c.CommandPath() + " --help"}}
 	})
 	root.AddCommand(newInit(), newRun(), newStatus(), newWatch(), newHistory(), newSwitchover(), newFence(), newMaintenance(), newCluster(), newLedger(), newDB(), newNode(), newReload(), newCheck(), newDoctor(), newImport(), newCert(), newVersion())
 	complete(root)
-	root.SetVersionTemplate(versionLine())
+	// Not cobra's own flag: its template would make the linker keep every unused method.
+	root.Flags().BoolVarP(&showVersion, "version", "v", false, "version for solevip")
 	root.InitDefaultCompletionCmd()
 	if c, _, err := root.Find([]string{"completion"}); err == nil {
 		c.Short = "print a completion script for your shell"

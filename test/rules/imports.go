@@ -21,6 +21,8 @@ func imports(f source) []string {
 		switch {
 		case isOwn && known && !f.test && !row.knows(own):
 			out = append(out, f.says(i.Pos(), "%s may not import %s: %s", f.dir, own, row.why))
+		case (p == "text/template" || p == "html/template") && !f.test && !strings.HasPrefix(f.dir, "test/"):
+			out = append(out, f.says(i.Pos(), "%s may not import %s: the linker would keep every unused method, which takes megabytes", f.dir, p))
 		case !isOwn && thirdParty(p):
 			if why := stranger(f, p); why != "" {
 				out = append(out, f.says(i.Pos(), "%s may not import %s: %s", f.dir, p, why))

@@ -1,0 +1,219 @@
+package page
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/api"
+)
+
+// render writes the whole page.
+func render(v view) []byte {
+	var w writer
+	w.print(`<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>%s</title>
+<link rel="icon" href="data:,">
+<noscript><meta http-equiv="refresh" content="5"></noscript>
+`, v.Title())
+	w.verbatim("<style>" + style + "</style>\n</head>\n<body>\n<main id=\"truth\">\n")
+	if v.Silent == "" {
+		w.answers(v)
+		w.details(v)
+	}
+	w.print("</main>\n")
+	w.silence(v)
+	w.verbatim("<script>" + script + "</script>\n</body>\n</html>\n")
+	return w.page.Bytes()
+}
+
+// answers are the four that the page begins with.
+func (w *writer) answers(v view) {
+	now := v.Now.UTC()
+	w.print(`<header>
+<h1>%s</h1>
+<p>as <b>%s</b> sees it at <time datetime="%s">%s UTC</time></p>
+</header>
+`, cmp.Or(v.Cluster, "solevip"), v.Node, now.Format(time.RFC3339), now.Format(time.TimeOnly))
+	w.answer("held", v.Held, func() { list(w, "", v.Bundles, w.bundle, "\n") })
+	w.answer("quorum", v.Quorum, func() {})
+	w.answer("fencing", v.Fencing, func() { list(w, "<ul>\n", v.Targets, w.target, "</ul>\n") })
+	w.answer("human", v.Human, func() { list(w, "<ol>\n", v.Tasks, w.task, "</ol>\n") })
+}
+
+// details are the sections below the answers. One that has nothing to show is left out.
+func (w *writer) details(v view) {
+	if len(v.Changes) > 0 {
+		w.section("changes", "Recent changes", func() { list(w, "<ul>\n", v.Changes, w.change, "</ul>\n") })
+	}
+	if v.Protected() {
+		w.section("nodes", "Nodes", func() {
+			list(w, "<table>\n<tr><th>node<th>last beat<th>state\n", v.Nodes, w.node, "</table>\n")
+			for _, why := range v.Unfit {
+				w.print("<p>%s</p>\n", why)
+			}
+		})
+	}
+	if len(v.Served) > 0 {
+		w.section("served", "Clusters served", func() {
+			list(w, "<table>\n<tr><th>cluster<th>node<th>last beat<th>holds\n", v.Served, w.served, "</table>\n")
+		})
+	}
+	if len(v.Databases) > 0 {
+		w.section("databases", "Databases", func() { list(w, "<ul>\n", v.Databases, w.database, "</ul>\n") })
+	}
+	if all := v.Balanced(); len(all) > 0 {
+		w.section("balancing", "Virtual servers on "+v.Node, func() { list(w, "", all, w.virtualServer, "") })
+	}
+	if len(v.Checks) > 0 {
+		w.section("checks", "Health checks on "+v.Node, func() { list(w, "<ul>\n", v.Checks, w.check, "</ul>\n") })
+	}
+	w.print(`<footer>Read-only. <a href="v1/status">The same as JSON</a> · solevip %s</footer>`+"\n", v.Version)
+}
+
+// silence is shown in place of the status when the node doesn't answer, now or later.
+func (w *writer) silence(v view) {
+	w.print(`<aside id="silence" role="alert"`)
+	why := "It has not answered since " + v.Now.UTC().Format(time.TimeOnly) + " UTC. Its last status may be out of date, so it is hidden."
+	if v.Silent != "" {
+		w.print(` class="now"`)
+		why = "Its daemon does not respond (" + v.Silent + ")."
+	}
+	w.print(`>
+<h1 class="unknown"><i class="unknown">?</i> No answer from %s</h1>
+<p>%s</p>
+<p>The daemon, the machine or your connection is down. Run on another node:</p>
+<pre tabindex="0">solevip status</pre>
+<p>and on %s:</p>
+<pre tabindex="0">systemctl status solevip</pre>
+</aside>
+`, v.Node, why, v.Node)
+}
+
+func (w *writer) section(id, title string, body func()) {
+	w.print("<section id=\"%s\">\n<h2>%s</h2>\n", id, title)
+	body()
+	w.print("</section>\n")
+}
+
+func (w *writer) answer(id string, a answer, body func()) {
+	w.print("<section id=\"%s\">\n<h2 class=\"%s\">", id, a.Class)
+	w.sign(a.mark)
+	w.print(" <span>%s</span></h2>\n", a.Text)
+	w.optional("<p>%s</p>\n", a.More)
+	body()
+	w.print("</section>\n")
+}
+
+func (w *writer) sign(m mark) { w.print(`<i class="%s">%s</i>`, m.Class, m.Sign) }
+
+// item begins the entry of a list.
+func (w *writer) item(m mark, name string) {
+	w.print("<li>")
+	w.sign(m)
+	w.print(" <b>%s</b>", name)
+}
+
+func (w *writer) bundle(b bundle) {
+	if b.Folded {
+		w.print("\n<details><summary>")
+		w.sign(b.mark)
+		w.print(" <b>%s groups</b> <span>%s</span>", len(b.Groups), b.Who)
+		w.optional(`<span class="why">%s</span>`, b.Why)
+		w.print("</summary>")
+		defer w.print("</details>")
+	}
+	list(w, "\n<ul class=\"groups\">\n", b.Groups, w.group, "</ul>")
+}
+
+func (w *writer) group(g group) {
+	w.item(g.mark, g.Name)
+	w.print(" <span>%s</span>", g.Who)
+	if !g.Since.IsZero() {
+		w.print(` <time datetime="%s">for %s, since&nbsp;%s</time>`, g.Since.ISO(), g.Since.Ago, g.Since.Clock())
+	}
+	w.optional(" <small>%s</small>", g.At())
+	w.optional(`<span class="why">%s</span>`, g.Why)
+	w.print("</li>\n")
+}
+
+func (w *writer) target(t target) {
+	w.item(t.mark, t.Name)
+	if t.Failed {
+		w.print("\n<small>the last fence did not prove it off")
+		w.optional(": %s", t.Cause)
+		w.print("</small>")
+	}
+	for _, p := range t.FencePaths {
+		says := cmp.Or(brief(p.Error), "no answer")
+		if p.OK {
+			says = "power " + p.Power
+		}
+		w.print("\n<small>%s: %s, %s</small>", p.Device, says, beat(p.CheckAgeMS))
+	}
+	w.optional("\n<small>checked by %s</small>", t.Works)
+	w.optional("\n<small>the check fails on %s</small>", t.Broken)
+	w.print("</li>\n")
+}
+
+func (w *writer) task(t task) {
+	w.print("<li>%s", t.Text)
+	w.optional(`<pre tabindex="0">%s</pre>`, t.Command)
+	w.print("</li>\n")
+}
+
+func (w *writer) change(c change) {
+	w.print(`<li><time datetime="%s">%s, %s ago</time> `, c.At.ISO(), c.At.Clock(), c.At.Ago)
+	switch {
+	case len(c.Groups) > 0:
+		w.print("%s %s</li>\n", c.Who(), c.Text)
+	case c.Times > 1:
+		w.print("%s, %s times</li>\n", c.Text, c.Times)
+	default:
+		w.print("%s</li>\n", c.Text)
+	}
+}
+
+func (w *writer) node(n api.Machine) {
+	w.print("<tr><td><b>%s</b>", n.Name)
+	if n.Role == "arbiter" {
+		w.print(" <small>arbiter</small>")
+	}
+	w.print("<td>%s<td>%s\n", beat(n.BeatAgeMS), n.State())
+}
+
+func (w *writer) served(s api.Served) {
+	for _, n := range s.Nodes {
+		w.print("<tr><td>%s<td><b>%s</b><td>%s<td>%s\n", s.Cluster, n.Name, beat(n.BeatAgeMS), strings.Join(n.Holds, ", "))
+	}
+}
+
+func (w *writer) database(d database) {
+	w.item(d.mark, d.Name)
+	w.print(" %s</li>\n", d.Data())
+}
+
+func (w *writer) check(c check) {
+	w.item(c.mark, c.Name)
+	w.print(" %s <small>for %s", c.State, c.Of())
+	w.optional(": %s", c.Reason)
+	w.print("</small></li>\n")
+}
+
+func (w *writer) virtualServer(s virtualServer) {
+	w.print("<p>")
+	w.sign(s.mark)
+	w.print(" <b>%s</b> %s</p>\n", s.Name, s.Summary())
+	list(w, "<table>\n<tr><th>real server<th>state<th>weight<th>connections\n", s.Servers, w.realServer, "</table>\n")
+}
+
+func (w *writer) realServer(r realServer) {
+	w.print("<tr><td>")
+	w.sign(r.mark)
+	w.print(" %s<td>%s <small>%s</small><td>%s", r.Label(), r.State, r.Answers(), r.Weight)
+	w.print("<td>%s <small>%s inactive</small>\n", r.ActiveConnections, r.InactiveConnections)
+}
