@@ -124,6 +124,9 @@ func work(ctx context.Context, f runFlags, s *source, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if !conf.ArbitersOnly() { // those serve thousands of clusters
+		limitProcessors()
+	}
 	out := newLogWriter(stderr)
 	defer out.Close() // last; there is nowhere left to complain
 	log := newLog(out, conf.Log).With("node", node)
