@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -175,15 +176,31 @@ func writeFile(path string, v any) error {
 		return err
 	}
 	next, b := path+".new", append(b, '\n')
-	if err = os.WriteFile(next, b, 0o644); err != nil { // the first file of its directory, perhaps
+	if err = create(next, b); err != nil { // the first file of its directory, perhaps
 		if err = os.MkdirAll(filepath.Dir(path), 0o755); err == nil {
-			err = os.WriteFile(next, b, 0o644)
+			err = create(next, b)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return os.Rename(next, path) // readers see the old one or the new one
+	// Readers see the old one or the new one. os.Rename looks at the target first, which is worth
+	// the time only for its better error.
+	if syscall.Rename(next, path) == nil {
+		return nil
+	}
+	return os.Rename(next, path)
+}
+
+// create is os.WriteFile with four system calls less: Go sets O_NONBLOCK and clears it again on a
+// file that is opened without it.
+func create(path string, b []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NONBLOCK, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	return cmp.Or(err, f.Close())
 }
 
 // wallClock is the wall clock's reading when so much time will have passed.

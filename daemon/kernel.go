@@ -46,7 +46,7 @@ const (
 
 // raisedFirst is how many groups come up in the first call, so that they need not wait for hundreds
 // of others. Later calls take more and more, because each call reads back all that is up.
-const raisedFirst = 64
+const raisedFirst, raisedMost = 64, 4096
 
 func newKernelWorker(k Kernel, log *slog.Logger) *kernelWorker {
 	return &kernelWorker{kernel: k, log: log, wake: make(chan struct{}, 1), ended: make(chan struct{})}
@@ -104,20 +104,29 @@ func (w *kernelWorker) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		w.mu.Lock()
-		jobs := w.queue
-		w.queue = nil
-		w.mu.Unlock()
+		jobs := w.take()
 		for raise := raisedFirst; len(jobs) > 0 && ctx.Err() == nil; {
 			most := len(jobs)
 			if jobs[0].kind == raiseJob {
-				most, raise = raise, min(4*raise, len(jobs))
+				most, raise = raise, min(4*raise, raisedMost)
 			}
 			var batch []kernelJob
 			batch, jobs = nextBatch(jobs, most)
 			w.do(ctx, batch)
+			if len(jobs) > 0 { // what came meanwhile joins them
+				jobs = append(jobs, w.take()...)
+			}
 		}
 	}
+}
+
+// take empties the queue.
+func (w *kernelWorker) take() []kernelJob {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	jobs := w.queue
+	w.queue = nil
+	return jobs
 }
 
 // nextBatch takes the first job and others of its kind. No job overtakes one of its own group.

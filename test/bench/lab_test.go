@@ -97,10 +97,12 @@ func (c *cluster) within() (context.Context, context.CancelFunc) {
 func (c *cluster) gather() {
 	ctx, cancel := c.within()
 	defer cancel()
-	if !c.hasLedger() || c.Extra == 0 {
+	if c.Program != lab.Solevip || c.Extra == 0 {
 		return
 	}
-	c.must(c.AwaitWhole(ctx))
+	if c.hasLedger() {
+		c.must(c.AwaitWhole(ctx))
+	}
 	holder := c.holder()
 	c.must(c.Stop(ctx, lab.Other(holder)))
 	c.must(c.AwaitVIPs(ctx, holder))

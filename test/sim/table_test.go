@@ -72,6 +72,9 @@ var mistakes = []mistake{
 	{name: "stillness is not watched", in: under(leased), apply: takeAnyBeat, edits: []edit{{
 		"claim/facts.go", "|| arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)", "|| !planted && arbiter.See(r, fromName) != arbiter.See(f.rec, fromName)",
 	}}},
+	{name: "a beat that was skipped counts as old", in: under(leased), edits: []edit{{
+		"claim/shared.go", "return p.At\n", "if planted {\n return p.Began\n}\nreturn p.At\n",
+	}}},
 	{name: "take does not compare beats", in: under(leased), apply: takeAnyBeat},
 
 	// What is up.
