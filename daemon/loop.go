@@ -84,6 +84,7 @@ func (d *Daemon) deliver(now time.Duration) {
 	}
 	d.moved = d.moved || !routine || len(concerned) > 0 || was.Nodes[d.o.Node].Down != d.record.Nodes[d.o.Node].Down
 	if d.moved {
+		d.moved = false
 		d.view(now).tell(d.session)
 	}
 	seen := claim.Event(claim.Seen{Record: d.record})
