@@ -23,8 +23,9 @@ type links struct {
 	port   uint32
 	answers
 
-	networks []network      // on all links, when addresses were listed last
-	placed   map[int]string // what links were called when a link-local address was put on them
+	networks []network                  // on all links, when addresses were listed last
+	routes   map[[2]int][]netlink.Route // by link and family, as listed for the last survey
+	placed   map[int]string             // what links were called when a link-local address was put on them
 }
 
 // network is one that a link is in, by an address of its own or of ours.

@@ -308,11 +308,7 @@ func (k *Kernel) place(groups []*group) error {
 			failed[g] = append(failed[g], fmt.Errorf("address %v: %w", puts[i].bound, err))
 		}
 	}
-	for _, g := range groups {
-		if len(failed[g]) == 0 && g.leads() {
-			failed[g] = append(failed[g], k.direct(g))
-		}
-	}
+	k.direct(groups, failed)
 	now = k.clock()
 	var ended []*group
 	for _, g := range groups {

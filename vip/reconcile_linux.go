@@ -162,10 +162,9 @@ func (k *Kernel) restore(seen sight) ([]Change, error) {
 	now := seen.at
 	var changes []Change
 	var closed, missing []*group
-	for _, g := range k.sorted() {
-		if !g.permit.Valid(now) || g.permit.Until()-now < 2*shortest {
-			continue
-		}
+	up := slices.DeleteFunc(k.sorted(), func(g *group) bool { return !g.permit.Valid(now) || g.permit.Until()-now < 2*shortest })
+	have, unlisted := k.waysOf(up)
+	for _, g := range up {
 		open, all := g.span(seen.open)
 		if !all || open.last > g.permit.Until()-now+jitter { // a reload may bring an element back with another end
 			g.open = 0
@@ -177,11 +176,10 @@ func (k *Kernel) restore(seen sight) ([]Change, error) {
 		if !g.standing(seen.links) {
 			lost = append(lost, Change{What: Restored, Group: g.name, Interface: g.links[0].Name})
 		}
-		ways, err := k.lostWays(g)
-		if err != nil {
-			return changes, err
+		if unlisted != nil && g.leads() {
+			return changes, unlisted
 		}
-		if lost = append(lost, ways...); len(lost) > 0 {
+		if lost = append(lost, g.lostWays(have)...); len(lost) > 0 {
 			g.lives = 0
 			missing = append(missing, g)
 			changes = append(changes, lost...)

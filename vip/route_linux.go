@@ -20,24 +20,27 @@ const (
 	defaultMetric = 1024 // that an IPv6 route gets which asks for none (IP6_RT_PRIO_USER)
 )
 
-// direct puts the routes and rules of a group in place whose addresses are up, unless it has done so.
-func (k *Kernel) direct(g *group) error {
-	if g.directed || !g.leads() {
-		return nil
+// direct puts the routes and rules of groups in place whose addresses are up, unless it has done so.
+// It lists those in the kernel once for all groups.
+func (k *Kernel) direct(groups []*group, failed map[*group][]error) {
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return g.directed || !g.leads() || len(failed[g]) > 0 })
+	have, unlisted := k.waysOf(groups)
+	for _, g := range groups {
+		if g.directed = unlisted == nil && k.directGroup(g, have) == nil; g.directed {
+			continue
+		}
+		fresh, err := k.waysOf([]*group{g}) // another group may just have added the same
+		if err == nil {
+			err = k.directGroup(g, fresh)
+		}
+		g.directed, failed[g] = err == nil, append(failed[g], err)
 	}
-	err := k.directGroup(g)
-	g.directed = err == nil
-	return err
 }
 
 // leads reports whether the group has routes or rules.
 func (g *group) leads() bool { return len(g.routes)+len(g.rules) > 0 }
 
-func (k *Kernel) directGroup(g *group) error {
-	have, err := k.waysOf([]*group{g})
-	if err != nil {
-		return err
-	}
+func (k *Kernel) directGroup(g *group, have ways) error {
 	for _, r := range g.routes {
 		if have.route(r) >= 0 || g.lacks(r.Source) {
 			continue
@@ -150,7 +153,8 @@ func (k *Kernel) sweepWays() error {
 
 // strayWays takes the ways of groups away that have no permit.
 func (k *Kernel) strayWays(groups []*group) ([]Change, error) {
-	changes, err := k.waysThat(groups, Removed, ways.remains, func(i int) bool { return i >= 0 })
+	have, err := k.waysOf(groups)
+	changes := have.that(groups, Removed, ways.remains, func(i int) bool { return i >= 0 })
 	if err != nil || len(changes) == 0 {
 		return nil, err
 	}
@@ -158,33 +162,29 @@ func (k *Kernel) strayWays(groups []*group) ([]Change, error) {
 }
 
 // lostWays lists what is missing of a group's ways, which are then put in place anew.
-func (k *Kernel) lostWays(g *group) ([]Change, error) {
-	changes, err := k.waysThat([]*group{g}, Restored, ways.route, func(i int) bool { return i < 0 })
+func (g *group) lostWays(have ways) []Change {
+	changes := have.that([]*group{g}, Restored, ways.route, func(i int) bool { return i < 0 })
 	if len(changes) > 0 {
 		g.directed = false
 	}
-	return changes, err
+	return changes
 }
 
-// waysThat lists the groups' ways whose place among those in the kernel is one that the caller is interested in.
-func (k *Kernel) waysThat(groups []*group, what string, find func(ways, Route) int, is func(place int) bool) (changes []Change, err error) {
-	have, err := k.waysOf(groups)
-	if err != nil {
-		return nil, err
-	}
+// that lists the groups' ways whose place among those in the kernel is one that the caller is interested in.
+func (w ways) that(groups []*group, what string, find func(ways, Route) int, is func(place int) bool) (changes []Change) {
 	for _, g := range groups {
 		for _, r := range g.routes {
-			if is(find(have, r)) && !g.lacks(r.Source) {
+			if is(find(w, r)) && !g.lacks(r.Source) {
 				changes = append(changes, Change{What: what, Group: g.name, Way: r.String()})
 			}
 		}
 		for _, r := range g.rules {
-			if is(have.rule(r)) {
+			if is(w.rule(r)) {
 				changes = append(changes, Change{What: what, Group: g.name, Way: r.String()})
 			}
 		}
 	}
-	return changes, nil
+	return changes
 }
 
 // ways are the routes and rules in the kernel that carry our mark.
@@ -192,6 +192,45 @@ type ways struct {
 	routes []netlink.Route
 	rules  []netlink.Rule
 	links  map[string]link
+
+	routesTo  map[wayKey][]int // places in routes, by destination
+	rulesFrom map[wayKey][]int // places in rules, by source
+}
+
+type wayKey struct {
+	prefix netip.Prefix // invalid: all addresses
+	table  int
+}
+
+func keyOf(p netip.Prefix, table int) wayKey {
+	if p.Bits() <= 0 {
+		return wayKey{table: table}
+	}
+	return wayKey{p, table}
+}
+
+// indexed returns the ways with their indexes.
+func (w ways) indexed() ways {
+	w.routesTo, w.rulesFrom = map[wayKey][]int{}, map[wayKey][]int{}
+	for i, n := range w.routes {
+		key := keyOf(prefixOf(n.Dst, n.Family == netlink.FAMILY_V6), n.Table)
+		w.routesTo[key] = append(w.routesTo[key], i)
+	}
+	for i, n := range w.rules {
+		key := keyOf(prefixOf(n.Src, n.Family == netlink.FAMILY_V6), n.Table)
+		w.rulesFrom[key] = append(w.rulesFrom[key], i)
+	}
+	return w
+}
+
+// firstAmong is slices.IndexFunc for some places only.
+func firstAmong[T any](all []T, places []int, fits func(T) bool) int {
+	for _, i := range places {
+		if fits(all[i]) {
+			return i
+		}
+	}
+	return -1
 }
 
 // waysOf lists what could belong to groups; nothing is asked when they have no routes and rules.
@@ -245,7 +284,7 @@ func (k *Kernel) marked(families map[int]bool, rules bool) (w ways, err error) {
 			}
 		}
 	}
-	return w, nil
+	return w.indexed(), nil
 }
 
 // retry lists again what was altered while it was listed. Of a family that the kernel doesn't have there is nothing.
@@ -263,17 +302,17 @@ func retry[T any](list func() ([]T, error)) (all []T, err error) {
 
 // route finds a route among those in the kernel, or -1.
 func (w ways) route(r Route) int {
-	return slices.IndexFunc(w.routes, func(n netlink.Route) bool {
-		metric, table, kind := int(r.Metric), int(r.Table), int(r.Kind)
-		if metric == 0 && r.To.Addr().Is6() {
-			metric = defaultMetric
-		}
-		if table == 0 {
-			table = mainTable
-		}
-		if r.Kind == Plain {
-			kind = unix.RTN_UNICAST
-		}
+	metric, table, kind := int(r.Metric), int(r.Table), int(r.Kind)
+	if metric == 0 && r.To.Addr().Is6() {
+		metric = defaultMetric
+	}
+	if table == 0 {
+		table = mainTable
+	}
+	if r.Kind == Plain {
+		kind = unix.RTN_UNICAST
+	}
+	return firstAmong(w.routes, w.routesTo[keyOf(r.To, table)], func(n netlink.Route) bool {
 		return prefixOf(n.Dst, r.To.Addr().Is6()) == r.To && n.Table == table && n.Priority == metric && n.Type == kind &&
 			addrOf(n.Gw) == r.Via && addrOf(n.Src) == r.Source && (r.Interface == "" || n.LinkIndex == w.links[r.Interface].index) && w.sameHops(r.Hops, n.MultiPath)
 	})
@@ -300,7 +339,7 @@ func (w ways) remains(r Route) int {
 
 // rule finds a rule among those in the kernel, or -1.
 func (w ways) rule(r Rule) int {
-	return slices.IndexFunc(w.rules, func(n netlink.Rule) bool {
+	return firstAmong(w.rules, w.rulesFrom[keyOf(r.From, int(r.Table))], func(n netlink.Rule) bool {
 		same := func(have *net.IPNet, want netip.Prefix) bool {
 			if !want.IsValid() {
 				return have == nil

@@ -28,6 +28,7 @@ func (k *Kernel) Survey() (Survey, error) {
 		return s, nil
 	}
 	links, _ := k.links.find(k.interfaces(up))
+	k.links.routes = nil
 	var errs []error
 	s.Moved = k.verify(up, links)
 	for _, g := range up {
@@ -113,9 +114,7 @@ func (l *links) noRoute(a Address, verb, name string, ways ...int) (string, erro
 		}
 	}
 	for _, index := range ways { // one that came without an address, as routers advertise them
-		routes, err := retry(func() ([]netlink.Route, error) {
-			return l.handle.RouteListFiltered(familyOf(a.IP().Is6()), &netlink.Route{LinkIndex: index}, netlink.RT_FILTER_OIF)
-		})
+		routes, err := l.routesBy(index, a.IP().Is6())
 		if err != nil {
 			return "", fmt.Errorf("list of routes: %w", err)
 		}
@@ -131,4 +130,22 @@ func (l *links) noRoute(a Address, verb, name string, ways ...int) (string, erro
 	}
 	return fmt.Sprintf("%v %s on %s, which has %s: no route leads to clients in %v; give %s an address there, or correct the address in the file",
 		a.IP(), verb, name, have, a.Prefix.Masked(), name), nil
+}
+
+// routesBy lists the routes of a link. All addresses of a survey share one listing.
+func (l *links) routesBy(index int, six bool) ([]netlink.Route, error) {
+	key := [2]int{index, familyOf(six)}
+	if routes, listed := l.routes[key]; listed {
+		return routes, nil
+	}
+	routes, err := retry(func() ([]netlink.Route, error) {
+		return l.handle.RouteListFiltered(familyOf(six), &netlink.Route{LinkIndex: index}, netlink.RT_FILTER_OIF)
+	})
+	if l.routes == nil {
+		l.routes = map[[2]int][]netlink.Route{}
+	}
+	if err == nil {
+		l.routes[key] = routes
+	}
+	return routes, err
 }
