@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	_ "embed"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,14 +9,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"text/template"
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
 )
-
-//go:embed init.yaml.tmpl
-var initTemplate string
 
 // authorityDir is beside the nodes' directories. Package cert refuses a node of this name.
 const authorityDir = "ca"
@@ -37,16 +32,67 @@ func yamlText(text string) string {
 
 // render is the configuration for nodes that have their files in a directory.
 func (s *setup) render(dir string) []byte {
-	t := template.Must(template.New("init").Funcs(template.FuncMap{
-		"text":     yamlText,
-		"file":     func(name string) string { return yamlText(filepath.Join(dir, name)) },
-		"priority": func(rank int) int { return 200 - 200*rank/len(s.Members) },
-	}).Parse(initTemplate))
 	var b bytes.Buffer
-	if err := t.Execute(&b, s); err != nil {
-		panic(err) // the template is constant
+	file := func(name string) string { return yamlText(filepath.Join(dir, name)) }
+	fmt.Fprintf(&b, `# The same file goes to every node. After a change: systemctl reload solevip, node by node.
+# All keys are in /usr/share/doc/solevip/docs/configuration.md.
+cluster:
+  name: %s
+  tls:
+    ca: %s
+    cert: %s
+    key: %s
+  nodes:  # by host name
+`, yamlText(s.Cluster), file("ca.crt"), file("{node}.crt"), file("{node}.key"))
+	for _, n := range s.Members {
+		fmt.Fprintf(&b, "    %s: {address: %s}\n", yamlText(n.Name), yamlText(n.Address))
 	}
+	for _, n := range s.Arbiters {
+		fmt.Fprintf(&b, "    %s: {address: %s, role: arbiter}\n", yamlText(n.Name), yamlText(n.Address))
+	}
+	b.WriteString(`
+ledger:
+  ttl: 3s  # a holder that is silent for this long is replaced
+
+metrics:
+  listen: 127.0.0.1:9420  # status page and Prometheus metrics
+`)
+	if len(s.BMCs) > 0 {
+		b.WriteString("\nfencing:  # how to cut each member's power\n")
+	}
+	for _, n := range s.BMCs {
+		fmt.Fprintf(&b, `  %s:
+    levels:
+      - - ipmi: {address: %s, username: %s, password_file: %s}
+`, yamlText(n.Name), yamlText(n.Address), yamlText(s.BMCUser), file(n.Name+".pass"))
+	}
+	s.renderGroup(&b)
 	return b.Bytes()
+}
+
+func (s *setup) renderGroup(b *bytes.Buffer) {
+	fmt.Fprintf(b, `
+groups:
+  %s:
+    protection: %s
+    priority:
+`, yamlText(s.Group), s.Protection)
+	for rank, n := range s.Members {
+		fmt.Fprintf(b, "      %s: %d\n", yamlText(n.Name), 200-200*rank/len(s.Members))
+	}
+	addresses := yamlText(s.VIP.String())
+	if s.VIP.Addr().Is6() {
+		addresses = fmt.Sprintf(`"fe80::5e:%d/64", %s`, s.VRID, addresses)
+	}
+	fmt.Fprintf(b, `    instances:
+      - interface: %s
+        vrid: %d
+        addresses: [%s]
+    # To move the service with the address, add a database (databases.md) or hooks (hooks.md):
+    # hooks:
+    #   promote: /etc/solevip/promote.sh
+    #   demote: /etc/solevip/demote.sh
+`, yamlText(s.Interface), s.VRID, addresses)
 }
 
 // write makes a new directory with the files of all nodes, and checks them. After an error nothing
