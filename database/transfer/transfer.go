@@ -112,7 +112,9 @@ func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, e
 	if s.o.TLS == nil {
 		return nil, errors.New("a copy has everybody's data, so it only goes over TLS: write cluster.tls")
 	}
-	t := &http.Transport{TLSClientConfig: s.o.TLS.Client.Clone(), DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, DisableKeepAlives: true}
+	// A source that loses its power ends the copy within 20 s; with Go's defaults it takes minutes.
+	dialer := net.Dialer{Timeout: 10 * time.Second, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}
+	t := &http.Transport{TLSClientConfig: s.o.TLS.Client.Clone(), DialContext: dialer.DialContext, DisableKeepAlives: true}
 	t.TLSClientConfig.ServerName = node
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at.String()+"/v1/copy/"+url.PathEscape(group), nil)
 	if err != nil {
