@@ -48,21 +48,27 @@ func (p *port) judgeGuest(g wire.Greeting, who caller, proved error) error {
 }
 
 // handleGuest answers what guests may ask.
-func (a *asker) handleGuest(ctx context.Context, req wire.Request) (any, error) {
+func (a *asker) handleGuest(ctx context.Context, req wire.Request) (wire.Agreed, error) {
 	n := a.node
 	ask := askFor{Space: a.space, Guest: a.peer}
+	if _, other := n.leaderElsewhere(); other {
+		select {
+		case a.relayed <- struct{}{}:
+		default:
+		}
+	}
 	switch req.Ask {
 	case wire.AskPropose:
 		var p wire.Proposal
 		if err := json.Unmarshal(req.Body, &p); err != nil {
-			return nil, denied("%v", err)
+			return wire.Agreed{}, denied("%v", err)
 		}
 		ask.Command = p.Command
 		return n.proposeFor(ctx, ask)
 	case wire.AskRead:
 		return n.readFor(ctx, ask)
 	}
-	return nil, denied("%s doesn't answer request %q of other clusters' nodes", n.opt.Self, req.Ask)
+	return wire.Agreed{}, denied("%s doesn't answer request %q of other clusters' nodes", n.opt.Self, req.Ask)
 }
 
 // handleFor answers what a fellow node asks on a guest's behalf. Only a leader does, so that no
@@ -75,50 +81,56 @@ func (n *Node) handleFor(ctx context.Context, req wire.Request) (any, error) {
 	if r := n.currentRaft(); r == nil || r.State() != raft.Leader {
 		return nil, nothing("%s doesn't lead", n.opt.Self)
 	}
+	do := n.proposeFor
 	if req.Ask == askReadFor {
-		return n.readFor(ctx, ask)
+		do = n.readFor
 	}
-	return n.proposeFor(ctx, ask)
+	got, err := do(ctx, ask)
+	return n.encoded.answer(ask.Space, got, err)
 }
 
 // proposeFor has a guest's command agreed in its space. The command must act in the guest's name.
-func (n *Node) proposeFor(ctx context.Context, ask askFor) (any, error) {
+func (n *Node) proposeFor(ctx context.Context, ask askFor) (wire.Agreed, error) {
 	cmd, err := arbiter.Decode(ask.Command)
 	if err != nil {
-		return nil, denied("%v", err)
+		return wire.Agreed{}, denied("%v", err)
 	}
 	if cmd.Actor() != ask.Guest {
 		n.log.Warn("ledger proposal denied", "cluster", ask.Space, "peer", ask.Guest, "command", cmd.String())
-		return nil, denied("%v: proposed by %s: %v", cmd, ask.Guest, arbiter.ErrNotYou)
+		return wire.Agreed{}, denied("%v: proposed by %s: %v", cmd, ask.Guest, arbiter.ErrNotYou)
 	}
 	if to, other := n.leaderElsewhere(); other {
 		return n.passOn(ctx, to, askProposeFor, ask)
 	}
-	if err := n.mayTake(cmd); err != nil {
-		return nil, err
+	if err := errors.Join(n.admits(ask.Space), n.mayTake(cmd)); err != nil {
+		return wire.Agreed{}, err
 	}
 	if err := n.fsm.current().Readable(cmd); err != nil { // a node here that can't read it would stop
-		return nil, denied("%v", err)
+		return wire.Agreed{}, denied("%v", err)
 	}
 	it := item{Space: ask.Space, Command: ask.Command}
 	if _, beat := cmd.(arbiter.Beat); !beat {
 		out, err := n.agree(ctx, []item{it})
 		if err != nil {
-			return nil, err
+			return wire.Agreed{}, err
 		}
-		return n.encoded.answer(ask.Space, out[0].Agreed, out[0].err)
+		return out[0].Agreed, out[0].err
 	}
+	begun := time.Now()
 	out, err := n.beats.add(ctx, it)
-	return n.encoded.answer(ask.Space, out.Agreed, errors.Join(err, out.err))
+	n.crowd.noteBeat(time.Now(), time.Since(begun))
+	return out.Agreed, errors.Join(err, out.err)
 }
 
 // readFor reads a guest's space.
-func (n *Node) readFor(ctx context.Context, ask askFor) (any, error) {
+func (n *Node) readFor(ctx context.Context, ask askFor) (wire.Agreed, error) {
 	if to, other := n.leaderElsewhere(); other {
 		return n.passOn(ctx, to, askReadFor, ask)
 	}
-	a, err := n.read(ctx, ask.Space)
-	return n.encoded.answer(ask.Space, a, err)
+	if err := n.admits(ask.Space); err != nil {
+		return wire.Agreed{}, err
+	}
+	return n.read(ctx, ask.Space)
 }
 
 // leaderElsewhere is the other node that leads, if this one knows of one.
@@ -132,70 +144,14 @@ func (n *Node) leaderElsewhere() (string, bool) {
 
 // passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
 // wasn't asked for leaves it nothing; the leader's word is passed on as it is.
-func (n *Node) passOn(ctx context.Context, leader, what string, ask askFor) (any, error) {
-	var answer json.RawMessage
+func (n *Node) passOn(ctx context.Context, leader, what string, ask askFor) (wire.Agreed, error) {
+	var answer wire.Agreed
 	err := n.links[leader].Call(ctx, what, ask, &answer)
 	if err == nil {
 		return answer, nil
 	}
 	if errors.Is(err, wire.ErrUnsent) {
-		return nil, nothing("%v", err)
+		return wire.Agreed{}, nothing("%v", err)
 	}
-	return nil, err
-}
-
-// shine tells a guest who leads and, from here, its newest record: at once when this node leads, and
-// otherwise now and then, for a guest that the leader doesn't reach.
-func (a *asker) shine(ctx context.Context, id uint64) error {
-	n := a.node
-	records, end := n.fsm.feed(a.space).Watch()
-	defer end()
-	tick := time.NewTicker(n.timing.Pace / 3)
-	defer tick.Stop()
-	var newest arbiter.Record
-	told := uint64(0)
-	for due := true; ; {
-		b, reign := n.beacon()
-		news := func(*wire.Reply) {}
-		fresh := (due || b.Leads) && newest.Index > told
-		if fresh {
-			var err error
-			if news, err = a.with(newest); err != nil {
-				return err
-			}
-			told = newest.Index
-		}
-		if due || fresh {
-			if err := a.sendWith(wire.Reply{ID: id, More: true}, b, news); err != nil {
-				return err
-			}
-		}
-		due = false
-		select {
-		case r, on := <-records:
-			if !on {
-				return nothing("%s is closing", n.opt.Self)
-			}
-			newest = r
-		case <-tick.C:
-			due = true
-		case <-reign.Done():
-			due = true
-		case <-ctx.Done():
-			return nothing("%s ends the stream", n.opt.Self)
-		}
-	}
-}
-
-// beacon is what guests are told of this node, and a context that ends when the leader changes.
-func (n *Node) beacon() (wire.Beacon, context.Context) {
-	leader, reign := n.leader.get()
-	ledger, server := n.identity()
-	b := wire.Beacon{Ledger: ledger, Leader: leader}
-	if r := n.currentRaft(); r != nil && server != "" {
-		term := r.CurrentTerm()
-		b.Leads = r.State() == raft.Leader && r.CurrentTerm() == term
-		b.Term = term
-	}
-	return b, reign
+	return wire.Agreed{}, err
 }

@@ -39,7 +39,8 @@ type Node struct {
 	feed    *feed.Feed
 	fsm     *machine
 	beats   batcher // of guests
-	queue   queue   // of this cluster
+	crowd   crowd
+	queue   queue // of this cluster
 	port    *port
 	links   map[string]*wire.Link
 	encoded *encoder
@@ -110,7 +111,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	}
 	n.fsm = newMachine(opt.Self, opt.knows, n.feed, n.fail)
 	n.fsm.noted = n.marks.learn
-	n.beats = batcher{propose: n.agree, start: n.wg.Go}
+	n.beats = batcher{propose: n.agree, start: n.wg.Go, longer: n.crowd.window}
 	n.queue = queue{propose: n.agree, start: n.wg.Go}
 	n.port = &port{
 		opt: &n.opt, ln: ln, log: n.log, said: newSeldom(time.Minute),

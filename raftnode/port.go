@@ -163,6 +163,9 @@ func (p *port) welcome(ctx context.Context, raw net.Conn) (kind byte, who caller
 	if refused != nil {
 		return 0, who, nil, fmt.Errorf("from node %q: %w", g.From, refused)
 	}
+	if tcp, is := raw.(*net.TCPConn); is && first[0] == wire.KindGuest {
+		_ = tcp.SetKeepAlive(false) // an unacknowledged beacon shows a dead guest, and probes to thousands cost more
+	}
 	return first[0], who, t, raw.SetDeadline(time.Time{})
 }
 

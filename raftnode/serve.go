@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,9 +29,13 @@ type asker struct {
 	space string // own, or the cluster whose guest it is
 	conn  net.Conn
 
-	turn  wire.Turn // to send a frame
-	told  uint64    // index of the record that the last reply with one brought; whoever has the turn may touch it
+	turn  wire.Turn      // to send a frame
+	told  arbiter.Record // what the last reply with one brought; whoever has the turn may touch it
 	watch context.CancelFunc
+
+	lean    atomic.Bool   // see [wire.Request]
+	asking  atomic.Int32  // a guest's requests that are under way
+	relayed chan struct{} // one of them was passed on to the leader
 }
 
 // serve answers a peer's requests until its connection ends.
@@ -39,13 +44,14 @@ func (n *Node) serve(ctx context.Context, who caller, c net.Conn) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	a := &asker{node: n, peer: who.node, space: who.space, conn: c, turn: wire.NewTurn(), watch: func() {}}
+	a := &asker{node: n, peer: who.node, space: who.space, conn: c, turn: wire.NewTurn(), watch: func() {}, relayed: make(chan struct{}, 1)}
 	slots := make(chan struct{}, maxPending)
 	for {
 		var req wire.Request
 		if err := wire.Read(c, &req, wire.MaxRequest); err != nil {
 			return
 		}
+		a.lean.Store(req.Lean)
 		select {
 		case slots <- struct{}{}:
 		default:
@@ -84,8 +90,10 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 	var body any
 	var err error
 	if a.space != own {
-		body, err = a.handleGuest(ctx, req)
-		a.answer(req.ID, body, err)
+		a.asking.Add(1)
+		defer a.asking.Add(-1)
+		got, err := a.handleGuest(ctx, req)
+		a.agreed(req.ID, got, err)
 		return
 	}
 	switch req.Ask {
@@ -142,16 +150,13 @@ func (a *asker) push(ctx context.Context, id uint64) error {
 	tick := time.NewTicker(n.timing.Pace / 3)
 	defer tick.Stop()
 	for {
-		news := func(*wire.Reply) {}
+		news := asItIs
 		select {
 		case r, on := <-records:
 			if !on {
 				return nothing("%s is closing", n.opt.Self)
 			}
-			var err error
-			if news, err = a.with(r); err != nil {
-				return err
-			}
+			news = a.with(r)
 		case <-tick.C:
 			if r := n.currentRaft(); r == nil || r.State() != raft.Leader {
 				return nothing("%s doesn't lead", n.opt.Self)
@@ -178,12 +183,8 @@ func (a *asker) answer(id uint64, body any, err error) {
 	}
 }
 
-// agreed answers a proposal or a read of this cluster.
+// agreed answers a proposal or a read.
 func (a *asker) agreed(id uint64, got wire.Agreed, err error) {
-	var record func(*wire.Reply)
-	if err == nil {
-		record, err = a.with(got.Record)
-	}
 	if err != nil {
 		a.answer(id, nil, err)
 		return
@@ -191,27 +192,49 @@ func (a *asker) agreed(id uint64, got wire.Agreed, err error) {
 	body := struct {
 		Refusal *arbiter.Refusal `json:"refusal,omitempty"`
 	}{got.Refusal}
-	if err := a.sendWith(wire.Reply{ID: id}, body, record); err != nil {
+	if err := a.sendWith(wire.Reply{ID: id}, body, a.with(got.Record)); err != nil {
 		a.conn.Close()
 	}
 }
 
-// with completes a reply with a record, which goes over the wire unless the last one did.
-func (a *asker) with(record arbiter.Record) (func(*wire.Reply), error) {
-	raw, err := a.node.encoded.record(a.space, record)
-	return func(r *wire.Reply) {
-		if r.Same = a.told == record.Index && a.told > 0; !r.Same {
-			r.Record, a.told = raw, record.Index
+// completion adds to a reply what depends on the replies before it.
+type completion func(*wire.Reply) error
+
+func asItIs(*wire.Reply) error { return nil }
+
+// with completes a reply with a record, in the shortest form that the peer understands.
+func (a *asker) with(record arbiter.Record) completion {
+	return func(r *wire.Reply) (err error) {
+		r.Same = a.told.Index == record.Index && record.Index > 0
+		if !r.Same && a.told.Index > 0 && a.lean.Load() {
+			r.Change = wire.Between(a.told, record)
 		}
-	}, err
+		if !r.Same && r.Change == nil {
+			r.Record, err = a.node.encoded.record(a.space, record)
+		}
+		if err == nil && !r.Same {
+			a.told = record
+		}
+		return err
+	}
 }
 
-func (a *asker) send(r wire.Reply, body any) error {
-	return a.sendWith(r, body, func(*wire.Reply) {})
+// withNewer is with, unless the peer has a newer record, or there is none yet.
+func (a *asker) withNewer(record arbiter.Record) completion {
+	return func(r *wire.Reply) error {
+		if record.Index == 0 || record.Index < a.told.Index {
+			return nil
+		}
+		return a.with(record)(r)
+	}
 }
 
-// sendWith sends a reply that is completed when its turn has come.
-func (a *asker) sendWith(r wire.Reply, body any, complete func(*wire.Reply)) error {
+func (a *asker) send(r wire.Reply, body any) error { return a.sendWith(r, body, asItIs) }
+
+// sendWith sends a reply that is completed when its turn has come. After an error the connection is
+// closed: the next change would refer to a record that the peer never got.
+func (a *asker) sendWith(r wire.Reply, body any, complete completion) error {
+	r.Strain = a.node.strain()
 	if body != nil {
 		raw, err := json.Marshal(body)
 		if err != nil {
@@ -221,11 +244,14 @@ func (a *asker) sendWith(r wire.Reply, body any, complete func(*wire.Reply)) err
 	}
 	a.turn.Take()
 	defer a.turn.Give()
-	complete(&r)
-	if err := a.conn.SetWriteDeadline(time.Now().Add(wire.GreetLimit)); err != nil {
-		return err
+	err := errors.Join(complete(&r), a.conn.SetWriteDeadline(time.Now().Add(wire.GreetLimit)))
+	if err == nil {
+		err = wire.Write(a.conn, r, wire.MaxReply)
 	}
-	return wire.Write(a.conn, r, wire.MaxReply)
+	if err != nil {
+		a.conn.Close()
+	}
+	return err
 }
 
 // encoder keeps the JSON of each space's newest record: the same one goes to the proposer and to

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/solevip/solevip/arbiter/wire"
 )
 
 // State says how far a node's part in the ledger has come.
@@ -72,6 +74,9 @@ func (n *Node) Status() Status {
 	}
 	if split != "" {
 		s.Strangers = append(s.Strangers, split)
+	}
+	if n.strain() != wire.Calm {
+		s.Strangers = append(s.Strangers, "these arbiters are at their capacity, and refuse new clusters: move some to other arbiters")
 	}
 	slices.Sort(s.Strangers)
 	// A removed node gets no heartbeats from the leader, but its beats are still agreed.

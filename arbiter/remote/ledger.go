@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/feed"
@@ -21,12 +22,14 @@ type Ledger struct {
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 
-	mu     sync.Mutex
-	conns  wire.Conns
-	closed bool
-	doubt  bool // a proposal went unanswered, and nothing was agreed since
-	memory memory
-	other  error // the arbiters have a different ledger than before
+	mu      sync.Mutex
+	conns   wire.Conns
+	closed  bool
+	doubt   bool // a proposal went unanswered, and nothing was agreed since
+	memory  memory
+	other   error     // the arbiters have a different ledger than before
+	refused error     // why they don't serve this cluster yet
+	renewed time.Time // when the last beat was sent that they agreed
 
 	// The arbiter to ask; nil when none is known that leads or knows who does. reign ends at the
 	// next change.
@@ -109,17 +112,24 @@ func (l *Ledger) sameLedger(id string) error {
 func (l *Ledger) look(ctx context.Context) {
 	for ctx.Err() == nil {
 		l.choose()
-		beat := firstHeartbeat
-		for _, p := range l.posts {
-			beat = min(beat, p.beat())
+		next := firstHeartbeat / 5
+		to, reign := l.route()
+		if to != nil {
+			if v := to.view(); v.beacon.Leads {
+				next = max(v.litFor, v.heartbeat/5)
+			} else { // the leader may be heard again at any time
+				next = to.beat() / 5
+			}
 		}
-		wire.Pause(ctx, nil, beat/5)
+		wire.Pause(ctx, reign.Done(), next)
 	}
 }
 
 // choose picks the arbiter to ask: the leader, else one that knows the leader. Of several that say
 // that they lead, the one of the highest term does.
 func (l *Ledger) choose() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var best *post
 	var seen wire.Beacon
 	for _, p := range l.posts {
@@ -131,8 +141,6 @@ func (l *Ledger) choose() {
 			best, seen = p, b
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if l.to == best {
 		return
 	}
@@ -164,10 +172,17 @@ func (l *Ledger) openFeed(ctx context.Context) {
 		limit, cancel := context.WithTimeout(ctx, l.o.TTL)
 		_, err := l.Read(limit)
 		cancel()
+		pause, refused := firstHeartbeat/4, error(nil)
+		if why, _ := errors.AsType[*wire.Error](err); wire.Refused(err) {
+			pause, refused = longestPause, why
+		}
+		l.mu.Lock()
+		l.refused = refused
+		l.mu.Unlock()
 		if err == nil {
 			return
 		}
-		wire.Pause(ctx, nil, firstHeartbeat/4)
+		wire.Pause(ctx, nil, pause)
 	}
 }
 
@@ -185,7 +200,7 @@ type Status struct {
 // Status tells how the arbiters are reached.
 func (l *Ledger) Status() Status {
 	l.mu.Lock()
-	to, doubt, other := l.to, l.doubt, l.other
+	to, doubt, other, refused := l.to, l.doubt, l.other, l.refused
 	l.mu.Unlock()
 	var s Status
 	if r, known := l.feed.Record(); known {
@@ -203,6 +218,11 @@ func (l *Ledger) Status() Status {
 		s.Problem = other.Error()
 		return s
 	}
+	if refused != nil {
+		s.Quorum, s.Problem = false, refused.Error()
+		return s
+	}
+	s.Warnings = append(s.Warnings, strainWarnings[l.strain()]...)
 	var slow string
 	for _, p := range l.posts {
 		v := p.view()

@@ -67,7 +67,7 @@ func (o *Options) check() error {
 }
 
 func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3}}
+	d := net.Dialer{KeepAlive: -1} // missing beacons show a dead connection
 	return d.DialContext(ctx, "tcp", address)
 }
 

@@ -26,6 +26,7 @@ type post struct {
 	beacon    wire.Beacon   // the last that came
 	heard     time.Time     // when it came; zero when the connection is lost
 	why       string        // it is lost
+	ignored   time.Time     // when the last request was sent that it didn't answer in time
 }
 
 // firstHeartbeat is assumed until an arbiter has told its own: the longest that there is.
@@ -46,14 +47,17 @@ type view struct {
 	heartbeat time.Duration
 	beacon    wire.Beacon
 	lit       bool
+	litFor    time.Duration // unless it is heard again
 }
 
 func (p *post) view() view {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := view{name: p.name, why: p.why, heartbeat: p.heartbeat, beacon: p.beacon}
-	silent := time.Since(p.heard)
-	v.lit = !p.heard.IsZero() && silent < p.heartbeat
+	heard, _ := p.link.Heard()
+	silent := time.Since(heard)
+	v.litFor = p.heartbeat + 2*p.beacon.Every - silent
+	v.lit = !p.heard.IsZero() && v.litFor > 0 && heard.After(p.ignored)
 	if !p.heard.IsZero() && !v.lit {
 		v.why = fmt.Sprintf("silent for %v", silent.Round(10*time.Millisecond))
 	}
@@ -69,7 +73,29 @@ const (
 )
 
 // patience is how long a connection may be silent before it's given up.
-func (p *post) patience() time.Duration { return max(leastPatience, 4*p.beat()) }
+func (p *post) patience() time.Duration {
+	return max(leastPatience, 4*p.beat()) + 2*p.view().beacon.Every
+}
+
+// expect finds an arbiter silent when nothing follows a request for a heartbeat. Where beacons are
+// rare, that is how a node learns in time to ask another one. A strained arbiter gets longer: asking
+// it through the others would add to its load.
+func (l *Ledger) expect(p *post) (answered func() bool) {
+	v, sent := p.view(), time.Now()
+	if v.beacon.Every == 0 {
+		return func() bool { return true }
+	}
+	limit := v.heartbeat
+	if _, strain := p.link.Heard(); strain != wire.Calm {
+		limit = max(limit, l.o.TTL/3)
+	}
+	return time.AfterFunc(limit, func() {
+		p.mu.Lock()
+		p.ignored = sent
+		p.mu.Unlock()
+		l.choose()
+	}).Stop
+}
 
 // attend listens to an arbiter until the ledger is closed.
 func (l *Ledger) attend(ctx context.Context, p *post) {
@@ -95,6 +121,10 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 
 // heard takes a beacon, and the newest record if there is a newer one.
 func (l *Ledger) heard(p *post, raw json.RawMessage, r *arbiter.Record) error {
+	if len(raw) == 0 { // a record between two beacons
+		l.feed.Agreed(*r)
+		return nil
+	}
 	var b wire.Beacon
 	if err := json.Unmarshal(raw, &b); err != nil {
 		return err
@@ -109,13 +139,9 @@ func (l *Ledger) heard(p *post, raw json.RawMessage, r *arbiter.Record) error {
 		l.feed.Agreed(*r)
 	}
 	p.mu.Lock()
-	was := p.beacon
-	changed := time.Since(p.heard) >= p.heartbeat || was.Leads != b.Leads || was.Leader != b.Leader || was.Term != b.Term
 	p.beacon, p.heard, p.why = b, time.Now(), ""
 	p.mu.Unlock()
-	if changed {
-		l.choose()
-	}
+	l.choose()
 	return nil
 }
 

@@ -21,12 +21,22 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	if err := seen.Proposable(l.o.Node, cmd); err != nil {
 		return arbiter.Record{}, err
 	}
+	_, beat := cmd.(arbiter.Beat)
+	if beat {
+		if err := l.spare(ctx, seen); err != nil {
+			return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
+		}
+	}
+	sent := time.Now()
 	a, err := l.repeat(ctx, wire.Repeatable(cmd), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
 	if a.Refusal != nil {
 		return a.Record, a.Refusal
+	}
+	if beat {
+		l.noteRenewal(sent)
 	}
 	return a.Record, nil
 }
@@ -51,7 +61,12 @@ func (l *Ledger) repeat(ctx context.Context, harmless bool, what string, body an
 			return wire.Try{Reign: reign, Beat: firstHeartbeat}, nil
 		}
 		ask := func(ctx context.Context) (wire.Agreed, error) {
-			return attempt(ctx, to, reign, harmless, what, body)
+			answered := l.expect(to)
+			a, err := attempt(ctx, to, reign, harmless, what, body)
+			if err == nil {
+				answered()
+			}
+			return a, err
 		}
 		return wire.Try{Ask: ask, Reign: reign, Beat: to.beat()}, nil
 	})

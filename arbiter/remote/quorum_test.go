@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +25,7 @@ type quorum struct {
 	peers []raftnode.Peer
 	net   *arbitertest.Fabric
 	nodes map[string]*raftnode.Node
+	delay atomic.Int64 // of entries between them
 }
 
 const (
@@ -85,7 +87,7 @@ func (q *quorum) start(name string) {
 	q.t.Helper()
 	n, err := raftnode.Start(context.Background(), raftnode.Options{
 		Self: name, Cluster: "arbiters", Peers: q.peers, Dir: filepath.Join(q.dir, name), TLS: q.own(name), TTL: q.ttl,
-		Listener: q.net.Listen(name), Dial: q.net.Dialer(name), Log: logOf(q.t, name),
+		Listener: q.net.Listen(name), Dial: q.dialer(name), Log: logOf(q.t, name),
 	})
 	if err != nil {
 		q.t.Fatalf("start %s: %v", name, err)

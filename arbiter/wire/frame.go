@@ -9,9 +9,9 @@ package wire
 import (
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -67,6 +67,9 @@ type Request struct {
 	Ask    string          `json:"ask"`
 	Budget int64           `json:"budget_ms,omitempty"` // after this long the asker no longer waits
 	Body   json.RawMessage `json:"body,omitempty"`
+	// Lean says that the asker understands [Reply.Change] and [Beacon.Every]. Older releases neither
+	// send nor read it, so they get and give whole records.
+	Lean bool `json:"lean,omitempty"`
 }
 
 // Reply is an answer, or one of several when More is set.
@@ -80,22 +83,41 @@ type Reply struct {
 	// reply with a record on this connection brought: who asks hundreds of things at once is told it once.
 	Record json.RawMessage `json:"record,omitempty"`
 	Same   bool            `json:"same,omitempty"`
+	// Change stands for Record where a [Request] was lean.
+	Change *Change `json:"change,omitempty"`
+	// Strain is the sender's load, for guests.
+	Strain Strain `json:"strain,omitempty"`
 
-	known *told // what Record and Same come to
+	known *arbiter.Record // what Record, Same and Change come to
 }
 
-// told is a record that came over a connection, decoded once for all answers that it belongs to.
-type told struct {
-	once   sync.Once
-	raw    json.RawMessage
-	record arbiter.Record
-	err    error
+// resolve finds a reply's record, given the last one that came over its connection.
+func (r *Reply) resolve(last *arbiter.Record) error {
+	switch {
+	case r.Record != nil:
+		r.known = new(arbiter.Record)
+		if err := json.Unmarshal(r.Record, r.known); err != nil {
+			return fmt.Errorf("record: %w", err)
+		}
+	case last == nil && (r.Same || r.Change != nil):
+		return errors.New("a reply names the record of an earlier one, and there was none")
+	case r.Same:
+		r.known = last
+	case r.Change != nil:
+		r.known = new(r.Change.After(*last))
+	}
+	return nil
 }
 
-func (t *told) get() (arbiter.Record, error) {
-	t.once.Do(func() { t.err, t.raw = json.Unmarshal(t.raw, &t.record), nil })
-	return t.record, t.err
-}
+// Strain says how near arbiters are to the load that they can carry.
+type Strain int
+
+// Each level saves what those before it save.
+const (
+	Calm       Strain = iota
+	Busy              // other nodes' beats aren't pushed, and new clusters are refused
+	Overloaded        // guests leave out every second beat
+)
 
 // Code says what became of a request.
 type Code string
@@ -125,6 +147,8 @@ type Beacon struct {
 	Leader string `json:"leader,omitempty"` // whom it takes for the leader; it asks that one for guests
 	Leads  bool   `json:"leads,omitempty"`  // it leads itself
 	Term   uint64 `json:"term,omitempty"`   // where several say that they lead, the one of the highest does
+	// Every is when the next one comes, from a node with many guests. 0: within a third of a heartbeat.
+	Every time.Duration `json:"every_ns,omitempty"`
 }
 
 // Error is a reply's error as the asker sees it.

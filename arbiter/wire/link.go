@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,6 +41,19 @@ func NewLink(o LinkOptions) *Link {
 	return &Link{o: o, peer: o.Peer, turn: NewTurn()}
 }
 
+// Heard is when the last reply came, also one that nobody waited for, and the strain that it named.
+func (l *Link) Heard() (time.Time, Strain) {
+	l.mu.Lock()
+	s := l.now
+	l.mu.Unlock()
+	if s == nil {
+		return time.Time{}, Calm
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.heard, s.strain
+}
+
 // ErrUnsent marks a request that certainly didn't reach the peer.
 var ErrUnsent = errors.New("not sent")
 
@@ -70,6 +84,7 @@ type session struct {
 	last    uint64 // request number
 	waiting map[uint64]chan Reply
 	heard   time.Time
+	strain  Strain
 	owed    int       // requests given up since the last that was answered
 	since   time.Time // the first of them
 	err     error
@@ -112,18 +127,13 @@ func (l *Link) session(ctx context.Context) (*session, error) {
 func (s *session) receive() {
 	defer close(s.done)
 	defer s.conn.Close()
-	var newest *told
+	var newest *arbiter.Record
 	for {
 		var r Reply
 		err := Read(s.conn, &r, MaxReply)
-		if r.Record != nil {
-			newest = &told{raw: r.Record}
-		}
-		if r.Record != nil || r.Same {
-			r.known, r.Record = newest, nil
-		}
-		if err == nil && r.Same && newest == nil {
-			err = errors.New("a reply names the record of an earlier one, and there was none")
+		if err == nil {
+			err = r.resolve(newest)
+			newest = cmp.Or(r.known, newest)
 		}
 		if err != nil {
 			s.mu.Lock()
@@ -132,7 +142,7 @@ func (s *session) receive() {
 			return
 		}
 		s.mu.Lock()
-		s.heard = time.Now()
+		s.heard, s.strain = time.Now(), r.Strain
 		to := s.waiting[r.ID]
 		if !r.More {
 			delete(s.waiting, r.ID)
@@ -149,6 +159,9 @@ func (s *session) receive() {
 			case unread := <-to:
 				if r.known == nil {
 					r.known = unread.known
+				}
+				if r.More && r.Body == nil {
+					r.Body = unread.Body
 				}
 			default:
 			}
@@ -169,7 +182,7 @@ func (s *session) ask(ctx context.Context, what string, body any) (uint64, <-cha
 	id := s.last
 	s.waiting[id] = answers
 	s.mu.Unlock()
-	req := Request{ID: id, Ask: what, Body: raw}
+	req := Request{ID: id, Ask: what, Body: raw, Lean: true}
 	if until, ok := ctx.Deadline(); ok {
 		req.Budget = max(1, time.Until(until).Milliseconds())
 	}
@@ -247,27 +260,17 @@ func (l *Link) open(what string, r Reply, answer any) error {
 		return fmt.Errorf("%s to %s: answer: %w", what, l.peer, err)
 	}
 	if a, wants := answer.(*Agreed); wants && r.known != nil {
-		var err error
-		if a.Record, err = r.known.get(); err != nil {
-			return fmt.Errorf("%s to %s: record: %w", what, l.peer, err)
-		}
+		a.Record = *r.known
 	}
 	return nil
 }
 
 // tell hands a stream's answer over; one without anything only says that the peer is there.
 func (r Reply) tell(each func(json.RawMessage, *arbiter.Record) error) error {
-	if r.known == nil {
-		if len(r.Body) == 0 {
-			return nil
-		}
-		return each(r.Body, nil)
+	if r.known == nil && len(r.Body) == 0 {
+		return nil
 	}
-	record, err := r.known.get()
-	if err != nil {
-		return fmt.Errorf("record: %w", err)
-	}
-	return each(r.Body, &record)
+	return each(r.Body, r.known)
 }
 
 // Stream asks and hands each answer to each, with its record if it has one, until the peer ends it, the peer
@@ -291,10 +294,10 @@ func (l *Link) Stream(ctx context.Context, what string, each func(json.RawMessag
 			if !r.More {
 				return l.open(what, r, nil)
 			}
-			silence.Reset(l.o.Quiet())
 			if err := r.tell(each); err != nil {
 				return fmt.Errorf("%s to %s: %w", what, l.peer, err)
 			}
+			silence.Reset(l.o.Quiet()) // the answer may have changed how long that is
 		case <-s.done:
 			return fmt.Errorf("%s to %s: connection lost: %w", what, l.peer, s.err)
 		case <-silence.C:

@@ -1,0 +1,99 @@
+package wire
+
+import (
+	"maps"
+	"reflect"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// Change is a record, written as its difference from the last one on the same connection. A beat
+// so costs the same few bytes however many groups there are.
+type Change struct {
+	Index uint64 `json:"index"`
+	// Beats has the nodes of which nothing else changed.
+	Beats  map[string]uint64        `json:"beats,omitempty"`
+	Nodes  map[string]arbiter.Node  `json:"nodes,omitempty"`
+	Groups map[string]arbiter.Group `json:"groups,omitempty"`
+	// Rest is all other fields of the record, if any of them changed.
+	Rest *arbiter.Record `json:"rest,omitempty"`
+}
+
+// Between is the change from one record to another. It is nil where a node or a group is gone,
+// which a change can't say.
+func Between(from, to arbiter.Record) *Change {
+	nodes, allNodes := differing(from.Nodes, to.Nodes)
+	groups, allGroups := differing(from.Groups, to.Groups)
+	if !allNodes || !allGroups {
+		return nil
+	}
+	c := &Change{Index: to.Index, Beats: map[string]uint64{}, Nodes: nodes, Groups: groups}
+	for name, n := range nodes {
+		was, known := from.Nodes[name]
+		if was.Beat = n.Beat; known && was == n {
+			c.Beats[name] = n.Beat
+			delete(nodes, name)
+		}
+	}
+	if is := rest(to); !reflect.DeepEqual(rest(from), is) {
+		c.Rest = is
+	}
+	return c
+}
+
+// OnlyBeats reports whether nothing happened but that nodes renewed.
+func (c *Change) OnlyBeats() bool {
+	return c != nil && len(c.Nodes) == 0 && len(c.Groups) == 0 && c.Rest == nil
+}
+
+// After is the record that the change makes of one. Both share what didn't change.
+func (c *Change) After(from arbiter.Record) arbiter.Record {
+	to := from
+	if c.Rest != nil {
+		to = *c.Rest
+	}
+	to.Index, to.Nodes, to.Groups = c.Index, patched(from.Nodes, c.Nodes), patched(from.Groups, c.Groups)
+	if len(c.Beats) > 0 {
+		to.Nodes = maps.Clone(to.Nodes)
+	}
+	for name, beat := range c.Beats {
+		if n, known := to.Nodes[name]; known {
+			n.Beat = beat
+			to.Nodes[name] = n
+		}
+	}
+	return to
+}
+
+func rest(r arbiter.Record) *arbiter.Record {
+	r.Index, r.Nodes, r.Groups = 0, nil, nil
+	return &r
+}
+
+// differing returns the entries that are new or changed, and whether all old keys are still there.
+func differing[V comparable](from, to map[string]V) (changed map[string]V, all bool) {
+	if reflect.ValueOf(from).Pointer() == reflect.ValueOf(to).Pointer() {
+		return nil, true // the maps of a record are never changed in place
+	}
+	changed, kept := map[string]V{}, 0
+	for key, is := range to {
+		was, known := from[key]
+		if known {
+			kept++
+		}
+		if !known || was != is {
+			changed[key] = is
+		}
+	}
+	return changed, kept == len(from)
+}
+
+func patched[V any](from, changed map[string]V) map[string]V {
+	if len(changed) == 0 {
+		return from
+	}
+	to := make(map[string]V, len(from))
+	maps.Copy(to, from)
+	maps.Copy(to, changed)
+	return to
+}

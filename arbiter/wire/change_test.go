@@ -1,0 +1,71 @@
+package wire
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+func text(v any) string {
+	raw, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return string(raw)
+}
+
+func anyRecord(t *rapid.T) arbiter.Record {
+	few := func() uint64 { return rapid.Uint64Max(2).Draw(t, "number") }
+	r := arbiter.Record{
+		Index: few(), Version: int(few()), Fences: make([]arbiter.Fence, few()),
+		Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{},
+	}
+	for range 2 * few() {
+		r.Nodes[fmt.Sprint(few())] = arbiter.Node{Beat: few(), Fenced: few() == 2}
+		r.Groups[fmt.Sprint(few())] = arbiter.Group{Epoch: few()}
+	}
+	return r
+}
+
+// Replies don't come in the order of their records, so this holds for any two.
+func TestAChangeGivesTheWholeRecord(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		for range 10 {
+			from, to := anyRecord(t), anyRecord(t)
+			was := text(from)
+			var c *Change
+			if err := json.Unmarshal([]byte(text(Between(from, to))), &c); err != nil {
+				t.Fatal(err)
+			}
+			if c != nil && (text(c.After(from)) != text(to) || text(from) != was) {
+				t.Fatalf("%s after %s is %s, want %s", text(c), was, text(c.After(from)), text(to))
+			}
+		}
+	})
+}
+
+func TestABeatIsSentWithoutTheGroups(t *testing.T) {
+	a := arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}
+	from := arbiter.Record{Index: 7, Nodes: map[string]arbiter.Node{"a": {Boot: a}}, Groups: map[string]arbiter.Group{"db": {Epoch: 3, Holder: a}}}
+	to, _ := arbiter.Apply(from, arbiter.Beat{Boot: a})
+	to.Index++
+	c := Between(from, to)
+	if got, want := text(c), `{"index":8,"beats":{"a":1}}`; got != want {
+		t.Errorf("sent %s, want %s", got, want)
+	}
+	for _, got := range ask(t, []Reply{{Record: json.RawMessage(text(from))}, {Change: c}, {Same: true}})[1:] {
+		if text(got.Record) != text(to) {
+			t.Errorf("received %s, want %s", text(got.Record), text(to))
+		}
+	}
+}
+
+func TestAChangeOfNoRecordEndsTheConnection(t *testing.T) {
+	if err := answers([]Reply{{Change: &Change{Index: 8}}}).Call(t.Context(), AskRead, nil, &Agreed{}); err == nil {
+		t.Error("a part of a record was taken for the whole")
+	}
+}

@@ -1,0 +1,106 @@
+package raftnode
+
+import (
+	"context"
+	"math/rand/v2"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/wire"
+)
+
+// shine sends a guest beacons: regularly, and when the leader changes. Each brings the newest
+// record. Between them, records are pushed by the leader, and by a node that the guest asks
+// instead of the leader.
+func (a *asker) shine(ctx context.Context, id uint64) error {
+	n := a.node
+	n.crowd.guests.Add(1)
+	defer n.crowd.guests.Add(-1)
+	records, end := n.fsm.feed(a.space).Watch()
+	defer end()
+	for {
+		b, reign := n.beacon()
+		if a.lean.Load() { // an older guest would take rare beacons for silence
+			b.Every = n.crowd.beaconEvery()
+		}
+		if err := a.sendWith(wire.Reply{ID: id, More: true}, b, a.withNewer(n.fsm.in(a.space))); err != nil {
+			return err
+		}
+		every := b.Every - rand.N(b.Every/4+1) // after an election, not all at once for ever
+		untilNext, cancel := context.WithTimeout(reign, max(every, n.timing.Pace/3))
+		err := a.pushRecords(ctx, untilNext.Done(), id, b, records)
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// pushRecords runs until the next beacon is due.
+func (a *asker) pushRecords(ctx context.Context, due <-chan struct{}, id uint64, b wire.Beacon, records <-chan arbiter.Record) error {
+	var body any
+	if !a.lean.Load() {
+		body = b
+	}
+	var pushed <-chan arbiter.Record
+	if b.Leads {
+		pushed = records
+	}
+	for {
+		select {
+		case <-a.relayed:
+			pushed = records
+		case r, on := <-pushed:
+			if !on {
+				return nothing("%s is closing", a.node.opt.Self)
+			}
+			if a.canWait(r) {
+				continue
+			}
+			if err := a.sendWith(wire.Reply{ID: id, More: true}, body, a.withNewer(r)); err != nil {
+				return err
+			}
+		case <-due:
+			return nil
+		case <-ctx.Done():
+			return nothing("%s ends the stream", a.node.opt.Self)
+		}
+	}
+}
+
+// canWait reports whether a record need not be pushed, because an answer or a beacon brings it soon
+// enough. A guest that learns of a beat late takes over late, never early: its take quotes the beat.
+func (a *asker) canWait(r arbiter.Record) bool {
+	a.turn.Take()
+	told := a.told
+	a.turn.Give()
+	if r.Index <= told.Index {
+		return true
+	}
+	asking, busy := a.asking.Load() > 0, a.node.strain() > wire.Calm
+	if !asking && !busy {
+		return false
+	}
+	c := wire.Between(told, r)
+	if !c.OnlyBeats() {
+		return false
+	}
+	if _, its := c.Beats[a.peer]; its {
+		return asking && (busy || len(c.Beats) == 1) // unasked, it is the beat of a copy of that node
+	}
+	return busy
+}
+
+// beacon is what guests are told of this node, and a context that ends when the leader changes.
+func (n *Node) beacon() (wire.Beacon, context.Context) {
+	leader, reign := n.leader.get()
+	ledger, server := n.identity()
+	b := wire.Beacon{Ledger: ledger, Leader: leader}
+	if r := n.currentRaft(); r != nil && server != "" {
+		term := r.CurrentTerm()
+		b.Leads = r.State() == raft.Leader && r.CurrentTerm() == term
+		b.Term = term
+	}
+	return b, reign
+}

@@ -1,0 +1,38 @@
+package raftnode
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter/wire"
+)
+
+func TestStrainFollowsHowLongBeatsTake(t *testing.T) {
+	var c crowd
+	now := time.Unix(0, 0)
+	const ms = time.Millisecond
+	for _, step := range []struct {
+		name        string
+		guests      int64
+		beat, lasts time.Duration
+		want        wire.Strain
+	}{
+		{"few guests are not the cause", 10, 400 * ms, time.Minute, wire.Calm},
+		{"many and quick", 2000, 20 * ms, time.Minute, wire.Calm},
+		{"one hiccup", 2000, 400 * ms, period, wire.Calm},
+		{"slow", 2000, 150 * ms, time.Minute, wire.Busy},
+		{"slower", 2000, 400 * ms, time.Second, wire.Overloaded},
+		{"relief doesn't end what brought it", 2000, 20 * ms, 10 * time.Second, wire.Overloaded},
+		{"it falls step by step", 2000, 20 * ms, calmAfter, wire.Busy},
+		{"over", 2000, 20 * ms, calmAfter, wire.Calm},
+	} {
+		c.guests.Store(step.guests)
+		for range step.lasts / period {
+			now = now.Add(period)
+			c.noteBeat(now, step.beat)
+		}
+		if got := c.strain(now); got != step.want {
+			t.Errorf("%s: strain %d, want %d", step.name, got, step.want)
+		}
+	}
+}
