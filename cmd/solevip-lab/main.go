@@ -74,6 +74,6 @@ func command() *cobra.Command {
 	root.AddCommand(upCommand(&p), downCommand(&p), statusCommand(&p), logsCommand(&p), switchoverCommand(&p))
 	root.AddCommand(machineCommands(&p)...)
 	root.AddCommand(cutCommand(&p), healCommand(&p), bmcCommand(&p), execCommand(&p))
-	root.AddCommand(demoCommand(), chassisCommand(&p), pduCommand(&p))
+	root.AddCommand(demoCommand(), loadCommand(), chassisCommand(&p), pduCommand(&p))
 	return root
 }

@@ -1,0 +1,89 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/solevip/solevip/test/fleet"
+)
+
+const aboutLoad = `Starts three arbiters on this machine's loopback interface, attaches clusters of two nodes in steps,
+and prints a row for each step. "model" is the leader's processor time as the two steps before predict
+it, if it grows in a straight line with the beats. docs/scale.md explains the rest.
+
+  solevip-lab load --clusters 500,1000,2000,3000`
+
+// loadPlan is what to measure.
+type loadPlan struct {
+	binary    string
+	steps     []int
+	ttl, span time.Duration
+}
+
+func loadCommand() *cobra.Command {
+	var p loadPlan
+	c := &cobra.Command{
+		Use: "load", Short: "measure how many clusters three arbiters carry", Long: aboutLoad, Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return p.run(c.Context(), c.OutOrStdout(), c.ErrOrStderr()) },
+	}
+	c.Flags().StringVar(&p.binary, "bin", "bin/solevip", "the program that the arbiters run")
+	c.Flags().IntSliceVar(&p.steps, "clusters", []int{500, 1000, 2000, 3000}, "how many clusters at each step; each needs six file descriptors")
+	c.Flags().DurationVar(&p.ttl, "ttl", 3*time.Second, "the clusters' ledger.ttl")
+	c.Flags().DurationVar(&p.span, "for", 15*time.Second, "how long each step is measured")
+	return c
+}
+
+func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
+	if len(p.steps) == 0 || p.steps[0] < 1 || !slices.IsSorted(p.steps) || p.span <= 0 {
+		return errors.New("--clusters wants positive numbers in rising order, and --for a positive duration")
+	}
+	dir, err := os.MkdirTemp("", "solevip-load-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	debug.SetGCPercent(400) // the nodes share the processors with the arbiters
+	f, err := fleet.Start(p.binary, dir, p.ttl)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	fmt.Fprintln(out, "| clusters | beats/s agreed (wanted) | median, p99 in ms | leases lost | cores: leader (model), all three | leader's MB |\n|---|---|---|---|---|---|")
+	var rows []fleet.Figures
+	for _, clusters := range p.steps {
+		refusal, err := f.Grow(ctx, clusters)
+		if err != nil {
+			return err
+		}
+		if refusal != "" {
+			fmt.Fprintln(talk, "solevip-lab: refused:", refusal)
+		}
+		r := f.Measure(ctx, p.span)
+		fmt.Fprintf(out, "| %d | %.0f (%.0f) | %d, %d | %d | %.2f (%s), %.2f | %d |\n",
+			r.Clusters, r.Agreed, r.Wanted, r.Median.Milliseconds(), r.P99.Milliseconds(), r.Expired, r.Leader, predicted(rows, r.Agreed), r.All, r.Memory>>20)
+		rows = append(rows, r)
+	}
+	return ctx.Err()
+}
+
+// predicted is the leader's cores at a rate of beats, on the line through the last two rows.
+func predicted(rows []fleet.Figures, beats float64) string {
+	if len(rows) < 2 {
+		return "-"
+	}
+	a, b := rows[len(rows)-2], rows[len(rows)-1]
+	if b.Agreed < 1.1*a.Agreed {
+		return "-"
+	}
+	return fmt.Sprintf("%.2f", b.Leader+(beats-b.Agreed)*(b.Leader-a.Leader)/(b.Agreed-a.Agreed))
+}

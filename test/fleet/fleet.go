@@ -1,0 +1,154 @@
+//go:build linux
+
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/claim"
+)
+
+const (
+	attachAtOnce = 8
+	attachWithin = time.Minute // for one node
+)
+
+// Fleet is three arbiters, and the clusters of two nodes that they serve.
+type Fleet struct {
+	arbiters arbiters
+	ttl      time.Duration
+	tally    tally
+
+	numbered, attached atomic.Int64 // clusters
+
+	life  context.Context
+	stop  context.CancelFunc
+	nodes sync.WaitGroup
+}
+
+// Start runs the arbiters, with their files in dir. The ttl is that of the clusters.
+func Start(binary, dir string, ttl time.Duration) (*Fleet, error) {
+	f := &Fleet{arbiters: arbiters{dir: dir}, ttl: ttl}
+	f.life, f.stop = context.WithCancel(context.Background())
+	if err := f.arbiters.start(binary); err != nil {
+		f.Close()
+		return nil, fmt.Errorf("start the arbiters: %w", err)
+	}
+	return f, nil
+}
+
+// Close ends all nodes and arbiters.
+func (f *Fleet) Close() {
+	f.stop()
+	f.arbiters.stop()
+	f.nodes.Wait()
+}
+
+// Grow attaches clusters until there are so many, or until the arbiters refuse one: then it
+// returns their reason.
+func (f *Fleet) Grow(ctx context.Context, clusters int) (refusal string, err error) {
+	var missing atomic.Int64
+	missing.Store(int64(clusters) - f.attached.Load())
+	going, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var wg sync.WaitGroup
+	for range attachAtOnce {
+		wg.Go(func() {
+			for going.Err() == nil && missing.Add(-1) >= 0 {
+				if err := f.attach(ctx, int(f.numbered.Add(1))); err != nil {
+					stop(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	switch err := context.Cause(going); {
+	case err == nil:
+		return "", nil
+	case wire.Refused(err):
+		return err.Error(), nil
+	default:
+		return "", fmt.Errorf("attach a cluster: %w; arb1 logged:\n%s", err, f.arbiters.lastWords())
+	}
+}
+
+func (f *Fleet) attach(ctx context.Context, number int) error {
+	for _, name := range []string{"db1", "db2"} {
+		n, err := f.open(number, name)
+		if err != nil {
+			return err
+		}
+		limit, cancel := context.WithTimeout(ctx, attachWithin)
+		err = n.join(limit)
+		cancel()
+		if err != nil {
+			n.Close()
+			return err
+		}
+		f.nodes.Go(func() {
+			defer n.Close()
+			own, cancel := context.WithCancel(f.life) // so that thousands don't wait on one channel
+			defer cancel()
+			n.renew(own, &f.tally)
+		})
+	}
+	f.attached.Add(1)
+	return nil
+}
+
+// Figures are what was measured in a span of time.
+type Figures struct {
+	Clusters       int
+	Wanted, Agreed float64       // beats a second
+	Median, P99    time.Duration // of an agreed beat
+	Expired        int64         // leases, since the measurement before
+	Leader, All    float64       // cores used by the busiest arbiter, and by the three
+	Memory         int64         // bytes, of the largest
+}
+
+// Measure watches the fleet for a while.
+func (f *Fleet) Measure(ctx context.Context, span time.Duration) Figures {
+	f.tally.drain()
+	before, _ := f.arbiters.usage()
+	begun := time.Now()
+	wire.Pause(ctx, nil, span)
+	beats, seconds := f.tally.drain(), time.Since(begun).Seconds()
+	after, memory := f.arbiters.usage()
+
+	out := Figures{Clusters: int(f.attached.Load()), Agreed: float64(len(beats)) / seconds, Expired: f.tally.expired.Swap(0), Memory: memory}
+	out.Wanted = 2 * float64(out.Clusters) / claim.Beat(f.ttl).Seconds()
+	if slices.Sort(beats); len(beats) > 0 {
+		out.Median, out.P99 = beats[len(beats)/2], beats[len(beats)*99/100]
+	}
+	for i := range after {
+		cores := (after[i] - before[i]).Seconds() / seconds
+		out.Leader, out.All = max(out.Leader, cores), out.All+cores
+	}
+	return out
+}
+
+// tally collects what the nodes see.
+type tally struct {
+	expired atomic.Int64
+	mu      sync.Mutex
+	beats   []time.Duration
+}
+
+func (t *tally) add(took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.beats = append(t.beats, took)
+}
+
+func (t *tally) drain() (beats []time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	beats, t.beats = t.beats, nil
+	return beats
+}
