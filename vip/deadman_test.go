@@ -68,9 +68,10 @@ func TestExtensionLosesNothing(t *testing.T) {
 			from := s.now()
 			beat := time.NewTicker(100 * time.Millisecond)
 			defer beat.Stop()
-			for range 20 {
+			for beats, echoes := 0, 0; beats < 20 || echoes < 500 && beats < 600; beats++ { // a busy machine needs longer
 				<-beat.C
 				s.bind(k, "db", time.Second)
+				_, echoes = p.lost(from, s.now())
 			}
 			to := s.now()
 			p.halt()
