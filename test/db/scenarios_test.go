@@ -217,6 +217,7 @@ var scenarios = []scenario{
 			time.Sleep(time.Duration(i*i*10) * time.Millisecond)
 			b.must(b.SignalDaemon(victim, syscall.SIGKILL))
 			<-done
+			b.respawnLoneWriter(victim)
 			writer = b.flows("after a daemon was killed during a switchover")
 			partner = lab.Other(writer)
 			b.whole()

@@ -96,6 +96,19 @@ func (b *bed) loneWriterDies(writer, partner string) {
 	b.must(b.PowerOff(writer))
 }
 
+// respawnLoneWriter starts a killed daemon again, as its unit would, if it died after its server
+// had opened and before that had a partner. Nobody may take over from it then.
+func (b *bed) respawnLoneWriter(node string) {
+	b.t.Helper()
+	b.await("the daemon on "+node+" is gone", func() bool { return !b.Runs(node) })
+	time.Sleep(ttl / 4) // what it proposed last is agreed
+	s, err := b.Status(b.t.Context(), lab.Other(node))
+	b.must(err)
+	if data := lab.GroupOf(s).Database; data.Writer == node && data.Partner == "" && b.Powered(node) {
+		b.must(b.Respawn(node))
+	}
+}
+
 // neverIncomplete watches a partner that may have forgotten what it received. It may take over, if
 // it has all; the judge will tell.
 func (b *bed) neverIncomplete(partner string) {
