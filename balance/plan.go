@@ -23,7 +23,11 @@ type Owned struct {
 func (p *Planner) owned() (all []Owned) {
 	for _, v := range p.servers {
 		for _, k := range v.Keys {
-			all = append(all, Owned{k, v.Drain})
+			o := Owned{k, v.Drain}
+			if k.Mark != 0 && v.Group != "" { // once it has left the file, the guard no longer stops it
+				o.Drain = 0
+			}
+			all = append(all, o)
 		}
 	}
 	return append(all, p.retired...)

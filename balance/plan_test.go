@@ -132,6 +132,18 @@ func TestRemovedServersDrain(t *testing.T) {
 	}
 }
 
+func TestARemovedMarkOfAGroupDoesNotDrain(t *testing.T) {
+	v, mark := virtual(1), balance.Key{Mark: 7}
+	v.Group, v.Keys = "web", append(v.Keys, mark)
+	s := newStage(t, v)
+	s.apply(0)
+	s.reload()
+	s.want(0, "1=0")
+	if left := s.table[mark].Entries; len(left) > 0 {
+		t.Errorf("unguarded: %v", left)
+	}
+}
+
 func TestAReloadByItselfChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		quorum, inhibit, sorry := rapid.IntRange(2, 5).Draw(t, "quorum"), rapid.Bool().Draw(t, "inhibit"), rapid.IntRange(1, 4).Draw(t, "sorry")

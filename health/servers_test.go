@@ -7,8 +7,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"regexp"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -81,6 +84,43 @@ func TestProbesOfRealServers(t *testing.T) {
 		if got := fmt.Sprint(row.probe.Probe(t.Context())); !strings.Contains(got, row.says) {
 			t.Errorf("%s: got %s, want %s", name, got, row.says)
 		}
+	}
+}
+
+func TestProbesConnectFromTheirSource(t *testing.T) {
+	from := Source{Address: netip.MustParseAddr("127.0.0.9")}
+	if runtime.GOOS != "linux" {
+		t.Skip("needs all of 127/8 on the loopback interface")
+	}
+	database, err := NewMySQL(MySQLOptions{DSN: "user@unix(/nowhere)/"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, probe := range map[string]func(string) Probe{
+		"tcp":   func(at string) Probe { return TCPFrom{at, from} },
+		"http":  func(at string) Probe { return HTTP{URL: "http://" + at, From: from} },
+		"tls":   func(at string) Probe { return TLS{Address: at, From: from} },
+		"mysql": func(at string) Probe { return database.At(at, from) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+			var asking sync.WaitGroup
+			t.Cleanup(asking.Wait)
+			asking.Go(func() { probe(l.Addr().String()).Probe(t.Context()) })
+			l.SetDeadline(time.Now().Add(time.Minute))
+			c, err := l.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			if !strings.HasPrefix(c.RemoteAddr().String(), "127.0.0.9:") {
+				t.Errorf("it came from %v", c.RemoteAddr())
+			}
+		})
 	}
 }
 
