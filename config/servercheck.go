@@ -38,18 +38,19 @@ type ServerCheck struct {
 
 // ServerHTTP asks a real server for a page.
 type ServerHTTP struct {
-	URI        string   `mapstructure:"uri" default:"/"`
-	Host       string   `mapstructure:"host" computed:"the address"`
-	Status     []string `mapstructure:"status" computed:"200-399" plain:"true" hint:"write status: [200, 300-399]"`
-	Codes      []int    `mapstructure:"-" json:"-"` // Status with its ranges written out
-	Body       string   `mapstructure:"body"`
-	NotBody    string   `mapstructure:"not_body"`
-	MD5        string   `mapstructure:"md5" plain:"true"`
-	HTTPS      bool     `mapstructure:"https" default:"false"`
-	ServerName string   `mapstructure:"server_name" computed:"host"`
-	Insecure   bool     `mapstructure:"insecure" default:"false"`
-	CAFile     string   `mapstructure:"ca_file"`
-	CA         []byte   `mapstructure:"-" json:"-"`
+	URI          string   `mapstructure:"uri" default:"/"`
+	Host         string   `mapstructure:"host" computed:"the address"`
+	Status       []string `mapstructure:"status" computed:"200-399" plain:"true" hint:"write status: [200, 300-399]"`
+	Codes        []int    `mapstructure:"-" json:"-"` // Status with its ranges written out
+	Body         string   `mapstructure:"body"`
+	NotBody      string   `mapstructure:"not_body"`
+	MatchHeaders bool     `mapstructure:"match_headers" default:"false"`
+	MD5          string   `mapstructure:"md5" plain:"true"`
+	HTTPS        bool     `mapstructure:"https" default:"false"`
+	ServerName   string   `mapstructure:"server_name" computed:"host"`
+	Insecure     bool     `mapstructure:"insecure" default:"false"`
+	CAFile       string   `mapstructure:"ca_file"`
+	CA           []byte   `mapstructure:"-" json:"-"`
 }
 
 // ServerTLS looks at a real server's certificate.

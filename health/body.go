@@ -1,23 +1,30 @@
 package health
 
 import (
+	"bytes"
 	"crypto/md5"
 	"encoding/hex"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 )
 
 // checkBody compares a page with the patterns and the digest. MD5 is what keepalived's files have;
 // it detects a changed page, and is no protection against a forged one.
-func (p HTTP) checkBody(body io.Reader) error {
+func (p HTTP) checkBody(res *http.Response) error {
 	if p.Body == nil && p.NotBody == nil && p.MD5 == "" {
 		return nil
 	}
 	digest := md5.New()
-	b, err := io.ReadAll(io.TeeReader(io.LimitReader(body, bodyLimit), digest))
+	b, err := io.ReadAll(io.TeeReader(io.LimitReader(res.Body, bodyLimit), digest))
 	if err == nil && p.MD5 != "" {
-		_, err = io.Copy(digest, body)
+		_, err = io.Copy(digest, res.Body)
+	}
+	if p.MatchHeaders {
+		head := bytes.NewBufferString(res.Proto + " " + res.Status + "\r\n")
+		_ = res.Header.Write(head) // a buffer takes everything
+		b = fmt.Appendf(head.Bytes(), "\r\n%s", b)
 	}
 	switch sum := hex.EncodeToString(digest.Sum(nil)); {
 	case err != nil:

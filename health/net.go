@@ -77,12 +77,13 @@ type HTTP struct {
 	Body   *regexp.Regexp // must be found in the first [bodyLimit] bytes; nil: anything
 	Roots  *x509.CertPool // trusted besides none; nil: the system's
 
-	NotBody    *regexp.Regexp // must not be found there
-	MD5        string         // of the whole body, in hex
-	Host       string         // the Host header; empty: the URL's
-	ServerName string         // of the certificate; empty: the URL's host
-	Insecure   bool           // any certificate is accepted
-	From       Source
+	NotBody      *regexp.Regexp // must not be found there
+	MatchHeaders bool           // both patterns also see the status line and the headers
+	MD5          string         // of the whole body, in hex
+	Host         string         // the Host header; empty: the URL's
+	ServerName   string         // of the certificate; empty: the URL's host
+	Insecure     bool           // any certificate is accepted
+	From         Source
 }
 
 const bodyLimit = 1 << 20
@@ -109,7 +110,7 @@ func (p HTTP) Probe(ctx context.Context) error {
 	if !p.allows(res.StatusCode) {
 		return fmt.Errorf("status %d %s", res.StatusCode, http.StatusText(res.StatusCode)) // the server's own words may repeat the URL
 	}
-	return p.checkBody(res.Body)
+	return p.checkBody(res)
 }
 
 func (p HTTP) allows(status int) bool {

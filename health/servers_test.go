@@ -78,6 +78,7 @@ func TestProbesOfRealServers(t *testing.T) {
 		"a short reply":           {echo(UDP{Expect: "ab1200"}), "too short"},
 		"a long reply":            {echo(UDP{MaxLength: 1}), "too long"},
 		"host, name and digest":   {HTTP{URL: web.URL, Insecure: true, Host: "ab", ServerName: "c", MD5: md5OfABC}, "<nil>"},
+		"a header":                {HTTP{URL: web.URL, Insecure: true, MatchHeaders: true, Body: regexp.MustCompile("(?s)^HTTP/1.1 200 OK.*text/plain.*127")}, "<nil>"},
 		"another digest":          {HTTP{URL: web.URL, Insecure: true, MD5: md5OfABC}, "has MD5"},
 		"a forbidden word":        {HTTP{URL: web.URL, Insecure: true, Host: "oops", NotBody: regexp.MustCompile("oops")}, "matches"},
 	} {

@@ -140,7 +140,9 @@ func httpProbes(b *block) (probes []string) {
 		p.text("host", u.text("virtualhost", "checks[].http.host"))
 		p.add("status", listYAML(statusesOf(u)))
 		p.text("md5", setting(u, "digest", "checks[].http.md5", "", func(s statement) (string, bool) { return s.word(0), md5Digits.MatchString(s.word(0)) }))
-		p.text(patternOf(u))
+		key, pattern := patternOf(u)
+		p.text(key, pattern)
+		p.add("match_headers", pattern != "") // keepalived searches its whole buffer
 		if u.close(); path == "" {
 			b.r.note(s, Dropped, "it has no path that begins with /")
 			continue
@@ -182,9 +184,6 @@ func patternOf(u *block) (key, pattern string) {
 			return "", false
 		}
 		text := flags + strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(words[1])
-		if before, ends := strings.CutSuffix(text, "$"); ends && !strings.HasSuffix(before, `\`) {
-			text = before + `\n?$` // PCRE's $ also matches before a final newline
-		}
 		_, err := regexp.Compile(text)
 		return text, err == nil && clean(text) == text
 	})

@@ -175,7 +175,7 @@ func serverHTTP(c *config.ServerHTTP, at string, from health.Source) (health.Pro
 		scheme = "https://"
 	}
 	p := health.HTTP{
-		URL: scheme + at + c.URI, Status: c.Codes, MD5: c.MD5, From: from,
+		URL: scheme + at + c.URI, Status: c.Codes, MD5: c.MD5, MatchHeaders: c.MatchHeaders, From: from,
 		Host: c.Host, ServerName: cmp.Or(c.ServerName, (&url.URL{Host: c.Host}).Hostname()), Insecure: c.Insecure,
 	}
 	var errBody, errNot, errRoots error

@@ -23,7 +23,7 @@ groups:
         down_at_stop: true
         checks:
           - {name: all, tcp: {}, address: 10.0.1.1, port: 81, source: 10.0.0.5, interface: eth0, mark: 9, holder_only: false, interval: 1s, retry_interval: 1s, timeout: 1s, warmup: 1s, rise: 1, fall: 1, initial: good}
-          - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
+          - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, match_headers: true, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
           - tls: {server_name: www, valid_for: 24h, ca_file: /ca}
           - smtp: {helo: lb}
           - dns: {name: example.net, type: A}
@@ -44,7 +44,7 @@ groups:
             resume_connections: 5
             checks:
               - {name: own, tcp: {}, address: 10.0.1.1, port: 81, source: 10.0.0.5, interface: eth0, mark: 9, holder_only: false, interval: 1s, retry_interval: 1s, timeout: 1s, warmup: 1s, rise: 1, fall: 1, initial: good}
-              - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
+              - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, match_headers: true, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
               - tls: {server_name: www, valid_for: 24h, ca_file: /ca}
               - smtp: {helo: lb}
               - dns: {name: example.net, type: A}
@@ -77,7 +77,7 @@ virtual_servers:
     down_at_stop: true
     checks:
       - {name: all, tcp: {}, address: 10.0.1.1, port: 81, source: 10.0.0.5, interface: eth0, mark: 9, holder_only: false, interval: 1s, retry_interval: 1s, timeout: 1s, warmup: 1s, rise: 1, fall: 1, initial: good}
-      - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
+      - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, match_headers: true, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
       - tls: {server_name: www, valid_for: 24h, ca_file: /ca}
       - smtp: {helo: lb}
       - dns: {name: example.net, type: A}
@@ -98,7 +98,7 @@ virtual_servers:
         resume_connections: 5
         checks:
           - {name: own, tcp: {}, address: 10.0.1.1, port: 81, source: 10.0.0.5, interface: eth0, mark: 9, holder_only: false, interval: 1s, retry_interval: 1s, timeout: 1s, warmup: 1s, rise: 1, fall: 1, initial: good}
-          - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
+          - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, match_headers: true, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
           - tls: {server_name: www, valid_for: 24h, ca_file: /ca}
           - smtp: {helo: lb}
           - dns: {name: example.net, type: A}

@@ -20,7 +20,7 @@ virtual_servers:
       - address: "10.1.0.12:80"
         weight: 2
         checks:
-          - {http: {uri: "/", status: [200-299], body: "(?i)^welcome\\n?$"}, interval: 10s, timeout: 1m0s, rise: 1, fall: 2, retry_interval: 3s, initial: good}
+          - {http: {uri: "/", status: [200-299], body: "(?i)(?s)^http/1.. 200.*?welcome", match_headers: true}, interval: 10s, timeout: 1m0s, rise: 1, fall: 2, retry_interval: 3s, initial: good}
       - address: "10.1.0.13:80"
         checks:
           - {tcp: {}, interval: 10s, timeout: 1m0s, rise: 1, fall: 2, retry_interval: 1s, initial: good}
@@ -38,7 +38,7 @@ virtual_servers:
           - {http: {uri: "/", status: [200-204], https: true, insecure: true}, interval: 10s, timeout: 1m0s, rise: 1, fall: 2, retry_interval: 3s, initial: good}
       - address: "10.1.0.12:80"
         checks:
-          - {http: {uri: "/", status: [200-299], not_body: Welcome}, interval: 10s, timeout: 1m0s, rise: 1, fall: 2, retry_interval: 3s, initial: good}
+          - {http: {uri: "/", status: [200-299], not_body: Welcome, match_headers: true}, interval: 10s, timeout: 1m0s, rise: 1, fall: 2, retry_interval: 3s, initial: good}
       - address: "10.1.0.13:80"
         checks:
           - {http: {uri: "/", status: [404]}, interval: 10s, timeout: 1m0s, rise: 1, fall: 2, retry_interval: 3s, initial: good}

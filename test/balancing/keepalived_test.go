@@ -42,7 +42,7 @@ func TestGuestHasKeepalivedsTable(t *testing.T) {
 		})
 	}
 	const sorry = "-r 10.1.0.19:80 "
-	healthy := []string{"!" + sorry, "11:25 ", "12:25 ", "11:53 ", "12:53 ", "11:443 -m -w 1", "12:80 -m -w 0", "13:80 -m -w 0", "[fd01::11]", "-f 7 -r", "-f 8 -r 10.1.0.11"}
+	healthy := []string{"!" + sorry, "12:80 -g -w 2", "11:25 ", "12:25 ", "11:53 ", "12:53 ", "11:443 -m -w 1", "12:80 -m -w 0", "13:80 -m -w 0", "[fd01::11]", "-f 7 -r", "-f 8 -r 10.1.0.11"}
 	same("all are up", healthy...)
 	t.Log(b.table("lb1"))
 
