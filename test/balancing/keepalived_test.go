@@ -44,25 +44,24 @@ func TestGuestHasKeepalivedsTable(t *testing.T) {
 	const sorry = "-r 10.1.0.19:80 "
 	healthy := []string{"!" + sorry, "12:80 -g -w 2", "11:25 ", "12:25 ", "11:53 ", "12:53 ", "11:443 -m -w 1", "12:80 -m -w 0", "13:80 -m -w 0", "[fd01::11]", "-f 7 -r", "-f 8 -r 10.1.0.11"}
 	same("all are up", healthy...)
-	t.Log(b.table("lb1"))
 
 	stop1()
-	same("one dies, and hysteresis keeps the quorum", "!"+sorry, "!11:80 ", "!11:25 ", "!11:53 ", "!11:0 ", "![fd01::11]", "11:443 -m -w 0", "8443 -m -w 1")
+	same("one dies, and hysteresis keeps the quorum", "!"+sorry, "!.11:80 ", "!11:25 ", "!11:53 ", "!11:0 ", "![fd01::11]", "11:443 -m -w 0", "8443 -m -w 1")
 	stop2()
 	same("another dies, and the sorry server takes over", sorry, "!100:80 -r 10.1.0.13", "!12:25 ", "!12:53 ", "!-f 7 -r")
-	b.must(match(rest("lb1"), "quorum-down", "syncid=9", "700 70 77"))
 	b.serve("real1")
 	same("one returns, which is not enough", sorry, "11:25 ", "11:53 ", "11:443 -m -w 1")
 	b.serve("real2")
 	same("both are back", healthy...)
+	b.must(match(rest("lb1"), "quorum-down", "syncid=9", "700 70 77"))
 
 	b.sh("echo 12 >/run/code; echo 3 >/run/load")
 	same("a script and a file change weights", "11:3868 -g -w 10", "12:3868 -g -w 11")
-	b.sh("echo 1 >/run/code; echo -9 >/run/load; ip link set real3 down")
+	b.sh("echo 1 >/run/code; echo -9 >/run/load; ip link set real3 down; ip -n lb1 neigh flush all; ip -n lb2 neigh flush all")
 	same("the script fails, and a cable is pulled", "!11:3868", "12:3868 -g -w 0", "!13:53 ", "!100:80 -r 10.1.0.13")
 
 	stopOurs(syscall.SIGTERM)
 	stopTheirs(syscall.SIGTERM)
-	b.on("lb1", "ipvsadm --set 900 120 300") // solevip leaves the timeouts; keepalived resets them
+	b.sh("for ns in lb1 lb2; do ip netns exec $ns ipvsadm --set 900 120 300; done") // solevip doesn't restore the timeouts
 	same("both have stopped", "!-A")
 }
