@@ -40,7 +40,7 @@ const (
 		"init_on_alloc=0 nowatchdog lsm=capability initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
 )
 
-// Prepare returns the emulator's process. Starting it switches the power on, and killing it cuts
+// Prepare returns the emulator's process. [Start] switches the power on, and killing it cuts
 // the power. With a tap from [OpenTap] the guest has a network card (module virtio_net).
 func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 	if strings.ContainsAny(m.Dir, ", \"") {
@@ -51,7 +51,7 @@ func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 	}
 	// The shell records the process id and keeps the emulator's own errors with the console.
 	cmd := exec.Command("/bin/sh", "-c", `echo $$ >pid; exec "$@" >>console 2>&1`, "sh", m.Emulator)
-	cmd.Dir = m.Dir
+	cmd.Dir, cmd.SysProcAttr = m.Dir, &syscall.SysProcAttr{Setsid: true}
 	cmd.Args = append(cmd.Args, strings.Fields(hardware)...)
 	cmd.Args = append(cmd.Args, "-m", strconv.Itoa(cmp.Or(m.MemoryMB, 512)),
 		"-kernel", m.Kernel, "-initrd", m.Initramfs, "-append", kernelOptions+" shared="+m.Shared+" dir="+m.Dir,
@@ -66,6 +66,19 @@ func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 		cmd.Args = append(cmd.Args, "-netdev", "tap,id=net,fd=3", "-device", "virtio-net-pci,netdev=net,romfile=,mac="+m.MAC.String())
 	}
 	return cmd, nil
+}
+
+// Start starts an emulator with a high priority, because its clocks go on while it waits for a
+// processor. Where the priority is refused, it runs without.
+func Start(emulator *exec.Cmd) error {
+	const niceness = -10
+	if err := emulator.Start(); err != nil {
+		return err
+	}
+	syscall.Setpriority(syscall.PRIO_PGRP, emulator.Process.Pid, niceness)
+	// Where the kernel shares processors out by session, only the session's niceness counts.
+	os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", emulator.Process.Pid), []byte(strconv.Itoa(niceness)), 0)
+	return nil
 }
 
 func (m Machine) prepareFiles() error {

@@ -118,13 +118,9 @@ func (l *Lab) startGuest(n Node) error {
 	if err != nil {
 		return err
 	}
-	emulator.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := inside(l.Namespace(n.Name), func() error { return startFirst(emulator) }); err != nil {
+	if err := inside(l.Namespace(n.Name), func() error { return guest.Start(emulator) }); err != nil {
 		return err
 	}
-	// Where the kernel shares processors out by session, only the session's niceness counts. Other
-	// kernels don't have this file.
-	os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", emulator.Process.Pid), []byte("-10"), 0)
 	l.children.Go(func() { emulator.Wait() })
 	return nil
 }

@@ -48,8 +48,8 @@ func Start(t *testing.T, programs ...string) guest.Machine {
 	emulator, err := m.Prepare(nil)
 	must(t, err)
 	runtime.LockOSThread() // the emulator dies with this thread, also if the test binary is killed
-	emulator.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, emulator.Start())
+	emulator.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	must(t, guest.Start(emulator))
 	t.Cleanup(func() {
 		emulator.Process.Kill()
 		emulator.Wait()
