@@ -43,6 +43,7 @@ test: setup ## run all tests (root, for those with real packets)
 
 # Each scenario is followed by one more crash. The table that docs/databases.md explains goes to bin/databases.md.
 test-db: setup ## play all scenarios of a database under load, beside keepalived (root)
+	@test/setup-mysql.sh
 	@rm -f bin/databases.md; mkdir -p bin
 	SOLEVIP_FIGURES=$(CURDIR)/bin/databases.md $(GO) test -timeout 3h -parallel 3 ./test/db -args -db.all; \
 		code=$$?; cat bin/databases.md; exit $$code

@@ -15,6 +15,8 @@ type Database struct {
 	Entrusted string          `json:"entrusted,omitempty"`
 	Nodes     []DatabaseNode  `json:"nodes"`
 	Server    *DatabaseServer `json:"server,omitempty"` // of the node that was asked
+	// Fork is set on a former writer: nothing that it wrote beyond this position was acknowledged.
+	Fork string `json:"fork,omitempty"`
 	// Warnings say what could cost writes, or keeps this node's server away.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -51,6 +51,15 @@ type Data struct {
 // one, and not who has the data.
 func (d Data) Known() bool { return d.Writer != "" || d.Former != "" }
 
+// Fork is the position beyond which nothing that a node wrote was acknowledged. It is "" unless the
+// node is the former writer, and its partner took over.
+func (d Data) Fork(node string) string {
+	if !d.Clean || d.Former != node || d.Writer == node {
+		return ""
+	}
+	return d.Position
+}
+
 // Writes reports whether the group's holder may have its database open for writes.
 func (g Group) Writes() bool {
 	return !g.Holder.IsZero() && g.Holder.Node == g.Data.Writer && g.Data.Epoch == g.Epoch

@@ -7,7 +7,7 @@ import (
 
 // Database is the server behind a group, which solevip opens and closes itself. What isn't written is found on the machine.
 type Database struct {
-	Kind string `mapstructure:"kind" required:"true" oneof:"mariadb postgresql" hint:"write kind: mariadb, or kind: postgresql"`
+	Kind string `mapstructure:"kind" required:"true" oneof:"mariadb mysql postgresql" hint:"write kind: mariadb, kind: mysql, or kind: postgresql"`
 	// AloneAfter is how long commits wait for a partner that doesn't answer: a duration, or never.
 	AloneAfter string `mapstructure:"alone_after" default:"5s" plain:"true" hint:"write a duration, such as 5s, or never: rather no writes than one copy"`
 	// Alone and Never are what AloneAfter says.
@@ -20,7 +20,7 @@ type Database struct {
 	Port         uint16                `mapstructure:"port" computed:"3306; for postgresql 5432" range:"1-65535"`
 	Socket       string                `mapstructure:"socket" computed:"the server's"`
 	Data         string                `mapstructure:"data" computed:"the server's"`
-	Unit         string                `mapstructure:"unit" computed:"mariadb.service; for postgresql the server's, such as postgresql@15-main"`
+	Unit         string                `mapstructure:"unit" computed:"mariadb.service; mysql.service or mysqld.service; for postgresql the server's, such as postgresql@15-main"`
 	Control      string                `mapstructure:"control"`
 	Username     string                `mapstructure:"username" computed:"root; for postgresql who owns the data"`
 	PasswordFile string                `mapstructure:"password_file"`

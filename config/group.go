@@ -35,7 +35,7 @@ type Group struct {
 	// StartDelay is how long a node that starts takes no part.
 	StartDelay time.Duration `mapstructure:"start_delay" default:"0s" range:"0s-1h"`
 	Instances  []Instance    `mapstructure:"instances" required:"true" hint:"write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]"`
-	Database   *Database     `mapstructure:"database" short:"kind" hint:"write database: mariadb, or database: postgresql"`
+	Database   *Database     `mapstructure:"database" short:"kind" hint:"write database: mariadb, database: mysql, or database: postgresql"`
 	// Reads names a group with a database: then this one's addresses are for readers, and on that one's partner.
 	Reads    string   `mapstructure:"reads"`
 	Hooks    Hooks    `mapstructure:"hooks"`

@@ -135,7 +135,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 		return nil
 	}
 	s := &api.Database{
-		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted,
+		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(v.o.Node),
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		n := v.record.Nodes[name]

@@ -53,6 +53,13 @@ type Server interface {
 	Replace(ctx context.Context, from io.Reader) error
 }
 
+// Trimmer is a [Server] that can't find out by itself which of its commits were never acknowledged.
+type Trimmer interface {
+	// Trim is called before a former writer starts, with the position at which its partner took over.
+	// It discards what the server has beyond that, as far as it safely can.
+	Trim(ctx context.Context, fork string) error
+}
+
 // Role is what a server that starts will be, as far as the ledger knows.
 type Role int
 

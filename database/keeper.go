@@ -186,12 +186,8 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	var err error
 	switch what {
 	case start:
-		role := Replica
-		if g.Data.Writer == g.Self {
-			role = Writer
-		}
 		log.Info("starts the database server")
-		err = k.o.Server.Start(ctx, role)
+		err = k.start(ctx)
 	case shut:
 		log.Warn("closes the database server")
 		err = k.shut(ctx)
@@ -211,6 +207,22 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		err = k.o.Server.Follow(ctx, writer.Peer, g.isPartner())
 	}
 	k.done(what, err, log)
+}
+
+// start starts the server in the role that the ledger gives it.
+func (k *Keeper) start(ctx context.Context) error {
+	k.mu.Lock()
+	g := k.standing
+	k.mu.Unlock()
+	if g.Data.Writer == g.Self {
+		return k.o.Server.Start(ctx, Writer)
+	}
+	if server, can := k.o.Server.(Trimmer); can && g.Data.Fork(g.Self) != "" {
+		if err := server.Trim(ctx, g.Data.Fork(g.Self)); err != nil {
+			return err
+		}
+	}
+	return k.o.Server.Start(ctx, Replica)
 }
 
 // done notes how a step ended.
@@ -291,13 +303,7 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 	}
 	defer k.give()
 	if s := k.look(ctx); !s.Up {
-		k.mu.Lock()
-		role := Replica
-		if k.standing.Data.Writer == k.standing.Self {
-			role = Writer
-		}
-		k.mu.Unlock()
-		if err := k.o.Server.Start(ctx, role); err != nil {
+		if err := k.start(ctx); err != nil {
 			return err
 		}
 	}

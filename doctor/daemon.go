@@ -33,6 +33,7 @@ func Daemon(s api.Status, command string, told []string) []Finding {
 	}
 	out = append(append(out, groups(s.Groups)...), contested(s.Groups)...)
 	out = append(out, service(s)...)
+	out = append(out, databases(s.Groups)...)
 	told = append(s.Dangers(), told...)
 	for _, g := range s.Groups {
 		for _, why := range g.NetworkProblems() {

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Gets a real MySQL server for the test of its example hook. Debian has one in unstable only, so a small system of that is unpacked into a folder
-# of its own, once, and nothing of it is installed here. Where it can't be had this says so, and the test is skipped.
+# Gets a real MySQL server for the tests. Debian has one in unstable only, so a small system of that is unpacked into a folder
+# of its own, once, and nothing of it is installed here. Where it can't be had this says so, and they are skipped.
 set -eu
 
 folder=${SOLEVIP_MYSQL:-${XDG_CACHE_HOME:-$HOME/.cache}/solevip/mysql}
 PATH=$PATH:/usr/sbin:/sbin
 without() {
-	echo "setup: no MySQL server, so the test of its hook is skipped: $*"
+	echo "setup: no MySQL server, so its tests are skipped: $*"
 	exit 0
 }
 

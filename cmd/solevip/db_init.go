@@ -105,7 +105,7 @@ func (f *client) dbInit(ctx context.Context, group string) (dbInit, error) {
 	}
 	writer := s.Groups[0].Database.Writer
 	first := writer == "" || writer == s.Node
-	i.steps, err = i.server.Setup(ctx, database.Plan{Group: group, Program: program, Data: first})
+	i.steps, err = i.server.Setup(ctx, database.Plan{Group: group, Program: program, RunDir: f.runDir, File: s.Configuration.File, Node: s.Node, Data: first})
 	if err != nil {
 		i.server.Stop()
 		return i, fmt.Errorf("the server of %s: %w", group, err)

@@ -100,40 +100,17 @@ func newDBRole() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		own, err := serverOf(g, f.runDir, slog.New(slog.DiscardHandler))
+		own, err := serverOf(g, f.runDir, slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
 		if err != nil {
 			return err
 		}
 		defer own.Stop()
+		if server, can := own.(database.Trimmer); can && d.Fork != "" {
+			if err := server.Trim(c.Context(), d.Fork); err != nil {
+				return err
+			}
+		}
 		_, err = fmt.Fprint(c.OutOrStdout(), own.Environment(role))
-		return err
-	}
-	return c
-}
-
-func newDBLeave() *cobra.Command {
-	c := &cobra.Command{
-		Use: "leave GROUP", Short: "hand the group over before this node's server is stopped", Args: exactly("GROUP"),
-		Long: "leave moves the group to the partner if this node holds it, and does nothing otherwise. Run it before the\n" +
-			"server is stopped for long, say for an upgrade.",
-	}
-	f := addClientFlags(c)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		s, d, err := f.databaseHere(c, args[0])
-		switch {
-		case err != nil:
-			return err
-		case s.Groups[0].Holder != s.Node:
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s: %s doesn't hold it; its server may be stopped\n", args[0], s.Node)
-			return err
-		case d.Partner == "":
-			return hint{fmt.Errorf("no other node has all writes of %s, so it can't be handed over", args[0]), "wait until solevip db status names a partner; or stop the server: then nobody writes until it is back"}
-		}
-		a, err := f.api().Switchover(c.Context(), api.SwitchoverRequest{Group: args[0], To: d.Partner})
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s -> %s, up after %d ms\n", a.Group, a.From, a.To, a.TookMS)
 		return err
 	}
 	return c

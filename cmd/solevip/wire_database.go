@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/mariadb"
+	"github.com/solevip/solevip/database/mysql"
 	"github.com/solevip/solevip/database/postgresql"
 )
 
@@ -49,10 +50,14 @@ func serverOf(g config.Group, runDir string, log *slog.Logger) (server, error) {
 			Log: log.With("component", "postgresql", "group", g.Name),
 		})
 	}
-	return mariadb.New(mariadb.Options{
+	o := mariadb.Options{
 		Socket: b.Socket, Data: b.Data, Port: b.Port, Unit: b.Unit, Control: b.Control, User: b.Username, Password: b.Password.Reveal(),
-		RoleFile: filepath.Join(runDir, g.Name+".server"), Log: log.With("component", "mariadb", "group", g.Name),
-	})
+		RoleFile: filepath.Join(runDir, g.Name+".server"), Log: log.With("component", b.Kind, "group", g.Name),
+	}
+	if b.Kind == "mysql" {
+		return mysql.New(o)
+	}
+	return mariadb.New(o)
 }
 
 // serversOf are the servers of the group's members, highest priority first.

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
-)
 
-// reserve is how much of its time [Server.Close] keeps to kill the server.
-const reserve = time.Second
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
 
 // closing is what Close did, or began.
 type closing struct {
@@ -22,31 +20,11 @@ type closing struct {
 // answer can't be closed politely: read_only waits for the commit, and KILL would keep it, on this
 // server alone.
 func (s *Server) Close(ctx context.Context, patient bool) error {
-	if s.find() == (process{}) && !listens(s.o.Socket) {
+	if s.host.Gone() {
 		return nil
 	}
 	s.barTending()
-	polite, cancel := context.WithTimeout(ctx, politeTime(ctx))
-	defer cancel()
-	err := s.closePolitely(polite, patient)
-	if err == nil || patient {
-		return err
-	}
-	s.o.Log.Warn("the server can't be closed, so it is killed", "why", err)
-	if err := s.Kill(ctx); err != nil {
-		return fmt.Errorf("it may still accept writes: %w", err)
-	}
-	return nil
-}
-
-// politeTime is what is left but for the reserve, and 10 s where there is no limit.
-func politeTime(ctx context.Context) time.Duration {
-	deadline, limited := ctx.Deadline()
-	if !limited {
-		return 10 * time.Second
-	}
-	left := time.Until(deadline)
-	return max(left-reserve, left/2)
+	return s.host.CloseOrKill(ctx, patient, s.closePolitely)
 }
 
 var errWaits = errors.New("a commit waits for a replica, and none answers")
@@ -67,7 +45,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		s.mu.Unlock()
 	}
 	if f.set["event_scheduler"] == "ON" {
-		if err := c.exec(ctx, "SET GLOBAL event_scheduler = OFF"); err != nil {
+		if err := c.Exec(ctx, "SET GLOBAL event_scheduler = OFF"); err != nil {
 			return err
 		}
 	}
@@ -82,7 +60,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	if err != nil {
 		return err
 	}
-	return until(ctx, func() (bool, error) {
+	return mysqlbase.Until(ctx, func() (bool, error) {
 		n, err := c.cutOff(ctx, before)
 		if err == nil && n > 0 {
 			return false, fmt.Errorf("%d sessions don't end", n)
@@ -94,27 +72,13 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 // readOnly has the server refuse writes. That waits for the statements that write, so after the
 // first attempt their sessions are ended, unless it is patient.
 func (c *session) readOnly(ctx context.Context, patient bool) error {
-	for {
-		err := c.exec(ctx, "SET GLOBAL read_only = ON")
-		if !is(err, errLockWait) {
-			return err
-		}
-		if patient {
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("writes that have begun don't end: %w", context.Cause(ctx))
-			case <-time.After(time.Second): // for the writers that queued up behind it
-				continue
-			}
-		}
+	return c.ReadOnly(ctx, "read_only", patient, func() error {
 		before, err := c.clients(ctx)
 		if err == nil {
 			_, err = c.cutOff(ctx, before)
 		}
-		if err != nil {
-			return err
-		}
-	}
+		return err
+	})
 }
 
 // clients are the sessions that could write, by number.
@@ -123,8 +87,8 @@ func (c *session) clients(ctx context.Context) ([]string, error) {
 	var out []string
 	for _, t := range f.threads {
 		switch {
-		case t["user"] == "system user" || t["user"] == "event_scheduler" || t["user"] == account:
-		case strings.HasPrefix(t["command"], "Binlog Dump") || t["command"] == "Daemon" || c.s.owns(t["id"], f.process):
+		case t["user"] == "system user" || t["user"] == "event_scheduler" || t["user"] == mysqlbase.Account:
+		case strings.HasPrefix(t["command"], "Binlog Dump") || t["command"] == "Daemon" || c.s.host.Owns(t["id"], f.process):
 		default:
 			out = append(out, t["id"])
 		}
@@ -155,7 +119,7 @@ func (c *session) cutOff(ctx context.Context, which []string) (int, error) {
 		if t["command"] == "Killed" {
 			continue
 		}
-		if err := c.exec(ctx, "KILL "+t["id"]); err != nil && !is(err, errNoSuchThread) {
+		if err := c.Exec(ctx, "KILL "+t["id"]); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
 			return n, err
 		}
 	}
@@ -163,13 +127,4 @@ func (c *session) cutOff(ctx context.Context, which []string) (int, error) {
 }
 
 // Kill implements [database.Server].
-func (s *Server) Kill(ctx context.Context) error {
-	p := s.find()
-	if p == (process{}) {
-		if listens(s.o.Socket) {
-			return errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
-		}
-		return nil
-	}
-	return p.Kill(ctx)
-}
+func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }

@@ -28,7 +28,7 @@ func TestClose(t *testing.T) {
 		{"an idle transaction", "app", []string{"START TRANSACTION", "INSERT INTO shop.orders VALUES (6000000, 'idle')"}, "SELECT SLEEP(1000)"},
 		{"a global read lock", "root", []string{"FLUSH TABLES WITH READ LOCK"}, "SELECT SLEEP(1000)"},
 	} {
-		life, orders := a.find(), a.shop(3)
+		life, orders := a.host.Find(), a.shop(3)
 		if row.name != "a global read lock" {
 			orders.more(10)
 		}
@@ -43,7 +43,7 @@ func TestClose(t *testing.T) {
 			return a.get("SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User sleep'") == "1"
 		})
 		must(t, a.Close(a.ctx(), false))
-		if a.find() != life {
+		if a.host.Find() != life {
 			t.Fatalf("%s: the server was killed", row.name)
 		}
 		if err := <-ended; err == nil {
@@ -141,7 +141,7 @@ func TestCommitsThatWait(t *testing.T) {
 	ctx, cancel := context.WithTimeout(a.ctx(), 30*time.Second)
 	defer cancel()
 	must(t, a.Close(ctx, false))
-	if a.find() != (process{}) {
+	if a.host.Find() != (process{}) {
 		t.Fatal("the server runs")
 	}
 	waiting.stop()
@@ -258,7 +258,7 @@ func TestHangingServer(t *testing.T) {
 		t.Log(err)
 		must(t, a.Kill(a.ctx()))
 	}
-	if a.find() != (process{}) {
+	if a.host.Find() != (process{}) {
 		t.Error("the server runs")
 	}
 	if state := a.Look(a.ctx()); state.Up || !strings.Contains(text(state), "doesn't run") {

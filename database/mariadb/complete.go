@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // Complete implements [database.Server]. The receiver stops only when the applier is known to work:
@@ -59,7 +59,7 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 		}
 	}
 	if !applies {
-		if err := c.exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
+		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 		return err
 	}
 	// To stop, the receiver calls the source, which may be dead, and waits so many seconds for it.
-	if err := c.do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD"); err != nil {
+	if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD"); err != nil {
 		return err
 	}
 	return c.applied(ctx)
@@ -78,12 +78,12 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 // applied waits until all that was received is applied. Positions say so; a thread that "has read
 // all relay log" may have handed it to others that still work.
 func (c *session) applied(ctx context.Context) error {
-	return until(ctx, func() (bool, error) {
+	return mysqlbase.Until(ctx, func() (bool, error) {
 		r, err := c.replica(ctx)
 		if err != nil {
 			return true, err
 		}
-		now, err := c.row(ctx, "SELECT @@global.gtid_slave_pos AS at")
+		now, err := c.Row(ctx, "SELECT @@global.gtid_slave_pos AS at")
 		switch {
 		case err != nil:
 			return true, err
@@ -101,9 +101,4 @@ func (r replica) whyStopped() string {
 		return text
 	}
 	return "its applier was stopped"
-}
-
-// soon is what is left of ctx, and at most so long.
-func soon(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, most, fmt.Errorf("no answer within %v", most))
 }

@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
@@ -36,13 +35,13 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	row, err := c.row(ctx, "SELECT @@version AS version, @@global.gtid_binlog_state AS state, @@datadir AS datadir")
+	row, err := c.Row(ctx, "SELECT @@version AS version, @@global.gtid_binlog_state AS state, @@datadir AS datadir")
 	c.Close()
 	if err != nil {
 		return err
 	}
 	out := &local.Framed{To: to}
-	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], sizeOf(row["datadir"])}); err != nil {
+	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], mysqlbase.SizeOf(row["datadir"])}); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp("", "solevip-copy")
@@ -75,66 +74,19 @@ func optionValue(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
 }
 
-// sizeOf is how much a copy of a data directory takes, without what isn't copied.
-func sizeOf(dir string) uint64 {
-	var sum uint64
-	if real, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = real
-	}
-	filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
-			return nil
-		}
-		name := e.Name()
-		if info, err := e.Info(); err == nil && !strings.Contains(name, "bin.0") && !strings.HasPrefix(name, "binlog.") && !strings.HasPrefix(name, "ibtmp") {
-			sum += uint64(info.Size())
-		}
-		return nil
-	})
-	return sum
-}
-
 func (s *Server) exchange() local.Exchange {
 	return local.Exchange{Data: s.o.Data, Vital: "mysql", Own: []string{"*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
-	swap := s.exchange()
-	if s.find() != (process{}) {
-		if state := s.Look(ctx); state.Writable {
-			return errors.New("this server takes writes; its data aren't replaced")
+	return s.host.Replace(ctx, s, s.exchange(), func(dir string) error {
+		h, err := s.receive(ctx, dir, &local.Unframed{From: from})
+		if err != nil {
+			return err
 		}
-	}
-	if err := swap.Mend(); err != nil {
-		return err
-	}
-	h, err := s.receive(ctx, swap.Fresh(), &local.Unframed{From: from})
-	if err != nil {
-		return errors.Join(err, os.RemoveAll(swap.Fresh()))
-	}
-	if err := errors.Join(noteOrigin(swap.Fresh(), h), swap.Adopt()); err != nil {
-		return errors.Join(err, os.RemoveAll(swap.Fresh()))
-	}
-	if s.find() != (process{}) {
-		if err := s.stop(ctx); err != nil {
-			return errors.Join(err, os.RemoveAll(swap.Fresh()))
-		}
-	}
-	if err := swap.Do(); err != nil {
-		return errors.Join(err, swap.Undo())
-	}
-	if err := s.Start(ctx, database.Replica); err != nil {
-		// The time may be up, and the old data must come back all the same.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
-		defer cancel()
-		back := errors.Join(s.Kill(ctx), swap.Undo())
-		if back == nil {
-			back = s.Start(ctx, database.Writer)
-		}
-		return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), back)
-	}
-	return nil
+		return noteOrigin(dir, h)
+	})
 }
 
 // receive unpacks a copy and makes it consistent.
@@ -147,8 +99,8 @@ func (s *Server) receive(ctx context.Context, dir string, from *local.Unframed) 
 	if err = from.Header(&h); err != nil {
 		return h, fmt.Errorf("receive the copy: %w", err)
 	}
-	if room, _, err := local.Free(s.o.Data); err == nil && room < h.Bytes+h.Bytes/10 {
-		return h, fmt.Errorf("the disk of %s has %d MB left, and the copy needs %d MB beside the old data", s.o.Data, room>>20, (h.Bytes+h.Bytes/10)>>20)
+	if err := mysqlbase.Room(s.o.Data, h.Bytes); err != nil {
+		return h, err
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return h, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -53,14 +54,14 @@ func (s *Server) extra(ctx context.Context, c *session, which, theirs position) 
 
 // extraParts reads the newest log files, back to the first that begins with nothing extra.
 func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, error) {
-	files, err := c.rows(ctx, "SHOW BINARY LOGS")
+	files, err := c.Rows(ctx, "SHOW BINARY LOGS")
 	if err != nil {
 		return nil, err
 	}
 	var out []logged
 	for i := len(files) - 1; i >= 0; i-- {
 		name := files[i]["log_name"]
-		events, err := c.rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s LIMIT %d", quote(name), extraEvents))
+		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s LIMIT %d", mysqlbase.Quote(name), extraEvents))
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +69,7 @@ func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, er
 			part.file = name
 			out = append([]logged{part}, out...)
 		}
-		begins, err := c.row(ctx, "SELECT BINLOG_GTID_POS(?, 4) AS at", name)
+		begins, err := c.Row(ctx, "SELECT BINLOG_GTID_POS(?, 4) AS at", name)
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +127,7 @@ func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	row, err := c.row(ctx, "SELECT @@log_bin_basename AS logs")
+	row, err := c.Row(ctx, "SELECT @@log_bin_basename AS logs")
 	c.Close()
 	if err != nil {
 		return "", err

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // Errors of a receiver that don't pass by themselves.
@@ -43,7 +44,7 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 		return err
 	}
 	defer there.Close()
-	source, err := there.row(ctx, "SELECT @@server_id AS id, @@global.gtid_binlog_state AS state, @@have_ssl AS tls")
+	source, err := there.Row(ctx, "SELECT @@server_id AS id, @@global.gtid_binlog_state AS state, @@have_ssl AS tls")
 	if err != nil {
 		return err
 	}
@@ -66,30 +67,23 @@ func (f facts) follows(writer database.Peer) bool {
 // stays.
 func (c *session) resume(ctx context.Context, f facts, partner bool) error {
 	if f.replica["slave_sql_running"] != "Yes" {
-		if err := c.exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
+		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
 			return err
 		}
 	}
-	answers := onOff(partner)
+	answers := mysqlbase.OnOff(partner)
 	if f.replica["slave_io_running"] == "Yes" && f.set["rpl_semi_sync_slave_enabled"] == answers {
 		return nil
 	}
 	if f.set["rpl_semi_sync_slave_enabled"] != answers {
-		if err := c.do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = "+answers); err != nil {
+		if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = "+answers); err != nil {
 			return err
 		}
 	}
-	if err := c.exec(ctx, "START SLAVE IO_THREAD"); err != nil {
+	if err := c.Exec(ctx, "START SLAVE IO_THREAD"); err != nil {
 		return err
 	}
 	return c.receives(ctx)
-}
-
-func onOff(on bool) string {
-	if on {
-		return "ON"
-	}
-	return "OFF"
 }
 
 // compare fails with an [*database.Extra] where this server's log has what the writer's lacks.
@@ -98,7 +92,7 @@ func (s *Server) compare(ctx context.Context, c *session, state string) error {
 	if err != nil {
 		return err
 	}
-	own, err := c.row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@global.gtid_slave_pos AS applied")
+	own, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@global.gtid_slave_pos AS applied")
 	if err != nil {
 		return err
 	}
@@ -118,28 +112,28 @@ func (s *Server) compare(ctx context.Context, c *session, state string) error {
 // follow has the server begin where its data end. Its receiver says whether it acknowledges when it
 // connects, so that is set before.
 func (c *session) follow(ctx context.Context, f facts, writer database.Peer, partner, tls bool) error {
-	password, err := c.password(ctx)
+	password, err := c.Password(ctx)
 	if err != nil {
 		return err
 	}
 	// Nobody waits any more: the server is closed, and its sessions have ended.
-	if err := c.do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE", "SET GLOBAL rpl_semi_sync_master_enabled = OFF"); err != nil {
+	if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE", "SET GLOBAL rpl_semi_sync_master_enabled = OFF"); err != nil {
 		return err
 	}
-	now, err := c.row(ctx, "SELECT @@global.gtid_binlog_pos AS logged, @@global.gtid_slave_pos AS applied")
+	now, err := c.Row(ctx, "SELECT @@global.gtid_binlog_pos AS logged, @@global.gtid_slave_pos AS applied")
 	if err != nil {
 		return err
 	}
 	f.set["gtid_binlog_pos"], f.set["gtid_slave_pos"] = now["logged"], now["applied"]
 	if at := f.position().String(); at != now["applied"] {
-		if err := c.exec(ctx, "SET GLOBAL gtid_slave_pos = "+quote(at)); err != nil {
+		if err := c.Exec(ctx, "SET GLOBAL gtid_slave_pos = "+mysqlbase.Quote(at)); err != nil {
 			return err
 		}
 	}
 	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USER = %s, MASTER_PASSWORD = %s, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,
-		quote(writer.Address.Addr().String()), writer.Address.Port(), quote(account), quote(password), strconv.Itoa(map[bool]int{true: 1}[tls]))
-	if err := c.do(ctx, change, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+onOff(partner), "START SLAVE"); err != nil {
+		mysqlbase.Quote(writer.Address.Addr().String()), writer.Address.Port(), mysqlbase.Quote(mysqlbase.Account), mysqlbase.Quote(password), strconv.Itoa(map[bool]int{true: 1}[tls]))
+	if err := c.Do(ctx, change, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(partner), "START SLAVE"); err != nil {
 		return err
 	}
 	return c.receives(ctx)
@@ -149,12 +143,12 @@ func (c *session) follow(ctx context.Context, f facts, writer database.Peer, par
 // still be refused what it asks for.
 func (c *session) receives(ctx context.Context) error {
 	before := ""
-	return until(ctx, func() (bool, error) {
+	return mysqlbase.Until(ctx, func() (bool, error) {
 		r, err := c.replica(ctx)
 		if err != nil {
 			return true, err
 		}
-		beats, err := c.row(ctx, "SELECT variable_value AS n FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats'")
+		beats, err := c.Row(ctx, "SELECT variable_value AS n FROM information_schema.global_status WHERE variable_name = 'Slave_received_heartbeats'")
 		if err != nil {
 			return true, err
 		}

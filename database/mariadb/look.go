@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -37,8 +37,7 @@ type replica map[string]string
 func (s *Server) Look(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
 	defer cancel()
-	p := s.find()
-	if p == (process{}) && !listens(s.o.Socket) {
+	if s.host.Gone() {
 		return down(errors.New("it doesn't run"))
 	}
 	f, err := s.ask(ctx)
@@ -71,14 +70,6 @@ func (s *Server) fill(f facts, whole bool) facts {
 	return f
 }
 
-func listens(socket string) bool {
-	conn, err := net.DialTimeout("unix", socket, 100*time.Millisecond)
-	if err == nil {
-		conn.Close()
-	}
-	return err == nil
-}
-
 func down(err error) database.State {
 	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MariaDB doesn't answer: " + err.Error(), Breaks: true}}}
 }
@@ -86,7 +77,7 @@ func down(err error) database.State {
 // ask reads the facts in the order of their weight: a statement of somebody else may block the last
 // of them.
 func (s *Server) ask(ctx context.Context) (facts, error) {
-	c, err := s.take(ctx, s.watch, s.watch)
+	c, err := s.wrap(s.host.Watch(ctx))
 	if err != nil {
 		return facts{}, err
 	}
@@ -95,8 +86,8 @@ func (s *Server) ask(ctx context.Context) (facts, error) {
 }
 
 func (c *session) facts(ctx context.Context) (f facts, err error) {
-	f.process = c.s.find()
-	if f.set, err = c.pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables WHERE variable_name IN
+	f.process = c.s.host.Find()
+	if f.set, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables WHERE variable_name IN
 		('read_only', 'version', 'server_id', 'port', 'datadir', 'gtid_binlog_pos', 'gtid_binlog_state', 'gtid_slave_pos', 'gtid_strict_mode', 'log_bin',
 		'log_slave_updates', 'sync_binlog', 'sync_relay_log', 'innodb_flush_log_at_trx_commit', 'expire_logs_days', 'binlog_expire_logs_seconds',
 		'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
@@ -105,11 +96,11 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 		f.set = nil
 		return f, err
 	}
-	if f.counts, err = c.pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
+	if f.counts, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
 		WHERE variable_name LIKE 'Rpl\_semi\_sync%'`); err != nil {
 		return f, err
 	}
-	if f.threads, err = c.rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time_ms, query_id FROM information_schema.processlist
+	if f.threads, err = c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time_ms, query_id FROM information_schema.processlist
 		WHERE id <> CONNECTION_ID()`); err != nil {
 		return f, err
 	}
@@ -118,7 +109,7 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 }
 
 func (c *session) replica(ctx context.Context) (replica, error) {
-	row, err := c.row(ctx, "SHOW SLAVE STATUS")
+	row, err := c.Row(ctx, "SHOW SLAVE STATUS")
 	return replica(row), err
 }
 
@@ -271,12 +262,7 @@ func (s *Server) relayIndex(f facts) string {
 }
 
 func (r replica) source() netip.AddrPort {
-	addr, err := netip.ParseAddr(r["master_host"])
-	port, _ := strconv.ParseUint(r["master_port"], 10, 16)
-	if err != nil {
-		return netip.AddrPort{}
-	}
-	return netip.AddrPortFrom(addr, uint16(port))
+	return mysqlbase.Source(r["master_host"], r["master_port"])
 }
 
 // left reports whether something was received and isn't applied.

@@ -23,7 +23,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	}
 	// Before the wait is on, because to enable an event is a write; and before clients write, so
 	// that none runs late.
-	events, err := c.enableEvents(ctx)
+	events, err := c.EnableEvents(ctx)
 	if err != nil {
 		s.o.Log.Warn("scheduled events of the former writer don't run; enable them with ALTER EVENT ... ENABLE", "err", err)
 	}
@@ -33,18 +33,18 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		}
 	}
 	if f.set["read_only"] != "OFF" {
-		if err := c.exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
+		if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
 			return err
 		}
 	}
 	if f.replica != nil {
-		if err := c.do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
+		if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
 			return err
 		}
 	}
 	s.allowTending()
 	if events && f.set["event_scheduler"] == "OFF" {
-		return c.exec(ctx, "SET GLOBAL event_scheduler = ON")
+		return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
 	}
 	return nil
 }
@@ -83,13 +83,13 @@ func (s *Server) Reopen(ctx context.Context) error {
 		if closed.process != f.process || f.replica != nil {
 			return errors.New("the server was started anew or follows another one since it was closed")
 		}
-		if err := c.exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
+		if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
 			return err
 		}
 	}
 	s.allowTending()
 	if closed.process == f.process && closed.events {
-		return c.exec(ctx, "SET GLOBAL event_scheduler = ON")
+		return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // origin is what the data of a new copy hold. The copy has no log that would say so, and the server
@@ -67,8 +69,8 @@ func (s *Server) settle(ctx context.Context, c *session) error {
 	if err := json.Unmarshal(text, &o); err != nil {
 		return err
 	}
-	if err := c.do(ctx, "SET GLOBAL gtid_slave_pos = ''", "RESET MASTER", "SET GLOBAL gtid_binlog_state = "+quote(o.State),
-		"SET GLOBAL gtid_slave_pos = "+quote(o.At)); err != nil {
+	if err := c.Do(ctx, "SET GLOBAL gtid_slave_pos = ''", "RESET MASTER", "SET GLOBAL gtid_binlog_state = "+mysqlbase.Quote(o.State),
+		"SET GLOBAL gtid_slave_pos = "+mysqlbase.Quote(o.At)); err != nil {
 		return err
 	}
 	if err := os.Remove(path); err != nil {

@@ -8,28 +8,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
-
-// pause is between two looks at something that will happen soon.
-const pause = 20 * time.Millisecond
-
-// until asks again and again, and gives up with ctx: then with what there was to say last.
-func until(ctx context.Context, is func() (bool, error)) error {
-	for {
-		done, err := is()
-		if done {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			if err == nil {
-				return context.Cause(ctx)
-			}
-			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(pause):
-		}
-	}
-}
 
 // Pair implements [database.Server]. The proof is a write of its own, which the partner says it has
 // received: with that it has all that was committed before. To switch the wait on proves nothing
@@ -45,7 +25,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		return err
 	}
 	defer there.Close()
-	if err := until(ctx, func() (bool, error) { return c.answersAlone(ctx, there, partner) }); err != nil {
+	if err := mysqlbase.Until(ctx, func() (bool, error) { return c.answersAlone(ctx, there, partner) }); err != nil {
 		return err
 	}
 	if err := c.near(ctx, there, partner); err != nil {
@@ -65,7 +45,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err != nil {
 		return err
 	}
-	err = until(ctx, func() (bool, error) {
+	err = mysqlbase.Until(ctx, func() (bool, error) {
 		r, err := there.replica(ctx)
 		received, _ := parsePosition(r["gtid_io_pos"])
 		return received.reaches(marker) || err != nil, err
@@ -90,8 +70,8 @@ const nearTime = time.Second
 
 // near returns when the partner receives within that time what was written here.
 func (c *session) near(ctx context.Context, there *session, partner database.Peer) error {
-	return until(ctx, func() (bool, error) {
-		row, err := c.row(ctx, "SELECT @@global.gtid_binlog_pos AS at")
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		row, err := c.Row(ctx, "SELECT @@global.gtid_binlog_pos AS at")
 		if err != nil {
 			return true, err
 		}
@@ -99,10 +79,10 @@ func (c *session) near(ctx context.Context, there *session, partner database.Pee
 		if err != nil {
 			return true, err
 		}
-		brief, cancel := soon(ctx, nearTime)
+		brief, cancel := mysqlbase.Soon(ctx, nearTime)
 		defer cancel()
 		var received position
-		err = until(brief, func() (bool, error) {
+		err = mysqlbase.Until(brief, func() (bool, error) {
 			r, err := there.replica(ctx)
 			received, _ = parsePosition(r["gtid_io_pos"])
 			return err != nil || received.reaches(written), err
@@ -118,9 +98,9 @@ func (c *session) near(ctx context.Context, there *session, partner database.Pee
 // acknowledged.
 func (c *session) wait(ctx context.Context, on bool) error {
 	if !on {
-		return c.exec(ctx, "SET GLOBAL rpl_semi_sync_master_enabled = OFF")
+		return c.Exec(ctx, "SET GLOBAL rpl_semi_sync_master_enabled = OFF")
 	}
-	return c.do(ctx, "SET GLOBAL rpl_semi_sync_master_timeout = "+waitForever, "SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC",
+	return c.Do(ctx, "SET GLOBAL rpl_semi_sync_master_timeout = "+mysqlbase.WaitForever, "SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC",
 		"SET GLOBAL rpl_semi_sync_master_wait_no_slave = ON", "SET GLOBAL rpl_semi_sync_master_enabled = ON")
 }
 
@@ -131,12 +111,12 @@ func (c *session) answersAlone(ctx context.Context, there *session, partner data
 	if err != nil {
 		return true, err
 	}
-	self, err := c.row(ctx, `SELECT @@server_id AS id, (SELECT variable_value FROM information_schema.global_status
+	self, err := c.Row(ctx, `SELECT @@server_id AS id, (SELECT variable_value FROM information_schema.global_status
 		WHERE variable_name = 'Rpl_semi_sync_master_clients') AS clients`)
 	if err != nil {
 		return true, err
 	}
-	answers, err := there.row(ctx, "SELECT variable_value AS status FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status'")
+	answers, err := there.Row(ctx, "SELECT variable_value AS status FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status'")
 	if err != nil {
 		return true, err
 	}
@@ -158,29 +138,19 @@ func (c *session) answersAlone(ctx context.Context, there *session, partner data
 // the write goes on waiting in the server: to end it there would keep it on this server alone.
 // Meanwhile it calls release every now and then.
 func (s *Server) mark(ctx context.Context, release func() error) (position, error) {
-	c, err := s.take(ctx, s.work, nil)
+	c, err := s.host.Lasting(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	// A marker that waits still locks its row, so each has its own. Those that are done are cleared
-	// away.
-	err = c.do(ctx, "START TRANSACTION")
-	old, err2 := c.rows(ctx, "SELECT id FROM solevip.marker LIMIT 100 FOR UPDATE SKIP LOCKED")
-	err = errors.Join(err, err2)
-	for _, row := range old {
-		err = errors.Join(err, c.exec(ctx, "DELETE FROM solevip.marker WHERE id = ?", row["id"]))
-	}
+	err = c.BeginMarker(ctx)
 	if err == nil {
-		err = c.exec(ctx, "INSERT INTO solevip.marker (id) VALUES (UUID())")
-	}
-	if err == nil {
-		err = meanwhile(stuckAfter, release, func() error { return c.exec(ctx, "COMMIT") })
+		err = meanwhile(stuckAfter, release, func() error { return c.Exec(ctx, "COMMIT") })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write that proves the partner complete: %w", err)
 	}
-	row, err := c.row(ctx, "SELECT @@last_gtid AS at")
+	row, err := c.Row(ctx, "SELECT @@last_gtid AS at")
 	if err != nil {
 		return nil, err
 	}

@@ -24,11 +24,15 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/test/ports"
 )
 
 // patience is for what must happen, on a busy machine too.
 const patience = 4 * time.Minute
+
+// pause is between two looks at something that will happen soon.
+const pause = 20 * time.Millisecond
 
 // node is one real server, as its Control starts it, and what drives it.
 type node struct {
@@ -82,11 +86,11 @@ var template = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return dir, err
 	}
-	err = errors.Join(c.createAccount(ctx), c.do(ctx, "CREATE USER app@localhost", "CREATE DATABASE shop", "GRANT ALL ON shop.* TO app@localhost",
+	err = errors.Join(c.createAccount(ctx), c.Do(ctx, "CREATE USER app@localhost", "CREATE DATABASE shop", "GRANT ALL ON shop.* TO app@localhost",
 		"CREATE TABLE shop.orders (id BIGINT PRIMARY KEY, who VARCHAR(20)) ENGINE = InnoDB"))
 	c.Close()
 	if err == nil {
-		err = s.run(ctx, s.o.Control, "stop")
+		err = mysqlbase.Run(ctx, s.o.Control, "stop")
 	}
 	for _, f := range []string{"binlog.*", "*.pid", "ib_buffer_pool"} {
 		files, _ := filepath.Glob(filepath.Join(data, f))
@@ -252,7 +256,7 @@ func (n *node) do(statements ...string) {
 	c, err := n.session(n.ctx())
 	must(n.t, err)
 	defer c.Close()
-	must(n.t, c.do(n.ctx(), statements...))
+	must(n.t, c.Do(n.ctx(), statements...))
 }
 
 // get returns the first column of the first row.
@@ -354,7 +358,7 @@ func (n *node) has(s *customers) {
 	c, err := n.session(n.ctx())
 	must(n.t, err)
 	defer c.Close()
-	rows, err := c.rows(n.ctx(), "SELECT id FROM shop.orders")
+	rows, err := c.Rows(n.ctx(), "SELECT id FROM shop.orders")
 	must(n.t, err)
 	there := map[string]bool{}
 	for _, r := range rows {
@@ -369,5 +373,5 @@ func (n *node) has(s *customers) {
 
 func (n *node) signal(sig syscall.Signal) {
 	n.t.Helper()
-	must(n.t, syscall.Kill(n.find().ID, sig))
+	must(n.t, syscall.Kill(n.host.Find().ID, sig))
 }

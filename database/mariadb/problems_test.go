@@ -5,7 +5,6 @@ package mariadb
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -63,11 +62,10 @@ func TestProblems(t *testing.T) {
 
 // surveyed is the state after tables and accounts were looked through anew.
 func (n *node) surveyed() database.State {
-	n.mu.Lock()
-	n.tables.at = time.Time{}
-	n.mu.Unlock()
+	n.tables.Wait()
+	n.tables.Expire()
 	n.look()
-	n.tables.done.Wait()
+	n.tables.Wait()
 	return n.look()
 }
 

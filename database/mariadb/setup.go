@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // Plan is what [Server.Setup] prepares a server for.
@@ -35,7 +35,7 @@ func settings(id uint32) []setting {
 		{name: "sync_relay_log", value: "1"},
 		{name: "innodb_flush_log_at_trx_commit", value: "1"},
 		{name: "rpl_semi_sync_master_wait_point", value: "AFTER_SYNC"},
-		{name: "rpl_semi_sync_master_timeout", value: waitForever},
+		{name: "rpl_semi_sync_master_timeout", value: mysqlbase.WaitForever},
 		{name: "slave_net_timeout", value: "10"},
 		{name: "read_only", value: "ON", once: true},
 	}
@@ -56,7 +56,7 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 	if err := f.usable(); err != nil {
 		return nil, err
 	}
-	more, err := c.pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables
+	more, err := c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables
 		WHERE variable_name IN ('bind_address', 'relay_log')`)
 	if err != nil {
 		return nil, err
@@ -75,13 +75,13 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 	}
 	steps = append(steps, apply...)
 	if p.Data {
-		ready, err := c.accountReady(ctx)
+		ready, err := c.AccountReady(ctx)
 		if err != nil {
 			return nil, err
 		}
 		if !ready {
 			steps = append(steps, database.Step{
-				Text: fmt.Sprintf("create the schema solevip, and the account %s with %s", account, privileges),
+				Text: fmt.Sprintf("create the schema solevip, and the account %s with %s", mysqlbase.Account, privileges),
 				Do:   s.with((*session).createAccount),
 			})
 		}
@@ -94,14 +94,14 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 func (s *Server) wanted(p Plan, f facts) []setting {
 	written, _ := os.ReadFile(s.settingsFile())
 	has := func(name string) bool { return strings.Contains(string(written), "\n"+name+" = ") }
-	out := settings(serverID(p.ID, f.set["server_id"]))
+	out := settings(mysqlbase.ServerID(p.ID, f.set["server_id"]))
 	if f.set["log_bin"] != "ON" || has("log_bin") { // else it keeps its name
 		out = append(out, setting{name: "log_bin", value: "binlog", restart: true})
 	}
-	if _, known := logsKept(f.set); !known || has("binlog_expire_logs_seconds") { // by default all are kept, until the disk is full
+	if _, known := mysqlbase.LogsKept(f.set); !known || has("binlog_expire_logs_seconds") { // by default all are kept, until the disk is full
 		out = append(out, setting{name: "binlog_expire_logs_seconds", value: "604800"})
 	}
-	if loopback(f.set["bind_address"]) || has("bind_address") {
+	if mysqlbase.Loopback(f.set["bind_address"]) || has("bind_address") {
 		out = append(out, setting{name: "bind_address", value: "*", restart: true})
 	}
 	return out
@@ -122,28 +122,6 @@ func (f facts) usable() error {
 	return nil
 }
 
-// serverID is the number that a server shall have: 1 is what it has when nobody gave it one.
-func serverID(wanted uint32, now string) uint32 {
-	if id, err := strconv.ParseUint(now, 10, 32); wanted == 0 && err == nil && id > 1 {
-		return uint32(id)
-	}
-	if wanted != 0 {
-		return wanted
-	}
-	machine, err := os.ReadFile("/etc/machine-id")
-	if err != nil {
-		host, _ := os.Hostname()
-		machine = []byte(host)
-	}
-	h := fnv.New32a()
-	h.Write(machine)
-	return max(h.Sum32(), 2)
-}
-
-func loopback(address string) bool {
-	return address == "localhost" || address == "::1" || strings.HasPrefix(address, "127.")
-}
-
 // files are the steps that write files. Where a Control starts the server, its options are that
 // program's.
 func (s *Server) files(p Plan, want []setting) ([]database.Step, error) {
@@ -154,7 +132,7 @@ func (s *Server) files(p Plan, want []setting) ([]database.Step, error) {
 		for _, set := range want {
 			text += set.name + " = " + set.value + "\n"
 		}
-		steps = append(steps, write(path, text)...)
+		steps = append(steps, mysqlbase.Write(path, text)...)
 	}
 	if s.o.Control != "" {
 		return steps, nil
@@ -162,19 +140,8 @@ func (s *Server) files(p Plan, want []setting) ([]database.Step, error) {
 	if path == "" {
 		return nil, errors.New("no directory for the server's settings is there (/etc/mysql/mariadb.conf.d or /etc/my.cnf.d)")
 	}
-	if p.Program == "" || strings.ContainsAny(p.Program+p.Group, "'\"\\% \t\n") {
-		return nil, fmt.Errorf("program %q or group %q can't be written into a unit", p.Program, p.Group)
-	}
-	unit := write("/etc/systemd/system/"+s.o.Unit+".d/solevip.conf", s.dropIn(p))
-	for i, step := range unit {
-		unit[i].Do = func(ctx context.Context) error {
-			if err := step.Do(ctx); err != nil {
-				return err
-			}
-			return s.run(ctx, "systemctl", "daemon-reload")
-		}
-	}
-	return append(steps, unit...), nil
+	unit, err := s.host.WriteDropIn(s.dropIn(p), p.Program, p.Group)
+	return append(steps, unit...), err
 }
 
 // dropIn has the unit ask for the role each time before it starts the server: a server that nobody
@@ -199,22 +166,6 @@ func (s *Server) settingsFile() string {
 	return ""
 }
 
-// write is the step that writes a file, unless it is so already.
-func write(path, text string) []database.Step {
-	if now, err := os.ReadFile(path); err == nil && string(now) == text {
-		return nil
-	}
-	return []database.Step{{
-		Text: "write " + path,
-		Do: func(context.Context) error {
-			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-				return err
-			}
-			return os.WriteFile(path, []byte(text), 0o644)
-		},
-	}}
-}
-
 // apply has the running server take the settings: by a restart only where it must be.
 func (s *Server) apply(want []setting, f facts) ([]database.Step, error) {
 	var change, restart []string
@@ -232,7 +183,7 @@ func (s *Server) apply(want []setting, f facts) ([]database.Step, error) {
 	if len(change) > 0 {
 		steps = append(steps, database.Step{
 			Text: strings.Join(change, "; "),
-			Do:   s.with(func(c *session, ctx context.Context) error { return c.do(ctx, change...) }),
+			Do:   s.with(func(c *session, ctx context.Context) error { return c.Do(ctx, change...) }),
 		})
 	}
 	if len(restart) > 0 && s.settingsFile() == "" {
@@ -241,21 +192,10 @@ func (s *Server) apply(want []setting, f facts) ([]database.Step, error) {
 	if len(restart) > 0 {
 		steps = append(steps, database.Step{
 			Text: "restart the server, for " + strings.Join(restart, ", ") + ": its clients are cut off",
-			Do:   func(ctx context.Context) error { return s.restart(ctx, f.set["read_only"] == "OFF") },
+			Do:   func(ctx context.Context) error { return s.host.Restart(ctx, s, f.set["read_only"] == "OFF") },
 		})
 	}
 	return steps, nil
-}
-
-// restart leaves the server as open as it was.
-func (s *Server) restart(ctx context.Context, open bool) error {
-	if err := s.stop(ctx); err != nil {
-		return err
-	}
-	if err := s.Start(ctx, database.Writer); err != nil || !open {
-		return err
-	}
-	return s.Open(ctx, false)
 }
 
 func (s *Server) with(do func(*session, context.Context) error) func(context.Context) error {
@@ -267,16 +207,4 @@ func (s *Server) with(do func(*session, context.Context) error) func(context.Con
 		defer c.Close()
 		return do(c, ctx)
 	}
-}
-
-// accountReady reports whether the account for replication is there with its password.
-func (c *session) accountReady(ctx context.Context) (bool, error) {
-	_, err := c.password(ctx)
-	if errors.Is(err, errNoAccount) {
-		return false, nil
-	} else if err != nil {
-		return false, err
-	}
-	row, err := c.row(ctx, "SELECT COUNT(*) AS n FROM mysql.user WHERE user = ? AND host = '%'", account)
-	return row["n"] == "1", err
 }

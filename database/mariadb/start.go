@@ -2,16 +2,14 @@ package mariadb
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // options are those with which a server starts closed: read_only, without the events that could
@@ -34,7 +32,7 @@ func (*Server) Environment(role database.Role) string {
 
 // Start implements [database.Server].
 func (s *Server) Start(ctx context.Context, role database.Role) error {
-	if p := s.find(); p == (process{}) {
+	if p := s.host.Find(); p == (process{}) {
 		if err := s.exchange().Mend(); err != nil {
 			return fmt.Errorf("bring back the data that were being replaced: %w", err)
 		}
@@ -49,8 +47,8 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 			return err
 		}
 	}
-	return until(ctx, func() (bool, error) {
-		brief, cancel := soon(ctx, time.Second)
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		brief, cancel := mysqlbase.Soon(ctx, time.Second)
 		defer cancel()
 		c, err := s.session(brief)
 		if err != nil {
@@ -64,10 +62,10 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 // launch starts the server, and returns when it answers, or has ended.
 func (s *Server) launch(ctx context.Context, role database.Role) error {
 	if s.o.Control != "" {
-		if err := s.run(ctx, s.o.Control, append([]string{"start"}, options(role)...)...); err != nil {
+		if err := mysqlbase.Run(ctx, s.o.Control, append([]string{"start"}, options(role)...)...); err != nil {
 			return err
 		}
-		return s.comesUp(ctx)
+		return s.host.ComesUp(ctx)
 	}
 	if err := os.MkdirAll(filepath.Dir(s.o.RoleFile), 0o755); err != nil {
 		return err
@@ -75,7 +73,7 @@ func (s *Server) launch(ctx context.Context, role database.Role) error {
 	if err := os.WriteFile(s.o.RoleFile, []byte(s.Environment(role)), 0o644); err != nil {
 		return err
 	}
-	return s.run(ctx, "systemctl", "start", s.o.Unit)
+	return mysqlbase.Run(ctx, "systemctl", "start", s.o.Unit)
 }
 
 // launchWhole starts the server with all that it has, whatever the ledger says to its unit.
@@ -91,52 +89,3 @@ func (s *Server) launchWhole(ctx context.Context) error {
 
 // keepFile is taken by the unit once instead of the ledger's answer.
 func (s *Server) keepFile() string { return s.o.RoleFile + ".keep" }
-
-// stop ends the server in an orderly way, and returns when it has ended.
-func (s *Server) stop(ctx context.Context) error {
-	p := s.find()
-	var err error
-	if s.o.Control != "" {
-		err = s.run(ctx, s.o.Control, "stop")
-	} else {
-		err = s.run(ctx, "systemctl", "stop", s.o.Unit)
-	}
-	if err != nil {
-		return err
-	}
-	return until(ctx, func() (bool, error) {
-		if p.Runs() {
-			return false, errors.New("the server hasn't ended yet")
-		}
-		return true, nil
-	})
-}
-
-// comesUp waits for a server in the background, which may end instead.
-func (s *Server) comesUp(ctx context.Context) error {
-	seen, since := false, time.Now()
-	return until(ctx, func() (bool, error) {
-		if listens(s.o.Socket) {
-			return true, nil
-		}
-		runs := s.find() != process{}
-		seen = seen || runs
-		if !runs && (seen || time.Since(since) > 10*time.Second) {
-			return true, errors.New("the server ended while it started; its error log says why")
-		}
-		return false, errors.New("the server doesn't listen yet")
-	})
-}
-
-// run runs a program that may leave the server behind.
-func (s *Server) run(ctx context.Context, program string, args ...string) error {
-	path, err := exec.LookPath(program)
-	if err != nil {
-		return err
-	}
-	r, err := proc.Run(ctx, proc.Command{Path: path, Args: args, Env: proc.Env(), KeepChildren: true})
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%s %s: status %d: %s", filepath.Base(path), args[0], r.Code, r.LastLine())
-	}
-	return err
-}

@@ -24,12 +24,12 @@ func TestUnit(t *testing.T) {
 	}
 	startsAs := func(role string) {
 		t.Helper()
-		arguments, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.find().ID))
+		arguments, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.host.Find().ID))
 		must(t, err)
 		if !strings.Contains(string(arguments), "--init-rpl-role="+role) || n.look().Writable {
 			t.Errorf("it starts with %q, and not as a closed %s", arguments, role)
 		}
-		must(t, n.stop(n.ctx()))
+		must(t, n.host.Stop(n.ctx()))
 	}
 	for role, name := range map[database.Role]string{database.Writer: "MASTER", database.Replica: "SLAVE"} {
 		must(t, os.WriteFile(n.dir+"/ledger", []byte(n.Environment(role)), 0o600))

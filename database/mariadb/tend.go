@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 const (
@@ -78,12 +79,12 @@ func (s *Server) allowTending() {
 }
 
 func (s *Server) noteEvents(ctx context.Context) error {
-	c, err := s.take(ctx, s.work, nil) // the write may wait for the partner, and is left to that
+	c, err := s.host.Lasting(ctx) // the write may wait for the partner, and is left to that
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return c.noteEvents(ctx)
+	return c.NoteEvents(ctx)
 }
 
 // stuck reports whether a commit waits for long although a replica is there that acknowledges.
@@ -127,7 +128,7 @@ func (s *Server) findAnswering(ctx context.Context, replicas []netip.Addr) error
 	defer c.Close()
 	slices.SortFunc(replicas, netip.Addr.Compare)
 	for _, at := range slices.Compact(replicas) {
-		brief, cancel := soon(ctx, time.Second)
+		brief, cancel := mysqlbase.Soon(ctx, time.Second)
 		answers, one := s.acknowledges(brief, c, at)
 		cancel()
 		if answers {
@@ -147,7 +148,7 @@ func (s *Server) acknowledges(ctx context.Context, c *session, at netip.Addr) (b
 		return false, err
 	}
 	defer there.Close()
-	row, err := there.row(ctx, "SELECT variable_value AS status FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status'")
+	row, err := there.Row(ctx, "SELECT variable_value AS status FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status'")
 	return row["status"] == "ON", err
 }
 
@@ -169,7 +170,7 @@ func (s *Server) releaseReceived(ctx context.Context, partner database.Peer) err
 		return err
 	}
 	defer there.Close()
-	return until(ctx, func() (bool, error) { return c.releaseFirst(ctx, there, partner) })
+	return mysqlbase.Until(ctx, func() (bool, error) { return c.releaseFirst(ctx, there, partner) })
 }
 
 // releaseFirst ends the wait at the head, if the partner has its transaction, and reports whether
@@ -181,7 +182,7 @@ func (c *session) releaseFirst(ctx context.Context, there *session, partner data
 		return true, err
 	}
 	// Read after the commit was seen to wait, or had ended, so it is part of this.
-	row, err := c.row(ctx, "SELECT @@global.gtid_binlog_pos AS at")
+	row, err := c.Row(ctx, "SELECT @@global.gtid_binlog_pos AS at")
 	if err != nil {
 		return true, err
 	}
@@ -204,7 +205,7 @@ func (c *session) releaseFirst(ctx context.Context, there *session, partner data
 		c.s.caughtUp(f)
 		return true, nil
 	}
-	if err := c.exec(ctx, "KILL QUERY ID "+first["query_id"]); err != nil && !is(err, errNoSuchQuery) {
+	if err := c.Exec(ctx, "KILL QUERY ID "+first["query_id"]); err != nil && !mysqlbase.Is(err, errNoSuchQuery) {
 		return true, err
 	}
 	return false, nil

@@ -12,6 +12,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // TestEncryptedReplication: where the servers have certificates, nothing between them goes in the
@@ -30,7 +32,7 @@ func TestEncryptedReplication(t *testing.T) {
 	must(t, os.WriteFile(dir+"/key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
 
 	a, b := newServers(t, "--ssl-cert="+dir+"/cert.pem", "--ssl-key="+dir+"/key.pem")
-	a.do("ALTER USER " + account + "@'%' REQUIRE SSL")
+	a.do("ALTER USER " + mysqlbase.Account + "@'%' REQUIRE SSL")
 	must(t, a.Pair(a.ctx(), b.peer))
 	b.do("STOP SLAVE", "RESET SLAVE ALL")
 	must(t, b.Follow(b.ctx(), a.peer, true))

@@ -61,8 +61,8 @@ type manager interface {
 type options struct {
 	alone  string        // alone_after
 	answer time.Duration // how long clients wait for an answer: 5 s unless given
-	// postgresql is the kind of server, rather than mariadb.
-	postgresql bool
+	// postgresql or mysql is the kind of server, rather than mariadb.
+	postgresql, mysql bool
 }
 
 // seed keeps the data of a new server, which every bed begins with.
@@ -73,7 +73,7 @@ type seed struct {
 }
 
 // seeds are those of each kind of server, by its port.
-var seeds = map[string]*seed{mariaDB{}.port(): {}, postgreSQL{}.port(): {}}
+var seeds = map[string]*seed{mariaDB{}.port(): {}, mySQL{}.port(): {}, postgreSQL{}.port(): {}}
 
 // room is a directory in memory, if there is one: what a disk does is not judged, and many servers
 // share it here.
@@ -92,6 +92,9 @@ func newBed(t *testing.T, by manager, o options) *bed {
 	var e engine = mariaDB{more: by.settings(mariaDB{})}
 	if o.postgresql {
 		e = postgreSQL{more: by.settings(postgreSQL{})}
+	}
+	if o.mysql {
+		e = mySQL{}
 	}
 	lo := lab.Options{Program: lab.Solevip, TTL: ttl, Advert: advert, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"},
 		// These count as machines, wherever the tests run.

@@ -73,10 +73,11 @@ func (b *bed) signalServer(node string, sig syscall.Signal) {
 	}
 }
 
-// stopServer ends it as its machine's service manager would.
+// stopServer ends it as its machine's service manager would. The arguments are the command that
+// MySQL's unit runs first; the other servers need none.
 func (b *bed) stopServer(node string) {
 	b.t.Helper()
-	_, err := b.RunOn(b.t.Context(), node, private+"/server", "stop")
+	_, err := b.RunOn(b.t.Context(), node, private+"/server", "stop", solevip, "db", "leave", group, "--stopping", "--run-dir", b.RunDir(node))
 	b.must(err)
 }
 

@@ -56,7 +56,10 @@ var layout = map[string]row{
 	"database":          {may: []string{"arbiter"}, why: "it keeps the order between a server and the ledger, and knows neither which server nor who asks"},
 	"database/transfer": {may: []string{"cert", "internal/limit"}, why: adapter + "; what a copy consists of is the servers'"},
 	"database/local":    {may: []string{"durable"}, why: "it knows this machine, and no kind of server"},
-	"database/mariadb":  {may: []string{"database", "database/local", "internal/mask", "proc"}, why: adapter},
+	"database/mariadb":  {may: []string{"database", "database/internal/mysqlbase", "database/local", "internal/mask", "proc"}, why: adapter},
+	"database/mysql":    {may: []string{"database", "database/internal/mysqlbase", "database/local", "durable", "proc"}, why: adapter},
+
+	"database/internal/mysqlbase": {may: []string{"database", "database/local", "proc"}, why: "it has what two adapters share, and knows neither"},
 
 	"database/postgresql": {may: []string{"database", "database/local", "durable", "internal/mask", "proc"}, why: adapter},
 
@@ -91,6 +94,7 @@ var layout = map[string]row{
 
 	"test/bmc":        {why: "a simulated device knows nothing of who calls it"},
 	"test/redfishbmc": {why: "a simulated device knows nothing of who calls it"},
+	"test/mysqld":     {why: leaf},
 	"test/smtpd":      {why: "a mail server knows nothing of who calls it"},
 	"test/lab":        {may: []string{"api", "cert", "test/bmc", "test/guest"}, why: "the lab drives the built binary from outside, as a user does"},
 	"test/aged":       {why: leaf},
@@ -173,7 +177,7 @@ var modules = []foreign{
 	{"github.com/go-viper/mapstructure", []string{"config"}, "how the file is read stops at config"},
 	{"go.yaml.in/yaml", []string{"config", "tests"}, "how the file is read stops at config"},
 	{"github.com/spf13/cobra", []string{"cmd/solevip", "cmd/solevip-lab"}, "verbs and flags are the commands'"},
-	{"github.com/go-sql-driver/mysql", []string{"database/mariadb", "health", "tests"}, "a database's protocol stops at its probe and its adapter"},
+	{"github.com/go-sql-driver/mysql", []string{"database/internal/mysqlbase", "health", "tests"}, "a database's protocol stops at its probe and its adapter"},
 	{"golang.org/x/term", []string{"cmd/solevip"}, "the terminal is the command's"},
 	{"github.com/jackc/pgx", []string{"database/postgresql", "health", "tests"}, "a database's protocol stops at its probe and its adapter"},
 	{"github.com/coreos/go-systemd", []string{"cmd/solevip"}, "the service manager is the command's"},

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/solevip/solevip/api"
+)
+
+const dbLeaveUsage = `leave moves the group to the partner if this node holds it, and does nothing otherwise. Run it before the
+server is stopped for long, say for an upgrade.
+
+With --stopping the server is about to stop, whether or not the group can move. MySQL is then closed to
+clients until its next start, or killed if commits wait in vain: an orderly stop would acknowledge them.
+The unit that db init writes for MySQL runs this.
+
+  solevip db leave orders`
+
+// handOverTime is how long a stop waits for the group to move, beside close_within.
+const handOverTime = 20 * time.Second
+
+func newDBLeave() *cobra.Command {
+	c := &cobra.Command{Use: "leave GROUP", Short: "hand the group over before this node's server is stopped", Long: dbLeaveUsage, Args: exactly("GROUP")}
+	stopping := c.Flags().Bool("stopping", false, "make a stop of the server safe, even if the group can't move")
+	file := c.Flags().String("config", "", "with --stopping: the configuration file, in case the daemon doesn't answer")
+	node := c.Flags().String("node", "", "with --config: this node's name")
+	c.MarkFlagsRequiredTogether("config", "node")
+	f := addClientFlags(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *stopping {
+			return f.prepareStop(c, args[0], *file, *node)
+		}
+		return f.leave(c, args[0])
+	}
+	return c
+}
+
+// leave moves the group to the partner if this node holds it.
+func (f *client) leave(c *cobra.Command, group string) error {
+	s, d, err := f.databaseHere(c, group)
+	switch {
+	case err != nil:
+		return err
+	case s.Groups[0].Holder != s.Node:
+		_, err := fmt.Fprintf(c.OutOrStdout(), "%s: %s doesn't hold it; its server may be stopped\n", group, s.Node)
+		return err
+	case d.Partner == "":
+		return hint{fmt.Errorf("no other node has all writes of %s, so it can't be handed over", group), "wait until solevip db status names a partner; or stop the server: then nobody writes until it is back"}
+	}
+	a, err := f.api().Switchover(c.Context(), api.SwitchoverRequest{Group: group, To: d.Partner})
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s -> %s, up after %d ms\n", a.Group, a.From, a.To, a.TookMS)
+	return err
+}
+
+// prepareStop moves the group if it can, and then closes a server whose stop would not be safe.
+func (f *client) prepareStop(c *cobra.Command, group, file, node string) error {
+	ctx := c.Context()
+	if s, err := f.api().Status(ctx); err == nil {
+		file, node = s.Configuration.File, s.Node
+	} else if file == "" {
+		return err
+	}
+	g, err := databaseOf(file, node, group)
+	if err != nil {
+		return err
+	}
+	moving, cancel := context.WithTimeout(ctx, g.Database.CloseWithin+handOverTime)
+	defer cancel()
+	c.SetContext(moving)
+	if err := f.leave(c, group); err != nil {
+		fmt.Fprintf(c.ErrOrStderr(), "%s was not handed over: %v\n", group, err)
+	}
+	own, err := serverOf(g, f.runDir, slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
+	if err != nil {
+		return err
+	}
+	defer own.Stop()
+	if server, must := own.(interface{ PrepareStop(context.Context) error }); must {
+		return server.PrepareStop(ctx)
+	}
+	return nil
+}

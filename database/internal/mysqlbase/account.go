@@ -1,0 +1,112 @@
+package mysqlbase
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/solevip/solevip/database"
+)
+
+// Account is the user as which servers replicate from each other, and look at each other's
+// positions.
+const Account = "solevip_replica"
+
+// schema keeps what every copy needs: the account's password, the marker of [Session.BeginMarker], and
+// which scheduled events the writer runs. Only root may read it.
+var schema = []string{
+	"CREATE DATABASE IF NOT EXISTS solevip",
+	"CREATE TABLE IF NOT EXISTS solevip.marker (id CHAR(36) CHARACTER SET ascii PRIMARY KEY) ENGINE = InnoDB",
+	"CREATE TABLE IF NOT EXISTS solevip.event (place VARCHAR(64), name VARCHAR(64), PRIMARY KEY (place, name)) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin ENGINE = InnoDB",
+	"CREATE TABLE IF NOT EXISTS solevip.account (name VARCHAR(80) PRIMARY KEY, password VARCHAR(80) NOT NULL) ENGINE = InnoDB",
+}
+
+var errNoAccount = errors.New("there is no account for replication yet; run solevip db init on the server that has the data")
+
+// Password is that of the account for replication.
+func (c *Session) Password(ctx context.Context) (string, error) {
+	var out string
+	err := c.QueryRowContext(ctx, "SELECT password FROM solevip.account WHERE name = ?", Account).Scan(&out)
+	if errors.Is(err, sql.ErrNoRows) || Is(err, errNoTable) || Is(err, errNoSchema) {
+		return "", errNoAccount
+	}
+	return out, c.ended(ctx, "read the password for replication", err)
+}
+
+// CreateSchema makes the schema unless it is there, and returns the password for the account.
+func (c *Session) CreateSchema(ctx context.Context) (string, error) {
+	if err := c.Do(ctx, schema...); err != nil {
+		return "", err
+	}
+	password, err := c.Password(ctx)
+	if errors.Is(err, errNoAccount) {
+		password = "Aa1-" + rand.Text() // what rules for passwords ask for
+		err = c.Exec(ctx, "INSERT INTO solevip.account VALUES (?, ?)", Account, password)
+	}
+	return password, err
+}
+
+// AccountReady reports whether the account for replication is there with its password.
+func (c *Session) AccountReady(ctx context.Context) (bool, error) {
+	_, err := c.Password(ctx)
+	if errors.Is(err, errNoAccount) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	row, err := c.Row(ctx, "SELECT COUNT(*) AS n FROM mysql.user WHERE user = ? AND host = '%'", Account)
+	return row["n"] == "1", err
+}
+
+// Remote is a connection to another node's server, with the account for replication.
+func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer) (*Session, error) {
+	password, err := c.Password(ctx)
+	if err != nil {
+		return nil, err
+	}
+	config := mysql.NewConfig()
+	config.User, config.Passwd, config.Net, config.Addr = Account, password, "tcp", peer.Address.String()
+	config.TLSConfig = "preferred" // the password isn't sent in the clear without it, either
+	db, err := h.open(config, 1)
+	if err != nil {
+		return nil, err
+	}
+	there, err := h.take(ctx, db, nil)
+	if err != nil {
+		db.Close()
+		return nil, fmt.Errorf("server of %s at %s: %w", peer.Node, peer.Address, err)
+	}
+	there.pool = db
+	return there, nil
+}
+
+// BeginMarker begins the write by which a partner is proved complete. The caller commits it.
+func (c *Session) BeginMarker(ctx context.Context) error {
+	// A marker that waits still locks its row, so each has its own. Those that are done are cleared
+	// away.
+	err := c.Do(ctx, "START TRANSACTION")
+	old, err2 := c.Rows(ctx, "SELECT id FROM solevip.marker LIMIT 100 FOR UPDATE SKIP LOCKED")
+	err = errors.Join(err, err2)
+	for _, row := range old {
+		err = errors.Join(err, c.Exec(ctx, "DELETE FROM solevip.marker WHERE id = ?", row["id"]))
+	}
+	if err == nil {
+		err = c.Exec(ctx, "INSERT INTO solevip.marker (id) VALUES (UUID())")
+	}
+	if err != nil {
+		return errors.Join(err, c.Exec(ctx, "ROLLBACK"))
+	}
+	return nil
+}
+
+// Source is the address in a replica's status. It is invalid where that is a name.
+func Source(host, port string) netip.AddrPort {
+	at, _ := netip.ParseAddrPort(net.JoinHostPort(host, port))
+	return at
+}

@@ -1,0 +1,129 @@
+package mysqlbase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/database"
+)
+
+// Scheduled events run on the writer alone. A replica disables all of them (SLAVESIDE_DISABLED, or
+// REPLICA_SIDE_DISABLED), also those that were off on the writer. So the writer notes in its schema
+// which ones ran.
+
+// event is one by its schema and name. The empty one stands for the scheduler itself.
+type event struct{ place, name string }
+
+func (e event) String() string { return name(e.place) + "." + name(e.name) }
+
+// noted are the events that ran on the writer.
+func (c *Session) noted(ctx context.Context) ([]event, error) {
+	rows, err := c.Rows(ctx, "SELECT place, name FROM solevip.event ORDER BY place, name")
+	if Is(err, errNoTable) || Is(err, errNoSchema) {
+		return nil, nil
+	}
+	var out []event
+	for _, r := range rows {
+		out = append(out, event{r["place"], r["name"]})
+	}
+	return out, err
+}
+
+// EnableEvents enables those that ran on the former writer, and reports whether its scheduler was
+// on.
+func (c *Session) EnableEvents(ctx context.Context) (scheduler bool, err error) {
+	noted, err := c.noted(ctx)
+	if err != nil || !slices.Contains(noted, event{}) {
+		return false, err
+	}
+	asleep, err := c.Rows(ctx, `SELECT event_schema AS place, event_name AS name, definer, character_set_client AS charset, collation_connection AS sorting
+		FROM information_schema.events WHERE status LIKE '%SIDE_DISABLED'`)
+	if err != nil {
+		return true, err
+	}
+	for _, row := range asleep {
+		e := event{row["place"], row["name"]}
+		if !slices.Contains(noted, e) {
+			continue
+		}
+		// Without its definer and character set, the event would be ours and read its text by ours.
+		user, host := cutLast(row["definer"], "@")
+		one := c.Do(ctx, "SET NAMES "+row["charset"]+" COLLATE "+row["sorting"], fmt.Sprintf("ALTER DEFINER = %s@%s EVENT %s ENABLE", name(user), name(host), e))
+		if one != nil {
+			err = errors.Join(err, fmt.Errorf("event %s: %w", e, one))
+		}
+	}
+	return true, errors.Join(err, c.Exec(ctx, "SET NAMES utf8mb4"))
+}
+
+// NoteEvents writes down which events run here, if that has changed. One that should run and
+// doesn't yet stays noted.
+func (c *Session) NoteEvents(ctx context.Context) error {
+	noted, err := c.noted(ctx)
+	if err != nil {
+		return err
+	}
+	rows, err := c.Rows(ctx, `SELECT event_schema AS place, event_name AS name, status FROM information_schema.events
+		WHERE @@event_scheduler = 'ON' AND status <> 'DISABLED' ORDER BY 1, 2`)
+	if err != nil {
+		return err
+	}
+	scheduler, err := c.Row(ctx, "SELECT @@event_scheduler AS state")
+	if err != nil {
+		return err
+	}
+	var run []event
+	if scheduler["state"] == "ON" {
+		run = append(run, event{})
+	}
+	for _, r := range rows {
+		if e := (event{r["place"], r["name"]}); r["status"] == "ENABLED" || slices.Contains(noted, e) {
+			run = append(run, e)
+		}
+	}
+	if slices.Equal(run, noted) {
+		return nil
+	}
+	if err := c.Do(ctx, "START TRANSACTION", "DELETE FROM solevip.event"); err != nil {
+		return err
+	}
+	for _, e := range run {
+		if err := c.Exec(ctx, "INSERT INTO solevip.event (place, name) VALUES (?, ?)", e.place, e.name); err != nil {
+			return errors.Join(err, c.Exec(ctx, "ROLLBACK"))
+		}
+	}
+	return c.Exec(ctx, "COMMIT")
+}
+
+func name(text string) string { return "`" + strings.ReplaceAll(text, "`", "``") + "`" }
+
+func cutLast(text, sep string) (before, after string) {
+	i := strings.LastIndex(text, sep)
+	if i < 0 {
+		return text, ""
+	}
+	return text[:i], text[i+len(sep):]
+}
+
+// Asleep finds scheduled events that ran on the former writer and don't run on this one.
+func (c *Session) Asleep(ctx context.Context) ([]database.Problem, error) {
+	noted, err := c.noted(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := c.Rows(ctx, `SELECT event_schema AS place, event_name AS name FROM information_schema.events
+		WHERE status LIKE '%SIDE_DISABLED' AND @@read_only = 0`)
+	var names []string
+	for _, r := range rows {
+		if e := (event{r["place"], r["name"]}); slices.Contains(noted, e) {
+			names = append(names, e.String())
+		}
+	}
+	if len(names) == 0 {
+		return nil, err
+	}
+	return []database.Problem{{Text: "scheduled events don't run on this writer: " + Few(names), Remedy: "ALTER EVENT " + names[0] + " ENABLE"}}, err
+}

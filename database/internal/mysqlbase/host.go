@@ -1,0 +1,119 @@
+// Package mysqlbase has what the adapters of MariaDB and MySQL share: connections, the server's
+// process and unit, solevip's own schema, scheduled events, and the replacement of the data. It
+// knows nothing of GTIDs or of how commits wait: the two servers differ there.
+package mysqlbase
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/proc"
+)
+
+// Options say where the server is. What is empty is found.
+type Options struct {
+	Socket string // unix socket
+	Data   string // directory of the data
+	Port   uint16 // on which the partner's replica connects
+	Unit   string // of systemd
+	// Control is a program that starts and stops the server where there is no systemd. It is called
+	// as "start OPTION..." and starts the server in the background, with these options added to its
+	// command line, or as "stop".
+	Control string
+	// User is root, and needs no password on a unix socket.
+	User     string
+	Password string
+	// RoleFile is the environment file that MariaDB's unit reads before it starts the server.
+	RoleFile string
+	// Settings is the file that the setup writes, in a directory that the server reads. With a
+	// Control there may be none.
+	Settings string
+	Log      *slog.Logger
+}
+
+// Kind is what differs between the two servers here.
+type Kind struct {
+	Name      string
+	TimeLimit string   // the session variable that limits the time of a statement
+	Sections  []string // the arguments with which my_print_defaults prints the server's options
+}
+
+// Host is the process of a server on this machine, and the connections to it.
+type Host struct {
+	kind  Kind
+	o     *Options
+	work  *sql.DB // for what changes something
+	watch *sql.DB // for Look, and to end what was given up
+
+	mu      sync.Mutex
+	process local.Process            // the server, as it answered last
+	own     map[string]local.Process // our sessions, by number, and in which life of the server
+}
+
+// New finds the server, and completes the options. The server needn't run.
+func New(kind Kind, o *Options) (*Host, error) {
+	o.User = cmp.Or(o.User, "root")
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
+	if o.Control != "" {
+		if err := proc.Check(o.Control); err != nil {
+			return nil, fmt.Errorf("control of %s: %w", kind.Name, err)
+		}
+	}
+	said := defaults(kind.Sections)
+	o.Socket = cmp.Or(o.Socket, said["socket"], "/run/mysqld/mysqld.sock")
+	o.Data = cmp.Or(o.Data, said["datadir"], "/var/lib/mysql")
+	if port, err := strconv.ParseUint(said["port"], 10, 16); err == nil && o.Port == 0 {
+		o.Port = uint16(port)
+	}
+	o.Port = cmp.Or(o.Port, 3306)
+	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
+		return nil, fmt.Errorf("socket and data directory of %s: write absolute paths", kind.Name)
+	}
+	h := &Host{kind: kind, o: o, own: map[string]local.Process{}}
+	var err error
+	if h.work, err = h.pool(5); err != nil {
+		return nil, err
+	}
+	if h.watch, err = h.pool(4); err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+// Disconnect closes the connections. The server runs on.
+func (h *Host) Disconnect() {
+	h.work.Close()
+	h.watch.Close()
+}
+
+// defaults are the options that the server's files give it.
+func defaults(sections []string) map[string]string {
+	out := map[string]string{}
+	for _, path := range []string{"/usr/bin/my_print_defaults", "/usr/local/bin/my_print_defaults"} {
+		if _, err := os.Stat(path); err != nil {
+			continue
+		}
+		r, err := proc.Run(context.Background(), proc.Command{Path: path, Args: sections, Env: proc.Env(), Timeout: 5 * time.Second})
+		if err != nil || r.Code != 0 {
+			continue
+		}
+		for line := range strings.Lines(string(r.Output)) {
+			name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "--"), "=")
+			out[strings.ReplaceAll(name, "-", "_")] = value
+		}
+		break
+	}
+	return out
+}

@@ -1,0 +1,106 @@
+package mysqlbase
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+)
+
+const (
+	// WaitForever is a year in milliseconds: only the caller ends a wait for the replica.
+	WaitForever = "31536000000"
+	// LeastWait is the shortest time-out that counts as none.
+	LeastWait = 24 * time.Hour
+
+	leastFree = 0.1 // part of the disk
+	leastLogs = 24 * time.Hour
+)
+
+// Storage finds logs that are deleted too soon, and a disk that is nearly full.
+func (h *Host) Storage(set map[string]string) (out []database.Problem) {
+	if left, known := LogsKept(set); known && left < leastLogs {
+		out = append(out, database.Problem{
+			Text:   fmt.Sprintf("binary logs are deleted after %v: a replica that is away for longer needs a new copy", left),
+			Remedy: "SET GLOBAL binlog_expire_logs_seconds = 604800, and the same in the server's file",
+		})
+	}
+	if room, part, err := local.Free(h.o.Data); err == nil && part < leastFree {
+		out = append(out, database.Problem{Text: fmt.Sprintf("the disk of %s is nearly full: %d MB left", h.o.Data, room>>20)})
+	}
+	return out
+}
+
+// LogsKept is how long binary logs are kept, if they are ever deleted.
+func LogsKept(set map[string]string) (time.Duration, bool) {
+	if seconds, err := strconv.ParseFloat(set["binlog_expire_logs_seconds"], 64); err == nil && seconds > 0 {
+		return time.Duration(seconds) * time.Second, true
+	}
+	days, err := strconv.ParseFloat(set["expire_logs_days"], 64)
+	return time.Duration(days*24) * time.Hour, err == nil && days > 0
+}
+
+// filters are the fields of a replica's status that name what it leaves out.
+var filters = []string{"replicate_do_db", "replicate_ignore_db", "replicate_do_table", "replicate_ignore_table", "replicate_wild_do_table",
+	"replicate_wild_ignore_table", "replicate_ignore_server_ids", "replicate_do_domain_ids", "replicate_ignore_domain_ids", "replicate_rewrite_db"}
+
+// ReplicaProblems finds errors and filters in a replica's status. Word is the server's term for a
+// replica in statements.
+func ReplicaProblems(r map[string]string, word string) []database.Problem {
+	var out []database.Problem
+	if text := r["last_sql_error"]; text != "" {
+		out = append(out, database.Problem{Text: "the replica can't apply what it received: " + text, Remedy: "solevip db rebuild, or mend it and START " + word + " SQL_THREAD", Breaks: true})
+	}
+	if text := r["last_io_error"]; text != "" {
+		out = append(out, database.Problem{Text: "the replica doesn't receive: " + text})
+	}
+	for _, name := range filters {
+		if r[name] != "" {
+			out = append(out, database.Problem{Text: "the replica doesn't take everything: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true})
+		}
+	}
+	return out
+}
+
+// LeftOut finds databases whose changes aren't logged, in the answer to a statement.
+func (c *Session) LeftOut(ctx context.Context, status string) ([]database.Problem, error) {
+	log, err := c.Row(ctx, status)
+	var out []database.Problem
+	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
+		if log[name] != "" {
+			out = append(out, database.Problem{Text: "the log doesn't have everything: " + name + " is " + log[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true})
+		}
+	}
+	return out, err
+}
+
+// OtherEngines finds tables that aren't InnoDB.
+func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) {
+	rows, err := c.Rows(ctx, `SELECT CONCAT(table_schema, '.', table_name) AS name, engine FROM information_schema.tables
+		WHERE table_type = 'BASE TABLE' AND engine NOT IN ('InnoDB', 'MEMORY', 'BLACKHOLE')
+		AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') ORDER BY 1 LIMIT 6`)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	var names []string
+	for _, r := range rows {
+		names = append(names, r["name"]+" ("+r["engine"]+")")
+	}
+	return []database.Problem{{
+		Text:   "tables that aren't InnoDB can lose acknowledged writes: " + Few(names),
+		Remedy: "ALTER TABLE " + rows[0]["name"] + " ENGINE = InnoDB",
+		Breaks: true,
+	}}, nil
+}
+
+// Few shows no more than five.
+func Few(names []string) string {
+	if len(names) > 5 {
+		names = append(names[:5:5], "...")
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,121 @@
+package mysqlbase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/proc"
+)
+
+// Find is the process of the server, whether it answers or hangs. It is zero where none runs.
+func (h *Host) Find() local.Process {
+	h.mu.Lock()
+	p := h.process
+	h.mu.Unlock()
+	if p.Runs() {
+		return p
+	}
+	if conn, err := net.DialTimeout("unix", h.o.Socket, 100*time.Millisecond); err == nil {
+		defer conn.Close()
+		if p := h.meet(conn); p.Runs() {
+			return p
+		}
+	}
+	// One that doesn't listen yet, or no more, works in its data directory, which it locks.
+	for _, p := range local.In(h.o.Data, "mariadbd", "mysqld") {
+		return p
+	}
+	return local.Process{}
+}
+
+// meet notes who listens at the other end of a connection.
+func (h *Host) meet(conn net.Conn) local.Process {
+	p := local.Listener(conn)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.process = p
+	return p
+}
+
+func listens(socket string) bool {
+	conn, err := net.DialTimeout("unix", socket, 100*time.Millisecond)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+// Gone reports whether the server certainly doesn't run.
+func (h *Host) Gone() bool { return h.Find() == (local.Process{}) && !listens(h.o.Socket) }
+
+// Kill ends the server at once.
+func (h *Host) Kill(ctx context.Context) error {
+	p := h.Find()
+	if p == (local.Process{}) {
+		if listens(h.o.Socket) {
+			return errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
+		}
+		return nil
+	}
+	if err := p.Kill(ctx); err != nil {
+		return err
+	}
+	// The socket closes with the last thread, a moment later. The server is dead either way.
+	_ = Until(ctx, func() (bool, error) { return h.Gone() || h.Find().Runs(), nil })
+	return nil
+}
+
+// Stop ends the server in an orderly way, and returns when it has ended.
+func (h *Host) Stop(ctx context.Context) error {
+	p := h.Find()
+	var err error
+	if h.o.Control != "" {
+		err = Run(ctx, h.o.Control, "stop")
+	} else {
+		err = Run(ctx, "systemctl", "stop", h.o.Unit)
+	}
+	if err != nil {
+		return err
+	}
+	return Until(ctx, func() (bool, error) {
+		if p.Runs() {
+			return false, errors.New("the server hasn't ended yet")
+		}
+		return true, nil
+	})
+}
+
+// ComesUp waits for a server in the background, which may end instead.
+func (h *Host) ComesUp(ctx context.Context) error {
+	seen, since := false, time.Now()
+	return Until(ctx, func() (bool, error) {
+		if listens(h.o.Socket) {
+			return true, nil
+		}
+		runs := h.Find() != local.Process{}
+		seen = seen || runs
+		if !runs && (seen || time.Since(since) > 10*time.Second) {
+			return true, errors.New("the server ended while it started; its error log says why")
+		}
+		return false, errors.New("the server doesn't listen yet")
+	})
+}
+
+// Run runs a program that may leave the server behind.
+func Run(ctx context.Context, program string, args ...string) error {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		return err
+	}
+	r, err := proc.Run(ctx, proc.Command{Path: path, Args: args, Env: proc.Env(), KeepChildren: true})
+	if err == nil && r.Code != 0 {
+		err = fmt.Errorf("%s %s: status %d: %s", filepath.Base(path), args[0], r.Code, r.LastLine())
+	}
+	return err
+}

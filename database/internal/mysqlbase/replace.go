@@ -1,0 +1,80 @@
+package mysqlbase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+)
+
+// Replace does the work of [database.Server.Replace]. Receive creates a directory with the new data.
+func (h *Host) Replace(ctx context.Context, server database.Server, swap local.Exchange, receive func(dir string) error) error {
+	if h.Find() != (local.Process{}) {
+		if state := server.Look(ctx); state.Writable {
+			return errors.New("this server takes writes; its data aren't replaced")
+		}
+	}
+	if err := swap.Mend(); err != nil {
+		return err
+	}
+	if err := receive(swap.Fresh()); err != nil {
+		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+	}
+	if err := swap.Adopt(); err != nil {
+		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+	}
+	if h.Find() != (local.Process{}) {
+		if err := h.Stop(ctx); err != nil {
+			return errors.Join(err, os.RemoveAll(swap.Fresh()))
+		}
+	}
+	if err := swap.Do(); err != nil {
+		return errors.Join(err, swap.Undo())
+	}
+	if err := server.Start(ctx, database.Replica); err != nil {
+		// The time may be up, and the old data must come back all the same.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+		defer cancel()
+		back := errors.Join(h.Kill(ctx), swap.Undo())
+		if back == nil {
+			back = server.Start(ctx, database.Writer)
+		}
+		return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), back)
+	}
+	return nil
+}
+
+// Room fails unless the disk of a directory has room for a copy of so many bytes.
+func Room(dir string, bytes uint64) error {
+	need := bytes + bytes/10
+	if room, _, err := local.Free(dir); err == nil && room < need {
+		return fmt.Errorf("the disk of %s has %d MB left, and the copy needs %d MB", dir, room>>20, need>>20)
+	}
+	return nil
+}
+
+// SizeOf is how much a copy of a data directory takes, without what isn't copied.
+func SizeOf(dir string) uint64 {
+	var sum uint64
+	if real, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = real
+	}
+	filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return nil
+		}
+		name := e.Name()
+		if info, err := e.Info(); err == nil && !strings.Contains(name, "bin.0") && !strings.HasPrefix(name, "binlog.") && !strings.HasPrefix(name, "ibtmp") {
+			sum += uint64(info.Size())
+		}
+		return nil
+	})
+	return sum
+}

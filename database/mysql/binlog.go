@@ -1,0 +1,120 @@
+package mysql
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"io"
+)
+
+// The layout of a binary log, version 4 (binlog_event.h and control_events.h in MySQL's source).
+// Only the headers of events and their GTIDs are read.
+const (
+	logMagic   = "\xfebin" // an encrypted log has another one
+	headerSize = 19        // time 4, type 1, server_id 4, size 4, next position 4, flags 2
+	gtidSize   = 25        // flags 1, UUID 16, number 8
+	inUse      = 1         // flag of the first event: the server didn't close this log
+
+	beginEvent     = 0 // our own name for the statement BEGIN
+	queryEvent     = 2
+	rotateEvent    = 4
+	formatEvent    = 15
+	xidEvent       = 16 // the commit of an InnoDB transaction
+	gtidEvent      = 33
+	anonymousEvent = 34
+	prepareEvent   = 38 // XA PREPARE
+	payloadEvent   = 40 // a compressed InnoDB transaction, with its commit
+	taggedEvent    = 42
+)
+
+// tail is the end of a binary log that can be cut off. The zero value is none.
+type tail struct {
+	head         int64 // where the log's first transaction begins
+	from         int64 // where the tail does
+	transactions int
+}
+
+// findTail finds the transactions of one server after its number last, at the end of a log that
+// a crash left open. It finds none unless all of them are InnoDB transactions: other changes
+// would stay in the data when their GTID is gone, and nobody would notice.
+func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
+	r := bufio.NewReaderSize(log, 1<<16)
+	first, err := r.Peek(len(logMagic) + headerSize)
+	if err != nil {
+		return tail{}, unlessEOF(err)
+	}
+	if e, plain := bytes.CutPrefix(first, []byte(logMagic)); !plain || e[4] != formatEvent || e[17]&inUse == 0 {
+		return tail{}, nil
+	}
+	r.Discard(len(logMagic))
+	var t tail
+	var previous byte // the type of the last whole event
+	for at := int64(len(logMagic)); ; {
+		e, err := readEvent(r)
+		if err != nil {
+			// A transaction that the crash tore was never committed. One that ends with a statement
+			// may be whole: DDL, XA, or a change of a MyISAM table.
+			if previous == queryEvent || previous == rotateEvent || previous == prepareEvent || t.from == 0 || unlessEOF(err) != nil {
+				return tail{}, unlessEOF(err)
+			}
+			return t, nil
+		}
+		if e.kind == gtidEvent || e.kind == anonymousEvent || e.kind == taggedEvent {
+			extra := e.kind == gtidEvent && e.uuid == uuid && e.number > last
+			committed := previous == xidEvent || previous == payloadEvent
+			if t.from != 0 && !(extra && committed) {
+				return tail{}, nil
+			}
+			t.head = cmp.Or(t.head, at)
+			if extra {
+				t.from, t.transactions = cmp.Or(t.from, at), t.transactions+1
+			}
+		}
+		at, previous = at+e.size, e.kind
+	}
+}
+
+type event struct {
+	kind   byte
+	size   int64
+	uuid   [16]byte // of a gtidEvent
+	number uint64
+}
+
+// readEvent returns io.EOF at the end of the log, and for a torn event.
+func readEvent(r *bufio.Reader) (e event, err error) {
+	b, err := r.Peek(headerSize + gtidSize)
+	if len(b) == 0 || unlessEOF(err) != nil {
+		return e, err
+	}
+	if len(b) < headerSize {
+		return e, io.EOF
+	}
+	e.kind, e.size = b[4], int64(binary.LittleEndian.Uint32(b[9:]))
+	if e.kind == gtidEvent && err == nil {
+		e.uuid, e.number = [16]byte(b[headerSize+1:]), binary.LittleEndian.Uint64(b[headerSize+17:])
+	}
+	if e.kind == queryEvent && e.size < 1024 {
+		if whole, _ := r.Peek(int(e.size)); isBegin(whole) {
+			e.kind = beginEvent
+		}
+	}
+	if _, err = r.Discard(int(e.size)); e.size < headerSize {
+		err = io.EOF
+	}
+	return e, err
+}
+
+func unlessEOF(err error) error {
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// isBegin looks at the end of a query event: its schema's terminator, its text, perhaps a checksum.
+func isBegin(event []byte) bool {
+	begin := []byte("\x00BEGIN")
+	return bytes.HasSuffix(event, begin) || bytes.HasSuffix(event[:max(0, len(event)-4)], begin)
+}

@@ -1,0 +1,87 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+var errWaits = errors.New("commits wait for a replica, and none answers")
+
+// Close implements [database.Server]. A server on which a commit waits in vain must be killed:
+// super_read_only waits for the commit, and KILL only disconnects its client.
+func (s *Server) Close(ctx context.Context, patient bool) error {
+	if s.host.Gone() {
+		return nil
+	}
+	return s.host.CloseOrKill(ctx, patient, s.closePolitely)
+}
+
+func (s *Server) closePolitely(ctx context.Context, patient bool) error {
+	return s.with(ctx, func(c session, f facts) error {
+		if !f.on("read_only") {
+			s.mu.Lock()
+			s.closed = f.process
+			s.mu.Unlock()
+		}
+		if f.stranded() {
+			return errWaits
+		}
+		var commits progress
+		commits.stuck(time.Now(), f)
+		cutOff := func() error {
+			f, err := s.facts(ctx, c)
+			if err != nil {
+				return err
+			}
+			if commits.stuck(time.Now(), f) {
+				return errWaits
+			}
+			return s.disconnect(ctx, c, f)
+		}
+		if err := c.ReadOnly(ctx, "super_read_only", patient, cutOff); err != nil {
+			return err
+		}
+		return cutOff() // so that clients connect again, to the next writer
+	})
+}
+
+// disconnect ends the sessions of all clients.
+func (s *Server) disconnect(ctx context.Context, c session, f facts) error {
+	for _, t := range f.threads {
+		switch {
+		case t["user"] == "system user" || t["user"] == mysqlbase.Account || s.host.Owns(t["id"], f.process):
+		case t["command"] == "Daemon" || t["command"] == "Killed" || strings.HasPrefix(t["command"], "Binlog Dump"):
+		default:
+			if err := c.Exec(ctx, "KILL "+t["id"]); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Kill implements [database.Server].
+func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }
+
+// PrepareStop makes an orderly stop safe, which would otherwise acknowledge the commits that wait
+// for a replica. It closes the server, or kills it. Clients stay locked out until the next start,
+// even if the daemon opens the server again before it stops.
+func (s *Server) PrepareStop(ctx context.Context) error {
+	if s.host.Gone() {
+		return nil
+	}
+	return s.host.CloseOrKill(ctx, false, func(ctx context.Context, patient bool) error {
+		// Closing comes first: offline_mode also disconnects the partner, which commits may need.
+		if err := s.closePolitely(ctx, patient); err != nil {
+			return err
+		}
+		if _, err := s.kept.query(ctx, "SET GLOBAL offline_mode = ON"); err != nil {
+			return err
+		}
+		return s.closePolitely(ctx, patient)
+	})
+}

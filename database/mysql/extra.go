@@ -1,0 +1,110 @@
+package mysql
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/proc"
+)
+
+// extraWords is how much of the SQL a message shows.
+const extraWords = 150
+
+// describe shows transactions that the writer lacks. All of them are saved beside the data.
+func (s *Server) describe(ctx context.Context, c session, set string) string {
+	path := s.extraFile(fmt.Sprintf("%08x.sql", crc32.ChecksumIEEE([]byte(set))))
+	if _, err := os.Stat(path); err != nil {
+		if err := s.saveExtra(ctx, c, set, path); err != nil {
+			return fmt.Sprintf("%s can't be shown: %v", set, err)
+		}
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return fmt.Sprintf("%s can't be shown: %v", set, err)
+	}
+	defer file.Close()
+	text := summary(file)
+	if text == "" {
+		return fmt.Sprintf("%s is no longer in the binary log; what was cut from it is in %s", set, s.extraFile("*.binlog"))
+	}
+	return text + "; all of it is in " + path
+}
+
+func (s *Server) extraFile(name string) string { return filepath.Clean(s.o.Data) + "-extra-" + name }
+
+// saveExtra decodes transactions with mysqlbinlog.
+func (s *Server) saveExtra(ctx context.Context, c session, set, path string) error {
+	program, err := exec.LookPath("mysqlbinlog")
+	if err != nil {
+		return errors.New("mysqlbinlog isn't installed here")
+	}
+	logs, err := c.logsWith(ctx, set)
+	if err != nil {
+		return err
+	}
+	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
+	if err != nil {
+		return err
+	}
+	defer os.Remove(out.Name())
+	defer out.Close()
+	args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, logs...)
+	r, err := proc.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out})
+	if err != nil {
+		return err
+	}
+	if r.Code != 0 {
+		return fmt.Errorf("mysqlbinlog: %s", r.LastLine())
+	}
+	return errors.Join(out.Close(), os.Rename(out.Name(), path))
+}
+
+// logsWith lists the newest binary logs, back to the one in which a set begins.
+func (c session) logsWith(ctx context.Context, set string) (paths []string, err error) {
+	base, err1 := c.value(ctx, "@@log_bin_basename")
+	logs, err2 := c.Rows(ctx, "SHOW BINARY LOGS")
+	if err := cmp.Or(err1, err2); err != nil {
+		return nil, err
+	}
+	for _, log := range slices.Backward(logs) {
+		paths = slices.Insert(paths, 0, filepath.Join(filepath.Dir(base), log["log_name"]))
+		// The second event of a log lists the transactions of all earlier logs.
+		earlier, err1 := c.Row(ctx, "SHOW BINLOG EVENTS IN ? LIMIT 1, 1", log["log_name"])
+		later, err2 := c.lacking(ctx, set, earlier["info"])
+		if err := cmp.Or(err1, err2); err != nil || later == set {
+			return paths, err
+		}
+	}
+	return paths, nil
+}
+
+// framing matches the lines of mysqlbinlog's output that change no data.
+var framing = regexp.MustCompile(`^(#|/\*|SET |DELIMITER |BEGIN|COMMIT|ROLLBACK|use )`)
+
+// credentials matches the rest of a statement from where a password's hash may follow.
+var credentials = regexp.MustCompile(`IDENTIFIED .*`)
+
+// summary is the beginning of the statements and rows in mysqlbinlog's output, on one line.
+func summary(from io.Reader) string {
+	var words []string
+	for lines := bufio.NewScanner(from); lines.Scan(); {
+		if line, row := strings.CutPrefix(lines.Text(), "### "); row || !framing.MatchString(line) {
+			words = append(words, strings.Fields(fmt.Sprintf("%.200s", credentials.ReplaceAllString(line, "...")))...)
+		}
+		if len(words) > extraWords {
+			return strings.Join(words[:extraWords], " ") + " ..."
+		}
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,178 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/local"
+)
+
+// facts are what the server says about itself.
+type facts struct {
+	process  local.Process
+	set      map[string]string // global variables
+	counts   map[string]string // global status
+	threads  []map[string]string
+	replica  map[string]string // the status of the default channel; nil without a source
+	channels []string          // the names of all other channels
+	// unpersisted is the answer of [session.closedAtStart], in Look and Setup.
+	unpersisted []string
+}
+
+// errNoVariable is the server's error number for a variable that it doesn't have.
+const errNoVariable = 1193
+
+// The variables that are read: the server's own, and those of each plugin.
+var (
+	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_mode enforce_gtid_consistency
+		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
+		replica_skip_errors replica_exec_mode replica_net_timeout binlog_expire_logs_seconds binlog_error_action event_scheduler offline_mode`)
+	pluginVariables = selectVariables(`rpl_semi_sync_source_enabled rpl_semi_sync_source_timeout rpl_semi_sync_source_wait_point
+		rpl_semi_sync_source_wait_no_replica rpl_semi_sync_replica_enabled`)
+)
+
+// selectVariables makes a query that needs no table. Switches come as 0 and 1.
+func selectVariables(names string) string {
+	var columns []string
+	for name := range strings.FieldsSeq(names) {
+		columns = append(columns, fmt.Sprintf("@@global.%s AS `%[1]s`", name))
+	}
+	return "SELECT " + strings.Join(columns, ", ")
+}
+
+// variables reads the facts that no other statement can block.
+func (s *Server) variables(ctx context.Context) (facts, error) {
+	set, err := s.kept.query(ctx, serverVariables)
+	if mysqlbase.Is(err, errNoVariable) {
+		return facts{}, fmt.Errorf("MySQL 8.0.27 or later is needed; for MariaDB write database: mariadb (%w)", err)
+	}
+	if err != nil {
+		return facts{}, err
+	}
+	more, err := s.kept.query(ctx, pluginVariables)
+	if err != nil && !mysqlbase.Is(err, errNoVariable) { // the plugins are missing before db init
+		return facts{}, err
+	}
+	maps.Copy(set, more)
+	return facts{process: s.host.Find(), set: set}, nil
+}
+
+func (s *Server) facts(ctx context.Context, c session) (facts, error) {
+	f, err := s.variables(ctx)
+	if err != nil {
+		return f, err
+	}
+	return c.activity(ctx, f)
+}
+
+// activity adds what the server is doing. The counters come last: if the relay log was deleted
+// before the replica's status was read, [facts.life] has changed.
+func (c session) activity(ctx context.Context, f facts) (_ facts, err error) {
+	if f.threads, err = c.Rows(ctx, "SHOW PROCESSLIST"); err != nil {
+		return f, err
+	}
+	if f.replica, f.channels, err = c.replica(ctx); err != nil {
+		return f, err
+	}
+	f.counts, err = c.counts(ctx)
+	return f, err
+}
+
+func (c session) counts(ctx context.Context) (map[string]string, error) {
+	rows, err := c.Rows(ctx, `SHOW GLOBAL STATUS WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Com_reset', 'Com_change_replication_source')`)
+	out := map[string]string{}
+	for _, r := range rows {
+		out[strings.ToLower(r["variable_name"])] = r["value"]
+	}
+	return out, err
+}
+
+// replica returns the status of the default channel, and the names of the others.
+func (c session) replica(ctx context.Context) (status map[string]string, others []string, err error) {
+	rows, err := c.Rows(ctx, "SHOW REPLICA STATUS")
+	for _, r := range rows {
+		if name := r["channel_name"]; name != "" {
+			others = append(others, name)
+		} else {
+			status = r
+		}
+	}
+	return status, others, err
+}
+
+func (f facts) on(variable string) bool { return f.set[variable] == "1" }
+
+func (f facts) count(name string) int {
+	n, _ := strconv.Atoi(f.counts[name])
+	return n
+}
+
+// acknowledgers is the number of connected replicas that acknowledge commits.
+func (f facts) acknowledgers() int { return f.count("rpl_semi_sync_source_clients") }
+
+// waits reports whether commits wait for a replica as long as it takes.
+func (f facts) waits() bool {
+	return f.on("rpl_semi_sync_source_enabled") && f.on("rpl_semi_sync_source_wait_no_replica") && !f.timesOut() &&
+		f.counts["rpl_semi_sync_source_status"] != "OFF"
+}
+
+func (f facts) timesOut() bool {
+	ms, _ := strconv.ParseUint(f.set["rpl_semi_sync_source_timeout"], 10, 64)
+	return ms < uint64(mysqlbase.LeastWait.Milliseconds())
+}
+
+// waiting counts the commits that wait for a replica, or behind one that does.
+func (f facts) waiting() int {
+	first, behind := 0, 0
+	for _, t := range f.threads {
+		switch {
+		case strings.Contains(t["state"], "semi-sync ACK"):
+			first++
+		case strings.Contains(t["state"], "handler commit"):
+			behind++
+		}
+	}
+	if first == 0 {
+		return 0
+	}
+	return first + behind
+}
+
+// dumps are the sessions of replicas, by number.
+func (f facts) dumps() (out []string) {
+	for _, t := range f.threads {
+		if strings.HasPrefix(t["command"], "Binlog Dump") {
+			out = append(out, t["id"])
+		}
+	}
+	return out
+}
+
+// stranded reports whether commits wait, and no replica is connected that could release them.
+func (f facts) stranded() bool { return f.waiting() > 0 && f.acknowledgers() == 0 }
+
+// life changes with all that can delete the relay log: a restart (with relay_log_recovery), RESET
+// REPLICA, and CHANGE REPLICATION SOURCE. Stopping and starting replication keeps the log.
+func (f facts) life() string {
+	h := fnv.New64a()
+	fmt.Fprintln(h, f.process, f.set["server_uuid"], f.counts["com_reset"], f.counts["com_change_replication_source"])
+	return strconv.FormatUint(h.Sum64(), 16)
+}
+
+func (f facts) source() netip.AddrPort {
+	return mysqlbase.Source(f.replica["source_host"], f.replica["source_port"])
+}
+
+// before reports whether the server is older than a version.
+func (f facts) before(version ...int) bool {
+	own := make([]int, 3)
+	fmt.Sscanf(f.set["version"], "%d.%d.%d", &own[0], &own[1], &own[2])
+	return slices.Compare(own, version) < 0
+}

@@ -1,0 +1,294 @@
+//go:build linux
+
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	driver "github.com/go-sql-driver/mysql"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/mysqld"
+	"github.com/solevip/solevip/test/ports"
+)
+
+// patience is for what must happen, on a busy machine too.
+const patience = 5 * time.Minute
+
+// workshop has the programs, and the directories of all servers.
+var workshop string
+
+func TestMain(m *testing.M) {
+	var err error
+	if workshop, err = os.MkdirTemp("/tmp", "my"); err != nil { // a socket's path must be short
+		panic(err)
+	}
+	defer os.RemoveAll(workshop)
+	m.Run()
+}
+
+// node is one real server, and its adapter.
+type node struct {
+	*Server
+	t    *testing.T
+	ctx  context.Context
+	dir  string
+	peer database.Peer
+}
+
+var nodes atomic.Uint32
+
+// newNode has settings, but no data yet.
+func newNode(t *testing.T, settings string) *node {
+	id := nodes.Add(1)
+	n := &node{t: t, dir: fmt.Sprintf("%s/%d", workshop, id)}
+	port, err := ports.Reserve()
+	must(t, err)
+	at := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)
+	n.peer = database.Peer{Node: fmt.Sprint("db", id), Address: at}
+	must(t, os.MkdirAll(n.dir+"/conf.d", 0o700))
+	must(t, os.Mkdir(n.dir+"/logs", 0o700))
+	n.write("my.cnf", fmt.Sprintf("[mysqld]\n%sdatadir = DIR/data\nsocket = DIR/sock\npid_file = DIR/pid\nskip_name_resolve\n"+
+		"bind_address = %s\nport = %d\nserver_id = %d\n%s\n!includedir DIR/conf.d\n", mysqld.Small, at.Addr(), at.Port(), id+1, settings))
+	// It ignores the options of a start, as a unit does: the persisted settings must suffice.
+	n.write("control", `#!/bin/sh
+[ $1 = start ] || { kill $(cat DIR/pid); exit; }
+rm -f DIR/sock.lock
+setsid mysqld --defaults-file=DIR/my.cnf >>DIR/log 2>&1 </dev/null &
+`)
+	n.Server, err = New(Options{Socket: n.dir + "/sock", Data: n.dir + "/data", Port: at.Port(), Control: n.dir + "/control",
+		Settings: n.dir + "/conf.d/solevip.cnf", Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	n.ctx = ctx
+	t.Cleanup(func() {
+		cancel()
+		n.Kill(context.Background())
+		n.Stop()
+		if log, _ := os.ReadFile(n.dir + "/log"); t.Failed() {
+			t.Logf("log of %s:\n%s", n.peer.Node, log[max(0, len(log)-2000):])
+		}
+		os.RemoveAll(n.dir)
+	})
+	return n
+}
+
+// write holds ForkLock: a program that another test forks now would keep the file busy.
+func (n *node) write(name, text string) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	must(n.t, os.WriteFile(n.dir+"/"+name, []byte(strings.ReplaceAll(text, "DIR", n.dir)), 0o700))
+}
+
+var makeTemplate sync.Once
+
+// template returns the data of a server that was installed, filled, and set up.
+func template(t *testing.T) string {
+	if _, err := mysqld.Root(); err != nil {
+		t.Skip(err)
+	}
+	makeTemplate.Do(func() {
+		must(t, mysqld.Install(workshop+"/bin"))
+		n := newNode(t, "skip_networking\ngtid_mode = OFF\nenforce_gtid_consistency = OFF\nsync_binlog = 0\nlog_bin = DIR/logs/bin")
+		must(t, mysqld.Initialize(n.o.Data))
+		must(t, n.Start(n.ctx, database.Writer))
+		n.do("CREATE USER app@localhost", "CREATE DATABASE shop", "GRANT ALL ON shop.* TO app@localhost",
+			"CREATE TABLE shop.orders (id INT PRIMARY KEY, note LONGTEXT)")
+		n.setUp()
+		must(t, n.host.Stop(n.ctx))
+		must(t, errors.Join(os.Remove(n.o.Data+"/auto.cnf"), os.Remove(n.o.Data+"/"+indexNote), os.Rename(n.o.Data, workshop+"/template")))
+	})
+	return workshop + "/template"
+}
+
+// setUp does what db init does. Afterwards the server is still open, and nothing is left to do.
+func (n *node) setUp() {
+	plan := database.Plan{Group: "orders", Data: true}
+	steps, err := n.Setup(n.ctx, plan)
+	must(n.t, err)
+	for _, step := range steps {
+		n.t.Log(step.Text)
+		must(n.t, step.Do(n.ctx))
+	}
+	if again, err := n.Setup(n.ctx, plan); err != nil || len(again) > 0 || !n.look().Writable {
+		n.t.Fatalf("after the setup: %v, %v, %+v", again, err, n.look())
+	}
+}
+
+// newPair is a writer, its partner, and the link by which that receives.
+func newPair(t *testing.T, settings string) (a, b *node, l *link) {
+	t.Parallel()
+	from := template(t)
+	a, b = newNode(t, settings), newNode(t, settings)
+	for _, n := range []*node{a, b} {
+		must(t, os.CopyFS(n.o.Data, os.DirFS(from)))
+		must(t, os.Chmod(n.o.Data, 0o700))
+		n.start()
+	}
+	must(t, a.Open(a.ctx, false))
+	return a, b, a.pairWith(b)
+}
+
+// pairWith also waits for the writer's own background write, so that tests can count commits.
+func (n *node) pairWith(partner *node) *link {
+	n.t.Helper()
+	l := n.link()
+	must(n.t, partner.Follow(n.ctx, l.peer, true))
+	must(n.t, n.Pair(n.ctx, partner.peer))
+	n.await("the partner answers", func() bool { return len(n.look().Answering) == 1 })
+	n.events.Wait()
+	return l
+}
+
+func (n *node) start() {
+	n.t.Helper()
+	must(n.t, n.Start(n.ctx, database.Replica))
+	if s := n.look(); s.Writable || s.Connected || s.Applying {
+		n.t.Fatalf("it writes or replicates after a start: %+v", s)
+	}
+}
+
+// takeOver opens a replica, and returns the position at which it began.
+func (n *node) takeOver() string {
+	n.t.Helper()
+	state, err := n.Complete(n.ctx)
+	must(n.t, err)
+	must(n.t, n.Open(n.ctx, false))
+	return state.Position
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func fails(t *testing.T, err error, says string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), says) {
+		t.Fatalf("got %v, want an error with %q", err, says)
+	}
+}
+
+func (n *node) do(statements ...string) {
+	n.t.Helper()
+	must(n.t, n.with(n.ctx, func(c session, _ facts) error { return c.Do(n.ctx, statements...) }))
+}
+
+func (n *node) get(query string) (out string) {
+	n.t.Helper()
+	must(n.t, n.with(n.ctx, func(c session, _ facts) (err error) {
+		out, err = c.value(n.ctx, "("+query+")")
+		return err
+	}))
+	return out
+}
+
+func (n *node) orders() string { return n.get("SELECT GROUP_CONCAT(id ORDER BY id) FROM shop.orders") }
+
+func (n *node) has(orders string) {
+	n.t.Helper()
+	if got := n.orders(); got != orders {
+		n.t.Fatalf("%s has the orders %q, want %q", n.peer.Node, got, orders)
+	}
+}
+
+// look is the state, as soon as the server has the time to say all of it.
+func (n *node) look() (s database.State) {
+	n.t.Helper()
+	n.await("it answers", func() bool {
+		s = n.Look(n.ctx)
+		return s.Up && !strings.Contains(fmt.Sprint(s.Problems), "isn't known")
+	})
+	return s
+}
+
+func (n *node) await(what string, is func() bool) {
+	n.t.Helper()
+	for deadline := time.Now().Add(patience); !is(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			n.t.Fatalf("%s: not within %v: %s; %+v", n.peer.Node, patience, what, n.Look(n.ctx))
+		}
+	}
+}
+
+// send runs a statement as a client, and delivers how it ended.
+func (n *node) send(user, statement string) <-chan error {
+	c := driver.NewConfig()
+	c.User, c.Net, c.Addr, c.Logger = user, "unix", n.o.Socket, &driver.NopLogger{}
+	connector, err := driver.NewConnector(c)
+	must(n.t, err)
+	ended := make(chan error, 1)
+	go func() {
+		db := sql.OpenDB(connector)
+		defer db.Close()
+		_, err := db.ExecContext(n.ctx, statement)
+		ended <- err
+	}()
+	return ended
+}
+
+func (n *node) order(id int) <-chan error {
+	return n.send("app", fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, '')", id))
+}
+
+func (n *node) awaitWaiting(commits int) {
+	n.t.Helper()
+	n.await("commits wait", func() bool { return n.look().Waiting >= commits })
+}
+
+// link is a cable to a server. Each direction passes so many more bytes, and loses the rest.
+type link struct {
+	peer     database.Peer
+	to, from atomic.Int64
+}
+
+func (l *link) heal() {
+	l.to.Store(math.MaxInt64)
+	l.from.Store(math.MaxInt64)
+}
+
+func (n *node) link() *link {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(n.t, err)
+	n.t.Cleanup(func() { listener.Close() })
+	l := &link{peer: database.Peer{Node: n.peer.Node, Address: netip.MustParseAddrPort(listener.Addr().String())}}
+	l.heal()
+	go func() {
+		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {
+			out, err := net.Dial("tcp", n.peer.Address.String())
+			if err != nil {
+				in.Close()
+				continue
+			}
+			go carry(out, in, &l.to)
+			go carry(in, out, &l.from)
+		}
+	}()
+	return l
+}
+
+func carry(to, from net.Conn, budget *atomic.Int64) {
+	defer to.Close()
+	b := make([]byte, 4096)
+	for n, err := from.Read(b); err == nil; n, err = from.Read(b) {
+		if budget.Add(int64(-n)) >= 0 {
+			to.Write(b[:n])
+		}
+	}
+}

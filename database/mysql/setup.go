@@ -1,0 +1,217 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// privileges are what the account may do: read the binary log, and ask how replication stands.
+const privileges = "REPLICATION SLAVE, REPLICATION CLIENT"
+
+// installation is what a setup needs to know beside the facts.
+type installation struct {
+	facts
+	plugins map[string]string // their status, by name
+}
+
+// Setup lists what is still to be done before solevip can manage this server. It changes nothing
+// itself. Settings are made with SET PERSIST, which needs no restart and overrides all files.
+func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.Step, err error) {
+	err = s.with(ctx, func(c session, f facts) error {
+		in, err := c.installation(ctx, f)
+		if err != nil {
+			return err
+		}
+		if err := in.usable(); err != nil {
+			return err
+		}
+		account, err1 := s.accountSteps(ctx, c, p)
+		unit, err2 := s.unitSteps(p)
+		listen, err3 := s.listenSteps(f)
+		steps = slices.Concat(s.statements(in.missingPlugins()), s.gtidSteps(in), s.statements(in.missingSettings(p)), account, listen, unit)
+		return cmp.Or(err1, err2, err3)
+	})
+	return steps, err
+}
+
+// innoDBPlaces are the variables that move InnoDB's files out of the data directory.
+const innoDBPlaces = "innodb_data_home_dir innodb_log_group_home_dir innodb_undo_directory"
+
+func (c session) installation(ctx context.Context, f facts) (installation, error) {
+	more, err1 := c.Row(ctx, selectVariables("bind_address persisted_globals_load performance_schema datadir "+innoDBPlaces))
+	plugins, err2 := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
+	unpersisted, err3 := c.closedAtStart(ctx)
+	maps.Copy(f.set, more)
+	f.unpersisted = unpersisted
+	return installation{f, plugins}, cmp.Or(err1, err2, err3)
+}
+
+// usable refuses what can't keep the promise.
+func (in installation) usable() error {
+	switch {
+	case in.before(8, 0, 27):
+		return fmt.Errorf("MySQL %s is too old; 8.0.27 or later is needed", in.set["version"])
+	case in.plugins["group_replication"] == "ACTIVE" || in.plugins["wsrep"] == "ACTIVE":
+		return errors.New("this server has Group Replication or Galera, which choose their writers themselves; solevip can't manage it")
+	case in.plugins["rpl_semi_sync_master"] != "" || in.plugins["rpl_semi_sync_slave"] != "":
+		return errors.New("the deprecated plugins rpl_semi_sync_master and rpl_semi_sync_slave exclude their successors; remove them with UNINSTALL PLUGIN, and from the server's file")
+	case !in.on("persisted_globals_load"):
+		return errors.New("the server ignores SET PERSIST, so it would start writable; start it with persisted_globals_load = ON, and without --no-defaults")
+	case !in.on("performance_schema"):
+		return errors.New("performance_schema is off, and only it says which replica acknowledges; switch it on in the server's file, and restart it")
+	}
+	for _, r := range rules {
+		if p, broken := r.check(in.facts); broken && strings.HasPrefix(r.name, "log_") {
+			return fmt.Errorf("%s; %s", p.Text, p.Remedy)
+		}
+	}
+	for name := range strings.FieldsSeq(innoDBPlaces) {
+		if dir := filepath.Clean(in.set[name]); dir != "." && dir != filepath.Clean(in.set["datadir"]) {
+			return fmt.Errorf("%s is %s, and a copy only replaces the data directory; move those files there", name, dir)
+		}
+	}
+	return nil
+}
+
+func (in installation) missingPlugins() (statements []string) {
+	for _, p := range [][2]string{{"rpl_semi_sync_source", "semisync_source"}, {"rpl_semi_sync_replica", "semisync_replica"}, {"clone", "mysql_clone"}} {
+		if in.plugins[p[0]] == "" {
+			statements = append(statements, fmt.Sprintf("INSTALL PLUGIN %s SONAME '%s.so'", p[0], p[1]))
+		}
+	}
+	return statements
+}
+
+func (in installation) missingSettings(p database.Plan) (statements []string) {
+	want := append([]rule{
+		{name: "server_id", want: fmt.Sprint(mysqlbase.ServerID(p.ID, in.set["server_id"]))},
+		{name: "replica_net_timeout", want: "10"},
+	}, rules...)
+	for _, r := range want {
+		if p, broken := r.check(in.facts); broken && !r.file {
+			statements = append(statements, p.Remedy)
+		}
+	}
+	return append(statements, in.unpersisted...)
+}
+
+// closedAtStart lists the statements that are missing for the server to start closed, and without
+// replicating.
+func (c session) closedAtStart(ctx context.Context) (statements []string, err error) {
+	persisted, err := c.Pairs(ctx, "SELECT variable_name AS name, variable_value AS value FROM performance_schema.persisted_variables")
+	for _, name := range []string{"read_only", "super_read_only", "skip_replica_start"} {
+		if value := persisted[name]; value != "ON" && value != "1" {
+			statements = append(statements, "SET PERSIST_ONLY "+name+" = ON")
+		}
+	}
+	return statements, err
+}
+
+// gtidSteps switch GTIDs on while the server runs. It takes one mode at a time, and the last one
+// only after all transactions without a GTID have ended.
+func (s *Server) gtidSteps(in installation) []database.Step {
+	modes := []string{"OFF", "OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"}
+	modes = modes[slices.Index(modes, in.set["gtid_mode"])+1:]
+	if len(modes) == 0 {
+		return nil
+	}
+	text := "SET PERSIST enforce_gtid_consistency = ON, gtid_mode = ON: existing replicas of this server need GTIDs, too"
+	return s.step(text, func(c session, ctx context.Context) error {
+		if err := c.Exec(ctx, "SET PERSIST enforce_gtid_consistency = ON"); err != nil {
+			return err
+		}
+		patience, cancel := mysqlbase.Soon(ctx, time.Minute)
+		defer cancel()
+		for _, mode := range modes {
+			err := mysqlbase.Until(patience, func() (bool, error) {
+				err := c.Exec(ctx, "SET PERSIST gtid_mode = "+mode)
+				return err == nil || mode != "ON", err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (s *Server) accountSteps(ctx context.Context, c session, p database.Plan) ([]database.Step, error) {
+	if !p.Data {
+		return nil, nil
+	}
+	ready, err := c.AccountReady(ctx)
+	if err := cmp.Or(err, c.clonable(ctx)); err != nil || ready {
+		return nil, err
+	}
+	return s.step(fmt.Sprintf("create the schema solevip, and the account %s with %s", mysqlbase.Account, privileges), session.createAccount), nil
+}
+
+func (c session) createAccount(ctx context.Context) error {
+	password, err := c.CreateSchema(ctx)
+	if err != nil {
+		return err
+	}
+	who := mysqlbase.Quote(mysqlbase.Account) + "@'%'"
+	return c.Do(ctx, "DROP USER IF EXISTS "+who, "CREATE USER "+who+" IDENTIFIED BY "+mysqlbase.Quote(password)+" PASSWORD EXPIRE NEVER",
+		"GRANT "+privileges+" ON *.* TO "+who)
+}
+
+func (s *Server) unitSteps(p database.Plan) ([]database.Step, error) {
+	if s.o.Control != "" {
+		return nil, nil
+	}
+	return s.host.WriteDropIn(dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
+}
+
+// listenSteps let other machines connect. Debian's and Ubuntu's packages only listen on loopback,
+// and bind_address can't be persisted. Files are read in the order of their names.
+func (s *Server) listenSteps(f facts) ([]database.Step, error) {
+	addresses := strings.Split(f.set["bind_address"], ",")
+	if len(slices.DeleteFunc(addresses, mysqlbase.Loopback)) > 0 {
+		return nil, nil
+	}
+	path := s.o.Settings
+	if dir := "/etc/mysql/mysql.conf.d"; path == "" && s.o.Control == "" && exists(dir) {
+		path = dir + "/zz-solevip.cnf"
+	}
+	if path == "" {
+		return nil, fmt.Errorf("the server only listens on %s; write bind_address = * into its file, and restart it", f.set["bind_address"])
+	}
+	return append(mysqlbase.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n"), database.Step{
+		Text: "restart the server, for bind_address: its clients are cut off",
+		Do:   func(ctx context.Context) error { return s.host.Restart(ctx, s, !f.on("read_only")) },
+	}), nil
+}
+
+// statements is the step that runs some, if there are any.
+func (s *Server) statements(all []string) []database.Step {
+	if len(all) == 0 {
+		return nil
+	}
+	return s.step(strings.Join(all, "; "), func(c session, ctx context.Context) error { return c.Do(ctx, all...) })
+}
+
+// step runs a function that may write as an administrator, also on a server that is closed.
+func (s *Server) step(text string, do func(session, context.Context) error) []database.Step {
+	return []database.Step{{Text: text, Do: func(ctx context.Context) error {
+		return s.with(ctx, func(c session, f facts) error {
+			if !f.on("super_read_only") {
+				return do(c, ctx)
+			}
+			if err := c.Exec(ctx, "SET GLOBAL super_read_only = OFF"); err != nil {
+				return err
+			}
+			return errors.Join(do(c, ctx), c.Exec(ctx, "SET GLOBAL super_read_only = ON"))
+		})
+	}}}
+}

@@ -1,0 +1,51 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// Environment is empty: the server starts alike in every role, with the settings that it persisted.
+func (*Server) Environment(database.Role) string { return "" }
+
+// Start implements [database.Server].
+func (s *Server) Start(ctx context.Context, _ database.Role) error {
+	if s.host.Gone() {
+		if err := s.launch(ctx); err != nil {
+			return err
+		}
+	}
+	err := mysqlbase.Until(ctx, func() (bool, error) {
+		_, err := s.variables(ctx)
+		if err != nil && s.host.Gone() {
+			return true, errors.New("the server has ended; its error log says why")
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return err
+	}
+	return s.forgetOld()
+}
+
+func (s *Server) launch(ctx context.Context) error {
+	if err := s.exchange().Mend(); err != nil {
+		return fmt.Errorf("bring back the data that were being replaced: %w", err)
+	}
+	if err := s.matchLogs(); err != nil {
+		return err
+	}
+	if s.o.Control == "" {
+		// Starts that "db role" refused count against the unit's limit. If this fails, so does the start.
+		_ = mysqlbase.Run(ctx, "systemctl", "reset-failed", s.o.Unit)
+		return mysqlbase.Run(ctx, "systemctl", "start", s.o.Unit)
+	}
+	if err := mysqlbase.Run(ctx, s.o.Control, "start", "--super-read-only=ON", "--skip-replica-start=ON"); err != nil {
+		return err
+	}
+	return s.host.ComesUp(ctx)
+}

@@ -1,0 +1,100 @@
+package mysql
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/solevip/solevip/durable"
+)
+
+// Trim implements [database.Trimmer]. Crash recovery rolls back a prepared transaction that isn't
+// in the binary log. One that InnoDB had committed stays, and so does its GTID: then
+// [Server.Follow] refuses. What is cut off is saved beside the data, as a binary log.
+func (s *Server) Trim(_ context.Context, fork string) error {
+	if !s.host.Gone() {
+		return nil
+	}
+	name, uuid := s.uuid()
+	last := lastOf(fork, name)
+	logs, _ := s.logs(s.index())
+	if last <= s.openedAt(name) || len(logs) == 0 {
+		return nil
+	}
+	log, err := os.OpenFile(logs[len(logs)-1], os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	t, err := findTail(log, uuid, last)
+	if err != nil || t == (tail{}) {
+		return err
+	}
+	saved := s.extraFile(fmt.Sprintf("%s-%d.binlog", name, last+1))
+	if err := saveTail(log, t, saved); err != nil {
+		return fmt.Errorf("save the unacknowledged transactions: %w", err)
+	}
+	if !s.host.Gone() {
+		return nil
+	} // its unit started it meanwhile
+	if err := errors.Join(log.Truncate(t.from), log.Sync()); err != nil {
+		return err
+	}
+	s.o.Log.Info("unacknowledged transactions were cut from the binary log", "transactions", t.transactions, "saved", saved)
+	return nil
+}
+
+// openedNote is a file in the data directory with the GTIDs that the server had when it was last
+// opened. A partner that took over since has at least one more of its own, from [Server.Pair]. A
+// fork without that is from an earlier failover, or about other data, and must not be cut to.
+const openedNote = "solevip-opened"
+
+func (s *Server) noteOpened(f facts) error {
+	return durable.WriteFile(filepath.Join(s.o.Data, openedNote), []byte(f.set["gtid_executed"]))
+}
+
+func (s *Server) openedAt(uuid string) uint64 {
+	set, err := os.ReadFile(filepath.Join(s.o.Data, openedNote))
+	if err != nil {
+		return math.MaxUint64
+	}
+	return lastOf(string(set), uuid)
+}
+
+// saveTail writes the log's head and its tail to a file.
+func saveTail(log *os.File, t tail, path string) error {
+	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
+	if err != nil {
+		return err
+	}
+	defer os.Remove(out.Name())
+	_, err = io.Copy(out, io.MultiReader(io.NewSectionReader(log, 0, t.head), io.NewSectionReader(log, t.from, math.MaxInt64-t.from)))
+	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
+		return err
+	}
+	// The daemon and the unit may both be here. The first file stays: it was read before any cut.
+	if err := os.Link(out.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+var uuidLine = regexp.MustCompile(`(?m)^server-uuid=([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})`)
+
+// uuid is the server's, as text and in binary. The text is empty where it isn't known.
+func (s *Server) uuid() (text string, raw [16]byte) {
+	file, _ := os.ReadFile(filepath.Join(s.o.Data, "auto.cnf"))
+	if m := uuidLine.FindSubmatch(file); m != nil {
+		text = string(m[1])
+		hex.Decode(raw[:], bytes.ReplaceAll(m[1], []byte("-"), nil))
+	}
+	return text, raw
+}

@@ -1,0 +1,151 @@
+//go:build linux
+
+package db_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/mysqld"
+)
+
+// shortMySQL are the scenarios that make test plays with MySQL, which is slow to start: those in
+// which it differs most.
+var shortMySQL = []string{"04", "13", "21", "25"}
+
+// TestMySQL plays the scenarios with it.
+func TestMySQL(t *testing.T) {
+	for _, s := range scenarios {
+		if !*all && !slices.Contains(shortMySQL, s.name[:2]) {
+			continue
+		}
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			s.name, s.o.mysql = s.name+" (MySQL)", true
+			newBed(t, builtIn{}, s.o).mustKeep(s)
+		})
+	}
+}
+
+// TestMySQLUnit runs the commands that the server's unit runs before a start and a stop.
+func TestMySQLUnit(t *testing.T) {
+	if !*all {
+		t.Skip("make test-db plays it")
+	}
+	t.Parallel()
+	b := newBed(t, builtIn{}, options{mysql: true, alone: "20s"})
+	b.mustKeep(scenario{name: "started and stopped by its unit (MySQL)", befall: func(b *bed, writer, partner string) {
+		b.must(b.Cut(lab.Between(writer, partner)...))
+		time.Sleep(2 * time.Second)
+		b.must(b.PowerOff(writer))
+		b.must(b.Heal())
+		b.takenBy(partner)
+		b.mustAsk(partner, "maintenance", "on", "--reason", "the daemon is not to start the server")
+		b.must(b.PowerOn(writer))
+		b.await("db role cuts the binary log", func() bool {
+			_, err := b.ask(writer, "db", "role", group)
+			saved, _ := filepath.Glob(b.file(writer, "data-extra-*.binlog"))
+			return err == nil && len(saved) == 1
+		})
+		b.mustAsk(partner, "maintenance", "off")
+		b.whole()
+
+		if out := b.mustAsk(partner, "db", "leave", group, "--stopping"); !strings.Contains(out, partner+" -> "+writer) {
+			t.Errorf("the group was not handed over: %s", out)
+		}
+		b.takenBy(writer)
+		s, err := b.Status(t.Context(), partner)
+		b.must(err)
+		b.must(b.SignalDaemon(partner, syscall.SIGKILL))
+		b.must(b.command(partner, "db", "leave", group, "--stopping", "--config", s.Configuration.File, "--node", partner))
+		b.stopServer(partner)
+	}})
+}
+
+// mySQL has MariaDB's protocol, and most of its statements.
+type mySQL struct{ mariaDB }
+
+func (mySQL) missing() error {
+	_, err := mysqld.Root()
+	return err
+}
+
+func (mySQL) programs() string { return filepath.Join(workshop, "mysql") }
+
+func (m mySQL) install(dir string) error {
+	if err := mysqld.Install(m.programs()); err != nil {
+		return err
+	}
+	return mysqld.Initialize(dir)
+}
+
+// mySQLSettings leave all that the promise rests on to db init. One applier is enough: several
+// only wait for each other where all machines share a few cores.
+const mySQLSettings = `[mysqld]
+datadir = /srv/data
+tmpdir = /srv
+socket = /srv/mysqld.sock
+pid_file = /srv/mysqld.pid
+port = %s
+skip_name_resolve
+read_only = ON
+replica_parallel_workers = 1
+general_log_file = %s
+server_id = %d
+%s`
+
+// mySQLControl does what a unit of systemd does, with solevip's drop-in.
+const mySQLControl = `#!/bin/sh
+# start [OPTIONS] | stop [COMMAND THAT RUNS FIRST]
+set -eu
+pid=$(cat /srv/mysqld.pid 2>/dev/null || true)
+runs() { [ "/proc/$pid/cwd" -ef /srv/data ]; }
+stage=$1
+shift
+case $stage in
+start)
+	! runs || exit 0
+	rm -f /srv/mysqld.sock.lock
+	setsid %s/mysqld --defaults-file=/srv/my.cnf "$@" </dev/null >>/srv/mysqld.log 2>&1 &
+	;;
+stop)
+	! runs || "$@" || kill -9 "$pid" || true
+	! runs || kill "$pid" || true
+	while runs; do sleep 0.05; done
+	;;
+esac
+`
+
+func (m mySQL) furnish(dir string, n lab.Node) error {
+	return errors.Join(
+		os.WriteFile(filepath.Join(dir, "my.cnf"), fmt.Appendf(nil, mySQLSettings, m.port(), n.Name, n.Priority, mysqld.Small), 0o644),
+		os.WriteFile(filepath.Join(dir, "server"), fmt.Appendf(nil, mySQLControl, m.programs()), 0o755))
+}
+
+func (mySQL) promise() string        { return "" }
+func (mySQL) port() string           { return "3307" }
+func (mySQL) aloneOptions() []string { return []string{"--skip-networking"} }
+
+func (m mySQL) mapping() string {
+	return "kind: mysql, socket: /srv/mysqld.sock, data: /srv/data, port: " + m.port()
+}
+
+func (m mySQL) say(what phrase) []string {
+	words := strings.NewReplacer("SLAVE", "REPLICA", "master", "source")
+	said := m.mariaDB.say(what)
+	for i := range said {
+		said[i] = words.Replace(said[i])
+	}
+	if what == spoilReplica || what == mendReplica || what == secretWrite {
+		return slices.Insert(said, 0, "SET GLOBAL super_read_only = OFF")
+	}
+	return said
+}
