@@ -24,6 +24,7 @@ type facts struct {
 	channels []string          // the names of all other channels
 	// unpersisted is the answer of [session.closedAtStart], in Look and Setup.
 	unpersisted []string
+	answering   []netip.Addr // only in Look
 }
 
 // errNoVariable is the server's error number for a variable that it doesn't have.
@@ -114,7 +115,7 @@ func (f facts) count(name string) int {
 	return n
 }
 
-// acknowledgers is the number of connected replicas that acknowledge commits.
+// acknowledgers is the number of connections, dead ones too, that acknowledge commits.
 func (f facts) acknowledgers() int { return f.count("rpl_semi_sync_source_clients") }
 
 // waits reports whether commits wait for a replica as long as it takes.

@@ -268,3 +268,18 @@ func TestRebuild(t *testing.T) {
 		}
 	}
 }
+
+// Only the partner may acknowledge. Other replicas do no harm.
+func TestThirdReplica(t *testing.T) {
+	a, b, _ := newPair(t, "")
+	third := newServer(t, "")
+	must(t, third.Follow(third.ctx, a.peer, false))
+	must(t, a.Pair(a.ctx, b.peer))
+	must(t, third.Follow(third.ctx, a.peer, true))
+	a.await("it is noticed", func() bool { return strings.Contains(fmt.Sprint(a.look().Problems), "several replicas") })
+	brief, cancel := context.WithTimeout(a.ctx, time.Second)
+	defer cancel()
+	if a.Pair(brief, b.peer) == nil {
+		t.Error("paired, though another replica acknowledges")
+	}
+}

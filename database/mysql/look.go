@@ -29,7 +29,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if err != nil {
 		return down(err)
 	}
-	whole, answering, err := s.watch(ctx, f)
+	whole, err := s.watch(ctx, f)
 	if err != nil {
 		return s.blocked(f, err)
 	}
@@ -42,8 +42,8 @@ func (s *Server) Look(ctx context.Context) database.State {
 	s.mu.Unlock()
 	state := whole.state()
 	if !stuck { // the connection of a replica whose machine lost its power stays for minutes
-		state.Answering = answering
-	} else if len(answering) > 0 {
+		state.Answering = whole.answering
+	} else if len(whole.answering) > 0 {
 		s.nudges.Found(s.o.Log, time.Minute, s.nudge)
 	}
 	if state.Writable && (!state.Waits || len(state.Answering) > 0) {
@@ -57,21 +57,23 @@ func down(err error) database.State {
 	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MySQL doesn't answer: " + err.Error(), Breaks: true}}}
 }
 
-func (s *Server) watch(ctx context.Context, f facts) (facts, []netip.Addr, error) {
+func (s *Server) watch(ctx context.Context, f facts) (facts, error) {
 	conn, err := s.host.Watch(ctx)
 	if err != nil {
-		return f, nil, err
+		return f, err
 	}
 	defer conn.Close()
 	c := session{conn}
 	if f, err = c.activity(ctx, f); err != nil {
-		return f, nil, err
+		return f, err
 	}
 	if f.unpersisted, err = c.closedAtStart(ctx); err != nil {
-		return f, nil, err
+		return f, err
 	}
-	answering, err := c.answering(ctx, f)
-	return f, answering, err
+	if f.acknowledgers() > 0 {
+		f.answering, err = c.answering(ctx)
+	}
+	return f, err
 }
 
 // blocked is the state of a server that only answers on the kept connection. No replica counts as
@@ -131,18 +133,18 @@ func (p *progress) stuck(now time.Time, f facts) bool {
 	return false
 }
 
-// answering lists the replicas that acknowledge. Such a replica sets a variable in its session. An
-// address that can't be found out without the performance schema is invalid.
-func (c session) answering(ctx context.Context, f facts) ([]netip.Addr, error) {
-	out := make([]netip.Addr, f.acknowledgers())
-	if len(out) == 0 {
-		return nil, nil
-	}
-	rows, err := c.Rows(ctx, `SELECT COALESCE((SELECT MIN(ip) FROM performance_schema.host_cache WHERE host = processlist_host), processlist_host) AS ip
-		FROM performance_schema.threads JOIN performance_schema.user_variables_by_thread USING (thread_id)
-		WHERE variable_name = 'rpl_semi_sync_replica' AND processlist_command LIKE 'Binlog Dump%'`)
-	for i := range min(len(out), len(rows)) {
-		out[i], _ = netip.ParseAddr(rows[i]["ip"])
+// answering lists the replicas that acknowledge, by the variables that they set in their sessions.
+// The server's own count is too high after a link was cut: a dead connection stays for a while.
+func (c session) answering(ctx context.Context) (out []netip.Addr, err error) {
+	rows, err := c.Rows(ctx, `SELECT MAX(COALESCE(names.ip, processlist_host)) AS ip FROM performance_schema.threads
+		JOIN performance_schema.user_variables_by_thread acks USING (thread_id)
+		LEFT JOIN performance_schema.user_variables_by_thread id ON id.thread_id = acks.thread_id AND id.variable_name = 'replica_uuid'
+		LEFT JOIN performance_schema.host_cache names ON names.host = processlist_host
+		WHERE acks.variable_name IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave') AND processlist_command LIKE 'Binlog Dump%'
+		GROUP BY COALESCE(id.variable_value, acks.thread_id)`)
+	for _, r := range rows {
+		at, _ := netip.ParseAddr(r["ip"]) // one without a known address still counts
+		out = append(out, at)
 	}
 	return out, err
 }

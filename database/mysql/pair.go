@@ -66,17 +66,17 @@ func (s *Server) pair(ctx context.Context, c, there session, uuid string) error 
 func (c session) acknowledgesAlone(ctx context.Context, there session, uuid string) (bool, error) {
 	r, _, err1 := there.replica(ctx)
 	theirs, err2 := there.counts(ctx)
-	own, err3 := c.counts(ctx)
+	all, err3 := c.answering(ctx)
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return true, err
 	}
-	switch n := own["rpl_semi_sync_source_clients"]; {
+	switch n := len(all); {
 	case r["replica_io_running"] != "Yes" || r["source_uuid"] != uuid:
 		return false, fmt.Errorf("it doesn't receive from this server: %s", cmp.Or(r["last_io_error"], "not connected"))
 	case theirs["rpl_semi_sync_replica_status"] != "ON":
 		return false, errors.New("it doesn't acknowledge: semi-synchronous replication is off there")
-	case n != "1":
-		return false, fmt.Errorf("%s replicas acknowledge commits, and only the partner may: switch rpl_semi_sync_replica_enabled off on all others", n)
+	case n != 1:
+		return false, fmt.Errorf("%d replicas acknowledge commits, and only the partner may: switch rpl_semi_sync_replica_enabled off on all others", n)
 	}
 	return true, nil
 }

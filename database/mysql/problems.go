@@ -71,7 +71,7 @@ func (f facts) problems() (out []database.Problem) {
 		{enabled && f.timesOut(), true,
 			"rpl_semi_sync_source_timeout is " + f.set["rpl_semi_sync_source_timeout"] + " ms: then commits end without a replica",
 			"SET GLOBAL rpl_semi_sync_source_timeout = " + mysqlbase.WaitForever},
-		{f.acknowledgers() > 1, true,
+		{len(f.answering) > 1, true,
 			"several replicas acknowledge commits, so nobody knows which of them has the last one",
 			"on all replicas but the partner: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
 		{enabled && f.replica != nil, true,

@@ -129,16 +129,19 @@ func (n *node) setUp() {
 	}
 }
 
+// newServer runs, closed, with the data of the template.
+func newServer(t *testing.T, settings string) *node {
+	from := template(t)
+	n := newNode(t, settings)
+	must(t, os.CopyFS(n.o.Data, os.DirFS(from)))
+	n.start()
+	return n
+}
+
 // newPair is a writer, its partner, and the link by which that receives.
 func newPair(t *testing.T, settings string) (a, b *node, l *link) {
 	t.Parallel()
-	from := template(t)
-	a, b = newNode(t, settings), newNode(t, settings)
-	for _, n := range []*node{a, b} {
-		must(t, os.CopyFS(n.o.Data, os.DirFS(from)))
-		must(t, os.Chmod(n.o.Data, 0o700))
-		n.start()
-	}
+	a, b = newServer(t, settings), newServer(t, settings)
 	must(t, a.Open(a.ctx, false))
 	return a, b, a.pairWith(b)
 }
