@@ -36,7 +36,7 @@ func (s *Server) describe(ctx context.Context, c session, set string) string {
 	defer file.Close()
 	text := summary(file)
 	if text == "" {
-		return fmt.Sprintf("%s is no longer in the binary log; what was cut from it is in %s", set, s.extraFile("*.binlog"))
+		return set + " changes no data, or is no longer in the binary log"
 	}
 	return text + "; all of it is in " + path
 }
@@ -59,7 +59,7 @@ func (s *Server) saveExtra(ctx context.Context, c session, set, path string) err
 	}
 	defer os.Remove(out.Name())
 	defer out.Close()
-	args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, logs...)
+	args := slices.Concat([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, s.savedTails(), logs)
 	r, err := proc.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out})
 	if err != nil {
 		return err

@@ -62,7 +62,7 @@ func TestFailover(t *testing.T) {
 	must(t, b.Trim(b.ctx, fork))
 	b.start()
 	b.has("1,2")
-	fails(t, b.Follow(b.ctx, a.peer, true), "no longer in the binary log")
+	fails(t, b.Follow(b.ctx, a.peer, true), "SET @1=2 ")
 
 	// A node that has just booted may still see the ledger of an earlier failover.
 	must(t, <-a.order(3))
@@ -154,6 +154,8 @@ func TestSwitchover(t *testing.T) {
 	a, b, _ := newPair(t, "")
 	must(t, a.Close(a.ctx, true))
 	fails(t, <-a.send("root", "INSERT INTO shop.orders VALUES (1, '')"), "read-only")
+	a.do("SET GLOBAL event_scheduler = OFF")
+	a.noteEvents(a.ctx) // refused in the middle of its transaction, which must not stay open
 	must(t, a.Reopen(a.ctx))
 	must(t, <-a.order(1))
 
@@ -174,7 +176,7 @@ func TestSwitchover(t *testing.T) {
 	}
 
 	must(t, a.Reopen(a.ctx))
-	a.do("CREATE TABLE shop.ticks (server CHAR(36))",
+	a.do("SET GLOBAL event_scheduler = ON", "CREATE TABLE shop.ticks (server CHAR(36))",
 		"CREATE DEFINER = app@localhost EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (@@server_uuid)")
 	a.events.Expire()
 	a.await("the event is noted", func() bool { a.look(); return a.get("SELECT COUNT(*) FROM solevip.event") == "2" })

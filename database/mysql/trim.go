@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"github.com/solevip/solevip/durable"
 )
@@ -85,6 +86,17 @@ func saveTail(log *os.File, t tail, path string) error {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(path))
+}
+
+// savedTails are the files that Trim wrote since the server was last opened. Older ones have GTIDs
+// that were used again.
+func (s *Server) savedTails() []string {
+	opened, never := os.Stat(filepath.Join(s.o.Data, openedNote))
+	all, _ := filepath.Glob(s.extraFile("*.binlog"))
+	return slices.DeleteFunc(all, func(path string) bool {
+		saved, err := os.Stat(path)
+		return never != nil || err != nil || saved.ModTime().Before(opened.ModTime())
+	})
 }
 
 var uuidLine = regexp.MustCompile(`(?m)^server-uuid=([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})`)

@@ -90,7 +90,7 @@ func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer) (*Ses
 func (c *Session) BeginMarker(ctx context.Context) error {
 	// A marker that waits still locks its row, so each has its own. Those that are done are cleared
 	// away.
-	err := c.Do(ctx, "START TRANSACTION")
+	err := c.begin(ctx)
 	old, err2 := c.Rows(ctx, "SELECT id FROM solevip.marker LIMIT 100 FOR UPDATE SKIP LOCKED")
 	err = errors.Join(err, err2)
 	for _, row := range old {
@@ -99,10 +99,7 @@ func (c *Session) BeginMarker(ctx context.Context) error {
 	if err == nil {
 		err = c.Exec(ctx, "INSERT INTO solevip.marker (id) VALUES (UUID())")
 	}
-	if err != nil {
-		return errors.Join(err, c.Exec(ctx, "ROLLBACK"))
-	}
-	return nil
+	return err
 }
 
 // Source is the address in a replica's status. It is invalid where that is a name.

@@ -87,12 +87,15 @@ func (c *Session) NoteEvents(ctx context.Context) error {
 	if slices.Equal(run, noted) {
 		return nil
 	}
-	if err := c.Do(ctx, "START TRANSACTION", "DELETE FROM solevip.event"); err != nil {
+	if err := c.begin(ctx); err != nil {
+		return err
+	}
+	if err := c.Exec(ctx, "DELETE FROM solevip.event"); err != nil {
 		return err
 	}
 	for _, e := range run {
 		if err := c.Exec(ctx, "INSERT INTO solevip.event (place, name) VALUES (?, ?)", e.place, e.name); err != nil {
-			return errors.Join(err, c.Exec(ctx, "ROLLBACK"))
+			return err
 		}
 	}
 	return c.Exec(ctx, "COMMIT")

@@ -3,6 +3,7 @@ package mysqlbase
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net"
@@ -62,10 +63,21 @@ type Session struct {
 	second *sql.DB // to end it
 	pool   *sql.DB // closed with it, if it has one of its own
 	brief  bool    // it is Look's, which has no time
+	began  bool    // a transaction
 }
 
-// Close gives the connection back.
+// begin starts a transaction. Close rolls it back unless it was committed.
+func (c *Session) begin(ctx context.Context) error {
+	c.began = true
+	return c.Exec(ctx, "START TRANSACTION")
+}
+
+// Close gives the connection back. One that began a transaction is not used again: if that were
+// still open, the server would refuse to change read_only over it.
 func (c *Session) Close() {
+	if c.began {
+		c.Raw(func(any) error { return driver.ErrBadConn })
+	}
 	c.Conn.Close()
 	if c.pool != nil {
 		c.pool.Close()
