@@ -110,7 +110,7 @@ func (t *table) print() error {
 	for _, what := range t.order {
 		r := t.rows[what]
 		ratio := "–"
-		if r.theirs > 0 && r.ours >= 0 {
+		if r.theirs >= 0.1 && r.ours >= 0 { // a ratio to almost nothing is noise
 			ratio = fmt.Sprintf("%.2f", r.ours/r.theirs)
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", r.what, r.unit, figure(r.theirs), figure(r.ours), ratio, figure(r.floor))
