@@ -30,11 +30,14 @@ type site struct {
 const patience = 3 * time.Minute
 
 func newSite(t *testing.T) *site {
-	scripts, err := filepath.Abs("testdata")
-	if err != nil {
+	scripts := t.TempDir()
+	if err := os.CopyFS(scripts, os.DirFS("testdata")); err != nil {
 		t.Fatal(err)
 	}
 	s := &site{t, t.TempDir(), newNetns(t, "admin"), scripts}
+	if found := s.run("command -v ssh; command -v scp"); found != scripts+"/ssh\n"+scripts+"/scp" {
+		t.Fatalf("the real programs would run instead of the stand-ins:\n%s", found)
+	}
 	s.run(`ip link set lo up; ip link add br0 address 02:00:00:00:00:01 up type bridge; ip address add 10.0.0.1/24 dev br0`)
 	return s
 }
