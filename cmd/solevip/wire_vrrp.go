@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
@@ -18,7 +19,7 @@ func (w *wiring) adverts(node string) (out []netip.Addr) {
 	for _, g := range w.conf.Groups {
 		for _, in := range g.Instances {
 			for _, known := range []map[string]netip.Addr{in.UnicastAddresses, in.Source} {
-				if a, ok := known[node]; ok {
+				if a, ok := known[node]; ok && !slices.Contains(out, a) {
 					out = append(out, a)
 				}
 			}
@@ -77,16 +78,7 @@ func (w *wiring) connOptions(g config.Group, in config.Instance) conn.Options {
 		Interface: in.Interface[w.node], IPv6: in.IPv6(), Group: in.MulticastGroup, Source: in.Source[w.node], Log: w.log.With("component", "vrrp"),
 		Frames: in.VirtualMAC.Enabled && in.VirtualMAC.Adverts == config.FromVirtual, Name: w.echoName(w.node),
 	}
-	for _, g := range w.conf.Groups {
-		for _, other := range g.Instances {
-			for _, a := range other.All() {
-				// A link-local one of another link may be this machine's own here.
-				if ip := a.Prefix.Addr(); ip.Is4() || !ip.IsLinkLocalUnicast() || other.Interface[w.node] == o.Interface {
-					o.Virtual = append(o.Virtual, ip)
-				}
-			}
-		}
-	}
+	o.Virtual = w.virtualOn(o.Interface)
 	if !in.Unicast {
 		return o
 	}
@@ -98,6 +90,30 @@ func (w *wiring) connOptions(g config.Group, in config.Instance) conn.Options {
 		}
 	}
 	return o
+}
+
+// virtualOn lists the addresses that are not this machine's own on an interface. All instances of
+// the interface share the list.
+func (w *wiring) virtualOn(name string) []netip.Addr {
+	all, listed := w.virtual[name]
+	if listed {
+		return all
+	}
+	for _, g := range w.conf.Groups {
+		for _, other := range g.Instances {
+			for _, a := range other.All() {
+				// A link-local one of another link may be this machine's own here.
+				if ip := a.Prefix.Addr(); ip.Is4() || !ip.IsLinkLocalUnicast() || other.Interface[w.node] == name {
+					all = append(all, ip)
+				}
+			}
+		}
+	}
+	if w.virtual == nil {
+		w.virtual = map[string][]netip.Addr{}
+	}
+	w.virtual[name] = slices.Clip(all)
+	return w.virtual[name]
 }
 
 // echoName tells a node from those of other clusters on the same network.
