@@ -60,8 +60,10 @@ func TestGuestHasKeepalivedsTable(t *testing.T) {
 	b.sh("echo 1 >/run/code; echo -9 >/run/load; ip link set real3 down; ip -n lb1 neigh flush all; ip -n lb2 neigh flush all")
 	same("the script fails, and a cable is pulled", "!11:3868", "12:3868 -g -w 0", "!13:53 ", "!100:80 -r 10.1.0.13")
 
+	b.sh("rm /run/notes-lb1")
 	stopOurs(syscall.SIGTERM)
 	stopTheirs(syscall.SIGTERM)
-	b.sh("for ns in lb1 lb2; do ip netns exec $ns ipvsadm --set 900 120 300; done") // solevip doesn't restore the timeouts
-	same("both have stopped", "!-A")
+	b.must(match(b.table("lb1")+b.table("lb2"), "!-A"))
+	// keepalived's omega scripts aren't compared: it gives them a second, which a guest may miss.
+	b.must(match(rest("lb1"), "!sync daemon", "\ndown\nquorum-down\n"))
 }
