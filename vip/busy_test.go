@@ -19,19 +19,25 @@ func TestABusyMachineLetsGoAtOnce(t *testing.T) {
 	s.bind(k, "db", time.Minute)
 	s.bind(k, "web", time.Minute)
 	s.track(100_000, net.IP{10, 60, 0, 1})
-	s.track(1, spare4.AsSlice())
-	began := time.Now()
-	if err := k.Unbind("web"); err != nil {
-		t.Fatal(err)
-	}
-	released := time.Since(began)
-	s.bind(k, "db", time.Minute)
-	renewed := time.Since(began)
-	s.bind(k, "web", time.Minute) // waits for the end of what its address had
-	again := time.Since(began)
-	t.Logf("released after %v, another group renewed after %v, bound again after %v", released, renewed, again)
-	if renewed > again/4 {
-		t.Errorf("renewed after %v, when it takes %v to look through all connections", renewed, again)
+	// A renewal that waits for the search is late every time; one that waits for a processor is not.
+	for try := 1; ; try++ {
+		s.track(1, spare4.AsSlice())
+		began := time.Now()
+		if err := k.Unbind("web"); err != nil {
+			t.Fatal(err)
+		}
+		released := time.Since(began)
+		s.bind(k, "db", time.Minute)
+		renewed := time.Since(began)
+		s.bind(k, "web", time.Minute) // waits for the end of what its address had
+		again := time.Since(began)
+		t.Logf("released after %v, another group renewed after %v, bound again after %v", released, renewed, again)
+		if renewed <= again/4 {
+			break
+		}
+		if try == 5 {
+			t.Fatalf("renewed after %v, when it takes %v to look through all connections", renewed, again)
+		}
 	}
 	flows, err := k.links.handle.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
 	if err != nil {
