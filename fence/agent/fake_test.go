@@ -261,8 +261,14 @@ func TestNameAndIdentity(t *testing.T) {
 // run fences with the whole chain on short budgets.
 func run(t testing.TB, d fence.Device) fence.Result {
 	t.Helper()
+	return runWithin(t, d, 10*time.Second)
+}
+
+// runWithin is run with a time limit for the proof.
+func runWithin(t testing.TB, d fence.Device, proof time.Duration) fence.Result {
+	t.Helper()
 	p, err := fence.NewPlan([]fence.Level{{d}}, fence.Budgets{
-		Total: 40 * time.Second, Proof: 10 * time.Second, Call: 20 * time.Second,
+		Total: 4 * proof, Proof: proof, Call: 2 * proof,
 		Poll: 20 * time.Millisecond, Confirm: 50 * time.Millisecond,
 	})
 	if err != nil {

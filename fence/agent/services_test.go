@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/fence"
@@ -286,7 +287,7 @@ func TestCloudsStopAMachine(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				return run(t, d)
+				return runWithin(t, d, time.Minute) // their libraries load for seconds
 			}
 
 			g.state = g.running
