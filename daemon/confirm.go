@@ -15,12 +15,12 @@ import (
 
 // FenceConfirm records an operator's word that a node is dead, after asking whether anything says
 // otherwise.
-func (d *Daemon) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error {
-	if d.o.Ledger == nil {
+func (q *requests) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error {
+	if q.o.Ledger == nil {
 		return &api.Error{What: "no group of this cluster has a ledger: there is nothing to confirm"}
 	}
 	if req.Former {
-		return d.client.confirmFormer(ctx, d.o.Node, req)
+		return q.client.confirmFormer(ctx, q.o.Node, req)
 	}
 	ignored := strings.Fields(strings.ReplaceAll(req.IgnoreAdvertsFrom, ",", " "))
 	if len(ignored) > maxIgnored {
@@ -29,21 +29,21 @@ func (d *Daemon) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error
 	if len(ignored) > 0 {
 		req.Reason += " (ignoring adverts from " + strings.Join(ignored, ", ") + ")"
 	}
-	t, err := decide(ctx, d, func(v *view) (target, error) { return v.looksDead(req.Node, ignored...) })
+	t, err := decide(ctx, q.withView, func(v *view) (target, error) { return v.looksDead(req.Node, ignored...) })
 	if err != nil {
 		return err
 	}
-	if d.o.Reachable != nil && !t.back && d.o.Reachable(ctx, req.Node) {
+	if q.o.Reachable != nil && !t.back && q.o.Reachable(ctx, req.Node) {
 		return alive(req.Node, "its machine answers at the cluster port")
 	}
-	attest := arbiter.Attest{Node: d.o.Node, Target: t.boot, Seen: t.beat, Operator: req.Operator, Reason: req.Reason}
+	attest := arbiter.Attest{Node: q.o.Node, Target: t.boot, Seen: t.beat, Operator: req.Operator, Reason: req.Reason}
 	if req.DryRun {
-		return d.client.try(ctx, attest)
+		return q.client.try(ctx, attest)
 	}
-	if err := d.client.agree(ctx, attest); err != nil {
+	if err := q.client.agree(ctx, attest); err != nil {
 		return disagreement(err)
 	}
-	d.log.Warn("an operator attested that a boot is dead", "target", req.Node, "boot", t.boot.String(), "operator", req.Operator, "reason", req.Reason)
+	q.log.Warn("an operator attested that a boot is dead", "target", req.Node, "boot", t.boot.String(), "operator", req.Operator, "reason", req.Reason)
 	return nil
 }
 

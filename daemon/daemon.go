@@ -17,11 +17,9 @@ import (
 
 // Daemon is one node at work. It is made by [New] and lives for one [Daemon.Run].
 type Daemon struct {
-	o           Options
-	log         *slog.Logger
-	*background         // what runs beside the loop, and its way into the loop
-	workers             // the queues for the kernel, the neighbours and the disk
-	client      *client // the ledger, for what runs beside the loop
+	requests    // with the options, the log and the ledger's client
+	*background // what runs beside the loop, and its way into the loop
+	workers     // the queues for the kernel, the neighbours and the disk
 
 	// Everything below belongs to the loop.
 	session     *claim.Session // registers and beats; nil without a ledger
@@ -59,7 +57,7 @@ func New(o Options) (*Daemon, error) {
 		o.Observer = unobserved{}
 	}
 	d := &Daemon{
-		o: o, log: o.Log.With("component", "daemon"),
+		requests:   requests{o: o, log: o.Log.With("component", "daemon")},
 		ledger:     ledger{pulses: claim.Pulses{}, ttl: o.TTL, margin: o.Margin},
 		orders:     orders{},
 		roster:     roster{byName: map[string]*group{}, routers: map[routerKey]*router{}, inFile: o.groupNames()},
@@ -77,6 +75,10 @@ func New(o Options) (*Daemon, error) {
 	d.client = &client{Arbiter: o.Ledger, ttl: o.TTL, log: d.log, life: d.life, learnt: func(r arbiter.Record) {
 		_, _ = ask(d.life, d.background, func(now time.Duration) bool { d.learn(now, r); return true })
 	}}
+	d.withView = func(ctx context.Context, f func(*view)) error {
+		_, err := ask(ctx, d.background, func(now time.Duration) bool { f(d.view(now)); return true })
+		return err
+	}
 	d.former = o.readHandover(d.log)
 	d.notices.know(d.former)
 	now := o.Clock()
@@ -169,14 +171,4 @@ func letGo(k Kernel, groups []string, log *slog.Logger) {
 	if err := k.Unbind(groups...); err != nil {
 		log.Error("addresses not taken down after a panic; the kernel removes them when the permit ends", "error", err)
 	}
-}
-
-// decide has an operator's request judged by what the loop knows now.
-func decide[T any](ctx context.Context, d *Daemon, f func(*view) (T, error)) (T, error) {
-	var refused error
-	out, err := ask(ctx, d.background, func(now time.Duration) (out T) { out, refused = f(d.view(now)); return out })
-	if err != nil {
-		return out, err
-	}
-	return out, refused
 }

@@ -93,11 +93,11 @@ func (v *view) standing(g *group) database.Standing {
 
 // keeperFor is the one that opens and closes the database behind a group. That of a group which is only given back is another
 // group's by now.
-func (d *Daemon) keeperFor(g *group) *database.Keeper {
+func (r *roster) keeperFor(g *group) *database.Keeper {
 	if g.o.Database == nil {
 		return nil
 	}
-	for _, o := range d.groups {
+	for _, o := range r.groups {
 		if o.keeper != nil && o.o.Database == g.o.Database {
 			return o.keeper
 		}

@@ -12,14 +12,14 @@ import (
 // off first: it may write on.
 func (d *Daemon) Entrust(ctx context.Context, req api.EntrustRequest) error {
 	entrust := func(v *view) (arbiter.Entrust, error) { return v.entrust(req) }
-	c, err := decide(ctx, d, entrust)
+	c, err := decide(ctx, d.withView, entrust)
 	if err != nil {
 		return err
 	}
-	silent, err := decide(ctx, d, func(v *view) (string, error) { return v.silentWriter(c.Group), nil })
+	silent, err := decide(ctx, d.withView, func(v *view) (string, error) { return v.silentWriter(c.Group), nil })
 	if err == nil && silent != "" {
 		if _, err = d.FenceOff(ctx, api.FenceOffRequest{Node: silent, Operator: req.Operator, Reason: req.Reason}); err == nil {
-			c, err = decide(ctx, d, entrust)
+			c, err = decide(ctx, d.withView, entrust)
 		}
 	}
 	if err != nil {

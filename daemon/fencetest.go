@@ -136,22 +136,22 @@ func (o *Options) uses(node, device string, replaced bool) bool {
 }
 
 // identify has the ledger record what a device said, unless it has it already.
-func (d *Daemon) identify(ctx context.Context, ledger arbiter.Record, req api.FenceTestRequest, h fence.Health) (what, problem string) {
+func (q *requests) identify(ctx context.Context, ledger arbiter.Record, req api.FenceTestRequest, h fence.Health) (what, problem string) {
 	was := ledger.Devices[req.Node][h.Device].Identity
 	if was == h.Identity {
 		return "as recorded", ""
 	}
-	if d.o.Ledger == nil {
+	if q.o.Ledger == nil {
 		return "", ""
 	}
-	if twin := d.o.twin(ledger, req, h.Identity); twin != "" && d.o.machines(ledger).Owner(h.Identity) != req.Node {
+	if twin := q.o.twin(ledger, req, h.Identity); twin != "" && q.o.machines(ledger).Owner(h.Identity) != req.Node {
 		return "not recorded", fmt.Sprintf("it says %s, as the device %s does: is it the address of that machine? Where the machines do share a UUID, their identity cannot be checked before a fence; if the file was corrected: solevip fence test %s --replaced", h.Identity, twin, req.Node)
 	}
-	err := d.client.agree(ctx, arbiter.Identify{
-		Node: d.o.Node, Target: req.Node, Device: h.Device, Identity: h.Identity, Was: was, Operator: req.Operator,
+	err := q.client.agree(ctx, arbiter.Identify{
+		Node: q.o.Node, Target: req.Node, Device: h.Device, Identity: h.Identity, Was: was, Operator: req.Operator,
 	})
 	switch {
-	case arbiter.RefusedAs(err) == arbiter.Stale && d.client.latest(ctx).Devices[req.Node][h.Device].Identity == h.Identity:
+	case arbiter.RefusedAs(err) == arbiter.Stale && q.client.latest(ctx).Devices[req.Node][h.Device].Identity == h.Identity:
 		return "as recorded", "" // by another test, meanwhile
 	case err != nil:
 		return "not recorded", "its identity was not recorded: " + disagreement(err).Error()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/vrrp"
@@ -74,12 +75,7 @@ func (g *group) linkFault(now time.Duration) string {
 	return ""
 }
 
-// tendLinks has a group judged again whose virtual routers wait for their interface.
-func (d *Daemon) tendLinks(now time.Duration, g *group) {
-	for _, r := range g.routers {
-		if r.cut != nil {
-			d.assess(now, g)
-			return
-		}
-	}
+// lacksLink reports whether one of the group's virtual routers waits for its interface.
+func (g *group) lacksLink() bool {
+	return slices.ContainsFunc(g.routers, func(r *router) bool { return r.cut != nil })
 }

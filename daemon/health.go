@@ -47,7 +47,7 @@ func (g *group) logCheck(was, is health.Standing, log *slog.Logger) {
 // that the virtual routers say.
 func (d *Daemon) assess(now time.Duration, g *group) {
 	t := health.Sum(g.checks)
-	t.Fault = cmp.Or(d.onStandby(), t.Fault, g.dataFault(), g.linkFault(now), d.view(now).elsewhereRead(g))
+	t.Fault = cmp.Or(standbyOf(d.record, d.o.Node), t.Fault, g.dataFault(), g.linkFault(now), d.view(now).elsewhereRead(g))
 	for i, r := range g.routers {
 		base := g.o.Instances[i].Router.Priority
 		if p := health.Priority(base, t.Delta); base != vrrp.PriorityOwner && p != r.fsm.Priority() {

@@ -40,7 +40,7 @@ type leaving struct {
 // ends before, all goes on as it was; so it does when the run directory can't be written, as the successor would run hooks again.
 func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 	if d.files != nil { // before anything is done for the successor
-		h, err := decide(ctx, d, func(v *view) (handover, error) { return v.handover(d.notices), nil })
+		h, err := decide(ctx, d.withView, func(v *view) (handover, error) { return v.handover(d.notices), nil })
 		if err != nil {
 			return err
 		}

@@ -90,13 +90,13 @@ func (d *Daemon) deliver(now time.Duration) {
 	seen := claim.Event(claim.Seen{Record: d.record})
 	d.stepSession(now, seen)
 	for _, g := range concerned {
-		if d.stoodBy != d.onStandby() || g.o.Reads != "" {
+		if d.stoodBy != standbyOf(d.record, d.o.Node) || g.o.Reads != "" {
 			d.assess(now, g)
 		}
 		d.step(now, g, seen)
 		d.tendDatabase(now, g)
 	}
-	d.stoodBy = d.onStandby()
+	d.stoodBy = standbyOf(d.record, d.o.Node)
 	d.closeForgotten(now)
 	d.notices.delivered()
 	d.watchers.wake()
@@ -155,7 +155,9 @@ func (d *Daemon) checkOncePerSecond(now time.Duration) {
 	d.dangers = dangers
 	for _, g := range d.groups {
 		g.noteHolder(d.o.Node, d.o.Nodes)
-		d.tendLinks(now, g)
+		if g.lacksLink() {
+			d.assess(now, g)
+		}
 		d.tendDatabase(now, g)
 	}
 	if d.o.Ledger != nil {

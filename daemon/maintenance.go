@@ -47,19 +47,19 @@ func (m *maintenance) status(now time.Duration) *api.Maintenance {
 }
 
 // Maintenance begins or ends a time in which nobody is fenced automatically.
-func (d *Daemon) Maintenance(ctx context.Context, req api.MaintenanceRequest) (api.MaintenanceAnswer, error) {
+func (q *requests) Maintenance(ctx context.Context, req api.MaintenanceRequest) (api.MaintenanceAnswer, error) {
 	var none api.MaintenanceAnswer
-	if d.o.Ledger == nil {
+	if q.o.Ledger == nil {
 		return none, &api.Error{What: "no group of this cluster has a ledger: nobody is fenced anyway"}
 	}
-	if len(d.o.Groups) == 0 { // arbiters: those that they serve wouldn't hear of it
+	if len(q.o.Groups) == 0 { // arbiters: those that they serve wouldn't hear of it
 		return none, &api.Error{
 			What: "this cluster has no group: nobody is fenced in it",
 			Hint: "a maintenance applies to one cluster: run the command on a node of that cluster; solevip status lists the clusters served here",
 		}
 	}
-	err := d.client.agree(ctx, arbiter.Maintain{
-		Node: d.o.Node, On: req.On, Seen: d.client.newest().Maintenance.Serial, ForMS: req.ForMS, Operator: req.Operator, Reason: req.Reason,
+	err := q.client.agree(ctx, arbiter.Maintain{
+		Node: q.o.Node, On: req.On, Seen: q.client.newest().Maintenance.Serial, ForMS: req.ForMS, Operator: req.Operator, Reason: req.Reason,
 	})
 	switch {
 	case !req.On && req.Operator != "" && arbiter.RefusedAs(err) == arbiter.Unacceptable: // there is none to end

@@ -15,8 +15,8 @@ import (
 const clusterTime = 30 * time.Second
 
 // ChangeCluster gives a node of the cluster a vote in the ledger, or takes it away.
-func (d *Daemon) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api.ClusterAnswer, error) {
-	ledger, ours := d.o.Ledger.(Members)
+func (q *requests) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api.ClusterAnswer, error) {
+	ledger, ours := q.o.Ledger.(Members)
 	if !ours {
 		return api.ClusterAnswer{}, &api.Error{
 			What: "this daemon keeps no ledger of its own, so it has no votes to give",
@@ -40,10 +40,10 @@ func (d *Daemon) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api
 	if err != nil {
 		return api.ClusterAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip status; running the command again does no harm"}
 	}
-	d.log.Warn("an operator changed who votes in the ledger", "change", req.Do, "target", req.Node, "changed", changed, "voters", voters)
+	q.log.Warn("an operator changed who votes in the ledger", "change", req.Do, "target", req.Node, "changed", changed, "voters", voters)
 	a := api.ClusterAnswer{Do: req.Do, Node: req.Node, Changed: changed, Voters: voters}
 	if req.Do == api.ClusterRemove {
-		a.Keeps = keeps(d.client.newest(), req.Node)
+		a.Keeps = keeps(q.client.newest(), req.Node)
 	}
 	return a, nil
 }

@@ -28,7 +28,7 @@ func (d *Daemon) FenceOff(ctx context.Context, req api.FenceOffRequest) (api.Fen
 			Hint: "cut it with solevip fence off " + req.Node + ", and switch it on yourself",
 		}
 	case req.DryRun:
-		order, err := decide(ctx, d, func(v *view) (arbiter.Order, error) { return v.order(req, d.orders) })
+		order, err := decide(ctx, d.withView, func(v *view) (arbiter.Order, error) { return v.order(req, d.orders) })
 		if err == nil {
 			err = d.client.try(ctx, order)
 		}
@@ -201,17 +201,17 @@ func (c *client) thenOn(ctx context.Context, plan *fence.Plan, shot fence.Shot, 
 }
 
 // FenceUnfence lets a node that came back after a fence hold groups again.
-func (d *Daemon) FenceUnfence(ctx context.Context, req api.UnfenceRequest) error {
-	if d.o.Ledger == nil {
+func (q *requests) FenceUnfence(ctx context.Context, req api.UnfenceRequest) error {
+	if q.o.Ledger == nil {
 		return &api.Error{What: "no group of this cluster has a ledger: nobody is fenced"}
 	}
-	boot := d.client.newest().Nodes[req.Node].Boot
+	boot := q.client.newest().Nodes[req.Node].Boot
 	if boot.IsZero() {
 		return &api.Error{What: fmt.Sprintf("the ledger knows no node %q", req.Node), Hint: "see the names in solevip status"}
 	}
-	if err := d.client.agree(ctx, arbiter.Unfence{Node: d.o.Node, Target: boot, Operator: req.Operator}); err != nil {
+	if err := q.client.agree(ctx, arbiter.Unfence{Node: q.o.Node, Target: boot, Operator: req.Operator}); err != nil {
 		return disagreement(err)
 	}
-	d.log.Warn("an operator lets a node hold groups again", "target", req.Node, "operator", req.Operator)
+	q.log.Warn("an operator lets a node hold groups again", "target", req.Node, "operator", req.Operator)
 	return nil
 }

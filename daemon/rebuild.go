@@ -15,12 +15,12 @@ type Copies interface {
 }
 
 // Rebuild replaces this node's copy of a group's data by one of the writer's.
-func (d *Daemon) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
+func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
 	type plan struct {
 		keeper *database.Keeper
 		from   string
 	}
-	p, err := decide(ctx, d, func(v *view) (plan, error) {
+	p, err := decide(ctx, q.withView, func(v *view) (plan, error) {
 		g := v.byName[req.Group]
 		if g == nil || g.keeper == nil {
 			return plan{}, &api.Error{What: fmt.Sprintf("%s has no database for a group %q", v.o.Node, req.Group), Hint: "see solevip db status"}
@@ -40,7 +40,7 @@ func (d *Daemon) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Rebui
 	failed := func(err error) error {
 		return &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: "the old data is unchanged; fix the cause and run the command again"}
 	}
-	stream, err := d.o.Copies.Get(ctx, p.from, req.Group)
+	stream, err := q.o.Copies.Get(ctx, p.from, req.Group)
 	if err != nil {
 		return api.RebuildAnswer{}, failed(err)
 	}

@@ -8,9 +8,6 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-// onStandby is why this node must not have any group, or "".
-func (d *Daemon) onStandby() string { return standbyOf(d.record, d.o.Node) }
-
 // standbyOf is why a node must not have any group, or "".
 func standbyOf(r arbiter.Record, node string) string {
 	if why := r.Nodes[node].Standby; why != "" {
@@ -31,15 +28,15 @@ func (v *view) standby() []string {
 }
 
 // Standby takes a node out of service, or back into it.
-func (d *Daemon) Standby(ctx context.Context, req api.StandbyRequest) error {
-	if d.o.Ledger == nil {
+func (q *requests) Standby(ctx context.Context, req api.StandbyRequest) error {
+	if q.o.Ledger == nil {
 		return &api.Error{What: "no group of this cluster has a ledger, so a standby can't be recorded", Hint: "stop the daemon on " + req.Node}
 	}
-	c := arbiter.Standby{Node: d.o.Node, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
-	if err := d.client.newest().Readable(c); err != nil {
+	c := arbiter.Standby{Node: q.o.Node, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
+	if err := q.client.newest().Readable(c); err != nil {
 		return &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}
 	}
-	if err := d.client.agree(ctx, c); err != nil {
+	if err := q.client.agree(ctx, c); err != nil {
 		return disagreement(err)
 	}
 	return nil

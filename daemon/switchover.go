@@ -16,7 +16,7 @@ const switchoverTime = 15 * time.Second
 // Switchover asks for a planned move, and waits until a node has the group up again: the new one, or
 // another one if the new node can't take it, which is an error.
 func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
-	p, err := decide(ctx, d, func(v *view) (move, error) { return v.plan(req) })
+	p, err := decide(ctx, d.withView, func(v *view) (move, error) { return v.plan(req) })
 	if req.DryRun {
 		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch}, err
 	}

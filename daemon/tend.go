@@ -16,20 +16,20 @@ func tended(l Arbiter) (Tended, error) {
 }
 
 // LedgerGC removes from the ledger what is left of nodes and groups that the file doesn't name.
-func (d *Daemon) LedgerGC(ctx context.Context) (api.LedgerGCAnswer, error) {
-	t, err := tended(d.o.Ledger)
+func (q *requests) LedgerGC(ctx context.Context) (api.LedgerGCAnswer, error) {
+	t, err := tended(q.o.Ledger)
 	if err != nil {
 		return api.LedgerGCAnswer{}, err
 	}
 	var nodes []string
-	for _, n := range d.o.Nodes {
+	for _, n := range q.o.Nodes {
 		nodes = append(nodes, n.Name)
 	}
-	removed, kept, err := t.Clean(ctx, nodes, d.o.groupNames())
+	removed, kept, err := t.Clean(ctx, nodes, q.o.groupNames())
 	if err != nil {
 		return api.LedgerGCAnswer{}, &api.Error{What: fmt.Sprint(err), Hint: "see solevip status, and try again"}
 	}
-	d.log.Warn("the ledger was cleaned", "removed", removed, "kept", kept)
+	q.log.Warn("the ledger was cleaned", "removed", removed, "kept", kept)
 	return api.LedgerGCAnswer{Removed: removed, Kept: kept}, nil
 }
 
@@ -43,12 +43,12 @@ func (o *Options) groupNames() []string {
 }
 
 // LedgerConfirm takes an operator's word that a ledger which went back may be acted on.
-func (d *Daemon) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest) error {
-	t, err := tended(d.o.Ledger)
+func (q *requests) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest) error {
+	t, err := tended(q.o.Ledger)
 	if err != nil {
 		return err
 	}
-	if err := t.Confirm(ctx, r.Operator, r.Reason, d.o.groupNames()...); err != nil {
+	if err := t.Confirm(ctx, r.Operator, r.Reason, q.o.groupNames()...); err != nil {
 		return &api.Error{What: fmt.Sprint(err), Hint: "see solevip status"}
 	}
 	return nil
