@@ -43,9 +43,9 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 	if err := saveTail(log, t, saved); err != nil {
 		return fmt.Errorf("save the unacknowledged transactions: %w", err)
 	}
-	if !s.host.Gone() {
+	if !s.host.Gone() { // its unit started it meanwhile
 		return nil
-	} // its unit started it meanwhile
+	}
 	if err := errors.Join(log.Truncate(t.from), log.Sync()); err != nil {
 		return err
 	}
