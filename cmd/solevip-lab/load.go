@@ -37,7 +37,7 @@ func loadCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return p.run(c.Context(), c.OutOrStdout(), c.ErrOrStderr()) },
 	}
 	c.Flags().StringVar(&p.binary, "bin", "bin/solevip", "the program that the arbiters run")
-	c.Flags().IntSliceVar(&p.steps, "clusters", []int{500, 1000, 2000, 3000}, "how many clusters at each step; each needs six file descriptors")
+	c.Flags().IntSliceVar(&p.steps, "clusters", []int{500, 1000, 2000, 3000}, "how many clusters at each step")
 	c.Flags().DurationVar(&p.ttl, "ttl", 3*time.Second, "the clusters' ledger.ttl")
 	c.Flags().DurationVar(&p.span, "for", 15*time.Second, "how long each step is measured")
 	return c
