@@ -370,6 +370,8 @@ func TestALeaderThatWasPutBackWithItsMemoryLosesNothing(t *testing.T) {
 		if n.currentRaft().State() != raft.Leader || n.currentRaft().CurrentTerm() != forgotten.Term {
 			t.Fatalf("%s leads no more; it was to go on in its term", leader)
 		}
+		// Deposed before it writes another entry in that place, it would just catch up.
+		c.try(arbiter.Beat{Boot: boot(leader)}, 10*time.Millisecond)
 		c.beats(other(c, leader, "arb"), time.Second)
 		c.startAnew(leader)
 		if r := c.beats("a", time.Second); r.Groups["mysql"].Holder != boot("b") {
