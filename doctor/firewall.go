@@ -157,7 +157,7 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 	}
 	switch {
 	case len(out) > 0:
-		return out
+		return joinDrops(out)
 	case len(unproved) > 0:
 		return []Finding{{Unknown, "firewall", "not seen to pass in both directions: " + strings.Join(unproved, " and "), "no rule on this node was found to be the cause"}}
 	}
@@ -193,7 +193,25 @@ func (t filter) obstacles(kind traffic) (out []Finding) {
 		vague := strings.Contains(r.text, unread) || strings.Contains(r.text, "port @")
 		if !vague && kind.matches(strings.ReplaceAll(r.text, "sport", "dport")) {
 			what := fmt.Sprintf("chain %s of table %s %s has a rule against %s: %s", r.chain, t.family, t.name, kind.name, r.text)
-			out = append(out, Finding{level, "firewall", what, "remove the rule, or exempt the other nodes from it"})
+			out = append(out, Finding{level, "firewall", what, removeRule})
+		}
+	}
+	return out
+}
+
+const removeRule = "remove such rules, or exempt the other nodes from them"
+
+// joinDrops makes one finding of all rules that drop our traffic: they are one thing to fix.
+func joinDrops(all []Finding) (out []Finding) {
+	for _, f := range all {
+		i := slices.IndexFunc(out, func(o Finding) bool { return o.Remedy == removeRule })
+		if i < 0 || f.Remedy != removeRule {
+			out = append(out, f)
+			continue
+		}
+		out[i].What += "; " + f.What
+		if f.Level == Problem {
+			out[i].Level = Problem
 		}
 	}
 	return out
