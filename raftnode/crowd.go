@@ -12,9 +12,9 @@ const (
 	// Up to fewGuests, their number is not what makes a ledger slow, and nothing is saved on them.
 	fewGuests = 100
 
-	beaconCost    = 2 * time.Millisecond // each guest adds this to the time between beacons
+	beaconCost    = 5 * time.Millisecond // each guest adds this to the time between beacons
 	rarestBeacons = 5 * time.Second
-	longestWindow = 20 * time.Millisecond // for which beats are gathered into one entry
+	longestWindow = 40 * time.Millisecond // for which beats are gathered into one entry
 
 	// The strain rises by a step when the mean beat was slow in slowPeriods periods in a row. It
 	// falls by a step when beats were quick for calmAfter.

@@ -68,7 +68,8 @@ func (l *Ledger) repeat(ctx context.Context, harmless bool, what string, body an
 			}
 			return a, err
 		}
-		return wire.Try{Ask: ask, Reign: reign, Beat: to.beat()}, nil
+		// The more guests an arbiter has, the longer each waits before it tries again.
+		return wire.Try{Ask: ask, Reign: reign, Beat: max(to.beat(), to.view().beacon.Every/2)}, nil
 	})
 	switch {
 	case err == nil:

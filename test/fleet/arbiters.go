@@ -69,7 +69,13 @@ func (a *arbiters) startOne(binary, file, name string) error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(binary, "run", "-c", file, "--node", name, "--state-dir", own, "--run-dir", own+".run")
+	// The nodes stand for thousands of machines. Arbiters with real-time priority would starve them,
+	// and the generator's limit would be measured instead of theirs.
+	args := []string{"nice", "-n", "5", binary, "run", "-c", file, "--node", name, "--state-dir", own, "--run-dir", own + ".run"}
+	if os.Geteuid() == 0 {
+		args = append([]string{"setpriv", "--bounding-set=-sys_nice", "--inh-caps=-sys_nice"}, args...)
+	}
+	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return err

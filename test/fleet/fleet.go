@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	attachAtOnce = 8
+	attachAtOnce = 4
 	attachWithin = time.Minute // for one node
 )
 
