@@ -288,15 +288,14 @@ func (b *bed) rows(node string) rows {
 	defer db.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	got, err := db.QueryContext(ctx, "SELECT id, COUNT(*) FROM shop.orders GROUP BY id")
+	got, err := db.QueryContext(ctx, "SELECT id FROM shop.orders")
 	b.must(err)
 	defer got.Close()
 	out := rows{}
 	for got.Next() {
 		var id int64
-		var n int
-		b.must(got.Scan(&id, &n))
-		out[id] = n
+		b.must(got.Scan(&id))
+		out[id]++
 	}
 	b.must(got.Err())
 	return out
