@@ -5,6 +5,7 @@ package db_test
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
@@ -58,7 +59,8 @@ func (builtIn) pair(b *bed) error {
 func (b *bed) gathered(node string) error {
 	return b.awaited("all nodes are in the ledger", func() bool {
 		s, err := b.Status(b.t.Context(), node)
-		return err == nil && s.Quorum && len(s.Nodes) == len(b.Machines())
+		unregistered := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool { return n.Boot == "" })
+		return err == nil && s.Quorum && len(s.Nodes) == len(b.Machines()) && !unregistered
 	})
 }
 
