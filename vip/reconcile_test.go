@@ -239,6 +239,9 @@ func TestReconcileEndsALapsedPermit(t *testing.T) {
 func TestWatchReportsOthersOnly(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(shared)
+	within(t, time.Minute, "the kernel has finished its own link-local address", func() bool {
+		return s.onNode("ip", "-6", "addr", "show", "dev", "wire", "scope", "link", "-tentative") != ""
+	})
 	changed := k.Watch(t.Context())
 	untilQuiet(changed, 1200*time.Millisecond) // the kernel reports a new cable's carrier up to a second late
 	s.bind(k, "db", 10*time.Second)
