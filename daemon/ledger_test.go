@@ -29,7 +29,12 @@ func (l *ledger) record() arbiter.Record {
 
 func (l *ledger) apply(c arbiter.Command) (arbiter.Record, error) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	next, err := arbiter.Apply(l.rec, c)
+	// The tape has a command before any daemon can act on it.
+	if _, beat := c.(arbiter.Beat); !beat {
+		l.tape.add("ledger %s: %v", c.Actor(), strings.Join(strings.Fields(fmt.Sprintf("%v %v", c, err)), " "))
+	}
 	next.Index = l.rec.Index + 1
 	l.rec = next
 	for poke, r := range l.subs {
@@ -39,10 +44,6 @@ func (l *ledger) apply(c arbiter.Command) (arbiter.Record, error) {
 			default:
 			}
 		}
-	}
-	l.mu.Unlock()
-	if _, beat := c.(arbiter.Beat); !beat {
-		l.tape.add("ledger %s: %v", c.Actor(), strings.Join(strings.Fields(fmt.Sprintf("%v %v", c, err)), " "))
 	}
 	return next, err
 }

@@ -197,7 +197,13 @@ func TestCutsAreExact(t *testing.T) {
 	l, _ := keepalivedLab(t)
 	reaches := func(from, to string) bool {
 		n, _ := NodeNamed(to)
-		return inside(l.Namespace(from), func() error { return run("", "ping", "-n", "-c1", "-W1", n.Addr.String()) }) == nil
+		return inside(l.Namespace(from), func() error {
+			// An earlier ping's ARP query lasts three seconds, and a packet that waits for it fails with it.
+			if err := run("", "ip", "neighbour", "flush", "all"); err != nil {
+				t.Error(err)
+			}
+			return run("", "ping", "-n", "-c1", "-W1", n.Addr.String())
+		}) == nil
 	}
 	if err := l.Cut(l.FromPeers("db1")...); err != nil {
 		t.Fatal(err)
