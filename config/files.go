@@ -18,6 +18,7 @@ const maxSecret = 1 << 20
 // reader looks at the files and variables that a configuration names, for one node or for all.
 type reader struct {
 	*document
+	links  map[string]error // what the machine said of each interface; it lists all of them to answer
 	config *Config
 	node   string
 	report func(path, what, hint string)
@@ -28,7 +29,7 @@ type reader struct {
 
 // readFiles fills in the secrets and makes sure that the other files are there.
 func (d *document) readFiles(c *Config, o Options) {
-	r := reader{document: d, config: c, node: o.Node, report: d.wrong, o: o}
+	r := reader{document: d, config: c, node: o.Node, report: d.wrong, o: o, links: map[string]error{}}
 	if o.Node != "" {
 		r.machine = o.Machine
 	}
@@ -350,7 +351,10 @@ func (r reader) link(path, name string) {
 		path = at
 	}
 	if r.machine.Interface != nil && name != "" && !r.anyWrong(path) {
-		r.refused(path, r.machine.Interface(name))
+		if _, asked := r.links[name]; !asked {
+			r.links[name] = r.machine.Interface(name)
+		}
+		r.refused(path, r.links[name])
 	}
 }
 

@@ -1,31 +1,53 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // field is one key of the schema, as its tags describe it.
 type field struct {
-	key      string
-	kind     reflect.Type
-	def      string // the default as YAML; empty: none
-	computed string
-	hint     string
-	short    string // the key that a bare value stands for
-	each     string // the same for the items of a list
-	entry    string
-	words    []string
-	low, top string // the range; empty: none
-	required bool
-	plain    bool // a text that may be written as a number, or as true or false
+	parsedDef *yaml.Node // def; nobody may change it
+	key       string
+	kind      reflect.Type
+	def       string // the default as YAML; empty: none
+	computed  string
+	hint      string
+	short     string // the key that a bare value stands for
+	each      string // the same for the items of a list
+	entry     string
+	words     []string
+	low, top  string // the range; empty: none
+	required  bool
+	plain     bool // a text that may be written as a number, or as true or false
 }
+
+func parseDefault(f reflect.StructField) *yaml.Node {
+	var n yaml.Node
+	if err := yaml.Unmarshal([]byte(f.Tag.Get("default")), &n); err != nil {
+		panic(fmt.Sprintf("config: default of %s: %v", f.Name, err))
+	}
+	if len(n.Content) == 0 {
+		return nil
+	}
+	return n.Content[0]
+}
+
+// knownFields saves reading the same tags for each of thousands of groups.
+var knownFields sync.Map
 
 // fieldsOf lists the keys of a struct, in the order of its fields.
 func fieldsOf(t reflect.Type) []field {
+	if fs, known := knownFields.Load(t); known {
+		return slices.Clone(fs.([]field))
+	}
 	var fs []field
 	for i := range t.NumField() {
 		f := t.Field(i)
@@ -36,11 +58,12 @@ func fieldsOf(t reflect.Type) []field {
 		low, top := limitsOf(f.Tag.Get("range"))
 		fs = append(fs, field{
 			key: key, kind: f.Type, low: low, top: top,
-			def: f.Tag.Get("default"), computed: f.Tag.Get("computed"), hint: f.Tag.Get("hint"),
+			def: f.Tag.Get("default"), parsedDef: parseDefault(f), computed: f.Tag.Get("computed"), hint: f.Tag.Get("hint"),
 			short: f.Tag.Get("short"), each: f.Tag.Get("each"), entry: f.Tag.Get("entry"), words: strings.Fields(f.Tag.Get("oneof")),
 			required: f.Tag.Get("required") != "", plain: f.Tag.Get("plain") != "",
 		})
 	}
+	knownFields.Store(t, slices.Clone(fs))
 	return fs
 }
 

@@ -124,11 +124,7 @@ func (d *document) preset(tree map[string]any, f field, path string) {
 		quiet.fill(inner, &yaml.Node{Kind: yaml.MappingNode}, fieldsOf(f.kind), path)
 		tree[f.key] = inner
 	case f.def != "":
-		var n yaml.Node
-		if err := yaml.Unmarshal([]byte(f.def), &n); err != nil {
-			panic(fmt.Sprintf("config: default of %s: %v", path, err))
-		}
-		v, ok := quiet.value(n.Content[0], f, path)
+		v, ok := quiet.value(f.parsedDef, f, path)
 		if !ok {
 			panic(fmt.Sprintf("config: default of %s: %v", path, quiet.wrongs))
 		}
