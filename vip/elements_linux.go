@@ -16,8 +16,30 @@ import (
 // Elements are read and written by hand: they are what a beat costs where there are many addresses, and the nftables library
 // takes several times as long.
 
-// elements reads a set.
+// elements reads a set. The kernel resizes a set in the background, and resumes a long answer by
+// counting. An answer that meets a resize has some elements twice and lacks others, so it is asked
+// for again. The last try may still lack some.
 func (g *guard) elements(set *nftables.Set, found func(s subject, left time.Duration)) error {
+	const lastPause = 64 * time.Millisecond
+	all := map[subject]time.Duration{}
+	for pause := time.Millisecond; ; pause *= 2 {
+		count := 0
+		clear(all)
+		if err := g.readOnce(set, func(s subject, left time.Duration) { all[s], count = left, count+1 }); err != nil {
+			return err
+		}
+		if count == len(all) || pause > lastPause {
+			break
+		}
+		time.Sleep(pause)
+	}
+	for s, left := range all {
+		found(s, left)
+	}
+	return nil
+}
+
+func (g *guard) readOnce(set *nftables.Set, found func(s subject, left time.Duration)) error {
 	err := g.dump(message(nftType(unix.NFT_MSG_GETSETELEM), 0, byte(set.Table.Family), 0, nameOf(set)), func(body []byte) {
 		for kind, list := range attributes(body[min(4, len(body)):]) {
 			if kind != unix.NFTA_SET_ELEM_LIST_ELEMENTS {
@@ -69,11 +91,29 @@ func deleting(set *nftables.Set, entries []entry) []netlink.Message {
 	return alter(unix.NFT_MSG_DELSETELEM, set, entries)
 }
 
+// removing deletes elements, whether they are there or not. They are added first, and a packet sees
+// both changes or neither.
+func removing(set *nftables.Set, entries []entry) []netlink.Message {
+	return append(adding(set, entries), deleting(set, entries)...)
+}
+
+// rearming deletes elements and adds them anew, as adding alone leaves an element's time as it was
+// (before Linux 6.12 always). A renewal of one that has ended fails the batch.
+func rearming(set *nftables.Set, entries []entry) []netlink.Message {
+	var fresh []entry
+	for _, e := range entries {
+		if !e.renew {
+			fresh = append(fresh, e)
+		}
+	}
+	return slices.Concat(adding(set, fresh), deleting(set, entries), adding(set, entries))
+}
+
 func alter(kind uint16, set *nftables.Set, entries []entry) (messages []netlink.Message) {
 	for chunk := range slices.Chunk(entries, elementsPerMessage) {
 		body := attribute(slices.Grow(nameOf(set), unix.SizeofNlAttr+len(chunk)*(aroundKey+int(set.KeyType.Bytes))), unix.NFTA_SET_ELEM_LIST_ELEMENTS|unix.NLA_F_NESTED, func(b []byte) []byte {
 			for _, e := range chunk {
-				b = attribute(b, unix.NFTA_LIST_ELEM|unix.NLA_F_NESTED, e.write)
+				b = attribute(b, unix.NFTA_LIST_ELEM|unix.NLA_F_NESTED, func(b []byte) []byte { return e.write(b, set.HasTimeout) })
 			}
 			return b
 		})
@@ -82,10 +122,13 @@ func alter(kind uint16, set *nftables.Set, entries []entry) (messages []netlink.
 	return messages
 }
 
-func (e entry) write(b []byte) []byte {
+func (e entry) write(b []byte, timed bool) []byte {
 	b = attribute(b, unix.NFTA_SET_ELEM_KEY|unix.NLA_F_NESTED, func(b []byte) []byte {
 		return attribute(b, unix.NFTA_DATA_VALUE, e.appendKey)
 	})
+	if !timed {
+		return b
+	}
 	return attribute(b, unix.NFTA_SET_ELEM_TIMEOUT, func(b []byte) []byte {
 		return binary.BigEndian.AppendUint64(b, uint64(e.life.Milliseconds()))
 	})

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/nftables"
@@ -19,9 +20,8 @@ import (
 //
 // Each family has a set of guarded addresses and a set of live ones; the rules drop what is in the first and not in
 // the second. So it is with links of our own, the gates. Elements of the live sets time out in the kernel, checked against jiffies
-// at each packet, so they end on time however late the kernel's garbage collection runs. (One element for a whole group, which
-// a map finds by the address, would be less to renew. But nft 1.0.6 aborts when it is to list such a rule, and so
-// would every "nft list ruleset" on the machine.)
+// at each packet, so they end on time however late the kernel's garbage collection runs. Many addresses share one element
+// (pool_linux.go). A map from address to element would be simpler, but nft 1.0.6 aborts when it is to list such a rule.
 //
 // From Linux 6.9 the tables are owned by this socket and persist: no other process can change or flush them, and when
 // this process ends they stay, with their elements running out, until the next daemon adopts them.
@@ -45,7 +45,10 @@ type guard struct {
 
 	balanced Balanced
 
-	letThrough int // how many subjects the last look found
+	clock      func() time.Duration
+	pool       map[subject]int // see members; nil: to be read back
+	poolRead   bool            // and it was
+	letThrough int             // how many subjects the last look found
 
 	installed map[byte]table      // the tables by family, as installed
 	rules     map[string][]uint64 // handles by family and chain, as installed
@@ -54,8 +57,9 @@ type guard struct {
 }
 
 // sets say of one kind of subject, in one table, which are guarded, which of them are live, which
-// accept no packets, and for which NAT rules may answer without a permit.
-type sets struct{ guarded, live, deaf, lenient *nftables.Set }
+// accept no packets, and for which NAT rules may answer without a permit. The pooled ones
+// are live while the table's timer is.
+type sets struct{ guarded, live, deaf, lenient, pooled, timer *nftables.Set }
 
 // plan is what the tables are made of, but for time.
 type plan struct{ guarded, deaf, lenient []subject }
@@ -112,8 +116,9 @@ func (g *guard) describe() {
 		}
 		return s
 	}
+	timers := map[*nftables.Table]*nftables.Set{g.inet: set(g.inet, "timer", nftables.TypeMark, true), g.arp: set(g.arp, "timer", nftables.TypeMark, true)}
 	of := func(t *nftables.Table, key nftables.SetDatatype, guarded, live, deaf string) sets {
-		s := sets{guarded: set(t, guarded, key, false), live: set(t, live, key, true)}
+		s := sets{guarded: set(t, guarded, key, false), live: set(t, live, key, true), pooled: set(t, "pooled"+strings.TrimPrefix(live, "live"), key, false), timer: timers[t]}
 		if deaf != "" {
 			s.deaf = set(t, deaf, key, false)
 		}
@@ -206,12 +211,19 @@ func (g *guard) install(p plan) error {
 	if err := g.claimTables(); err != nil {
 		return err
 	}
-	g.plan, g.settled = p, false
+	g.plan, g.settled, g.pool = p, false, nil
+	if err := g.dissolve(); err != nil { // the new rules may know no pool
+		return err
+	}
 	if err := g.removeBalancedChains(); err != nil {
 		return err
 	}
 	fixed := g.fixed()
-	for _, s := range slices.AppendSeq(g.timed(), maps.Keys(fixed)) {
+	all := slices.AppendSeq(g.timed(), maps.Keys(fixed))
+	if g.pools() {
+		all = append(all, g.poolSets()...)
+	}
+	for _, s := range all {
 		if err := g.conn.AddSet(s, nil); err != nil {
 			return fmt.Errorf("nftables set %s: %w", s.Name, err)
 		}
@@ -255,18 +267,14 @@ func (g *guard) settle() error {
 	return nil
 }
 
-// arm lets subjects through: all of them, or none if it fails. A renewed element is deleted and added anew, as
-// adding alone leaves an element's time as it was (before Linux 6.12 always). Deleting an element that has ended fails the batch.
+// arm lets subjects through: all of them, or none if it fails.
 func (g *guard) arm(entries []entry) error {
-	var batch []netlink.Message
-	for set, entries := range g.split(entries) {
-		var fresh []entry
-		for _, e := range entries {
-			if !e.renew {
-				fresh = append(fresh, e)
-			}
-		}
-		batch = slices.Concat(batch, adding(set, fresh), deleting(set, entries), adding(set, entries))
+	batch, entries, err := g.armPool(entries)
+	if err != nil {
+		return err
+	}
+	for kind, part := range g.split(entries) {
+		batch = append(batch, rearming(kind.live, part)...)
 	}
 	return g.change(batch)
 }
@@ -276,16 +284,25 @@ func (g *guard) shut(subjects []subject) error {
 	if len(subjects) == 0 {
 		return nil
 	}
-	entries := make([]entry, len(subjects))
-	for i, s := range subjects {
-		entries[i] = entry{subject: s, life: time.Millisecond}
+	pooled := g.pools() && (g.pool == nil || g.poolRead || len(g.pool) > 0)
+	for _, s := range subjects {
+		delete(g.pool, s)
 	}
 	var batch []netlink.Message
-	for set, entries := range g.split(entries) {
-		// Added first, so that deleting finds it; both or neither are seen by a packet.
-		batch = slices.Concat(batch, adding(set, entries), deleting(set, entries))
+	for kind, part := range g.split(entriesOf(subjects, time.Millisecond, false)) {
+		if batch = append(batch, removing(kind.live, part)...); pooled {
+			batch = append(batch, removing(kind.pooled, part)...)
+		}
 	}
 	return g.change(batch)
+}
+
+func entriesOf(subjects []subject, life time.Duration, renew bool) []entry {
+	entries := make([]entry, len(subjects))
+	for i, s := range subjects {
+		entries[i] = entry{s, life, renew}
+	}
+	return entries
 }
 
 // look reads back what is let through, if not by every set that has a say in it then by some.
@@ -302,6 +319,9 @@ func (g *guard) look() (map[subject]span, error) {
 		if err != nil {
 			return nil, err
 		}
+	}
+	if err := g.lookAtPool(seen); err != nil {
+		return nil, err
 	}
 	g.letThrough = len(seen)
 	return seen, nil
@@ -350,21 +370,26 @@ func subjectOf(set *nftables.Set, key []byte) (s subject) {
 }
 
 // split deals entries to the sets that carry them.
-func (g *guard) split(entries []entry) map[*nftables.Set][]entry {
-	parts := map[*nftables.Set][]entry{}
+func (g *guard) split(entries []entry) map[sets][]entry {
+	parts := map[sets][]entry{}
 	for _, e := range entries {
 		for _, kind := range g.of(e.subject) {
-			if parts[kind.live] == nil {
-				parts[kind.live] = make([]entry, 0, len(entries))
+			if parts[kind] == nil {
+				parts[kind] = make([]entry, 0, len(entries))
 			}
-			parts[kind.live] = append(parts[kind.live], e)
+			parts[kind] = append(parts[kind], e)
 		}
 	}
 	return parts
 }
 
 // change alters elements in one transaction, and keeps the tables' generation up to date if nobody else had a hand in between.
-func (g *guard) change(batch []netlink.Message) error {
+func (g *guard) change(batch []netlink.Message) (err error) {
+	defer func() {
+		if err != nil {
+			g.pool = nil // it was changed when the batch was made
+		}
+	}()
 	before, err := g.generation()
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package vip
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -31,6 +32,7 @@ const (
 	addressTypeLocal     = unix.RTN_LOCAL
 	firstRegister        = 1
 	secondRegister       = 2 // follows the first: together they are the key of an address on a link
+	thirdRegister        = 3
 	networkHeader        = expr.PayloadBaseNetworkHeader
 	transportHeader      = expr.PayloadBaseTransportHeader
 	lengthOf4, lengthOf6 = 4, 16
@@ -81,14 +83,12 @@ func (g *guard) addLocalRules() {
 }
 
 func (g *guard) rule(c *nftables.Chain, matches ...[]expr.Any) {
-	var all []expr.Any
-	for _, m := range matches {
-		all = append(all, m...)
+	for _, rule := range g.withPool(c.Table, slices.Concat(matches...)) {
+		g.conn.AddRule(&nftables.Rule{
+			Table: c.Table, Chain: c,
+			Exprs: append(rule, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}),
+		})
 	}
-	g.conn.AddRule(&nftables.Rule{
-		Table: c.Table, Chain: c,
-		Exprs: append(all, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}),
-	})
 }
 
 // about matches packets whose field is a guarded address that isn't live.

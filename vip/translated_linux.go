@@ -102,9 +102,9 @@ func (g *guard) judgements() [][]expr.Any {
 		} {
 			address := &expr.Ct{Register: firstRegister, Key: kind.target, Direction: way.direction}
 			rule := append(translated(expr.CmpOpNeq, way.status), closed(kind.sets, address)...)
-			rules = append(rules, append(rule,
+			rules = append(rules, g.withPool(g.inet, append(rule,
 				&expr.Lookup{SourceRegister: firstRegister, SetName: kind.lenient.Name, Invert: true},
-				&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}))
+				&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}))...)
 		}
 	}
 	return rules

@@ -1,0 +1,182 @@
+//go:build linux
+
+package vip
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/claim"
+)
+
+// twoCrowds is the usual group "db", and two of many addresses each.
+func twoCrowds(o *Options) {
+	crowd(o)
+	all, few := o.Addresses["db"], len(addrs["db"])
+	o.Addresses = map[string][]Address{"db": all[:few:few], "a": all[few : few+many], "b": all[few+many:]}
+}
+
+// bindAll binds groups until the same instant, as a beat does.
+func (s *stage) bindAll(k *Kernel, life time.Duration, groups ...string) (until time.Duration) {
+	s.t.Helper()
+	var permits []claim.Permit
+	now := s.now()
+	for _, g := range groups {
+		permits = append(permits, permitFrom(s.t, g, now, life))
+	}
+	if err := k.Bind(permits...); err != nil {
+		s.t.Fatal(err)
+	}
+	return permits[0].Until()
+}
+
+// pooled has all groups of twoCrowds up, and in the pool.
+func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
+	s.t.Helper()
+	if !k.guard.owned {
+		s.t.Skip("a pool needs Linux 6.9")
+	}
+	for _, life := range []time.Duration{time.Minute, time.Minute, life} {
+		until = s.bindAll(k, life, "db", "a", "b")
+	}
+	if members := must(k.guard.members()); len(members) < len(k.owner) {
+		s.t.Fatalf("%d of %d addresses are in the pool", len(members), len(k.owner))
+	}
+	return until
+}
+
+// endsBy checks that the guard lets a group through no longer than until, and reports whether it does at all.
+func (s *stage) endsBy(k *Kernel, group string, until time.Duration) (open bool) {
+	s.t.Helper()
+	defer func(pool map[subject]int, read bool) { k.guard.pool, k.guard.poolRead = pool, read }(k.guard.pool, k.guard.poolRead)
+	k.guard.pool = nil // the kernel's word counts
+	now, open := s.now(), true
+	for _, a := range s.group(k, group).Addresses {
+		if late := now + a.Open - until; a.Open > 0 && late > jitter {
+			s.t.Fatalf("%v of %s is let through for %v too long", a.Address.IP(), group, late)
+		}
+		open = open && a.Open > 0
+	}
+	return open
+}
+
+// A member answers until its own permit ends, and no longer, whatever happens to the others.
+func TestAMemberEndsWithItsOwnPermit(t *testing.T) {
+	for name, then := range map[string]func(*stage, *Kernel){
+		"daemon dies":            func(_ *stage, k *Kernel) { k.hangUp() },
+		"successor hangs":        func(s *stage, k *Kernel) { k.hangUp(); s.kernel(twoCrowds) },
+		"the others are renewed": func(s *stage, k *Kernel) { s.bindAll(k, time.Minute, "a", "b"); s.bindAll(k, time.Minute, "a", "b") },
+		"the others come back after the end": func(s *stage, k *Kernel) {
+			within(s.t, time.Minute, "the timer has ended", func() bool { return must(k.guard.timerLeft()).last == 0 })
+			s.bindAll(k, time.Minute, "a", "b")
+			s.bindAll(k, time.Minute, "a", "b")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t)
+			k := s.kernel(twoCrowds)
+			s.pooled(k, time.Minute)
+			probes := []*prober{s.probe(vip4), s.probe(vip6)}
+			for _, p := range probes {
+				within(t, 30*time.Second, "a member answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
+			}
+			until := s.pooled(k, 1500*time.Millisecond)
+			then(s, k)
+			for _, p := range probes {
+				within(t, time.Minute, "the permit is over for a while", func() bool { return p.sentUntil() > until+500*time.Millisecond })
+				if p.halt(); p.last() > until {
+					t.Errorf("answered %v after the permit's end", p.last()-until)
+				}
+			}
+		})
+	}
+}
+
+// Whatever is renewed, given up or restarted in whatever order, each group is open for its own permit.
+func TestPoolFollowsEveryPermit(t *testing.T) {
+	s := newStage(t)
+	k := s.kernel(twoCrowds)
+	end := s.pooled(k, time.Hour)
+	until, random, pools := map[string]time.Duration{"db": end, "a": end, "b": end}, rand.New(rand.NewPCG(1, 1)), 0
+	for range 120 {
+		some := groupNames(until)
+		random.Shuffle(3, func(i, j int) { some[i], some[j] = some[j], some[i] })
+		some = some[:1+random.IntN(3)]
+		var err error
+		switch random.IntN(12) {
+		case 0:
+			err, until[some[0]] = k.Unbind(some[0]), 0
+		case 1:
+			k.hangUp()
+			k = s.kernel(twoCrowds)
+			err = k.Sweep(groupNames(until))
+		default:
+			var permits []claim.Permit
+			now, life := s.now(), time.Duration(10+random.IntN(50))*time.Minute
+			for i, g := range some {
+				if random.IntN(8) == 0 {
+					life -= time.Minute
+				}
+				permits = append(permits, permitFrom(t, g, now, life))
+				until[g] = permits[i].Until()
+			}
+			err = k.Bind(permits...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for g, end := range until {
+			if open := s.endsBy(k, g, end); open != (end > 0) {
+				t.Fatalf("%s is open: %v, with a permit until %v", g, open, end)
+			}
+		}
+		pools += min(len(k.guard.pool), 1)
+	}
+	if pools < 30 {
+		t.Errorf("there was a pool after %d steps only", pools)
+	}
+}
+
+// A process that is held up while it dissolves the pool gives no member more time.
+func TestASlowDissolutionAddsNoTime(t *testing.T) {
+	s := newStage(t)
+	clock := &watchedClock{s: s}
+	k := s.kernel(twoCrowds, func(o *Options) { o.Clock = clock.now })
+	for reading := 1; reading <= 3; reading++ {
+		until := s.pooled(k, time.Minute)
+		clock.read, clock.look = 0, func(read int) {
+			if read == reading {
+				<-time.After(2 * mostSlack)
+			}
+		}
+		err := k.guard.dissolve()
+		if clock.look = nil; err != nil || !s.endsBy(k, "db", until) {
+			t.Errorf("held up after reading %d, the group is closed: %v", reading, err)
+		}
+	}
+}
+
+// nft can list the pool's rules, and a release that knows no pool can take over after Close.
+func TestPoolCanBeListedAndEndsWithClose(t *testing.T) {
+	s := newStage(t)
+	s.firewall()
+	k := s.kernel(virtual, func(o *Options) {
+		db := append(o.Addresses["db"], Address{Prefix: netip.PrefixFrom(vipLocal, 64), Interface: "vrrp.50"})
+		twoCrowds(o)
+		o.Addresses["db"], o.Balanced = db, Balanced{NAT: []netip.Addr{vip4}, Marks: []Mark{{Value: 1, With: vip4}}}
+	})
+	s.pooled(k, time.Minute)
+	out := s.onNode("nft", "list", "ruleset")
+	if plain, pooled := strings.Count(out, "!= @live")+strings.Count(out, "!= @open"), strings.Count(out, "!= @timer"); plain != pooled || pooled < 20 {
+		t.Errorf("%d rules for the live, and %d for the pool:\n%s", plain, pooled, out)
+	}
+	live := func() bool {
+		return strings.Contains(s.onNode("nft", "list set arp solevip_test live4"), vip4.String())
+	}
+	if before, err, after := live(), k.Close(), live(); before || err != nil || !after {
+		t.Errorf("an element of its own before Close: %v, after it: %v; %v", before, after, err)
+	}
+}
