@@ -161,7 +161,7 @@ var modules = []foreign{
 	{"github.com/google/nftables", []string{"vip"}, "nftables' types stop at vip"},
 	{"github.com/mdlayher/arp", []string{"vip"}, "announcements are vip's"},
 	{"github.com/mdlayher/ndp", []string{"vip"}, "announcements are vip's"},
-	{"github.com/mdlayher/netlink", []string{"vip", "ipvs"}, "netlink's types stop at the kernel's adapters"},
+	{"github.com/mdlayher/netlink", []string{"vip", "ipvs", "vrrp/conn"}, "netlink's types stop at the kernel's adapters"},
 	{"github.com/mdlayher/genetlink", []string{"ipvs"}, "netlink's types stop at the kernel's adapters"},
 	{"github.com/cloudflare/ipvs", []string{"ipvs"}, "the library's types stop at its adapter"},
 	{"golang.org/x/net/dns/dnsmessage", []string{"health"}, "a protocol stops at its probe"},
