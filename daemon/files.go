@@ -219,23 +219,30 @@ func (w *fileWriter) writeGroup(v *view, g *group, leaves bool) {
 		is.Deadline = 0
 	}
 	left := v.leftover(g)
-	if !leaves && sameButLater(g.filed, is) && g.owes == (left != nil) && g.version == v.record.Version && (g.filed.Deadline == is.Deadline || g.filed.Deadline-v.now > v.o.TTL/2) {
+	f := groupFile{
+		Group: g.o.Name, Epoch: is.Group.Epoch, Holder: is.Group.Holder.Node, Up: is.Role == claim.Holder, Keep: is.Keeps,
+		Clock: int64(is.Deadline), Boot: v.o.Boot, Addresses: is.Addresses, Ledger: v.record.Version, Left: left,
+	}
+	if !leaves && g.filed.standsFor(f, v.now+v.o.TTL/2) {
 		return
 	}
-	g.filed, g.owes, g.version = is, left != nil, v.record.Version
-	f := groupFile{Group: g.o.Name, Epoch: is.Group.Epoch, Holder: is.Group.Holder.Node, Up: is.Role == claim.Holder, Keep: is.Keeps, Boot: v.o.Boot, Addresses: is.Addresses, Ledger: v.record.Version, Left: left}
+	g.filed = f
 	if is.Deadline > 0 {
-		f.Clock, f.Deadline = int64(is.Deadline), wallClock(is.Deadline-v.now)
+		f.Deadline = wallClock(is.Deadline - v.now)
 	}
 	w.put(f)
 }
 
-// sameButLater reports whether a file need not be written at once: all that is new is a later
-// deadline.
-func sameButLater(was, is claim.View) bool {
-	later := is.Deadline >= was.Deadline
-	was.Deadline, was.Reason, was.Fencing = is.Deadline, is.Reason, is.Fencing // the file has no word of these two
-	return later && was == is
+// standsFor reports whether a newer file need not be written: it says the same, or all that is new
+// is a later deadline while this one lasts beyond until.
+func (f groupFile) standsFor(newer groupFile, until time.Duration) bool {
+	if time.Duration(f.Clock) > until && newer.Clock > f.Clock {
+		f.Clock = newer.Clock
+	}
+	if f.Left != nil && newer.Left != nil {
+		f.Left = newer.Left // it follows from the configuration
+	}
+	return f == newer
 }
 
 // Held names the groups that a daemon has up, or left up, by the files in its run directory.

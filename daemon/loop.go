@@ -308,24 +308,35 @@ func (d *Daemon) stop(now time.Duration, why string) {
 		d.routeAll(now, g, vrrp.Stopped{})
 		d.step(now, g, claim.Wanted{Why: "the daemon on " + d.o.Node + " is stopping"})
 	}
+	d.stopBy += time.Duration(len(d.groups)/groupsPerSecond) * time.Second
 }
+
+// groupsPerSecond is how many groups a busy machine hands over in a second. A group that is not
+// released by the end of a stop costs an outage of a ttl, or a fence.
+const groupsPerSecond = 250
 
 // finish takes down what could not be handed over in time, and says so. The kernel's worker has
 // ended by then, so that nothing comes up again.
 func (d *Daemon) finish() error {
 	d.end()
-	var errs []error
+	var up []string
 	for _, g := range d.groups {
 		if !g.o.Member || g.machine.Idle() {
 			continue
 		}
 		d.log.Warn("the daemon stopped before the group was handed over", "group", g.o.Name, "reason", g.machine.View().Reason)
 		<-d.kernel.ended
-		if g.left {
-			continue // nothing of it is up
+		if !g.left { // nothing of a leftover is up
+			up = append(up, g.o.Name)
 		}
-		if err := d.o.Kernel.Unbind(g.o.Name); err != nil {
-			errs = append(errs, fmt.Errorf("unbind of %s at the end: %w", g.o.Name, err))
+	}
+	var errs []error
+	if len(up) > 0 {
+		errorOf := errorsOf(d.o.Kernel.Unbind(up...))
+		for _, group := range up {
+			if err := errorOf(group); err != nil {
+				errs = append(errs, fmt.Errorf("unbind of %s at the end: %w", group, err))
+			}
 		}
 	}
 	if d.watchdog != nil {
