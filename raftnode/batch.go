@@ -8,7 +8,7 @@ import (
 
 // The beats of guests travel in batches: a tick of many clusters is a few entries of the log, and so
 // a few writes to each disk, and not one for each of their nodes. Only beats wait for company. They
-// come every ttl/4 and are in nobody's way; all else of theirs is proposed at once.
+// come every ttl/4 and are in nobody's way; all else of theirs goes by a queue.
 const (
 	batchWindow = 2 * time.Millisecond // the first of a batch waits this long for others
 	batchMost   = 256
@@ -29,6 +29,7 @@ type batcher struct {
 // batch is one entry on its way.
 type batch struct {
 	items    []item
+	size     int       // of their commands, in a queue
 	until    time.Time // when the last of those who wait gives up
 	full     chan struct{}
 	done     chan struct{}

@@ -64,12 +64,12 @@ type outcome struct {
 // refused, and every replica refuses it alike. Every item's outcome has its space's record as of
 // the end of the entry, so that one index is one record.
 func (m *machine) Apply(l *raft.Log) any {
+	items, commands, err := decodeEntry(l.Data) // most of the work, so outside of the lock
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.broken != nil {
 		return []outcome{{err: m.broken}}
 	}
-	items, commands, err := decodeEntry(l.Data)
 	if err != nil {
 		return m.stop(fmt.Errorf("entry %d of the ledger can't be read by this version (upgrade this node): %w", l.Index, err))
 	}

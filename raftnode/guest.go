@@ -110,11 +110,8 @@ func (n *Node) proposeFor(ctx context.Context, ask askFor) (wire.Agreed, error) 
 	}
 	it := item{Space: ask.Space, Command: ask.Command}
 	if _, beat := cmd.(arbiter.Beat); !beat {
-		out, err := n.agree(ctx, []item{it})
-		if err != nil {
-			return wire.Agreed{}, err
-		}
-		return out[0].Agreed, out[0].err
+		out, err := n.errands.add(ctx, it)
+		return out.Agreed, errors.Join(err, out.err)
 	}
 	begun := time.Now()
 	out, err := n.beats.add(ctx, it)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,28 +32,32 @@ const (
 
 // Node is one node's part in the ledger.
 type Node struct {
-	opt     Options
-	timing  Timing
-	log     *slog.Logger
-	store   *store
-	guard   *watchdog
-	feed    *feed.Feed
-	fsm     *machine
-	beats   batcher // of guests
-	crowd   crowd
-	queue   queue // of this cluster
-	port    *port
-	links   map[string]*wire.Link
-	encoded *encoder
-	leader  leadership
-	reach   reach
-	marks   *marks
-	ballot  ballot
-	said    *seldom
-	failed  chan error
-	life    context.Context // the node's own, no caller's; its goroutines end with it
-	stop    context.CancelFunc
-	wg      sync.WaitGroup
+	opt      Options
+	timing   Timing
+	log      *slog.Logger
+	store    *store
+	guard    *watchdog
+	feed     *feed.Feed
+	fsm      *machine
+	beats    batcher // of guests
+	crowd    crowd
+	queue    queue             // of this cluster's commands
+	renewals queue             // of its beats, which must not wait for thousands of takes
+	errands  queue             // of the guests' commands but for beats
+	bundles  map[string]*queue // to each peer
+	forwards atomic.Int64      // commands on their way to the leader
+	port     *port
+	links    map[string]*wire.Link
+	encoded  *encoder
+	leader   leadership
+	reach    reach
+	marks    *marks
+	ballot   ballot
+	said     *seldom
+	failed   chan error
+	life     context.Context // the node's own, no caller's; its goroutines end with it
+	stop     context.CancelFunc
+	wg       sync.WaitGroup
 
 	membership sync.Mutex // one change of membership at a time
 	closing    sync.Once
@@ -102,7 +107,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	life, stop := context.WithCancel(context.Background())
 	n := &Node{
 		encoded: &encoder{known: map[string]encoded{}}, opt: opt, timing: timing, log: opt.Log, store: s, feed: feed.New(), said: newSeldom(repeatEvery),
-		links: map[string]*wire.Link{}, odd: map[raft.ServerID]bool{}, failed: make(chan error, 1), life: life, stop: stop,
+		links: map[string]*wire.Link{}, bundles: map[string]*queue{}, odd: map[raft.ServerID]bool{}, failed: make(chan error, 1), life: life, stop: stop,
 		reach: newReach(), marks: newMarks(), ballot: ballot{met: map[string]bool{}, refused: map[raft.ServerID]bool{}, asked: len(opt.Peers) == 1},
 	}
 	n.guard = &watchdog{storage: s.bolt, limit: timing.Stall, slow: timing.Slow, trip: n.fail, applied: n.applied, replaced: func(index uint64) { n.contest(index, "") }}
@@ -112,13 +117,16 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	n.fsm = newMachine(opt.Self, opt.knows, n.feed, n.fail)
 	n.fsm.noted = n.marks.learn
 	n.beats = batcher{propose: n.agree, start: n.wg.Go, longer: n.crowd.window}
-	n.queue = queue{propose: n.agree, start: n.wg.Go}
+	for _, q := range []*queue{&n.queue, &n.renewals, &n.errands} {
+		q.propose, q.start = n.agree, n.wg.Go
+	}
 	n.port = &port{
 		opt: &n.opt, ln: ln, log: n.log, said: newSeldom(time.Minute),
 		beat: timing.Heartbeat, identity: n.identity, record: n.fsm.in, onRaft: n.onRaft, onAsk: n.serve,
 	}
 	for _, peer := range opt.others() {
 		n.links[peer] = n.link(peer, func(ctx context.Context) (net.Conn, error) { return n.port.dial(ctx, wire.KindRequest, peer) })
+		n.bundles[peer] = n.bundlesTo(peer)
 	}
 	if err := n.resume(); err != nil {
 		stop()
@@ -136,7 +144,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 
 func (n *Node) link(peer string, dial func(context.Context) (net.Conn, error)) *wire.Link {
 	return wire.NewLink(wire.LinkOptions{
-		Peer: peer, Dial: dial, Go: n.port.spawn, Quiet: func() time.Duration { return n.timing.Heartbeat },
+		Peer: peer, Dial: dial, Go: n.port.spawn, MaxRequest: wire.MaxBundle, Quiet: func() time.Duration { return n.timing.Heartbeat },
 	})
 }
 

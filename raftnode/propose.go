@@ -33,12 +33,10 @@ func (n *Node) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Record
 		return n.part(ctx, cmd)
 	}
 	a, err := n.repeat(ctx, wire.Repeatable(cmd), func(ctx context.Context, leader string) (wire.Agreed, error) {
-		data := arbiter.Encode(cmd)
 		if leader == n.opt.Self {
-			return n.applyOwn(ctx, cmd, data)
+			return n.applyOwn(ctx, cmd, arbiter.Encode(cmd))
 		}
-		var a wire.Agreed
-		return a, n.links[leader].Call(ctx, wire.AskPropose, wire.Proposal{Command: data}, &a)
+		return n.forward(ctx, leader, cmd, seen.AtLeast(2))
 	})
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
@@ -177,7 +175,11 @@ func (n *Node) applyOwn(ctx context.Context, cmd arbiter.Command, command []byte
 	if err := n.mayTake(cmd); err != nil {
 		return wire.Agreed{}, err
 	}
-	out, err := n.queue.add(ctx, item{Space: own, Command: command})
+	q := &n.queue
+	if wire.Repeatable(cmd) {
+		q = &n.renewals
+	}
+	out, err := q.add(ctx, item{Space: own, Command: command})
 	if err != nil {
 		return wire.Agreed{}, err
 	}

@@ -6,7 +6,11 @@ import (
 	"time"
 )
 
-// queue has commands of this cluster agreed, one entry at a time. What comes while an entry is under way
+// entryBytes bounds the commands of one entry: some 1,500 takes. Each entry copies all groups once, so
+// small entries cost the square of their number; a beat waits for one large entry.
+const entryBytes = 512 << 10
+
+// queue has commands agreed, one entry at a time. What comes while an entry is under way
 // goes into the next one together, so that a node that takes hundreds of groups at once costs a few
 // entries, and a few records to word for those who asked; a command that comes alone waits for nobody.
 type queue struct {
@@ -32,11 +36,11 @@ func (q *queue) add(ctx context.Context, it item) (outcome, error) {
 func (q *queue) join(it item, until time.Time) (*batch, int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if n := len(q.wait); n == 0 || len(q.wait[n-1].items) == batchMost {
+	if n := len(q.wait); n == 0 || q.wait[n-1].size+len(it.Command) > entryBytes {
 		q.wait = append(q.wait, &batch{done: make(chan struct{})})
 	}
 	mine := q.wait[len(q.wait)-1]
-	mine.items = append(mine.items, it)
+	mine.items, mine.size = append(mine.items, it), mine.size+len(it.Command)
 	if until.After(mine.until) {
 		mine.until = until
 	}

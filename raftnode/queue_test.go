@@ -2,8 +2,8 @@ package raftnode
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -27,8 +27,8 @@ func TestCommandsThatComeTogetherShareAnEntry(t *testing.T) {
 		ask := func(i int) {
 			wg.Go(func() {
 				began := time.Now()
-				out, err := q.add(t.Context(), item{Command: json.RawMessage(fmt.Sprint(i))})
-				if err != nil || out.err.Error() != fmt.Sprint(i) {
+				out, err := q.add(t.Context(), item{Command: fmt.Appendf(nil, "%*d", entryBytes/256, i)})
+				if err != nil || strings.TrimSpace(out.err.Error()) != fmt.Sprint(i) {
 					t.Errorf("%d: %v, %v", i, out.err, err)
 				}
 				if took := time.Since(began); i == 0 && took != 10*time.Millisecond {
@@ -42,7 +42,7 @@ func TestCommandsThatComeTogetherShareAnEntry(t *testing.T) {
 			ask(i + 1)
 		}
 		wg.Wait()
-		if want := []int{1, batchMost, 300 - batchMost}; fmt.Sprint(entries) != fmt.Sprint(want) {
+		if want := []int{1, 256, 300 - 256}; fmt.Sprint(entries) != fmt.Sprint(want) {
 			t.Errorf("entries of %v commands, want %v", entries, want)
 		}
 

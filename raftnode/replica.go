@@ -229,6 +229,9 @@ type sample struct {
 type samples struct {
 	mu   sync.Mutex
 	kept []sample
+	// Most records have the very groups of the one before, so their digest is kept.
+	groups    map[string]arbiter.Group
+	groupsSum string
 }
 
 func (s *samples) add(x sample) {
@@ -248,16 +251,25 @@ func (s *samples) sums() map[uint64]string {
 	for i := range s.kept {
 		x := &s.kept[i]
 		if x.sum == "" {
-			x.sum = x.digest()
+			x.sum = s.digest(x)
 		}
 		out[x.index] = x.sum
 	}
 	return out
 }
 
-func (x *sample) digest() string {
+func (s *samples) digest(x *sample) string {
+	rest := x.own
+	if s.groupsSum == "" || !maps.Equal(s.groups, rest.Groups) {
+		s.groups, s.groupsSum = rest.Groups, digestOf(arbiter.Record{Groups: rest.Groups})
+	}
+	rest.Groups = nil
+	return digestOf(rest, s.groupsSum, x.name, x.guest)
+}
+
+func digestOf(parts ...any) string {
 	h := sha256.New()
-	for _, part := range []any{x.own, x.name, x.guest} {
+	for _, part := range parts {
 		if err := json.NewEncoder(h).Encode(part); err != nil {
 			return "" // compares with nothing
 		}

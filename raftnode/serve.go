@@ -46,9 +46,13 @@ func (n *Node) serve(ctx context.Context, who caller, c net.Conn) {
 	defer cancel()
 	a := &asker{node: n, peer: who.node, space: who.space, conn: c, turn: wire.NewTurn(), watch: func() {}, relayed: make(chan struct{}, 1)}
 	slots := make(chan struct{}, maxPending)
+	longest := wire.MaxRequest
+	if who.space == own {
+		longest = wire.MaxBundle
+	}
 	for {
 		var req wire.Request
-		if err := wire.Read(c, &req, wire.MaxRequest); err != nil {
+		if err := wire.Read(c, &req, longest); err != nil {
 			return
 		}
 		a.lean.Store(req.Lean)
@@ -103,6 +107,10 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 		got, err := n.applyFor(ctx, a.peer, req.Body)
 		a.agreed(req.ID, got, err)
 		return
+	case askProposeAll:
+		got, err := n.applyBundle(ctx, a.peer, req.Body)
+		a.answerWith(req.ID, got, got.record, err)
+		return
 	case wire.AskRead:
 		got, err := n.read(ctx, own)
 		a.agreed(req.ID, got, err)
@@ -123,20 +131,15 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 	a.answer(req.ID, body, err)
 }
 
-// applyFor has a peer's command agreed. The command must act in the peer's own name.
+// applyFor has a peer's command agreed.
 func (n *Node) applyFor(ctx context.Context, peer string, body json.RawMessage) (wire.Agreed, error) {
 	var p wire.Proposal
 	if err := json.Unmarshal(body, &p); err != nil {
 		return wire.Agreed{}, &wire.Error{Code: wire.Denied, Text: err.Error()}
 	}
-	cmd, err := arbiter.Decode(p.Command)
+	cmd, err := n.decodeFrom(peer, p.Command)
 	if err != nil {
-		return wire.Agreed{}, &wire.Error{Code: wire.Denied, Text: err.Error()}
-	}
-	if cmd.Actor() != peer {
-		err := fmt.Errorf("%v: proposed by %s: %w", cmd, peer, arbiter.ErrNotYou)
-		n.log.Warn("ledger proposal denied", "peer", peer, "err", err)
-		return wire.Agreed{}, &wire.Error{Code: wire.Denied, Text: err.Error()}
+		return wire.Agreed{}, err
 	}
 	return n.applyOwn(ctx, cmd, p.Command)
 }
@@ -156,7 +159,7 @@ func (a *asker) push(ctx context.Context, id uint64) error {
 			if !on {
 				return nothing("%s is closing", n.opt.Self)
 			}
-			news = a.with(r)
+			news = a.withNewer(r)
 		case <-tick.C:
 			if r := n.currentRaft(); r == nil || r.State() != raft.Leader {
 				return nothing("%s doesn't lead", n.opt.Self)
@@ -185,14 +188,17 @@ func (a *asker) answer(id uint64, body any, err error) {
 
 // agreed answers a proposal or a read.
 func (a *asker) agreed(id uint64, got wire.Agreed, err error) {
-	if err != nil {
-		a.answer(id, nil, err)
-		return
-	}
 	body := struct {
 		Refusal *arbiter.Refusal `json:"refusal,omitempty"`
 	}{got.Refusal}
-	if err := a.sendWith(wire.Reply{ID: id}, body, a.with(got.Record)); err != nil {
+	a.answerWith(id, body, got.Record, err)
+}
+
+// answerWith is answer, with a record beside the body.
+func (a *asker) answerWith(id uint64, body any, record arbiter.Record, err error) {
+	if err != nil {
+		a.answer(id, nil, err)
+	} else if a.sendWith(wire.Reply{ID: id}, body, a.with(record)) != nil {
 		a.conn.Close()
 	}
 }

@@ -28,6 +28,7 @@ const (
 	// The limits of a frame. A command is below 1 KiB; a record of 1,000 groups is below 1 MiB.
 	MaxGreeting = 4 << 10
 	MaxRequest  = 256 << 10 // a take names the addresses of its group
+	MaxBundle   = 2 << 20   // a request between the nodes of one cluster may have many commands
 	MaxReply    = 8 << 20
 
 	// GreetLimit is for TLS and greeting together, and for the writing of a frame.
@@ -140,6 +141,12 @@ type Agreed struct {
 	Record  arbiter.Record   `json:"record"`
 	Refusal *arbiter.Refusal `json:"refusal,omitempty"`
 }
+
+// Recorded is an answer that takes the record of its [Reply].
+type Recorded interface{ SetRecord(arbiter.Record) }
+
+// SetRecord implements [Recorded].
+func (a *Agreed) SetRecord(r arbiter.Record) { a.Record = r }
 
 // Beacon is what a node tells its guests regularly, and when something changes.
 type Beacon struct {

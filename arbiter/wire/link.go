@@ -23,6 +23,8 @@ type LinkOptions struct {
 	Go func(func()) bool
 	// Quiet says how long a connection that owes an answer may be silent.
 	Quiet func() time.Duration
+	// MaxRequest is the longest request that the peer reads; 0 means [MaxRequest].
+	MaxRequest int
 }
 
 // Link is the way to ask one peer. It keeps one connection, dialled when there's something to ask,
@@ -75,8 +77,9 @@ func (t Turn) Give() { t <- struct{}{} }
 
 // session is one connection of a link.
 type session struct {
-	conn net.Conn
-	done chan struct{}
+	conn    net.Conn
+	done    chan struct{}
+	longest int // request, in bytes
 
 	turn Turn // to send a frame
 
@@ -112,7 +115,7 @@ func (l *Link) session(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s = &session{conn: c, done: make(chan struct{}), turn: NewTurn(), waiting: map[uint64]chan Reply{}, heard: time.Now()}
+	s = &session{conn: c, longest: cmp.Or(l.o.MaxRequest, MaxRequest), done: make(chan struct{}), turn: NewTurn(), waiting: map[uint64]chan Reply{}, heard: time.Now()}
 	if !l.o.Go(s.receive) {
 		c.Close()
 		return nil, net.ErrClosed
@@ -195,7 +198,7 @@ func (s *session) ask(ctx context.Context, what string, body any) (uint64, <-cha
 	defer s.turn.Give()
 	err = s.conn.SetWriteDeadline(time.Now().Add(GreetLimit))
 	if err == nil {
-		err = Write(s.conn, req, MaxRequest)
+		err = Write(s.conn, req, s.longest)
 	}
 	if err != nil { // what came of the frame, if anything, isn't whole, and nobody acts on a part
 		s.conn.Close()
@@ -259,8 +262,8 @@ func (l *Link) open(what string, r Reply, answer any) error {
 	if err := json.Unmarshal(r.Body, answer); err != nil {
 		return fmt.Errorf("%s to %s: answer: %w", what, l.peer, err)
 	}
-	if a, wants := answer.(*Agreed); wants && r.known != nil {
-		a.Record = *r.known
+	if a, wants := answer.(Recorded); wants && r.known != nil {
+		a.SetRecord(*r.known)
 	}
 	return nil
 }
