@@ -152,3 +152,21 @@ func stamp(c arbiter.Command) arbiter.Command {
 	}
 	return v.Interface().(arbiter.Command)
 }
+
+// SharedArbiter is an [Arbiter] that may be slow because it serves many clusters.
+type SharedArbiter interface {
+	Arbiter
+	// BeatTimeout is how long to wait for the answer to the next beat.
+	BeatTimeout() time.Duration
+}
+
+// timeoutOf is how long a proposal is waited for. Safety doesn't rest on it: a grant counts from
+// before the proposal.
+func (o *Options) timeoutOf(c arbiter.Command) time.Duration {
+	if _, beat := c.(arbiter.Beat); beat {
+		if shared, is := o.Ledger.(SharedArbiter); is {
+			return shared.BeatTimeout()
+		}
+	}
+	return claim.Beat(o.TTL)
+}

@@ -241,7 +241,8 @@ func (d *Daemon) propose(c arbiter.Command, done func(time.Duration, claim.Propo
 	d.session.Made(c)
 	mute := d.session.Mute(c)
 	d.task(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeoutCause(ctx, claim.Beat(d.o.TTL), fmt.Errorf("the ledger did not answer within %v", claim.Beat(d.o.TTL)))
+		limit := d.o.timeoutOf(c)
+		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the ledger did not answer within %v", limit))
 		defer cancel()
 		sent := d.o.Clock()
 		r, err := arbiter.Record{}, errMute

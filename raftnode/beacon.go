@@ -20,9 +20,10 @@ func (a *asker) shine(ctx context.Context, id uint64) error {
 	records, end := n.fsm.feed(a.space).Watch()
 	defer end()
 	for {
+		n.crowd.giveWay()
 		b, reign := n.beacon()
 		if a.lean.Load() { // an older guest would take rare beacons for silence
-			b.Every = n.crowd.beaconEvery()
+			b.Every = n.crowd.beaconEvery() << n.strain()
 		}
 		if err := a.sendWith(wire.Reply{ID: id, More: true}, b, a.withNewer(n.fsm.in(a.space))); err != nil {
 			return err
@@ -58,6 +59,7 @@ func (a *asker) pushRecords(ctx context.Context, due <-chan struct{}, id uint64,
 			if a.canWait(r) {
 				continue
 			}
+			a.node.crowd.giveWay()
 			if err := a.sendWith(wire.Reply{ID: id, More: true}, body, a.withNewer(r)); err != nil {
 				return err
 			}
@@ -78,8 +80,9 @@ func (a *asker) canWait(r arbiter.Record) bool {
 	if r.Index <= told.Index {
 		return true
 	}
-	asking, busy := a.asking.Load() > 0, a.node.strain() > wire.Calm
-	if !asking && !busy {
+	asking, busy := a.asking.Load() > 0, a.node.strain() > wire.Calm || a.node.triage.behind()
+	crowded := a.node.crowd.large()
+	if !asking && !busy && !crowded {
 		return false
 	}
 	c := wire.Between(told, r)
@@ -89,7 +92,12 @@ func (a *asker) canWait(r arbiter.Record) bool {
 	if _, its := c.Beats[a.peer]; its {
 		return asking && (busy || len(c.Beats) == 1) // unasked, it is the beat of a copy of that node
 	}
-	return busy
+	for node := range c.Beats {
+		if !busy && r.Involves(r.Nodes[node].Boot) {
+			return false // a failover counts from this beat
+		}
+	}
+	return busy || crowded
 }
 
 // beacon is what guests are told of this node, and a context that ends when the leader changes.

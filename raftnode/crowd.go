@@ -1,9 +1,12 @@
 package raftnode
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter/wire"
 )
@@ -16,27 +19,40 @@ const (
 	rarestBeacons = 5 * time.Second
 	longestWindow = 40 * time.Millisecond // for which beats are gathered into one entry
 
-	// The strain rises by a step when the mean beat was slow in slowPeriods periods in a row. It
-	// falls by a step when beats were quick for calmAfter.
-	period         = 250 * time.Millisecond
-	slowPeriods    = 2
-	busyBeat       = 100 * time.Millisecond
-	overloadedBeat = 200 * time.Millisecond
-	calmAfter      = 20 * time.Second
+	// A level begins when the mean beat was too slow for so many periods in a row: longer than a
+	// collection of garbage lasts. It ends calmAfter later.
+	period                            = 250 * time.Millisecond
+	busyBeat, busyPeriods             = 100 * time.Millisecond, 8
+	overloadedBeat, overloadedPeriods = 200 * time.Millisecond, 4
+	calmAfter                         = 20 * time.Second
 )
 
 // crowd counts this node's guests and measures how long their beats take. From both follows what
 // the node leaves out so that leases are still renewed.
 type crowd struct {
-	guests atomic.Int64
+	guests    atomic.Int64
+	turnstile sync.Mutex // see giveWay
 
-	mu      sync.Mutex
-	level   wire.Strain
-	eases   time.Time     // when the level falls
-	begun   time.Time     // the current period
-	sum     time.Duration // of its beats
-	count   int
-	slowRun int // periods in a row that were too slow for the level
+	mu                 sync.Mutex
+	level              wire.Strain
+	eases              time.Time     // when the level falls
+	begun              time.Time     // the current period
+	sum                time.Duration // of its beats
+	count              int
+	slowRun, slowerRun int // periods in a row beyond busyBeat, and beyond overloadedBeat
+}
+
+func (c *crowd) large() bool { return c.guests.Load() > fewGuests }
+
+// giveWay lets all else run before a guest is sent something that can wait. Go has no priorities: where processor
+// time is short, Raft would queue behind thousands of guests, and lose its leader. So guests queue
+// here, and one at a time goes through the scheduler's queue.
+func (c *crowd) giveWay() {
+	if c.large() {
+		c.turnstile.Lock()
+		defer c.turnstile.Unlock()
+		runtime.Gosched()
+	}
 }
 
 // beaconEvery is the time between a guest's beacons, or 0 where they come at the usual pace.
@@ -63,15 +79,17 @@ func (c *crowd) noteBeat(now time.Time, took time.Duration) {
 	}
 	mean := c.sum / time.Duration(c.count)
 	c.begun, c.sum, c.count = now, 0, 0
-	if mean >= overloadedBeat || mean >= busyBeat && c.level < wire.Overloaded {
-		c.eases = now.Add(calmAfter)
-	}
-	slow := mean >= overloadedBeat || mean >= busyBeat && c.level == wire.Calm
-	if c.slowRun++; !slow || c.guests.Load() <= fewGuests {
+	if c.slowRun++; mean < busyBeat || !c.large() {
 		c.slowRun = 0
 	}
-	if c.slowRun == slowPeriods {
-		c.level, c.slowRun = min(c.level+1, wire.Overloaded), 0
+	if c.slowerRun++; mean < overloadedBeat || !c.large() {
+		c.slowerRun = 0
+	}
+	switch {
+	case c.slowerRun >= overloadedPeriods:
+		c.level, c.eases = wire.Overloaded, now.Add(calmAfter)
+	case c.slowRun >= busyPeriods: // an overload goes on: at half the rate there is still no room for the whole
+		c.level, c.eases = max(c.level, wire.Busy), now.Add(calmAfter)
 	}
 }
 
@@ -84,11 +102,17 @@ func (c *crowd) strain(now time.Time) wire.Strain {
 	return c.level
 }
 
+// adopt takes the leader's strain, which outlasts an election.
+func (c *crowd) adopt(heard time.Time, level wire.Strain) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.level, c.eases = level, heard.Add(calmAfter)
+}
+
 // strain is the leader's, which every reply from there names.
 func (n *Node) strain() wire.Strain {
 	if leader, _ := n.leader.get(); n.links[leader] != nil {
-		_, strain := n.links[leader].Heard()
-		return strain
+		n.crowd.adopt(n.links[leader].Heard())
 	}
 	return n.crowd.strain(time.Now())
 }
@@ -99,4 +123,27 @@ func (n *Node) admits(space string) error {
 		return nil
 	}
 	return denied("the arbiters are at their capacity with %d nodes, and accept no new cluster: use other arbiters, or give these more processors or faster disks", n.crowd.guests.Load())
+}
+
+// overloadedTimeouts is by how much overloaded arbiters lengthen their time-outs. A pause is then
+// most likely a lack of processor time, and an election would end all leases.
+const overloadedTimeouts = 4
+
+// adaptTimeouts gives Raft and the disk's monitor the time-outs for the present strain.
+func (n *Node) adaptTimeouts(r *raft.Raft) {
+	stretch, c := time.Duration(1), r.ReloadableConfig()
+	if n.strain() == wire.Overloaded {
+		stretch = overloadedTimeouts
+	}
+	n.guard.stretch(stretch)
+	// An election that has begun is best over soon, and a leader must send as often as before.
+	if leader, _ := n.leader.get(); leader == "" || leader == n.opt.Self {
+		stretch = 1
+	}
+	if want := stretch * n.timing.Heartbeat; c.HeartbeatTimeout != want {
+		c.HeartbeatTimeout, c.ElectionTimeout = want, want
+		if err := r.ReloadConfig(c); err != nil {
+			n.log.Warn("the time-outs of the ledger were not changed", "err", err)
+		}
+	}
 }

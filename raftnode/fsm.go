@@ -44,13 +44,13 @@ type machine struct {
 type space struct {
 	record arbiter.Record
 	feed   *feed.Feed
-	beats  map[string]time.Time // when a node's beat was last seen to change, for people
+	beats  map[string]renewals // by node
 }
 
 // newMachine keeps no record yet. This cluster's own goes to mine.
 func newMachine(node string, knows int, mine *feed.Feed, trip func(error)) *machine {
 	return &machine{
-		node: node, knows: knows, trip: trip, started: time.Now(), spaces: map[string]*space{own: {feed: mine, beats: map[string]time.Time{}}},
+		node: node, knows: knows, trip: trip, started: time.Now(), spaces: map[string]*space{own: {feed: mine, beats: map[string]renewals{}}},
 	}
 }
 
@@ -94,7 +94,7 @@ func (m *machine) Apply(l *raft.Log) any {
 			inForce = batch.Version()
 		}
 		if node := c.Actor(); batch.Beat(node) != beat {
-			s.beats[node] = m.when(l)
+			s.beats[node] = s.beats[node].with(m.when(l), s.record.Nodes[node].TTL())
 		}
 		out[i].Refusal = refusal
 	}
@@ -164,7 +164,7 @@ func (m *machine) when(l *raft.Log) time.Time {
 func (m *machine) space(name string) *space {
 	s := m.spaces[name]
 	if s == nil {
-		s = &space{feed: feed.Open(), beats: map[string]time.Time{}}
+		s = &space{feed: feed.Open(), beats: map[string]renewals{}}
 		m.spaces[name] = s
 	}
 	return s

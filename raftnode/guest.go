@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -85,7 +84,7 @@ func (n *Node) handleFor(ctx context.Context, req wire.Request) (any, error) {
 	if req.Ask == askReadFor {
 		do = n.readFor
 	}
-	got, err := do(ctx, ask)
+	got, err := n.inTurn(ctx, ask.Space, ask.Guest, func() (wire.Agreed, error) { return do(ctx, ask) })
 	return n.encoded.answer(ask.Space, got, err)
 }
 
@@ -108,14 +107,11 @@ func (n *Node) proposeFor(ctx context.Context, ask askFor) (wire.Agreed, error) 
 	if err := n.fsm.current().Readable(cmd); err != nil { // a node here that can't read it would stop
 		return wire.Agreed{}, denied("%v", err)
 	}
-	it := item{Space: ask.Space, Command: ask.Command}
-	if _, beat := cmd.(arbiter.Beat); !beat {
-		out, err := n.errands.add(ctx, it)
-		return out.Agreed, errors.Join(err, out.err)
+	add := n.errands.add
+	if _, beat := cmd.(arbiter.Beat); beat {
+		add = n.beats.add
 	}
-	begun := time.Now()
-	out, err := n.beats.add(ctx, it)
-	n.crowd.noteBeat(time.Now(), time.Since(begun))
+	out, err := add(ctx, item{Space: ask.Space, Command: ask.Command})
 	return out.Agreed, errors.Join(err, out.err)
 }
 

@@ -59,6 +59,7 @@ func (n *Node) trackLeader(ctx context.Context) {
 	tick := time.NewTicker(n.timing.Pace / 5)
 	defer tick.Stop()
 	for {
+		pause := n.timing.Pace / 5
 		if r := n.currentRaft(); r != nil {
 			if r != registered {
 				r.RegisterObserver(observer)
@@ -71,7 +72,12 @@ func (n *Node) trackLeader(ctx context.Context) {
 					n.log.Debug("ledger leader", "leader", name)
 				}
 			}
+			n.adaptTimeouts(r)
+			if id != "" { // the end of a known leader is announced
+				pause = n.timing.Pace
+			}
 		}
+		tick.Reset(pause)
 		select {
 		case <-seen:
 		case <-tick.C:

@@ -41,6 +41,7 @@ type Node struct {
 	fsm      *machine
 	beats    batcher // of guests
 	crowd    crowd
+	triage   triage
 	queue    queue             // of this cluster's commands
 	renewals queue             // of its beats, which must not wait for thousands of takes
 	errands  queue             // of the guests' commands but for beats
@@ -115,6 +116,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 		n.guard.storage = opt.disk(s.bolt)
 	}
 	n.fsm = newMachine(opt.Self, opt.knows, n.feed, n.fail)
+	n.triage.span = timing.Attempt / 2
 	n.fsm.noted = n.marks.learn
 	n.beats = batcher{propose: n.agree, start: n.wg.Go, longer: n.crowd.window}
 	for _, q := range []*queue{&n.queue, &n.renewals, &n.errands} {

@@ -85,7 +85,7 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 		a.answer(req.ID, nil, a.push(ctx, req.ID))
 		return
 	}
-	budget := maxBudget
+	budget, ended := maxBudget, ctx.Done()
 	if req.Budget > 0 {
 		budget = min(budget, time.Duration(req.Budget)*time.Millisecond)
 	}
@@ -94,10 +94,7 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 	var body any
 	var err error
 	if a.space != own {
-		a.asking.Add(1)
-		defer a.asking.Add(-1)
-		got, err := a.handleGuest(ctx, req)
-		a.agreed(req.ID, got, err)
+		a.serveGuest(ctx, ended, req)
 		return
 	}
 	switch req.Ask {

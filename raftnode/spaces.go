@@ -37,7 +37,7 @@ func (m *machine) guests(now time.Time) []Space {
 		for _, node := range slices.Sorted(maps.Keys(s.record.Nodes)) {
 			known := s.record.Nodes[node]
 			x := SpaceNode{Name: node, Boot: known.Boot.Kernel + "/" + known.Boot.Incarnation, Fenced: known.Fenced, Age: -1}
-			if at, seen := s.beats[node]; seen {
+			if at := s.beats[node].last; !at.IsZero() {
 				x.Age = max(0, now.Sub(at))
 			}
 			for _, group := range slices.Sorted(maps.Keys(s.record.Groups)) {

@@ -63,7 +63,7 @@ func (n *Node) steer(ctx context.Context) {
 		settled := leads && led // for a whole round
 		led = leads
 		now := time.Now()
-		if leads && n.guard.wasSlow() {
+		if leads && n.guard.wasSlow() && n.strain() == wire.Calm { // under strain it may be the processor that is slow
 			n.yield(ctx, r)
 			continue
 		}

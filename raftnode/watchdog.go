@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -30,6 +31,8 @@ type watchdog struct {
 	applied  func() uint64
 	replaced func(index uint64)
 
+	extra atomic.Int64 // how many more times the limits are allowed, see [overloadedTimeouts]
+
 	mu     sync.Mutex
 	failed error
 	slowAt time.Time // when the last slow write ended
@@ -42,7 +45,13 @@ type watchdog struct {
 func (w *watchdog) stalled() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.busy > 0 && time.Since(w.since) >= 2*w.slow
+	return w.busy > 0 && time.Since(w.since) >= w.stretched(2*w.slow)
+}
+
+func (w *watchdog) stretch(factor time.Duration) { w.extra.Store(int64(factor - 1)) }
+
+func (w *watchdog) stretched(d time.Duration) time.Duration {
+	return d * time.Duration(1+w.extra.Load())
 }
 
 // slowMemory is for how long a disk counts as slow after a write that was.
@@ -115,7 +124,7 @@ func (w *watchdog) await(done <-chan error) (err error, ended bool) {
 		select {
 		case err = <-done:
 			return err, true
-		case <-time.After(w.limit / parts):
+		case <-time.After(w.stretched(w.limit) / parts):
 		}
 	}
 	return nil, false

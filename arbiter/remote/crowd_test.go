@@ -18,8 +18,8 @@ import (
 // slowEntries delays long messages between arbiters, so that they agree slowly and keep their leader.
 type slowEntries struct {
 	net.Conn
-	delay *atomic.Int64
-	begun atomic.Bool // a message, which may be written in several parts
+	delay, perByte *atomic.Int64
+	begun          atomic.Bool // a message, which may be written in several parts
 }
 
 func (c *slowEntries) Read(b []byte) (int, error) {
@@ -31,6 +31,9 @@ func (c *slowEntries) Write(b []byte) (int, error) {
 	if len(b) > 400 && !c.begun.Swap(true) {
 		time.Sleep(time.Duration(c.delay.Load()))
 	}
+	if len(b) > 400 {
+		time.Sleep(time.Duration(c.perByte.Load()) * time.Duration(len(b)))
+	}
 	return c.Conn.Write(b)
 }
 
@@ -40,20 +43,19 @@ func (q *quorum) dialer(name string) func(context.Context, string) (net.Conn, er
 		if err != nil {
 			return nil, err
 		}
-		return &slowEntries{Conn: c, delay: &q.delay}, nil
+		return &slowEntries{Conn: c, delay: &q.delay, perByte: &q.perByte}, nil
 	}
 }
 
-// renew beats as a daemon does, and fails when the lease runs out.
-func renew(ctx context.Context, t *testing.T, l *remote.Ledger, agreed *atomic.Int64) {
+// renew beats as a daemon does, and calls lost while the lease has run out.
+func renew(ctx context.Context, l *remote.Ledger, agreed *atomic.Int64, lost func(error)) {
 	for granted := time.Now(); ctx.Err() == nil; {
 		sent := time.Now()
-		limit, cancel := context.WithTimeout(ctx, guestTTL/4)
+		limit, cancel := context.WithTimeout(ctx, l.BeatTimeout())
 		_, err := l.Propose(limit, arbiter.Beat{Boot: boot("db1")})
 		cancel()
 		if time.Since(granted) >= guestTTL {
-			t.Errorf("a lease ran out: %v, %+v", err, l.Status())
-			return
+			lost(err)
 		}
 		if err != nil {
 			time.Sleep(100 * time.Millisecond)
@@ -80,7 +82,9 @@ func TestACrowdKeepsItsLeases(t *testing.T) {
 		defer stop()
 		var agreed atomic.Int64
 		for _, l := range crowd {
-			wg.Go(func() { renew(ctx, t, l, &agreed) })
+			wg.Go(func() {
+				renew(ctx, l, &agreed, func(err error) { t.Errorf("a lease ran out: %v, %+v", err, l.Status()) })
+			})
 			time.Sleep(guestTTL / 4 / 110)
 		}
 		inOneTTL := func() int64 {
@@ -108,5 +112,54 @@ func TestACrowdKeepsItsLeases(t *testing.T) {
 		propose(t, q.guest("c1", "db2"), arbiter.Register{Boot: boot("db2")}) // a known cluster may grow
 		q.delay.Store(0)
 		time.Sleep(time.Second)
+	})
+}
+
+// Arbiters that can agree a quarter of the beats keep all leases, at the cost of the nodes without one.
+// With less than that they lose some and not all, and everybody is served again afterwards.
+func TestStarvedArbitersKeepTheLeasesThatTheyCan(t *testing.T) {
+	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+		const nodes, holders = 400, 200
+		ctx, stop := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer stop()
+		var agreed atomic.Int64
+		var lapsed [nodes]atomic.Bool
+		for i := range nodes {
+			l := q.guest(fmt.Sprint("c", i), "db1")
+			wg.Go(func() {
+				propose(t, l, arbiter.Register{Boot: boot("db1"), TTLMS: guestTTL.Milliseconds()})
+				if i%2 == 0 {
+					propose(t, l, arbiter.Take{Group: "db", Boot: boot("db1"), Protection: arbiter.ProtectLease})
+				}
+				renew(ctx, l, &agreed, func(error) { lapsed[i].Store(true) })
+			})
+			time.Sleep(guestTTL / nodes)
+		}
+		with := func(perByte, ttls time.Duration) (leases, others int) {
+			q.perByte.Store(int64(perByte))
+			time.Sleep(ttls * guestTTL)
+			var count [2]int
+			for i := range lapsed {
+				if lapsed[i].Swap(false) {
+					count[i%2]++
+				}
+			}
+			t.Logf("%v a byte: %d beats; %d holders and %d others were late", perByte, agreed.Swap(0), count[0], count[1])
+			return count[0], count[1]
+		}
+		time.Sleep(guestTTL)
+		agreed.Store(0)
+		if leases, others := with(32*time.Microsecond, 3); leases > holders/10 || others == 0 {
+			t.Error("the holders don't come first")
+		}
+		if leases, _ := with(55*time.Microsecond, 3); leases == 0 || leases > holders*3/4 {
+			t.Error("some leases have to end, and some can last")
+		}
+		with(0, 10)
+		if leases, others := with(0, 1); leases+others > 0 {
+			t.Error("the overload outlasts its cause")
+		}
 	})
 }

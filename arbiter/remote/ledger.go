@@ -27,9 +27,9 @@ type Ledger struct {
 	closed  bool
 	doubt   bool // a proposal went unanswered, and nothing was agreed since
 	memory  memory
-	other   error     // the arbiters have a different ledger than before
-	refused error     // why they don't serve this cluster yet
-	renewed time.Time // when the last beat was sent that they agreed
+	other   error // the arbiters have a different ledger than before
+	refused error // why they don't serve this cluster yet
+	pace    pace
 
 	// The arbiter to ask; nil when none is known that leads or knows who does. reign ends at the
 	// next change.
@@ -144,7 +144,7 @@ func (l *Ledger) choose() {
 	if l.to == best {
 		return
 	}
-	l.to = best
+	l.to, l.pace.beatsAt, l.pace.othersAt = best, time.Time{}, time.Time{} // this one may have time
 	l.depose()
 	l.reign, l.depose = context.WithCancel(context.Background())
 }

@@ -77,19 +77,15 @@ func (p *post) patience() time.Duration {
 	return max(leastPatience, 4*p.beat()) + 2*p.view().beacon.Every
 }
 
-// expect finds an arbiter silent when nothing follows a request for a heartbeat. Where beacons are
-// rare, that is how a node learns in time to ask another one. A strained arbiter gets longer: asking
-// it through the others would add to its load.
-func (l *Ledger) expect(p *post) (answered func() bool) {
+// expect finds an arbiter silent when nothing follows a request for a while. Where beacons are rare,
+// that is how a node learns in time to ask another one. It waits as long as it can afford to: the
+// arbiter may be overloaded, and asking it through the others would add to that.
+func (l *Ledger) expect(p *post, limit time.Duration) (answered func() bool) {
 	v, sent := p.view(), time.Now()
 	if v.beacon.Every == 0 {
 		return func() bool { return true }
 	}
-	limit := v.heartbeat
-	if _, strain := p.link.Heard(); strain != wire.Calm {
-		limit = max(limit, l.o.TTL/3)
-	}
-	return time.AfterFunc(limit, func() {
+	return time.AfterFunc(max(limit, v.heartbeat), func() {
 		p.mu.Lock()
 		p.ignored = sent
 		p.mu.Unlock()

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -22,28 +23,28 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 		return arbiter.Record{}, err
 	}
 	_, beat := cmd.(arbiter.Beat)
-	if beat {
-		if err := l.spare(ctx, seen); err != nil {
-			return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
-		}
+	if err := l.spare(ctx, seen, beat); err != nil {
+		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
 	sent := time.Now()
-	a, err := l.repeat(ctx, wire.Repeatable(cmd), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
+	_, reign := l.route()
+	a, err := l.repeat(ctx, wire.Repeatable(cmd), l.affordable(seen, beat), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
+	if wire.TurnedAway(err) || err != nil && !errors.Is(err, arbiter.ErrNotProposed) && l.crowded() && reign.Err() == nil {
+		l.backOff(seen, beat)
+	}
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
 	if a.Refusal != nil {
 		return a.Record, a.Refusal
 	}
-	if beat {
-		l.noteRenewal(sent)
-	}
+	l.noteAgreed(cmd, sent)
 	return a.Record, nil
 }
 
 // Read returns the ledger as it is at some instant between call and return.
 func (l *Ledger) Read(ctx context.Context) (arbiter.Record, error) {
-	a, err := l.repeat(ctx, true, wire.AskRead, nil)
+	a, err := l.repeat(ctx, true, l.o.TTL/3, wire.AskRead, nil)
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("read the ledger: %w", err)
 	}
@@ -51,7 +52,7 @@ func (l *Ledger) Read(ctx context.Context) (arbiter.Record, error) {
 }
 
 // repeat asks an arbiter until there's an answer, as [wire.Repeat] says.
-func (l *Ledger) repeat(ctx context.Context, harmless bool, what string, body any) (wire.Agreed, error) {
+func (l *Ledger) repeat(ctx context.Context, harmless bool, silence time.Duration, what string, body any) (wire.Agreed, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.life, cancel)()
@@ -61,7 +62,7 @@ func (l *Ledger) repeat(ctx context.Context, harmless bool, what string, body an
 			return wire.Try{Reign: reign, Beat: firstHeartbeat}, nil
 		}
 		ask := func(ctx context.Context) (wire.Agreed, error) {
-			answered := l.expect(to)
+			answered := l.expect(to, silence)
 			a, err := attempt(ctx, to, reign, harmless, what, body)
 			if err == nil {
 				answered()
@@ -89,7 +90,7 @@ func attempt(ctx context.Context, to *post, reign context.Context, harmless bool
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if harmless {
-		ctx, cancel = context.WithTimeout(ctx, max(2*beat, firstHeartbeat))
+		ctx, cancel = context.WithTimeout(ctx, max(2*beat, firstHeartbeat)+to.view().beacon.Every)
 		defer cancel()
 	}
 	defer context.AfterFunc(reign, func() {

@@ -18,14 +18,15 @@ import (
 
 // quorum is three arbiters with disks and certificates, on a network in memory.
 type quorum struct {
-	t     testing.TB
-	ttl   time.Duration
-	dir   string // the authority in pki, the disks beside it
-	names []string
-	peers []raftnode.Peer
-	net   *arbitertest.Fabric
-	nodes map[string]*raftnode.Node
-	delay atomic.Int64 // of entries between them
+	t       testing.TB
+	ttl     time.Duration
+	dir     string // the authority in pki, the disks beside it
+	names   []string
+	peers   []raftnode.Peer
+	net     *arbitertest.Fabric
+	nodes   map[string]*raftnode.Node
+	delay   atomic.Int64 // of entries between them
+	perByte atomic.Int64 // the same, for each of its bytes
 }
 
 const (

@@ -3,6 +3,7 @@ package remote
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -19,29 +20,102 @@ func (l *Ledger) strain() wire.Strain {
 	return strain
 }
 
-// spare holds a beat back while the arbiters are overloaded, until half a ttl after the last one
-// that they agreed. That halves their load, and the lease is still renewed in time. A node whose
-// watchdog is armed never waits: a late beat would reset it.
-func (l *Ledger) spare(ctx context.Context, seen arbiter.Record) error {
-	if l.strain() != wire.Overloaded || seen.Nodes[l.o.Node].Watchdog.Armed() {
-		return nil
+// crowded reports whether the arbiter that is asked has many guests.
+func (l *Ledger) crowded() bool {
+	to, _ := l.route()
+	return to != nil && to.view().beacon.Every > 0
+}
+
+// BeatTimeout is how long the answer to a beat should be waited for. Crowded arbiters get half of the
+// ttl: when they are slow, a beat that is given up and sent again makes them slower.
+func (l *Ledger) BeatTimeout() time.Duration {
+	if l.crowded() {
+		return l.o.TTL / 2
 	}
+	return l.o.TTL / 4
+}
+
+// affordable is how long a request may go unanswered before another arbiter is asked.
+func (l *Ledger) affordable(seen arbiter.Record, beat bool) time.Duration {
+	switch ttl, holds := l.o.TTL, l.holds(seen); {
+	case holds && beat:
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return max(ttl/3, ttl*3/4-time.Since(l.pace.granted))
+	case holds || !beat && l.strain() != wire.Overloaded:
+		return ttl / 3
+	default:
+		return 3 * ttl // the arbiter's refusal may take that long
+	}
+}
+
+// holds reports whether this node has a lease to lose.
+func (l *Ledger) holds(seen arbiter.Record) bool {
 	l.mu.Lock()
-	due := l.renewed.Add(l.o.TTL / 2)
+	defer l.mu.Unlock()
+	return time.Since(l.pace.granted) < l.o.TTL && seen.Involves(seen.Nodes[l.o.Node].Boot)
+}
+
+// pace is when this node may ask overloaded arbiters again.
+type pace struct {
+	renewed  time.Time // when the last beat was sent that they agreed
+	granted  time.Time // the same, with takes
+	beatsAt  time.Time // after a beat was turned away
+	othersAt time.Time // after another command was
+	misses   int       // since the last command that was agreed
+}
+
+// spare holds a command back while the arbiters are overloaded. A beat waits until half a ttl after
+// the last one that they agreed. That halves their load, and the lease is still renewed in time. A
+// node whose watchdog is armed never waits: a late beat would reset it.
+func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, beat bool) error {
+	l.mu.Lock()
+	p, reign := l.pace, l.reign
 	l.mu.Unlock()
-	if !time.Now().Before(due) {
+	due := p.othersAt
+	if beat {
+		due = p.beatsAt
+	}
+	if half := p.renewed.Add(l.o.TTL / 2); beat && half.After(due) && l.strain() == wire.Overloaded {
+		due = half
+	}
+	if !time.Now().Before(due) || seen.Nodes[l.o.Node].Watchdog.Armed() {
 		return nil
 	}
 	// It is not sent after the pause: its grant would count from before, and it would have no time
 	// left for the answer. The daemon proposes another one.
-	wire.Pause(ctx, l.life.Done(), time.Until(due))
-	return fmt.Errorf("%w: the arbiters are overloaded, so every second beat is left out", arbiter.ErrNotProposed)
+	wire.Pause(ctx, reign.Done(), time.Until(due))
+	return fmt.Errorf("%w: the arbiters are overloaded, so this node asks them less often", arbiter.ErrNotProposed)
 }
 
-func (l *Ledger) noteRenewal(sent time.Time) {
+// backOff follows a command that crowded arbiters turned away or didn't answer. A node without a
+// lease leaves their time to those with one, for longer each time.
+func (l *Ledger) backOff(seen arbiter.Record, beat bool) {
+	if l.holds(seen) {
+		return
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.renewed = sent
+	due := &l.pace.othersAt
+	if beat {
+		due = &l.pace.beatsAt
+	}
+	pause := l.o.TTL / 2 << min(l.pace.misses, 3)
+	*due = time.Now().Add(pause + rand.N(pause))
+	l.pace.misses++
+}
+
+// noteAgreed ends all backing off: a group that was taken needs its beats.
+func (l *Ledger) noteAgreed(cmd arbiter.Command, sent time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pace.beatsAt, l.pace.othersAt, l.pace.misses = time.Time{}, time.Time{}, 0
+	switch cmd.(type) {
+	case arbiter.Beat:
+		l.pace.renewed, l.pace.granted = sent, sent
+	case arbiter.Take:
+		l.pace.granted = sent
+	}
 }
 
 // strainWarnings say what each level means for this cluster.

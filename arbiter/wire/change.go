@@ -22,18 +22,22 @@ type Change struct {
 // Between is the change from one record to another. It is nil where a node or a group is gone,
 // which a change can't say.
 func Between(from, to arbiter.Record) *Change {
-	nodes, allNodes := differing(from.Nodes, to.Nodes)
 	groups, allGroups := differing(from.Groups, to.Groups)
-	if !allNodes || !allGroups {
-		return nil
-	}
-	c := &Change{Index: to.Index, Beats: map[string]uint64{}, Nodes: nodes, Groups: groups}
-	for name, n := range nodes {
+	c, kept := &Change{Index: to.Index, Beats: map[string]uint64{}, Nodes: map[string]arbiter.Node{}, Groups: groups}, 0
+	for name, n := range to.Nodes {
 		was, known := from.Nodes[name]
-		if was.Beat = n.Beat; known && was == n {
-			c.Beats[name] = n.Beat
-			delete(nodes, name)
+		if known {
+			kept++
 		}
+		beat := was.Beat
+		if was.Beat = n.Beat; !known || was != n {
+			c.Nodes[name] = n
+		} else if beat != n.Beat {
+			c.Beats[name] = n.Beat
+		}
+	}
+	if kept < len(from.Nodes) || !allGroups {
+		return nil
 	}
 	if is := rest(to); !reflect.DeepEqual(rest(from), is) {
 		c.Rest = is

@@ -127,6 +127,7 @@ type Code string
 const (
 	OK      Code = ""
 	Nothing Code = "nothing" // certain: nothing was proposed (not the leader, busy, ...)
+	Later   Code = "later"   // as Nothing, and to ask again soon would add to an overload
 	Unknown Code = "unknown" // it may or may not be agreed
 	Denied  Code = "denied"  // it will never be accepted from this node
 )

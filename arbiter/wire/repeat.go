@@ -37,7 +37,9 @@ func Repeat(ctx context.Context, harmless bool, next func() (Try, error)) (Agree
 		if err == nil {
 			return a, nil
 		}
-		last = err
+		if last = err; TurnedAway(err) {
+			break
+		}
 		switch w, answered := errors.AsType[*Error](err); {
 		case answered && w.Code == Denied:
 			return Agreed{}, fmt.Errorf("%w: %w", arbiter.ErrNotProposed, err)
@@ -59,6 +61,12 @@ func Repeat(ctx context.Context, harmless bool, next func() (Try, error)) (Agree
 func Refused(err error) bool {
 	w, answered := errors.AsType[*Error](err)
 	return answered && w.Code == Denied
+}
+
+// TurnedAway says that err is an overloaded arbiter's request to come back later.
+func TurnedAway(err error) bool {
+	w, answered := errors.AsType[*Error](err)
+	return answered && w.Code == Later
 }
 
 // Repeatable says that a command twice in the ledger is as good as once.

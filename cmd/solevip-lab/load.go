@@ -27,6 +27,7 @@ it, if it grows in a straight line with the beats. docs/scale.md explains the re
 type loadPlan struct {
 	binary    string
 	steps     []int
+	shares    []int
 	ttl, span time.Duration
 }
 
@@ -38,6 +39,7 @@ func loadCommand() *cobra.Command {
 	}
 	c.Flags().StringVar(&p.binary, "bin", "bin/solevip", "the program that the arbiters run")
 	c.Flags().IntSliceVar(&p.steps, "clusters", []int{500, 1000, 2000, 3000}, "how many clusters at each step")
+	c.Flags().IntSliceVar(&p.shares, "starve", nil, "then let the arbiters run for only these percentages of the time")
 	c.Flags().DurationVar(&p.ttl, "ttl", 3*time.Second, "the clusters' ledger.ttl")
 	c.Flags().DurationVar(&p.span, "for", 15*time.Second, "how long each step is measured")
 	return c
@@ -46,6 +48,9 @@ func loadCommand() *cobra.Command {
 func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
 	if len(p.steps) == 0 || p.steps[0] < 1 || !slices.IsSorted(p.steps) || p.span <= 0 {
 		return errors.New("--clusters wants positive numbers in rising order, and --for a positive duration")
+	}
+	if slices.ContainsFunc(p.shares, func(percent int) bool { return percent < 1 || percent > 100 }) {
+		return errors.New("--starve wants percentages from 1 to 100")
 	}
 	dir, err := os.MkdirTemp("", "solevip-load-")
 	if err != nil {
@@ -72,6 +77,13 @@ func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
 		fmt.Fprintf(out, "| %d | %.0f (%.0f) | %d, %d | %d | %.2f (%s), %.2f | %d |\n",
 			r.Clusters, r.Agreed, r.Wanted, r.Median.Milliseconds(), r.P99.Milliseconds(), r.Expired, r.Leader, predicted(rows, r.Agreed), r.All, r.Memory>>20)
 		rows = append(rows, r)
+	}
+	if len(p.shares) > 0 {
+		fmt.Fprintln(out, "\n| arbiters run | cores, all three | beats/s agreed | median, p99 in ms | leases lost | down at the end |\n|---|---|---|---|---|---|")
+	}
+	for _, percent := range p.shares {
+		r := f.Starved(ctx, p.span, percent)
+		fmt.Fprintf(out, "| %d %% | %.2f | %.0f | %d, %d | %d | %d |\n", percent, r.All, r.Agreed, r.Median.Milliseconds(), r.P99.Milliseconds(), r.Expired, r.Down)
 	}
 	return ctx.Err()
 }

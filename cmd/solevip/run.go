@@ -124,7 +124,9 @@ func work(ctx context.Context, f runFlags, s *source, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if !conf.ArbitersOnly() { // those serve thousands of clusters
+	if conf.ArbitersOnly() { // those serve thousands of clusters
+		collectLessOften()
+	} else {
 		limitProcessors()
 	}
 	out := newLogWriter(stderr)

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"runtime"
+	"runtime/debug"
 )
 
 // mostProcessors is as many as a node can use: its loop, the kernel's worker, the ledger, the rest.
@@ -14,5 +15,13 @@ const mostProcessors = 4
 func limitProcessors() {
 	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) > mostProcessors {
 		runtime.GOMAXPROCS(mostProcessors)
+	}
+}
+
+// collectLessOften trades memory for processor time, unless GOGC says otherwise. Each collection
+// scans the stacks of thousands of connections, and delays their beats.
+func collectLessOften() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(200)
 	}
 }

@@ -29,6 +29,8 @@ func (w *wiring) remote() (daemon.Arbiter, error) {
 // remoteLedger is the arbiters as the daemon sees them.
 type remoteLedger struct{ *remote.Ledger }
 
+var _ daemon.SharedArbiter = remoteLedger{}
+
 func (l remoteLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
 	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Warnings: s.Warnings}

@@ -6,6 +6,7 @@
 package fleet
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -24,9 +25,9 @@ const arbitersFile = `cluster:
   port: %d
   tls: {ca: "%[2]s/ca.crt", cert: "%[2]s/{node}.crt", key: "%[2]s/{node}.key"}
   nodes:
-    arb1: {address: 127.0.9.1, role: arbiter}
-    arb2: {address: 127.0.9.2, role: arbiter}
-    arb3: {address: 127.0.9.3, role: arbiter}
+    arb1: {address: 127.0.0.1, role: arbiter}
+    arb2: {address: 127.0.0.2, role: arbiter}
+    arb3: {address: 127.0.0.3, role: arbiter}
 ledger:
   ttl: 3s
 `
@@ -51,7 +52,7 @@ func (a *arbiters) start(binary string) error {
 		return err
 	}
 	for i := 1; i <= 3; i++ {
-		a.addresses = append(a.addresses, fmt.Sprintf("127.0.9.%d:%d", i, port))
+		a.addresses = append(a.addresses, fmt.Sprintf("127.0.0.%d:%d", i, port))
 		if err := a.startOne(binary, file, fmt.Sprint("arb", i)); err != nil {
 			return err
 		}
@@ -89,6 +90,24 @@ func (a *arbiters) stop() {
 		_ = d.Process.Signal(syscall.SIGKILL) // it may have ended
 		_ = d.Wait()
 	}
+}
+
+// starve lets the arbiters run for a percentage of each 20 ms, until ctx ends.
+func (a *arbiters) starve(ctx context.Context, percent int) {
+	const period = 20 * time.Millisecond
+	all := func(s syscall.Signal) {
+		for _, d := range a.daemons {
+			_ = d.Process.Signal(s) // one that has ended shows in the figures
+		}
+	}
+	for ctx.Err() == nil {
+		begun := time.Now()
+		all(syscall.SIGCONT)
+		time.Sleep(period * time.Duration(percent) / 100)
+		all(syscall.SIGSTOP)
+		time.Sleep(min(time.Since(begun)*time.Duration(100-percent)/time.Duration(percent), 3*period))
+	}
+	all(syscall.SIGCONT)
 }
 
 // lastWords is the end of one's log.

@@ -16,7 +16,8 @@ import (
 
 const (
 	attachAtOnce = 4
-	attachWithin = time.Minute // for one node
+	refusedFor   = 45 * time.Second // longer than arbiters take to calm down
+	attachWithin = time.Minute      // for one node
 )
 
 // Fleet is three arbiters, and the clusters of two nodes that they serve.
@@ -50,9 +51,22 @@ func (f *Fleet) Close() {
 	f.nodes.Wait()
 }
 
-// Grow attaches clusters until there are so many, or until the arbiters refuse one: then it
-// returns their reason.
+// Grow attaches clusters until there are so many, or returns why the arbiters refuse more. The burst
+// of handshakes alone can make them refuse for a while, so it asks again as long as that gains something.
 func (f *Fleet) Grow(ctx context.Context, clusters int) (refusal string, err error) {
+	for gained := time.Now(); ; wire.Pause(ctx, nil, 3*time.Second) {
+		before := f.attached.Load()
+		refusal, err = f.growUntilRefused(ctx, clusters)
+		if f.attached.Load() > before+before/20 {
+			gained = time.Now()
+		}
+		if refusal == "" || time.Since(gained) > refusedFor {
+			return refusal, err
+		}
+	}
+}
+
+func (f *Fleet) growUntilRefused(ctx context.Context, clusters int) (refusal string, err error) {
 	var missing atomic.Int64
 	missing.Store(int64(clusters) - f.attached.Load())
 	going, stop := context.WithCancelCause(ctx)
@@ -108,6 +122,7 @@ type Figures struct {
 	Wanted, Agreed float64       // beats a second
 	Median, P99    time.Duration // of an agreed beat
 	Expired        int64         // leases, since the measurement before
+	Down           int64         // clusters without a lease at the end
 	Leader, All    float64       // cores used by the busiest arbiter, and by the three
 	Memory         int64         // bytes, of the largest
 }
@@ -121,7 +136,7 @@ func (f *Fleet) Measure(ctx context.Context, span time.Duration) Figures {
 	beats, seconds := f.tally.drain(), time.Since(begun).Seconds()
 	after, memory := f.arbiters.usage()
 
-	out := Figures{Clusters: int(f.attached.Load()), Agreed: float64(len(beats)) / seconds, Expired: f.tally.expired.Swap(0), Memory: memory}
+	out := Figures{Clusters: int(f.attached.Load()), Agreed: float64(len(beats)) / seconds, Expired: f.tally.expired.Swap(0), Down: f.tally.down.Load(), Memory: memory}
 	out.Wanted = 2 * float64(out.Clusters) / claim.Beat(f.ttl).Seconds()
 	if slices.Sort(beats); len(beats) > 0 {
 		out.Median, out.P99 = beats[len(beats)/2], beats[len(beats)*99/100]
@@ -133,11 +148,23 @@ func (f *Fleet) Measure(ctx context.Context, span time.Duration) Figures {
 	return out
 }
 
+// Starved is Measure while the arbiters run for only a percentage of the time.
+func (f *Fleet) Starved(ctx context.Context, span time.Duration, percent int) Figures {
+	ctx, stop := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop()
+	if percent < 100 {
+		wg.Go(func() { f.arbiters.starve(ctx, percent) })
+	}
+	return f.Measure(ctx, span)
+}
+
 // tally collects what the nodes see.
 type tally struct {
-	expired atomic.Int64
-	mu      sync.Mutex
-	beats   []time.Duration
+	expired, down atomic.Int64
+	mu            sync.Mutex
+	beats         []time.Duration
 }
 
 func (t *tally) add(took time.Duration) {

@@ -23,8 +23,9 @@ const retryPause = 100 * time.Millisecond
 // node is one member of a cluster.
 type node struct {
 	*remote.Ledger
-	boot arbiter.Boot
-	ttl  time.Duration
+	boot   arbiter.Boot
+	ttl    time.Duration
+	holder bool // the other node has no lease to lose
 }
 
 // open connects a node from an address of its cluster's own, as ports and limits count by sender.
@@ -46,7 +47,7 @@ func (f *Fleet) open(number int, name string) (*node, error) {
 		},
 	})
 	// The texts are as long as real ones.
-	return &node{l, arbiter.Boot{Node: name, Kernel: rand.Text() + "0123456789", Incarnation: rand.Text() + rand.Text()}, f.ttl}, err
+	return &node{l, arbiter.Boot{Node: name, Kernel: rand.Text() + "0123456789", Incarnation: rand.Text() + rand.Text()}, f.ttl, false}, err
 }
 
 // join registers the node. The first of a cluster also takes its group.
@@ -62,6 +63,7 @@ func (n *node) join(ctx context.Context) (err error) {
 		case r.Groups["db"].Holder.IsZero():
 			_, err = n.Propose(ctx, arbiter.Take{Group: "db", Boot: n.boot, Protection: arbiter.ProtectLease})
 		default:
+			n.holder = r.Groups["db"].Holder == n.boot
 			return nil
 		}
 		if err != nil {
@@ -74,21 +76,38 @@ func (n *node) join(ctx context.Context) (err error) {
 // renew beats until ctx ends, with a daemon's pace and time limit.
 func (n *node) renew(ctx context.Context, t *tally) {
 	var seen uint64
+	var claimed time.Time
 	for granted, held := time.Now(), true; ctx.Err() == nil; {
 		sent := time.Now()
-		limit, cancel := context.WithTimeout(ctx, claim.Beat(n.ttl))
+		limit, cancel := context.WithTimeout(ctx, n.BeatTimeout())
 		r, err := n.Propose(limit, arbiter.Beat{Boot: n.boot, Seen: seen})
 		cancel()
-		if held && time.Since(granted) >= n.ttl {
+		if n.holder && held && time.Since(granted) >= n.ttl {
 			held = false
 			t.expired.Add(1)
+			t.down.Add(1)
 		}
 		if err != nil {
+			if time.Since(granted) >= n.ttl && time.Since(claimed) >= n.ttl && n.claim(ctx) {
+				claimed = time.Now()
+			}
 			wire.Pause(ctx, nil, retryPause)
 			continue
+		}
+		if !held {
+			t.down.Add(-1)
 		}
 		granted, held, seen = sent, true, r.Nodes[n.boot.Node].Beat
 		t.add(time.Since(sent))
 		wire.Pause(ctx, nil, claim.Beat(n.ttl)-time.Since(sent))
 	}
+}
+
+// claim is the load of a daemon that has heard nothing for a ttl, and asks for the group. The ledger
+// refuses that; claim reports whether it answered.
+func (n *node) claim(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, claim.Beat(n.ttl))
+	defer cancel()
+	r, _ := n.Propose(ctx, arbiter.Take{Group: "db", Boot: n.boot, Protection: arbiter.ProtectLease})
+	return r.Index > 0
 }
