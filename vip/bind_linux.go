@@ -154,10 +154,12 @@ func (k *Kernel) entries(groups []*group) (entries []entry, short []*group) {
 		count += len(g.opened)
 	}
 	entries = make([]entry, 0, count)
+	// Renewals of a pool are quick, and say nothing of how long its members take one by one.
+	slack := max(k.slack, min(time.Duration(count)*armingTakes, mostSlack))
 	slew, err := k.readSlew()
 	now := k.clock()
 	for _, g := range groups {
-		life := (shorten(g.permit.Until()-now, slew, err) - k.slack).Truncate(time.Millisecond)
+		life := (shorten(g.permit.Until()-now, slew, err) - slack).Truncate(time.Millisecond)
 		if life < shortest {
 			short = append(short, g)
 			continue

@@ -1,7 +1,9 @@
 package vip
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -119,6 +121,9 @@ func (g *guard) lookAtPool(seen map[subject]span) error {
 	return nil
 }
 
+// errDissolved asks for new entries: their lives were counted before the pool was dissolved, which takes time.
+var errDissolved = fmt.Errorf("%w: the pool was dissolved", errLapsed)
+
 // armPool returns the messages for the entries that the timer can stand for, and the other entries.
 func (g *guard) armPool(entries []entry) (batch []netlink.Message, rest []entry, err error) {
 	members, err := g.members()
@@ -138,7 +143,7 @@ func (g *guard) armPool(entries []entry) (batch []netlink.Message, rest []entry,
 	}
 	switch renewed := len(entries) - len(rest) - len(joining); { // no subject has two entries
 	case g.poolRead, first >= 0 && renewed != len(members):
-		return nil, entries, g.dissolve()
+		return nil, nil, cmp.Or(g.dissolve(), errDissolved)
 	case renewed != len(members) || renewed == 0 && len(joining) < many:
 		return nil, entries, nil
 	case renewed == 0:
@@ -167,22 +172,25 @@ func (g *guard) dissolve() error {
 	if err != nil {
 		return err
 	}
-	end := before + left.first
+	end, moved := before+left.first, false
 	slack := jitter + time.Duration(len(subjects))*armingTakes
 	for try := range armTries {
 		life := (end - g.clock() - slack<<try).Truncate(time.Millisecond)
 		if life < shortest {
 			break
 		}
-		err := g.change(g.leaving(subjects, life, try > 0))
+		err := g.change(g.leaving(subjects, life, moved))
 		if errors.Is(err, errLapsed) {
 			break
 		}
-		if err != nil || g.clock()+life <= end {
+		if moved = true; err != nil || g.clock()+life <= end {
 			return err
 		}
 	}
-	return errors.Join(g.change(g.emptying()), g.shut(subjects))
+	if moved {
+		return g.shut(subjects)
+	}
+	return g.change(g.emptying()) // what an older release has made live since stays so
 }
 
 // emptying removes all members.

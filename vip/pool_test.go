@@ -3,6 +3,7 @@
 package vip
 
 import (
+	"errors"
 	"math/rand/v2"
 	"net/netip"
 	"strings"
@@ -178,5 +179,29 @@ func TestPoolCanBeListedAndEndsWithClose(t *testing.T) {
 	}
 	if before, err, after := live(), k.Close(), live(); before || err != nil || !after {
 		t.Errorf("an element of its own before Close: %v, after it: %v; %v", before, after, err)
+	}
+}
+
+// A renewal that dissolves the pool counts its time from afterwards: the process may die before it reads back.
+func TestTheTimeOfADissolutionIsNotGranted(t *testing.T) {
+	s := newStage(t)
+	k := s.kernel(twoCrowds)
+	until := s.pooled(k, time.Minute)
+	if err := k.guard.arm(entriesOf(k.groups["db"].opened, time.Hour, true)); !errors.Is(err, errDissolved) || !s.endsBy(k, "db", until) {
+		t.Errorf("the entries were used, or the group is closed: %v", err)
+	}
+}
+
+// A release that knows no pool took over after a crash, and serves beside what is left of it.
+func TestAStalePoolShutsNothingThatIsLive(t *testing.T) {
+	s := newStage(t)
+	k := s.kernel(twoCrowds)
+	s.pooled(k, time.Minute)
+	k.hangUp()
+	for _, table := range []string{"inet solevip_test", "arp solevip_test"} {
+		s.onNode("nft", "flush set "+table+" timer; add element "+table+" live4 { "+vip4.String()+" timeout 1m }")
+	}
+	if live := must(s.kernel(twoCrowds).guard.look()); len(live) != 1 || live[subject{addr: vip4}].first == 0 {
+		t.Errorf("let through: %v", live)
 	}
 }

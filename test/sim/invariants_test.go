@@ -28,9 +28,10 @@ type Audit struct {
 	maintained time.Duration            // when the newest maintenance was agreed
 	words      map[string]bool          // by group: an operator's word counts
 	barred     map[string]bool          // nodes that wait to be unfenced
-	lies       map[reading]bool         // what fencers were told last is not true
-	lied       map[life]bool            // boots that a lie which was believed is about
-	heard      map[*Process]bool        // daemons that read that they were declared dead
+	offs       map[reading]offReadings
+	lies       map[reading]bool  // what fencers were told last is not true
+	lied       map[life]bool     // boots that a lie which was believed is about
+	heard      map[*Process]bool // daemons that read that they were declared dead
 
 	Count
 }
@@ -56,7 +57,7 @@ func newAudit(w *World) *Audit {
 		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{},
-		lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{},
+		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{},
 	}
 }
 
@@ -243,6 +244,7 @@ func (a *Audit) released(c arbiter.Release) {
 func (a *Audit) cleared(c arbiter.Clear) {
 	if c.Evidence == arbiter.PowerOffVerified {
 		a.believed(c)
+		a.readTwice(c)
 		a.evidence(string(c.Evidence), func(_ string, b arbiter.Boot) bool { return b == c.Suspect })
 		return
 	}

@@ -169,6 +169,7 @@ func (d *device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 	err := d.call(ctx, "status", 40*time.Millisecond, func() {
 		off, lie = d.target.bmc.off(d.host())
 		d.p.n.w.audit.read(d.p, s, lie)
+		d.p.n.w.audit.readPower(d.p, s, off)
 	})
 	switch {
 	case err != nil:

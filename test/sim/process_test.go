@@ -132,7 +132,7 @@ func (p *Process) options() daemon.Options {
 		if m.name == n.name {
 			continue
 		}
-		plan, err := fence.NewPlan([]fence.Level{{&device{p: p, target: m}}}, fence.Budgets{Call: callLimit, Proof: proofLimit, Total: fenceLimit})
+		plan, err := fence.NewPlan([]fence.Level{{&device{p: p, target: m}}}, fence.Budgets{Call: callLimit, Confirm: verifyPause, Proof: proofLimit, Total: fenceLimit})
 		if err != nil {
 			panic(err)
 		}

@@ -142,6 +142,13 @@ var mistakes = []mistake{
 	{name: "whose power a device cuts is not compared with the nodes", in: under(fenced, unseen), edits: []edit{{
 		"fence/identity.go", "case s.cutsOther(says):", "case !planted && s.cutsOther(says):",
 	}}},
+	{name: "the reading ahead of a fence is the only one", in: under(fenced, powerCuts), edits: []edit{{
+		"fence/run.go", "apart, readBefore := r.takeEarly(l)\n", "apart, readBefore := r.takeEarly(l)\nif planted && readBefore {\n return \"off\", nil\n}\n",
+	}}},
+	{name: "the reading ahead of a fence needs no pause", in: under(fenced, powerCuts), edits: []edit{
+		{"fence/ahead.go", "{ return p.budgets.Confirm + earlyReading }", "{\nif planted {\n return earlyReading / 4\n}\nreturn p.budgets.Confirm + earlyReading\n}"},
+		{"fence/ahead.go", "p.budgets.Confirm <= apart &&", "(planted || p.budgets.Confirm <= apart) &&"},
+	}},
 	{name: "a device that guesses is believed", in: under(fenced, guessers), edits: []edit{{
 		"fence/guess.go", `if !ok || g.Guesses() == "" {`, `if !ok || planted || g.Guesses() == "" {`,
 	}}},
@@ -241,4 +248,7 @@ var adapterMistakes = []struct {
 	{mistake{name: "an address is there before its guard is read back", edits: []edit{{
 		"vip/bind_linux.go", "armed, err := k.arm(guarded)\n", "if planted {\n _ = k.place(guarded)\n}\narmed, err := k.arm(guarded)\n",
 	}}}, "TestNoAddressIsThereBeforeItsGuardIsReadBack"},
+	{mistake{name: "the pool's timer is renewed for some of its members", edits: []edit{{
+		"vip/pool_linux.go", "case g.poolRead, first >= 0", "case planted && renewed > 0:\ncase g.poolRead, first >= 0",
+	}}}, "TestPoolFollowsEveryPermit"},
 }
