@@ -138,6 +138,11 @@ func (n *Node) leaderElsewhere() (string, bool) {
 // passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
 // wasn't asked for leaves it nothing; the leader's word is passed on as it is.
 func (n *Node) passOn(ctx context.Context, leader, what string, ask askFor) (wire.Agreed, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if _, reign := n.leader.get(); n.crowd.large() { // a dead leader must not keep the places of the triage
+		defer context.AfterFunc(reign, cancel)()
+	}
 	var answer wire.Agreed
 	err := n.links[leader].Call(ctx, what, ask, &answer)
 	if err == nil {

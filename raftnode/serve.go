@@ -85,7 +85,7 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 		a.answer(req.ID, nil, a.push(ctx, req.ID))
 		return
 	}
-	budget, ended := maxBudget, ctx.Done()
+	budget := maxBudget
 	if req.Budget > 0 {
 		budget = min(budget, time.Duration(req.Budget)*time.Millisecond)
 	}
@@ -94,7 +94,7 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 	var body any
 	var err error
 	if a.space != own {
-		a.serveGuest(ctx, ended, req)
+		a.serveGuest(ctx, req)
 		return
 	}
 	switch req.Ask {

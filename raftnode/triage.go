@@ -2,8 +2,8 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"math"
-	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sort"
@@ -33,9 +33,9 @@ type triage struct {
 const (
 	alwaysAdmitted = 64 // requests may be under way, however slowly they end
 	mostUnbegun    = 64 // more would wait for a processor in the order of their arrival
-	// closedSpans is how long a lack of time is remembered. A lease that began during it would soon
-	// end again, and cost a database two more changes of role.
-	closedSpans = 12
+	// closedFor is how long nobody may take a group after a holder was turned away. It gets to renew
+	// or to release first, or it would be fenced for the arbiters' fault.
+	closedFor = wire.ComeBack * 3 / 2
 )
 
 type waiter struct {
@@ -46,8 +46,8 @@ type waiter struct {
 // standing orders requests. The oldest unbroken lease comes first: if some must end, then the same
 // few, and not each in turn.
 type standing struct {
-	holds bool
-	since time.Time
+	holds bool      // a group, or is its suspect
+	since time.Time // its lease is unbroken; now, if it has ended
 }
 
 func (s standing) before(other standing) bool {
@@ -85,8 +85,8 @@ func (t *triage) enter(ctx context.Context, of func() standing) (admitted bool) 
 		return true
 	}
 	t.waiting = slices.Delete(t.waiting, at, at+1)
-	if w.holds && patience >= t.span && ctx.Err() == nil {
-		t.closedUntil = time.Now().Add(closedSpans * t.span)
+	if w.holds && !errors.Is(ctx.Err(), context.Canceled) && patience >= t.span {
+		t.closedUntil = time.Now().Add(closedFor)
 	}
 	return false
 }
@@ -97,6 +97,13 @@ func (t *triage) begin() {
 	defer t.mu.Unlock()
 	t.unbegun--
 	t.admit()
+}
+
+// reopen forgets that a holder was turned away: it waited for a leader that is gone.
+func (t *triage) reopen() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closedUntil = time.Time{}
 }
 
 // behind reports whether many holders wait.
@@ -156,17 +163,13 @@ func (n *Node) inTurn(ctx context.Context, space, guest string, do func() (wire.
 	return a, err
 }
 
-// serveGuest answers a guest's request within ctx. A refusal costs half as much as a renewal, so one
-// to a node without a lease comes at some later time, unless the connection ends before.
-func (a *asker) serveGuest(ctx context.Context, ended <-chan struct{}, req wire.Request) {
+// serveGuest answers a guest's request. A refusal costs half as much as a renewal, so it comes last.
+func (a *asker) serveGuest(ctx context.Context, req wire.Request) {
 	n := a.node
 	a.asking.Add(1)
 	defer a.asking.Add(-1)
 	got, err := n.inTurn(ctx, a.space, a.peer, func() (wire.Agreed, error) { return a.handleGuest(ctx, req) })
 	if wire.TurnedAway(err) {
-		if a.lean.Load() && !n.fsm.standing(a.space, a.peer).holds {
-			wire.Pause(n.life, ended, rand.N(2*closedSpans*n.triage.span))
-		}
 		n.crowd.giveWay()
 	}
 	a.agreed(req.ID, got, err)
@@ -190,5 +193,5 @@ func (m *machine) standing(space, node string) standing {
 	defer m.mu.Unlock()
 	s := m.space(space)
 	n, beats := s.record.Nodes[node], s.beats[node]
-	return standing{time.Since(beats.last) < n.TTL() && s.record.Involves(n.Boot), beats.since}
+	return standing{s.record.Involves(n.Boot), beats.with(time.Now(), n.TTL()).since}
 }

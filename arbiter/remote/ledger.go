@@ -47,7 +47,7 @@ func Open(o Options) (*Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Ledger{o: o, feed: feed.New(), memory: m}
+	l := &Ledger{o: o, feed: feed.New(), memory: m, pace: pace{granted: time.Now()}}
 	l.life, l.stop = context.WithCancel(context.Background())
 	l.reign, l.depose = context.WithCancel(context.Background())
 	for _, a := range o.Arbiters {

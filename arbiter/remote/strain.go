@@ -37,29 +37,36 @@ func (l *Ledger) BeatTimeout() time.Duration {
 
 // affordable is how long a request may go unanswered before another arbiter is asked.
 func (l *Ledger) affordable(seen arbiter.Record, beat bool) time.Duration {
-	switch ttl, holds := l.o.TTL, l.holds(seen); {
-	case holds && beat:
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return max(ttl/3, ttl*3/4-time.Since(l.pace.granted))
-	case holds || !beat && l.strain() != wire.Overloaded:
+	const relaying = 750 * time.Millisecond // for a beat by way of another arbiter, with the margin
+	switch ttl, left := l.o.TTL, l.leaseLeft(seen); {
+	case seen.Nodes[l.o.Node].Watchdog.Armed():
+		return 0
+	case left > 0 && beat:
+		return max(ttl/3, left-max(ttl/4, relaying))
+	case left > 0 || !beat && l.strain() != wire.Overloaded:
 		return ttl / 3
 	default:
-		return 3 * ttl // the arbiter's refusal may take that long
+		return ttl
 	}
 }
 
-// holds reports whether this node has a lease to lose.
-func (l *Ledger) holds(seen arbiter.Record) bool {
+// involved reports whether this node holds a group or is a suspect. Its silence can get it fenced.
+func (l *Ledger) involved(seen arbiter.Record) bool { return seen.Involves(seen.Nodes[l.o.Node].Boot) }
+
+// leaseLeft is positive while this node may have a lease to lose.
+func (l *Ledger) leaseLeft(seen arbiter.Record) time.Duration {
+	if !l.involved(seen) {
+		return 0
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Since(l.pace.granted) < l.o.TTL && seen.Involves(seen.Nodes[l.o.Node].Boot)
+	return l.o.TTL - time.Since(l.pace.granted)
 }
 
 // pace is when this node may ask overloaded arbiters again.
 type pace struct {
 	renewed  time.Time // when the last beat was sent that they agreed
-	granted  time.Time // the same, with takes
+	granted  time.Time // the same, with takes and registrations; at first the start, as a lease may be inherited
 	beatsAt  time.Time // after a beat was turned away
 	othersAt time.Time // after another command was
 	misses   int       // since the last command that was agreed
@@ -89,9 +96,11 @@ func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, beat bool) erro
 }
 
 // backOff follows a command that crowded arbiters turned away or didn't answer. A node without a
-// lease leaves their time to those with one, for longer each time.
-func (l *Ledger) backOff(seen arbiter.Record, beat bool) {
-	if l.holds(seen) {
+// lease leaves their time to those with one, for longer each time. One whose lease has ended is back
+// before they let another node take its group.
+func (l *Ledger) backOff(seen arbiter.Record, beat, turnedAway bool) {
+	involved := l.involved(seen)
+	if l.leaseLeft(seen) > 0 || involved && !turnedAway && l.strain() != wire.Overloaded {
 		return
 	}
 	l.mu.Lock()
@@ -100,7 +109,13 @@ func (l *Ledger) backOff(seen arbiter.Record, beat bool) {
 	if beat {
 		due = &l.pace.beatsAt
 	}
-	pause := l.o.TTL / 2 << min(l.pace.misses, 3)
+	if time.Now().Before(*due) {
+		return // many groups missed together
+	}
+	pause := l.o.TTL / 2 << min(l.pace.misses, 2)
+	if involved {
+		pause = wire.ComeBack / 2
+	}
 	*due = time.Now().Add(pause + rand.N(pause))
 	l.pace.misses++
 }
@@ -113,7 +128,7 @@ func (l *Ledger) noteAgreed(cmd arbiter.Command, sent time.Time) {
 	switch cmd.(type) {
 	case arbiter.Beat:
 		l.pace.renewed, l.pace.granted = sent, sent
-	case arbiter.Take:
+	case arbiter.Take, arbiter.Register:
 		l.pace.granted = sent
 	}
 }

@@ -132,6 +132,9 @@ const (
 	Denied  Code = "denied"  // it will never be accepted from this node
 )
 
+// ComeBack is the longest that a guest with a group stays away after [Later].
+const ComeBack = 4 * time.Second
+
 // Proposal is the body of a propose request.
 type Proposal struct {
 	Command []byte `json:"command"`

@@ -1,0 +1,61 @@
+package raftnode
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/wire"
+)
+
+// Thousands of commands of a follower are a few entries, and each gets its own outcome.
+func TestThousandsOfTakesShareAFewEntries(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		all, from := nodeNames(c.peers), c.follower()
+		for _, name := range all {
+			c.propose(arbiter.Register{Boot: boot(name), Knows: arbiter.Version, Nodes: all})
+		}
+		c.propose(arbiter.Beat{Boot: boot(from)}) // its answer has the version
+		// A slow link, so that they are under way together however fast this machine is.
+		q := c.nodes[from].bundles[c.leader()]
+		send, bundles := q.propose, 0
+		q.propose = func(ctx context.Context, items []item) ([]outcome, error) {
+			bundles++
+			time.Sleep(time.Millisecond)
+			return send(ctx, items)
+		}
+		c.nodes[from].forwards.Add(fewForwards)
+		var wg sync.WaitGroup
+		for i := range 3000 {
+			wg.Go(func() {
+				take := arbiter.Take{Group: fmt.Sprint("g", i), Addresses: fmt.Sprintf("10.0.%d.%d", i>>8, i&255), Boot: boot(from), Protection: arbiter.ProtectLease}
+				take.Seen.Epoch = uint64(i % 3 / 2) // every third is stale
+				r, err := c.try(take, time.Second)
+				if stale, held := i%3 == 2, r.Groups[take.Group].Holder == take.Boot; held == stale || (err != nil) != stale || r.Index == 0 {
+					t.Errorf("%s: held %v, %v", take.Group, held, err)
+				}
+			})
+		}
+		if wg.Wait(); bundles == 0 || bundles > 4 {
+			t.Errorf("%d bundles", bundles)
+		}
+	})
+}
+
+func TestABundleActsInOneNameOrNotAtAll(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		leader := c.nodes[c.leader()]
+		body, _ := json.Marshal([][]byte{arbiter.Encode(arbiter.Register{Boot: boot("a")}), arbiter.Encode(arbiter.Register{Boot: boot("b")})})
+		for _, body := range []string{string(body), "[]", `[""]`, "7"} {
+			if _, err := leader.applyBundle(t.Context(), "a", []byte(body)); !wire.Refused(err) || len(leader.fsm.current().Nodes) > 0 {
+				t.Errorf("%s: %v", body, err)
+			}
+		}
+	})
+}
