@@ -48,7 +48,12 @@ func (q *requests) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest
 	if err != nil {
 		return err
 	}
-	if err := t.Confirm(ctx, r.Operator, r.Reason, q.o.groupNames()...); err != nil {
+	if c, can := t.(GroupConfirmer); can {
+		err = c.ConfirmGroups(ctx, r.Operator, r.Reason, q.o.groupNames())
+	} else {
+		err = t.Confirm(ctx, r.Operator, r.Reason)
+	}
+	if err != nil {
 		return &api.Error{What: fmt.Sprint(err), Hint: "see solevip status"}
 	}
 	return nil

@@ -34,6 +34,8 @@ func (w *wiring) etcd(ctx context.Context) (daemon.Arbiter, error) {
 // etcdLedger is etcd as the daemon sees it.
 type etcdLedger struct{ *etcd.Ledger }
 
+var _ daemon.GroupConfirmer = etcdLedger{}
+
 func (l etcdLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
 	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Warnings: s.Warnings}
