@@ -73,7 +73,7 @@ func TimingFor(ttl time.Duration) (Timing, error) {
 		return Timing{}, fmt.Errorf("ttl %v is too short for the ledger: an election takes up to 4 heartbeats of %v or more, within ttl - ttl/4 - %v: 600ms is the least", ttl, minHeartbeat, timingMargin)
 	}
 	hb = min(hb, maxHeartbeat)
-	return Timing{Heartbeat: hb, Pace: hb, Lease: hb / 2, Commit: hb / 2, Attempt: hb, Slow: hb / 2, Stall: stallLimit}, nil
+	return Timing{Heartbeat: hb, Pace: hb, Lease: hb / 2, Commit: hb / 10, Attempt: hb, Slow: hb / 2, Stall: stallLimit}, nil
 }
 
 // Stretched is the timing with a longer heartbeat, which a long ttl has room for. Only the time-outs
@@ -99,7 +99,8 @@ func (o *Options) timing() (Timing, error) {
 	}
 	if !slices.ContainsFunc(o.Peers, func(p Peer) bool { return !p.Arbiter }) {
 		t.Lease = t.Heartbeat // an election costs the arbiters of thousands more than a pause does
-		t.Commit /= 5         // a guest that reaches only a follower learns from its log
+	} else if t.Heartbeat == t.Pace {
+		t.Commit *= 5 // records are pushed, and heartbeats come often enough: half as many idle messages
 	}
 	return t, err
 }
