@@ -18,7 +18,9 @@ const (
 	// jitter is what the kernel's ticks may take from an element's life: two, at 100 Hz.
 	jitter = 20 * time.Millisecond
 
-	leastSlack = 2 * time.Millisecond
+	// leastSlack is for late ticks. While a hypervisor holds up the processor that counts them, the
+	// others wait five ticks before they count (MAX_STALLED_JIFFIES): 20 ms at Debian's 250 Hz.
+	leastSlack = 30 * time.Millisecond
 	mostSlack  = 200 * time.Millisecond
 	armTries   = 4
 )

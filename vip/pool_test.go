@@ -88,7 +88,9 @@ func TestAMemberEndsWithItsOwnPermit(t *testing.T) {
 			then(s, k)
 			for _, p := range probes {
 				within(t, time.Minute, "the permit is over for a while", func() bool { return p.sentUntil() > until+500*time.Millisecond })
-				if p.halt(); p.last() > until {
+				p.halt()
+				t.Logf("last answer %v before the deadline", until-p.last())
+				if p.last() > until {
 					t.Errorf("answered %v after the permit's end", p.last()-until)
 				}
 			}
