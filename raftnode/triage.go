@@ -56,7 +56,7 @@ func (s standing) before(other standing) bool {
 
 var errTurnedAway = &wire.Error{Code: wire.Later, Text: "the arbiters are overloaded, and renew the oldest leases first"}
 
-// enter waits for a place, for two thirds of the time that ctx has left. If it gets one, begin and leave
+// enter waits for a place, for half of the time that ctx has left. If it gets one, begin and leave
 // must follow.
 func (t *triage) enter(ctx context.Context, of func() standing) (admitted bool) {
 	t.mu.Lock()
@@ -77,7 +77,7 @@ func (t *triage) enter(ctx context.Context, of func() standing) (admitted bool) 
 	t.mu.Unlock()
 
 	until, _ := ctx.Deadline()
-	patience := time.Until(until) * 2 / 3
+	patience := time.Until(until) / 2 // the guest is to hear of it before it asks another arbiter
 	wire.Pause(ctx, w.admitted, patience)
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -25,7 +25,8 @@ type node struct {
 	*remote.Ledger
 	boot   arbiter.Boot
 	ttl    time.Duration
-	holder bool // the other node has no lease to lose
+	holder bool           // the other node has no lease to lose
+	record arbiter.Record // as of its last take or release
 }
 
 // open connects a node from an address of its cluster's own, as ports and limits count by sender.
@@ -47,7 +48,7 @@ func (f *Fleet) open(number int, name string) (*node, error) {
 		},
 	})
 	// The texts are as long as real ones.
-	return &node{l, arbiter.Boot{Node: name, Kernel: rand.Text() + "0123456789", Incarnation: rand.Text() + rand.Text()}, f.ttl, false}, err
+	return &node{Ledger: l, boot: arbiter.Boot{Node: name, Kernel: rand.Text() + "0123456789", Incarnation: rand.Text() + rand.Text()}, ttl: f.ttl}, err
 }
 
 // join registers the node. The first of a cluster also takes its group.
@@ -61,9 +62,9 @@ func (n *node) join(ctx context.Context) (err error) {
 		case !r.Current(n.boot):
 			_, err = n.Propose(ctx, arbiter.Register{Boot: n.boot, TTLMS: n.ttl.Milliseconds()})
 		case r.Groups["db"].Holder.IsZero():
-			_, err = n.Propose(ctx, arbiter.Take{Group: "db", Boot: n.boot, Protection: arbiter.ProtectLease})
+			_, err = n.Propose(ctx, n.take(arbiter.Sight{}))
 		default:
-			n.holder = r.Groups["db"].Holder == n.boot
+			n.record, n.holder = r, r.Groups["db"].Holder == n.boot
 			return nil
 		}
 		if err != nil {
@@ -76,38 +77,54 @@ func (n *node) join(ctx context.Context) (err error) {
 // renew beats until ctx ends, with a daemon's pace and time limit.
 func (n *node) renew(ctx context.Context, t *tally) {
 	var seen uint64
-	var claimed time.Time
-	for granted, held := time.Now(), true; ctx.Err() == nil; {
+	granted, heard, lost := time.Now(), time.Now(), false
+	for ctx.Err() == nil {
 		sent := time.Now()
 		limit, cancel := context.WithTimeout(ctx, n.BeatTimeout())
 		r, err := n.Propose(limit, arbiter.Beat{Boot: n.boot, Seen: seen})
 		cancel()
-		if n.holder && held && time.Since(granted) >= n.ttl {
-			held = false
+		if n.holder && !lost && time.Since(granted) >= n.ttl {
+			lost = true
 			t.expired.Add(1)
 			t.down.Add(1)
 		}
-		if err != nil {
-			if time.Since(granted) >= n.ttl && time.Since(claimed) >= n.ttl && n.claim(ctx) {
-				claimed = time.Now()
-			}
-			wire.Pause(ctx, nil, retryPause)
-			continue
+		next := time.Now().Add(retryPause)
+		if err == nil {
+			granted, heard, seen, next = sent, sent, r.Nodes[n.boot.Node].Beat, sent.Add(claim.Beat(n.ttl))
+			t.add(time.Since(sent))
 		}
-		if !held {
+		// A standby that hears nothing for a ttl asks for the group, too. The ledger refuses its take.
+		if asked := time.Now(); lost && n.regain(ctx) {
+			granted, lost = asked, false
 			t.down.Add(-1)
+		} else if !n.holder && asked.Sub(heard) >= n.ttl && n.ask(ctx, n.take(arbiter.Sight{})) {
+			heard = asked
 		}
-		granted, held, seen = sent, true, r.Nodes[n.boot.Node].Beat
-		t.add(time.Since(sent))
-		wire.Pause(ctx, nil, claim.Beat(n.ttl)-time.Since(sent))
+		wire.Pause(ctx, nil, time.Until(next))
 	}
 }
 
-// claim is the load of a daemon that has heard nothing for a ttl, and asks for the group. The ledger
-// refuses that; claim reports whether it answered.
-func (n *node) claim(ctx context.Context) bool {
+// regain does the next step of a holder whose lease has ended: it releases the group, and takes it
+// again. It reports whether that is done.
+func (n *node) regain(ctx context.Context) bool {
+	if g := n.record.Groups["db"]; g.Holder == n.boot {
+		n.ask(ctx, arbiter.Release{Group: "db", Boot: n.boot, Epoch: g.Epoch})
+		return false
+	}
+	return n.ask(ctx, n.take(arbiter.See(n.record, "db"))) && n.record.Groups["db"].Holder == n.boot
+}
+
+func (n *node) take(seen arbiter.Sight) arbiter.Take {
+	return arbiter.Take{Group: "db", Boot: n.boot, Protection: arbiter.ProtectLease, Seen: seen}
+}
+
+// ask proposes a command, and reports whether the ledger answered.
+func (n *node) ask(ctx context.Context, c arbiter.Command) bool {
 	ctx, cancel := context.WithTimeout(ctx, claim.Beat(n.ttl))
 	defer cancel()
-	r, _ := n.Propose(ctx, arbiter.Take{Group: "db", Boot: n.boot, Protection: arbiter.ProtectLease})
+	r, _ := n.Propose(ctx, c)
+	if r.Index > 0 {
+		n.record = r
+	}
 	return r.Index > 0
 }
