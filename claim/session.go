@@ -152,6 +152,7 @@ func (s *Session) decide(now time.Duration) (Action, string) {
 		return Propose{arbiter.Succeed{Boot: s.self, Groups: left}}, "registered"
 	case s.proposing || now < s.beatAt && !(s.news() && now >= s.newsAt):
 		return nil, "registered"
+	case s.registered && s.understated(): // so it registers again
 	case s.registered:
 		s.proposing = true
 		return Propose{s.beat()}, "registered"
@@ -165,6 +166,13 @@ func (s *Session) decide(now time.Duration) (Action, string) {
 		Boot: s.self, Seen: s.former().Beat, Shared: s.shared, TTLMS: s.ttl.Milliseconds(), Manual: s.Manual, Knows: arbiter.Version, Nodes: s.Nodes,
 		First: len(s.rec.Nodes) == 0 && !s.plain, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID),
 	}}, "registering"
+}
+
+// understated reports whether challengers go by a shorter ttl than this node does. Version 1 of the
+// ledger accepts the registration of a former process of this boot, however late it comes.
+func (s *Session) understated() bool {
+	recorded := s.former().TTLMS
+	return recorded > 0 && recorded < s.ttl.Milliseconds()
 }
 
 // untold is a fact about the hardware, where the ledger should know it and doesn't.

@@ -112,6 +112,24 @@ func TestGuarantees(t *testing.T) {
 	}
 }
 
+// TestRareHistories plays those that once broke a guarantee, far beyond the usual seeds.
+func TestRareHistories(t *testing.T) {
+	rare := map[string][]uint64{
+		"fence":               {3757, 7674}, // a skipped record hides that the ledger stood still
+		"watchdogs":           {6422},
+		"renames under fence": {10529},
+		"changes under fence": {2124, 4321},
+		"changes under lease": {6562}, // a late registration brings a shorter ttl back
+	}
+	for _, k := range kinds {
+		for _, seed := range rare[k.name] {
+			if w := run(t, k.plan(seed), nil, (*World).storm); w.Found != "" {
+				t.Errorf("%s, seed %d: %s", k.name, seed, w.Found)
+			}
+		}
+	}
+}
+
 func (c *Count) add(o Count) {
 	c.Binds, c.Takes, c.Shots, c.Orders = c.Binds+o.Binds, c.Takes+o.Takes, c.Shots+o.Shots, c.Orders+o.Orders
 	c.Assumed, c.Resets, c.Revived = c.Assumed+o.Assumed, c.Resets+o.Resets, c.Revived+o.Revived
