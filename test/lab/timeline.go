@@ -93,6 +93,8 @@ func logged(path, node string) ([]Event, error) {
 		if e, ok := parseLog(lines.Text()); ok {
 			e.Who = node
 			events = append(events, e)
+		} else if text := lines.Text(); len(events) > 0 && (strings.HasPrefix(text, "panic: ") || strings.HasPrefix(text, "fatal error: ")) {
+			events = append(events, Event{At: events[len(events)-1].At, Who: node, Text: text}) // a crash has no time of its own
 		}
 	}
 	return events, lines.Err()

@@ -1,0 +1,37 @@
+package postgresql
+
+import (
+	"os"
+	"os/exec"
+	"runtime/debug"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// A member locks its memory. A thread that acts as another user has no right to, and the process
+// dies if its heap grows on that thread.
+func TestDialingAsAnotherUserSurvivesLockedMemory(t *testing.T) {
+	const inChild = "SOLEVIP_TEST_LOCKED"
+	if os.Geteuid() != 0 {
+		t.Skip("it needs root")
+	}
+	if os.Getenv(inChild) == "" {
+		child := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
+		child.Env = append(os.Environ(), inChild+"=1")
+		if out, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %.300s", err, out)
+		}
+		return
+	}
+	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err != nil {
+		t.Skip(err)
+	}
+	debug.SetGCPercent(-1) // so that the heap grows
+	path := t.TempDir() + "/none"
+	for range 10000 {
+		if _, err := dialAs(t.Context(), 65534, path); err == nil {
+			t.Fatal("connected to nothing")
+		}
+	}
+}
