@@ -25,7 +25,7 @@ func TestDialingAsAnotherUserSurvivesLockedMemory(t *testing.T) {
 		return
 	}
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err != nil {
-		t.Skip(err)
+		t.Skipf("this process may not lock its memory (CAP_IPC_LOCK): %v", err)
 	}
 	debug.SetGCPercent(-1) // so that the heap grows
 	path := t.TempDir() + "/none"

@@ -86,9 +86,13 @@ func TestMistakesInTheKernelsAdapter(t *testing.T) {
 	changed := overlay(t, root, all)
 	for _, m := range adapterMistakes {
 		t.Run(m.name, func(t *testing.T) {
-			look := exec.Command("go", "test", "-vet=off", "-overlay", changed, "-run", "^"+m.test+"$", "./vip")
+			look := exec.Command("go", "test", "-v", "-vet=off", "-overlay", changed, "-run", "^"+m.test+"$", "./vip")
 			look.Dir, look.Env = root, append(os.Environ(), "SOLEVIP_MISTAKE="+m.name)
-			if out, _ := look.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+m.test) {
+			out, _ := look.CombinedOutput()
+			if strings.Contains(string(out), "a pool needs Linux 6.9") {
+				t.Skip("the mistake is in the pool, which needs Linux 6.9")
+			}
+			if !strings.Contains(string(out), "--- FAIL: "+m.test) {
 				t.Errorf("%s does not fail with it:\n%s", m.test, out)
 			}
 		})
