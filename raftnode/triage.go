@@ -33,7 +33,7 @@ type triage struct {
 const (
 	alwaysAdmitted = 64 // requests may be under way, however slowly they end
 	mostUnbegun    = 64 // more would wait for a processor in the order of their arrival
-	// closedFor is how long nobody may take a group after a holder was turned away. It gets to renew
+	// closedFor is how long only holders are served after one was turned away. It gets to renew
 	// or to release first, or it would be fenced for the arbiters' fault.
 	closedFor = wire.ComeBack * 3 / 2
 )
