@@ -17,6 +17,7 @@ type Audit struct {
 	unproved map[string]map[arbiter.Boot]bool // G2: boots that were up in a group and have no evidence since
 	copied   map[string]bool                  // nodes of which a copy ran on another machine
 	owned    map[epochOf]time.Duration        // until when, as of the last change
+	accused  map[lease]time.Duration          // until when a boot was the suspect of an epoch
 	granted  map[arbiter.Boot]time.Duration   // G6: until when the agreed renewals let it act, by its node's clock
 	leases   map[lease]time.Duration          // until when it knows that it may
 	settled  map[string]arbiter.Group         // liveness: how every group stood once all was healed
@@ -57,7 +58,7 @@ func newAudit(w *World) *Audit {
 		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{},
-		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{},
+		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }
 
@@ -214,6 +215,7 @@ func (a *Audit) epochs(before, after arbiter.Record) {
 	for name, was := range before.Groups { // who gives an epoch up owned it until now
 		if !was.Holder.IsZero() {
 			a.owned[epochOf{name, was.Epoch}] = a.w.now
+			a.accused[lease{was.Suspect, epochOf{name, was.Epoch}}] = a.w.now
 		}
 	}
 }
@@ -316,6 +318,9 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 		return
 	}
 	a.mayTake(boot, "brings up", group)
+	if n.dated && r.Holder == boot && permit.Epoch() < r.Epoch && n.kernel.shortens(boot, permit) {
+		return // an old file named the epoch, and the permit gives nothing
+	}
 	if r.Holder != boot || r.Epoch != permit.Epoch() {
 		a.w.fail("G1", "%v has %v; in the ledger %v holds it at epoch %d", boot, permit, r.Holder, r.Epoch)
 	}

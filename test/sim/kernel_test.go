@@ -54,6 +54,12 @@ func (k *Kernel) bind(by *Process, p claim.Permit) error {
 	return nil
 }
 
+// shortens reports whether a boot has a permit's group up already, and for at least as long.
+func (k *Kernel) shortens(by arbiter.Boot, p claim.Permit) bool {
+	a := k.up[plain(p.Group())]
+	return a != nil && a.boot == by && p.Until() <= a.until
+}
+
 // unbind takes a group down under the name that the daemon knows it by.
 func (k *Kernel) unbind(by *Process, name string) error {
 	delete(by.permits, name)

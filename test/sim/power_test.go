@@ -191,6 +191,9 @@ func (d *device) Off(ctx context.Context, s fence.Shot) error {
 	}
 	p, w, taken := d.p, d.p.n.w, false
 	err := p.wait(ctx, "device", "off"+d.target.name, func(done func()) {
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return // frozen beyond its time limit, which is the deadline of a real device's socket
+		}
 		w.audit.fires(p, s, d.target)
 		victim := d.host()
 		w.after(w.upTo(commandLimit), func() { // it is on its way, whatever becomes of the sender

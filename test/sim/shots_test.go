@@ -110,12 +110,13 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 
 // shot is the second half of G3: who shoots owns the newest epoch and shoots its suspect, or was
 // ordered to; and no other machine is hit. A command that is on its way may arrive within the
-// margin after its right ended (assumption 6).
+// margin after its right ended (assumption 5).
 func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 	a.Shots++
 	by, it := p.boot, a.intents[s.Target]
 	epoch := epochOf{plain(s.Group), s.Epoch}
 	g := a.w.ledger.reads().Groups[epoch.group]
+	justSuspect := it != nil && it.target.String() == s.Boot && a.w.now <= a.accused[lease{it.target, epoch}]+a.w.plan.Margin
 	switch {
 	case victim.name != s.Target:
 		a.w.fail("G3", "%v means to shoot %v, and shoots %s", by, s.Boot, victim.name)
@@ -123,7 +124,7 @@ func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 		a.Orders++
 	case a.holders[epoch] != by || a.w.now > a.owned[epoch]+a.w.plan.Margin && g.Epoch != s.Epoch:
 		a.w.fail("G3", "%v shoots %s for epoch %d of %s, which %v holds at epoch %d", by, victim.name, s.Epoch, s.Group, g.Holder, g.Epoch)
-	case g.Suspect.String() != s.Boot && !g.Suspect.IsZero():
+	case g.Suspect.String() != s.Boot && !g.Suspect.IsZero() && !justSuspect:
 		a.w.fail("G3", "%v shoots %v; the suspect of %s is %v", by, s.Boot, s.Group, g.Suspect)
 	}
 	settled := s.Group != "" || a.w.now > it.ended+a.w.plan.longest()

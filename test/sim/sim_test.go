@@ -87,19 +87,23 @@ func (k kind) idle(c Count) bool {
 	return c.Shots == 0 || c.Failed == 0
 }
 
+// mostFailures ends a kind. A long run goes on after the first, which may hide others.
+const mostFailures = 5
+
 // TestGuarantees runs many histories and wants every guarantee in all of them.
 func TestGuarantees(t *testing.T) {
 	for i, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
-			var sum Count
-			for seed := *from; seed < *from+*seeds; seed += *step {
+			sum, failed := Count{}, 0
+			for seed := *from; seed < *from+*seeds && failed < mostFailures; seed += *step {
 				if special := i > 1; special && *seeds > 1 && (seed / *step + uint64(i))%3 > 0 {
 					continue // each seed has its turn in some of them
 				}
 				p := k.plan(seed)
 				w := run(t, p, tracer(), (*World).storm)
 				if w.Found != "" {
-					t.Fatalf("seed %d: %s\nreplay: go test ./test/sim -v -run 'TestGuarantees/%s$' -sim.from=%d -sim.seeds=1 -sim.trace\n%s",
+					failed++
+					t.Errorf("seed %d: %s\nreplay: go test ./test/sim -v -run 'TestGuarantees/%s$' -sim.from=%d -sim.seeds=1 -sim.trace\n%s",
 						seed, w.Found, strings.ReplaceAll(k.name, " ", "_"), seed, history(t, p))
 				}
 				sum.add(w.audit.Count)
@@ -117,9 +121,10 @@ func TestRareHistories(t *testing.T) {
 	rare := map[string][]uint64{
 		"fence":               {3757, 7674}, // a skipped record hides that the ledger stood still
 		"watchdogs":           {6422},
-		"renames under fence": {10529},
-		"changes under fence": {2124, 4321},
-		"changes under lease": {6562}, // a late registration brings a shorter ttl back
+		"renames under fence": {10529, 1516}, // a shot is on its way when the suspect's next daemon answers for it
+		"databases":           {10398},       // the fencer is frozen right before its command
+		"changes under fence": {2124, 4321, 4560},
+		"changes under lease": {6562, 17146}, // a late registration brings a shorter ttl back; a run file is of a former epoch
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {
