@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -43,13 +44,15 @@ type Report struct {
 // Keeper looks after the server behind one group: it opens and closes it when the group moves, and in
 // between keeps a partner for the writer, or follows the writer. One thing is done at a time.
 type Keeper struct {
-	o    Options
-	turn chan struct{} // to change the server
-	kick chan struct{}
+	o     Options
+	turn  chan struct{} // to change the server
+	kick  chan struct{}
+	looks atomic.Uint64 // that were begun
 
 	mu       sync.Mutex
 	standing Standing
 	report   Report
+	reported uint64 // the look that it is from
 	memory   memory
 	serves   uint64             // the epoch for which the server is open; 0: it is closed
 	stop     context.CancelFunc // of the step under way
@@ -145,6 +148,7 @@ func (k *Keeper) again() {
 func (k *Keeper) look(ctx context.Context) State {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
+	serial := k.looks.Add(1)
 	s := k.o.Server.Look(ctx)
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return s // the end of this process says nothing about the server
@@ -152,7 +156,9 @@ func (k *Keeper) look(ctx context.Context) State {
 	now := k.o.Clock() // never with the lock: who stops a process there would stop all of it
 	k.mu.Lock()
 	news := k.report.At == 0 || s.Life != k.report.Life || s.Up != k.report.Up || s.Writable != k.report.Writable
-	k.report.State, k.report.At = s, now
+	if serial > k.reported { // a slow look may be overtaken
+		k.report.State, k.report.At, k.reported = s, now, serial
+	}
 	k.mu.Unlock()
 	if news {
 		k.o.Changed()
@@ -306,6 +312,7 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 		if err := k.start(ctx); err != nil {
 			return err
 		}
+		k.look(ctx) // or it would count as down when the ledger opens it, and the group be given up
 	}
 	if err := k.open(ctx, epoch); err != nil {
 		return err

@@ -361,3 +361,12 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 		}
 	})
 }
+
+func TestAServerThatWasStartedToBePromotedIsNotDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, time.Second, State{}, Standing{Epoch: 2, Data: arbiter.Data{Writer: "db1", Epoch: 1}})
+		if err := b.Promote(t.Context(), 2); err != nil || !b.Report().Up {
+			t.Errorf("after %v (%v), the report is %+v", b.tape.take(), err, b.Report())
+		}
+	})
+}
