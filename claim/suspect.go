@@ -2,6 +2,7 @@ package claim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -41,6 +42,19 @@ func (f *facts) noteReturn(now time.Duration, r arbiter.Record) {
 	node := f.group.Suspect.Node
 	if f.still(node, now) && f.pulses[node].beats(r.Nodes[node]) {
 		f.returned = now
+	}
+}
+
+// noteShot notes that this boot was registered while its node was being fenced. That calls the fence
+// off, but its command may be on the way for the margin, and must not hit a holder.
+func (f *facts) noteShot(now time.Duration, r arbiter.Record) {
+	if !f.seen || f.rec.Current(f.cfg.Self) || !r.Current(f.cfg.Self) {
+		return
+	}
+	for _, fence := range r.Fences {
+		if fence.Target.Node == f.cfg.Self.Node && (fence.State == arbiter.FenceOpen || !slices.Contains(f.rec.Fences, fence)) {
+			f.shotBy = now + f.cfg.Margin
+		}
 	}
 }
 

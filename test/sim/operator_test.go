@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -80,7 +81,7 @@ func (w *World) tend() {
 		case n.old && n.process != nil && !n.process.stopping && w.ledger.record.KnownTo(n.name, arbiter.Version-1) != nil:
 			n.kill("operator upgrades it")
 			w.after(time.Second, n.start)
-		case p != nil && w.leftBehind(n) != nil && n.strict: // an operator's word is no evidence there
+		case p != nil && w.leftBehind(n) != nil && (n.strict || slices.ContainsFunc(w.leftBehind(n), w.wantsProof)): // an operator's word is no evidence there
 			n.halt("operator restarts the machine")
 			w.after(w.between(2*time.Second, 5*time.Second), n.boot)
 		case p != nil && w.leftBehind(n) != nil:
@@ -93,6 +94,11 @@ func (w *World) tend() {
 			})
 		}
 	}
+}
+
+// wantsProof reports whether a group was last taken by a node whose file accepts no operator's word.
+func (w *World) wantsProof(group string) bool {
+	return !w.ledger.reads().Groups[group].Accept.Takes(arbiter.OperatorAttested)
 }
 
 // leftBehind are the groups that wait for a former daemon of a node, for which the new one can't

@@ -119,12 +119,12 @@ func TestGuarantees(t *testing.T) {
 // TestRareHistories plays those that once broke a guarantee, far beyond the usual seeds.
 func TestRareHistories(t *testing.T) {
 	rare := map[string][]uint64{
-		"fence":               {3757, 7674}, // a skipped record hides that the ledger stood still
+		"fence":               {3757, 7674},
 		"watchdogs":           {6422},
-		"renames under fence": {10529, 1516}, // a shot is on its way when the suspect's next daemon answers for it
-		"databases":           {10398},       // the fencer is frozen right before its command
-		"changes under fence": {2124, 4321, 4560},
-		"changes under lease": {6562, 17146}, // a late registration brings a shorter ttl back; a run file is of a former epoch
+		"renames under fence": {10529, 1516, 19030},
+		"databases":           {10398, 15318, 17634},
+		"changes under fence": {2124, 4321, 4560, 6390},
+		"changes under lease": {6562, 17146},
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {
