@@ -1,6 +1,7 @@
 package arbiter
 
 import (
+	"encoding/json"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -37,6 +38,35 @@ func FuzzDecode(f *testing.F) {
 		}
 		if broken := promises(r, next, c); broken != "" {
 			t.Fatalf("%v: %s:\n%s", c, broken, cmp.Diff(r, next))
+		}
+	})
+}
+
+// Replicas of an older release only parse, and must come to the same ledger.
+func FuzzACommandIsCutAsItIsParsed(f *testing.F) {
+	a, b := Boot{"a", "k1", "i1"}, Boot{"b", "k2", "i2"}
+	for _, c := range []Command{
+		Beat{Boot: a, Seen: 1, Down: "d", Unfit: "u", Servers: "s"},
+		Take{"g", a, ProtectFence, "x", "10.0.0.1", "f", "l", Sight{1, b, a, 2}, 3},
+		Clear{"g", a, 1, b, Expired, 2, "m", "d", 3},
+		Release{Group: "g", Boot: a, Epoch: 1, Why: "w", At: 2},
+	} {
+		body, _ := json.Marshal(c)
+		if got := cutCommand(kindOf(c), body); got != c {
+			f.Errorf("%s is cut as %#v", body, got)
+		}
+		f.Add(body)
+	}
+	for _, odd := range []string{`{"seen":01}`, `{"seen":1e1}`, `{,"seen":1}`, `{"down":"{""unfit":""}`, `{"down":"\u0041"}`, `{"at":9223372036854775808}`, `{}}`, ``} {
+		f.Add([]byte(odd))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		for kind := range kinds {
+			if got := cutCommand(kind, body); got != nil {
+				if want, err := (envelope{kind, body}).open(); got != want {
+					t.Fatalf("%q is cut as %#v, and parsed as %#v (%v)", body, got, want, err)
+				}
+			}
 		}
 	})
 }
