@@ -19,8 +19,6 @@ type batcher struct {
 	// propose has an entry agreed.
 	propose func(ctx context.Context, items []item) ([]outcome, error)
 	start   func(func()) // runs a goroutine that the node waits for
-	// longer, if set, is added to the window.
-	longer func() time.Duration
 
 	mu   sync.Mutex
 	open *batch
@@ -92,11 +90,7 @@ func (b *batcher) join(it item, until time.Time) (*batch, int) {
 
 // send waits for company, closes the batch, and has it agreed.
 func (b *batcher) send(mine *batch) {
-	window := batchWindow
-	if b.longer != nil {
-		window += b.longer()
-	}
-	wait := time.NewTimer(window)
+	wait := time.NewTimer(batchWindow)
 	defer wait.Stop()
 	select {
 	case <-wait.C:

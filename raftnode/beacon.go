@@ -80,7 +80,7 @@ func (a *asker) canWait(r arbiter.Record) bool {
 	if r.Index <= told.Index {
 		return true
 	}
-	asking, busy := a.asking.Load() > 0, a.node.strain() > wire.Calm || a.node.triage.behind()
+	asking, busy := a.asking.Load() > 0, a.node.strain() > wire.Calm || a.node.rounds.behind.Load()
 	crowded := a.node.crowd.large()
 	if !asking && !busy && !crowded {
 		return false

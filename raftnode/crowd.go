@@ -77,12 +77,12 @@ func (c *crowd) noteBeat(now time.Time, took time.Duration) {
 	if now.Sub(c.begun) < period {
 		return
 	}
-	mean := c.sum / time.Duration(c.count)
+	mean, periods := c.sum/time.Duration(c.count), int(min(now.Sub(c.begun)/period, 2)) // one long stall is no overload
 	c.begun, c.sum, c.count = now, 0, 0
-	if c.slowRun++; mean < busyBeat || !c.large() {
+	if c.slowRun += periods; mean < busyBeat || !c.large() {
 		c.slowRun = 0
 	}
-	if c.slowerRun++; mean < overloadedBeat || !c.large() {
+	if c.slowerRun += periods; mean < overloadedBeat || !c.large() {
 		c.slowerRun = 0
 	}
 	switch {

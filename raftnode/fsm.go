@@ -20,12 +20,6 @@ import (
 // here has a space of its own name, which is never empty.
 const own = ""
 
-// item is a command and the space that it is for. An entry of Raft's log is a list of them.
-type item struct {
-	Space   string          `json:"space,omitempty"`
-	Command json.RawMessage `json:"command"`
-}
-
 // machine is the bridge between Raft and the ledger: decode, arbiter.Apply, keep the records.
 type machine struct {
 	node    string
@@ -74,7 +68,7 @@ func (m *machine) Apply(l *raft.Log) any {
 		return m.stop(fmt.Errorf("entry %d of the ledger can't be read by this version (upgrade this node): %w", l.Index, err))
 	}
 	out := make([]outcome, len(items))
-	changed := map[*space]*arbiter.Batch{}
+	changed, at := map[*space]*arbiter.Batch{}, m.when(l)
 	inForce := m.spaces[own].record.Version // a command of this entry may raise it
 	for i, c := range commands {
 		s := m.space(items[i].Space)
@@ -94,7 +88,7 @@ func (m *machine) Apply(l *raft.Log) any {
 			inForce = batch.Version()
 		}
 		if node := c.Actor(); batch.Beat(node) != beat {
-			s.beats[node] = s.beats[node].with(m.when(l), s.record.Nodes[node].TTL())
+			s.beats[node] = s.beats[node].with(at, s.record.Nodes[node].TTL())
 		}
 		out[i].Refusal = refusal
 	}
@@ -122,33 +116,6 @@ func (m *machine) stop(why error) []outcome {
 	m.broken = why
 	m.trip(why)
 	return []outcome{{err: why}}
-}
-
-func encodeEntry(items ...item) ([]byte, error) {
-	b, err := json.Marshal(items)
-	if err != nil {
-		return nil, fmt.Errorf("encode entry: %w", err)
-	}
-	return b, nil
-}
-
-// decodeEntry reads all or nothing.
-func decodeEntry(b []byte) ([]item, []arbiter.Command, error) {
-	var items []item
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields() // a newer program's; this one must not apply half of it
-	if err := d.Decode(&items); err != nil {
-		return nil, nil, err
-	}
-	var commands []arbiter.Command
-	for _, it := range items {
-		c, err := arbiter.Decode(it.Command)
-		if err != nil {
-			return nil, nil, err
-		}
-		commands = append(commands, c)
-	}
-	return items, commands, nil
 }
 
 // when is the time of an entry, for people: now, or for one that a restart goes through again, when

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -46,28 +47,67 @@ func (p *port) judgeGuest(g wire.Greeting, who caller, proved error) error {
 	return p.record(who.space).KnownTo(who.node, g.Version)
 }
 
-// handleGuest answers what guests may ask.
-func (a *asker) handleGuest(ctx context.Context, req wire.Request) (wire.Agreed, error) {
-	n := a.node
-	ask := askFor{Space: a.space, Guest: a.peer}
-	if _, other := n.leaderElsewhere(); other {
-		select {
-		case a.relayed <- struct{}{}:
-		default:
+// serveGuest answers a guest's request, and waits for that.
+func (a *asker) serveGuest(ctx context.Context, req wire.Request) {
+	a.asking.Add(1)
+	defer a.asking.Add(-1)
+	var got wire.Agreed
+	t, err := a.ticket(req)
+	if leader, other := a.node.leaderElsewhere(); err == nil && other {
+		signal(a.relayed)
+		got, err = a.node.passOn(ctx, leader, t)
+	} else if err == nil {
+		got, err = a.node.serveTicket(ctx, t)
+	}
+	a.agreed(req.ID, got, err)
+}
+
+// servesInRounds reports whether this node leads, and has many guests.
+func (n *Node) servesInRounds() bool {
+	_, other := n.leaderElsewhere()
+	return !other && n.crowd.large()
+}
+
+// enqueue has a guest's request answered in a round, and calls done after that.
+func (a *asker) enqueue(req wire.Request, done func()) {
+	a.asking.Add(1)
+	answer := func(got wire.Agreed, err error) {
+		a.agreed(req.ID, got, err)
+		a.asking.Add(-1)
+		done()
+	}
+	t, err := a.ticket(req)
+	if err == nil {
+		err = a.node.accepts(t)
+	}
+	if err != nil {
+		answer(wire.Agreed{}, err)
+		return
+	}
+	t.until = t.came.Add(budget(req))
+	t.answer = func(got wire.Agreed, err error) {
+		if len(a.turn) > 0 {
+			answer(got, err)
+		} else { // a guest that doesn't read holds up one sender, however much it has asked
+			a.node.wg.Go(func() { answer(got, err) })
 		}
 	}
+	a.node.rounds.add(t)
+}
+
+// ticket reads what guests may ask.
+func (a *asker) ticket(req wire.Request) (*ticket, error) {
 	switch req.Ask {
-	case wire.AskPropose:
-		var p wire.Proposal
-		if err := json.Unmarshal(req.Body, &p); err != nil {
-			return wire.Agreed{}, denied("%v", err)
-		}
-		ask.Command = p.Command
-		return n.proposeFor(ctx, ask)
 	case wire.AskRead:
-		return n.readFor(ctx, ask)
+		return a.node.ticketFor(askFor{Space: a.space, Guest: a.peer}, askReadFor)
+	case wire.AskPropose:
+		command, err := req.Command()
+		if err != nil {
+			return nil, denied("%v", err)
+		}
+		return a.node.ticketFor(askFor{a.space, a.peer, command}, askProposeFor)
 	}
-	return wire.Agreed{}, denied("%s doesn't answer request %q of other clusters' nodes", n.opt.Self, req.Ask)
+	return nil, denied("%s doesn't answer request %q of other clusters' nodes", a.node.opt.Self, req.Ask)
 }
 
 // handleFor answers what a fellow node asks on a guest's behalf. Only a leader does, so that no
@@ -80,50 +120,58 @@ func (n *Node) handleFor(ctx context.Context, req wire.Request) (any, error) {
 	if r := n.currentRaft(); r == nil || r.State() != raft.Leader {
 		return nil, nothing("%s doesn't lead", n.opt.Self)
 	}
-	do := n.proposeFor
-	if req.Ask == askReadFor {
-		do = n.readFor
+	t, err := n.ticketFor(ask, req.Ask)
+	if err != nil {
+		return nil, err
 	}
-	got, err := n.inTurn(ctx, ask.Space, ask.Guest, func() (wire.Agreed, error) { return do(ctx, ask) })
+	got, err := n.serveTicket(ctx, t)
 	return n.encoded.answer(ask.Space, got, err)
 }
 
-// proposeFor has a guest's command agreed in its space. The command must act in the guest's name.
-func (n *Node) proposeFor(ctx context.Context, ask askFor) (wire.Agreed, error) {
+// ticketFor reads a request. A command must act in the guest's name.
+func (n *Node) ticketFor(ask askFor, what string) (*ticket, error) {
+	t := &ticket{item: item{Space: ask.Space}, guest: ask.Guest, came: time.Now()}
+	if what == askReadFor {
+		return t, nil
+	}
 	cmd, err := arbiter.Decode(ask.Command)
 	if err != nil {
-		return wire.Agreed{}, denied("%v", err)
+		return nil, denied("%v", err)
 	}
 	if cmd.Actor() != ask.Guest {
 		n.log.Warn("ledger proposal denied", "cluster", ask.Space, "peer", ask.Guest, "command", cmd.String())
-		return wire.Agreed{}, denied("%v: proposed by %s: %v", cmd, ask.Guest, arbiter.ErrNotYou)
+		return nil, denied("%v: proposed by %s: %v", cmd, ask.Guest, arbiter.ErrNotYou)
 	}
-	if to, other := n.leaderElsewhere(); other {
-		return n.passOn(ctx, to, askProposeFor, ask)
-	}
-	if err := errors.Join(n.admits(ask.Space), n.mayTake(cmd)); err != nil {
-		return wire.Agreed{}, err
-	}
-	if err := n.fsm.current().Readable(cmd); err != nil { // a node here that can't read it would stop
-		return wire.Agreed{}, denied("%v", err)
-	}
-	add := n.errands.add
-	if _, beat := cmd.(arbiter.Beat); beat {
-		add = n.beats.add
-	}
-	out, err := add(ctx, item{Space: ask.Space, Command: ask.Command})
-	return out.Agreed, errors.Join(err, out.err)
+	t.command, t.item.Command = cmd, ask.Command
+	return t, nil
 }
 
-// readFor reads a guest's space.
-func (n *Node) readFor(ctx context.Context, ask askFor) (wire.Agreed, error) {
-	if to, other := n.leaderElsewhere(); other {
-		return n.passOn(ctx, to, askReadFor, ask)
+// accepts says why this node, as the leader, doesn't serve a request.
+func (n *Node) accepts(t *ticket) error {
+	if err := n.admits(t.item.Space); err != nil || t.command == nil {
+		return err
 	}
-	if err := n.admits(ask.Space); err != nil {
+	if err := n.fsm.current().Readable(t.command); err != nil { // a node here that can't read it would stop
+		return denied("%v", err)
+	}
+	return n.mayTake(t.command)
+}
+
+// serveTicket has a guest's command agreed, or reads its space, with this node as the leader.
+func (n *Node) serveTicket(ctx context.Context, t *ticket) (wire.Agreed, error) {
+	add := n.errands.add
+	switch err := n.accepts(t); {
+	case err != nil:
 		return wire.Agreed{}, err
+	case n.crowd.large():
+		return n.rounds.ask(ctx, t)
+	case t.command == nil:
+		return n.read(ctx, t.item.Space)
+	case t.beat():
+		add = n.beats.add
 	}
-	return n.read(ctx, ask.Space)
+	out, err := add(ctx, t.item)
+	return out.Agreed, errors.Join(err, out.err)
 }
 
 // leaderElsewhere is the other node that leads, if this one knows of one.
@@ -137,10 +185,14 @@ func (n *Node) leaderElsewhere() (string, bool) {
 
 // passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
 // wasn't asked for leaves it nothing; the leader's word is passed on as it is.
-func (n *Node) passOn(ctx context.Context, leader, what string, ask askFor) (wire.Agreed, error) {
+func (n *Node) passOn(ctx context.Context, leader string, t *ticket) (wire.Agreed, error) {
+	what, ask := askProposeFor, askFor{t.item.Space, t.guest, t.item.Command}
+	if t.command == nil {
+		what = askReadFor
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if _, reign := n.leader.get(); n.crowd.large() { // a dead leader must not keep the places of the triage
+	if _, reign := n.leader.get(); n.crowd.large() { // beacons are rare, so guests wait long for an answer
 		defer context.AfterFunc(reign, cancel)()
 	}
 	var answer wire.Agreed

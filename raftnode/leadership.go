@@ -69,7 +69,6 @@ func (n *Node) trackLeader(ctx context.Context) {
 			// A node that isn't admitted knows the leader only from its peers (admit.go).
 			if id != "" || n.isVoter(r) && !n.isLost() {
 				if name := nodeOf(id); n.leader.set(name) {
-					n.triage.reopen()
 					n.log.Debug("ledger leader", "leader", name)
 				}
 			}

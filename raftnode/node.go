@@ -39,12 +39,12 @@ type Node struct {
 	guard    *watchdog
 	feed     *feed.Feed
 	fsm      *machine
-	beats    batcher // of guests
+	beats    batcher // of few guests
 	crowd    crowd
-	triage   triage
+	rounds   rounds            // of many guests
 	queue    queue             // of this cluster's commands
 	renewals queue             // of its beats, which must not wait for thousands of takes
-	errands  queue             // of the guests' commands but for beats
+	errands  queue             // of few guests' commands but for beats
 	bundles  map[string]*queue // to each peer
 	forwards atomic.Int64      // commands on their way to the leader
 	port     *port
@@ -116,9 +116,9 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 		n.guard.storage = opt.disk(s.bolt)
 	}
 	n.fsm = newMachine(opt.Self, opt.knows, n.feed, n.fail)
-	n.triage.span = timing.Attempt / 2
+	n.rounds = rounds{node: n, urgent: make(chan struct{}, 1), triage: triage{span: timing.Attempt * 6 / 5, standing: n.fsm.standing, guests: n.crowd.guests.Load}}
 	n.fsm.noted = n.marks.learn
-	n.beats = batcher{propose: n.agree, start: n.wg.Go, longer: n.crowd.window}
+	n.beats = batcher{propose: n.agree, start: n.wg.Go}
 	for _, q := range []*queue{&n.queue, &n.renewals, &n.errands} {
 		q.propose, q.start = n.agree, n.wg.Go
 	}

@@ -62,6 +62,10 @@ func (n *Node) serve(ctx context.Context, who caller, c net.Conn) {
 			a.answer(req.ID, nil, nothing("%s is busy", n.opt.Self))
 			continue
 		}
+		if a.space != own && req.Ask != wire.AskWatch && n.servesInRounds() {
+			a.enqueue(req, func() { <-slots })
+			continue
+		}
 		sub := ctx
 		if req.Ask == wire.AskWatch { // one per connection: the newer replaces the older
 			a.watch()
@@ -72,6 +76,14 @@ func (n *Node) serve(ctx context.Context, who caller, c net.Conn) {
 			a.handle(sub, req)
 		})
 	}
+}
+
+// budget is how long the answer to a request is waited for.
+func budget(req wire.Request) time.Duration {
+	if req.Budget <= 0 {
+		return maxBudget
+	}
+	return time.Duration(min(req.Budget, maxBudget.Milliseconds())) * time.Millisecond
 }
 
 func (a *asker) handle(ctx context.Context, req wire.Request) {
@@ -85,11 +97,7 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 		a.answer(req.ID, nil, a.push(ctx, req.ID))
 		return
 	}
-	budget := maxBudget
-	if req.Budget > 0 {
-		budget = min(budget, time.Duration(req.Budget)*time.Millisecond)
-	}
-	ctx, cancel := context.WithTimeout(ctx, budget)
+	ctx, cancel := context.WithTimeout(ctx, budget(req))
 	defer cancel()
 	var body any
 	var err error
@@ -101,7 +109,7 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 	case wire.AskHello:
 		body = n.introduce()
 	case wire.AskPropose:
-		got, err := n.applyFor(ctx, a.peer, req.Body)
+		got, err := n.applyFor(ctx, a.peer, req)
 		a.agreed(req.ID, got, err)
 		return
 	case askProposeAll:
@@ -129,16 +137,16 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 }
 
 // applyFor has a peer's command agreed.
-func (n *Node) applyFor(ctx context.Context, peer string, body json.RawMessage) (wire.Agreed, error) {
-	var p wire.Proposal
-	if err := json.Unmarshal(body, &p); err != nil {
-		return wire.Agreed{}, &wire.Error{Code: wire.Denied, Text: err.Error()}
+func (n *Node) applyFor(ctx context.Context, peer string, req wire.Request) (wire.Agreed, error) {
+	command, err := req.Command()
+	if err != nil {
+		return wire.Agreed{}, denied("%v", err)
 	}
-	cmd, err := n.decodeFrom(peer, p.Command)
+	cmd, err := n.decodeFrom(peer, command)
 	if err != nil {
 		return wire.Agreed{}, err
 	}
-	return n.applyOwn(ctx, cmd, p.Command)
+	return n.applyOwn(ctx, cmd, command)
 }
 
 // push streams this node's records while it leads, and repeats itself so that the peer can tell
@@ -175,7 +183,7 @@ func (a *asker) answer(id uint64, body any, err error) {
 	if err != nil {
 		r.Code, r.Text, body = wire.Unknown, err.Error(), nil
 		if w, ok := errors.AsType[*wire.Error](err); ok {
-			r.Code = w.Code
+			r.Code, r.Pause = w.Code, w.Pause
 		}
 	}
 	if err := a.send(r, body); err != nil {
@@ -185,9 +193,10 @@ func (a *asker) answer(id uint64, body any, err error) {
 
 // agreed answers a proposal or a read.
 func (a *asker) agreed(id uint64, got wire.Agreed, err error) {
-	body := struct {
-		Refusal *arbiter.Refusal `json:"refusal,omitempty"`
-	}{got.Refusal}
+	var body any
+	if got.Refusal != nil {
+		body = map[string]any{"refusal": got.Refusal}
+	}
 	a.answerWith(id, body, got.Record, err)
 }
 
@@ -195,7 +204,7 @@ func (a *asker) agreed(id uint64, got wire.Agreed, err error) {
 func (a *asker) answerWith(id uint64, body any, record arbiter.Record, err error) {
 	if err != nil {
 		a.answer(id, nil, err)
-	} else if a.sendWith(wire.Reply{ID: id}, body, a.with(record)) != nil {
+	} else if a.sendWith(wire.Reply{ID: id, Body: []byte(wire.EmptyBody)}, body, a.with(record)) != nil {
 		a.conn.Close()
 	}
 }
@@ -237,7 +246,7 @@ func (a *asker) send(r wire.Reply, body any) error { return a.sendWith(r, body, 
 // sendWith sends a reply that is completed when its turn has come. After an error the connection is
 // closed: the next change would refer to a record that the peer never got.
 func (a *asker) sendWith(r wire.Reply, body any, complete completion) error {
-	r.Strain = a.node.strain()
+	r.Strain, r.Lean = a.node.strain(), a.lean.Load()
 	if body != nil {
 		raw, err := json.Marshal(body)
 		if err != nil {

@@ -1,47 +1,35 @@
 package raftnode
 
 import (
-	"context"
-	"errors"
-	"math"
-	"runtime"
+	"cmp"
 	"slices"
-	"sort"
-	"sync"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 )
 
-// triage keeps a leader from beginning more for its guests than it can finish in time. Without it
-// every answer would come too late, and all leases would end together.
+// triage chooses the requests of a round, so that a leader begins no more than it can finish in time.
+// Without it every answer would come too late, and all leases would end together.
 //
-// It admits as many requests at once as were finished within the last span, so each takes about that
-// long at most (Little's law). The others wait, holders first, and are turned away after a while.
+// The time of the disks and the network is paid once a round, and a refusal costs nearly as much as a
+// renewal. So holders are turned away only when several rounds in a row were too slow, and the other nodes at once.
 type triage struct {
-	span time.Duration
+	span     time.Duration // of a round. A request may have to wait for two
+	standing func(space, guest string) standing
+	guests   func() int64
 
-	mu          sync.Mutex
-	underway    int
-	unbegun     int       // of those, how many still wait for a processor
-	closedUntil time.Time // to all but holders, because one of those was turned away
-	finished    float64   // each counts less as it ages
-	countAt     time.Time
-	waiting     []*waiter // the next one first
+	took        time.Duration // the last round
+	fit         int           // requests would have taken a span at its pace
+	room        int           // for holders. It follows fit, but falls by half at most; 0 at first
+	closedUntil time.Time     // to challenges, because a holder was turned away
 }
 
 const (
-	alwaysAdmitted = 64 // requests may be under way, however slowly they end
-	mostUnbegun    = 64 // more would wait for a processor in the order of their arrival
-	// closedFor is how long only holders are served after one was turned away. It gets to renew
-	// or to release first, or it would be fenced for the arbiters' fault.
-	closedFor = wire.ComeBack * 3 / 2
+	smallestRound = 32
+	// servedPerRefusal sets the pause of those who are turned away, so that their tries leave time for the others.
+	servedPerRefusal = 8
 )
-
-type waiter struct {
-	standing
-	admitted chan struct{}
-}
 
 // standing orders requests. The oldest unbroken lease comes first: if some must end, then the same
 // few, and not each in turn.
@@ -50,129 +38,110 @@ type standing struct {
 	since time.Time // its lease is unbroken; now, if it has ended
 }
 
-func (s standing) before(other standing) bool {
-	return s.holds && (!other.holds || s.since.Before(other.since))
+// The classes of requests, in the order in which they are served. The last two are not.
+const (
+	ofHolder = iota
+	ofOther  // but for its beats
+	idleBeat
+	heldBack
+	givenUp
+)
+
+// choose splits the waiting requests into the next round and the rest.
+func (t *triage) choose(now time.Time, waiting []*ticket) (round, rest []*ticket) {
+	most := max(smallestRound, t.fit/3) // the rest is the holders' reserve
+	if len(waiting) > most || slices.ContainsFunc(waiting, func(w *ticket) bool { return t.classOf(now, w) >= heldBack }) {
+		count := t.rank(now, waiting)
+		most = min(max(most, count[ofHolder]+smallestRound), t.roomNow(), len(waiting)-count[heldBack]-count[givenUp])
+	}
+	size := 0
+	for i, w := range waiting {
+		if size += len(w.item.Command); i == most || size > entryBytes && i > 0 {
+			return waiting[:i:i], waiting[i:]
+		}
+	}
+	return waiting, nil
 }
 
-var errTurnedAway = &wire.Error{Code: wire.Later, Text: "the arbiters are overloaded, and renew the oldest leases first"}
+func (t *triage) roomNow() int { return max(smallestRound, cmp.Or(t.room, int(t.guests()))) }
 
-// enter waits for a place, for half of the time that ctx has left. If it gets one, begin and leave
-// must follow.
-func (t *triage) enter(ctx context.Context, of func() standing) (admitted bool) {
-	t.mu.Lock()
-	closed := time.Now().Before(t.closedUntil)
-	free := !closed && len(t.waiting) == 0 && t.take()
-	t.mu.Unlock()
-	if free {
-		return true
+// rank sorts requests, and counts those of each class.
+func (t *triage) rank(now time.Time, waiting []*ticket) (count [givenUp + 1]int) {
+	for _, w := range waiting {
+		if w.since.IsZero() {
+			w.standing = t.standing(w.item.Space, w.guest)
+		}
+		if !w.holds || challenges(w.command) {
+			w.standing = standing{since: w.came}
+		}
+		if now.After(w.until) {
+			t.closeFor(w, now.Add(wire.ComeBack))
+		}
 	}
-	w := &waiter{of(), make(chan struct{})}
-	if closed && !w.holds {
-		return false
+	for _, w := range waiting {
+		w.class = t.classOf(now, w)
+		count[w.class]++
 	}
-	t.mu.Lock()
-	at := sort.Search(len(t.waiting), func(i int) bool { return w.before(t.waiting[i].standing) })
-	t.waiting = slices.Insert(t.waiting, at, w)
-	t.admit()
-	t.mu.Unlock()
-
-	until, _ := ctx.Deadline()
-	patience := time.Until(until) / 2 // the guest is to hear of it before it asks another arbiter
-	wire.Pause(ctx, w.admitted, patience)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if at = slices.Index(t.waiting, w); at < 0 {
-		return true
-	}
-	t.waiting = slices.Delete(t.waiting, at, at+1)
-	if w.holds && !errors.Is(ctx.Err(), context.Canceled) && patience >= t.span {
-		t.closedUntil = time.Now().Add(closedFor)
-	}
-	return false
+	slices.SortFunc(waiting, func(a, b *ticket) int {
+		return cmp.Or(a.class-b.class, a.since.Compare(b.since), a.came.Compare(b.came))
+	})
+	return count
 }
 
-// begin notes that an admitted request has got a processor.
-func (t *triage) begin() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.unbegun--
-	t.admit()
-}
-
-// reopen forgets that a holder was turned away: it waited for a leader that is gone.
-func (t *triage) reopen() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.closedUntil = time.Time{}
-}
-
-// behind reports whether many holders wait.
-func (t *triage) behind() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.waiting) > alwaysAdmitted && t.waiting[alwaysAdmitted].holds
-}
-
-// leave gives a place to the next.
-func (t *triage) leave(finished bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.age()
-	if t.underway--; finished {
-		t.finished++
+func (t *triage) classOf(now time.Time, w *ticket) int {
+	switch {
+	case now.After(w.until):
+		return givenUp
+	case now.Before(t.closedUntil) && challenges(w.command):
+		return heldBack
+	case w.holds:
+		return ofHolder
+	case w.beat():
+		return idleBeat
 	}
-	t.admit()
+	return ofOther
 }
 
-func (t *triage) admit() {
-	for len(t.waiting) > 0 && t.take() {
-		close(t.waiting[0].admitted)
-		t.waiting = t.waiting[1:]
+// finished notes how long a round took.
+func (t *triage) finished(requests int, took time.Duration) {
+	t.took, t.fit = took, int(time.Duration(requests)*t.span/max(took, time.Millisecond))
+	room := t.roomNow()
+	if took > t.span {
+		room = min(room, int(t.guests())) / 2
+	} else if took > t.span/2 {
+		room = min(room, int(t.guests())) * 7 / 8
+	}
+	t.room = max(room, t.fit)
+}
+
+// turnAway splits off the requests that can't wait for another round, and says for how long their
+// nodes are to stay away.
+func (t *triage) turnAway(now time.Time, rest []*ticket) (stay, away []*ticket, pause time.Duration) {
+	pause = t.span * time.Duration(servedPerRefusal*t.guests()) / time.Duration(max(t.fit, t.roomNow()/2))
+	pause = min(max(pause, wire.ComeBack), wire.LongestAbsence)
+	for _, w := range rest {
+		if w.until.Sub(now) > min(t.took, t.span)+t.span/4 {
+			stay = append(stay, w)
+			continue
+		}
+		away = append(away, w)
+		t.closeFor(w, now.Add(pause))
+	}
+	return stay, away, pause
+}
+
+// closeFor holds challenges back until a holder that was not served is back. It gets to renew or to release
+// first, or it would be fenced for the arbiters' fault. One that gave them less than a span closes nothing.
+func (t *triage) closeFor(w *ticket, back time.Time) {
+	if until := back.Add(wire.ComeBack / 2); w.holds && w.until.Sub(w.came) >= t.span && until.After(t.closedUntil) {
+		t.closedUntil = until
 	}
 }
 
-func (t *triage) take() bool {
-	if t.age(); t.unbegun >= mostUnbegun || t.underway >= max(alwaysAdmitted, int(t.finished)) {
-		return false
-	}
-	t.underway++
-	t.unbegun++
-	return true
-}
-
-func (t *triage) age() {
-	now := time.Now()
-	t.finished, t.countAt = t.finished*math.Exp(-float64(now.Sub(t.countAt))/float64(t.span)), now
-}
-
-// inTurn does what a guest asks for, when its turn has come.
-func (n *Node) inTurn(ctx context.Context, space, guest string, do func() (wire.Agreed, error)) (wire.Agreed, error) {
-	if !n.crowd.large() {
-		return do()
-	}
-	begun := time.Now()
-	if !n.triage.enter(ctx, func() standing { return n.fsm.standing(space, guest) }) {
-		n.crowd.noteBeat(time.Now(), max(time.Since(begun), overloadedBeat))
-		return wire.Agreed{}, errTurnedAway
-	}
-	runtime.Gosched() // the answers to earlier requests come first, and so does Raft
-	n.triage.begin()
-	a, err := do()
-	n.triage.leave(err == nil)
-	n.crowd.noteBeat(time.Now(), time.Since(begun))
-	return a, err
-}
-
-// serveGuest answers a guest's request. A refusal costs half as much as a renewal, so it comes last.
-func (a *asker) serveGuest(ctx context.Context, req wire.Request) {
-	n := a.node
-	a.asking.Add(1)
-	defer a.asking.Add(-1)
-	got, err := n.inTurn(ctx, a.space, a.peer, func() (wire.Agreed, error) { return a.handleGuest(ctx, req) })
-	if wire.TurnedAway(err) {
-		n.crowd.giveWay()
-	}
-	a.agreed(req.ID, got, err)
+// challenges reports whether a command takes a group from another node.
+func challenges(c arbiter.Command) bool {
+	take, is := c.(arbiter.Take)
+	return is && !take.Seen.Holder.IsZero() && take.Seen.Holder.Node != take.Boot.Node
 }
 
 // renewals is when a node's beats were applied. No grant rests on these times.

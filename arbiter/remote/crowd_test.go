@@ -161,5 +161,11 @@ func TestStarvedArbitersKeepTheLeasesThatTheyCan(t *testing.T) {
 		if leases, others := with(0, 1); leases+others > 0 {
 			t.Error("the overload outlasts its cause")
 		}
+		q.delay.Store(int64(400 * time.Millisecond))
+		if leases, _ := with(0, 3); leases > 0 {
+			t.Error("arbiters that take long for each entry must put more into it")
+		}
+		q.delay.Store(0)
+		time.Sleep(time.Second)
 	})
 }

@@ -30,7 +30,7 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	_, reign := l.route()
 	a, err := l.repeat(ctx, wire.Repeatable(cmd), l.affordable(seen, beat), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})
 	if wire.TurnedAway(err) || err != nil && !errors.Is(err, arbiter.ErrNotProposed) && l.crowded() && reign.Err() == nil {
-		l.backOff(seen, beat, wire.TurnedAway(err))
+		l.backOff(seen, beat, err)
 	}
 	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -41,9 +42,11 @@ func (l *Ledger) affordable(seen arbiter.Record, beat bool) time.Duration {
 	switch ttl, left := l.o.TTL, l.leaseLeft(seen); {
 	case seen.Nodes[l.o.Node].Watchdog.Armed():
 		return 0
+	case l.strain() == wire.Overloaded: // it is slow, and would be slower by way of another one
+		return ttl
 	case left > 0 && beat:
 		return max(ttl/3, left-max(ttl/4, relaying))
-	case left > 0 || !beat && l.strain() != wire.Overloaded:
+	case left > 0 || !beat:
 		return ttl / 3
 	default:
 		return ttl
@@ -98,8 +101,8 @@ func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, beat bool) erro
 // backOff follows a command that crowded arbiters turned away or didn't answer. A node without a
 // lease leaves their time to those with one, for longer each time. One whose lease has ended is back
 // before they let another node take its group.
-func (l *Ledger) backOff(seen arbiter.Record, beat, turnedAway bool) {
-	involved := l.involved(seen)
+func (l *Ledger) backOff(seen arbiter.Record, beat bool, err error) {
+	involved, turnedAway := l.involved(seen), wire.TurnedAway(err)
 	if l.leaseLeft(seen) > 0 || involved && !turnedAway && l.strain() != wire.Overloaded {
 		return
 	}
@@ -115,6 +118,9 @@ func (l *Ledger) backOff(seen arbiter.Record, beat, turnedAway bool) {
 	pause := l.o.TTL / 2 << min(l.pace.misses, 2)
 	if involved {
 		pause = wire.ComeBack / 2
+	}
+	if said, _ := errors.AsType[*wire.Error](err); turnedAway {
+		pause = max(pause, min(said.Pause, wire.LongestAbsence)/2)
 	}
 	*due = time.Now().Add(pause + rand.N(pause))
 	l.pace.misses++

@@ -23,7 +23,7 @@ type Change struct {
 // which a change can't say.
 func Between(from, to arbiter.Record) *Change {
 	groups, allGroups := differing(from.Groups, to.Groups)
-	c, kept := &Change{Index: to.Index, Beats: map[string]uint64{}, Nodes: map[string]arbiter.Node{}, Groups: groups}, 0
+	c, kept := &Change{Index: to.Index, Beats: map[string]uint64{}, Groups: groups}, 0
 	for name, n := range to.Nodes {
 		was, known := from.Nodes[name]
 		if known {
@@ -31,7 +31,7 @@ func Between(from, to arbiter.Record) *Change {
 		}
 		beat := was.Beat
 		if was.Beat = n.Beat; !known || was != n {
-			c.Nodes[name] = n
+			c.Nodes = patched(c.Nodes, map[string]arbiter.Node{name: n})
 		} else if beat != n.Beat {
 			c.Beats[name] = n.Beat
 		}
@@ -39,8 +39,8 @@ func Between(from, to arbiter.Record) *Change {
 	if kept < len(from.Nodes) || !allGroups {
 		return nil
 	}
-	if is := rest(to); !reflect.DeepEqual(rest(from), is) {
-		c.Rest = is
+	if !sameRest(from, to) {
+		c.Rest = rest(to)
 	}
 	return c
 }
@@ -74,10 +74,24 @@ func rest(r arbiter.Record) *arbiter.Record {
 	return &r
 }
 
+// sameRest looks at the contents only where two records don't share them.
+func sameRest(a, b arbiter.Record) bool {
+	shared := a.Version == b.Version && a.Maintenance == b.Maintenance && sameMap(a.Devices, b.Devices) && sameMap(a.Findings, b.Findings) &&
+		sameSlice(a.Fences, b.Fences) && a.History == b.History
+	return shared || reflect.DeepEqual(rest(a), rest(b))
+}
+
+// sameMap and sameSlice compare addresses: what a record refers to is never changed in place.
+func sameMap[V any](a, b map[string]V) bool {
+	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
+}
+
+func sameSlice[V any](a, b []V) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
 // differing returns the entries that are new or changed, and whether all old keys are still there.
 func differing[V comparable](from, to map[string]V) (changed map[string]V, all bool) {
-	if reflect.ValueOf(from).Pointer() == reflect.ValueOf(to).Pointer() {
-		return nil, true // the maps of a record are never changed in place
+	if sameMap(from, to) {
+		return nil, true
 	}
 	changed, kept := map[string]V{}, 0
 	for key, is := range to {

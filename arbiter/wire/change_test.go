@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -67,5 +68,19 @@ func TestABeatIsSentWithoutTheGroups(t *testing.T) {
 func TestAChangeOfNoRecordEndsTheConnection(t *testing.T) {
 	if err := answers([]Reply{{Change: &Change{Index: 8}}}).Call(t.Context(), AskRead, nil, &Agreed{}); err == nil {
 		t.Error("a part of a record was taken for the whole")
+	}
+}
+
+func TestEveryFieldOfARecordIsInItsChange(t *testing.T) {
+	all := reflect.ValueOf(arbiter.Record{
+		Index: 1, Version: 1, Nodes: map[string]arbiter.Node{"a": {}}, Groups: map[string]arbiter.Group{"g": {}}, Fences: []arbiter.Fence{{}},
+		Devices: map[string]map[string]arbiter.Device{"a": {}}, Maintenance: arbiter.Maintenance{On: true}, Findings: map[string]string{"a": ""}, History: "h",
+	})
+	for i := range all.NumField() {
+		var from, to arbiter.Record
+		reflect.ValueOf(&to).Elem().Field(i).Set(all.Field(i))
+		if all.Field(i).IsZero() || !reflect.DeepEqual(Between(from, to).After(from), to) {
+			t.Errorf("%s is missing here, or in sameRest", all.Type().Field(i).Name)
+		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // Every connection begins with one byte that says what follows, then a greeting and its answer as
-// frames: a 4-byte big-endian length and that many bytes of JSON. After that a Raft stream speaks
+// frames: a 4-byte big-endian length and that many bytes of JSON (but see terse.go). After that a Raft stream speaks
 // Raft's own protocol, and the other streams go on in frames.
 const (
 	KindRaft    byte = 'R'
@@ -68,9 +68,21 @@ type Request struct {
 	Ask    string          `json:"ask"`
 	Budget int64           `json:"budget_ms,omitempty"` // after this long the asker no longer waits
 	Body   json.RawMessage `json:"body,omitempty"`
-	// Lean says that the asker understands [Reply.Change] and [Beacon.Every]. Older releases neither
-	// send nor read it, so they get and give whole records.
-	Lean bool `json:"lean,omitempty"`
+	// Lean says that the asker understands [Reply.Change], [Beacon.Every] and terse replies. Older
+	// releases neither send nor read it, so they get and give whole records.
+	Lean bool `json:"terse,omitempty"`
+
+	command []byte // stands for Body in the terse form
+}
+
+// Command is what a propose request proposes.
+func (r Request) Command() ([]byte, error) {
+	if r.command != nil {
+		return r.command, nil
+	}
+	var p Proposal
+	err := json.Unmarshal(r.Body, &p)
+	return p.Command, err
 }
 
 // Reply is an answer, or one of several when More is set.
@@ -88,6 +100,10 @@ type Reply struct {
 	Change *Change `json:"change,omitempty"`
 	// Strain is the sender's load, for guests.
 	Strain Strain `json:"strain,omitempty"`
+	// Pause is [Error.Pause].
+	Pause time.Duration `json:"pause_ns,omitempty"`
+	// Lean lets a reply be written in the terse form, and says that one was read in it.
+	Lean bool `json:"-"`
 
 	known *arbiter.Record // what Record, Same and Change come to
 }
@@ -132,8 +148,11 @@ const (
 	Denied  Code = "denied"  // it will never be accepted from this node
 )
 
-// ComeBack is the longest that a guest with a group stays away after [Later].
-const ComeBack = 4 * time.Second
+// How long a guest with a group stays away from overloaded arbiters, at most.
+const (
+	ComeBack       = 4 * time.Second  // when they didn't answer
+	LongestAbsence = 20 * time.Second // when they named an [Error.Pause]
+)
 
 // Proposal is the body of a propose request.
 type Proposal struct {
@@ -166,21 +185,32 @@ type Beacon struct {
 type Error struct {
 	Code Code
 	Text string
+	// Pause comes with [Later]: a guest without a running lease stays away for up to so long.
+	Pause time.Duration
 }
 
 func (e *Error) Error() string { return e.Text }
 
 // Write sends one frame.
 func Write(w io.Writer, v any, limit int) error {
-	body, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("encode frame: %w", err)
+	const head = 4
+	var frame []byte
+	if t, may := v.(terse); may {
+		frame = t.appendTerse(make([]byte, head, 48))
 	}
-	if len(body) > limit {
-		return fmt.Errorf("a frame of %d bytes is beyond the limit of %d", len(body), limit)
+	if frame == nil {
+		body, err := json.Marshal(v)
+		if err != nil {
+			return fmt.Errorf("encode frame: %w", err)
+		}
+		frame = append(make([]byte, head, head+len(body)), body...)
 	}
-	frame := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(body)), uint32(len(body)))
-	_, err = w.Write(append(frame, body...))
+	size := len(frame) - head
+	if size > limit {
+		return fmt.Errorf("a frame of %d bytes is beyond the limit of %d", size, limit)
+	}
+	binary.BigEndian.PutUint32(frame, uint32(size))
+	_, err := w.Write(frame)
 	return err
 }
 
@@ -198,7 +228,11 @@ func Read(r io.Reader, v any, limit int) error {
 	if _, err := io.ReadFull(r, body); err != nil {
 		return fmt.Errorf("frame cut short: %w", err)
 	}
-	if err := json.Unmarshal(body, v); err != nil {
+	isTerse, err := readTerse(body, v)
+	if !isTerse {
+		err = json.Unmarshal(body, v)
+	}
+	if err != nil {
 		return fmt.Errorf("frame: %w", err)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -81,7 +82,8 @@ type session struct {
 	done    chan struct{}
 	longest int // request, in bytes
 
-	turn Turn // to send a frame
+	turn  Turn        // to send a frame
+	terse atomic.Bool // the peer reads terse requests
 
 	mu      sync.Mutex
 	last    uint64 // request number
@@ -144,6 +146,9 @@ func (s *session) receive() {
 			s.mu.Unlock()
 			return
 		}
+		if r.Lean {
+			s.terse.Store(true)
+		}
 		s.mu.Lock()
 		s.heard, s.strain = time.Now(), r.Strain
 		to := s.waiting[r.ID]
@@ -175,8 +180,11 @@ func (s *session) receive() {
 
 // ask sends a request and returns where its answers come.
 func (s *session) ask(ctx context.Context, what string, body any) (uint64, <-chan Reply, error) {
-	raw, err := json.Marshal(body)
-	if err != nil {
+	var err error
+	req := Request{Ask: what, Lean: true}
+	if p, is := body.(Proposal); is && what == AskPropose && s.terse.Load() {
+		req.command = p.Command
+	} else if req.Body, err = json.Marshal(body); err != nil {
 		return 0, nil, fmt.Errorf("encode %s: %w", what, err)
 	}
 	answers := make(chan Reply, 1)
@@ -185,7 +193,7 @@ func (s *session) ask(ctx context.Context, what string, body any) (uint64, <-cha
 	id := s.last
 	s.waiting[id] = answers
 	s.mu.Unlock()
-	req := Request{ID: id, Ask: what, Body: raw, Lean: true}
+	req.ID = id
 	if until, ok := ctx.Deadline(); ok {
 		req.Budget = max(1, time.Until(until).Milliseconds())
 	}
@@ -254,13 +262,15 @@ func (l *Link) Call(ctx context.Context, what string, body, answer any) error {
 
 func (l *Link) open(what string, r Reply, answer any) error {
 	if r.Code != OK {
-		return fmt.Errorf("%s to %s: %w", what, l.peer, &Error{Code: r.Code, Text: r.Text})
+		return fmt.Errorf("%s to %s: %w", what, l.peer, &Error{Code: r.Code, Text: r.Text, Pause: r.Pause})
 	}
 	if answer == nil {
 		return nil
 	}
-	if err := json.Unmarshal(r.Body, answer); err != nil {
-		return fmt.Errorf("%s to %s: answer: %w", what, l.peer, err)
+	if string(r.Body) != EmptyBody {
+		if err := json.Unmarshal(r.Body, answer); err != nil {
+			return fmt.Errorf("%s to %s: answer: %w", what, l.peer, err)
+		}
 	}
 	if a, wants := answer.(Recorded); wants && r.known != nil {
 		a.SetRecord(*r.known)

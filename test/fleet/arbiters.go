@@ -6,6 +6,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,17 +36,19 @@ ledger:
 // arbiters are three daemons, with their files and logs in a directory.
 type arbiters struct {
 	dir       string
+	memory    string // a directory for the nodes' files, which are not on the arbiters' disk
 	addresses []string
 	daemons   []*exec.Cmd
 }
 
-func (a *arbiters) pki() string { return filepath.Join(a.dir, "pki") }
+func (a *arbiters) pki() string { return filepath.Join(cmp.Or(a.memory, a.dir), "pki") }
 
 func (a *arbiters) start(binary string) error {
 	port, err := ports.Reserve()
 	if err != nil {
 		return err
 	}
+	a.memory, _ = os.MkdirTemp("/dev/shm", "solevip-load-") // if that fails, they share the disk
 	file := filepath.Join(a.dir, "arbiters.yaml")
 	_, err = cert.Init(a.pki(), "arbiters")
 	if err := errors.Join(err, os.WriteFile(file, fmt.Appendf(nil, arbitersFile, port, a.pki()), 0o600)); err != nil {

@@ -5,6 +5,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,7 @@ func (f *Fleet) Close() {
 	f.stop()
 	f.arbiters.stop()
 	f.nodes.Wait()
+	_ = os.RemoveAll(f.arbiters.memory) // what is left there ends with the machine
 }
 
 // Grow attaches clusters until there are so many, or returns why the arbiters refuse more. The burst
