@@ -34,8 +34,15 @@ func (n *Node) forward(ctx context.Context, leader string, cmd arbiter.Command, 
 		err = n.links[leader].Call(ctx, wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)}, &a)
 		return a, err
 	}
-	out, err := n.bundles[leader].add(ctx, item{Command: arbiter.Encode(cmd)})
+	_, take := cmd.(arbiter.Take)
+	out, err := n.bundles[lane{leader, take}].add(ctx, item{Command: arbiter.Encode(cmd)})
 	return out.Agreed, err
+}
+
+// lane names a queue of bundles. Takes have their own, since the leader may refuse to propose them.
+type lane struct {
+	peer  string
+	takes bool
 }
 
 // bundlesTo is the queue of commands for one peer, for the times when it leads.

@@ -22,7 +22,7 @@ func TestThousandsOfTakesShareAFewEntries(t *testing.T) {
 		}
 		c.propose(arbiter.Beat{Boot: boot(from)}) // its answer has the version
 		// A slow link, so that they are under way together however fast this machine is.
-		q := c.nodes[from].bundles[c.leader()]
+		q := c.nodes[from].bundles[lane{c.leader(), true}]
 		send, bundles := q.propose, 0
 		q.propose = func(ctx context.Context, items []item) ([]outcome, error) {
 			bundles++

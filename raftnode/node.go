@@ -41,12 +41,12 @@ type Node struct {
 	fsm      *machine
 	beats    batcher // of few guests
 	crowd    crowd
-	rounds   rounds            // of many guests
-	queue    queue             // of this cluster's commands
-	renewals queue             // of its beats, which must not wait for thousands of takes
-	errands  queue             // of few guests' commands but for beats
-	bundles  map[string]*queue // to each peer
-	forwards atomic.Int64      // commands on their way to the leader
+	rounds   rounds          // of many guests
+	queue    queue           // of this cluster's commands
+	renewals queue           // of its beats, which must not wait for thousands of takes
+	errands  queue           // of few guests' commands but for beats
+	bundles  map[lane]*queue // to each peer
+	forwards atomic.Int64    // commands on their way to the leader
 	port     *port
 	links    map[string]*wire.Link
 	encoded  *encoder
@@ -108,7 +108,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	life, stop := context.WithCancel(context.Background())
 	n := &Node{
 		encoded: &encoder{known: map[string]encoded{}}, opt: opt, timing: timing, log: opt.Log, store: s, feed: feed.New(), said: newSeldom(repeatEvery),
-		links: map[string]*wire.Link{}, bundles: map[string]*queue{}, odd: map[raft.ServerID]bool{}, failed: make(chan error, 1), life: life, stop: stop,
+		links: map[string]*wire.Link{}, bundles: map[lane]*queue{}, odd: map[raft.ServerID]bool{}, failed: make(chan error, 1), life: life, stop: stop,
 		reach: newReach(), marks: newMarks(), ballot: ballot{met: map[string]bool{}, refused: map[raft.ServerID]bool{}, asked: len(opt.Peers) == 1},
 	}
 	n.guard = &watchdog{storage: s.bolt, limit: timing.Stall, slow: timing.Slow, trip: n.fail, applied: n.applied, replaced: func(index uint64) { n.contest(index, "") }}
@@ -128,7 +128,7 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	}
 	for _, peer := range opt.others() {
 		n.links[peer] = n.link(peer, func(ctx context.Context) (net.Conn, error) { return n.port.dial(ctx, wire.KindRequest, peer) })
-		n.bundles[peer] = n.bundlesTo(peer)
+		n.bundles[lane{peer, true}], n.bundles[lane{peer, false}] = n.bundlesTo(peer), n.bundlesTo(peer)
 	}
 	if err := n.resume(); err != nil {
 		stop()
@@ -201,7 +201,7 @@ func (n *Node) startRaft(ids []string) error {
 		MaxRPCsInFlight: 1, // a pipeline can wedge on a follower whose disk stalled (hashicorp/raft issue 612)
 	})
 	trans := &patient{
-		NetworkTransport: wire, every: n.timing.Pace / 2, wanted: n.leads, done: n.life.Done(),
+		NetworkTransport: wire, every: n.timing.Pace / 2, wanted: n.leads, done: n.life.Done(), contacts: contacts{longest: n.timing.Pace / 5},
 		stalled: n.guard.stalled, marks: n.marks, short: n.putBack, ballot: &n.ballot, judged: make(chan raft.RPC),
 		vouch: func(id raft.ServerID) error { return n.vouch(n.life, id) },
 	}

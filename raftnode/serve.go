@@ -165,15 +165,16 @@ func (a *asker) push(ctx context.Context, id uint64) error {
 				return nothing("%s is closing", n.opt.Self)
 			}
 			news = a.withNewer(r)
+			tick.Reset(n.timing.Pace / 3)
 		case <-tick.C:
-			if r := n.currentRaft(); r == nil || r.State() != raft.Leader {
-				return nothing("%s doesn't lead", n.opt.Self)
-			}
 		case <-ctx.Done():
 			return nothing("%s ends the stream", n.opt.Self)
 		}
 		if err := a.sendWith(wire.Reply{ID: id, More: true}, nil, news); err != nil {
 			return err
+		}
+		if r := n.currentRaft(); r == nil || r.State() != raft.Leader {
+			return nothing("%s doesn't lead", n.opt.Self)
 		}
 	}
 }

@@ -81,7 +81,8 @@ type patient struct {
 	done   <-chan struct{}
 	// stalled says that this node's disk keeps it from leading. Its heartbeats need no disk, so they
 	// are kept back: the others elect somebody else before the leases end.
-	stalled func() bool
+	stalled  func() bool
+	contacts contacts
 
 	marks  *marks
 	short  func(peer raft.ServerID, has, had uint64) // a disk has less than its mark
@@ -116,8 +117,12 @@ func (p *patient) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *ra
 	// Raft first looks how far its log goes, and then how much is committed, which may be more by
 	// then. A follower would apply what it has there from a former leader.
 	req.LeaderCommitIndex = agreed(req)
+	heartbeat := len(req.Entries) == 0 && req.PrevLogEntry == 0 && req.LeaderCommitIndex == 0
+	if heartbeat {
+		p.contacts.awaitSilence(id, p.done)
+	}
 	for {
-		err, had := p.silence(req.Term), p.marks.of(id)
+		err, had, sent := p.silence(req.Term), p.marks.of(id), time.Now()
 		if err == nil {
 			err = p.NetworkTransport.AppendEntries(id, to, req, resp)
 		}
@@ -126,11 +131,13 @@ func (p *patient) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *ra
 				p.short(id, resp.LastLog, had)
 			}
 			p.marks.acknowledged(id, req, resp)
+			if resp.Success {
+				p.contacts.note(id, sent)
+			}
 		}
 		if err != nil && strings.Contains(err.Error(), errContradicts.Error()) {
 			p.refused(id, req.Term, resp.LastLog)
 		}
-		heartbeat := len(req.Entries) == 0 && req.PrevLogEntry == 0 && req.LeaderCommitIndex == 0
 		if err == nil || heartbeat || !p.wanted(req.Term, id) {
 			return err
 		}
