@@ -26,7 +26,7 @@ func (m *Machine) challenge(now time.Duration) (Action, string) {
 	case !g.Holder.IsZero() && now < m.silentAt() && !m.rec.Up(m.cfg.Group):
 		return nil, fmt.Sprintf("%s claims it and renews", g.Holder.Node)
 	case !g.Holder.IsZero() && now < m.silentAt():
-		return nil, fmt.Sprintf("%s holds it and renews", g.Holder.Node)
+		return nil, g.Holder.Node + " holds it and renews"
 	case now < m.heldBack && m.shotNeeded():
 		return nil, m.maintenance()
 	case g.Next != "" && g.Next != m.cfg.Self.Node && now < at:
@@ -35,6 +35,8 @@ func (m *Machine) challenge(now time.Duration) (Action, string) {
 		return nil, "free; a node with a higher priority comes first"
 	case now < at:
 		return nil, "free; waiting until its former holder's lease is certainly over"
+	case now < m.shotBy:
+		return nil, "a fence of this node was called off just now"
 	case g.Epoch == 0 && m.cfg.Asks && !m.strangers.alone(now, take.Addresses):
 		return m.strangers.listen(now, m.cfg.Group, take.Addresses)
 	case m.unheld && now < m.strangers.foreign:

@@ -63,7 +63,10 @@ func (p Pulses) Observe(now time.Duration, r arbiter.Record) (renewed bool) {
 // observe dates each beat by when the node first saw it, as far as shared knows.
 func (p Pulses) observe(now time.Duration, r arbiter.Record, shared *Shared) (renewed bool) {
 	for name, n := range r.Nodes {
-		seen := p[name]
+		seen, known := p[name]
+		if known && seen.Node == n {
+			continue
+		}
 		renewed = renewed || seen.beats(n)
 		seen.Observe(shared.seenAt(now, r, name), n)
 		p[name] = seen

@@ -31,7 +31,7 @@ func (m *Machine) MaySkip(r arbiter.Record) bool {
 	}
 	// The first match wins: every reason to look at the record comes before those to skip it.
 	switch g := &m.group; {
-	case !m.seen || m.cfg.Shared == nil || r.Groups[m.cfg.Group] != *g:
+	case !m.seen || m.cfg.Shared == nil || !sameGroups(r, m.rec) && r.Groups[m.cfg.Group] != *g:
 		return false
 	case m.fromName != m.cfg.Group || len(m.cfg.Left) > 0 || m.cfg.Database || g.Data.Known() || g.Next != "":
 		return false
@@ -46,6 +46,11 @@ func (m *Machine) MaySkip(r arbiter.Record) bool {
 	default: // a backup wakes by itself when the holder may have fallen silent
 		return m.now < m.silentAt() && r.Nodes[g.Holder.Node].IsDown(m.cfg.Group) == m.rec.Nodes[g.Holder.Node].IsDown(m.cfg.Group)
 	}
+}
+
+// sameGroups reports whether two records share their groups. A record's maps are never changed.
+func sameGroups(a, b arbiter.Record) bool {
+	return reflect.ValueOf(a.Groups).UnsafePointer() == reflect.ValueOf(b.Groups).UnsafePointer()
 }
 
 // CatchUp shows a machine that skipped records the newest one. It decides nothing: a [Machine.Step]

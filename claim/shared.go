@@ -1,7 +1,6 @@
 package claim
 
 import (
-	"reflect"
 	"strings"
 	"time"
 
@@ -37,8 +36,7 @@ func (s *Shared) indexOf(r arbiter.Record) *Shared {
 	if s == nil {
 		s = &Shared{}
 	}
-	// A record's maps are never changed, so the same map has the same groups.
-	if s.byIP != nil && reflect.ValueOf(s.indexed.Groups).Pointer() == reflect.ValueOf(r.Groups).Pointer() {
+	if s.byIP != nil && sameGroups(s.indexed, r) {
 		return s
 	}
 	s.indexed, s.unrecorded = r, r.Unrecorded()

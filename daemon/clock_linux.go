@@ -4,24 +4,48 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// shown is the newest reading of Clock, in nanoseconds: no later one is older.
-var shown atomic.Int64
-
 // Clock is MONOTONIC_RAW + (BOOTTIME - MONOTONIC): the raw rate of the hardware, which no time
 // daemon slews, plus exactly the time that the machine was suspended. Go's own clock and timers do
 // neither, so the loop reads this one at every decision. See clock_gettime(2).
-func Clock() time.Duration {
-	now := suspended(read) + read(unix.CLOCK_MONOTONIC_RAW)
+func Clock() time.Duration { return ownClock.now(read) }
+
+var ownClock rawClock
+
+// rawClock saves system calls where hundreds of groups ask for the time in a row.
+type rawClock struct {
+	shown atomic.Int64 // the newest reading: no later one is older
+	whole atomic.Pointer[wholeReading]
+}
+
+// wholeReading is the clock at a BOOTTIME.
+type wholeReading struct{ boot, clock time.Duration }
+
+// freshFor is how long BOOTTIME alone stands for the clock. It counts a suspension, too, and is
+// slewed by a tenth at most, so a reading is off by 40 µs at worst, which never adds up.
+const freshFor = 200 * time.Microsecond
+
+func (c *rawClock) now(read func(int32) time.Duration) time.Duration {
+	var now time.Duration
+	last := c.whole.Load()
+	if boot := read(unix.CLOCK_BOOTTIME); last != nil && boot-last.boot < freshFor {
+		now = last.clock + boot - last.boot
+	} else {
+		now = suspended(read) + read(unix.CLOCK_MONOTONIC_RAW)
+		if after := read(unix.CLOCK_BOOTTIME); after-boot < 4*near { // it was not interrupted
+			c.whole.Store(&wholeReading{after, now})
+		}
+	}
 	for {
-		was := shown.Load()
+		was := c.shown.Load()
 		if int64(now) <= was {
 			return time.Duration(was)
 		}
-		if shown.CompareAndSwap(was, int64(now)) {
+		if c.shown.CompareAndSwap(was, int64(now)) {
 			return now
 		}
 	}
@@ -52,7 +76,8 @@ func suspended(read func(clock int32) time.Duration) time.Duration {
 
 func read(id int32) time.Duration {
 	var ts unix.Timespec
-	if err := unix.ClockGettime(id, &ts); err != nil {
+	// It never blocks, so the scheduler need not know: that would wake its monitor.
+	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, uintptr(id), uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
 		panic(fmt.Sprintf("daemon: clock %d: %v", id, err)) // every supported kernel has them
 	}
 	return time.Duration(ts.Nano())

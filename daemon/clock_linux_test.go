@@ -40,3 +40,31 @@ func TestClockOfAnInterruptedThread(t *testing.T) {
 		})
 	}
 }
+
+func TestClockKeepsTheRawRateAndSeesEachSuspension(t *testing.T) {
+	for _, slewed := range []time.Duration{90, 110} { // percent
+		var c rawClock
+		var raw, asleep time.Duration
+		calls := 0
+		read := func(clock int32) time.Duration {
+			if calls++; calls%1001 == 0 {
+				raw += time.Millisecond // an interruption
+			}
+			raw += 100
+			return map[int32]time.Duration{unix.CLOCK_MONOTONIC_RAW: raw, unix.CLOCK_MONOTONIC: raw * slewed / 100, unix.CLOCK_BOOTTIME: raw*slewed/100 + asleep}[clock]
+		}
+		const readings, allowed = 20000, 40 * time.Microsecond
+		for i := range readings {
+			if raw += 5 * time.Microsecond; i%777 == 0 {
+				asleep += time.Hour
+			}
+			from := raw + asleep
+			if got := c.now(read); got < from-allowed || got > raw+asleep+allowed {
+				t.Fatalf("at %d %%, reading %d is off by %v", slewed, i, got-from)
+			}
+		}
+		if calls > readings*3/2 {
+			t.Errorf("%d system calls for %d readings", calls, readings)
+		}
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -59,9 +58,10 @@ func groupPath(runDir, group string) string {
 // waits, a group's newest state is written and the rest skipped. A file may lag behind, and a
 // successor doesn't trust it alone: it keeps what the kernel, too, still has up.
 type fileWriter struct {
-	dir  string
-	log  *slog.Logger
-	wake chan struct{}
+	dir    string
+	log    *slog.Logger
+	wake   chan struct{}
+	groups groupDir // run's own
 
 	mu       sync.Mutex
 	waiting  map[string]groupFile
@@ -79,7 +79,7 @@ type handoverFile struct {
 
 func newFileWriter(dir string, log *slog.Logger) *fileWriter {
 	return &fileWriter{
-		dir: dir, log: log, wake: make(chan struct{}, 1),
+		dir: dir, log: log, wake: make(chan struct{}, 1), groups: groupDir{runDir: dir, written: map[string]*fileText{}},
 		waiting: map[string]groupFile{}, failed: map[string]string{}, ended: make(chan struct{}),
 	}
 }
@@ -137,12 +137,13 @@ func (w *fileWriter) run(ctx context.Context) {
 func (w *fileWriter) flush() {
 	w.mu.Lock()
 	waiting, last := w.waiting, w.handover
-	w.waiting, w.handover = map[string]groupFile{}, nil
+	w.waiting, w.handover = make(map[string]groupFile, len(waiting)), nil
 	w.mu.Unlock()
 	var first error
+	defer w.groups.close()
 	for group, f := range waiting {
-		text := ""
-		if err := writeFile(groupPath(w.dir, group), f); err != nil {
+		f, text := w.newest(f), ""
+		if err := w.groups.write(f); err != nil {
 			text = err.Error()
 			first = cmp.Or(first, err)
 			w.putBack(f)
@@ -161,6 +162,17 @@ func (w *fileWriter) flush() {
 	last.written(first)
 }
 
+// newest is what was put for a group while the files before it were written, or else f.
+func (w *fileWriter) newest(f groupFile) groupFile {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if newer, is := w.waiting[f.Group]; is {
+		delete(w.waiting, f.Group)
+		return newer
+	}
+	return f
+}
+
 // putBack has a file that could not be written tried again beside the next one.
 func (w *fileWriter) putBack(f groupFile) {
 	w.mu.Lock()
@@ -175,32 +187,13 @@ func writeFile(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	next, b := path+".new", append(b, '\n')
-	if err = create(next, b); err != nil { // the first file of its directory, perhaps
-		if err = os.MkdirAll(filepath.Dir(path), 0o755); err == nil {
-			err = create(next, b)
-		}
-	}
-	if err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	// Readers see the old one or the new one. os.Rename looks at the target first, which is worth
-	// the time only for its better error.
-	if syscall.Rename(next, path) == nil {
-		return nil
-	}
-	return os.Rename(next, path)
-}
-
-// create is os.WriteFile with four system calls less: Go sets O_NONBLOCK and clears it again on a
-// file that is opened without it.
-func create(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NONBLOCK, 0o644)
-	if err != nil {
+	if err := os.WriteFile(path+".new", append(b, '\n'), 0o644); err != nil {
 		return err
 	}
-	_, err = f.Write(b)
-	return cmp.Or(err, f.Close())
+	return os.Rename(path+".new", path) // readers see the old one or the new one
 }
 
 // wallClock is the wall clock's reading when so much time will have passed.

@@ -15,6 +15,7 @@ type kernelWorker struct {
 	kernel Kernel
 	log    *slog.Logger
 	wake   chan struct{}
+	groups int // in the file
 
 	mu    sync.Mutex
 	queue []kernelJob
@@ -42,6 +43,7 @@ const (
 	unbindJob
 	announceJob
 	reconcileJob
+	surveyJob
 )
 
 // raisedFirst is how many groups come up in the first call, so that they need not wait for hundreds
@@ -125,7 +127,7 @@ func (w *kernelWorker) take() []kernelJob {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	jobs := w.queue
-	w.queue = nil
+	w.queue = make([]kernelJob, 0, len(jobs))
 	return jobs
 }
 
@@ -167,6 +169,8 @@ func (w *kernelWorker) do(ctx context.Context, jobs []kernelJob) {
 			w.log.Error("reconcile failed", "error", err)
 		}
 		w.survey()
+	case surveyJob:
+		w.survey()
 	}
 	errorOf := errorsOf(err)
 	for _, j := range jobs {
@@ -207,21 +211,26 @@ func errorsOf(err error) func(group string) error {
 	}
 }
 
-// reconcilePause is how often the kernel is compared even when nothing said that it changed.
-const reconcilePause = 2 * time.Second
+// The kernel is compared every reconcilePause even when nothing said that it changed. It reports changes of
+// addresses, links and the guard, so with manyGroups it is every rarely-th time.
+const reconcilePause, manyGroups, rarely = 2 * time.Second, 64, 5
 
 // watch compares the kernel with what is permitted whenever it may have changed.
 func (w *kernelWorker) watch(ctx context.Context) {
 	changed := w.kernel.Changed(ctx)
 	tick := time.NewTicker(reconcilePause)
 	defer tick.Stop()
-	for {
+	for ticks := 0; ; {
 		select {
 		case _, ok := <-changed:
 			if !ok {
 				changed = nil
 			}
 		case <-tick.C:
+			if ticks++; w.groups >= manyGroups && changed != nil && ticks%rarely > 0 {
+				w.add(kernelJob{kind: surveyJob, done: func(error) {}})
+				continue
+			}
 		case <-ctx.Done():
 			return
 		}

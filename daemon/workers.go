@@ -14,6 +14,7 @@ func newWorkers(o Options) workers {
 	w := workers{inquirer: newInquirer(o)}
 	if o.Kernel != nil {
 		w.kernel, w.announcer = newKernelWorker(o.Kernel, log), newKernelWorker(o.Kernel, log)
+		w.kernel.groups = len(o.Groups)
 	}
 	if o.RunDir != "" {
 		w.files = newFileWriter(o.RunDir, log)

@@ -90,6 +90,19 @@ func (c *Counters) Hook(group, stage, outcome string, took time.Duration) {
 	c.hookTook.WithLabelValues(group, stage).Observe(took.Seconds())
 }
 
+// CheckOf is [Counters.Check] for one check that answers often. It looks its series up once.
+func (c *Counters) CheckOf(group, check string) func(err error, took time.Duration) {
+	good, times := c.checks.WithLabelValues(group, check, "good"), c.checkTook.WithLabelValues(group, check)
+	return func(err error, took time.Duration) {
+		if err != nil {
+			c.Check(group, check, err, took)
+			return
+		}
+		good.Inc()
+		times.Observe(took.Seconds())
+	}
+}
+
 // Check counts an answer of a health check.
 func (c *Counters) Check(group, check string, err error, took time.Duration) {
 	outcome := "good"

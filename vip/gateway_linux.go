@@ -77,10 +77,12 @@ func unverified(up []*group) (open []openAddress) {
 			g.verified = map[subject]*verification{}
 		}
 		for _, a := range g.allowed {
-			if g.verified[a.subject()] == nil {
-				g.verified[a.subject()] = &verification{over: !a.Verify || a.Deaf || a.Scope != 0 || perLink(a.IP())}
+			of := g.verified[a.subject()]
+			if of == nil {
+				of = &verification{over: !a.Verify || a.Deaf || a.Scope != 0 || perLink(a.IP())}
+				g.verified[a.subject()] = of
 			}
-			if of := g.verified[a.subject()]; !of.over {
+			if !of.over {
 				open = append(open, openAddress{a, g, of})
 			}
 		}

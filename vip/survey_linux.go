@@ -55,9 +55,11 @@ func (g *group) moved(links map[string]link) (moved bool) {
 	}
 	for _, a := range g.allowed {
 		on := links[a.Interface]
-		was, is := g.spots[a.subject()], spot{on.index, on.hardware.String(), on.running}
+		was, is := g.spots[a.subject()], spot{on.index, string(on.hardware), on.running}
 		moved = moved || !first && is.running && is != was
-		g.spots[a.subject()] = is
+		if is != was {
+			g.spots[a.subject()] = is
+		}
 	}
 	return moved
 }

@@ -66,7 +66,7 @@ func checkProbe(node string) func(string, config.Check) error {
 // cable is the check of an interface that instances are on, for all groups that have one there.
 type cable struct {
 	*health.Shared
-	groups []string
+	counts map[string]func(error, time.Duration) // by group
 }
 
 // linkChecks look at the interfaces of a group's instances: nobody reaches the addresses there when the link is down, though
@@ -82,10 +82,10 @@ func (w *wiring) linkChecks(g config.Group) ([]daemon.Check, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !in.TrackInterface || slices.ContainsFunc(g.Checks, looks) || slices.Contains(l.groups, g.Name) {
+		if !in.TrackInterface || slices.ContainsFunc(g.Checks, looks) || l.counts[g.Name] != nil {
 			continue
 		}
-		l.groups = append(l.groups, g.Name)
+		l.counts[g.Name] = w.counters.CheckOf(g.Name, l.Options().Name)
 		w.counters.ExpectCheck(g.Name, l.Options().Name)
 		out = append(out, l)
 	}
@@ -100,13 +100,13 @@ func (w *wiring) cable(name string) (*cable, error) {
 	if w.cables[name] != nil {
 		return w.cables[name], nil
 	}
-	l, check := &cable{}, "link "+name
+	l, check := &cable{counts: map[string]func(error, time.Duration){}}, "link "+name
 	var err error
 	l.Shared, err = health.NewShared(health.Options{
 		Name: check, Interval: every, Timeout: every, Rise: 2, Fall: 2,
 		Observe: func(err error, took time.Duration) {
-			for _, g := range l.groups {
-				w.counters.Check(g, check, err, took)
+			for _, count := range l.counts {
+				count(err, took)
 			}
 		},
 	}, health.Interface{Name: name})

@@ -124,9 +124,10 @@ func work(ctx context.Context, f runFlags, s *source, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if conf.ArbitersOnly() { // those serve thousands of clusters
+	if conf.ArbitersOnly() || len(conf.Groups) >= manyGroups {
 		collectLessOften()
-	} else {
+	}
+	if !conf.ArbitersOnly() { // those serve thousands of clusters
 		limitProcessors()
 	}
 	out := newLogWriter(stderr)

@@ -18,8 +18,10 @@ func limitProcessors() {
 	}
 }
 
+const manyGroups = 64
+
 // collectLessOften trades memory for processor time, unless GOGC says otherwise. Each collection
-// scans the stacks of thousands of connections, and delays their beats.
+// scans what thousands of connections or [manyGroups] keep, and delays their beats.
 func collectLessOften() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(200)

@@ -208,6 +208,7 @@ func (c *Conn) Run(ctx context.Context, take func(vrrp.Heard)) error {
 	for i := range packets {
 		packets[i].Buffers, packets[i].OOB = [][]byte{make([]byte, maxPacket)}, c.wire.space()
 	}
+	var arrived burst
 	for {
 		n, err := c.wire.ReadBatch(packets, 0)
 		switch {
@@ -230,6 +231,7 @@ func (c *Conn) Run(ctx context.Context, take func(vrrp.Heard)) error {
 				take(r)
 			}
 		}
+		time.Sleep(arrived.pause(time.Now(), n))
 	}
 }
 

@@ -31,18 +31,20 @@ func Watch(ctx context.Context, log *slog.Logger, virtual func(netip.Addr) bool,
 		}
 	}()
 	defer func() { <-ended }()
-	tick := time.NewTicker(lookPause)
-	defer tick.Stop()
-	for {
+	for pause := lookPause; ; changed() {
 		select {
 		case <-poked:
-		case <-tick.C:
+			pause = lookPause
+		case <-time.After(pause):
+			if err == nil {
+				pause = min(4*pause, longestLookPause)
+			}
 		case <-ctx.Done():
 			return
 		}
-		changed()
 	}
 }
 
-// lookPause is how often the interfaces are looked at even when the kernel said nothing.
-const lookPause = 2 * time.Second
+// The interfaces are looked at even when the kernel said nothing: soon after a change, and then less and
+// less often, because that lists all their addresses.
+const lookPause, longestLookPause = 2 * time.Second, 30 * time.Second
