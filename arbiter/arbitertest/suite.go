@@ -32,6 +32,7 @@ func Run(t *testing.T, world World, open Open) {
 		{"fences beyond the history", manyFences},
 		{"findings and history", published},
 		{"many groups at once", manyGroups},
+		{"a node moves hundreds of groups", bulk},
 		{"watch", watches},
 		{"one of many takers wins", takers},
 		{"beats of all nodes at once", beats},

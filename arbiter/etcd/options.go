@@ -171,6 +171,3 @@ var ErrWentBack = errors.New("the ledger was rolled back or replaced")
 
 // errClosed ends whatever is under way.
 var errClosed = fmt.Errorf("the ledger is closed: %w", arbiter.ErrNotProposed)
-
-// isRefusal says that an error is an agreed one.
-func isRefusal(err error) bool { return arbiter.RefusedAs(err) != "" }

@@ -27,45 +27,100 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.life, cancel)()
-	v, err := l.proposeInTurn(ctx, cmd)
-	if err == nil || isRefusal(err) {
-		return v.record, err
+	out := l.dispatch(ctx, seen, cmd)
+	if out.err == nil {
+		return out.view.record, out.refusals[0]
 	}
 	l.doubted()
-	return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
+	return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, out.err)
 }
 
-func (l *Ledger) propose(ctx context.Context, cmd arbiter.Command) (*view, error) {
+// dispatch proposes a command alone, or in a bundle.
+func (l *Ledger) dispatch(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) outcome {
+	if _, beat := cmd.(arbiter.Beat); beat {
+		select {
+		case l.beating <- struct{}{}:
+			defer func() { <-l.beating }()
+		default:
+		}
+	}
+	size := bundledSize(seen, cmd)
+	if size == 0 {
+		return l.propose(ctx, cmd)
+	}
+	if err := l.admit(ctx, cmd); err != nil { // here it holds up no other
+		return outcome{err: err}
+	}
+	return l.bundles.add(ctx, cmd, size)
+}
+
+// outcome is what commands came to. Without an error it has a refusal or nil for each.
+type outcome struct {
+	view     *view
+	refusals []error
+	err      error
+}
+
+// of is the outcome of one of the commands.
+func (o outcome) of(i int) outcome {
+	if o.err == nil {
+		o.refusals = o.refusals[i : i+1]
+	}
+	return o
+}
+
+// propose has commands agreed in one transaction, whose conditions also cover those that are refused.
+func (l *Ledger) propose(ctx context.Context, cmds ...arbiter.Command) outcome {
 	op := l.operation()
+	if len(cmds) > 1 {
+		l.awaitBeat(ctx)
+	}
 	// What was watched is good enough to try with: the transaction compares. A refusal must come
 	// from what was read since the call.
 	base, fresh := l.guess(), false
 	var lost error // of an attempt that may have been carried out
 	for {
-		if base == nil || !fresh && needsOf(base.record, cmd).ranges() {
+		if base == nil || !fresh && needsOfAll(base.record, cmds).ranges() {
 			v, err := l.read(ctx)
 			if err != nil {
-				return nil, unknownOr(lost, err)
+				return outcome{err: unknownOr(lost, err)}
 			}
 			base, fresh = v, true
 		}
-		if err := l.admit(ctx, cmd); err != nil {
-			return nil, err
+		if err := l.admit(ctx, cmds...); err != nil {
+			return outcome{err: err}
 		}
-		next, err := arbiter.Apply(base.record, cmd)
-		if err != nil && fresh {
-			return base, err
-		}
-		if err != nil {
+		next, refusals := applyAll(base.record, cmds)
+		if !slices.Contains(refusals, nil) {
+			if fresh {
+				return outcome{base, refusals, nil}
+			}
 			base = nil
 			continue
 		}
-		t := transaction{base: base, needs: needsOf(base.record, cmd), difference: base.difference(next, op), op: op}
+		t := transaction{base: base, needs: needsOfAll(base.record, cmds), difference: base.difference(next, op), op: op}
 		v, done, err := l.commit(ctx, t, &lost)
 		if err != nil || done {
-			return v, err
+			return outcome{v, refusals, err}
 		}
 		base, fresh = v, true
+	}
+}
+
+func applyAll(r arbiter.Record, cmds []arbiter.Command) (_ arbiter.Record, refusals []error) {
+	batch := arbiter.NewBatch(r)
+	for _, c := range cmds {
+		refusals = append(refusals, batch.Apply(c))
+	}
+	return batch.Record(), refusals
+}
+
+// awaitBeat lets a beat end that is under way. Takes write the node's key, too, so bundles in a row could keep it from that.
+func (l *Ledger) awaitBeat(ctx context.Context) {
+	select {
+	case l.beating <- struct{}{}:
+		<-l.beating
+	case <-ctx.Done():
 	}
 }
 
@@ -80,8 +135,8 @@ func (l *Ledger) guess() *view {
 }
 
 // admit keeps a node that has met the ledger only now from taking anything too early.
-func (l *Ledger) admit(ctx context.Context, cmd arbiter.Command) error {
-	if _, take := cmd.(arbiter.Take); !take {
+func (l *Ledger) admit(ctx context.Context, cmds ...arbiter.Command) error {
+	if !slices.ContainsFunc(cmds, func(c arbiter.Command) bool { _, take := c.(arbiter.Take); return take }) {
 		return nil
 	}
 	l.mu.Lock()

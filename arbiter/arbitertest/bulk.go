@@ -1,0 +1,41 @@
+package arbitertest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// bulk has two nodes ask for the same hundreds of groups at once. Each group goes to one of them, who
+// is told so.
+func bulk(t *testing.T, ledgers map[string]Ledger) {
+	const groups = 600
+	w := newTwin(t, ledgers)
+	boots := []arbiter.Boot{Boot("a"), Boot("b")}
+	for _, b := range boots {
+		w.must(arbiter.Register{Boot: b})
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	defer cancel()
+	var wg sync.WaitGroup
+	var won atomic.Int64
+	for i := range 2 * groups {
+		take := arbiter.Take{Group: fmt.Sprint("g", i/2), Boot: boots[i%2], Protection: arbiter.ProtectLease}
+		wg.Go(func() {
+			r, err := ledgers[take.Actor()].Propose(ctx, take)
+			if g := r.Groups[take.Group]; g.Epoch != 1 || (err == nil) != (g.Holder == take.Boot) {
+				t.Errorf("%v: %v, and the group is %+v", take, err, g)
+			} else if err == nil {
+				won.Add(1)
+			}
+		})
+	}
+	wg.Wait()
+	if won.Load() != groups {
+		t.Errorf("%d of %d groups were taken", won.Load(), groups)
+	}
+}

@@ -1,0 +1,95 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/arbitertest"
+)
+
+// someBundle has commands of one node, which may build on each other.
+func someBundle(cs *arbitertest.Commands, r arbiter.Record) (cmds []arbiter.Command) {
+	for range 40 {
+		if c := cs.Next(r); bundledSize(r, c) > 0 && (cmds == nil || c.Actor() == cmds[0].Actor()) {
+			cmds = append(cmds, c)
+			r, _ = arbiter.Apply(r, c)
+		}
+	}
+	return cmds
+}
+
+func TestABundleDependsOnNothingButItsNeeds(t *testing.T) {
+	outcome := func(v *view, cmds []arbiter.Command) (d difference, codes []arbiter.Code) {
+		next, refusals := applyAll(v.record, cmds)
+		for _, err := range refusals {
+			codes = append(codes, arbiter.RefusedAs(err))
+		}
+		return v.difference(next, "op"), codes
+	}
+	stayed := 0
+	for seed := range uint64(40) {
+		cs, s := arbitertest.NewCommands(seed), &store{keys: map[string]*mvccpb.KeyValue{}}
+		s.write(difference{puts: map[string]string{metaKey: encode(meta{Schema: schema, ID: "id"})}})
+		for range 200 {
+			base := s.view(t)
+			between, err := arbiter.Apply(base.record, cs.Next(base.record))
+			if err != nil {
+				continue
+			}
+			s.write(base.difference(between, "other"))
+			cmds, now := someBundle(cs, base.record), s.view(t)
+			if !needsOfAll(base.record, cmds).holds(base, now) {
+				continue
+			}
+			want, wantCodes := outcome(base, cmds)
+			got, codes := outcome(now, cmds)
+			if d := cmp.Diff(want, got, cmp.AllowUnexported(difference{})) + cmp.Diff(wantCodes, codes); d != "" {
+				t.Fatalf("seed %d: the conditions of %v hold, and the outcome is another:\n%s", seed, cmds, d)
+			}
+			if len(cmds) > 1 && len(got.puts) > 0 {
+				stayed++
+			}
+		}
+	}
+	if stayed < 100 {
+		t.Errorf("only %d bundles were carried out with something else in between", stayed)
+	}
+}
+
+func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sizes []int
+		b := bundles{propose: func(ctx context.Context, cmds ...arbiter.Command) outcome {
+			sizes = append(sizes, len(cmds))
+			<-ctx.Done()
+			return outcome{err: errors.New("etcd is silent")}
+		}}
+		var got [4]error
+		for i, seconds := range []time.Duration{2, 1, 3, 4} {
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
+				defer cancel()
+				got[i] = b.add(ctx, arbiter.Release{}, groupBytes).err
+			}()
+			synctest.Wait()
+		}
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		for i, err := range got {
+			if err == nil || errors.Is(err, arbiter.ErrNotProposed) != (i == 1) {
+				t.Errorf("command %d: %v", i, err)
+			}
+		}
+		if fmt.Sprint(sizes, got[3]) != "[1 2] etcd is silent" {
+			t.Errorf("bundles of %v, and the last is told: %v", sizes, got[3])
+		}
+	})
+}
