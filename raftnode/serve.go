@@ -17,10 +17,7 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 )
 
-const (
-	maxBudget  = 30 * time.Second // for a request that names none, or more
-	maxPending = 1024             // requests under way on one connection: a node may take all of its groups at once
-)
+const maxBudget = 30 * time.Second // for a request that names none, or more
 
 // asker is a peer's request connection, as this node serves it.
 type asker struct {
@@ -45,7 +42,7 @@ func (n *Node) serve(ctx context.Context, who caller, c net.Conn) {
 	defer wg.Wait()
 	defer cancel()
 	a := &asker{node: n, peer: who.node, space: who.space, conn: c, turn: wire.NewTurn(), watch: func() {}, relayed: make(chan struct{}, 1)}
-	slots := make(chan struct{}, maxPending)
+	slots := make(chan struct{}, wire.MaxPending)
 	longest := wire.MaxRequest
 	if who.space == own {
 		longest = wire.MaxBundle

@@ -67,9 +67,13 @@ func (t *triage) roomNow() int { return max(smallestRound, cmp.Or(t.room, int(t.
 
 // rank sorts requests, and counts those of each class.
 func (t *triage) rank(now time.Time, waiting []*ticket) (count [givenUp + 1]int) {
+	known := map[caller]standing{} // a guest may ask for thousands of groups, and its standing depends on all
 	for _, w := range waiting {
-		if w.since.IsZero() {
-			w.standing = t.standing(w.item.Space, w.guest)
+		if who := (caller{space: w.item.Space, node: w.guest}); w.since.IsZero() {
+			if known[who].since.IsZero() {
+				known[who] = t.standing(who.space, who.node)
+			}
+			w.standing = known[who]
 		}
 		if !w.holds || challenges(w.command) {
 			w.standing = standing{since: w.came}

@@ -18,9 +18,11 @@ type Ledger struct {
 	o     Options
 	feed  *feed.Feed
 	posts []*post
-	life  context.Context // the ledger's own, no caller's
-	stop  context.CancelFunc
-	wg    sync.WaitGroup
+	// underway counts commands. An arbiter takes only so many at once, and must have room for a beat.
+	underway chan struct{}
+	life     context.Context // the ledger's own, no caller's
+	stop     context.CancelFunc
+	wg       sync.WaitGroup
 
 	mu      sync.Mutex
 	conns   wire.Conns
@@ -47,7 +49,7 @@ func Open(o Options) (*Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Ledger{o: o, feed: feed.New(), memory: m, pace: pace{granted: time.Now()}}
+	l := &Ledger{o: o, feed: feed.New(), memory: m, underway: make(chan struct{}, wire.MaxPending/2), pace: pace{granted: time.Now()}}
 	l.life, l.stop = context.WithCancel(context.Background())
 	l.reign, l.depose = context.WithCancel(context.Background())
 	for _, a := range o.Arbiters {

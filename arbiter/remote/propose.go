@@ -26,6 +26,14 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	if err := l.spare(ctx, seen, beat); err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
+	if !beat {
+		select {
+		case l.underway <- struct{}{}:
+			defer func() { <-l.underway }()
+		case <-ctx.Done():
+			return arbiter.Record{}, fmt.Errorf("%v: %w: other groups come first", cmd, arbiter.ErrNotProposed)
+		}
+	}
 	sent := time.Now()
 	_, reign := l.route()
 	a, err := l.repeat(ctx, wire.Repeatable(cmd), l.affordable(seen, beat), wire.AskPropose, wire.Proposal{Command: arbiter.Encode(cmd)})

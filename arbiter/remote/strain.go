@@ -54,7 +54,14 @@ func (l *Ledger) affordable(seen arbiter.Record, beat bool) time.Duration {
 }
 
 // involved reports whether this node holds a group or is a suspect. Its silence can get it fenced.
-func (l *Ledger) involved(seen arbiter.Record) bool { return seen.Involves(seen.Nodes[l.o.Node].Boot) }
+func (l *Ledger) involved(seen arbiter.Record) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p := &l.pace; p.involvedAt != seen.Index { // it looks at all groups, and each of them asks
+		p.involved, p.involvedAt = seen.Involves(seen.Nodes[l.o.Node].Boot), seen.Index
+	}
+	return l.pace.involved
+}
 
 // leaseLeft is positive while this node may have a lease to lose.
 func (l *Ledger) leaseLeft(seen arbiter.Record) time.Duration {
@@ -73,6 +80,9 @@ type pace struct {
 	beatsAt  time.Time // after a beat was turned away
 	othersAt time.Time // after another command was
 	misses   int       // since the last command that was agreed
+
+	involved   bool
+	involvedAt uint64 // the index of the record that says so
 }
 
 // spare holds a command back while the arbiters are overloaded. A beat waits until half a ttl after

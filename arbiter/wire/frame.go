@@ -31,6 +31,9 @@ const (
 	MaxBundle   = 2 << 20   // a request between the nodes of one cluster may have many commands
 	MaxReply    = 8 << 20
 
+	// MaxPending is how many requests may be under way on one connection.
+	MaxPending = 1024
+
 	// GreetLimit is for TLS and greeting together, and for the writing of a frame.
 	GreetLimit = 2 * time.Second
 )

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"testing"
 	"time"
 
@@ -30,11 +31,34 @@ const seldom = 20 * time.Millisecond
 
 // with measures a cluster in a benchmark of its own. Its client asks every so often; 0: as the lab does.
 func with(b *testing.B, o lab.Options, every time.Duration, measure func(c *cluster)) {
-	b.Run(fmt.Sprintf("%s %d", cmp.Or(o.Protection, o.Program), o.Extra+1), func(b *testing.B) {
+	b.Run(fmt.Sprintf("%s %d", kindOf(o), o.Extra+1), func(b *testing.B) {
 		for b.Loop() {
 			runLab(b, o, every, measure)
 		}
 	})
+}
+
+func kindOf(o lab.Options) string {
+	switch {
+	case o.Remote:
+		return "remote arbiters"
+	case o.Etcd != nil:
+		return "etcd"
+	}
+	return cmp.Or(o.Protection, o.Program)
+}
+
+// etcdURL is on the arbiter's machine.
+const etcdURL = "http://10.77.0.13:2379"
+
+// startEtcd runs one server.
+func (c *cluster) startEtcd() (stop func()) {
+	etcd := exec.Command("ip", "netns", "exec", c.Namespace("arb"), "etcd", "--data-dir", c.b.TempDir(), "--listen-client-urls", etcdURL, "--advertise-client-urls", etcdURL)
+	c.must(etcd.Start())
+	return func() {
+		c.must(etcd.Process.Kill())
+		_ = etcd.Wait() // it was killed
+	}
 }
 
 // runLab brings a cluster up, has it measured, and takes it away.
@@ -57,6 +81,9 @@ func runLab(b *testing.B, o lab.Options, every time.Duration, measure func(c *cl
 	c.must(err)
 	defer func() { c.must(c.judge.Stop()) }()
 	c.must(c.Up())
+	if o.Etcd != nil {
+		defer c.startEtcd()()
+	}
 	c.gather()
 	c.whole()
 	measure(c)

@@ -37,17 +37,32 @@ func scale(b *testing.B, o lab.Options, protections ...string) {
 // BenchmarkTakeOver is how long real daemons take to move thousands of groups with one address each.
 func BenchmarkTakeOver(b *testing.B) {
 	for _, groups := range []int{1000, 4000} {
-		o := lab.Options{Program: lab.Solevip, Protection: "lease", Extra: groups - 1, Single: true}
-		with(b, o, seldom, func(c *cluster) {
-			what := fmt.Sprintf("%d groups, lease", groups)
-			c.idle().note(o.Program, what)
-			crash := what + ": crash, decision to last address"
-			m := c.move(lab.Crash)
-			noteTime(o.Program, crash, m.last.Sub(c.decided(m)))
-			c.mend(m)
-			m = c.move(lab.Stopped)
-			noteTime(o.Program, what+": SIGTERM to last address", m.last.Sub(m.began))
-			noteTime(kernel, crash, c.floor())
-		})
+		takeOver(b, lab.Options{Protection: "lease"}, groups)
 	}
+}
+
+// BenchmarkLedgers is the same with the other ledgers, and with a fence.
+func BenchmarkLedgers(b *testing.B) {
+	for _, o := range []lab.Options{{Protection: "lease", Remote: true}, {Protection: "lease", Etcd: []string{etcdURL}}, {Protection: "fence"}} {
+		for _, groups := range []int{250, 1000, 4000} {
+			takeOver(b, o, groups)
+		}
+	}
+}
+
+func takeOver(b *testing.B, o lab.Options, groups int) {
+	o.Program, o.Extra, o.Single = lab.Solevip, groups-1, true
+	with(b, o, seldom, func(c *cluster) {
+		what := fmt.Sprintf("%d groups, %s", groups, kindOf(o))
+		if kindOf(o) == "lease" {
+			c.idle().note(o.Program, what)
+		}
+		crash := what + ": crash, decision to last address"
+		m := c.move(lab.Crash)
+		noteTime(o.Program, crash, m.last.Sub(c.decided(m)))
+		c.mend(m)
+		m = c.move(lab.Stopped)
+		noteTime(o.Program, what+": SIGTERM to last address", m.last.Sub(m.began))
+		noteTime(kernel, crash, c.floor())
+	})
 }
