@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -35,6 +36,7 @@ func FuzzEntryIsCutAsItIsParsed(f *testing.F) {
 
 func FuzzACommandStaysInItsSpace(f *testing.F) {
 	f.Add(someBeat)
+	f.Add([]byte(`{"kind":"beat","body":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + `,"body":{}}`))
 	f.Add([]byte("{\"kind\":\"beat\",\n\"body\":{}}"))
 	f.Add([]byte(string(someBeat) + "},\n" + `{"space":"other","command":` + string(someBeat)))
 	f.Fuzz(func(t *testing.T, command []byte) {

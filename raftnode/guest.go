@@ -190,6 +190,12 @@ func (n *Node) passOn(ctx context.Context, leader string, t *ticket) (wire.Agree
 	if t.command == nil {
 		what = askReadFor
 	}
+	if !t.beat() { // all guests share one connection to the leader, which must have room for beats
+		defer n.relays.Add(-1)
+		if n.relays.Add(1) > wire.MaxPending/2 {
+			return wire.Agreed{}, nothing("%s is busy", n.opt.Self)
+		}
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if _, reign := n.leader.get(); n.crowd.large() { // beacons are rare, so guests wait long for an answer

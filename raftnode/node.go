@@ -47,6 +47,7 @@ type Node struct {
 	errands  queue           // of few guests' commands but for beats
 	bundles  map[lane]*queue // to each peer
 	forwards atomic.Int64    // commands on their way to the leader
+	relays   atomic.Int64    // the same of guests, but for beats
 	port     *port
 	links    map[string]*wire.Link
 	encoded  *encoder
@@ -116,7 +117,8 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 		n.guard.storage = opt.disk(s.bolt)
 	}
 	n.fsm = newMachine(opt.Self, opt.knows, n.feed, n.fail)
-	n.rounds = rounds{node: n, urgent: make(chan struct{}, 1), triage: triage{span: timing.Attempt * 6 / 5, standing: n.fsm.standing, guests: n.crowd.guests.Load}}
+	n.rounds = rounds{node: n, urgent: make(chan struct{}, 1)}
+	n.rounds.triage = triage{span: timing.Attempt * 6 / 5, standing: n.fsm.standing, guests: n.crowd.guests.Load, excused: map[caller]time.Time{}}
 	n.fsm.noted = n.marks.learn
 	n.beats = batcher{propose: n.agree, start: n.wg.Go}
 	for _, q := range []*queue{&n.queue, &n.renewals, &n.errands} {

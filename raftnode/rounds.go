@@ -37,6 +37,8 @@ type ticket struct {
 	class    int
 }
 
+func (t *ticket) from() caller { return caller{space: t.item.Space, node: t.guest} }
+
 func (t *ticket) beat() bool {
 	_, is := t.command.(arbiter.Beat)
 	return is
@@ -81,7 +83,7 @@ func (r *rounds) run() {
 		}
 		begun, rest = time.Now(), nil
 		if _, _, err := n.leading(n.life); err != nil {
-			r.triage.closedUntil = time.Time{}
+			clear(r.triage.excused) // guests ask a new leader at once
 			r.each(waiting, func(_ int, t *ticket) { t.answer(wire.Agreed{}, err) })
 			continue
 		}
@@ -109,7 +111,11 @@ func (r *rounds) serve(begun time.Time, waiting []*ticket) []*ticket {
 			crowd.noteBeat(now, now.Sub(t.came))
 		}
 		r.each(round, func(i int, t *ticket) { t.answer(out[i].Agreed, out[i].err) })
-		r.triage.finished(len(round), time.Since(begun))
+		now = time.Now()
+		for i, t := range round {
+			r.triage.answered(now, t, out[i].err)
+		}
+		r.triage.finished(len(round), now.Sub(begun))
 		r.behind.Store(r.triage.took > busyBeat)
 	}
 	stay, away, pause := r.triage.turnAway(time.Now(), rest)

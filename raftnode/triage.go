@@ -19,10 +19,12 @@ type triage struct {
 	standing func(space, guest string) standing
 	guests   func() int64
 
-	took        time.Duration // the last round
-	fit         int           // requests would have taken a span at its pace
-	room        int           // for holders. It follows fit, but falls by half at most; 0 at first
-	closedUntil time.Time     // to challenges, because a holder was turned away
+	took time.Duration // the last round
+	fit  int           // requests would have taken a span at its pace
+	room int           // for holders. It follows fit, but falls by half at most; 0 at first
+	// excused says until when a guest may be silent because it was not served. It gets to renew or
+	// to release before its group is taken, or it would be fenced for the arbiters' fault.
+	excused map[caller]time.Time
 }
 
 const (
@@ -42,6 +44,7 @@ type standing struct {
 const (
 	ofHolder = iota
 	ofOther  // but for its beats
+	further  // than one beat and one other request of a guest, which may have thousands of groups
 	idleBeat
 	heldBack
 	givenUp
@@ -50,17 +53,24 @@ const (
 // choose splits the waiting requests into the next round and the rest.
 func (t *triage) choose(now time.Time, waiting []*ticket) (round, rest []*ticket) {
 	most := max(smallestRound, t.fit/3) // the rest is the holders' reserve
-	if len(waiting) > most || slices.ContainsFunc(waiting, func(w *ticket) bool { return t.classOf(now, w) >= heldBack }) {
+	unserved := func(w *ticket) bool { return t.classOf(now, w, true) >= heldBack }
+	if len(waiting) > min(most, inOneEntry(waiting)) || slices.ContainsFunc(waiting, unserved) {
 		count := t.rank(now, waiting)
 		most = min(max(most, count[ofHolder]+smallestRound), t.roomNow(), len(waiting)-count[heldBack]-count[givenUp])
 	}
+	most = min(most, inOneEntry(waiting))
+	return waiting[:most:most], waiting[most:]
+}
+
+// inOneEntry is how many of the first requests fit.
+func inOneEntry(waiting []*ticket) int {
 	size := 0
 	for i, w := range waiting {
-		if size += len(w.item.Command); i == most || size > entryBytes && i > 0 {
-			return waiting[:i:i], waiting[i:]
+		if size += len(w.item.Command); size > entryBytes {
+			return max(i, 1)
 		}
 	}
-	return waiting, nil
+	return len(waiting)
 }
 
 func (t *triage) roomNow() int { return max(smallestRound, cmp.Or(t.room, int(t.guests()))) }
@@ -69,21 +79,24 @@ func (t *triage) roomNow() int { return max(smallestRound, cmp.Or(t.room, int(t.
 func (t *triage) rank(now time.Time, waiting []*ticket) (count [givenUp + 1]int) {
 	known := map[caller]standing{} // a guest may ask for thousands of groups, and its standing depends on all
 	for _, w := range waiting {
-		if who := (caller{space: w.item.Space, node: w.guest}); w.since.IsZero() {
+		if who := w.from(); w.since.IsZero() {
 			if known[who].since.IsZero() {
 				known[who] = t.standing(who.space, who.node)
 			}
 			w.standing = known[who]
 		}
-		if !w.holds || challenges(w.command) {
-			w.standing = standing{since: w.came}
+		if !w.holds {
+			w.since = w.came
 		}
 		if now.After(w.until) {
-			t.closeFor(w, now.Add(wire.ComeBack))
+			t.excuse(w, now.Add(wire.ComeBack))
 		}
 	}
+	placed := map[bool]map[caller]bool{true: {}, false: {}} // by whether it is a beat
 	for _, w := range waiting {
-		w.class = t.classOf(now, w)
+		if w.class = t.classOf(now, w, !placed[w.beat()][w.from()]); w.class < heldBack {
+			placed[w.beat()][w.from()] = true
+		}
 		count[w.class]++
 	}
 	slices.SortFunc(waiting, func(a, b *ticket) int {
@@ -92,12 +105,14 @@ func (t *triage) rank(now time.Time, waiting []*ticket) (count [givenUp + 1]int)
 	return count
 }
 
-func (t *triage) classOf(now time.Time, w *ticket) int {
+func (t *triage) classOf(now time.Time, w *ticket, first bool) int {
 	switch {
 	case now.After(w.until):
 		return givenUp
-	case now.Before(t.closedUntil) && challenges(w.command):
+	case t.challengesExcused(now, w):
 		return heldBack
+	case !first:
+		return further
 	case w.holds:
 		return ofHolder
 	case w.beat():
@@ -129,23 +144,41 @@ func (t *triage) turnAway(now time.Time, rest []*ticket) (stay, away []*ticket, 
 			continue
 		}
 		away = append(away, w)
-		t.closeFor(w, now.Add(pause))
+		if w.holds && w.class != heldBack { // or two that challenge each other would wait for ever
+			t.excuse(w, now.Add(pause))
+		}
 	}
 	return stay, away, pause
 }
 
-// closeFor holds challenges back until a holder that was not served is back. It gets to renew or to release
-// first, or it would be fenced for the arbiters' fault. One that gave them less than a span closes nothing.
-func (t *triage) closeFor(w *ticket, back time.Time) {
-	if until := back.Add(wire.ComeBack / 2); w.holds && w.until.Sub(w.came) >= t.span && until.After(t.closedUntil) {
-		t.closedUntil = until
+// excuse notes by when a guest that was not served will be back.
+func (t *triage) excuse(w *ticket, back time.Time) {
+	if until := back.Add(wire.ComeBack / 2); until.After(t.excused[w.from()]) {
+		t.excused[w.from()] = until
 	}
 }
 
-// challenges reports whether a command takes a group from another node.
-func challenges(c arbiter.Command) bool {
-	take, is := c.(arbiter.Take)
-	return is && !take.Seen.Holder.IsZero() && take.Seen.Holder.Node != take.Boot.Node
+// answered notes how a request of a round ended. A guest whose beat was agreed in time holds nothing back.
+func (t *triage) answered(now time.Time, w *ticket, err error) {
+	if err != nil || w.until.Sub(now) < w.until.Sub(w.came)/10 {
+		t.excuse(w, now.Add(wire.ComeBack))
+	} else if w.beat() {
+		delete(t.excused, w.from())
+	}
+}
+
+// challengesExcused reports whether a command is a step towards the fence of another node that is excused.
+func (t *triage) challengesExcused(now time.Time, w *ticket) bool {
+	excused := func(b arbiter.Boot) bool {
+		return b.Node != w.guest && now.Before(t.excused[caller{space: w.item.Space, node: b.Node}])
+	}
+	switch c := w.command.(type) {
+	case arbiter.Take:
+		return excused(c.Seen.Holder) || excused(c.Seen.Suspect)
+	case arbiter.Intent:
+		return excused(c.Suspect)
+	}
+	return false
 }
 
 // renewals is when a node's beats were applied. No grant rests on these times.

@@ -15,14 +15,16 @@ import (
 // triageOf is for guests whose names say whether they hold a group, and since when.
 func triageOf(guests int64, now time.Time) *triage {
 	ages := map[string]time.Duration{"old": time.Hour, "young": time.Minute}
-	return &triage{span: 600 * time.Millisecond, guests: func() int64 { return guests }, standing: func(_, guest string) standing {
-		return standing{ages[guest] > 0, now.Add(-ages[guest])}
-	}}
+	return &triage{
+		span: 600 * time.Millisecond, guests: func() int64 { return guests }, excused: map[caller]time.Time{},
+		standing: func(_, guest string) standing { return standing{ages[guest] > 0, now.Add(-ages[guest])} },
+	}
 }
 
+// tickets has one request from each of the first clusters.
 func tickets(count int, guest string, c arbiter.Command, now time.Time) (out []*ticket) {
-	for range count {
-		out = append(out, &ticket{guest: guest, command: c, came: now, until: now.Add(1500 * time.Millisecond)})
+	for i := range count {
+		out = append(out, &ticket{item: item{Space: fmt.Sprint(i)}, guest: guest, command: c, came: now, until: now.Add(1500 * time.Millisecond)})
 	}
 	return out
 }
@@ -52,19 +54,38 @@ func TestTriageServesTheOldestLeaseFirstAndHoldsChallengersBack(t *testing.T) {
 		t.Errorf("%s are turned away for %v", guestsOf(away), pause)
 	}
 
-	from := func(node string) arbiter.Take {
-		return arbiter.Take{Boot: arbiter.Boot{Node: "db2"}, Seen: arbiter.Sight{Holder: arbiter.Boot{Node: node}}}
+	young := arbiter.Boot{Node: "young"}
+	served := func(at time.Time, want int, when string) {
+		t.Helper()
+		for _, c := range []arbiter.Command{arbiter.Take{Seen: arbiter.Sight{Holder: young}}, arbiter.Take{Seen: arbiter.Sight{Suspect: young}}, arbiter.Intent{Suspect: young}} {
+			if round, _ := door.choose(at, tickets(40, "old", c, at)); len(round) != want {
+				t.Errorf("%s, %d clusters may %v; want %d", when, len(round), c, want)
+			}
+		}
 	}
-	served := func(at time.Time) string {
-		round, _ := door.choose(at, slices.Concat(
-			tickets(1, "challenger", from("db1"), at), tickets(1, "old", from("db1"), at), tickets(1, "heir", from(""), at), tickets(1, "young", beat, at)))
-		return guestsOf(round)
+	served(now.Add(pause), 10, "before the holders must be back")
+	served(now.Add(pause+wire.ComeBack), 40, "after that")
+	for _, w := range tickets(40, "young", beat, now) {
+		door.answered(now, w, nil)
 	}
-	if got := served(now.Add(pause)); got != "[heir:1 young:1]" {
-		t.Errorf("before the holder must be back, %s are served", got)
-	}
-	if got := served(now.Add(pause + wire.ComeBack)); got != "[challenger:1 heir:1 old:1 young:1]" {
-		t.Errorf("after that, %s are served", got)
+	served(now, 40, "when they have renewed")
+	door.answered(now.Add(2*time.Second), tickets(1, "young", beat, now)[0], nil)
+	served(now.Add(wire.ComeBack), 39, "when one was answered too late")
+}
+
+func TestOneGuestsCommandsKeepNoBeatOut(t *testing.T) {
+	for size, took := range map[int]time.Duration{200: 400 * time.Millisecond, 2000: time.Millisecond} {
+		now := time.Now()
+		door := triageOf(120, now)
+		door.finished(70, took)
+		bulk := tickets(512, "old", arbiter.Clear{}, now)
+		for _, w := range bulk {
+			w.item = item{"large", make([]byte, size)}
+		}
+		round, rest := door.choose(now, append(bulk, tickets(50, "young", arbiter.Beat{}, now)...))
+		if !strings.Contains(guestsOf(round), " young:50") || len(rest) == 0 {
+			t.Errorf("beside commands of %d bytes, a round has %s", size, guestsOf(round))
+		}
 	}
 }
 

@@ -42,7 +42,7 @@ func (l *Ledger) affordable(seen arbiter.Record, beat bool) time.Duration {
 	switch ttl, left := l.o.TTL, l.leaseLeft(seen); {
 	case seen.Nodes[l.o.Node].Watchdog.Armed():
 		return 0
-	case l.strain() == wire.Overloaded: // it is slow, and would be slower by way of another one
+	case l.strain() == wire.Overloaded && l.wasSlow(): // it would be slower by way of another one
 		return ttl
 	case left > 0 && beat:
 		return max(ttl/3, left-max(ttl/4, relaying))
@@ -51,6 +51,13 @@ func (l *Ledger) affordable(seen arbiter.Record, beat bool) time.Duration {
 	default:
 		return ttl
 	}
+}
+
+// wasSlow reports whether the last beat that was agreed took long. The strain outlasts its cause.
+func (l *Ledger) wasSlow() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pace.took > l.o.TTL/30
 }
 
 // involved reports whether this node holds a group or is a suspect. Its silence can get it fenced.
@@ -75,11 +82,12 @@ func (l *Ledger) leaseLeft(seen arbiter.Record) time.Duration {
 
 // pace is when this node may ask overloaded arbiters again.
 type pace struct {
-	renewed  time.Time // when the last beat was sent that they agreed
-	granted  time.Time // the same, with takes and registrations; at first the start, as a lease may be inherited
-	beatsAt  time.Time // after a beat was turned away
-	othersAt time.Time // after another command was
-	misses   int       // since the last command that was agreed
+	renewed  time.Time     // when the last beat was sent that they agreed
+	took     time.Duration // until its answer
+	granted  time.Time     // the same, with takes and registrations; at first the start, as a lease may be inherited
+	beatsAt  time.Time     // after a beat was turned away
+	othersAt time.Time     // after another command was
+	misses   int           // since the last command that was agreed
 
 	involved   bool
 	involvedAt uint64 // the index of the record that says so
@@ -143,7 +151,7 @@ func (l *Ledger) noteAgreed(cmd arbiter.Command, sent time.Time) {
 	l.pace.beatsAt, l.pace.othersAt, l.pace.misses = time.Time{}, time.Time{}, 0
 	switch cmd.(type) {
 	case arbiter.Beat:
-		l.pace.renewed, l.pace.granted = sent, sent
+		l.pace.renewed, l.pace.granted, l.pace.took = sent, sent, time.Since(sent)
 	case arbiter.Take, arbiter.Register:
 		l.pace.granted = sent
 	}
