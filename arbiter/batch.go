@@ -11,10 +11,8 @@ import (
 // A batch copies them once, and shows each command only the groups that it can depend on.
 type Batch struct {
 	record Record
-	owned  bool // nobody else has record.Groups, so it may be changed in place
-	// byIP names at least the groups that have an IP, and under "" those that have none. It is nil
-	// until a command needs it.
-	byIP map[string][]string
+	owned  bool          // nobody else has record.Groups, so it may be changed in place
+	index  *addressIndex // nil until a command needs it
 	// taken are the groups that each node took, and that its Down doesn't list yet.
 	taken map[string][]string
 }
@@ -44,7 +42,7 @@ func (b *Batch) Apply(c Command) (err error) {
 	if names == nil {
 		b.listTaken()
 		b.record, err = Apply(b.record, c)
-		b.byIP = nil
+		b.index = nil
 		return err
 	}
 	part := b.record
@@ -80,38 +78,21 @@ func (b *Batch) concerned(c Command) []string {
 			return []string{c.Group}
 		}
 	case Assign:
-		if b.record.Groups[c.Group].Addresses == "" { // it goes by its name: see Available
-			return append(b.having(strings.Fields(c.Addresses)), c.Group)
-		}
+		return append(b.deciding(c.Addresses), c.Group)
 	case Take:
 		if !b.record.KnowsAddresses() || c.From == "" && b.record.HasAddresses(c.Group, c.Addresses) {
 			return []string{c.Group, c.From}
 		}
-		return append(b.having(append(strings.Fields(c.Addresses), "")), c.Group, c.From)
+		return append(b.deciding(c.Addresses), c.Group, c.From)
 	}
 	return nil
 }
 
-// having names the groups that may have one of these addresses, on any link.
-func (b *Batch) having(addresses []string) (names []string) {
-	if b.byIP == nil {
-		b.byIP = make(map[string][]string, len(b.record.Groups))
-		for name, g := range b.record.Groups {
-			b.index(name, g)
-		}
+func (b *Batch) deciding(addresses string) []string {
+	if b.index == nil {
+		b.index = newAddressIndex(b.record.Groups)
 	}
-	for _, address := range addresses {
-		ip, _, _ := strings.Cut(address, "%")
-		names = append(names, b.byIP[ip]...)
-	}
-	return names
-}
-
-func (b *Batch) index(name string, g Group) {
-	for address := range strings.SplitSeq(g.Addresses, " ") {
-		ip, _, _ := strings.Cut(address, "%")
-		b.byIP[ip] = append(b.byIP[ip], name)
-	}
+	return b.index.deciding(addresses)
 }
 
 // take leaves the taker's Down as it is, so that the list is sorted once and not for each group.
@@ -149,8 +130,8 @@ func (b *Batch) merge(part Record) {
 			maps.Copy(all, b.record.Groups)
 		}
 		all[name] = g
-		if b.byIP != nil && (!known || was.Addresses != g.Addresses) {
-			b.index(name, g)
+		if b.index != nil {
+			b.index.update(name, was, g)
 		}
 	}
 	b.record = part

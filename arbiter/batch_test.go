@@ -2,6 +2,7 @@ package arbiter
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -95,6 +96,38 @@ func TestIsDownFindsWhatDownLists(t *testing.T) {
 		for _, g := range append(slices.Clone(groups), one) {
 			if n.IsDown(g) != slices.Contains(groups, g) {
 				t.Fatalf("%q in %q: %v", g, n.Down, n.IsDown(g))
+			}
+		}
+	})
+}
+
+// An upgrade leaves many groups without addresses, and so does a file in which all are renamed.
+func TestABatchLooksAtFewOfTheGroupsWithoutAddresses(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		a := Boot{Node: "a", Kernel: "k", Incarnation: "i"}
+		r := Record{Version: withAddresses, Nodes: map[string]Node{"a": {Boot: a}}, Groups: map[string]Group{}}
+		upTo := func(n int) int { return rapid.IntRange(0, n).Draw(t, "number") }
+		for i, held := 0, upTo(6); i < 20; i++ {
+			g := Group{Epoch: uint64(upTo(50) + 1), Previous: "b"}
+			if i < held {
+				g.Holder = a
+			}
+			r.Groups[fmt.Sprint(i)] = g
+		}
+		batch := NewBatch(r)
+		for range 60 {
+			name, address := fmt.Sprint(upTo(30)), fmt.Sprint("10.0.0.", upTo(30))
+			c := []Command{
+				Take{Group: name, Boot: a, Protection: ProtectLease, Addresses: address, Seen: See(r, name)},
+				Assign{Group: name, Boot: a, Epoch: r.Groups[name].Epoch, Seen: r.Nodes["a"].Beat, Addresses: address},
+				Release{Group: name, Boot: a, Epoch: r.Groups[name].Epoch},
+			}[upTo(2)]
+			if names := batch.concerned(c); names == nil || len(names) > 8 && len(names) > 8+len(batch.index.byIP[address]) {
+				t.Fatalf("%v looks at %q", c, names)
+			}
+			next, want := Apply(r, c)
+			if r = next; fmt.Sprint(batch.Apply(c)) != fmt.Sprint(want) || !maps.Equal(batch.Record().Groups, r.Groups) {
+				t.Fatalf("%v, want %v; -one by one +batch:\n%s", c, want, cmp.Diff(r, batch.Record()))
 			}
 		}
 	})

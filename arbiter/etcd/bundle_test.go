@@ -93,3 +93,13 @@ func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 		}
 	})
 }
+
+func TestALargeBundleNeedsAllGroupsAndItsNodes(t *testing.T) {
+	r, cmds := arbiter.Record{Groups: map[string]arbiter.Group{"7": {Holder: arbitertest.Boot("b")}}}, []arbiter.Command{}
+	for i := range 100 {
+		cmds = append(cmds, arbiter.Take{Group: fmt.Sprint(i), Boot: arbitertest.Boot("a")})
+	}
+	if n := needsOfAll(r, cmds); !n.groups || fmt.Sprint(n.keys) != "[meta node/a node/b]" {
+		t.Errorf("it needs %+v", n)
+	}
+}
