@@ -211,13 +211,15 @@ func errorsOf(err error) func(group string) error {
 	}
 }
 
-// The kernel is compared every reconcilePause even when nothing said that it changed. It reports changes of
-// addresses, links and the guard, so with manyGroups it is every rarely-th time.
+// The kernel is compared every reconcilePause even when nothing said that it changed. With manyGroups, and
+// where it reports all changes, it is compared every rarely-th time.
 const reconcilePause, manyGroups, rarely = 2 * time.Second, 64, 5
 
 // watch compares the kernel with what is permitted whenever it may have changed.
 func (w *kernelWorker) watch(ctx context.Context) {
 	changed := w.kernel.Changed(ctx)
+	k, says := w.kernel.(interface{ WatchesAll() bool })
+	seldom := w.groups >= manyGroups && says && k.WatchesAll()
 	tick := time.NewTicker(reconcilePause)
 	defer tick.Stop()
 	for ticks := 0; ; {
@@ -227,7 +229,7 @@ func (w *kernelWorker) watch(ctx context.Context) {
 				changed = nil
 			}
 		case <-tick.C:
-			if ticks++; w.groups >= manyGroups && changed != nil && ticks%rarely > 0 {
+			if ticks++; seldom && changed != nil && ticks%rarely > 0 {
 				w.add(kernelJob{kind: surveyJob, done: func(error) {}})
 				continue
 			}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mdlayher/netlink"
@@ -19,6 +20,7 @@ import (
 type events struct {
 	routes *netlink.Conn
 	tables *netlink.Conn
+	joined atomic.Bool
 }
 
 const (
@@ -39,7 +41,7 @@ func dialEvents() (*events, error) {
 	}
 	// A smaller buffer than asked for only means more overruns, which are handled.
 	_, _ = routes.SetReadBuffer(eventBuffer), tables.SetReadBuffer(eventBuffer)
-	return &events{routes, tables}, nil
+	return &events{routes: routes, tables: tables}, nil
 }
 
 func (e *events) close() error { return errors.Join(e.routes.Close(), e.tables.Close()) }
@@ -64,7 +66,7 @@ func (k *Kernel) Watch(ctx context.Context) <-chan struct{} {
 		// of what that costs.
 		err = errors.Join(err, tables.JoinGroup(nftablesGroup))
 	}
-	if err != nil {
+	if k.events.joined.Store(err == nil); err != nil {
 		k.log.Error("changes of addresses and firewall are not reported; they are still found when looked for", "err", err)
 	}
 	signal() // what happened before the subscription went unseen
@@ -83,6 +85,13 @@ func (k *Kernel) Watch(ctx context.Context) <-chan struct{} {
 		close(changed)
 	}()
 	return changed
+}
+
+// WatchesAll reports whether [Kernel.Watch] hears of every change that needs a repair. It doesn't of routes and rules.
+func (k *Kernel) WatchesAll() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.events.joined.Load() && !slices.ContainsFunc(k.inOrder, (*group).leads)
 }
 
 // follow signals events that concern us. An overrun (ENOBUFS) lost some: that is a reason to look, and the subscription
