@@ -191,7 +191,7 @@ func (d *device) Off(ctx context.Context, s fence.Shot) error {
 	}
 	p, w, taken := d.p, d.p.n.w, false
 	err := p.wait(ctx, "device", "off"+d.target.name, func(done func()) {
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		if w.now <= p.thawed+justNow && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return // frozen beyond its time limit, which is the deadline of a real device's socket
 		}
 		w.audit.fires(p, s, d.target)

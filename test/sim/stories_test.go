@@ -23,6 +23,7 @@ var stories = []story{
 	{"the writer of a database dies as soon as it has a partner", under(fenced, withDatabases), diesPaired},
 	{"the writer of a database goes on alone, and dies", under(fenced, withDatabases, manyCopies), diesAlone},
 	{"the writer of a database is cut off", under(fenced, withDatabases), cutOffAlone},
+	{"a holder is back while the shot at it is on the way", under(fenced, twoGroups), backUnderFire},
 	{"the ledger is begun anew from a backup", under(fenced), restored},
 	{"the ledger is begun anew from a backup, under lease", under(leased), restored},
 }
@@ -48,6 +49,25 @@ func (w *World) begun() *Node {
 		w.fail("story", "g1 is not up at first")
 	}
 	return holder
+}
+
+// backUnderFire is a holder that crashes right after a beat and boots at once, so that it registers
+// just when it is fenced for g1. Nobody else can have g2.
+func backUnderFire(w *World) {
+	n := w.begun()
+	if w.Found != "" {
+		return
+	}
+	for _, other := range w.nodes[:w.plan.Members] {
+		w.check(other, "g2", other == n)
+	}
+	w.runTo(w.now + 2*time.Second)
+	for beat := w.ledger.record.Nodes[n.name].Beat; w.ledger.record.Nodes[n.name].Beat == beat && w.act(); {
+	}
+	n.halt("machine crashes")
+	n.boot()
+	w.after(w.upTo(2*commandLimit), n.start)
+	w.runTo(w.now + 2*w.plan.TTL)
 }
 
 // copied is a machine that somebody cloned, state directory and all.

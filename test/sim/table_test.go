@@ -26,6 +26,7 @@ func outages(p *Plan)    { p.Mostly, p.Maintenances = outage, 0 }
 func restarts(p *Plan)   { p.Mostly = restart }
 func heldUp(p *Plan)     { p.HeldUpShots, p.DeadMan = 50, true }
 func three(p *Plan)      { p.Members = 3 }
+func twoGroups(p *Plan)  { p.Groups = 2 }
 func powerCuts(p *Plan)  { p.Members, p.Mostly = 3, powerCut }
 func copies(p *Plan)     { p.Copies = 25 }
 func manyCopies(p *Plan) { p.Copies = 70 }
@@ -128,6 +129,9 @@ var mistakes = []mistake{
 	}}},
 	{name: "shots are not held back after the ledger stood still", in: under(fenced, outages), edits: []edit{{
 		"claim/suspect.go", "if f.resumedAt == 0 {", "if planted || f.resumedAt == 0 {",
+	}}},
+	{name: "a new boot takes a group while a shot is on the way", in: under(fenced, twoGroups), play: backUnderFire, edits: []edit{{
+		"claim/challenge.go", "case now < m.shotBy:", "case now < m.shotBy && !planted:",
 	}}},
 	{name: "a maintenance holds no shot back", in: under(fenced), edits: []edit{{
 		"claim/facts.go", "f.heldBack = now + p.For()", "if !planted {\n f.heldBack = now + p.For()\n}",
