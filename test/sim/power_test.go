@@ -189,10 +189,10 @@ func (d *device) Off(ctx context.Context, s fence.Shot) error {
 	if err := s.Allowed(); err != nil {
 		return err
 	}
-	p, w, taken := d.p, d.p.n.w, false
+	p, w, taken, decidedInTime := d.p, d.p.n.w, false, ctx.Err() == nil
 	err := p.wait(ctx, "device", "off"+d.target.name, func(done func()) {
-		if w.now <= p.thawed+justNow && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return // frozen beyond its time limit, which is the deadline of a real device's socket
+		if decidedInTime && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return // frozen since, beyond its time limit, which is the deadline of a real device's socket
 		}
 		w.audit.fires(p, s, d.target)
 		victim := d.host()
