@@ -44,9 +44,8 @@ func BenchmarkTakeOver(b *testing.B) {
 // BenchmarkLedgers is the same with the other ledgers, and with a fence.
 func BenchmarkLedgers(b *testing.B) {
 	for _, o := range []lab.Options{{Protection: "lease", Remote: true}, {Protection: "lease", Etcd: []string{etcdURL}}, {Protection: "fence"}} {
-		for _, groups := range []int{250, 1000, 4000} {
-			takeOver(b, o, groups)
-		}
+		takeOver(b, o, 1000)
+		takeOver(b, o, 4000)
 	}
 }
 
