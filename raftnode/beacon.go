@@ -85,17 +85,20 @@ func (a *asker) canWait(r arbiter.Record) bool {
 	if !asking && !busy && !crowded {
 		return false
 	}
-	c := wire.Between(told, r)
-	if !c.OnlyBeats() {
+	if !wire.OnlyBeatsBetween(told, r) {
 		return false
 	}
-	if _, its := c.Beats[a.peer]; its {
-		return asking && (busy || len(c.Beats) == 1) // unasked, it is the beat of a copy of that node
-	}
-	for node := range c.Beats {
-		if !busy && r.Involves(r.Nodes[node].Boot) {
-			return false // a failover counts from this beat
+	var its, others, holders bool // whose beats are new
+	for name, n := range r.Nodes {
+		if n.Beat != told.Nodes[name].Beat {
+			its, others, holders = its || name == a.peer, others || name != a.peer, holders || !busy && r.Involves(n.Boot)
 		}
+	}
+	if its {
+		return asking && (busy || !others) // unasked, it is the beat of a copy of that node
+	}
+	if holders {
+		return false // a failover counts from this beat
 	}
 	return busy || crowded
 }

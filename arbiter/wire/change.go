@@ -50,6 +50,16 @@ func (c *Change) OnlyBeats() bool {
 	return c != nil && len(c.Nodes) == 0 && len(c.Groups) == 0 && c.Rest == nil
 }
 
+// OnlyBeatsBetween is [Change.OnlyBeats] without the change. It usually allocates nothing: thousands of
+// goroutines ask, and each one that allocates during a collection of garbage has to help with that.
+func OnlyBeatsBetween(from, to arbiter.Record) bool {
+	sameNodes := maps.EqualFunc(from.Nodes, to.Nodes, func(was, is arbiter.Node) bool {
+		was.Beat = is.Beat
+		return was == is
+	})
+	return sameNodes && (sameMap(from.Groups, to.Groups) || maps.Equal(from.Groups, to.Groups)) && sameRest(from, to)
+}
+
 // After is the record that the change makes of one. Both share what didn't change.
 func (c *Change) After(from arbiter.Record) arbiter.Record {
 	to := from

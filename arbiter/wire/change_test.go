@@ -42,6 +42,9 @@ func TestAChangeGivesTheWholeRecord(t *testing.T) {
 			if err := json.Unmarshal([]byte(text(Between(from, to))), &c); err != nil {
 				t.Fatal(err)
 			}
+			if c.OnlyBeats() != OnlyBeatsBetween(from, to) {
+				t.Fatalf("%s is judged otherwise by its records", text(c))
+			}
 			if c != nil && (text(c.After(from)) != text(to) || text(from) != was) {
 				t.Fatalf("%s after %s is %s, want %s", text(c), was, text(c.After(from)), text(to))
 			}
@@ -57,6 +60,9 @@ func TestABeatIsSentWithoutTheGroups(t *testing.T) {
 	c := Between(from, to)
 	if got, want := text(c), `{"index":8,"beats":{"a":1}}`; got != want {
 		t.Errorf("sent %s, want %s", got, want)
+	}
+	if n := testing.AllocsPerRun(10, func() { OnlyBeatsBetween(from, to) }); n > 0 || !OnlyBeatsBetween(from, to) {
+		t.Errorf("a beat is not recognised, or with %v allocations", n)
 	}
 	for _, got := range ask(t, []Reply{{Record: json.RawMessage(text(from))}, {Change: c}, {Same: true}})[1:] {
 		if text(got.Record) != text(to) {
