@@ -65,6 +65,8 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect,
 			Rival: arbiter.Rival{Boot: other.By, Beat: known.rec.Nodes[other.By.Node].Beat},
 		}}, "announcing the fence of " + suspect.Node
+	case now-known.renewedAt > 2*Beat(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
+		return nil, "waiting for the ledger"
 	}
 	p.running, p.target = true, suspect
 	return Fence{Group: known.cfg.Group, Suspect: suspect, Epoch: group.Epoch}, "fencing " + suspect.Node
