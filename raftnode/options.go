@@ -97,12 +97,26 @@ func (o *Options) timing() (Timing, error) {
 	if len(o.Peers) > 1 { // a node that is alone would only wait longer to elect itself
 		t = t.Stretched(o.Heartbeat)
 	}
-	if !slices.ContainsFunc(o.Peers, func(p Peer) bool { return !p.Arbiter }) {
+	if o.arbitersOnly() {
 		t.Lease = t.Heartbeat // an election costs the arbiters of thousands more than a pause does
 	} else if t.Heartbeat == t.Pace {
 		t.Commit *= 5 // records are pushed, and heartbeats come often enough: half as many idle messages
 	}
 	return t, err
+}
+
+func (o *Options) arbitersOnly() bool {
+	return !slices.ContainsFunc(o.Peers, func(p Peer) bool { return !p.Arbiter })
+}
+
+// messageLimit is how long Raft waits for an answer. Arbiters need room for a round that turns out
+// slow: an entry that is given up is sent again whole, and nothing gets past it.
+func (o *Options) messageLimit(t Timing) time.Duration {
+	heartbeats := time.Duration(2)
+	if o.arbitersOnly() {
+		heartbeats = 4
+	}
+	return max(heartbeats*t.Heartbeat, 500*time.Millisecond)
 }
 
 // tcp is the real network. The kernel gives a connection up when its peer is silent for deadPeer.
