@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The beats of guests travel in batches: a tick of many clusters is a few entries of the log, and so
+// The beats of up to [fewGuests] travel in batches (more are served in [rounds]): a tick is a few entries of the log, and so
 // a few writes to each disk, and not one for each of their nodes. Only beats wait for company. They
 // come every ttl/4 and are in nobody's way; all else of theirs goes by a queue.
 const (
