@@ -2,31 +2,37 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/solevip/solevip/arbiter"
 )
 
-// bundleBytes bounds what one transaction writes: a fifth of what etcd accepts by default. A group's
+// bundleBytes bounds what one transaction writes: two thirds of what etcd accepts by default. A group's
 // key has groupBytes beside its addresses.
-const bundleBytes, groupBytes = 300 << 10, 600
+const bundleBytes, groupBytes = 1 << 20, 600
 
 // bundles has a node's commands about single groups agreed, one transaction at a time. What comes
 // meanwhile goes into the next one together. One by one, hundreds of takes would break each other's
 // conditions, and etcd would read all groups for each.
 type bundles struct {
 	propose func(context.Context, ...arbiter.Command) outcome
+	gather  func() time.Duration // how long the first command waits for others
 
 	mu      sync.Mutex
 	busy    bool
+	came    []*errand // since the last bundle was filled
 	waiting []*errand
 }
 
 // errand is a command whose proposer waits.
 type errand struct {
 	command arbiter.Command
+	group   string
 	size    int
 	in      *bundle // nil until it is under way
 	done    chan outcome
@@ -38,29 +44,36 @@ type bundle struct {
 	giveUp  context.CancelCauseFunc
 }
 
-// bundledSize is about how much a command writes, or 0 if it goes alone.
-func bundledSize(r arbiter.Record, c arbiter.Command) int {
-	switch c := c.(type) {
-	case arbiter.Take:
-		return groupBytes + 2*len(c.Addresses)
-	case arbiter.Assign:
-		return groupBytes + 2*len(c.Addresses)
-	case arbiter.Release:
-		return groupBytes + len(r.Groups[c.Group].Addresses) + len(c.Why)
-	case arbiter.Intent:
-		return groupBytes
-	case arbiter.Clear:
-		if c.Evidence == arbiter.Expired {
-			return groupBytes + len(r.Groups[c.Group].Addresses)
-		}
-	}
-	return 0
+// gathering is about what one more transaction would cost, as etcd reads all groups for each.
+func (l *Ledger) gathering() time.Duration {
+	const groupsPerMillisecond = 200
+	r, _ := l.feed.Record()
+	return time.Duration(len(r.Groups)/groupsPerMillisecond) * time.Millisecond
 }
 
-func (b *bundles) add(ctx context.Context, c arbiter.Command, size int) outcome {
-	e := &errand{command: c, size: size, done: make(chan outcome, 1)}
+// bundled is a command's group and about how much it writes, or 0 if it goes alone.
+func bundled(r arbiter.Record, c arbiter.Command) (group string, size int) {
+	switch c := c.(type) {
+	case arbiter.Take:
+		return c.Group, groupBytes + 2*len(c.Addresses)
+	case arbiter.Assign:
+		return c.Group, groupBytes + 2*len(c.Addresses)
+	case arbiter.Release:
+		return c.Group, groupBytes + len(r.Groups[c.Group].Addresses) + len(c.Why)
+	case arbiter.Intent:
+		return c.Group, groupBytes
+	case arbiter.Clear:
+		if c.Evidence == arbiter.Expired {
+			return c.Group, groupBytes + len(r.Groups[c.Group].Addresses)
+		}
+	}
+	return "", 0
+}
+
+func (b *bundles) add(ctx context.Context, e *errand) outcome {
+	e.done = make(chan outcome, 1)
 	b.mu.Lock()
-	if b.waiting = append(b.waiting, e); !b.busy {
+	if b.came = append(b.came, e); !b.busy {
 		b.busy = true
 		go b.run()
 	}
@@ -94,6 +107,7 @@ func (b *bundles) withdraw(e *errand, why error) error {
 
 // run works until nothing waits.
 func (b *bundles) run() {
+	time.Sleep(b.gather())
 	for {
 		ctx, giveUp := context.WithCancelCause(context.Background())
 		errands, commands := b.fill(&bundle{giveUp: giveUp})
@@ -101,17 +115,32 @@ func (b *bundles) run() {
 			giveUp(nil)
 			return
 		}
-		out := b.propose(ctx, commands...)
+		out := b.agree(ctx, commands)
 		giveUp(nil)
 		for i, e := range errands {
-			e.done <- out.of(i)
+			e.done <- out[i]
 		}
 	}
+}
+
+// agree has an outcome for each command. What is too large for this etcd goes in halves.
+func (b *bundles) agree(ctx context.Context, commands []arbiter.Command) []outcome {
+	all := b.propose(ctx, commands...)
+	if half := len(commands) / 2; half > 0 && errors.Is(all.err, arbiter.ErrNotProposed) && tooLarge(all.err) {
+		return append(b.agree(ctx, commands[:half]), b.agree(ctx, commands[half:])...)
+	}
+	out := make([]outcome, len(commands))
+	for i := range out {
+		out[i] = all.of(i)
+	}
+	return out
 }
 
 func (b *bundles) fill(next *bundle) (errands []*errand, commands []arbiter.Command) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	slices.SortStableFunc(b.came, func(x, y *errand) int { return strings.Compare(x.group, y.group) }) // for short spans
+	b.waiting, b.came = append(b.waiting, b.came...), nil
 	b.waiting = slices.DeleteFunc(b.waiting, func(e *errand) bool { return e.command == nil })
 	for size := 0; len(b.waiting) > 0 && size < bundleBytes; b.waiting = b.waiting[1:] {
 		e := b.waiting[0]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +19,8 @@ import (
 // someBundle has commands of one node, which may build on each other.
 func someBundle(cs *arbitertest.Commands, r arbiter.Record) (cmds []arbiter.Command) {
 	for range 40 {
-		if c := cs.Next(r); bundledSize(r, c) > 0 && (cmds == nil || c.Actor() == cmds[0].Actor()) {
+		c := cs.Next(r)
+		if _, size := bundled(r, c); size > 0 && (cmds == nil || c.Actor() == cmds[0].Actor()) {
 			cmds = append(cmds, c)
 			r, _ = arbiter.Apply(r, c)
 		}
@@ -67,7 +69,7 @@ func TestABundleDependsOnNothingButItsNeeds(t *testing.T) {
 func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sizes []int
-		b := bundles{propose: func(ctx context.Context, cmds ...arbiter.Command) outcome {
+		b := bundles{gather: func() time.Duration { return 0 }, propose: func(ctx context.Context, cmds ...arbiter.Command) outcome {
 			sizes = append(sizes, len(cmds))
 			<-ctx.Done()
 			return outcome{err: errors.New("etcd is silent")}
@@ -77,7 +79,7 @@ func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 			go func() {
 				ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
 				defer cancel()
-				got[i] = b.add(ctx, arbiter.Release{}, groupBytes).err
+				got[i] = b.add(ctx, &errand{command: arbiter.Release{}, size: groupBytes}).err
 			}()
 			synctest.Wait()
 		}
@@ -94,12 +96,47 @@ func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 	})
 }
 
-func TestALargeBundleNeedsAllGroupsAndItsNodes(t *testing.T) {
+func TestALargeBundleNeedsItsGroupsAndItsNodes(t *testing.T) {
 	r, cmds := arbiter.Record{Groups: map[string]arbiter.Group{"7": {Holder: arbitertest.Boot("b")}}}, []arbiter.Command{}
 	for i := range 100 {
 		cmds = append(cmds, arbiter.Take{Group: fmt.Sprint(i), Boot: arbitertest.Boot("a")})
 	}
-	if n := needsOfAll(r, cmds); !n.groups || fmt.Sprint(n.keys) != "[meta node/a node/b]" {
+	if n := needsOfAll(r, cmds); !n.ranges() || fmt.Sprint(n.keys, n.spans) != "[meta node/a node/b] [{0 99}]" {
 		t.Errorf("it needs %+v", n)
+	}
+}
+
+func TestThousandsOfCommandsShareAFewTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var firsts []string
+		b := bundles{gather: func() time.Duration { return time.Millisecond }, propose: func(_ context.Context, cmds ...arbiter.Command) outcome {
+			firsts = append(firsts, cmds[0].(arbiter.Take).Group)
+			return outcome{refusals: make([]error, len(cmds))}
+		}}
+		var wg sync.WaitGroup
+		for _, c := range takes("a", 0, 4000) {
+			group, size := bundled(arbiter.Record{}, c)
+			wg.Go(func() { b.add(t.Context(), &errand{command: c, group: group, size: size}) })
+		}
+		if wg.Wait(); fmt.Sprint(firsts) != "[g0000 g1748 g3496]" {
+			t.Errorf("the transactions begin with %v", firsts)
+		}
+	})
+}
+
+func TestABundleThatIsTooLargeGoesInParts(t *testing.T) {
+	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--max-request-bytes=100000")
+	l := newCluster(t, e, longTTL, "a")["a"]
+	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	defer cancel()
+	l.ends.mu.Lock()
+	l.ends.timing.attempt = patience // after a lost attempt the outcome would be unknown
+	l.ends.mu.Unlock()
+	cmds := takes("a", 0, 3500) // beyond gRPC's limit, too
+	for i, out := range l.bundles.agree(ctx, cmds) {
+		if out.err != nil || out.refusals[0] != nil || out.view.record.Groups[cmds[i].(arbiter.Take).Group].Epoch != 1 {
+			t.Fatalf("%v: %v, %v", cmds[i], out.err, out.refusals)
+		}
 	}
 }

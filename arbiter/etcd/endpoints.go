@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -244,7 +245,7 @@ var errUnsent = errors.New("not sent")
 
 // permanent says that another attempt would get the same answer, and that this one had no effect.
 func permanent(err error) bool {
-	if errors.Is(err, errClosed) {
+	if errors.Is(err, errClosed) || tooLarge(err) {
 		return true
 	}
 	switch codeOf(err) {
@@ -254,6 +255,11 @@ func permanent(err error) bool {
 		return !errors.Is(err, rpctypes.ErrAuthOldRevision)
 	}
 	return false
+}
+
+// tooLarge says that a request was beyond etcd's --max-request-bytes. One that is far beyond is refused by gRPC. Answers have no such limit.
+func tooLarge(err error) bool {
+	return errors.Is(err, rpctypes.ErrRequestTooLarge) || codeOf(err) == codes.ResourceExhausted && strings.Contains(err.Error(), "message larger than max")
 }
 
 // codeOf finds gRPC's code; etcd's own errors have one too.
@@ -268,6 +274,9 @@ func codeOf(err error) codes.Code {
 func hint(err error) string {
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return "etcd is full: " + freeSpace
+	}
+	if tooLarge(err) {
+		return "raise etcd's --max-request-bytes"
 	}
 	switch codeOf(err) {
 	case codes.PermissionDenied:

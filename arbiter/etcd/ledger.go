@@ -30,7 +30,7 @@ type Ledger struct {
 	ops     atomic.Uint64
 	stir    chan struct{} // something is to be kept
 	moved   chan struct{} // a read showed something new
-	beating chan struct{} // full while a beat is under way
+	turns   turns
 	bundles bundles
 
 	compacted int64 // the revision that etcd was compacted to; only probe uses it
@@ -74,9 +74,9 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 	life, stop := context.WithCancel(context.Background())
 	l := &Ledger{
 		opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, feed: feed.New(), life: life, stop: stop,
-		session: rand.Text()[:10], stir: make(chan struct{}, 1), moved: make(chan struct{}, 1), beating: make(chan struct{}, 1), newest: past, kept: past,
+		session: rand.Text()[:10], stir: make(chan struct{}, 1), moved: make(chan struct{}, 1), turns: newTurns(), newest: past, kept: past,
 	}
-	l.bundles.propose = l.propose
+	l.bundles.propose, l.bundles.gather = l.proposeBundle, l.gathering
 	first, cancel := context.WithTimeout(ctx, 4*t.attempt)
 	_, err = l.fetch(first)
 	cancel()

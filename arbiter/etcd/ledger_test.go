@@ -117,6 +117,7 @@ func TestEtcd(t *testing.T) {
 		arbitertest.Run(t, arbitertest.Real, func(t *testing.T, nodes ...string) map[string]arbitertest.Ledger {
 			return asBackends(newCluster(t, e, longTTL, nodes...))
 		})
+		t.Run("spans", func(t *testing.T) { spansOnEtcd(t, e) })
 		t.Run("faults", func(t *testing.T) { faults(t, e) })
 	})
 }

@@ -38,20 +38,16 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 // dispatch proposes a command alone, or in a bundle.
 func (l *Ledger) dispatch(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) outcome {
 	if _, beat := cmd.(arbiter.Beat); beat {
-		select {
-		case l.beating <- struct{}{}:
-			defer func() { <-l.beating }()
-		default:
-		}
+		defer l.turns.beat(ctx, l.timing.attempt/2)()
 	}
-	size := bundledSize(seen, cmd)
+	group, size := bundled(seen, cmd)
 	if size == 0 {
 		return l.propose(ctx, cmd)
 	}
 	if err := l.admit(ctx, cmd); err != nil { // here it holds up no other
 		return outcome{err: err}
 	}
-	return l.bundles.add(ctx, cmd, size)
+	return l.bundles.add(ctx, &errand{command: cmd, group: group, size: size})
 }
 
 // outcome is what commands came to. Without an error it has a refusal or nil for each.
@@ -72,9 +68,6 @@ func (o outcome) of(i int) outcome {
 // propose has commands agreed in one transaction, whose conditions also cover those that are refused.
 func (l *Ledger) propose(ctx context.Context, cmds ...arbiter.Command) outcome {
 	op := l.operation()
-	if len(cmds) > 1 {
-		l.awaitBeat(ctx)
-	}
 	// What was watched is good enough to try with: the transaction compares. A refusal must come
 	// from what was read since the call.
 	base, fresh := l.guess(), false
@@ -115,13 +108,9 @@ func applyAll(r arbiter.Record, cmds []arbiter.Command) (_ arbiter.Record, refus
 	return batch.Record(), refusals
 }
 
-// awaitBeat lets a beat end that is under way. Takes write the node's key, too, so bundles in a row could keep it from that.
-func (l *Ledger) awaitBeat(ctx context.Context) {
-	select {
-	case l.beating <- struct{}{}:
-		<-l.beating
-	case <-ctx.Done():
-	}
+func (l *Ledger) proposeBundle(ctx context.Context, cmds ...arbiter.Command) outcome {
+	defer l.turns.bundle(ctx, len(cmds))()
+	return l.propose(ctx, cmds...)
 }
 
 // guess is the newest view, if it is one of this life that may be acted on.
@@ -179,6 +168,9 @@ func (t *transaction) send(ctx context.Context, c *clientv3.Client, prefix strin
 	}
 	unchanged := func(under string) {
 		conds = append(conds, clientv3.Compare(clientv3.ModRevision(prefix+under), "<", t.base.rev+1).WithPrefix())
+	}
+	for _, s := range t.spans {
+		conds = append(conds, clientv3.Compare(clientv3.ModRevision(prefix+groupKey(s.first)), "<", t.base.rev+1).WithRange(prefix+groupKey(s.last)+"\x00"))
 	}
 	if t.groups {
 		unchanged(groupPrefix)

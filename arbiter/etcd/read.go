@@ -35,7 +35,7 @@ func (l *Ledger) after(v *view, kvs []*mvccpb.KeyValue, rev int64) (*view, error
 			}
 		}
 	}
-	next, err := v.merge(changes, rev)
+	next, err := v.merge(changes, rev, l.known())
 	if err != nil {
 		return nil, l.unreadable(err)
 	}

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,6 +27,7 @@ type view struct {
 type stamp struct {
 	created, mod int64
 	ops          []string // the newest operations that wrote it, newest first
+	value        []byte   // of a group
 }
 
 func (v *view) formed() bool { return v.meta.ID != "" }
@@ -59,6 +61,8 @@ type change struct {
 	deleted bool
 }
 
+func (c change) ofGroup() bool { return strings.HasPrefix(c.key, groupPrefix) }
+
 // changesOf strips the ledger's prefix.
 func changesOf(prefix string, kvs []*mvccpb.KeyValue) []change {
 	var out []change
@@ -72,8 +76,8 @@ func changesOf(prefix string, kvs []*mvccpb.KeyValue) []change {
 func empty(cluster uint64, rev int64) *view { return &view{etcd: cluster, rev: rev} }
 
 // merge returns the view with changes, at a later revision. An error names the key that can't be
-// understood.
-func (v *view) merge(changes []change, rev int64) (*view, error) {
+// understood. A group that known has with the very same text is not decoded again; known may be nil.
+func (v *view) merge(changes []change, rev int64, known *view) (*view, error) {
 	next := *v
 	next.rev, next.keys, next.fences = rev, maps.Clone(v.keys), slices.Clone(v.fences)
 	next.shared = maps.Clone(v.shared)
@@ -81,13 +85,19 @@ func (v *view) merge(changes []change, rev int64) (*view, error) {
 		next.keys = map[string]stamp{}
 	}
 	r := &next.record
-	r.Nodes, r.Groups, r.Fences = maps.Clone(r.Nodes), maps.Clone(r.Groups), slices.Clone(r.Fences)
+	r.Nodes, r.Fences = maps.Clone(r.Nodes), slices.Clone(r.Fences)
+	if slices.ContainsFunc(changes, change.ofGroup) {
+		r.Groups = maps.Clone(r.Groups)
+	}
 	r.Devices, r.Findings = maps.Clone(r.Devices), maps.Clone(r.Findings)
 	for _, c := range changes {
 		var err error
-		if c.deleted {
+		switch {
+		case c.deleted:
 			err = next.remove(c.key)
-		} else {
+		case c.ofGroup():
+			err = next.putGroup(c.key, c.kv, known)
+		default:
 			err = next.put(c.key, c.kv)
 		}
 		if err != nil {
@@ -129,15 +139,6 @@ func (v *view) put(key string, kv *mvccpb.KeyValue) error {
 		}
 		v.share(key[len(sharedPrefix):], f.Shared)
 		s.ops = f.Ops
-	case strings.HasPrefix(key, groupPrefix):
-		var g groupValue
-		if err := decode(kv.Value, &g); err != nil {
-			return err
-		}
-		if r.Groups == nil {
-			r.Groups = map[string]arbiter.Group{}
-		}
-		r.Groups[key[len(groupPrefix):]], s.ops = g.Group, g.Ops
 	case strings.HasPrefix(key, fencePrefix):
 		var f fenceValue
 		if err := decode(kv.Value, &f); err != nil {
@@ -181,6 +182,20 @@ func (v *view) put(key string, kv *mvccpb.KeyValue) error {
 		return fmt.Errorf("not part of the ledger's layout, schema %d", schema)
 	}
 	v.keys[key] = s
+	return nil
+}
+
+func (v *view) putGroup(key string, kv *mvccpb.KeyValue, known *view) error {
+	name, g := key[len(groupPrefix):], groupValue{}
+	if known != nil && len(kv.Value) > 0 && bytes.Equal(known.keys[key].value, kv.Value) {
+		g = groupValue{known.record.Groups[name], known.keys[key].ops}
+	} else if err := decode(kv.Value, &g); err != nil {
+		return err
+	}
+	if v.record.Groups == nil {
+		v.record.Groups = map[string]arbiter.Group{}
+	}
+	v.record.Groups[name], v.keys[key] = g.Group, stamp{kv.CreateRevision, kv.ModRevision, g.Ops, kv.Value}
 	return nil
 }
 

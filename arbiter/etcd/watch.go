@@ -88,7 +88,7 @@ func (l *Ledger) observe(got clientv3.WatchResponse) bool {
 	if len(changes) == 0 {
 		return true
 	}
-	next, err := l.newest.merge(changes, rev)
+	next, err := l.newest.merge(changes, rev, nil)
 	if err != nil || next.meta.ID != l.newest.meta.ID || next.record.KnownTo(l.opt.Self, l.opt.knows) != nil {
 		return false // for a read to judge
 	}

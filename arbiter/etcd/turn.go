@@ -1,0 +1,52 @@
+package etcd
+
+import (
+	"context"
+	"time"
+)
+
+// turns keeps a node's beats and bundles apart. Both depend on the node's key and write it, so they
+// would break each other's conditions. It only saves attempts: the conditions decide.
+type turns struct{ beating, bundling busy }
+
+func newTurns() turns { return turns{make(busy, 1), make(busy, 1)} }
+
+// beat waits a little for a large bundle that is under way. No other begins until done is called.
+func (t turns) beat(ctx context.Context, patience time.Duration) (done func()) {
+	done = t.beating.begin()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	t.bundling.await(ctx)
+	return done
+}
+
+// bundle waits for a beat that is under way, unless it is a single command.
+func (t turns) bundle(ctx context.Context, commands int) (done func()) {
+	if commands > 1 {
+		t.beating.await(ctx)
+	}
+	if commands > maxOps {
+		return t.bundling.begin()
+	}
+	return func() {}
+}
+
+// busy is full while something is under way.
+type busy chan struct{}
+
+func (b busy) begin() (done func()) {
+	select {
+	case b <- struct{}{}:
+		return func() { <-b }
+	default:
+		return func() {}
+	}
+}
+
+func (b busy) await(ctx context.Context) {
+	select {
+	case b <- struct{}{}:
+		<-b
+	case <-ctx.Done():
+	}
+}

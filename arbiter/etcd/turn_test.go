@@ -1,0 +1,29 @@
+package etcd
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestABeatWaitsALittleAndThenComesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns, begun := newTurns(), time.Now()
+		at := func(what string, want time.Duration) {
+			if got := time.Since(begun); got != want {
+				t.Errorf("%s began after %v, want %v", what, got, want)
+			}
+		}
+		small := turns.bundle(t.Context(), 2)
+		turns.beat(t.Context(), time.Second)()
+		at("a beat beside a small bundle", 0)
+		small()
+		large := turns.bundle(t.Context(), 1000)
+		time.AfterFunc(time.Second, turns.beat(t.Context(), time.Second))
+		large()
+		turns.bundle(t.Context(), 1)()
+		at("a beat beside a large bundle, and then a single command,", time.Second)
+		turns.bundle(t.Context(), 1000)()
+		at("the next bundle", 2*time.Second)
+	})
+}
