@@ -108,11 +108,14 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 	}
 }
 
+// newsPerGroup spaces the beats that are sent early, since every beat is work for each group.
+const newsPerGroup = 200 * time.Microsecond
+
 func (s *Session) proposed(now time.Duration, e Proposed) {
 	_, arm := e.Command.(arbiter.Arm)
 	_, succeed := e.Command.(arbiter.Succeed)
 	if _, beat := e.Command.(arbiter.Beat); beat {
-		s.newsAt = now + retryPause
+		s.newsAt = now + max(retryPause, time.Duration(len(s.rec.Groups))*newsPerGroup)
 	}
 	switch {
 	case e.Err != nil && arm: // the beat is due when it was: nothing that is told of a watchdog may cost the lease

@@ -163,10 +163,17 @@ type SharedArbiter interface {
 // timeoutOf is how long a proposal is waited for. Safety doesn't rest on it: a grant counts from
 // before the proposal.
 func (o *Options) timeoutOf(c arbiter.Command) time.Duration {
-	if _, beat := c.(arbiter.Beat); beat {
+	switch c.(type) {
+	case arbiter.Beat:
 		if shared, is := o.Ledger.(SharedArbiter); is {
 			return shared.BeatTimeout()
 		}
+	case arbiter.Take, arbiter.Assign, arbiter.Intent, arbiter.Clear, arbiter.Release:
+		return claim.Beat(o.TTL) + time.Duration(len(o.Groups)/commandsPerSecond)*time.Second
 	}
 	return claim.Beat(o.TTL)
 }
+
+// commandsPerSecond is how many commands about groups a busy ledger agrees. Each may wait behind those
+// of all other groups; to give up and ask again meanwhile would cost the square of their number.
+const commandsPerSecond = 1000

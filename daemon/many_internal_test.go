@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -97,5 +98,25 @@ func TestAdvertsFallIntoStepAndNoneIsLate(t *testing.T) {
 	}
 	if want := []int{6, 10, 10}; !slices.Equal(link.sizes, want) {
 		t.Errorf("batches of %v adverts, want %v", link.sizes, want)
+	}
+}
+
+func TestOnlyCommandsOfGroupsWaitForThoseOfOthers(t *testing.T) {
+	for _, c := range []struct {
+		groups  int
+		command arbiter.Command
+		seconds time.Duration
+	}{
+		{999, arbiter.Take{}, 1},
+		{4000, arbiter.Take{}, 5},
+		{4000, arbiter.Release{}, 5},
+		{4000, arbiter.Beat{}, 1},
+		{4000, arbiter.Arm{}, 1}, // the next beat waits for it
+		{4000, arbiter.Register{}, 1},
+	} {
+		o := Options{TTL: 4 * time.Second, Groups: make([]Group, c.groups)}
+		if got := o.timeoutOf(c.command); got != c.seconds*time.Second {
+			t.Errorf("%T among %d groups: %v", c.command, c.groups, got)
+		}
 	}
 }
