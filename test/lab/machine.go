@@ -256,6 +256,9 @@ func (l *Lab) Stop(ctx context.Context, node string) error {
 		return fmt.Errorf("stop the daemon on %s: %w", node, err)
 	}
 	return poll(ctx, func() bool {
+		if _, err := os.Stat(fmt.Sprintf("/proc/%d/ns/net", pid)); err == nil {
+			return false // without a look at all processes, which would slow the daemon down
+		}
 		pids, err := processes(l.Namespace(node))
 		return err == nil && len(pids) == 0
 	})
