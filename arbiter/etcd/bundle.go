@@ -12,9 +12,9 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-// bundleBytes bounds what one transaction writes: two thirds of what etcd accepts by default. A group's
-// key has groupBytes beside its addresses.
-const bundleBytes, groupBytes = 1 << 20, 600
+// A transaction writes up to firstBundle bytes. Where that is quick, the next ones grow to
+// largestBundle, two thirds of what etcd accepts by default. A group's key has groupBytes beside its addresses.
+const firstBundle, largestBundle, groupBytes = 300 << 10, 1 << 20, 600
 
 // bundles has a node's commands about single groups agreed, one transaction at a time. What comes
 // meanwhile goes into the next one together. One by one, hundreds of takes would break each other's
@@ -22,6 +22,7 @@ const bundleBytes, groupBytes = 1 << 20, 600
 type bundles struct {
 	propose func(context.Context, ...arbiter.Command) outcome
 	gather  func() time.Duration // how long the first command waits for others
+	pace    time.Duration        // how long a transaction should take, since beats wait for it
 
 	mu      sync.Mutex
 	busy    bool
@@ -108,18 +109,21 @@ func (b *bundles) withdraw(e *errand, why error) error {
 // run works until nothing waits.
 func (b *bundles) run() {
 	time.Sleep(b.gather())
-	for {
+	for room := firstBundle; ; {
 		ctx, giveUp := context.WithCancelCause(context.Background())
-		errands, commands := b.fill(&bundle{giveUp: giveUp})
+		errands, commands := b.fill(&bundle{giveUp: giveUp}, room)
 		if len(errands) == 0 {
 			giveUp(nil)
 			return
 		}
+		begun, size := time.Now(), 0
 		out := b.agree(ctx, commands)
 		giveUp(nil)
 		for i, e := range errands {
 			e.done <- out[i]
+			size += e.size
 		}
+		room = int(min(max(time.Duration(size)*b.pace/max(time.Since(begun), 1), firstBundle), largestBundle))
 	}
 }
 
@@ -136,13 +140,13 @@ func (b *bundles) agree(ctx context.Context, commands []arbiter.Command) []outco
 	return out
 }
 
-func (b *bundles) fill(next *bundle) (errands []*errand, commands []arbiter.Command) {
+func (b *bundles) fill(next *bundle, room int) (errands []*errand, commands []arbiter.Command) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	slices.SortStableFunc(b.came, func(x, y *errand) int { return strings.Compare(x.group, y.group) }) // for short spans
 	b.waiting, b.came = append(b.waiting, b.came...), nil
 	b.waiting = slices.DeleteFunc(b.waiting, func(e *errand) bool { return e.command == nil })
-	for size := 0; len(b.waiting) > 0 && size < bundleBytes; b.waiting = b.waiting[1:] {
+	for size := 0; len(b.waiting) > 0 && size < room; b.waiting = b.waiting[1:] {
 		e := b.waiting[0]
 		e.in, size = next, size+e.size
 		errands, commands = append(errands, e), append(commands, e.command)

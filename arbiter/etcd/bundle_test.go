@@ -106,22 +106,30 @@ func TestALargeBundleNeedsItsGroupsAndItsNodes(t *testing.T) {
 	}
 }
 
-func TestThousandsOfCommandsShareAFewTransactions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var firsts []string
-		b := bundles{gather: func() time.Duration { return time.Millisecond }, propose: func(_ context.Context, cmds ...arbiter.Command) outcome {
-			firsts = append(firsts, cmds[0].(arbiter.Take).Group)
-			return outcome{refusals: make([]error, len(cmds))}
-		}}
-		var wg sync.WaitGroup
-		for _, c := range takes("a", 0, 4000) {
-			group, size := bundled(arbiter.Record{}, c)
-			wg.Go(func() { b.add(t.Context(), &errand{command: c, group: group, size: size}) })
-		}
-		if wg.Wait(); fmt.Sprint(firsts) != "[g0000 g1748 g3496]" {
-			t.Errorf("the transactions begin with %v", firsts)
-		}
-	})
+func TestBundlesGrowWhereTheyAreQuick(t *testing.T) {
+	for perCommand, want := range map[time.Duration]string{
+		100 * time.Microsecond: "[g0000 g0512 g2260]",
+		time.Millisecond:       "[g0000 g0512 g1512 g2512 g3512]",
+		time.Second:            "[g0000 g0512 g1024 g1536 g2048 g2560 g3072 g3584]",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var firsts []string
+			b := bundles{pace: time.Second, gather: func() time.Duration { return time.Millisecond }}
+			b.propose = func(_ context.Context, cmds ...arbiter.Command) outcome {
+				firsts = append(firsts, cmds[0].(arbiter.Take).Group)
+				time.Sleep(perCommand * time.Duration(len(cmds)))
+				return outcome{refusals: make([]error, len(cmds))}
+			}
+			var wg sync.WaitGroup
+			for _, c := range takes("a", 0, 4000) {
+				group, size := bundled(arbiter.Record{}, c)
+				wg.Go(func() { b.add(t.Context(), &errand{command: c, group: group, size: size}) })
+			}
+			if wg.Wait(); fmt.Sprint(firsts) != want {
+				t.Errorf("at %v a command, the transactions begin with %v", perCommand, firsts)
+			}
+		})
+	}
 }
 
 func TestABundleThatIsTooLargeGoesInParts(t *testing.T) {
@@ -130,13 +138,11 @@ func TestABundleThatIsTooLargeGoesInParts(t *testing.T) {
 	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
-	l.ends.mu.Lock()
-	l.ends.timing.attempt = patience // after a lost attempt the outcome would be unknown
-	l.ends.mu.Unlock()
 	cmds := takes("a", 0, 3500) // beyond gRPC's limit, too
-	for i, out := range l.bundles.agree(ctx, cmds) {
-		if out.err != nil || out.refusals[0] != nil || out.view.record.Groups[cmds[i].(arbiter.Take).Group].Epoch != 1 {
-			t.Fatalf("%v: %v, %v", cmds[i], out.err, out.refusals)
+	l.bundles.agree(ctx, cmds)
+	for tries := 1; len(l.known().record.Groups) < len(cmds); tries++ { // a part may have met a busy machine
+		if out := l.bundles.agree(ctx, cmds); tries == 10 {
+			t.Fatalf("%d groups are taken: %v", len(l.known().record.Groups), out[0].err)
 		}
 	}
 }

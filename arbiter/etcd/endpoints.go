@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"time"
@@ -63,7 +64,8 @@ func newEndpoints(o *Options, t timing) (*endpoints, error) {
 	again := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxReconnect}
 	for _, u := range o.Endpoints {
 		e.links = append(e.links, &link{url: u, conf: clientv3.Config{
-			Endpoints: []string{u}, TLS: conf, Username: o.User, Password: o.Password,
+			MaxCallSendMsgSize: math.MaxInt32, // the server has the limit
+			Endpoints:          []string{u}, TLS: conf, Username: o.User, Password: o.Password,
 			DialTimeout: 2 * t.attempt, DialKeepAliveTime: keepAliveTime, DialKeepAliveTimeout: keepAliveTimeout,
 			MaxUnaryRetries: 2, // for a token that has expired; the attempts are ours
 			Logger:          zap.New(&zapCore{log: o.Log.With("endpoint", u)}),

@@ -33,7 +33,8 @@ type Ledger struct {
 	turns   turns
 	bundles bundles
 
-	compacted int64 // the revision that etcd was compacted to; only probe uses it
+	compacted int64        // the revision that etcd was compacted to; only probe uses it
+	requests  requestLimit // the same
 
 	closing  sync.Once
 	closeErr error
@@ -76,7 +77,7 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 		opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, feed: feed.New(), life: life, stop: stop,
 		session: rand.Text()[:10], stir: make(chan struct{}, 1), moved: make(chan struct{}, 1), turns: newTurns(), newest: past, kept: past,
 	}
-	l.bundles.propose, l.bundles.gather = l.proposeBundle, l.gathering
+	l.bundles = bundles{propose: l.proposeBundle, gather: l.gathering, pace: t.attempt}
 	first, cancel := context.WithTimeout(ctx, 4*t.attempt)
 	_, err = l.fetch(first)
 	cancel()

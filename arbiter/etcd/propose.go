@@ -191,13 +191,18 @@ func (t *transaction) writes(prefix string) []clientv3.Op {
 	for _, k := range t.deletes {
 		ops = append(ops, clientv3.OpDelete(prefix+k))
 	}
-	if len(ops) <= maxOps {
+	switch {
+	case len(ops) <= maxOps:
 		return ops
+	case len(ops) <= maxOps*maxOps:
+		return nest(ops, maxOps)
 	}
-	var nested []clientv3.Op
-	for len(ops) > 0 {
-		n := min(maxOps, len(ops))
-		nested, ops = append(nested, clientv3.OpTxn(nil, ops[:n], nil)), ops[n:]
+	return nest(nest(ops, maxOps/2), maxOps/2)
+}
+
+func nest(ops []clientv3.Op, each int) (nested []clientv3.Op) {
+	for part := range slices.Chunk(ops, each) {
+		nested = append(nested, clientv3.OpTxn(nil, part, nil))
 	}
 	return nested
 }
@@ -255,6 +260,9 @@ func (l *Ledger) commit(ctx context.Context, t transaction, lost *error) (*view,
 			return nil, false, unknownOr(*lost, withHint(err))
 		}
 		pause(ctx, between(n))
+		if len(t.puts) > maxOps { // on a slow link, attempts in a row would leave no room for a beat
+			l.turns.beating.await(ctx)
+		}
 	}
 }
 

@@ -142,7 +142,7 @@ func (l *Ledger) inspect(ctx context.Context) {
 			s.problems = append(s.problems, "etcd says "+e)
 		}
 	}
-	s.warnings = append(s.warnings, l.compact(ctx))
+	s.warnings = append(s.warnings, l.compact(ctx), l.sizeWarning(ctx))
 	s.warnings = slices.DeleteFunc(s.warnings, func(text string) bool { return text == "" })
 	s.leader = l.memberName(ctx, leader)
 	for _, list := range []*[]string{&s.versions, &s.problems, &s.warnings} {

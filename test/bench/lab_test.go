@@ -42,6 +42,8 @@ func kindOf(o lab.Options) string {
 	switch {
 	case o.Remote:
 		return "remote arbiters"
+	case o.Etcd != nil && o.Protection == "fence":
+		return "fence on etcd"
 	case o.Etcd != nil:
 		return "etcd"
 	}
@@ -53,7 +55,8 @@ const etcdURL = "http://10.77.0.13:2379"
 
 // startEtcd runs one server.
 func (c *cluster) startEtcd() (stop func()) {
-	etcd := exec.Command("ip", "netns", "exec", c.Namespace("arb"), "etcd", "--data-dir", c.b.TempDir(), "--listen-client-urls", etcdURL, "--advertise-client-urls", etcdURL)
+	etcd := exec.Command("ip", "netns", "exec", c.Namespace("arb"), "etcd", "--data-dir", c.b.TempDir(), "--listen-client-urls", etcdURL, "--advertise-client-urls", etcdURL,
+		"--max-request-bytes=8000000")
 	c.must(etcd.Start())
 	return func() {
 		c.must(etcd.Process.Kill())

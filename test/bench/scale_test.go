@@ -43,7 +43,8 @@ func BenchmarkTakeOver(b *testing.B) {
 
 // BenchmarkLedgers is the same with the other ledgers, and with a fence.
 func BenchmarkLedgers(b *testing.B) {
-	for _, o := range []lab.Options{{Protection: "lease", Remote: true}, {Protection: "lease", Etcd: []string{etcdURL}}, {Protection: "fence"}} {
+	etcd := []string{etcdURL}
+	for _, o := range []lab.Options{{Protection: "lease", Remote: true}, {Protection: "lease", Etcd: etcd}, {Protection: "fence"}, {Protection: "fence", Etcd: etcd}} {
 		takeOver(b, o, 1000)
 		takeOver(b, o, 4000)
 	}
