@@ -190,9 +190,8 @@ func (v *view) unfinished(begun orders) string {
 	return ""
 }
 
-// handOver gives up the groups that aren't in keep, one after the other, and says which one it
-// waits for.
-func (d *Daemon) handOver(now time.Duration, keep []string) string {
+// handOver gives up the groups that aren't in keep, and names the first that it waits for.
+func (d *Daemon) handOver(now time.Duration, keep []string) (why string) {
 	kept := setOf(keep)
 	for _, g := range d.groups {
 		if !g.o.Member || kept[g.o.Name] {
@@ -202,11 +201,11 @@ func (d *Daemon) handOver(now time.Duration, keep []string) string {
 			g.dropped = "the new file does not give it to " + d.o.Node
 			d.assess(now, g)
 		}
-		if !g.machine.Idle() {
-			return g.o.Name + " is not handed over yet: " + g.machine.View().Reason
+		if why == "" && !g.machine.Idle() {
+			why = g.o.Name + " is not handed over yet: " + g.machine.View().Reason
 		}
 	}
-	return ""
+	return why
 }
 
 // unrenewed reports whether something is up that an earlier process left, and that no beat of this one was agreed for, and when the first

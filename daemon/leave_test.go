@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -172,6 +173,27 @@ func TestAGroupThatTheNewFileTakesAwayIsHandedOverFirst(t *testing.T) {
 		}
 		c.awaitFrom(from, "db2 binds db epoch 2", 2*time.Second)
 		c.want("shots", c.tape.count("db1 shoots")+c.tape.count("db2 shoots"), 0)
+	})
+}
+
+func TestGroupsThatTheNewFileTakesAwayAreHandedOverTogether(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.hook = func(context.Context, string, string, hook.Facts) error {
+			time.Sleep(time.Second)
+			return nil
+		}
+		c.alter = func(_ string, o *daemon.Options) {
+			second := o.Groups[0]
+			second.Name, second.Unique, second.Instances = "web", nil, slices.Clone(second.Instances)
+			second.Instances[0].Router.VRID++
+			o.Groups = append(o.Groups, second)
+		}
+		c.start("db1")
+		c.awaitFrom(0, "db1 announces web", 3*takeover)
+		time.Sleep(takeover)
+		if err := c.leave("db1", 1900*time.Millisecond); err != nil {
+			t.Error(err)
+		}
 	})
 }
 
