@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,8 +29,8 @@ const (
 // crowd counts this node's guests and measures how long their beats take. From both follows what
 // the node leaves out so that leases are still renewed.
 type crowd struct {
-	guests    atomic.Int64
-	turnstile sync.Mutex // see giveWay
+	guests  atomic.Int64
+	in, out turnstile // for what guests ask, and for what they are told
 
 	mu                 sync.Mutex
 	level              wire.Strain
@@ -44,14 +43,10 @@ type crowd struct {
 
 func (c *crowd) large() bool { return c.guests.Load() > fewGuests }
 
-// giveWay lets all else run before a guest is sent something that can wait. Go has no priorities: where processor
-// time is short, Raft would queue behind thousands of guests, and lose its leader. So guests queue
-// here, and one at a time goes through the scheduler's queue.
+// giveWay lets all else run before a guest is sent something that can wait.
 func (c *crowd) giveWay() {
 	if c.large() {
-		c.turnstile.Lock()
-		defer c.turnstile.Unlock()
-		runtime.Gosched()
+		c.out.pass()
 	}
 }
 

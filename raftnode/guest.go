@@ -49,13 +49,13 @@ func (p *port) judgeGuest(g wire.Greeting, who caller, proved error) error {
 
 // serveGuest answers a guest's request, and waits for that.
 func (a *asker) serveGuest(ctx context.Context, req wire.Request) {
-	a.asking.Add(1)
+	asking := a.asking.Add(1)
 	defer a.asking.Add(-1)
 	var got wire.Agreed
 	t, err := a.ticket(req)
 	if leader, other := a.node.leaderElsewhere(); err == nil && other {
 		signal(a.relayed)
-		got, err = a.node.passOn(ctx, leader, t)
+		got, err = a.node.passOn(ctx, leader, t, asking)
 	} else if err == nil {
 		got, err = a.node.serveTicket(ctx, t)
 	}
@@ -185,14 +185,14 @@ func (n *Node) leaderElsewhere() (string, bool) {
 
 // passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
 // wasn't asked for leaves it nothing; the leader's word is passed on as it is.
-func (n *Node) passOn(ctx context.Context, leader string, t *ticket) (wire.Agreed, error) {
+func (n *Node) passOn(ctx context.Context, leader string, t *ticket, asking int32) (wire.Agreed, error) {
 	what, ask := askProposeFor, askFor{t.item.Space, t.guest, t.item.Command}
 	if t.command == nil {
 		what = askReadFor
 	}
-	if !t.beat() { // all guests share one connection to the leader, which must have room for beats
+	if !t.beat() { // all guests share one connection to the leader, which must have room for beats and for small clusters
 		defer n.relays.Add(-1)
-		if n.relays.Add(1) > wire.MaxPending/2 {
+		if all := n.relays.Add(1); all > wire.MaxPending*3/4 || all > wire.MaxPending/2 && asking > fewForwards {
 			return wire.Agreed{}, nothing("%s is busy", n.opt.Self)
 		}
 	}

@@ -118,7 +118,10 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 	}
 	n.fsm = newMachine(opt.Self, opt.knows, n.feed, n.fail)
 	n.rounds = rounds{node: n, urgent: make(chan struct{}, 1)}
-	n.rounds.triage = triage{span: timing.Attempt * 6 / 5, standing: n.fsm.standing, guests: n.crowd.guests.Load, excused: map[caller]time.Time{}}
+	n.rounds.triage = triage{
+		span: timing.Attempt * 6 / 5, standing: n.fsm.standing, guests: n.crowd.guests.Load,
+		excused: map[caller]time.Time{}, releasing: map[caller]time.Time{},
+	}
 	n.fsm.noted = n.marks.learn
 	n.beats = batcher{propose: n.agree, start: n.wg.Go}
 	for _, q := range []*queue{&n.queue, &n.renewals, &n.errands} {
@@ -212,7 +215,7 @@ func (n *Node) startRaft(ids []string) error {
 			return errors.Join(err, wire.Close())
 		}
 	}
-	cache, err := raft.NewLogCache(logCache, n.guard)
+	cache, err := newEntryCache(n.guard)
 	if err != nil {
 		return errors.Join(err, wire.Close())
 	}

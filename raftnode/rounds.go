@@ -84,6 +84,7 @@ func (r *rounds) run() {
 		begun, rest = time.Now(), nil
 		if _, _, err := n.leading(n.life); err != nil {
 			clear(r.triage.excused) // guests ask a new leader at once
+			clear(r.triage.releasing)
 			r.each(waiting, func(_ int, t *ticket) { t.answer(wire.Agreed{}, err) })
 			continue
 		}

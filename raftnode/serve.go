@@ -43,13 +43,13 @@ func (n *Node) serve(ctx context.Context, who caller, c net.Conn) {
 	defer cancel()
 	a := &asker{node: n, peer: who.node, space: who.space, conn: c, turn: wire.NewTurn(), watch: func() {}, relayed: make(chan struct{}, 1)}
 	slots := make(chan struct{}, wire.MaxPending)
-	longest := wire.MaxRequest
+	read := (&guestReader{conn: c, crowd: &n.crowd}).request
 	if who.space == own {
-		longest = wire.MaxBundle
+		read = func(req *wire.Request) error { return wire.Read(c, req, wire.MaxBundle) }
 	}
 	for {
 		var req wire.Request
-		if err := wire.Read(c, &req, longest); err != nil {
+		if err := read(&req); err != nil {
 			return
 		}
 		a.lean.Store(req.Lean)

@@ -67,7 +67,8 @@ func (n *Node) steer(ctx context.Context) {
 			n.yield(ctx, r)
 			continue
 		}
-		if settled && n.bridge(ctx, r) || !settled || now.Before(notBefore) {
+		// Under strain a peer that seems out of reach is just slow.
+		if settled && n.strain() == wire.Calm && n.bridge(ctx, r) || !settled || now.Before(notBefore) {
 			continue
 		}
 		to := n.better(ctx, r)

@@ -25,6 +25,8 @@ type triage struct {
 	// excused says until when a guest may be silent because it was not served. It gets to renew or
 	// to release before its group is taken, or it would be fenced for the arbiters' fault.
 	excused map[caller]time.Time
+	// releasing is the same for a guest whose release was not served. A beat doesn't end that, and it holds back only fences.
+	releasing map[caller]time.Time
 }
 
 const (
@@ -139,7 +141,8 @@ func (t *triage) turnAway(now time.Time, rest []*ticket) (stay, away []*ticket, 
 	pause = t.span * time.Duration(servedPerRefusal*t.guests()) / time.Duration(max(t.fit, t.roomNow()/2))
 	pause = min(max(pause, wire.ComeBack), wire.LongestAbsence)
 	for _, w := range rest {
-		if w.until.Sub(now) > min(t.took, t.span)+t.span/4 {
+		blocks := w.class == heldBack && now.Sub(w.came) > t.span // a place that its guest's releases may need
+		if !blocks && w.until.Sub(now) > min(t.took, t.span)+t.span/4 {
 			stay = append(stay, w)
 			continue
 		}
@@ -153,12 +156,18 @@ func (t *triage) turnAway(now time.Time, rest []*ticket) (stay, away []*ticket, 
 
 // excuse notes by when a guest that was not served will be back.
 func (t *triage) excuse(w *ticket, back time.Time) {
-	if until := back.Add(wire.ComeBack / 2); until.After(t.excused[w.from()]) {
-		t.excused[w.from()] = until
+	extend := func(excuses map[caller]time.Time) {
+		if until := back.Add(wire.ComeBack / 2); until.After(excuses[w.from()]) {
+			excuses[w.from()] = until
+		}
+	}
+	extend(t.excused)
+	if _, is := w.command.(arbiter.Release); is {
+		extend(t.releasing)
 	}
 }
 
-// answered notes how a request of a round ended. A guest whose beat was agreed in time holds nothing back.
+// answered notes how a request of a round ended. A guest whose beat was agreed in time is silent no more.
 func (t *triage) answered(now time.Time, w *ticket, err error) {
 	if err != nil || w.until.Sub(now) < w.until.Sub(w.came)/10 {
 		t.excuse(w, now.Add(wire.ComeBack))
@@ -176,7 +185,7 @@ func (t *triage) challengesExcused(now time.Time, w *ticket) bool {
 	case arbiter.Take:
 		return excused(c.Seen.Holder) || excused(c.Seen.Suspect)
 	case arbiter.Intent:
-		return excused(c.Suspect)
+		return excused(c.Suspect) || now.Before(t.releasing[caller{space: w.item.Space, node: c.Suspect.Node}])
 	}
 	return false
 }

@@ -16,7 +16,7 @@ import (
 func triageOf(guests int64, now time.Time) *triage {
 	ages := map[string]time.Duration{"old": time.Hour, "young": time.Minute}
 	return &triage{
-		span: 600 * time.Millisecond, guests: func() int64 { return guests }, excused: map[caller]time.Time{},
+		span: 600 * time.Millisecond, guests: func() int64 { return guests }, excused: map[caller]time.Time{}, releasing: map[caller]time.Time{},
 		standing: func(_, guest string) standing { return standing{ages[guest] > 0, now.Add(-ages[guest])} },
 	}
 }
@@ -71,6 +71,29 @@ func TestTriageServesTheOldestLeaseFirstAndHoldsChallengersBack(t *testing.T) {
 	served(now, 40, "when they have renewed")
 	door.answered(now.Add(2*time.Second), tickets(1, "young", beat, now)[0], nil)
 	served(now.Add(wire.ComeBack), 39, "when one was answered too late")
+}
+
+func TestASuspectThatBeatsIsNotFencedForAReleaseThatWasTurnedAway(t *testing.T) {
+	now := time.Now()
+	door, fence := triageOf(100, now), arbiter.Intent{Suspect: arbiter.Boot{Node: "young"}}
+	release := tickets(1, "young", arbiter.Release{}, now)
+	door.rank(now, release)
+	now = release[0].until
+	_, _, pause := door.turnAway(now, release)
+	door.answered(now, tickets(1, "young", arbiter.Beat{}, now)[0], nil)
+	now = now.Add(pause)
+	round, rest := door.choose(now, tickets(1, "old", fence, now))
+	if len(round) > 0 {
+		t.Fatal("the fence may begin before the release can be back")
+	}
+	rest[0].until = now.Add(time.Minute)
+	if stay, _, _ := door.turnAway(now.Add(2*door.span), rest); len(stay) > 0 {
+		t.Error("what is held back waits for as long as its guest does")
+	}
+	now = now.Add(wire.ComeBack)
+	if round, _ = door.choose(now, tickets(1, "old", fence, now)); len(round) == 0 {
+		t.Error("the excuse doesn't end")
+	}
 }
 
 func TestOneGuestsCommandsKeepNoBeatOut(t *testing.T) {

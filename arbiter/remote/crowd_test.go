@@ -3,6 +3,7 @@ package remote_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -165,6 +166,42 @@ func TestStarvedArbitersKeepTheLeasesThatTheyCan(t *testing.T) {
 		if leases, _ := with(0, 3); leases > 0 {
 			t.Error("arbiters that take long for each entry must put more into it")
 		}
+		q.delay.Store(0)
+		time.Sleep(time.Second)
+	})
+}
+
+func TestALargeClusterLeavesRoomForASmallOneAtAFollower(t *testing.T) {
+	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+		leader := q.leader()
+		unreached := slices.DeleteFunc(slices.Sorted(maps.Keys(q.nodes)), func(name string) bool { return name == leader })[0]
+		guest := func(cluster string) *remote.Ledger {
+			q.cut(host(cluster, "db1"), leader)
+			q.cut(host(cluster, "db1"), unreached)
+			l := q.guest(cluster, "db1")
+			propose(t, l, arbiter.Register{Boot: boot("db1")})
+			return l
+		}
+		large, small := guest("large"), guest("small")
+		q.delay.Store(int64(100 * time.Millisecond))
+		ctx, stop := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		release := arbiter.Release{Group: "g", Boot: boot("db1"), Epoch: 1} // it is agreed to refuse that
+		for range 600 {
+			wg.Go(func() {
+				for ctx.Err() == nil {
+					_, _ = large.Propose(ctx, release)
+				}
+			})
+		}
+		time.Sleep(333 * time.Millisecond)
+		limit, cancel := context.WithTimeout(ctx, guestTTL/4)
+		defer cancel()
+		if r, err := small.Propose(limit, release); r.Index == 0 {
+			t.Error(err)
+		}
+		stop()
+		wg.Wait()
 		q.delay.Store(0)
 		time.Sleep(time.Second)
 	})

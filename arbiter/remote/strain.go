@@ -112,7 +112,11 @@ func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, beat bool) erro
 	}
 	// It is not sent after the pause: its grant would count from before, and it would have no time
 	// left for the answer. The daemon proposes another one.
-	wire.Pause(ctx, reign.Done(), time.Until(due))
+	pause := time.Until(due)
+	if !beat {
+		pause = min(pause, l.o.TTL/4) // a beat that is agreed meanwhile ends the backing off
+	}
+	wire.Pause(ctx, reign.Done(), pause)
 	return fmt.Errorf("%w: the arbiters are overloaded, so this node asks them less often", arbiter.ErrNotProposed)
 }
 

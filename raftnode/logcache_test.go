@@ -1,0 +1,29 @@
+package raftnode
+
+import (
+	"runtime"
+	"testing"
+	"weak"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+func TestTheLeaderKeepsNoOutcomesOfOldEntries(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		leader := c.leader()
+		c.propose(arbiter.Register{Boot: boot(leader)})
+		beat := arbiter.Beat{Boot: boot(leader)}
+		out, err := c.nodes[leader].agree(t.Context(), []item{{Command: arbiter.Encode(beat)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		old := weak.Make(&out[0])
+		for range 10 {
+			c.propose(beat)
+		}
+		if runtime.GC(); old.Value() != nil {
+			t.Error("an outcome is kept, and its record with it")
+		}
+	})
+}
