@@ -208,8 +208,8 @@ func (d *document) checkUnicast(c *Config, g *Group, in *Instance, path string) 
 
 // lan is what must be unique where the groups meet: addresses, and virtual routers.
 type lan struct {
-	owners  map[place]string // whose address it is, in words
-	routers []router
+	owners  map[place]string  // whose address it is, in words
+	routers [256][]router     // by VRID
 	ways    map[string]string // where a route or rule is, by what it is for
 	macs    map[string]string // whose a virtual MAC's interface is, by node and name
 }
@@ -285,13 +285,13 @@ func (l *lan) add(d *document, g *Group, in *Instance, path string) {
 		return
 	}
 	me := router{in.VRID, g, in, path}
-	for _, other := range l.routers {
+	for _, other := range l.routers[in.VRID] {
 		if ifname, ok := other.meets(me); ok {
 			d.wrong(path+".vrid", fmt.Sprintf("%d is taken on %s by %s", in.VRID, ifname, other.path), "choose another number from 1 to 255")
 			break
 		}
 	}
-	l.routers = append(l.routers, me)
+	l.routers[in.VRID] = append(l.routers[in.VRID], me)
 }
 
 // meets reports whether two routers have the same number on what seems to be the same LAN: the

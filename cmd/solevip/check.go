@@ -58,11 +58,15 @@ func newCheck() *cobra.Command {
 		err = away.judge(*runDir, err)
 		conf.Warnings = append(conf.Warnings, away.rest(*runDir)...)
 		err = exposure(*file, *node, *runDir != "", daemon, &conf, err)
-		if bad := goOver(*file, *runDir, *node, conf); err == nil && len(bad) > 0 {
+		is := readInForce(*file, *runDir)
+		if bad := append(goOver(*file, *node, is, conf), is.tooSlow(*file, cmp.Or(*node, "NODE"), conf)...); err == nil && len(bad) > 0 {
 			err = bad
 		}
-		conf.Warnings = append(conf.Warnings, misdirected(c.Context(), *file, cmp.Or(*runDir, defaultRunDir))...)
-		conf.Warnings = append(conf.Warnings, outOfReach(c.Context(), *file, cmp.Or(*runDir, defaultRunDir), *node, conf)...)
+		here := is
+		if *runDir == "" {
+			here = readInForce(*file, defaultRunDir)
+		}
+		conf.Warnings = slices.Concat(conf.Warnings, misdirected(c.Context(), *file, here), outOfReach(c.Context(), *file, *node, here, conf))
 		if bad, ok := errors.AsType[config.Errors](err); ok && output == "json" {
 			err := printJSON(c.OutOrStdout(), map[string]any{"ok": false, "mistakes": bad, "warnings": problems(conf.Warnings)})
 			return errors.Join(err, exit(exitFailed))
@@ -70,12 +74,11 @@ func newCheck() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		is, _ := inForce(*file, *runDir)
 		t := conf.Timing
 		if output == "json" {
 			return printJSON(c.OutOrStdout(), map[string]any{
 				"ok": true, "ledger": arbiter.Version, "warnings": problems(conf.Warnings), "ttl_ms": t.TTL.Milliseconds(), "beat_ms": t.Beat.Milliseconds(),
-				"margin_ms": t.Margin.Milliseconds(), "takeover_ms": t.Takeover.Milliseconds(), "fencing": fenceTimes(conf), "groups": staying(is, conf, *node),
+				"margin_ms": t.Margin.Milliseconds(), "takeover_ms": t.Takeover.Milliseconds(), "fencing": fenceTimes(conf), "groups": staying(is.conf, conf, *node),
 			})
 		}
 		for _, w := range conf.Warnings {
@@ -97,7 +100,7 @@ func newCheck() *cobra.Command {
 		for _, line := range newBoots(conf) {
 			fmt.Fprintln(&text, line)
 		}
-		for _, p := range handedOver(*file, *runDir, *node, conf) {
+		for _, p := range handedOver(*file, *node, is, conf) {
 			fmt.Fprintf(&text, "%s %s: %s\n", p.Key, p.What, p.Hint)
 		}
 		_, err = fmt.Fprint(c.OutOrStdout(), text.String())

@@ -13,19 +13,18 @@ import (
 
 // misdirected are the fence devices that cut another node than the file says, as the daemon that runs
 // here found. It knows that only of what is written as in the file that it runs with.
-func misdirected(ctx context.Context, file, runDir string) (all []config.Problem) {
-	is, known := inForce(file, runDir)
-	if !known || input.IsSpecial(file) { // a pipe cannot be read again
+func misdirected(ctx context.Context, file string, is inForce) (all []config.Problem) {
+	if !is.known || input.IsSpecial(file) { // a pipe cannot be read again
 		return nil
 	}
 	text, errFile := config.Read(file)
 	next, errParse := config.Parse(file, text, config.Options{})
-	status, errStatus := api.NewClient(runDir).Status(ctx)
+	status, errStatus := api.NewClient(is.runDir).Status(ctx)
 	if errors.Join(errFile, errParse, errStatus) != nil {
 		return nil
 	}
 	for _, n := range status.Nodes {
-		was, _ := is.FencingOf(n.Name)
+		was, _ := is.conf.FencingOf(n.Name)
 		if will, _ := next.FencingOf(n.Name); !reflect.DeepEqual(was, will) {
 			continue
 		}

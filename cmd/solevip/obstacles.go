@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/solevip/solevip/arbiter"
@@ -13,27 +12,15 @@ import (
 
 // goOver says what keeps the daemon that works with a run directory from going over to a configuration, other than that it must hand
 // groups over first. Where none does, or it is of a release that wrote what this one can't read, nothing is known to.
-func goOver(file, runDir, node string, next config.Config) config.Errors {
-	is, known := inForce(file, runDir)
-	if !known {
+func goOver(file, node string, is inForce, next config.Config) config.Errors {
+	if !is.known {
 		return nil
 	}
-	all := obstacles(file, is, next, node, daemon.Held(runDir))
-	if !recordsAddresses(runDir) {
-		all = append(all, unrecordedMoves(file, is, next, node)...)
+	all := obstacles(file, is.conf, next, node, is.held)
+	if moved := unrecordedMoves(file, is.conf, next, node); len(moved) > 0 && !recordsAddresses(is.runDir) {
+		all = append(all, moved...)
 	}
 	return all
-}
-
-// inForce is the configuration that the daemon with a run directory works with, if that is known
-// and can be read.
-func inForce(file, runDir string) (config.Config, bool) {
-	text, err := os.ReadFile(copyIn(runDir))
-	if err != nil {
-		return config.Config{}, false
-	}
-	is, err := config.Parse(file, text, config.Options{})
-	return is, err == nil
 }
 
 // recordsAddresses reports whether the ledger knows who has which address, whatever the groups are
@@ -64,14 +51,23 @@ func obstacles(file string, is, next config.Config, node string, held []string) 
 	if will, _ := next.Node(node); was.Watchdog != nil && (will.Watchdog == nil || *will.Watchdog != *was.Watchdog) {
 		add("cluster.nodes."+node, here, "its watchdog changes, and the one before may be armed")
 	}
+	old, coming := groupsOf(is), groupsOf(next)
 	for _, name := range held {
-		before, _ := is.Group(name)
-		after, there := next.Group(name)
+		before := old[name]
+		after, there := coming[name]
 		if there && (before.Protection == config.ProtectVRRP) != (after.Protection == config.ProtectVRRP) {
 			add("groups."+name+".protection", here, "changes from %s to %s, and the group is up here", before.Protection, after.Protection)
 		}
 	}
 	return inOrder(all)
+}
+
+func groupsOf(c config.Config) map[string]config.Group {
+	byName := make(map[string]config.Group, len(c.Groups))
+	for _, g := range c.Groups {
+		byName[g.Name] = g
+	}
+	return byName
 }
 
 const everywhere = "stop the daemons of all nodes, then start them with the new file"
@@ -85,13 +81,13 @@ func inOrder(all config.Errors) config.Errors {
 // name alone. So it is until every node has this release. A node that may not hold that group, such
 // as an arbiter, has it up in no case.
 func unrecordedMoves(file string, is, next config.Config, node string) (all config.Errors) {
-	may := mayHold(next, node)
+	old, coming := groupsOf(is), groupsOf(next)
 	for _, m := range moves(is, next) {
-		if !slices.Contains(may, m.to) {
+		if !coming[m.to].MayHold(node) {
 			continue
 		}
 		// A group that the ledger never heard of isn't taken while its virtual routers are heard, so one may be renamed.
-		if _, known := is.Group(m.to); known || !m.sameVRID {
+		if _, known := old[m.to]; known || !m.sameVRID {
 			all = append(all, config.Problem{
 				File: file, Key: "groups." + m.to, Hint: "upgrade every node first, see solevip doctor; or " + everywhere,
 				What: fmt.Sprintf("has %s, which was in group %s: a node with the former file could have it up as well", m.address, m.from),
@@ -103,13 +99,13 @@ func unrecordedMoves(file string, is, next config.Config, node string) (all conf
 
 // orphans are groups that are up on a node and can't stay up with another configuration.
 func orphans(file string, is, next config.Config, node string, held []string) (all config.Errors) {
-	stay := staying(is, next, node)
+	stay, coming := slices.Sorted(slices.Values(staying(is, next, node))), groupsOf(next)
 	for _, name := range held {
 		what := "is not " + node + "'s any more, and is up here"
-		if g, there := next.Group(name); there && g.MayHold(node) {
+		if coming[name].MayHold(node) {
 			what = "has another group's address, or the other way round, and is up here"
 		}
-		if !slices.Contains(stay, name) {
+		if _, stays := slices.BinarySearch(stay, name); !stays {
 			all = append(all, config.Problem{File: file, Key: "groups." + name, What: what, Hint: "solevip reload hands it over first"})
 		}
 	}
@@ -117,25 +113,24 @@ func orphans(file string, is, next config.Config, node string, held []string) (a
 }
 
 // handedOver are the groups that a reload of the daemon with a run directory hands over first.
-func handedOver(file, runDir, node string, next config.Config) config.Errors {
-	is, known := inForce(file, runDir)
-	if !known || node == "" {
+func handedOver(file, node string, is inForce, next config.Config) config.Errors {
+	if !is.known || node == "" {
 		return nil
 	}
-	return orphans(file, is, next, node, daemon.Held(runDir))
+	return orphans(file, is.conf, next, node, is.held)
 }
 
 // staying names the groups of a node that can stay up while it goes over to another configuration.
 // Two groups between which an address moves can't: it must be down, and recorded as the other's,
 // before it comes up again.
 func staying(is, next config.Config, node string) []string {
-	stay := mayHold(next, node)
+	coming, goes := groupsOf(next), map[string]bool{}
 	for _, m := range moves(is, next) {
-		if _, remains := next.Group(m.from); remains {
-			stay = slices.DeleteFunc(stay, func(name string) bool { return name == m.from || name == m.to })
+		if _, remains := coming[m.from]; remains {
+			goes[m.from], goes[m.to] = true, true
 		}
 	}
-	return stay
+	return slices.DeleteFunc(mayHold(next, node), func(name string) bool { return goes[name] })
 }
 
 // ledgerOf tells two ledgers apart.
@@ -167,11 +162,12 @@ func moves(is, next config.Config) []move {
 		was[p.address+p.link] = p
 	}
 	var out []move
+	listed := map[move]bool{}
 	for _, now := range protected(next) {
 		before, there := was[now.address+now.link]
 		m := move{now.address, before.group, now.group, before.vrid == now.vrid}
-		if there && before.group != now.group && !slices.Contains(out, m) {
-			out = append(out, m)
+		if there && before.group != now.group && !listed[m] {
+			out, listed[m] = append(out, m), true
 		}
 	}
 	return out

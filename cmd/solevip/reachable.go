@@ -63,16 +63,20 @@ func groupProblem(file, group, text string) config.Problem {
 
 // outOfReach is what check warns of on a node: why clients would not reach addresses here, and what
 // the daemon has found about those that the file leaves as they are. It sends no packets.
-func outOfReach(ctx context.Context, file, runDir, node string, conf config.Config) (all []config.Problem) {
+func outOfReach(ctx context.Context, file, node string, is inForce, conf config.Config) (all []config.Problem) {
 	var status api.Status
-	if _, runs := inForce(file, runDir); runs {
-		status, _ = api.NewClient(runDir).Status(ctx)
+	if is.known {
+		status, _ = api.NewClient(is.runDir).Status(ctx)
+	}
+	reported := map[string]api.Group{}
+	for _, s := range status.Groups {
+		reported[s.Name] = s
 	}
 	var rest []config.Group
 	for _, g := range conf.Groups {
 		var found []string
-		if i := slices.IndexFunc(status.Groups, func(s api.Group) bool { return sameAddresses(s, g) }); i >= 0 {
-			found = status.Groups[i].NetworkProblems()
+		if s := reported[g.Name]; sameAddresses(s, g) {
+			found = s.NetworkProblems()
 		}
 		for _, why := range found {
 			all = append(all, groupProblem(file, g.Name, "the running daemon reports: "+why))

@@ -126,6 +126,10 @@ func (s *source) configure(ctx context.Context, node string, f runFlags, a *agen
 		s.apart = apart{}
 		o.Apart = s.apart
 	}
+	former := sync.OnceValue(func() inForce { return readInForce(s.file, f.runDir) })
+	if s.isNew() {
+		go former() // meanwhile, as the leases run
+	}
 	conf, err := config.Parse(s.file, s.text, o)
 	if !s.isBack() {
 		err = s.apart.judge(f.runDir, err)
@@ -134,9 +138,8 @@ func (s *source) configure(ctx context.Context, node string, f runFlags, a *agen
 	if err != nil || !s.isNew() {
 		return conf, err
 	}
-	bad := goOver(s.file, f.runDir, node, conf)
-	is, _ := inForce(s.file, f.runDir)
-	if bad = append(bad, orphans(s.file, is, conf, node, daemon.Held(f.runDir))...); len(bad) > 0 {
+	is := former()
+	if bad := append(goOver(s.file, node, is, conf), orphans(s.file, is.conf, conf, node, is.held)...); len(bad) > 0 {
 		return conf, bad
 	}
 	return conf, nil
