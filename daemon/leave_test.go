@@ -189,7 +189,7 @@ func TestGroupsThatTheNewFileTakesAwayAreHandedOverTogether(t *testing.T) {
 			o.Groups = append(o.Groups, second)
 		}
 		c.start("db1")
-		c.awaitFrom(0, "db1 announces web", 3*takeover)
+		c.await("db1 notifies holder: db1 holds web", 3*takeover)
 		time.Sleep(takeover)
 		if err := c.leave("db1", 1900*time.Millisecond); err != nil {
 			t.Error(err)
