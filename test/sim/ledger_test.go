@@ -49,6 +49,9 @@ type answer struct {
 	err    error
 }
 
+// copiesLast is how late the copy of a command may arrive.
+const copiesLast = 25 * time.Second
+
 // send carries a command of a process to the ledger and its answer back. Sent is the reading of the
 // sender's clock. Back may never be called, and is called at most once.
 func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
@@ -58,7 +61,7 @@ func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back fu
 	}
 	l.carry(w.wire(), p, c, sent, back)
 	if !w.calm && w.chance(w.plan.Copies) { // and a copy of it, much later
-		l.carry(w.upTo(25*time.Second), p, c, sent, nil)
+		l.carry(w.upTo(copiesLast), p, c, sent, nil)
 	}
 }
 

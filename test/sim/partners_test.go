@@ -11,9 +11,14 @@ func (w *World) paired() (writer *Node, known bool) {
 	return w.pairs()
 }
 
-// pairs waits until the writer has a partner.
+// pairs waits until the writer has a partner. Outside of a calm that begins when the copies of its
+// earlier commands have arrived: each "goes on alone" rightly makes a pairing stale.
 func (w *World) pairs() (writer *Node, known bool) {
-	for end := w.now + 10*time.Second; w.Found == "" && w.now < end; w.runTo(w.now + 20*time.Millisecond) {
+	end := w.now + 10*time.Second
+	if !w.calm {
+		end += copiesLast
+	}
+	for ; w.Found == "" && w.now < end; w.runTo(w.now + 20*time.Millisecond) {
 		if g := w.ledger.record.Groups["g1"]; g.Writes() && g.Data.Partner != "" {
 			return w.machine(g.Holder), true
 		}

@@ -40,6 +40,13 @@ func TestStories(t *testing.T) {
 	}
 }
 
+// Two answers are lost, and then an old command arrives just before the writer has a partner again.
+func TestAPairingOutlastsLostAnswersAndOldCommands(t *testing.T) {
+	if w := run(t, under(fenced, withDatabases, manyCopies).plan(3557), nil, diesAlone); w.Found != "" {
+		t.Error(w.Found)
+	}
+}
+
 // begun lets a world without faults run until g1 has been held for a while, and returns its holder.
 func (w *World) begun() *Node {
 	w.calm = true
