@@ -124,12 +124,7 @@ func work(ctx context.Context, f runFlags, s *source, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if conf.ArbitersOnly() || len(conf.Groups) >= manyGroups {
-		collectLessOften()
-	}
-	if !conf.ArbitersOnly() { // those serve thousands of clusters
-		limitProcessors()
-	}
+	defer tuneRuntime(conf)()
 	out := newLogWriter(stderr)
 	defer out.Close() // last; there is nowhere left to complain
 	log := newLog(out, conf.Log).With("node", node)

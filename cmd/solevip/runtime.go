@@ -1,10 +1,32 @@
 package main
 
 import (
+	"context"
 	"os"
 	"runtime"
-	"runtime/debug"
+	"sync"
+
+	"github.com/solevip/solevip/config"
 )
+
+// tuneRuntime fits Go's runtime to the node's work, until stop is called.
+func tuneRuntime(conf config.Config) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	switch {
+	case conf.ArbitersOnly(): // those serve thousands of clusters
+		wg.Go(func() { collectInBackground(ctx) })
+	case len(conf.Groups) >= manyGroups:
+		collectLessOften()
+		fallthrough
+	default:
+		limitProcessors()
+	}
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
 
 // mostProcessors is as many as a node can use: its loop, the kernel's worker, the ledger, the rest.
 const mostProcessors = 4
@@ -15,15 +37,5 @@ const mostProcessors = 4
 func limitProcessors() {
 	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) > mostProcessors {
 		runtime.GOMAXPROCS(mostProcessors)
-	}
-}
-
-const manyGroups = 64
-
-// collectLessOften trades memory for processor time, unless GOGC says otherwise. Each collection
-// scans what thousands of connections or [manyGroups] keep, and delays their beats.
-func collectLessOften() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(200)
 	}
 }
