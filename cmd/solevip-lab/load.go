@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -57,7 +56,6 @@ func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	debug.SetGCPercent(400) // the nodes share the processors with the arbiters
 	f, err := fleet.Start(p.binary, dir, p.ttl)
 	if err != nil {
 		return err

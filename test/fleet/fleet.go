@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,6 +27,7 @@ type Fleet struct {
 	arbiters arbiters
 	ttl      time.Duration
 	tally    tally
+	gogc     int // of this process, before Start
 
 	numbered, attached atomic.Int64 // clusters
 
@@ -37,6 +39,7 @@ type Fleet struct {
 // Start runs the arbiters, with their files in dir. The ttl is that of the clusters.
 func Start(binary, dir string, ttl time.Duration) (*Fleet, error) {
 	f := &Fleet{arbiters: arbiters{dir: dir}, ttl: ttl}
+	f.gogc = debug.SetGCPercent(400) // the nodes share the processors with the arbiters
 	f.life, f.stop = context.WithCancel(context.Background())
 	if err := f.arbiters.start(binary); err != nil {
 		f.Close()
@@ -50,6 +53,7 @@ func (f *Fleet) Close() {
 	f.stop()
 	f.arbiters.stop()
 	f.nodes.Wait()
+	debug.SetGCPercent(f.gogc)
 	_ = os.RemoveAll(f.arbiters.memory) // what is left there ends with the machine
 }
 
