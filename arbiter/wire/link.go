@@ -52,6 +52,10 @@ func (l *Link) Heard() (time.Time, Strain) {
 	if s == nil {
 		return time.Time{}, Calm
 	}
+	return s.lastHeard()
+}
+
+func (s *session) lastHeard() (time.Time, Strain) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.heard, s.strain
@@ -314,6 +318,10 @@ func (l *Link) Stream(ctx context.Context, what string, each func(json.RawMessag
 		case <-s.done:
 			return fmt.Errorf("%s to %s: connection lost: %w", what, l.peer, s.err)
 		case <-silence.C:
+			if heard, _ := s.lastHeard(); time.Since(heard) < l.o.Quiet() { // an answer to something else
+				silence.Reset(l.o.Quiet() - time.Since(heard))
+				continue
+			}
 			return fmt.Errorf("%s to %s: silent for %v", what, l.peer, l.o.Quiet())
 		case <-ctx.Done():
 			return context.Cause(ctx)

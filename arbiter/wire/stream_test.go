@@ -58,3 +58,27 @@ func TestASlowReaderMissesNoNewestRecord(t *testing.T) {
 		}
 	})
 }
+
+func TestOtherAnswersKeepAStreamAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		l := NewLink(LinkOptions{
+			Dial: func(context.Context) (net.Conn, error) { return near, nil }, Go: func(f func()) bool { go f(); return true },
+			Quiet: func() time.Duration { return time.Second },
+		})
+		go func() {
+			var watch Request
+			_ = Read(far, &watch, MaxRequest) // a failure shows in the time
+			for range 10 {
+				time.Sleep(700 * time.Millisecond)
+				_ = Write(far, Reply{ID: watch.ID + 1}, MaxReply)
+			}
+		}()
+		begun := time.Now()
+		err := l.Stream(t.Context(), AskWatch, nil)
+		if took := time.Since(begun); err == nil || took != 8*time.Second {
+			t.Errorf("the stream ended after %v with %v, want a second after the last answer", took, err)
+		}
+	})
+}
