@@ -143,10 +143,11 @@ func (l *Ledger) choose() {
 			best, seen = p, b
 		}
 	}
+	l.pace.reroute(l.to != best, seen.Term)
 	if l.to == best {
 		return
 	}
-	l.to, l.pace.beatsAt, l.pace.othersAt = best, time.Time{}, time.Time{} // this one may have time
+	l.to = best
 	l.depose()
 	l.reign, l.depose = context.WithCancel(context.Background())
 }

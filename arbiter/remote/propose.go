@@ -44,6 +44,7 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
 	if a.Refusal != nil {
+		l.noteRefused(a.Record, cmd)
 		return a.Record, a.Refusal
 	}
 	l.noteAgreed(cmd, sent)

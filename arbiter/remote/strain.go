@@ -53,7 +53,7 @@ func (l *Ledger) affordable(seen arbiter.Record, beat bool) time.Duration {
 	}
 }
 
-// wasSlow reports whether the last beat that was agreed took long. The strain outlasts its cause.
+// wasSlow reports whether the last beat took long, or was turned away. The strain outlasts its cause.
 func (l *Ledger) wasSlow() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,14 +83,25 @@ func (l *Ledger) leaseLeft(seen arbiter.Record) time.Duration {
 // pace is when this node may ask overloaded arbiters again.
 type pace struct {
 	renewed  time.Time     // when the last beat was sent that they agreed
-	took     time.Duration // until its answer
+	took     time.Duration // until its answer; a ttl once a later command was turned away
 	granted  time.Time     // the same, with takes and registrations; at first the start, as a lease may be inherited
 	beatsAt  time.Time     // after a beat was turned away
 	othersAt time.Time     // after another command was
 	misses   int           // since the last command that was agreed
+	told     bool          // the arbiters asked for the last pause
+	term     uint64        // of the newest leader
 
 	involved   bool
 	involvedAt uint64 // the index of the record that says so
+}
+
+// reroute ends the pauses for an arbiter that may have time. One that a leader asked for lasts as long
+// as its term: all nodes look for another way to it when it is slowest.
+func (p *pace) reroute(other bool, term uint64) {
+	if term > p.term || other && !p.told {
+		p.beatsAt, p.othersAt, p.told = time.Time{}, time.Time{}, false
+	}
+	p.term = max(p.term, term)
 }
 
 // spare holds a command back while the arbiters are overloaded. A beat waits until half a ttl after
@@ -125,11 +136,15 @@ func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, beat bool) erro
 // before they let another node take its group.
 func (l *Ledger) backOff(seen arbiter.Record, beat bool, err error) {
 	involved, turnedAway := l.involved(seen), wire.TurnedAway(err)
-	if l.leaseLeft(seen) > 0 || involved && !turnedAway && l.strain() != wire.Overloaded {
-		return
-	}
+	hurries := l.leaseLeft(seen) > 0 || involved && !turnedAway && l.strain() != wire.Overloaded
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if turnedAway {
+		l.pace.took = l.o.TTL
+	}
+	if hurries {
+		return
+	}
 	due := &l.pace.othersAt
 	if beat {
 		due = &l.pace.beatsAt
@@ -146,6 +161,20 @@ func (l *Ledger) backOff(seen arbiter.Record, beat bool, err error) {
 	}
 	*due = time.Now().Add(pause + rand.N(pause))
 	l.pace.misses++
+	l.pace.told = turnedAway
+}
+
+// noteRefused follows a command that the ledger refused. A standby that was turned away hears no
+// beats, so it suspects its holder once a ttl. One take in vain is enough for each pause.
+func (l *Ledger) noteRefused(r arbiter.Record, cmd arbiter.Command) {
+	if _, take := cmd.(arbiter.Take); !take || l.involved(r) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pace.beatsAt.After(l.pace.othersAt) {
+		l.pace.othersAt = l.pace.beatsAt
+	}
 }
 
 // noteAgreed ends all backing off: a group that was taken needs its beats.
