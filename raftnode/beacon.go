@@ -1,8 +1,8 @@
 package raftnode
 
 import (
-	"context"
 	"math/rand/v2"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -10,64 +10,52 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 )
 
-// shine sends a guest beacons: regularly, and when the leader changes. Each brings the newest
-// record. Between them, records are pushed by the leader, and by a node that the guest asks
-// instead of the leader.
-func (a *asker) shine(ctx context.Context, id uint64) error {
+// sendBeacon sends a guest a beacon with the newest record. It returns whether this node leads, and
+// how long the next one can wait. In a crowd an unchanged beacon is only a sign of life, and any
+// answer is one, too.
+func (a *asker) sendBeacon(stream uint64) (leads bool, next time.Duration) {
 	n := a.node
-	n.crowd.guests.Add(1)
-	defer n.crowd.guests.Add(-1)
-	records, end := n.fsm.feed(a.space).Watch()
-	defer end()
-	for {
-		n.crowd.giveWay()
-		b, reign := n.beacon()
-		if a.lean.Load() { // an older guest would take rare beacons for silence
-			b.Every = n.crowd.beaconEvery() << n.strain()
-		}
-		if err := a.sendWith(wire.Reply{ID: id, More: true}, b, a.withNewer(n.fsm.in(a.space))); err != nil {
-			return err
-		}
-		every := b.Every - rand.N(b.Every/4+1) // after an election, not all at once for ever
-		untilNext, cancel := context.WithTimeout(reign, max(every, n.timing.Pace/3))
-		err := a.pushRecords(ctx, untilNext.Done(), id, b, records)
-		cancel()
-		if err != nil {
-			return err
-		}
+	b := n.beacon()
+	if a.lean.Load() { // an older guest would take rare beacons for silence
+		b.Every = n.crowd.beaconEvery() << n.strain()
+	}
+	next = b.Every - rand.N(b.Every/4+1) // after an election, not all at once for ever
+	a.turn.Take()
+	silent := time.Since(a.toldAt)
+	a.turn.Give()
+	switch is := (shownBeacon{stream, b}); {
+	case is != a.shown || b.Every == 0:
+		a.shown = is
+		a.sendOnStream(stream, b, n.fsm.in(a.space))
+	case silent < next/2:
+		a.sendRecord(stream)
+		next -= silent
+	default:
+		a.sendOnStream(stream, nil, n.fsm.in(a.space))
+	}
+	return b.Leads, next
+}
+
+// shownBeacon is the last one that a guest was sent.
+type shownBeacon struct {
+	stream uint64
+	wire.Beacon
+}
+
+// sendRecord pushes the newest record between two beacons, unless that can wait.
+func (a *asker) sendRecord(stream uint64) {
+	switch r := a.node.fsm.in(a.space); {
+	case a.canWait(r):
+	case a.lean.Load():
+		a.sendOnStream(stream, nil, r)
+	default:
+		a.sendOnStream(stream, a.node.beacon(), r)
 	}
 }
 
-// pushRecords runs until the next beacon is due.
-func (a *asker) pushRecords(ctx context.Context, due <-chan struct{}, id uint64, b wire.Beacon, records <-chan arbiter.Record) error {
-	var body any
-	if !a.lean.Load() {
-		body = b
-	}
-	var pushed <-chan arbiter.Record
-	if b.Leads {
-		pushed = records
-	}
-	for {
-		select {
-		case <-a.relayed:
-			pushed = records
-		case r, on := <-pushed:
-			if !on {
-				return nothing("%s is closing", a.node.opt.Self)
-			}
-			if a.canWait(r) {
-				continue
-			}
-			a.node.crowd.giveWay()
-			if err := a.sendWith(wire.Reply{ID: id, More: true}, body, a.withNewer(r)); err != nil {
-				return err
-			}
-		case <-due:
-			return nil
-		case <-ctx.Done():
-			return nothing("%s ends the stream", a.node.opt.Self)
-		}
+func (a *asker) sendOnStream(stream uint64, body any, r arbiter.Record) {
+	if a.sendWith(wire.Reply{ID: stream, More: true}, body, a.withNewer(r)) != nil {
+		a.conn.Close()
 	}
 }
 
@@ -80,7 +68,7 @@ func (a *asker) canWait(r arbiter.Record) bool {
 	if r.Index <= told.Index {
 		return true
 	}
-	asking, busy := a.asking.Load() > 0, a.node.strain() > wire.Calm || a.node.rounds.behind.Load()
+	asking, busy := a.pending.Load() > 0, a.node.strain() > wire.Calm || a.node.rounds.behind.Load()
 	crowded := a.node.crowd.large()
 	if !asking && !busy && !crowded {
 		return false
@@ -103,9 +91,9 @@ func (a *asker) canWait(r arbiter.Record) bool {
 	return busy || crowded
 }
 
-// beacon is what guests are told of this node, and a context that ends when the leader changes.
-func (n *Node) beacon() (wire.Beacon, context.Context) {
-	leader, reign := n.leader.get()
+// beacon is what guests are told of this node.
+func (n *Node) beacon() wire.Beacon {
+	leader, _ := n.leader.get()
 	ledger, server := n.identity()
 	b := wire.Beacon{Ledger: ledger, Leader: leader}
 	if r := n.currentRaft(); r != nil && server != "" {
@@ -113,5 +101,5 @@ func (n *Node) beacon() (wire.Beacon, context.Context) {
 		b.Leads = r.State() == raft.Leader && r.CurrentTerm() == term
 		b.Term = term
 	}
-	return b, reign
+	return b
 }

@@ -29,8 +29,7 @@ const (
 // crowd counts this node's guests and measures how long their beats take. From both follows what
 // the node leaves out so that leases are still renewed.
 type crowd struct {
-	guests  atomic.Int64
-	in, out turnstile // for what guests ask, and for what they are told
+	guests atomic.Int64
 
 	mu                 sync.Mutex
 	level              wire.Strain
@@ -42,13 +41,6 @@ type crowd struct {
 }
 
 func (c *crowd) large() bool { return c.guests.Load() > fewGuests }
-
-// giveWay lets all else run before a guest is sent something that can wait.
-func (c *crowd) giveWay() {
-	if c.large() {
-		c.out.pass()
-	}
-}
 
 // beaconEvery is the time between a guest's beacons, or 0 where they come at the usual pace.
 func (c *crowd) beaconEvery() time.Duration {
@@ -63,6 +55,9 @@ func (c *crowd) beaconEvery() time.Duration {
 func (c *crowd) window() time.Duration {
 	return longestWindow * c.beaconEvery() / rarestBeacons
 }
+
+// gather is how long a [crew] lets jobs collect.
+func (c *crowd) gather() time.Duration { return c.window() / 8 }
 
 // noteBeat records how long a guest's beat took.
 func (c *crowd) noteBeat(now time.Time, took time.Duration) {

@@ -36,3 +36,22 @@ func TestStrainFollowsHowLongBeatsTake(t *testing.T) {
 		}
 	}
 }
+
+func TestACrowdChangesItsLeaderOnlyForAQuickDisk(t *testing.T) {
+	for _, row := range []struct {
+		name   string
+		guests int64
+		peer   introduction
+		want   bool
+	}{
+		{"few guests take any disk that isn't slow", fewGuests, introduction{Writes: 80 * time.Millisecond}, true},
+		{"a peer that lacks processor time is no better", 2000, introduction{Writes: 80 * time.Millisecond}, false},
+		{"a quick peer is", 2000, introduction{Writes: 5 * time.Millisecond}, true},
+		{"unless it was slow lately", 2000, introduction{Writes: 5 * time.Millisecond, Slow: true}, false},
+	} {
+		n := &Node{timing: Timing{Slow: 250 * time.Millisecond}}
+		if n.crowd.guests.Store(row.guests); n.writesFaster(row.peer) != row.want {
+			t.Errorf("%s: got %v", row.name, !row.want)
+		}
+	}
+}

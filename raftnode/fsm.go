@@ -26,6 +26,8 @@ type machine struct {
 	knows   int                  // the newest version of the ledger
 	trip    func(error)          // the node must leave the quorum
 	noted   func(*raft.Log) bool // takes the notes that an entry brings, if it does
+	mine    *feed.Feed           // gets this cluster's records
+	changed func(space string)   // hears of the other clusters', with the lock held
 	samples samples
 	started time.Time
 
@@ -36,15 +38,16 @@ type machine struct {
 
 // space is one cluster's ledger, apart from all others.
 type space struct {
+	name   string
 	record arbiter.Record
-	feed   *feed.Feed
 	beats  map[string]renewals // by node
 }
 
 // newMachine keeps no record yet. This cluster's own goes to mine.
 func newMachine(node string, knows int, mine *feed.Feed, trip func(error)) *machine {
 	return &machine{
-		node: node, knows: knows, trip: trip, started: time.Now(), spaces: map[string]*space{own: {feed: mine, beats: map[string]renewals{}}},
+		node: node, knows: knows, trip: trip, mine: mine, changed: func(string) {}, started: time.Now(),
+		spaces: map[string]*space{own: {beats: map[string]renewals{}}},
 	}
 }
 
@@ -100,7 +103,7 @@ func (m *machine) Apply(l *raft.Log) any {
 	}
 	for s := range changed {
 		s.record.Index = l.Index
-		s.feed.Agreed(s.record)
+		m.publish(s)
 	}
 	if m.noted != nil && m.noted(l) {
 		m.sampled(l.Index)
@@ -109,6 +112,15 @@ func (m *machine) Apply(l *raft.Log) any {
 		out[i].Record = m.spaces[items[i].Space].record
 	}
 	return out
+}
+
+// publish hands on a space's new record. The lock is held.
+func (m *machine) publish(s *space) {
+	if s.name == own {
+		m.mine.Agreed(s.record)
+	} else {
+		m.changed(s.name)
+	}
 }
 
 // stop ends this replica where it can't go on as the others do. The lock is held.
@@ -131,7 +143,7 @@ func (m *machine) when(l *raft.Log) time.Time {
 func (m *machine) space(name string) *space {
 	s := m.spaces[name]
 	if s == nil {
-		s = &space{feed: feed.Open(), beats: map[string]renewals{}}
+		s = &space{name: name, beats: map[string]renewals{}}
 		m.spaces[name] = s
 	}
 	return s
@@ -145,13 +157,6 @@ func (m *machine) in(name string) arbiter.Record {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.space(name).record
-}
-
-// feed is where a space's records go.
-func (m *machine) feed(name string) *feed.Feed {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.space(name).feed
 }
 
 // image is a snapshot on disk: every space's record.
@@ -210,7 +215,7 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	for name, r := range img.Spaces {
 		s := m.space(name)
 		s.record = r
-		s.feed.Agreed(r)
+		m.publish(s)
 	}
 	return nil
 }

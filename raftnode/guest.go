@@ -47,15 +47,29 @@ func (p *port) judgeGuest(g wire.Greeting, who caller, proved error) error {
 	return p.record(who.space).KnownTo(who.node, g.Version)
 }
 
-// serveGuest answers a guest's request, and waits for that.
+// takeFromGuest begins to answer a guest.
+func (a *asker) takeFromGuest(ctx context.Context, req wire.Request, came time.Time) {
+	switch {
+	case req.Ask == wire.AskWatch:
+		a.lean.Store(req.Lean)
+		a.node.herald.add(a, req.ID)
+	case !a.begin(req):
+	case a.node.servesInRounds():
+		a.enqueue(req, came)
+	default:
+		a.wg.Go(func() { a.serveGuest(ctx, req) })
+	}
+}
+
+// serveGuest answers a pending request, and waits for that.
 func (a *asker) serveGuest(ctx context.Context, req wire.Request) {
-	asking := a.asking.Add(1)
-	defer a.asking.Add(-1)
+	defer a.pending.Add(-1)
+	ctx, cancel := context.WithTimeout(ctx, budget(req))
+	defer cancel()
 	var got wire.Agreed
 	t, err := a.ticket(req)
 	if leader, other := a.node.leaderElsewhere(); err == nil && other {
-		signal(a.relayed)
-		got, err = a.node.passOn(ctx, leader, t, asking)
+		got, err = a.relay(ctx, leader, t)
 	} else if err == nil {
 		got, err = a.node.serveTicket(ctx, t)
 	}
@@ -68,13 +82,11 @@ func (n *Node) servesInRounds() bool {
 	return !other && n.crowd.large()
 }
 
-// enqueue has a guest's request answered in a round, and calls done after that.
-func (a *asker) enqueue(req wire.Request, done func()) {
-	a.asking.Add(1)
+// enqueue has a pending request answered in a round.
+func (a *asker) enqueue(req wire.Request, came time.Time) {
 	answer := func(got wire.Agreed, err error) {
 		a.agreed(req.ID, got, err)
-		a.asking.Add(-1)
-		done()
+		a.pending.Add(-1)
 	}
 	t, err := a.ticket(req)
 	if err == nil {
@@ -84,7 +96,7 @@ func (a *asker) enqueue(req wire.Request, done func()) {
 		answer(wire.Agreed{}, err)
 		return
 	}
-	t.until = t.came.Add(budget(req))
+	t.came, t.until = came, came.Add(budget(req))
 	t.answer = func(got wire.Agreed, err error) {
 		if len(a.turn) > 0 {
 			answer(got, err)
@@ -181,33 +193,4 @@ func (n *Node) leaderElsewhere() (string, bool) {
 	}
 	leader, _ := n.leader.get()
 	return leader, leader != "" && leader != n.opt.Self
-}
-
-// passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
-// wasn't asked for leaves it nothing; the leader's word is passed on as it is.
-func (n *Node) passOn(ctx context.Context, leader string, t *ticket, asking int32) (wire.Agreed, error) {
-	what, ask := askProposeFor, askFor{t.item.Space, t.guest, t.item.Command}
-	if t.command == nil {
-		what = askReadFor
-	}
-	if !t.beat() { // all guests share one connection to the leader, which must have room for beats and for small clusters
-		defer n.relays.Add(-1)
-		if all := n.relays.Add(1); all > wire.MaxPending*3/4 || all > wire.MaxPending/2 && asking > fewForwards {
-			return wire.Agreed{}, nothing("%s is busy", n.opt.Self)
-		}
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if _, reign := n.leader.get(); n.crowd.large() { // beacons are rare, so guests wait long for an answer
-		defer context.AfterFunc(reign, cancel)()
-	}
-	var answer wire.Agreed
-	err := n.links[leader].Call(ctx, what, ask, &answer)
-	if err == nil {
-		return answer, nil
-	}
-	if errors.Is(err, wire.ErrUnsent) {
-		return wire.Agreed{}, nothing("%v", err)
-	}
-	return wire.Agreed{}, err
 }

@@ -41,13 +41,16 @@ type Node struct {
 	fsm      *machine
 	beats    batcher // of few guests
 	crowd    crowd
-	rounds   rounds          // of many guests
+	rounds   rounds // of many guests
+	readers  crew[*guestConn]
+	herald   *herald
 	queue    queue           // of this cluster's commands
 	renewals queue           // of its beats, which must not wait for thousands of takes
 	errands  queue           // of few guests' commands but for beats
 	bundles  map[lane]*queue // to each peer
 	forwards atomic.Int64    // commands on their way to the leader
 	relays   atomic.Int64    // the same of guests, but for beats
+	detours  atomic.Int64    // see [fewDetours]
 	port     *port
 	links    map[string]*wire.Link
 	encoded  *encoder
@@ -122,7 +125,9 @@ func Start(ctx context.Context, opt Options) (*Node, error) {
 		span: timing.Attempt * 6 / 5, standing: n.fsm.standing, guests: n.crowd.guests.Load,
 		excused: map[caller]time.Time{}, releasing: map[caller]time.Time{},
 	}
-	n.fsm.noted = n.marks.learn
+	n.readers = crew[*guestConn]{do: (*guestConn).read, start: n.wg.Go, gather: n.crowd.gather}
+	n.herald = newHerald(n)
+	n.fsm.noted, n.fsm.changed = n.marks.learn, n.herald.changed
 	n.beats = batcher{propose: n.agree, start: n.wg.Go}
 	for _, q := range []*queue{&n.queue, &n.renewals, &n.errands} {
 		q.propose, q.start = n.agree, n.wg.Go

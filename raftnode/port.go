@@ -137,8 +137,9 @@ func (p *port) welcome(ctx context.Context, raw net.Conn) (kind byte, who caller
 		}
 	}()
 	var state tls.ConnectionState
+	in := &inlet{Conn: raw}
 	if p.opt.TLS != nil {
-		tc := tls.Server(raw, p.opt.TLS.Server)
+		tc := tls.Server(in, p.opt.TLS.Server)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return 0, who, nil, fmt.Errorf("no proof of identity: %w", p.opt.TLS.Explain(err))
 		}
@@ -163,10 +164,13 @@ func (p *port) welcome(ctx context.Context, raw net.Conn) (kind byte, who caller
 	if refused != nil {
 		return 0, who, nil, fmt.Errorf("from node %q: %w", g.From, refused)
 	}
-	if tcp, is := raw.(*net.TCPConn); is && first[0] == wire.KindGuest {
+	if first[0] != wire.KindGuest {
+		return first[0], who, t, raw.SetDeadline(time.Time{})
+	}
+	if tcp, is := raw.(*net.TCPConn); is {
 		_ = tcp.SetKeepAlive(false) // an unacknowledged beacon shows a dead guest, and probes to thousands cost more
 	}
-	return first[0], who, t, raw.SetDeadline(time.Time{})
+	return first[0], who, &guestConn{Conn: t, inlet: in}, raw.SetDeadline(time.Time{})
 }
 
 // meet says who is there, and why a greeting is refused.

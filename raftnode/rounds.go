@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -85,7 +86,7 @@ func (r *rounds) run() {
 		if _, _, err := n.leading(n.life); err != nil {
 			clear(r.triage.excused) // guests ask a new leader at once
 			clear(r.triage.releasing)
-			r.each(waiting, func(_ int, t *ticket) { t.answer(wire.Agreed{}, err) })
+			each(n.wg.Go, len(waiting), func(i int) { waiting[i].answer(wire.Agreed{}, err) })
 			continue
 		}
 		rest = r.serve(begun, waiting)
@@ -111,7 +112,7 @@ func (r *rounds) serve(begun time.Time, waiting []*ticket) []*ticket {
 		for _, t := range round {
 			crowd.noteBeat(now, now.Sub(t.came))
 		}
-		r.each(round, func(i int, t *ticket) { t.answer(out[i].Agreed, out[i].err) })
+		each(r.node.wg.Go, len(round), func(i int) { round[i].answer(out[i].Agreed, out[i].err) })
 		now = time.Now()
 		for i, t := range round {
 			r.triage.answered(now, t, out[i].err)
@@ -128,10 +129,9 @@ func (r *rounds) serve(begun time.Time, waiting []*ticket) []*ticket {
 
 // refuse answers requests that were turned away, in the time that the rounds leave.
 func (r *rounds) refuse(away []*ticket, pause time.Duration) {
-	later := &wire.Error{Code: wire.Later, Text: "the arbiters are overloaded, and renew the oldest leases first", Pause: pause}
 	for _, t := range away {
-		r.node.crowd.giveWay()
-		t.answer(wire.Agreed{}, later)
+		runtime.Gosched()
+		t.answer(wire.Agreed{}, &wire.Error{Code: wire.Later, Text: "the arbiters are overloaded, and renew the oldest leases first", Pause: pauseOf(t, pause)})
 	}
 }
 
@@ -168,27 +168,6 @@ func (r *rounds) agree(round []*ticket) []outcome {
 		}
 	}
 	return out
-}
-
-// anotherSender is how often one more goroutine joins in the answers of a round. That uses more
-// processors where there are many answers, and gets past a guest that doesn't read.
-const anotherSender = 5 * time.Millisecond
-
-// each returns when the last answer is begun.
-func (r *rounds) each(tickets []*ticket, answer func(int, *ticket)) {
-	var begun atomic.Int64
-	all := make(chan struct{})
-	for int(begun.Load()) < len(tickets) {
-		r.node.wg.Go(func() {
-			for i := int(begun.Add(1)); i <= len(tickets); i = int(begun.Add(1)) {
-				if i == len(tickets) {
-					close(all)
-				}
-				answer(i-1, tickets[i-1])
-			}
-		})
-		wire.Pause(context.Background(), all, anotherSender)
-	}
 }
 
 func signal(c chan<- struct{}) {

@@ -26,53 +26,65 @@ type asker struct {
 	space string // own, or the cluster whose guest it is
 	conn  net.Conn
 
-	turn  wire.Turn      // to send a frame
-	told  arbiter.Record // what the last reply with one brought; whoever has the turn may touch it
-	watch context.CancelFunc
+	turn   wire.Turn      // to send a frame
+	told   arbiter.Record // what the last reply with one brought; whoever has the turn may touch it
+	toldAt time.Time      // when that was; the same
 
-	lean    atomic.Bool   // see [wire.Request]
-	asking  atomic.Int32  // a guest's requests that are under way
-	relayed chan struct{} // one of them was passed on to the leader
+	lean    atomic.Bool  // see [wire.Request]
+	pending atomic.Int32 // requests that are under way
+	wg      sync.WaitGroup
+
+	watch    context.CancelFunc // ends a fellow node's stream
+	listener listener           // a guest's stream
+	shown    shownBeacon        // of the herald's sender
+
+	relayedUntil atomic.Pointer[time.Time] // see [asker.cutOff]
 }
 
 // serve answers a peer's requests until its connection ends.
 func (n *Node) serve(ctx context.Context, who caller, c net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
+	a := &asker{node: n, peer: who.node, space: who.space, conn: c, turn: wire.NewTurn(), watch: func() {}}
+	defer a.wg.Wait()
 	defer cancel()
-	a := &asker{node: n, peer: who.node, space: who.space, conn: c, turn: wire.NewTurn(), watch: func() {}, relayed: make(chan struct{}, 1)}
-	slots := make(chan struct{}, wire.MaxPending)
-	read := (&guestReader{conn: c, crowd: &n.crowd}).request
-	if who.space == own {
-		read = func(req *wire.Request) error { return wire.Read(c, req, wire.MaxBundle) }
+	if g, isGuest := c.(*guestConn); isGuest {
+		defer n.herald.remove(a)
+		g.receive(&n.readers, func(req wire.Request, came time.Time) { a.takeFromGuest(ctx, req, came) })
+		return
 	}
 	for {
 		var req wire.Request
-		if err := read(&req); err != nil {
+		if err := wire.Read(c, &req, wire.MaxBundle); err != nil {
 			return
 		}
-		a.lean.Store(req.Lean)
-		select {
-		case slots <- struct{}{}:
-		default:
-			a.answer(req.ID, nil, nothing("%s is busy", n.opt.Self))
-			continue
-		}
-		if a.space != own && req.Ask != wire.AskWatch && n.servesInRounds() {
-			a.enqueue(req, func() { <-slots })
-			continue
-		}
-		sub := ctx
-		if req.Ask == wire.AskWatch { // one per connection: the newer replaces the older
-			a.watch()
-			sub, a.watch = context.WithCancel(ctx)
-		}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			a.handle(sub, req)
-		})
+		a.take(ctx, req)
 	}
+}
+
+// take begins to answer a fellow node.
+func (a *asker) take(ctx context.Context, req wire.Request) {
+	if !a.begin(req) {
+		return
+	}
+	if req.Ask == wire.AskWatch { // one per connection: the newer replaces the older
+		a.watch()
+		ctx, a.watch = context.WithCancel(ctx)
+	}
+	a.wg.Go(func() {
+		defer a.pending.Add(-1)
+		a.handle(ctx, req)
+	})
+}
+
+// begin counts a request as pending, or refuses it because too many are.
+func (a *asker) begin(req wire.Request) bool {
+	a.lean.Store(req.Lean)
+	if a.pending.Load() >= wire.MaxPending {
+		a.answer(req.ID, nil, nothing("%s is busy", a.node.opt.Self))
+		return false
+	}
+	a.pending.Add(1)
+	return true
 }
 
 // budget is how long the answer to a request is waited for.
@@ -85,12 +97,7 @@ func budget(req wire.Request) time.Duration {
 
 func (a *asker) handle(ctx context.Context, req wire.Request) {
 	n := a.node
-	switch {
-	case req.Ask != wire.AskWatch:
-	case a.space != own:
-		a.answer(req.ID, nil, a.shine(ctx, req.ID))
-		return
-	default:
+	if req.Ask == wire.AskWatch {
 		a.answer(req.ID, nil, a.push(ctx, req.ID))
 		return
 	}
@@ -98,10 +105,6 @@ func (a *asker) handle(ctx context.Context, req wire.Request) {
 	defer cancel()
 	var body any
 	var err error
-	if a.space != own {
-		a.serveGuest(ctx, req)
-		return
-	}
 	switch req.Ask {
 	case wire.AskHello:
 		body = n.introduce()
@@ -215,6 +218,7 @@ func asItIs(*wire.Reply) error { return nil }
 // with completes a reply with a record, in the shortest form that the peer understands.
 func (a *asker) with(record arbiter.Record) completion {
 	return func(r *wire.Reply) (err error) {
+		a.toldAt = time.Now()
 		r.Same = a.told.Index == record.Index && record.Index > 0
 		if !r.Same && a.told.Index > 0 && a.lean.Load() {
 			r.Change = wire.Between(a.told, record)
@@ -327,6 +331,8 @@ type introduction struct {
 	Leads  bool   `json:"leads,omitempty"`
 	Slow   bool   `json:"slow,omitempty"` // its disk is too slow to lead on
 	Leader string `json:"leader,omitempty"`
+	// Writes is how long its last writes took.
+	Writes time.Duration `json:"writes_ns,omitempty"`
 	// Reaches are the other nodes that answered it lately. A node of an older release doesn't say, and
 	// nor does one that has just started.
 	Reaches []string `json:"reaches,omitempty"`
@@ -355,7 +361,7 @@ func (i introduction) otherDisk(id string) string {
 func (n *Node) introduce() introduction {
 	ledger, _ := n.identity()
 	i := introduction{ID: string(n.store.id()), Nodes: nodeNames(n.opt.Peers), Ledger: ledger}
-	i.Slow, i.Reaches = n.guard.wasSlow(), n.reach.names()
+	i.Slow, i.Writes, i.Reaches = n.guard.wasSlow(), n.guard.lastWrites(), n.reach.names()
 	if n.ended() != nil {
 		return i
 	}

@@ -91,7 +91,7 @@ func (n *Node) yield(ctx context.Context, r *raft.Raft) {
 	names := n.opt.others()
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(n.rank(a), n.rank(b)) })
 	for _, name := range names {
-		if i, err := n.fit(ctx, r, name); i.Slow || err != nil || len(n.beyond(i)) > 0 {
+		if i, err := n.fit(ctx, r, name); err != nil || !n.writesFaster(i) || len(n.beyond(i)) > 0 {
 			continue
 		}
 		err := n.TransferLeadership(ctx, name)
@@ -101,6 +101,12 @@ func (n *Node) yield(ctx context.Context, r *raft.Raft) {
 	if n.said.ok("slow disk") {
 		n.log.Warn("this node's disk delays every lease, and no other node can lead", "slower_than", n.timing.Slow)
 	}
+}
+
+// writesFaster reports whether a peer's disk is worth a change of leader. Many guests make that costly,
+// and where all arbiters lack processor time, the writes of whoever serves them look slowest.
+func (n *Node) writesFaster(peer introduction) bool {
+	return !peer.Slow && (!n.crowd.large() || peer.Writes < n.timing.Slow/10)
 }
 
 // better is a healthy voter on which leadership sits better than on this node, or "".

@@ -135,8 +135,17 @@ func (t *triage) finished(requests int, took time.Duration) {
 	t.room = max(room, t.fit)
 }
 
-// turnAway splits off the requests that can't wait for another round, and says for how long their
-// nodes are to stay away.
+// pauseOf is for how long the node of a request stays away. A standby asks twice in each of its
+// pauses: with a beat, and with a take, since it has heard nothing of its holder.
+func pauseOf(w *ticket, pause time.Duration) time.Duration {
+	if w.holds || w.class == heldBack {
+		return pause
+	}
+	return min(2*pause, wire.LongestAbsence)
+}
+
+// turnAway splits off the requests that can't wait for another round, and says for how long
+// holders are to stay away.
 func (t *triage) turnAway(now time.Time, rest []*ticket) (stay, away []*ticket, pause time.Duration) {
 	pause = t.span * time.Duration(servedPerRefusal*t.guests()) / time.Duration(max(t.fit, t.roomNow()/2))
 	pause = min(max(pause, wire.ComeBack), wire.LongestAbsence)

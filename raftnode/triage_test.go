@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -122,19 +121,12 @@ func TestOneSlowRoundTurnsNoHolderAway(t *testing.T) {
 	}
 }
 
-func TestAGuestThatDoesNotReadHoldsUpNoOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, begun := rounds{node: &Node{}}, time.Now()
-		var answered [3]time.Duration
-		r.each(make([]*ticket, 3), func(i int, _ *ticket) {
-			if i == 0 {
-				time.Sleep(wire.GreetLimit)
-			}
-			answered[i] = time.Since(begun)
-		})
-		took := time.Since(begun)
-		if r.node.wg.Wait(); took != anotherSender || answered != [3]time.Duration{wire.GreetLimit, anotherSender, anotherSender} {
-			t.Errorf("the round took %v, and the answers %v", took, answered)
-		}
-	})
+func TestAStandbyStaysAwayLongerThanAHolder(t *testing.T) {
+	holder, standby := &ticket{standing: standing{holds: true}}, &ticket{class: idleBeat}
+	if h, s := pauseOf(holder, wire.ComeBack), pauseOf(standby, wire.ComeBack); h != wire.ComeBack || s <= h {
+		t.Errorf("a holder pauses for %v, a standby for %v", h, s)
+	}
+	if s := pauseOf(standby, wire.LongestAbsence); s != wire.LongestAbsence {
+		t.Errorf("a standby pauses for %v", s)
+	}
 }

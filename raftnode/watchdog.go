@@ -35,9 +35,10 @@ type watchdog struct {
 
 	mu     sync.Mutex
 	failed error
-	slowAt time.Time // when the last slow write ended
-	busy   int       // writes under way
-	since  time.Time // when the first of them began
+	slowAt time.Time     // when the last slow write ended
+	usual  time.Duration // of the last few writes
+	busy   int           // writes under way
+	since  time.Time     // when the first of them began
 }
 
 // stalled says that a write has been under way for so long that the node must not be taken for a
@@ -65,6 +66,13 @@ func (w *watchdog) wasSlow() bool {
 	return !w.slowAt.IsZero() && time.Since(w.slowAt) < slowMemory
 }
 
+// lastWrites is about how long each of them took.
+func (w *watchdog) lastWrites() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.usual
+}
+
 // underway counts a write in, and returns what to do at its end.
 func (w *watchdog) underway() func() {
 	w.mu.Lock()
@@ -77,7 +85,8 @@ func (w *watchdog) underway() func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.busy--
-		if now := time.Now(); now.Sub(began) >= w.slow {
+		now := time.Now()
+		if w.usual += (now.Sub(began) - w.usual) / 2; now.Sub(began) >= w.slow {
 			w.slowAt = now
 		}
 	}

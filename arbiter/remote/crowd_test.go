@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/remote"
+	"github.com/solevip/solevip/arbiter/wire"
 )
 
 // slowEntries delays long messages between arbiters, so that they agree slowly and keep their leader.
@@ -72,11 +73,7 @@ func renew(ctx context.Context, l *remote.Ledger, agreed *atomic.Int64, lost fun
 // leader, or when the arbiters are overloaded.
 func TestACrowdKeepsItsLeases(t *testing.T) {
 	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
-		var crowd []*remote.Ledger
-		for i := range 110 {
-			crowd = append(crowd, q.guest(fmt.Sprint("c", i), "db1"))
-			propose(t, crowd[i], arbiter.Register{Boot: boot("db1")})
-		}
+		crowd := q.crowdOf(t, 110)
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -202,6 +199,84 @@ func TestALargeClusterLeavesRoomForASmallOneAtAFollower(t *testing.T) {
 		}
 		stop()
 		wg.Wait()
+		q.delay.Store(0)
+		time.Sleep(time.Second)
+	})
+}
+
+// crowdOf registers guests of so many clusters.
+func (q *quorum) crowdOf(t *testing.T, clusters int) (crowd []*remote.Ledger) {
+	for i := range clusters {
+		crowd = append(crowd, q.guest(fmt.Sprint("c", i), "db1"))
+		propose(t, crowd[i], arbiter.Register{Boot: boot("db1")})
+	}
+	return crowd
+}
+
+// A crowd is sent few beacons. Still nobody takes an arbiter for lost, whether it asks or is silent,
+// and all hear of a new leader.
+func TestACrowdStaysInTouch(t *testing.T) {
+	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+		crowd := q.crowdOf(t, 110)
+		for range 60 {
+			time.Sleep(200 * time.Millisecond)
+			propose(t, crowd[0], arbiter.Beat{Boot: boot("db1")})
+			for i, l := range crowd[:2] {
+				if s := l.Status(); len(s.Warnings) > 0 || !s.Quorum {
+					t.Fatalf("guest %d has the status %+v", i, s)
+				}
+			}
+		}
+		former := q.leader()
+		q.nodes[former].StepDown(t.Context())
+		time.Sleep(300 * time.Millisecond) // less than beacons are apart
+		for i, l := range crowd {
+			if s := l.Status(); s.Leader == former || s.Leader == "" {
+				t.Fatalf("guest %d has the status %+v after %s stepped down", i, s, former)
+			}
+		}
+	})
+}
+
+// Guests that leave an overloaded leader together don't all reach it through a follower. One that
+// needed the follower before goes on.
+func TestFollowersShieldAnOverloadedLeader(t *testing.T) {
+	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+		crowd, leader := q.crowdOf(t, 170), q.leader()
+		ctx, stop := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer stop()
+		var agreed, turnedAway atomic.Int64
+		q.cut(host("c0", "db1"), leader)
+		time.Sleep(guestTTL)
+		wg.Go(func() {
+			renew(ctx, crowd[0], &agreed, func(err error) { t.Errorf("the guest that was cut off first lost its lease: %v", err) })
+		})
+		for _, l := range crowd[61:] {
+			wg.Go(func() { renew(ctx, l, &agreed, func(error) {}) })
+			time.Sleep(guestTTL / 4 / 110)
+		}
+		time.Sleep(guestTTL)
+		q.delay.Store(int64(180 * time.Millisecond))
+		until(t, "an overload", func() bool { return strings.Contains(fmt.Sprint(crowd[61].Status().Warnings), "overloaded") })
+		for i := 1; i <= 60; i++ {
+			q.cut(host(fmt.Sprint("c", i), "db1"), leader)
+		}
+		time.Sleep(2 * guestTTL)
+		var asked sync.WaitGroup
+		for _, l := range crowd[1:61] {
+			asked.Go(func() {
+				limit, cancel := context.WithTimeout(ctx, guestTTL)
+				defer cancel()
+				if _, err := l.Propose(limit, arbiter.Beat{Boot: boot("db1")}); wire.TurnedAway(err) {
+					turnedAway.Add(1)
+				}
+			})
+		}
+		if asked.Wait(); turnedAway.Load() == 0 || turnedAway.Load() == 60 {
+			t.Errorf("%d of 60 were turned away", turnedAway.Load())
+		}
 		q.delay.Store(0)
 		time.Sleep(time.Second)
 	})

@@ -180,7 +180,8 @@ type Beacon struct {
 	Leader string `json:"leader,omitempty"` // whom it takes for the leader; it asks that one for guests
 	Leads  bool   `json:"leads,omitempty"`  // it leads itself
 	Term   uint64 `json:"term,omitempty"`   // where several say that they lead, the one of the highest does
-	// Every is when the next one comes, from a node with many guests. 0: within a third of a heartbeat.
+	// Every is when a node with many guests sends something again. It doesn't repeat a beacon that
+	// is the same. 0: the next beacon comes within a third of a heartbeat.
 	Every time.Duration `json:"every_ns,omitempty"`
 }
 
@@ -215,6 +216,15 @@ func Write(w io.Writer, v any, limit int) error {
 	binary.BigEndian.PutUint32(frame, uint32(size))
 	_, err := w.Write(frame)
 	return err
+}
+
+// Buffered reports whether [Read] needs no more than b to return a frame, or to refuse its length.
+func Buffered(b []byte, limit int) bool {
+	if len(b) < 4 {
+		return false
+	}
+	n := int64(binary.BigEndian.Uint32(b))
+	return n > int64(limit) || n <= int64(len(b)-4)
 }
 
 // Read receives one frame.

@@ -1,0 +1,67 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/solevip/solevip/arbiter/wire"
+)
+
+// fewDetours is how many requests of guests that have just left a strained leader may be under way.
+// A guest can't tell a slow leader from a broken path, so all of them come when it is slowest. A
+// relayed request costs it several times as much, and it would never catch up.
+const fewDetours = 16
+
+// relay asks the leader on a guest's behalf.
+func (a *asker) relay(ctx context.Context, leader string, t *ticket) (wire.Agreed, error) {
+	n := a.node
+	cutOff := a.cutOff(t.came)
+	if !cutOff && n.strain() > wire.Calm {
+		defer n.detours.Add(-1)
+		if n.detours.Add(1) > fewDetours {
+			return wire.Agreed{}, &wire.Error{Code: wire.Later, Text: "the leader is overloaded, and this arbiter relays no more to it"}
+		}
+	}
+	n.herald.relaying(a)
+	got, err := n.passOn(ctx, leader, t, a.pending.Load())
+	if err == nil && t.beat() && (cutOff || n.strain() == wire.Calm) {
+		a.relayedUntil.Store(new(t.came.Add(max(got.Record.Nodes[a.peer].TTL(), wire.ComeBack))))
+	}
+	return got, err
+}
+
+// cutOff reports whether a guest has renewed by way of this node since a time when the leader was quick.
+func (a *asker) cutOff(now time.Time) bool {
+	until := a.relayedUntil.Load()
+	return until != nil && now.Before(*until)
+}
+
+// passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
+// wasn't asked for leaves it nothing; the leader's word is passed on as it is.
+func (n *Node) passOn(ctx context.Context, leader string, t *ticket, asking int32) (wire.Agreed, error) {
+	what, ask := askProposeFor, askFor{t.item.Space, t.guest, t.item.Command}
+	if t.command == nil {
+		what = askReadFor
+	}
+	if !t.beat() { // all guests share one connection to the leader, which must have room for beats and for small clusters
+		defer n.relays.Add(-1)
+		if all := n.relays.Add(1); all > wire.MaxPending*3/4 || all > wire.MaxPending/2 && asking > fewForwards {
+			return wire.Agreed{}, nothing("%s is busy", n.opt.Self)
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if _, reign := n.leader.get(); n.crowd.large() { // beacons are rare, so guests wait long for an answer
+		defer context.AfterFunc(reign, cancel)()
+	}
+	var answer wire.Agreed
+	err := n.links[leader].Call(ctx, what, ask, &answer)
+	if err == nil {
+		return answer, nil
+	}
+	if errors.Is(err, wire.ErrUnsent) {
+		return wire.Agreed{}, nothing("%v", err)
+	}
+	return wire.Agreed{}, err
+}
