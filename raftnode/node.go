@@ -198,6 +198,9 @@ func (n *Node) startRaft(ids []string) error {
 	conf.LeaderLeaseTimeout, conf.CommitTimeout = n.timing.Lease, n.timing.Commit
 	conf.MaxAppendEntries, conf.TrailingLogs = maxAppend, trailingEntries
 	conf.SnapshotInterval, conf.SnapshotThreshold = snapshotEvery, snapshotEntries
+	if n.opt.arbitersOnly() { // an entry has hundreds of beats, and a restart applies all since the snapshot
+		conf.SnapshotThreshold /= 8
+	}
 	conf.NoLegacyTelemetry = true
 	// Unbuffered: a proposal is either taken by the leader's loop or certainly not.
 	conf.BatchApplyCh = false
@@ -220,7 +223,7 @@ func (n *Node) startRaft(ids []string) error {
 			return errors.Join(err, wire.Close())
 		}
 	}
-	cache, err := newEntryCache(n.guard)
+	cache, err := newEntryCache(&compactor{LogStore: n.guard, life: n.life})
 	if err != nil {
 		return errors.Join(err, wire.Close())
 	}

@@ -1,0 +1,105 @@
+package raftnode
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// oneWriter is a log that needs a millisecond to drop each megabyte, and appends nothing meanwhile.
+type oneWriter struct {
+	*raft.InmemStore
+	writing chan struct{}
+	drops   int
+}
+
+func (s *oneWriter) StoreLogs(entries []*raft.Log) error {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	return s.InmemStore.StoreLogs(entries)
+}
+
+func (s *oneWriter) DeleteRange(from, to uint64) error {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	var first raft.Log
+	if err := s.GetLog(from, &first); err != nil {
+		return err
+	}
+	s.drops++
+	time.Sleep(time.Duration(int(to-from+1)*len(first.Data)) * time.Millisecond >> 20)
+	return s.InmemStore.DeleteRange(from, to)
+}
+
+// logOf has 10,000 entries of a size.
+func logOf(life context.Context, t *testing.T, size int) (*compactor, *oneWriter) {
+	disk, data := &oneWriter{InmemStore: raft.NewInmemStore(), writing: make(chan struct{}, 1)}, make([]byte, size)
+	c := &compactor{LogStore: disk, life: life}
+	for i := range uint64(10_000) {
+		if err := c.StoreLog(&raft.Log{Index: i + 1, Data: data}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return c, disk
+}
+
+func TestBeatsAreAppendedDuringACompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, disk := logOf(t.Context(), t, 50<<10)
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for i := range uint64(100) {
+				time.Sleep(7 * time.Millisecond)
+				begun := time.Now()
+				if err := c.StoreLog(&raft.Log{Index: 10_001 + i}); err != nil || time.Since(begun) > 5*time.Millisecond {
+					t.Errorf("an append took %v: %v", time.Since(begun), err)
+				}
+			}
+		})
+		err := c.DeleteRange(1, 8000)
+		wg.Wait()
+		if first, _ := disk.FirstIndex(); err != nil || first != 8001 {
+			t.Errorf("the log begins at %d: %v", first, err)
+		}
+	})
+}
+
+func TestWhatIsDroppedAtOnce(t *testing.T) {
+	for _, row := range []struct {
+		name     string
+		size     int
+		from, to uint64
+	}{
+		{"the small entries of one cluster", 200, 1, 8000},
+		{"an end that the leader replaces", 50 << 10, 2000, 10_000},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, disk := logOf(t.Context(), t, row.size)
+			if err := c.DeleteRange(row.from, row.to); err != nil || disk.drops != 1 {
+				t.Errorf("%s: %d parts: %v", row.name, disk.drops, err)
+			}
+		})
+	}
+}
+
+func TestANodeThatClosesLeavesALogWithoutAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		life, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		c, disk := logOf(life, t, 50<<10)
+		err := c.DeleteRange(1, 8000)
+		first, _ := disk.FirstIndex()
+		if err != nil || first <= 1 || first > 4000 {
+			t.Fatalf("the log begins at %d: %v", first, err)
+		}
+		for i := first; i <= 10_000; i++ {
+			if err := disk.GetLog(i, new(raft.Log)); err != nil {
+				t.Fatalf("entry %d: %v", i, err)
+			}
+		}
+	})
+}
