@@ -19,7 +19,8 @@ type compactor struct {
 	entries, bytes atomic.Uint64 // appended since the last compaction
 }
 
-// A part has about partBytes. The pause after it is pausePerPart times as long as the part took.
+// A part has about partBytes. If an append had to wait for it, the pause after it is
+// pausePerPart times as long as the part took.
 const partBytes, pausePerPart = 2 << 20, 4
 
 // StoreLog implements raft.LogStore.
@@ -45,12 +46,17 @@ func (c *compactor) DeleteRange(from, to uint64) error {
 		part = max(1, entries*partBytes/bytes)
 	}
 	for c.life.Err() == nil {
-		begun, end := time.Now(), min(from+part-1, to)
-		if err := c.LogStore.DeleteRange(from, end); err != nil || end == to {
+		begun, appended := time.Now(), c.entries.Load()
+		if err := c.LogStore.DeleteRange(from, min(from+part-1, to)); err != nil {
 			return err
 		}
-		from = end + 1
-		wire.Pause(c.life, nil, pausePerPart*time.Since(begun))
+		first, err := c.FirstIndex() // a snapshot from the leader leaves a hole, which may be days long
+		if from = max(from+part, first); err != nil || from > to {
+			return err
+		}
+		if c.entries.Load() > appended { // never when Raft's own goroutine waits here
+			wire.Pause(c.life, nil, pausePerPart*time.Since(begun))
+		}
 	}
 	return nil
 }

@@ -13,8 +13,9 @@ import (
 // oneWriter is a log that needs a millisecond to drop each megabyte, and appends nothing meanwhile.
 type oneWriter struct {
 	*raft.InmemStore
-	writing chan struct{}
-	drops   int
+	writing   chan struct{}
+	drops     int
+	afterHole uint64
 }
 
 func (s *oneWriter) StoreLogs(entries []*raft.Log) error {
@@ -27,12 +28,19 @@ func (s *oneWriter) DeleteRange(from, to uint64) error {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
 	var first raft.Log
-	if err := s.GetLog(from, &first); err != nil {
-		return err
-	}
+	_ = s.GetLog(from, &first) // none in a hole
 	s.drops++
 	time.Sleep(time.Duration(int(to-from+1)*len(first.Data)) * time.Millisecond >> 20)
 	return s.InmemStore.DeleteRange(from, to)
+}
+
+// FirstIndex knows of holes, as the real store does.
+func (s *oneWriter) FirstIndex() (uint64, error) {
+	first, err := s.InmemStore.FirstIndex()
+	if first > 10_000 {
+		first = max(first, s.afterHole)
+	}
+	return first, err
 }
 
 // logOf has 10,000 entries of a size.
@@ -84,6 +92,20 @@ func TestWhatIsDroppedAtOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACompactionSpendsNoTimeOnHolesOrNeedlessPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, disk := logOf(t.Context(), t, 50<<10)
+		disk.afterHole = 100_000
+		if err := c.StoreLogs([]*raft.Log{{Index: 100_000}, {Index: 100_001}}); err != nil {
+			t.Fatal(err)
+		}
+		begun := time.Now()
+		if err := c.DeleteRange(1, 100_000); err != nil || disk.drops > 260 || time.Since(begun) > time.Second/2 {
+			t.Errorf("500 MB took %d parts and %v: %v", disk.drops, time.Since(begun), err)
+		}
+	})
 }
 
 func TestANodeThatClosesLeavesALogWithoutAGap(t *testing.T) {
