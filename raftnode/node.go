@@ -50,7 +50,7 @@ type Node struct {
 	bundles  map[lane]*queue // to each peer
 	forwards atomic.Int64    // commands on their way to the leader
 	relays   atomic.Int64    // the same of guests, but for beats
-	detours  atomic.Int64    // see [fewDetours]
+	detours  detours
 	port     *port
 	links    map[string]*wire.Link
 	encoded  *encoder

@@ -3,35 +3,50 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 )
 
-// fewDetours is how many requests of guests that have just left a strained leader may be under way.
-// A guest can't tell a slow leader from a broken path, so all of them come when it is slowest. A
-// relayed request costs it several times as much, and it would never catch up.
+// fewDetours is how many beats, and how many other requests, may be under way for guests that have
+// just left an overloaded leader. A guest can't tell a slow leader from a broken path, so all of them
+// come when it is slowest. A relayed request costs it several times as much, and it would never catch up.
 const fewDetours = 16
+
+// detours counts them.
+type detours struct{ beats, others atomic.Int64 }
 
 // relay asks the leader on a guest's behalf.
 func (a *asker) relay(ctx context.Context, leader string, t *ticket) (wire.Agreed, error) {
 	n := a.node
 	cutOff := a.cutOff(t.came)
-	if !cutOff && n.strain() > wire.Calm {
-		defer n.detours.Add(-1)
-		if n.detours.Add(1) > fewDetours {
+	if !cutOff && n.strain() == wire.Overloaded && !n.savesAMachine(t) {
+		count := &n.detours.others
+		if t.beat() {
+			count = &n.detours.beats
+		}
+		defer count.Add(-1)
+		if count.Add(1) > fewDetours { // no pause is named: the leader would not know of it
 			return wire.Agreed{}, &wire.Error{Code: wire.Later, Text: "the leader is overloaded, and this arbiter relays no more to it"}
 		}
 	}
 	n.herald.relaying(a)
 	got, err := n.passOn(ctx, leader, t, a.pending.Load())
-	if err == nil && t.beat() && (cutOff || n.strain() == wire.Calm) {
+	if err == nil && t.beat() && (cutOff || n.strain() < wire.Overloaded) {
 		a.relayedUntil.Store(new(t.came.Add(max(got.Record.Nodes[a.peer].TTL(), wire.ComeBack))))
 	}
 	return got, err
 }
 
-// cutOff reports whether a guest has renewed by way of this node since a time when the leader was quick.
+// savesAMachine reports whether a guest may be fenced or reset if its request is not served.
+func (n *Node) savesAMachine(t *ticket) bool {
+	_, release := t.command.(arbiter.Release)
+	return release || t.beat() && n.fsm.in(t.item.Space).Nodes[t.guest].Watchdog.Armed()
+}
+
+// cutOff reports whether a guest has renewed by way of this node since before an overload.
 func (a *asker) cutOff(now time.Time) bool {
 	until := a.relayedUntil.Load()
 	return until != nil && now.Before(*until)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/remote"
-	"github.com/solevip/solevip/arbiter/wire"
 )
 
 // slowEntries delays long messages between arbiters, so that they agree slowly and keep their leader.
@@ -239,7 +238,7 @@ func TestACrowdStaysInTouch(t *testing.T) {
 }
 
 // Guests that leave an overloaded leader together don't all reach it through a follower. One that
-// needed the follower before goes on.
+// needed the follower before goes on, and so do releases.
 func TestFollowersShieldAnOverloadedLeader(t *testing.T) {
 	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
 		crowd, leader := q.crowdOf(t, 170), q.leader()
@@ -247,7 +246,7 @@ func TestFollowersShieldAnOverloadedLeader(t *testing.T) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		defer stop()
-		var agreed, turnedAway atomic.Int64
+		var agreed atomic.Int64
 		q.cut(host("c0", "db1"), leader)
 		time.Sleep(guestTTL)
 		wg.Go(func() {
@@ -263,19 +262,27 @@ func TestFollowersShieldAnOverloadedLeader(t *testing.T) {
 		for i := 1; i <= 60; i++ {
 			q.cut(host(fmt.Sprint("c", i), "db1"), leader)
 		}
-		time.Sleep(2 * guestTTL)
-		var asked sync.WaitGroup
-		for _, l := range crowd[1:61] {
-			asked.Go(func() {
-				limit, cancel := context.WithTimeout(ctx, guestTTL)
-				defer cancel()
-				if _, err := l.Propose(limit, arbiter.Beat{Boot: boot("db1")}); wire.TurnedAway(err) {
-					turnedAway.Add(1)
-				}
-			})
+		time.Sleep(4 * guestTTL) // until they miss its beacons
+		turnedAway := func(c arbiter.Command) int64 {
+			var asked sync.WaitGroup
+			var count atomic.Int64
+			for _, l := range crowd[1:61] {
+				asked.Go(func() {
+					limit, cancel := context.WithTimeout(ctx, guestTTL)
+					defer cancel()
+					if r, _ := l.Propose(limit, c); r.Index == 0 {
+						count.Add(1)
+					}
+				})
+			}
+			asked.Wait()
+			return count.Load()
 		}
-		if asked.Wait(); turnedAway.Load() == 0 || turnedAway.Load() == 60 {
-			t.Errorf("%d of 60 were turned away", turnedAway.Load())
+		if n := turnedAway(arbiter.Release{Group: "g", Boot: boot("db1"), Epoch: 1}); n > 0 {
+			t.Errorf("%d releases were turned away", n)
+		}
+		if n := turnedAway(arbiter.Beat{Boot: boot("db1")}); n == 0 || n == 60 {
+			t.Errorf("%d of 60 beats were turned away", n)
 		}
 		q.delay.Store(0)
 		time.Sleep(time.Second)

@@ -88,7 +88,7 @@ type pace struct {
 	beatsAt  time.Time     // after a beat was turned away
 	othersAt time.Time     // after another command was
 	misses   int           // since the last command that was agreed
-	told     bool          // the arbiters asked for the last pause
+	told     time.Time     // the end of the pauses that the leader asked for, and so excuses
 	term     uint64        // of the newest leader
 
 	involved   bool
@@ -98,8 +98,13 @@ type pace struct {
 // reroute ends the pauses for an arbiter that may have time. One that a leader asked for lasts as long
 // as its term: all nodes look for another way to it when it is slowest.
 func (p *pace) reroute(other bool, term uint64) {
-	if term > p.term || other && !p.told {
-		p.beatsAt, p.othersAt, p.told = time.Time{}, time.Time{}, false
+	if term > p.term {
+		p.told = time.Time{}
+	}
+	for _, due := range []*time.Time{&p.beatsAt, &p.othersAt} {
+		if (other || term > p.term) && due.After(p.told) {
+			*due = p.told
+		}
 	}
 	p.term = max(p.term, term)
 }
@@ -156,12 +161,15 @@ func (l *Ledger) backOff(seen arbiter.Record, beat bool, err error) {
 	if involved {
 		pause = wire.ComeBack / 2
 	}
-	if said, _ := errors.AsType[*wire.Error](err); turnedAway {
+	said, _ := errors.AsType[*wire.Error](err)
+	told := turnedAway && said.Pause > 0 // a follower names none
+	if told {
 		pause = max(pause, min(said.Pause, wire.LongestAbsence)/2)
 	}
-	*due = time.Now().Add(pause + rand.N(pause))
+	if *due = time.Now().Add(pause + rand.N(pause)); told && due.After(l.pace.told) {
+		l.pace.told = *due
+	}
 	l.pace.misses++
-	l.pace.told = turnedAway
 }
 
 // noteRefused follows a command that the ledger refused. A standby that was turned away hears no
@@ -181,7 +189,7 @@ func (l *Ledger) noteRefused(r arbiter.Record, cmd arbiter.Command) {
 func (l *Ledger) noteAgreed(cmd arbiter.Command, sent time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pace.beatsAt, l.pace.othersAt, l.pace.misses = time.Time{}, time.Time{}, 0
+	l.pace.beatsAt, l.pace.othersAt, l.pace.told, l.pace.misses = time.Time{}, time.Time{}, time.Time{}, 0
 	switch cmd.(type) {
 	case arbiter.Beat:
 		l.pace.renewed, l.pace.granted, l.pace.took = sent, sent, time.Since(sent)

@@ -1,28 +1,35 @@
 package remote
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/wire"
 )
 
 func TestWhatEndsAPause(t *testing.T) {
+	leader, follower := &wire.Error{Code: wire.Later, Pause: wire.ComeBack}, &wire.Error{Code: wire.Later}
 	for _, row := range []struct {
-		name        string
-		told, other bool
-		term        uint64
-		ends        bool
+		name  string
+		err   error
+		other bool // the way
+		term  uint64
+		ends  bool
 	}{
-		{"a node that got no answer tries another way at once", false, true, 3, true},
-		{"the same way changes nothing", false, false, 3, false},
-		{"another way to the leader that asked for it does not", true, true, 3, false},
-		{"a time without a leader does not", true, true, 0, false},
-		{"a new leader does, also on the same way", true, false, 4, true},
+		{"a node that got no answer tries another way at once", context.DeadlineExceeded, true, 3, true},
+		{"so does one that a follower turned away", follower, true, 3, true},
+		{"the same way changes nothing", context.DeadlineExceeded, false, 3, false},
+		{"another way to the leader that asked for it does not", leader, true, 3, false},
+		{"a time without a leader does not", leader, true, 0, false},
+		{"a new leader does, also on the same way", leader, false, 4, true},
 	} {
-		p := pace{beatsAt: time.Now(), othersAt: time.Now(), told: row.told, term: 3}
-		if p.reroute(row.other, row.term); p.beatsAt.IsZero() != row.ends || p.othersAt.IsZero() != row.ends {
-			t.Errorf("%s: %+v", row.name, p)
+		l := &Ledger{o: Options{TTL: time.Minute}, pace: pace{term: 3}}
+		l.backOff(arbiter.Record{}, true, row.err)
+		l.backOff(arbiter.Record{}, false, row.err)
+		if l.pace.reroute(row.other, row.term); l.pace.beatsAt.IsZero() != row.ends || l.pace.othersAt.IsZero() != row.ends {
+			t.Errorf("%s: %+v", row.name, l.pace)
 		}
 	}
 }
