@@ -248,6 +248,7 @@ func (d *Daemon) leaveUp() error {
 		}
 	}
 	d.end()
+	d.dropUnpermitted()
 	d.tasks.Wait()
 	if d.files != nil {
 		h := d.view(d.o.Clock()).handover(d.notices)
@@ -257,6 +258,25 @@ func (d *Daemon) leaveUp() error {
 	}
 	d.log.Info("leaves everything up", "reason", d.left)
 	return d.left
+}
+
+// dropUnpermitted takes down what has lost its permit, as after a pause of this process. The end of the
+// work cuts off an unbind that waits, and the next process comes only when all hooks have ended.
+func (d *Daemon) dropUnpermitted() {
+	var over []string
+	now := d.o.Clock()
+	for _, g := range d.groups {
+		if _, may := g.machine.Permit(now); g.protected() && g.machine.View().Up && !may {
+			over = append(over, g.o.Name)
+		}
+	}
+	if len(over) == 0 {
+		return
+	}
+	<-d.kernel.ended
+	if err := d.o.Kernel.Unbind(over...); err != nil {
+		d.log.Error("addresses whose lease has ended were not taken down; the next process tries again", "error", err)
+	}
 }
 
 // absence is for how long a process that is replaced may say nothing, at most.

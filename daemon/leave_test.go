@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -293,6 +294,52 @@ func TestANewFileThatCutsTheNodeOffIsGivenUpInTime(t *testing.T) {
 		c.want("times that it came up", len(c.machine["db1"].kernel.history()), 1)
 		c.want("epoch", c.db("db1").Epoch, uint64(1))
 		c.want("notifications", c.tape.count("db1 notifies holder"), 1)
+	})
+}
+
+// busyKernel is being compared for its first two seconds.
+type busyKernel struct {
+	daemon.Kernel
+	unbound *atomic.Bool
+}
+
+func (busyKernel) Changed(context.Context) <-chan struct{} {
+	changed := make(chan struct{}, 1)
+	changed <- struct{}{}
+	return changed
+}
+
+func (busyKernel) Reconcile() ([]string, error) {
+	time.Sleep(2 * time.Second)
+	return nil, nil
+}
+
+func (k busyKernel) Unbind(groups ...string) error {
+	k.unbound.Store(true)
+	return k.Kernel.Unbind(groups...)
+}
+
+// The process with the new file stands still until its lease is over. It goes back to the former
+// file, but must not leave the address to the guard alone.
+func TestAFileThatIsGivenUpTooLateLeavesNothingUp(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.held()
+		if err := c.leave("db1", time.Second, "db"); err != nil {
+			t.Fatal(err)
+		}
+		var stood atomic.Int64
+		var unbound atomic.Bool
+		c.alter = func(_ string, o *daemon.Options) {
+			clock := o.Clock
+			o.Clock = func() time.Duration { return clock() + time.Duration(stood.Load()) }
+			o.Trial, o.Kernel = true, busyKernel{o.Kernel, &unbound}
+		}
+		c.start("db1")
+		c.machine["db1"].running.replica.set(silent)
+		time.Sleep(100 * time.Millisecond)
+		stood.Store(int64(time.Minute))
+		c.ended("db1", daemon.ErrUnagreed)
+		c.want("taken down", unbound.Load(), true)
 	})
 }
 

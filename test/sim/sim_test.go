@@ -123,7 +123,7 @@ func TestRareHistories(t *testing.T) {
 		"watchdogs":           {6422},
 		"renames under fence": {10529, 1516, 19030},
 		"databases":           {10398, 15318, 17634},
-		"changes under fence": {2124, 4321, 4560, 6390, 9804},
+		"changes under fence": {2124, 4321, 4560, 6390, 9804, 12048},
 		"changes under lease": {6562, 17146},
 	}
 	for _, k := range kinds {
