@@ -170,7 +170,7 @@ func (l *line) Propose(ctx context.Context, c arbiter.Command) (arbiter.Record, 
 	var a answer
 	sent, p := l.p.clock(), l.p
 	if r, registers := c.(arbiter.Register); registers && p.old {
-		r.Knows--
+		r.Knows = p.n.w.plan.older()
 		c = r
 	}
 	err := p.wait(ctx, "proposes", c.String(), func(done func()) {

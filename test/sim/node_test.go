@@ -26,7 +26,7 @@ type Node struct {
 	file    file
 	next    file // that a reload puts into force
 	former  file // that it replaced
-	old     bool // it runs the release before, which knows one version of the ledger less
+	old     bool // it runs an older release, see [Plan.older]
 	runDir  string
 
 	manual  bool // rejoin: manual
@@ -146,7 +146,7 @@ func (n *Node) losePower(long time.Duration) {
 // start begins a daemon, unless there is one.
 func (n *Node) start() {
 	if n.running && n.process == nil {
-		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version < arbiter.Version && n.w.chance(50)
+		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version <= n.w.plan.older() && n.w.chance(50)
 		n.begin(false)
 	}
 }

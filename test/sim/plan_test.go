@@ -74,3 +74,6 @@ func PlanOf(seed uint64, protection arbiter.Protection) Plan {
 	}
 	return p
 }
+
+// older is the version of the ledger that nodes of an older release know: each has its turn.
+func (p Plan) older() int { return 1 + int(p.Seed/4%(arbiter.Version-1)) }
