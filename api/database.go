@@ -50,6 +50,7 @@ type DatabaseNode struct {
 type DatabaseServer struct {
 	Up       bool              `json:"up"`
 	Writable bool              `json:"writable"`
+	Stopped  bool              `json:"stopped,omitempty"` // by an operator: solevip does not start it
 	Version  string            `json:"version,omitempty"`
 	Position string            `json:"position,omitempty"`
 	Waiting  int               `json:"waiting"` // commits that wait for the partner

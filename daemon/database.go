@@ -153,7 +153,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	r := g.keeper.Report()
 	s.Server = &api.DatabaseServer{
 		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting,
-		LagMS: -1, Doing: r.Doing, Failed: r.Failed,
+		LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
 	}
 	if r.Lag >= 0 {
 		s.Server.LagMS = r.Lag.Milliseconds()
@@ -182,6 +182,9 @@ func (v *view) databaseWarnings(g *group) []string {
 	r := g.keeper.Report()
 	if in.Holder == v.o.Boot && in.Writes() && v.now >= g.alone+lonely {
 		out = append(out, fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back; see solevip db status", v.o.Node))
+	}
+	if r.Stop.Ordered {
+		return append(out, v.o.Node+": "+r.Stop.String())
 	}
 	if r.Extra != nil {
 		out = append(out, fmt.Sprintf("%s has transactions that the writer lacks, so it doesn't follow it; solevip db extra %s shows them, and solevip db rebuild %[2]s gives them up", v.o.Node, g.o.Name))
@@ -216,6 +219,8 @@ func (g *group) served() arbiter.Served {
 	switch {
 	case r.Extra != nil:
 		return arbiter.Served{Note: hasExtra}
+	case r.Stop.Ordered:
+		s.Note = r.Stop.String()
 	case r.Failed != "":
 		s.Note = r.Failed
 	}

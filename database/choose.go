@@ -43,6 +43,10 @@ const (
 	complain      // nothing can be done; the reason is for people
 )
 
+func (s step) String() string {
+	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "nothing"}[s]
+}
+
 // memory is what the choice remembers from one look to the next. Instants are of the caller's clock; 0
 // means that it isn't so.
 type memory struct {
@@ -78,13 +82,18 @@ func since(was *time.Duration, now time.Duration, is bool) time.Duration {
 
 // choose says what to do next, and why, while nobody opens or closes the server. It serves if it was opened for the
 // epoch that this node holds. The order matters: closing comes before anything else.
-func (m *memory) choose(now time.Duration, o *Options, g Standing, s State, serves bool) (step, string) {
-	down := since(&m.down, now, !s.Up)
+func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, serves bool) (step, string) {
+	s := r.State
+	since(&m.down, now, !s.Up)
 	switch {
 	case g.Data.Writer == "":
 		return nothing, "nobody said yet which node has the data: solevip db init " + o.Group
+	case s.Up && s.Writable && !serves && g.adopts():
+		return nothing, "open as before db init, until this node has the group"
 	case s.Up && s.Writable && !serves:
 		return shut, "it accepts writes, and this node doesn't hold the group"
+	case r.Stop.Ordered && !(s.Up && s.Writable): // a writer that hands over still needs its partner kept
+		return nothing, r.Stop.String()
 	case m.pauses(now):
 		return nothing, ""
 	case g.Aside && !(s.Up && serves):
@@ -92,7 +101,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, s State, serv
 	case !s.Up && !serves && g.undecided():
 		return nothing, "down until it is known who writes next"
 	case !s.Up:
-		return start, fmt.Sprintf("it has been down for %v", down.Round(time.Second))
+		return start, "it is down"
 	case serves:
 		return m.serve(now, o, g, s)
 	case g.Data.Writer == g.Self:
@@ -185,6 +194,12 @@ func (g Standing) member(name string) (Member, bool) {
 		return Member{}, false
 	}
 	return g.Members[i], true
+}
+
+// adopts reports whether db init named this node, and solevip has not opened any server since. No
+// other node may write, so a server that serves its clients is left open.
+func (g Standing) adopts() bool {
+	return g.Data.Writer == g.Self && g.Data.Epoch == 0 && g.Data.Former == ""
 }
 
 // undecided reports whether this node wrote last, and its partner may take over at any moment. A server that starts as the

@@ -36,7 +36,8 @@ type Server interface {
 	// Open accepts writes. With wait they end only when a replica has them.
 	Open(ctx context.Context, wait bool) error
 	// Close accepts no writes any more, and ends all sessions that could write. After it no write is acknowledged, by nobody.
-	// What can't be closed before ctx ends is killed, and an error says that it may still run. With patient, writes that have
+	// What can't be closed before ctx ends is killed, and an error says that it may still run. A cancelled ctx
+	// kills nothing. With patient, writes that have
 	// begun may end by themselves, nothing is killed, and an error says that it is not closed: then Reopen takes back what was done.
 	Close(ctx context.Context, patient bool) error
 	// Reopen takes a Close back, as long as the server wasn't killed.

@@ -38,6 +38,7 @@ type Report struct {
 	At     time.Duration // when it was looked at; 0: never yet
 	Doing  string        // what is being done, or why nothing is
 	Extra  *Extra        // what keeps it from following the writer
+	Stop   Stop          // that an operator ordered
 	Failed string        // how the last step failed; "" once one went well
 }
 
@@ -48,6 +49,7 @@ type Keeper struct {
 	turn  chan struct{} // to change the server
 	kick  chan struct{}
 	looks atomic.Uint64 // that were begun
+	turns atomic.Uint64 // that have ended
 
 	mu       sync.Mutex
 	standing Standing
@@ -110,9 +112,14 @@ func (k *Keeper) Run(ctx context.Context) {
 	var steps sync.WaitGroup
 	defer steps.Wait()
 	for ctx.Err() == nil {
+		turns := k.turns.Load()
 		k.look(ctx)
 		select {
 		case <-k.turn:
+			if k.turns.Load() != turns { // the server was changed since that look; another one is due
+				k.turn <- struct{}{}
+				break
+			}
 			what, why := k.next()
 			if what == nothing || what == complain {
 				k.turn <- struct{}{}
@@ -153,11 +160,12 @@ func (k *Keeper) look(ctx context.Context) State {
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return s // the end of this process says nothing about the server
 	}
-	now := k.o.Clock() // never with the lock: who stops a process there would stop all of it
+	stop := k.stopped() // after the look: a stop is noted before the server ends
+	now := k.o.Clock()  // never with the lock: who stops a process there would stop all of it
 	k.mu.Lock()
-	news := k.report.At == 0 || s.Life != k.report.Life || s.Up != k.report.Up || s.Writable != k.report.Writable
+	news := k.report.At == 0 || s.Life != k.report.Life || s.Up != k.report.Up || s.Writable != k.report.Writable || stop != k.report.Stop
 	if serial > k.reported { // a slow look may be overtaken
-		k.report.State, k.report.At, k.reported = s, now, serial
+		k.report.State, k.report.Stop, k.report.At, k.reported = s, stop, now, serial
 	}
 	k.mu.Unlock()
 	if news {
@@ -166,13 +174,20 @@ func (k *Keeper) look(ctx context.Context) State {
 	return s
 }
 
+func (k *Keeper) stopped() Stop {
+	if server, can := k.o.Server.(Stoppable); can {
+		return server.Stopped()
+	}
+	return Stop{}
+}
+
 // next chooses what to do, and notes it for people.
 func (k *Keeper) next() (step, string) {
 	now := k.o.Clock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	serves := k.serves != 0 && k.serves == k.standing.Epoch
-	what, why := k.memory.choose(now, &k.o, k.standing, k.report.State, serves)
+	what, why := k.memory.choose(now, &k.o, k.standing, k.report, serves)
 	if why != "" {
 		k.report.Doing = why
 	}
@@ -192,24 +207,24 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	var err error
 	switch what {
 	case start:
-		log.Info("starts the database server")
+		log.Info("starting the database server")
 		err = k.start(ctx)
 	case shut:
-		log.Warn("closes the database server")
+		log.Warn("closing the database server")
 		err = k.shut(ctx)
 	case reopen:
-		log.Info("opens the database server again")
+		log.Info("opening the database server again")
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
-		log.Warn("goes on without a partner")
+		log.Warn("going on without a partner")
 		err = k.goAlone(ctx, g.Epoch)
 	case pair:
 		partner, _ := g.answering(k.Report().Answering)
-		log.Info("pairs", "partner", partner.Node)
+		log.Info("pairing", "partner", partner.Node)
 		err = k.pair(ctx, g, partner)
 	case follow:
 		writer, _ := g.member(g.Data.Writer)
-		log.Info("follows", "writer", writer.Node)
+		log.Info("following the writer", "writer", writer.Node)
 		err = k.o.Server.Follow(ctx, writer.Peer, g.isPartner())
 	}
 	k.done(what, err, log)
@@ -217,6 +232,9 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 
 // start starts the server in the role that the ledger gives it.
 func (k *Keeper) start(ctx context.Context) error {
+	if stop := k.stopped(); stop.Ordered {
+		return errors.New(stop.String())
+	}
 	k.mu.Lock()
 	g := k.standing
 	k.mu.Unlock()
@@ -240,12 +258,12 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 		k.report.Extra = extra
 	}
 	k.memory.ended(k.o.Clock(), what, err != nil)
-	if err == nil {
+	if err == nil || errors.Is(err, context.Canceled) { // a step that had to give way did not fail
 		k.report.Failed = ""
 		return
 	}
 	if text := err.Error(); text != k.report.Failed {
-		log.Warn("that failed", "error", err)
+		log.Warn("database step failed", "step", what.String(), "error", err)
 		k.report.Failed = text
 	}
 }
@@ -277,7 +295,7 @@ func (k *Keeper) pair(ctx context.Context, g Standing, partner Member) error {
 // open makes the server the writer of an epoch: it has everything that it acknowledged, the ledger says
 // so, and then it accepts writes.
 func (k *Keeper) open(ctx context.Context, epoch uint64) error {
-	s, err := k.o.Server.Complete(ctx)
+	s, err := k.complete(ctx)
 	if err != nil {
 		return fmt.Errorf("the database is not complete: %w", err)
 	}
@@ -288,11 +306,33 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 	return k.o.Server.Open(ctx, k.o.Never)
 }
 
-// shut closes the server, or kills it.
+// complete has the server apply all that it received. That closes it, so it is left out for the
+// open server that db init named: that one has everything, and clients.
+func (k *Keeper) complete(ctx context.Context) (State, error) {
+	k.mu.Lock()
+	adopts := k.standing.adopts()
+	k.mu.Unlock()
+	if !adopts {
+		return k.o.Server.Complete(ctx)
+	}
+	s := k.look(ctx)
+	for tries := 1; !s.Up && tries < adoptTries && ctx.Err() == nil; tries++ { // a busy server may miss a look
+		s = k.look(ctx)
+	}
+	if s.Writable && !s.Source.IsValid() {
+		return s, nil
+	}
+	return k.o.Server.Complete(ctx)
+}
+
+// adoptTries is how many looks the first writer may miss before it is treated like any other.
+const adoptTries = 10
+
+// shut closes the server, or kills it. A step that is cancelled never kills.
 func (k *Keeper) shut(ctx context.Context) error {
 	err := k.o.Server.Close(ctx, false)
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(ctx.Err(), context.Canceled) {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killWithin)
 	defer cancel()
@@ -397,6 +437,7 @@ func (k *Keeper) take(ctx context.Context) error {
 }
 
 func (k *Keeper) give() {
+	k.turns.Add(1)
 	k.turn <- struct{}{}
 	k.again()
 }
@@ -409,12 +450,16 @@ const downLimit = 10 * time.Second
 func (k *Keeper) Fault() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.report.At == 0 || k.standing.Data.Writer == "" || k.report.Up || k.serves == 0 && k.standing.undecided() {
-		return ""
-	}
+	r, serves := k.report, k.serves != 0
 	partner, paired := k.standing.member(k.standing.Data.Partner)
-	down := k.o.Clock() - k.memory.down
-	if k.serves != 0 && (!paired || !partner.Alive || down < downLimit) {
+	switch {
+	case r.At == 0 || k.standing.Data.Writer == "":
+		return ""
+	case r.Stop.Ordered && (!serves || r.Stop.Done && paired && partner.Alive):
+		return r.Stop.String()
+	case r.Up || !serves && k.standing.undecided():
+		return ""
+	case serves && (!paired || !partner.Alive || k.o.Clock()-k.memory.down < downLimit):
 		return ""
 	}
 	return "its database server is down"

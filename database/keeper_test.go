@@ -42,6 +42,7 @@ type server struct {
 	*tape
 	mu    sync.Mutex
 	state State
+	stop  Stop
 	fails map[string]error
 }
 

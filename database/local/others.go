@@ -17,6 +17,7 @@ var errSystem = errors.New("database servers are managed on Linux only")
 func ProcessOf(int) Process                   { return Process{} }
 func Listener(net.Conn) Process               { return Process{} }
 func In(string, ...string) []Process          { return nil }
+func (Process) IsInit() bool                  { return false }
 func (Process) Runs() bool                    { return false }
 func (Process) WorksIn(string) bool           { return false }
 func (Process) Signal(syscall.Signal) error   { return errSystem }

@@ -85,6 +85,9 @@ func (p Process) WorksIn(folder string) bool {
 // Runs reports whether it hasn't ended.
 func (p Process) Runs() bool { return p.ID != 0 && ProcessOf(p.ID) == p }
 
+// IsInit reports whether it is PID 1, which is never signalled.
+func (p Process) IsInit() bool { return p.ID == 1 }
+
 // Signal sends a signal, and never to another process that has its number now.
 func (p Process) Signal(sig unix.Signal) error {
 	fd, err := p.open()
@@ -96,6 +99,9 @@ func (p Process) Signal(sig unix.Signal) error {
 }
 
 func (p Process) open() (int, error) {
+	if p.IsInit() {
+		return -1, errors.New("process 1 is never signalled")
+	}
 	fd, err := unix.PidfdOpen(p.ID, 0)
 	switch {
 	case errors.Is(err, unix.ESRCH):

@@ -129,6 +129,7 @@ func program(path, text string) {
 // playSystemd makes a systemctl that knows a unit for each server of these tests, with its drop-in.
 func playSystemd(bin string) {
 	program(bin+"/systemctl", `dir=/tmp/${2%.service}
+[ $1 != reset-failed ] || exit 0
 if [ $1 = start ]; then
 	sh -c "$(sed -n "s/^ExecStartPre=+.bin.sh -c '\(.*\)'$/\1/p" $dir/drop-in)" || exit 1
 	. $(sed -n "s/^EnvironmentFile=-//p" $dir/drop-in)

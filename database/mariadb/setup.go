@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -73,6 +72,7 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 	if err != nil {
 		return nil, err
 	}
+	steps = append(steps, s.host.DisableSocket(ctx)...)
 	steps = append(steps, apply...)
 	if p.Data {
 		ready, err := c.AccountReady(ctx)
@@ -140,18 +140,8 @@ func (s *Server) files(p Plan, want []setting) ([]database.Step, error) {
 	if path == "" {
 		return nil, errors.New("no directory for the server's settings is there (/etc/mysql/mariadb.conf.d or /etc/my.cnf.d)")
 	}
-	unit, err := s.host.WriteDropIn(s.dropIn(p), p.Program, p.Group)
+	unit, err := s.host.WriteDropIn(s.dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
 	return append(steps, unit...), err
-}
-
-// dropIn has the unit ask for the role each time before it starts the server: a server that nobody
-// answers doesn't start.
-func (s *Server) dropIn(p Plan) string {
-	return fmt.Sprintf(`# Written by solevip db init. The ledger says whether this server keeps what no replica has acknowledged.
-[Service]
-EnvironmentFile=-%[1]s
-ExecStartPre=+/bin/sh -c 'mkdir -p %[2]s && { mv -f %[5]s %[1]s 2>/dev/null || exec %[3]s db role %[4]s >%[1]s; }'
-`, s.o.RoleFile, filepath.Dir(s.o.RoleFile), p.Program, p.Group, s.keepFile())
 }
 
 func (s *Server) settingsFile() string {

@@ -73,7 +73,7 @@ func (s *Server) launch(ctx context.Context, role database.Role) error {
 	if err := os.WriteFile(s.o.RoleFile, []byte(s.Environment(role)), 0o644); err != nil {
 		return err
 	}
-	return mysqlbase.Run(ctx, "systemctl", "start", s.o.Unit)
+	return s.host.StartUnit(ctx)
 }
 
 // launchWhole starts the server with all that it has, whatever the ledger says to its unit.

@@ -49,7 +49,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if state.Writable && (!state.Waits || len(state.Answering) > 0) {
 		s.events.Found(s.o.Log, eventsEvery, s.noteEvents)
 	}
-	state.Problems = s.problems(whole)
+	state.Problems = append(s.problems(whole), s.host.UnitProblems()...)
 	return state
 }
 

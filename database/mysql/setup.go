@@ -170,7 +170,7 @@ func (s *Server) unitSteps(p database.Plan) ([]database.Step, error) {
 	if s.o.Control != "" {
 		return nil, nil
 	}
-	return s.host.WriteDropIn(dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
+	return s.host.WriteDropIn(dropIn(s.host.Unit(), p), p.Program, p.Group, p.RunDir, p.File, p.Node)
 }
 
 // listenSteps let other machines connect. Debian's and Ubuntu's packages only listen on loopback,

@@ -40,9 +40,7 @@ func (s *Server) launch(ctx context.Context) error {
 		return err
 	}
 	if s.o.Control == "" {
-		// Starts that "db role" refused count against the unit's limit. If this fails, so does the start.
-		_ = mysqlbase.Run(ctx, "systemctl", "reset-failed", s.o.Unit)
-		return mysqlbase.Run(ctx, "systemctl", "start", s.o.Unit)
+		return s.host.StartUnit(ctx)
 	}
 	if err := mysqlbase.Run(ctx, s.o.Control, "start", "--super-read-only=ON", "--skip-replica-start=ON"); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
 )
 
 // The drop-in kills the server only when solevip could not make its stop safe.
@@ -20,7 +21,7 @@ func TestDropIn(t *testing.T) {
 		if p := unitProblems("mysql.service", path); len(p) != 1 || !p[0].Breaks {
 			t.Errorf("without the drop-in: %v", p)
 		}
-		text := dropIn(database.Plan{Program: program, Group: "orders", RunDir: "/run/solevip", File: "/etc/solevip.yaml", Node: "db1"})
+		text := dropIn(unit.Unit{Name: "mysql.service", Notes: t.TempDir()}, database.Plan{Program: program, Group: "orders", RunDir: "/run/solevip", File: "/etc/solevip.yaml", Node: "db1"})
 		must(t, os.WriteFile(path, []byte(text), 0o600))
 		if p := unitProblems("mysql.service", path); p != nil {
 			t.Errorf("with the drop-in: %v", p)

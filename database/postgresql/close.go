@@ -19,7 +19,7 @@ func (s *Server) Close(ctx context.Context, patient bool) error {
 	polite, cancel := context.WithTimeout(ctx, politeTime(ctx))
 	defer cancel()
 	err := s.closePolitely(polite, patient)
-	if err == nil || patient {
+	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) { // a caller that cancels wants no kill
 		return err
 	}
 	s.o.Log.Warn("the server can't be closed, so it is killed", "why", err)

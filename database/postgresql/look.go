@@ -82,7 +82,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 		return down(err)
 	}
 	state := f.state()
-	state.Problems = s.problems(ctx, c, f)
+	state.Problems = append(s.problems(ctx, c, f), s.unitProblems()...)
 	return state
 }
 

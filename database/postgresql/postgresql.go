@@ -54,10 +54,11 @@ type Options struct {
 
 // Server is the PostgreSQL server on this machine.
 type Server struct {
-	o     Options
-	owner proc.User // as whom its programs run
-	uid   int
-	idle  chan *session // connections that are kept
+	o         Options
+	owner     proc.User // as whom its programs run
+	uid       int
+	ownerName string
+	idle      chan *session // connections that are kept
 
 	tending sync.WaitGroup
 	end     context.CancelFunc // of what goes on beside the steps
@@ -97,7 +98,7 @@ func New(o Options) (*Server, error) {
 	if s.owner, err = proc.LookUpUser(owner.Username); err != nil {
 		return nil, err
 	}
-	s.o.User = cmp.Or(o.User, owner.Username)
+	s.o.User, s.ownerName = cmp.Or(o.User, owner.Username), owner.Username
 	s.ctx, s.end = context.WithCancel(context.Background())
 	return s, nil
 }

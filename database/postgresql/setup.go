@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
 )
@@ -46,25 +47,17 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	}), nil
 }
 
-// dropIn has each start of the unit be one as a standby, and none while the data are being rewound.
-func (s *Server) dropIn() string {
-	return fmt.Sprintf(`# Written by solevip db init. A server that starts is closed: solevip opens the one that may take writes.
-[Service]
-ExecStartPre=+/bin/sh -c 'test ! -e %[1]s && touch %[2]s && chown --reference=%[3]s %[2]s'
-`, s.aside(), s.file(standbyFile), s.o.Data)
-}
-
 // unit is the step that writes the drop-in. Where a Control starts the server, solevip alone does
 // that.
 func (s *Server) unit(p database.Plan) ([]database.Step, error) {
 	if s.o.Control != "" {
 		return nil, nil
 	}
-	if strings.ContainsAny(s.o.Data, "'\"\\% \t\n") {
-		return nil, fmt.Errorf("data directory %q can't be written into a unit", s.o.Data)
+	if err := unit.Named(s.o.Unit).Literal(p, s.o.Data, s.ownerName); err != nil {
+		return nil, err
 	}
 	path := "/etc/systemd/system/" + strings.TrimSuffix(s.o.Unit, ".service") + ".service.d/solevip.conf"
-	if now, err := os.ReadFile(path); err == nil && string(now) == s.dropIn() {
+	if now, err := os.ReadFile(path); err == nil && string(now) == s.dropIn(p) {
 		return nil, nil
 	}
 	return []database.Step{{
@@ -73,7 +66,7 @@ func (s *Server) unit(p database.Plan) ([]database.Step, error) {
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 				return err
 			}
-			if err := os.WriteFile(path, []byte(s.dropIn()), 0o644); err != nil {
+			if err := os.WriteFile(path, []byte(s.dropIn(p)), 0o644); err != nil {
 				return err
 			}
 			return run(ctx, "systemctl", "daemon-reload")

@@ -2,6 +2,7 @@ package mysqlbase
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -10,12 +11,12 @@ import (
 const reserve = time.Second
 
 // CloseOrKill closes the server to writes with a function. If that fails, it kills the server,
-// unless it is patient.
+// unless it is patient, or the caller has cancelled: that says nothing about the server.
 func (h *Host) CloseOrKill(ctx context.Context, patient bool, politely func(context.Context, bool) error) error {
 	polite, cancel := context.WithTimeout(ctx, politeTime(ctx))
 	defer cancel()
 	err := politely(polite, patient)
-	if err == nil || patient {
+	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
 	h.o.Log.Warn("the server can't be closed, so it is killed", "why", err)

@@ -55,9 +55,10 @@ type Host struct {
 	work  *sql.DB // for what changes something
 	watch *sql.DB // for Look, and to end what was given up
 
-	mu      sync.Mutex
-	process local.Process            // the server, as it answered last
-	own     map[string]local.Process // our sessions, by number, and in which life of the server
+	mu        sync.Mutex
+	process   local.Process            // the server, as it answered last
+	activated bool                     // systemd made the socket that answered last
+	own       map[string]local.Process // our sessions, by number, and in which life of the server
 }
 
 // New finds the server, and completes the options. The server needn't run.

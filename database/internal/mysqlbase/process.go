@@ -21,44 +21,62 @@ func (h *Host) Find() local.Process {
 	if p.Runs() {
 		return p
 	}
-	if conn, err := net.DialTimeout("unix", h.o.Socket, 100*time.Millisecond); err == nil {
-		defer conn.Close()
-		if p := h.meet(conn); p.Runs() {
-			return p
-		}
+	// The data directory comes first: a connection may make systemd start a server.
+	if p := h.inData(); p.Runs() || !h.listens() {
+		return p
 	}
-	// One that doesn't listen yet, or no more, works in its data directory, which it locks.
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.process
+}
+
+// inData is the server that works in the data directory, which it locks.
+func (h *Host) inData() local.Process {
 	for _, p := range local.In(h.o.Data, "mariadbd", "mysqld") {
 		return p
 	}
 	return local.Process{}
 }
 
-// meet notes who listens at the other end of a connection.
-func (h *Host) meet(conn net.Conn) local.Process {
+// meet notes the server at the other end of a connection. The kernel names who made the socket:
+// with socket activation that is systemd, which passes it on.
+func (h *Host) meet(conn net.Conn) {
 	p := local.Listener(conn)
+	activated := p.IsInit()
+	if activated {
+		p = h.inData()
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.process = p
-	return p
+	h.process, h.activated = p, activated
 }
 
-func listens(socket string) bool {
-	conn, err := net.DialTimeout("unix", socket, 100*time.Millisecond)
-	if err == nil {
-		conn.Close()
+// listens reports whether a server is behind the socket. It does not connect to a socket of
+// systemd's, which would start one.
+func (h *Host) listens() bool {
+	h.mu.Lock()
+	activated := h.activated
+	h.mu.Unlock()
+	if activated && !h.inData().Runs() {
+		return false
 	}
-	return err == nil
+	conn, err := net.DialTimeout("unix", h.o.Socket, 100*time.Millisecond)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	h.meet(conn)
+	return true
 }
 
 // Gone reports whether the server certainly doesn't run.
-func (h *Host) Gone() bool { return h.Find() == (local.Process{}) && !listens(h.o.Socket) }
+func (h *Host) Gone() bool { return h.Find() == (local.Process{}) && !h.listens() }
 
 // Kill ends the server at once.
 func (h *Host) Kill(ctx context.Context) error {
 	p := h.Find()
 	if p == (local.Process{}) {
-		if listens(h.o.Socket) {
+		if h.listens() {
 			return errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
 		}
 		return nil
@@ -78,7 +96,7 @@ func (h *Host) Stop(ctx context.Context) error {
 	if h.o.Control != "" {
 		err = Run(ctx, h.o.Control, "stop")
 	} else {
-		err = Run(ctx, "systemctl", "stop", h.o.Unit)
+		err = errors.Join(Run(ctx, "systemctl", "stop", h.o.Unit), h.Unit().ForgetStop())
 	}
 	if err != nil {
 		return err
@@ -95,7 +113,7 @@ func (h *Host) Stop(ctx context.Context) error {
 func (h *Host) ComesUp(ctx context.Context) error {
 	seen, since := false, time.Now()
 	return Until(ctx, func() (bool, error) {
-		if listens(h.o.Socket) {
+		if h.listens() {
 			return true, nil
 		}
 		runs := h.Find() != local.Process{}

@@ -1,0 +1,63 @@
+package unit
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/solevip/solevip/database"
+)
+
+// Parts are what a kind of server adds to its drop-in.
+type Parts struct {
+	// Start are lines of the section Service that prepare a start.
+	Start string
+	// Asks says that Start fails while the daemon can't tell the server's role.
+	Asks bool
+	// KillUnclosed says that an orderly stop is only safe after solevip has closed the server.
+	KillUnclosed bool
+}
+
+// Text is the whole drop-in. What it relies on is in systemd.service(5):
+//   - ExecStop also runs after the server has ended by itself. MAINPID is unset then.
+//   - A stop that interrupts a start runs ExecStopPost only.
+//   - A failed ExecCondition skips the start, and does not leave the unit failed.
+//   - Units stop in the reverse order of their start, so the daemon outlives the server.
+//
+// The empty ExecStop removes the package's commands, which would stop the server first.
+func (u Unit) Text(p database.Plan, parts Parts) string {
+	var b strings.Builder
+	b.WriteString(`# Written by solevip db init. The server starts closed, and solevip opens the one that may take writes.
+# Before a stop the group is handed over. A server that was stopped stays stopped until it is started.
+[Unit]
+After=solevip.service
+
+[Service]
+`)
+	if parts.Asks {
+		b.WriteString("# At boot the daemon may not know the role yet. It starts the server as soon as it does.\n")
+		fmt.Fprintf(&b, `ExecCondition=+/bin/sh -c '[ "$$(systemctl is-system-running)" != starting ] || %s db role %s --run-dir %s >/dev/null'`+"\n",
+			p.Program, p.Group, p.RunDir)
+	}
+	fmt.Fprintf(&b, "ExecStartPre=+/bin/sh -c 'rm -f %s %s'\n", u.stopping(), u.stopped())
+	b.WriteString(parts.Start)
+	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'if [ -e %[1]s ] || systemctl list-jobs --no-legend %[2]s | grep -qw stop; then mkdir -p %[3]s; touch %[4]s; fi'\n",
+		u.stopping(), u.Name, u.Notes, u.stopped())
+	unclosed := "true"
+	if parts.KillUnclosed {
+		unclosed = "kill -9 $$MAINPID"
+	}
+	fmt.Fprintf(&b, `ExecStop=
+ExecStop=+/bin/sh -c '[ -z "$$MAINPID" ] || { mkdir -p %s; touch %s; %s db leave %s --stopping --run-dir %s --config %s --node %s || %s; }'
+`, u.Notes, u.stopping(), p.Program, p.Group, p.RunDir, p.File, p.Node, unclosed)
+	return b.String()
+}
+
+// Literal refuses the user's texts in a drop-in that systemd or the shell would not take literally.
+func (u Unit) Literal(p database.Plan, more ...string) error {
+	for _, word := range append(more, u.Name, p.Program, p.Group, p.RunDir, p.File, p.Node) {
+		if strings.ContainsAny(word, "'\"\\%$`;&|<>()*?[#~ \t\n") {
+			return fmt.Errorf("%q can't be written into a unit: use a name without spaces and special characters", word)
+		}
+	}
+	return nil
+}

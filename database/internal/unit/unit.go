@@ -1,0 +1,76 @@
+// Package unit is the systemd unit of a database server, as far as all kinds share it: the part of
+// the drop-in that hands the group over before a stop, and the note by which the daemon tells that
+// stop from a crash. It does not start or stop servers.
+package unit
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/solevip/solevip/database"
+)
+
+// Unit is a server's service.
+type Unit struct {
+	Name string // with ".service"
+	// Notes is the directory in which the unit notes a stop. It must be empty after a boot.
+	Notes string
+}
+
+// Named is the service with this name, which may lack its suffix.
+func Named(name string) Unit {
+	return Unit{Name: strings.TrimSuffix(name, ".service") + ".service", Notes: "/run/solevip-units"}
+}
+
+// stopping exists from the beginning of an ordered stop, and stopped from its end. Each start
+// removes both.
+func (u Unit) stopping() string { return filepath.Join(u.Notes, u.Name+".stopping") }
+func (u Unit) stopped() string  { return filepath.Join(u.Notes, u.Name+".stopped") }
+
+// Stopped reads the notes.
+func (u Unit) Stopped() database.Stop {
+	done := exists(u.stopped())
+	if !done && !exists(u.stopping()) {
+		return database.Stop{}
+	}
+	return database.Stop{Ordered: true, Done: done, Undo: "systemctl start " + u.Name}
+}
+
+// ForgetStop removes the notes of a stop that solevip itself ordered.
+func (u Unit) ForgetStop() error {
+	for _, path := range []string{u.stopping(), u.stopped()} {
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// DropIn is the file by which solevip changes the unit.
+func (u Unit) DropIn() string { return "/etc/systemd/system/" + u.Name + ".d/solevip.conf" }
+
+// Outdated reports a drop-in at a path that does not note stops. A missing one is not reported.
+func (u Unit) Outdated(path string) []database.Problem {
+	text, err := os.ReadFile(path)
+	if err != nil || strings.Contains(string(text), u.stopping()) {
+		return nil
+	}
+	return []database.Problem{{
+		Text:   fmt.Sprintf("the drop-in of %s is from an older release: a stop of the server counts as a crash", u.Name),
+		Remedy: "solevip db init writes the new one, without a restart",
+	}}
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// StartsAtBoot reports whether a socket unit is enabled. It runs no program, so a look may call it.
+func StartsAtBoot(socket string) bool {
+	return exists("/etc/systemd/system/sockets.target.wants/" + socket)
+}

@@ -1,0 +1,84 @@
+//go:build linux
+
+package unit
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// play runs the drop-in's commands for a key, as systemd would, and reports whether all succeeded.
+func play(t *testing.T, text, key string, env ...string) bool {
+	t.Helper()
+	for line := range strings.Lines(text) {
+		if command, is := strings.CutPrefix(line, key+"=+"); is {
+			c := exec.Command("sh", "-c", strings.ReplaceAll(command, "$$", "$"))
+			c.Env = append(os.Environ(), env...)
+			if c.Run() != nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// newUnit has a systemctl that prints $SAYS, and a solevip that fails.
+func newUnit(t *testing.T) (Unit, string) {
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$SAYS\"\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	u := Unit{Name: "db.service", Notes: filepath.Join(bin, "notes")}
+	return u, u.Text(database.Plan{Program: "false", Group: "orders"}, Parts{Asks: true})
+}
+
+func TestTheUnitTellsAStopFromACrash(t *testing.T) {
+	u, text := newUnit(t)
+	for _, event := range []struct {
+		name, key, env string
+		ordered, done  bool
+	}{
+		{"it crashes", "ExecStop", "MAINPID=", false, false},
+		{"it has crashed", "ExecStopPost", "SAYS=", false, false},
+		{"it is stopped", "ExecStop", "MAINPID=7", true, false},
+		{"it has stopped", "ExecStopPost", "SAYS=", true, true},
+		{"it is started", "ExecStartPre", "SAYS=", false, false},
+		{"its start was interrupted by a stop", "ExecStopPost", "SAYS=9 db.service stop running", true, true},
+	} {
+		if !play(t, text, event.key, event.env) {
+			t.Errorf("%s: the unit fails", event.name)
+		}
+		if got := u.Stopped(); got.Ordered != event.ordered || got.Done != event.done {
+			t.Errorf("%s: %#v", event.name, got)
+		}
+	}
+	if err := u.ForgetStop(); err != nil || u.Stopped().Ordered {
+		t.Errorf("the stop is not forgotten: %v", err)
+	}
+}
+
+func TestOnlyAtBootIsAStartWithoutARoleSkipped(t *testing.T) {
+	_, text := newUnit(t)
+	if play(t, text, "ExecCondition", "SAYS=starting") || !play(t, text, "ExecCondition", "SAYS=running") {
+		t.Error("the condition is wrong:\n" + text)
+	}
+}
+
+func TestADropInOfAnOlderReleaseIsReported(t *testing.T) {
+	u, text := newUnit(t)
+	path := filepath.Join(t.TempDir(), "solevip.conf")
+	for content, problems := range map[string]int{text: 0, "[Service]\nExecStartPre=+/usr/sbin/solevip db role orders\n": 1} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := u.Outdated(path); len(got) != problems {
+			t.Errorf("%v for:\n%s", got, content)
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package postgresql
+
+import (
+	"fmt"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
+)
+
+// dropIn has each start of the unit be one as a standby, and none while the data are being rewound.
+// The file is made as its directory's owner, who could have put a link there. SIGINT is the fast
+// shutdown, which the package's ExecStop would have asked for.
+func (s *Server) dropIn(p database.Plan) string {
+	start := fmt.Sprintf(`ExecStartPre=+/bin/sh -c 'test ! -e %s && runuser -u %s -- touch %s'
+KillSignal=SIGINT
+KillMode=mixed
+`, s.aside(), s.ownerName, s.file(standbyFile))
+	return unit.Named(s.o.Unit).Text(p, unit.Parts{Start: start})
+}
+
+// Stopped implements [database.Stoppable].
+func (s *Server) Stopped() database.Stop { return unit.Named(s.o.Unit).Stopped() }
+
+// unitProblems reports a drop-in of an older release.
+func (s *Server) unitProblems() []database.Problem {
+	if s.o.Control != "" {
+		return nil
+	}
+	u := unit.Named(s.o.Unit)
+	return u.Outdated(u.DropIn())
+}

@@ -1,0 +1,101 @@
+package database
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+func (s *server) Stopped() Stop {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stop
+}
+
+// becomes is what somebody else does to the server.
+func (s *server) becomes(state State, stop Stop) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state, s.stop = state, stop
+}
+
+var (
+	stopping = Stop{Ordered: true, Undo: "systemctl start db"}
+	stopped  = Stop{Ordered: true, Done: true, Undo: "systemctl start db"}
+)
+
+func TestAStoppedServerStaysStoppedAndACrashedOneDoesNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, replica, follows)
+		b.server.becomes(State{}, stopped)
+		want(t, b.after(time.Hour))
+		if r := b.Report(); r.Doing != stopped.String() || b.Fault() != stopped.String() {
+			t.Errorf("it reports %q, and the fault %q", r.Doing, b.Fault())
+		}
+		if err := b.Promote(t.Context(), 4); err == nil {
+			t.Error("it was promoted")
+		}
+		want(t, b.after(time.Second))
+		b.server.becomes(State{}, Stop{})
+		want(t, b.after(5*time.Second), "server: start as 2", "server: follow db2 partner=true")
+	})
+}
+
+func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
+	alone := serving
+	alone.Data.Partner, alone.Data.Life = "", ""
+	for name, row := range map[string]struct {
+		g     Standing
+		stop  Stop
+		moves bool
+	}{
+		"it has ended":                           {serving, stopped, true},
+		"it still ends, and must not be killed":  {serving, stopping, false},
+		"it has ended, and nobody else may open": {alone, stopped, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t, 5*time.Second, State{}, row.g)
+				b.Inherit(3)
+				b.server.becomes(State{}, row.stop)
+				want(t, b.after(2*time.Second))
+				if moves := b.Fault() != ""; moves != row.moves {
+					t.Errorf("the fault is %q", b.Fault())
+				}
+			})
+		})
+	}
+}
+
+func TestTheFirstWriterIsNeverClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, State{Up: true, Writable: true, Life: "life1"}, Standing{Epoch: 1, Data: arbiter.Data{Writer: "db1"}})
+		want(t, b.after(time.Minute))
+		if err := b.Promote(t.Context(), 1); err != nil {
+			t.Error(err)
+		}
+		want(t, b.after(time.Minute), "ledger: open", "server: open wait=false")
+	})
+}
+
+func TestAServerThatTookAnothersPlaceIsClosedUntilItHasTheGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, State{Up: true, Writable: true}, Standing{Data: arbiter.Data{Writer: "db1", Former: "db2"}})
+		want(t, b.after(time.Minute), "server: close patient=false")
+	})
+}
+
+func TestACancelledCloseKillsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, open, Standing{Data: arbiter.Data{Writer: "db1", Epoch: 2}})
+		b.server.fails["close"] = errHangs
+		want(t, b.after(time.Second), "server: close patient=false")
+		if err := b.Promote(context.Background(), 3); err != nil {
+			t.Error(err)
+		}
+		want(t, b.tape.take(), "server: complete", "ledger: open", "server: open wait=false")
+	})
+}
