@@ -33,6 +33,9 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		{"nothing to remove", []string{"down", "--name", "nobody-has-this"}, "there is none"},
 		{"a name that can't be one", []string{"down", "--name", "Not/this"}, "use up to 20 of"},
 		{"half of a demo that there isn't", []string{"demo", "--only", "pacemaker"}, "solevip and keepalived"},
+		{"a database without systemd", []string{"up", "--database", "mariadb"}, "need --systemd"},
+		{"a database that Debian lacks", []string{"up", "--systemd", "--database", "mysql"}, "mariadb and postgresql"},
+		{"a flag that systemd's lab would ignore", []string{"up", "--systemd", "--ttl", "5s"}, "--ttl doesn't work"},
 		{"a binary that isn't there", []string{"up", "--bin", "/nonexistent/solevip"}, "/nonexistent/solevip"},
 	}
 	for _, tt := range tests {

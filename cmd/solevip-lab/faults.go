@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/solevip/solevip/test/bmc"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -148,18 +149,18 @@ func bmcCommand(p *place) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return breakBMC(l, args[0], args[1], slow)
+			b, err := l.BMC(args[0])
+			if err != nil {
+				return err
+			}
+			return breakBMC(b, args[1], slow)
 		},
 	}
 	c.Flags().DurationVar(&slow, "by", 3*time.Second, "how slow")
 	return c
 }
 
-func breakBMC(l *lab.Lab, node, how string, slow time.Duration) error {
-	b, err := l.BMC(node)
-	if err != nil {
-		return err
-	}
+func breakBMC(b *bmc.BMC, how string, slow time.Duration) error {
 	switch how {
 	case "stuck":
 		return b.Stuck(true)

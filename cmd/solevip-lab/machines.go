@@ -49,7 +49,7 @@ func stretched(l *lab.Lab, d time.Duration) time.Duration {
 
 func execCommand(p *place) *cobra.Command {
 	return &cobra.Command{
-		Use: "exec NODE -- COMMAND...", Short: "run a command on a machine, and print its output when it ends", Args: cobra.MinimumNArgs(2),
+		Use: "exec NODE -- COMMAND...", Short: "run a command on a machine", Args: cobra.MinimumNArgs(2),
 		Example: "  solevip-lab exec db1 -- ip address",
 		RunE: func(c *cobra.Command, args []string) error {
 			l, err := p.open()

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command solevip-lab runs a cluster in network namespaces on one machine: to see solevip work,
-// to break things, and to compare. It is a front to package test/lab, which owns all of that.
+// to break things, and to compare. It is a front to the packages test/lab and test/nspawn.
 package main
 
 import (
@@ -24,6 +24,7 @@ package openipmi) and nft (package nftables); nothing outside the namespaces is 
 
   solevip-lab up                   start it: db1 and db2 share 10.77.0.50
   solevip-lab up --machines        the same in virtual machines (needs test/setup-machines.sh)
+  solevip-lab up --systemd         Debian with systemd and the .deb (needs test/setup-systemd.sh)
   solevip-lab status               who holds the address, and what the daemons say
   solevip-lab power-off db1        pull a machine's plug
   solevip-lab logs                 what happened, all in one story
@@ -70,10 +71,13 @@ func command() *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	root.PersistentFlags().StringVar(&p.name, "name", "lab", "which lab, when there are several")
-	root.PersistentFlags().StringVar(&p.dir, "dir", "", "where the lab keeps its files (default "+lab.DefaultRoot+"/NAME)")
+	root.PersistentFlags().StringVar(&p.dir, "dir", "", "the lab's files (default "+lab.DefaultRoot+"/NAME; with systemd below /var/tmp)")
 	root.AddCommand(upCommand(&p), downCommand(&p), statusCommand(&p), logsCommand(&p), switchoverCommand(&p))
 	root.AddCommand(machineCommands(&p)...)
 	root.AddCommand(cutCommand(&p), healCommand(&p), bmcCommand(&p), execCommand(&p))
+	for _, c := range root.Commands() {
+		routeToSystemd(&p, c)
+	}
 	root.AddCommand(demoCommand(), loadCommand(), chassisCommand(&p), pduCommand(&p))
 	return root
 }

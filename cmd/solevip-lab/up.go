@@ -71,11 +71,18 @@ func upCommand(p *place) *cobra.Command {
 	var f flags
 	var remote bool
 	var guests guestFlags
+	var debian systemdFlags
 	c := &cobra.Command{
 		Use: "up", Short: "start a cluster", Args: cobra.NoArgs,
 		Example: "  solevip-lab up\n  solevip-lab up --ttl 1.5s --protection lease\n  solevip-lab up --name ka --program keepalived\n" +
-			"  solevip-lab up --machines --watchdog",
+			"  solevip-lab up --machines --watchdog\n  solevip-lab up --systemd --database mariadb",
 		RunE: func(c *cobra.Command, _ []string) error {
+			if err := debian.check(c); err != nil {
+				return err
+			}
+			if debian.systemd {
+				return debian.up(c, p)
+			}
 			o, err := f.options(p, f.program)
 			if err != nil {
 				return err
@@ -89,6 +96,7 @@ func upCommand(p *place) *cobra.Command {
 	}
 	f.register(c)
 	guests.register(c)
+	debian.register(c)
 	c.Flags().StringVar(&f.program, "program", lab.Solevip, "the daemon to run: solevip or keepalived")
 	c.Flags().BoolVar(&remote, "remote", false, "arb, arb2 and arb3 are a cluster of their own that keeps the ledger of db1 and db2")
 	return c

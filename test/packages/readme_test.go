@@ -30,13 +30,13 @@ func TestFromNothingToAProtectedAddress(t *testing.T) {
 	s.eventually(`ssh root@arb solevip history | grep 'switchover to db'`)
 
 	// On a terminal, status has colours, and switchover asks.
-	s.eventually(`script -qec 'ssh root@db1 solevip status' /dev/null | grep -F '[32m✓ mysql is held'`)
-	s.eventually(`echo mysql | script -qec 'ssh root@db1 solevip switchover' /dev/null | grep 'mysql: db. -> db.'`)
+	s.eventually(`script -qec 'ssh root@db1 solevip status' /dev/null | grep -F '[32m✓ orders is held'`)
+	s.eventually(`echo orders | script -qec 'ssh root@db1 solevip switchover' /dev/null | grep 'orders: db. -> db.'`)
 
 	holder := s.status("db1").Groups[0].Holder
 	other := map[string]string{"db1": "db2", "db2": "db1"}[holder]
-	s.eventually(fmt.Sprintf(`ssh root@%s solevip node standby %s --dry-run | grep '^mysql .* %[1]s$'`, other, holder))
-	s.eventually(fmt.Sprintf(`ssh root@%s solevip fence off %s --force --dry-run | grep 'groups affected: mysql'`, other, holder))
+	s.eventually(fmt.Sprintf(`ssh root@%s solevip node standby %s --dry-run | grep '^orders .* %[1]s$'`, other, holder))
+	s.eventually(fmt.Sprintf(`ssh root@%s solevip fence off %s --force --dry-run | grep 'groups affected: orders'`, other, holder))
 	s.upgrade(holder)
 
 	s.run("test ! -e " + holder + ".off; ip link set " + holder + " nomaster")

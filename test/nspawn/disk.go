@@ -1,0 +1,69 @@
+//go:build linux
+
+package nspawn
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// makeDisk writes what makes a machine differ from the system that it boots, and the settings of
+// its power switch.
+func (l *Lab) makeDisk(m Machine) error {
+	for _, dir := range []string{"disk/etc/network", "disk/etc/systemd/system", "work", "root"} {
+		if err := os.MkdirAll(l.path(m.Name, dir), 0o755); err != nil {
+			return err
+		}
+	}
+	var id [16]byte
+	rand.Read(id[:])
+	var errs []error
+	for name, text := range map[string]string{
+		"disk/etc/hostname":           m.Name + "\n",
+		"disk/etc/machine-id":         fmt.Sprintf("%x\n", id),
+		"disk/etc/resolv.conf":        "",
+		"disk/etc/hosts":              hostsFile(),
+		"disk/etc/network/interfaces": fmt.Sprintf("auto eth0\niface eth0 inet static\n address %s/24\n gateway %s\n", m.Address(), gateway),
+		"settings":                    l.settings(m),
+	} {
+		errs = append(errs, os.WriteFile(l.path(m.Name, name), []byte(text), 0o644))
+	}
+	if m.Name == Client { // it has the database's package for the client programs only
+		for _, unit := range []string{"mariadb.service", "mariadb.socket", "mariadb-extra.socket", "postgresql.service", "postgresql@15-main.service"} {
+			errs = append(errs, os.Symlink("/dev/null", l.path(m.Name, "disk/etc/systemd/system", unit)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func hostsFile() string {
+	hosts := "127.0.0.1 localhost\n"
+	for _, m := range Machines {
+		hosts += m.Address() + " " + m.Name + "\n"
+	}
+	return hosts
+}
+
+// settings are the shell variables that power.sh reads.
+func (l *Lab) settings(m Machine) string {
+	layer := l.Database
+	if !m.Member && m.Name != Client {
+		layer = None
+	}
+	var text strings.Builder
+	for name, value := range map[string]string{
+		"switch": l.Namespace("switch"),
+		"netns":  l.Namespace(m.Name),
+		"cgroup": filepath.Join(l.Cgroup, m.Name),
+		"base":   system("base"),
+		"layer":  system(string(layer)),
+		"mac":    fmt.Sprintf("02:00:00:00:00:%02x", m.host),
+	} {
+		fmt.Fprintf(&text, "%s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))
+	}
+	return text.String()
+}
