@@ -26,6 +26,9 @@ type Database struct {
 	Never      bool
 	// CloseWithin is how long a planned move waits for transactions to end.
 	CloseWithin time.Duration
+	// Drift lists the settings that differ between the servers, or wait for a restart. It must not
+	// block, and may be nil.
+	Drift func() []database.Problem
 }
 
 // killing is how much longer a server may take to be killed that can't be closed.
@@ -157,6 +160,9 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	}
 	if r.Lag >= 0 {
 		s.Server.LagMS = r.Lag.Milliseconds()
+	}
+	if drift := g.o.Database.Drift; drift != nil {
+		r.Problems = slices.Concat(r.Problems, drift())
 	}
 	for _, p := range r.Problems {
 		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Text: p.Text, Remedy: p.Remedy, Breaks: p.Breaks})

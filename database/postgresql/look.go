@@ -64,6 +64,15 @@ func (s *Server) ask(ctx context.Context) (facts, error) {
 
 // Look implements [database.Server].
 func (s *Server) Look(ctx context.Context) database.State {
+	lowering := s.lowering.Load()
+	state := s.look(ctx)
+	if !state.Up && (lowering || s.lowering.Load()) {
+		return s.lookWhileLowering()
+	}
+	return state
+}
+
+func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
 	defer cancel()
 	c, err := s.connect(ctx, "postgres") // a new one: sessions go on while the first process hangs

@@ -94,7 +94,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		return errors.Join(fmt.Errorf("the server didn't open, so it was killed: %w", err), s.Kill(ctx))
 	}
 	s.checkpoint()
-	return nil
+	return s.lowerLimits(ctx, wait)
 }
 
 func (c *session) promote(ctx context.Context) error {

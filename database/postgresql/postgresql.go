@@ -29,6 +29,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
@@ -64,8 +65,11 @@ type Server struct {
 	end     context.CancelFunc // of what goes on beside the steps
 	ctx     context.Context
 
-	mu     sync.Mutex
-	survey survey
+	mu         sync.Mutex
+	survey     survey
+	configFile string // the main file of settings, as the server last named it
+
+	lowering atomic.Bool // see [Server.lowerLimits]
 }
 
 var _ database.Server = (*Server)(nil)

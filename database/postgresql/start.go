@@ -47,7 +47,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		if err := s.prepare(ctx, role); err != nil {
 			return err
 		}
-		if err := s.launch(ctx); err != nil {
+		if err := s.launchWithLimits(ctx); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,11 @@
-// Package transfer carries copies of databases from one node to another, over the nodes' own TLS.
+// Package transfer carries copies of databases, and their settings, from one node to another, over the nodes' own TLS.
 //
 // It owns the way a copy is asked for, and who may ask: nodes of this cluster. It knows no database, and
 // what a copy consists of is between the two servers; a copy that breaks off must say so itself.
 package transfer
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,9 @@ type Options struct {
 	TLS *cert.TLS
 	// Send writes a copy of a group's data.
 	Send func(ctx context.Context, group string, to io.Writer) error
-	Log  *slog.Logger
+	// Settings returns the settings of a group's server, which are sent as JSON. It may be nil.
+	Settings func(ctx context.Context, group string) (any, error)
+	Log      *slog.Logger
 }
 
 // Service gives and gets copies.
@@ -46,6 +49,7 @@ func New(o Options) *Service {
 	s := &Service{o: o}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/copy/{group}", s.give)
+	mux.HandleFunc("GET /v1/settings/{group}", s.giveSettings)
 	// What is wrong with a connection is told to whoever asked, and a stranger's attempt is no news.
 	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
 	limit.Handshakes(s.server)
@@ -105,6 +109,15 @@ func (c *counted) Write(b []byte) (int, error) {
 
 // Get asks a node for a copy of a group's data. Whoever reads it closes it.
 func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {
+	resp, err := s.request(ctx, node, "copy", "/v1/copy/"+url.PathEscape(group))
+	if err != nil {
+		return nil, err
+	}
+	return &body{resp, node}, nil
+}
+
+// request returns a node's answer if that is a success. What names the thing asked for, in errors.
+func (s *Service) request(ctx context.Context, node, what, path string) (*http.Response, error) {
 	at, known := s.o.Peers[node]
 	if !known {
 		return nil, fmt.Errorf("%q is no other node of this cluster", node)
@@ -116,20 +129,23 @@ func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, e
 	dialer := net.Dialer{Timeout: 10 * time.Second, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}
 	t := &http.Transport{TLSClientConfig: s.o.TLS.Client.Clone(), DialContext: dialer.DialContext, DisableKeepAlives: true}
 	t.TLSClientConfig.ServerName = node
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at.String()+"/v1/copy/"+url.PathEscape(group), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at.String()+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	resp, err := (&http.Client{Transport: t}).Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("copy from %s: %w", node, s.o.TLS.Explain(err))
+		return nil, fmt.Errorf("%s from %s: %w", what, node, s.o.TLS.Explain(err))
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
+		if resp.StatusCode == http.StatusNotFound {
+			return nil, fmt.Errorf("%s from %s: its solevip is too old for that", what, node)
+		}
 		why, _ := io.ReadAll(io.LimitReader(resp.Body, 1024))
-		return nil, fmt.Errorf("copy from %s: %s", node, why)
+		return nil, fmt.Errorf("%s from %s: %s", what, node, bytes.TrimSpace(why))
 	}
-	return &body{resp, node}, nil
+	return resp, nil
 }
 
 // body is a copy on its way.

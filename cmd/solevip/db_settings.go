@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/drift"
+)
+
+// compareWithin bounds the comparison of two servers' settings.
+const compareWithin = 20 * time.Second
+
+// alignment is the comparison of this node's server with the writer's.
+type alignment struct {
+	file, group, node, writer string
+	keep                      bool // this server's own values stay
+}
+
+// plan returns the steps that take the writer's settings over, and a note for each difference.
+func (a alignment) plan(ctx context.Context, of database.Server) (steps []database.Step, notes []string, err error) {
+	server, can := of.(database.Configurable)
+	if !can {
+		return nil, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, compareWithin)
+	defer cancel()
+	conf, err := config.Load(a.file, config.Options{Node: a.node, Files: config.NeedFiles})
+	if err != nil {
+		return nil, nil, err
+	}
+	own, err := server.Settings(ctx)
+	if err != nil {
+		return nil, nil, fmt.Errorf("settings of this server: %w", err)
+	}
+	theirs, err := wire.SettingsOf(ctx, conf, a.node, a.writer, a.group)
+	if err != nil { // a writer of an older version can't answer, and can still give a copy
+		return nil, []string{fmt.Sprintf("settings and access rules were not compared with those of %s; compare them yourself: %v", a.writer, err)}, nil
+	}
+	differences := drift.Compare(drift.Server{Node: a.node, Settings: own}, drift.Server{Node: a.writer, Settings: theirs})
+	var adoption database.Adoption
+	if !a.keep && len(differences) > 0 {
+		var wanted []database.Setting
+		for _, d := range differences {
+			wanted = append(wanted, d.There)
+		}
+		if adoption, err = server.PlanAdoption(ctx, wanted); err != nil {
+			return nil, nil, fmt.Errorf("settings of %s: %w", a.writer, err)
+		}
+	}
+	for _, d := range differences {
+		notes = append(notes, d.String()+"; "+a.outcome(adoption.Manual[d.Here.Name]))
+	}
+	return adoption.Steps, notes, nil
+}
+
+// outcome says what becomes of a difference.
+func (a alignment) outcome(manual string) string {
+	switch {
+	case a.keep:
+		return "it stays so, because of --keep-settings"
+	case manual != "":
+		return "NOT taken over: " + manual
+	}
+	return "it is taken over from " + a.writer + ", unless you pass --keep-settings"
+}

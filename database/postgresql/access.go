@@ -1,0 +1,161 @@
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/durable"
+)
+
+// The names of the settings that are files of access rules, wherever those files are.
+const (
+	hbaName   = "pg_hba.conf"
+	identName = "pg_ident.conf"
+)
+
+// hbaQuestion leaves out solevip's own rules, which each server gets from its setup. It also leaves
+// out options that are passwords.
+const hbaQuestion = `SELECT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask, auth_method,
+	(SELECT string_agg(o, ' ') FROM unnest(options) AS o WHERE o !~* '^[a-z]*(passw|secret)')) AS rule
+	FROM pg_hba_file_rules WHERE type IS NOT NULL AND user_name <> '{` + account + `}'`
+
+// accessRules are the rules that the two files have now. A file that can't be read is left out.
+func (c *session) accessRules(ctx context.Context, hba, ident string) (out []database.Setting, err error) {
+	if text, err := os.ReadFile(hba); err == nil {
+		rows, err := c.rows(ctx, hbaQuestion)
+		if err != nil {
+			return nil, err
+		}
+		set := database.Setting{Name: hbaName, File: string(text)}
+		for _, r := range rows {
+			set.Rules = append(set.Rules, r["rule"])
+		}
+		out = append(out, set)
+	}
+	if text, err := os.ReadFile(ident); err == nil { // the server has a view of it only since 15
+		out = append(out, database.Setting{Name: identName, Rules: ruleLines(string(text)), File: string(text)})
+	}
+	return out, nil
+}
+
+// ruleLines are the lines of a file without comments and without spare spaces.
+func ruleLines(text string) (out []string) {
+	for line := range strings.Lines(text) {
+		line, _, _ = strings.Cut(line, "#")
+		if words := strings.Fields(line); len(words) > 0 {
+			out = append(out, strings.Join(words, " "))
+		}
+	}
+	return out
+}
+
+var namesOtherFile = regexp.MustCompile(`^include(_if_exists|_dir)? |[ ,]@`)
+
+func rulesObstacle(text string) string {
+	for _, line := range ruleLines(text) {
+		if namesOtherFile.MatchString(line) {
+			return "the writer's file includes other files; copy them all yourself, and reload the server"
+		}
+	}
+	return ""
+}
+
+// ruleFile is a file of access rules, and a text for it.
+type ruleFile struct{ path, text string }
+
+// write keeps the file's owner and mode, and a link to it.
+func (f ruleFile) write(like string) error {
+	info, err := os.Stat(like)
+	if err != nil {
+		return err
+	}
+	path := f.path
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	fresh := path + ".solevip"
+	if err := durable.WriteFile(fresh, []byte(f.text)); err != nil {
+		return err
+	}
+	if err := errors.Join(os.Chmod(fresh, info.Mode().Perm()), local.ChownLike(fresh, like)); err != nil {
+		return errors.Join(err, os.Remove(fresh))
+	}
+	return os.Rename(fresh, path)
+}
+
+// backupOf ends in .conf: in the data directory only such files outlast a copy.
+func backupOf(path string, at time.Time) string {
+	return strings.TrimSuffix(path, ".conf") + ".before-solevip-" + at.UTC().Format("20060102-150405") + ".conf"
+}
+
+// replaceRules is the step that replaces the files together, since one names maps of the other. It
+// puts the old ones back if the server refuses the new ones, or if they lock solevip out.
+func (s *Server) replaceRules(files []ruleFile) database.Step {
+	now := time.Now()
+	var texts []string
+	for _, f := range files {
+		texts = append(texts, fmt.Sprintf("replace %s by the writer's, and keep the old file as %s", f.path, filepath.Base(backupOf(f.path, now))))
+	}
+	return database.Step{Text: strings.Join(texts, "; "), Do: s.with(func(c *session, ctx context.Context) error {
+		var old []ruleFile
+		for _, f := range files {
+			text, err := os.ReadFile(f.path)
+			if err != nil {
+				return err
+			}
+			if err := (ruleFile{backupOf(f.path, now), string(text)}).write(f.path); err != nil {
+				return err
+			}
+			old = append(old, ruleFile{f.path, string(text)})
+		}
+		err := c.loadRules(ctx, files)
+		if err == nil {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		defer cancel()
+		return errors.Join(fmt.Errorf("the writer's access rules don't work here, so the old ones stay; --keep-settings skips this step: %w", err), c.loadRules(ctx, old))
+	})}
+}
+
+// loadRules writes the files, has the server read them, and proves that solevip can still log in.
+func (c *session) loadRules(ctx context.Context, files []ruleFile) error {
+	for _, f := range files {
+		if err := f.write(f.path); err != nil {
+			return err
+		}
+	}
+	bad, err := c.row(ctx, "SELECT line_number FROM pg_hba_file_rules WHERE type IS NULL")
+	if err != nil {
+		return err
+	}
+	if bad != nil { // its message may quote a password
+		return fmt.Errorf("the server refuses line %s of %s", bad["line_number"], hbaName)
+	}
+	before, err := c.row(ctx, "SELECT pg_conf_load_time() AS at, pg_reload_conf()")
+	if err != nil {
+		return err
+	}
+	// This session gets the signal from the first process, which then reads the rules before it
+	// accepts another connection.
+	err = until(ctx, func() (bool, error) {
+		r, err := c.row(ctx, "SELECT pg_conf_load_time() AS at")
+		return err != nil || r["at"] != before["at"], err
+	})
+	if err != nil {
+		return err
+	}
+	again, err := c.s.connect(ctx, "postgres")
+	if err == nil {
+		again.drop()
+	}
+	return err
+}

@@ -1,0 +1,173 @@
+package postgresql
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/database"
+)
+
+var _ database.Configurable = (*Server)(nil)
+
+// adoptable are the settings that both servers should share, and that ALTER SYSTEM can take over.
+var adoptable = slices.Concat(limitNames(), strings.Fields(`max_pred_locks_per_transaction max_replication_slots wal_level
+	track_commit_timestamp shared_preload_libraries password_encryption ssl_min_protocol_version TimeZone DateStyle IntervalStyle
+	lc_monetary lc_numeric lc_time default_text_search_config bytea_output`))
+
+// manual are the settings that both servers should share, and that a person must change.
+var manual = map[string]string{
+	"ssl":                           "TLS needs this server's own key and certificate; set ssl, ssl_cert_file and ssl_key_file yourself",
+	"archive_mode":                  "archiving needs its program and its storage on this machine; set it up yourself",
+	"session_preload_libraries":     "a library that fails to load blocks every login; set it yourself",
+	"default_transaction_isolation": "a standby refuses serializable transactions; set it for roles or databases instead",
+}
+
+// settingsQuestion reads pg_file_settings first: that makes this session notice changed files
+// without a reload. Values that come from a role, a database or the client hide the server's own.
+const settingsQuestion = `SELECT lower(name) AS name, setting FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno;
+SELECT name, current_setting(name) AS value, boot_val, pending_restart FROM pg_settings
+	WHERE source NOT IN ('global', 'database', 'user', 'database user', 'client', 'session') ORDER BY name`
+
+// Settings implements [database.Configurable].
+func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
+	c, err := s.connect(ctx, "postgres") // a new one: an old session remembers what was pending
+	if err != nil {
+		return nil, err
+	}
+	defer c.drop()
+	all, err := c.all(ctx, settingsQuestion)
+	if err != nil {
+		return nil, err
+	}
+	written, values := row{}, row{}
+	for _, r := range all[0] {
+		written[r["name"]] = r["setting"] // the last line counts
+	}
+	var out []database.Setting
+	for _, r := range all[1] {
+		set := database.Setting{Name: r["name"], Value: r["value"]}
+		values[set.Name] = set.Value
+		if r["pending_restart"] == "t" {
+			next, isWritten := written[strings.ToLower(set.Name)]
+			if !isWritten {
+				next = r["boot_val"]
+			}
+			if next != set.Value {
+				set.Pending, set.Next = true, next
+			}
+		}
+		if set.Name == "shared_preload_libraries" { // spaces and quotes make no difference
+			set.Value, set.Next = strings.Join(listed(set.Value), ","), strings.Join(listed(set.Next), ",")
+		}
+		set.Local = !slices.Contains(adoptable, set.Name) && manual[set.Name] == ""
+		if !set.Local || set.Pending {
+			out = append(out, set)
+		}
+	}
+	s.mu.Lock()
+	s.configFile = values["config_file"]
+	s.mu.Unlock()
+	rules, err := c.accessRules(ctx, values["hba_file"], values["ident_file"])
+	return append(out, rules...), err
+}
+
+// PlanAdoption implements [database.Configurable]. A copy and a rewind keep this server's own
+// postgresql.auto.conf, so what ALTER SYSTEM writes lasts.
+func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error) {
+	out := database.Adoption{Manual: map[string]string{}}
+	c, err := s.session(ctx)
+	if err != nil {
+		return out, err
+	}
+	defer c.Close()
+	paths, err := c.row(ctx, `SELECT current_setting('hba_file') AS "`+hbaName+`", current_setting('ident_file') AS "`+identName+`",
+		(SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR') AS libraries`)
+	if err != nil {
+		return out, err
+	}
+	var change []string
+	var files []ruleFile
+	for _, set := range wanted {
+		switch why := c.obstacle(ctx, set, paths["libraries"]); {
+		case why != "":
+			out.Manual[set.Name] = why
+		case set.Name == hbaName || set.Name == identName:
+			files = append(files, ruleFile{paths[set.Name], set.File})
+		default:
+			change = append(change, alterSystem(set))
+		}
+	}
+	if len(files) > 0 {
+		out.Steps = append(out.Steps, s.replaceRules(files))
+	}
+	if len(change) > 0 {
+		out.Steps = append(out.Steps, database.Step{
+			Text: strings.Join(change, "; "),
+			Do: s.with(func(c *session, ctx context.Context) error {
+				return c.do(ctx, append(change, "SELECT pg_reload_conf()")...)
+			}),
+		})
+	}
+	return out, ctx.Err()
+}
+
+// obstacle says what a person must do about a setting that can't be taken over safely, or "".
+func (c *session) obstacle(ctx context.Context, set database.Setting, libraries string) string {
+	switch {
+	case set.Name == hbaName || set.Name == identName:
+		return rulesObstacle(set.File)
+	case manual[set.Name] != "":
+		return manual[set.Name]
+	case !slices.Contains(adoptable, set.Name):
+		return "set it yourself"
+	case set.Name == "shared_preload_libraries":
+		return librariesObstacle(listed(set.Configured()), libraries)
+	}
+	// This tries the value for one statement: a locale or a time zone may be missing here.
+	_, err := c.rows(ctx, "SELECT set_config(name, "+quote(set.Configured())+", true) FROM pg_settings WHERE context = 'user' AND name = "+quote(set.Name))
+	if err != nil {
+		return "this server refuses the value; install what it names, and run db init again"
+	}
+	return ""
+}
+
+// librariesObstacle refuses a list with which the server wouldn't start.
+func librariesObstacle(names []string, dir string) string {
+	if len(names) == 0 { // ALTER SYSTEM would write a library with an empty name
+		return "remove the libraries from this server's settings yourself"
+	}
+	for _, library := range names {
+		path := strings.TrimPrefix(library, "$libdir/")
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		if _, err := os.Stat(strings.TrimSuffix(path, ".so") + ".so"); err != nil {
+			return "the library " + library + " is missing here; install it, and run db init again"
+		}
+	}
+	return ""
+}
+
+func alterSystem(set database.Setting) string {
+	values := []string{set.Configured()}
+	if set.Name == "shared_preload_libraries" { // one quoted text would be one library
+		values = listed(set.Configured())
+	}
+	for i := range values {
+		values[i] = quote(values[i])
+	}
+	return "ALTER SYSTEM SET " + set.Name + " = " + strings.Join(values, ", ")
+}
+
+// listed splits a setting that is a list.
+func listed(value string) (out []string) {
+	for one := range strings.SplitSeq(value, ",") {
+		if one = strings.Trim(one, `" `); one != "" {
+			out = append(out, one)
+		}
+	}
+	return out
+}

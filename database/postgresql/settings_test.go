@@ -1,0 +1,127 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// setting is what the server reports under a name.
+func (n *node) setting(name string) database.Setting {
+	n.t.Helper()
+	all, err := n.Settings(n.ctx())
+	must(n.t, err)
+	if i := slices.IndexFunc(all, func(s database.Setting) bool { return s.Name == name }); i >= 0 {
+		return all[i]
+	}
+	return database.Setting{}
+}
+
+func (n *node) restartClosed() {
+	n.t.Helper()
+	must(n.t, n.stop(n.ctx()))
+	must(n.t, n.Start(n.ctx(), database.Replica))
+}
+
+func TestTheWritersSettingsAreTakenOver(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a", "max_connections = 120", "timezone = 'Asia/Tokyo'", "shared_preload_libraries = 'pg_stat_statements, auto_explain'")
+	b := newNode(t, "b")
+	rules := a.file("pg_hba.conf")
+	text, err := os.ReadFile(rules)
+	must(t, err)
+	must(t, os.WriteFile(rules, append(text, "host shop app 10.0.0.0/24 ldap ldapserver=none.invalid ldapbasedn=o ldapbinddn=me ldapbindpasswd=hush\n"...), 0o600))
+	a.open()
+	b.open()
+	names := []string{"max_connections", "TimeZone", "shared_preload_libraries", hbaName}
+	wanted := []database.Setting{{Name: "ssl", Value: "on"}, {Name: "lc_time", Value: "no_such"}}
+	for _, name := range names {
+		wanted = append(wanted, a.setting(name))
+	}
+	if shown := strings.Join(a.setting(hbaName).Rules, "\n"); !strings.Contains(shown, "host shop app 10.0.0.0") || strings.Contains(shown, "hush") {
+		t.Errorf("the rules that people see: %s", shown)
+	}
+	plan, err := b.PlanAdoption(b.ctx(), wanted)
+	must(t, err)
+	if len(plan.Manual) != 2 || plan.Manual["ssl"] == "" || plan.Manual["lc_time"] == "" {
+		t.Errorf("left to a person: %v", plan.Manual)
+	}
+	for _, step := range plan.Steps {
+		must(t, step.Do(b.ctx()))
+	}
+	if got := b.setting("max_connections"); !got.Pending || got.Value != "100" || got.Next != "120" {
+		t.Errorf("before the restart: %+v", got)
+	}
+	b.restartClosed()
+	for _, name := range names {
+		if here, there := b.setting(name), a.setting(name); here.Pending || here.Value != there.Value || !slices.Equal(here.Rules, there.Rules) {
+			t.Errorf("%s: %+v, want %+v", name, here, there)
+		}
+	}
+	if backups, _ := filepath.Glob(b.file("pg_hba.before-solevip-*.conf")); len(backups) != 1 {
+		t.Errorf("backups: %v", backups)
+	}
+}
+
+func TestWhatWouldBreakTheServerIsNotTakenOver(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a")
+	n.open()
+	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: "no_such"}, {Name: hbaName, File: "host all @staff all md5\n"}})
+	if err != nil || len(plan.Steps) != 0 || len(plan.Manual) != 2 {
+		t.Errorf("a missing library, and an included file: %+v, %v", plan, err)
+	}
+	before := n.setting(hbaName).File
+	for _, text := range []string{"local all all reject\n", "local all all nonsense\n"} {
+		plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: hbaName, File: text}})
+		must(t, err)
+		if err := plan.Steps[0].Do(n.ctx()); err == nil || n.setting(hbaName).File != before {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestALimitIsLoweredByASwitchover(t *testing.T) {
+	a, b := newPair(t)
+	for _, n := range []*node{a, b} {
+		n.do("ALTER SYSTEM SET max_connections = 50")
+	}
+	b.restartClosed()
+	if got := b.setting("max_connections"); got.Value != "100" || got.Next != "50" {
+		t.Fatalf("the standby after its restart: %+v", got)
+	}
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+	a.do("INSERT INTO public.orders VALUES (1)")
+	must(t, a.Close(a.ctx(), true))
+	b.takeOver()
+	if got := b.setting("max_connections"); got.Value != "50" || got.Pending || !b.Look(b.ctx()).Writable {
+		t.Fatalf("the new writer: %+v", got)
+	}
+	must(t, a.Start(a.ctx(), database.Replica))
+	must(t, a.Follow(a.ctx(), b.peer, true))
+	must(t, b.Pair(b.ctx(), a.peer))
+	b.do("INSERT INTO public.orders VALUES (2)")
+	a.await("it has both rows", func() bool { return a.get("SELECT count(*) FROM public.orders") == "2" })
+	a.restartClosed()
+	if got := a.setting("max_connections"); got.Value != "50" || got.Pending {
+		t.Errorf("the former writer: %+v", got)
+	}
+}
+
+func TestAStartThatFailsForALimitNamesIt(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a", "max_connections = 50")
+	control, err := os.ReadFile(n.o.Control)
+	must(t, err)
+	must(t, os.WriteFile(n.o.Control, []byte(strings.Replace(string(control), " -D ", " -c max_connections=50 -D ", 1)), 0o700))
+	if err := n.Start(n.ctx(), database.Replica); err == nil || !strings.Contains(err.Error(), "max_connections is 50, and these data need at least 100") {
+		t.Errorf("with a value on the command line, which no file overrides: %v", err)
+	}
+}

@@ -1,0 +1,43 @@
+package database
+
+import "context"
+
+// Setting is a fact about a server that lives outside its data, so a copy doesn't bring it.
+// Members send it to each other as JSON.
+type Setting struct {
+	Name  string `json:"name"`
+	Value string `json:"value,omitempty"` // in force now
+	// Pending says that the server's files have another value, Next, for its next start.
+	Pending bool   `json:"pending,omitempty"`
+	Next    string `json:"next,omitempty"`
+	// Local says that the servers may differ in it. It is only reported because it is pending.
+	Local bool `json:"local,omitempty"`
+	// Rules are the content of a setting that is a file of rules, in order and without secrets.
+	Rules []string `json:"rules,omitempty"`
+	// File is the text of that file. It may contain secrets, so it is never shown.
+	File string `json:"file,omitempty"`
+}
+
+// Configured is the value that the server has after its next start.
+func (s Setting) Configured() string {
+	if s.Pending {
+		return s.Next
+	}
+	return s.Value
+}
+
+// Adoption is how a server takes over settings of another one.
+type Adoption struct {
+	Steps []Step
+	// Manual has, by the name of each setting that the steps leave out, what a person must do.
+	Manual map[string]string
+}
+
+// Configurable is a [Server] whose settings can be compared with those of another one.
+type Configurable interface {
+	// Settings changes nothing, and may be called at any time. It leaves out what it can't know.
+	Settings(ctx context.Context) ([]Setting, error)
+	// PlanAdoption lists the steps that give this server the wanted settings. It changes nothing
+	// itself, and no step restarts the server.
+	PlanAdoption(ctx context.Context, wanted []Setting) (Adoption, error)
+}

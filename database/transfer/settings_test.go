@@ -1,0 +1,21 @@
+package transfer
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestOnlyPeersGetSettings(t *testing.T) {
+	asks, stranger := pair(t, nil)
+	var got []string
+	if err := asks.GetSettings(t.Context(), "db1", "or/ders", &got); err != nil || !slices.Equal(got, []string{"or/ders"}) {
+		t.Errorf("a peer got %q, %v", got, err)
+	}
+	if err := stranger.GetSettings(t.Context(), "db1", "or/ders", &got); err == nil {
+		t.Error("a node of another cluster got settings")
+	}
+	if _, err := asks.request(t.Context(), "db1", "settings", "/v1/unknown"); err == nil || !strings.Contains(err.Error(), "too old") {
+		t.Errorf("a route that the peer lacks: %v", err)
+	}
+}

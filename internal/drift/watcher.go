@@ -1,0 +1,86 @@
+package drift
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+const (
+	askEvery  = 4 * time.Second
+	askWithin = 3 * time.Second
+	// keepFor is how long an answer counts. A server that restarts keeps its warnings meanwhile.
+	keepFor = 30 * time.Second
+)
+
+// Watcher asks the servers of a group for their settings, in the background.
+type Watcher struct {
+	Group string
+	Self  string
+	Peers []string
+	// Ask returns the settings of a node's server, also for Self.
+	Ask func(ctx context.Context, node string) ([]database.Setting, error)
+
+	mu      sync.Mutex
+	answers map[string]answer // by node
+}
+
+type answer struct {
+	at       time.Time
+	settings []database.Setting
+}
+
+// Run asks until ctx ends. A node that doesn't answer is no error: its server may be down, which
+// the status reports anyway, or its program may be too old.
+func (w *Watcher) Run(ctx context.Context) {
+	var all sync.WaitGroup
+	for _, node := range append([]string{w.Self}, w.Peers...) {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				w.refresh(ctx, node)
+				select {
+				case <-time.After(askEvery):
+				case <-ctx.Done():
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (w *Watcher) refresh(ctx context.Context, node string) {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	settings, err := w.Ask(ctx, node)
+	if err != nil {
+		return
+	}
+	fresh := answer{time.Now(), settings}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.answers == nil {
+		w.answers = map[string]answer{}
+	}
+	w.answers[node] = fresh
+}
+
+// Problems are the warnings that follow from the latest answers. It never waits for a server.
+func (w *Watcher) Problems() []database.Problem {
+	var peers []Server
+	for _, node := range w.Peers {
+		peers = append(peers, w.latest(node))
+	}
+	return Problems(w.Group, w.latest(w.Self), peers)
+}
+
+func (w *Watcher) latest(node string) Server {
+	w.mu.Lock()
+	a := w.answers[node]
+	w.mu.Unlock()
+	if time.Since(a.at) > keepFor {
+		return Server{Node: node}
+	}
+	return Server{node, a.settings}
+}
