@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -32,7 +33,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 		}
 		return database.Adoption{Manual: manual}, nil
 	}
-	path := strings.TrimSuffix(s.settingsFile(), ".cnf") + "_adopted.cnf" // it is read after solevip's own
+	path := filepath.Join(filepath.Dir(s.settingsFile()), "zz-solevip_adopted.cnf") // the last file counts
 	written, _ := os.ReadFile(path)
 	change, write := mysqlbase.Assignments("GLOBAL", can), mysqlbase.Write(path, adoptedFile(string(written), can))
 	step := database.Step{

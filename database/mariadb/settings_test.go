@@ -39,7 +39,7 @@ func TestAdoptedSettingsOutlastARestart(t *testing.T) {
 	must(t, n.host.Stop(n.ctx()))
 	control, err := os.ReadFile(n.o.Control)
 	must(t, err)
-	must(t, os.WriteFile(n.o.Control, []byte(strings.Replace(string(control), "--no-defaults", "--defaults-file="+n.dir+"/90-solevip_adopted.cnf", 1)), 0o700))
+	must(t, os.WriteFile(n.o.Control, []byte(strings.Replace(string(control), "--no-defaults", "--defaults-file="+n.dir+"/zz-solevip_adopted.cnf", 1)), 0o700))
 	must(t, n.Start(n.ctx(), database.Replica))
 	check("after a restart")
 }

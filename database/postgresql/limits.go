@@ -143,10 +143,10 @@ func (s *Server) override(all []shortfall) error {
 	return s.write(settingsFile, out.String())
 }
 
-// launchWithLimits starts the server with at least the limits that a standby needs, and waits until
-// it answers. If it fails for a limit all the same, the error names the setting.
-func (s *Server) launchWithLimits(ctx context.Context) error {
-	if err := s.override(nil); err != nil { // a power cut may have left some
+// OverrideLimits has the next start use at least the limits that a standby needs. The server's unit
+// calls it, too, so that an operator's start and a boot work alike.
+func (s *Server) OverrideLimits(ctx context.Context) error {
+	if err := s.override(nil); err != nil { // a start that failed may have left some
 		return err
 	}
 	short, err := s.shortfalls(ctx)
@@ -156,12 +156,41 @@ func (s *Server) launchWithLimits(ctx context.Context) error {
 	for _, f := range short {
 		s.o.Log.Warn("a standby needs a higher value, so the server starts with that", "setting", f.name, "configured", f.configured, "needed", f.needed)
 	}
-	if err := s.override(short); err != nil {
+	return s.override(short)
+}
+
+// RestoreLimits takes [Server.OverrideLimits] back once the server has read its files, and records
+// that this life of the server has overridden limits.
+func (s *Server) RestoreLimits(ctx context.Context) error {
+	if text, _ := os.ReadFile(s.file(settingsFile)); !strings.Contains(string(text), overrideMark) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	err := until(ctx, func() (bool, error) { return s.postmaster().Runs(), nil })
+	if err == nil {
+		err = s.write(overrideFile, s.startedAs())
+	}
+	return errors.Join(err, s.override(nil))
+}
+
+// limitLines are the lines of the drop-in that call those two. A failure of theirs stops no start.
+func limitLines(p database.Plan) string {
+	command := fmt.Sprintf("%s db limits %s --config %s --node %s", p.Program, p.Group, p.File, p.Node)
+	return "ExecStartPre=-+" + command + "\nExecStartPost=-+" + command + " --started\n"
+}
+
+// launchWithLimits starts the server with at least the limits that a standby needs, and waits until
+// it answers. If it fails for a limit all the same, the error names the setting.
+func (s *Server) launchWithLimits(ctx context.Context) error {
+	if err := s.OverrideLimits(ctx); err != nil {
 		return err
 	}
-	err = errors.Join(s.launch(ctx), s.override(nil))
-	if err == nil && len(short) > 0 {
-		err = s.write(overrideFile, s.startedAs())
+	err := s.launch(ctx)
+	if err == nil {
+		err = s.RestoreLimits(ctx)
+	} else {
+		err = errors.Join(err, s.override(nil))
 	}
 	if err == nil {
 		err = s.answers(ctx)
@@ -169,7 +198,7 @@ func (s *Server) launchWithLimits(ctx context.Context) error {
 	if err == nil || s.postmaster().Runs() {
 		return err
 	}
-	short, _ = s.shortfalls(ctx) // the log that it replayed may have raised one
+	short, _ := s.shortfalls(ctx) // the log that it replayed may have raised one
 	for _, f := range short {
 		err = fmt.Errorf("%v: %w", f, err)
 	}

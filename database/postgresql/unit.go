@@ -15,6 +15,7 @@ func (s *Server) dropIn(p database.Plan) string {
 KillSignal=SIGINT
 KillMode=mixed
 `, s.aside(), s.ownerName, s.file(standbyFile))
+	start += limitLines(p)
 	return unit.Named(s.o.Unit).Text(p, unit.Parts{Start: start})
 }
 

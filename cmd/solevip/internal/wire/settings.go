@@ -59,7 +59,7 @@ func (w *Wiring) watchSettings(servers map[string]*daemon.Database, peers *trans
 func SettingsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Setting, err error) {
 	o := transfer.Options{Self: self, Peers: copyPorts(conf, self)}
 	if conf.Cluster.TLS != (config.TLS{}) {
-		if o.TLS, err = loadCertificate(ClusterTLS, conf.Cluster.TLS); err != nil {
+		if o.TLS, err = loadCertificate(ClusterTLS, conf.Cluster.TLS.For(self)); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+)
+
+// limited is a server that refuses to start closed with limits that are lower than before.
+type limited interface {
+	OverrideLimits(context.Context) error
+	RestoreLimits(context.Context) error
+}
+
+func newDBLimits() *cobra.Command {
+	c := &cobra.Command{
+		Use: "limits GROUP", Short: "let PostgreSQL start although a limit was lowered", Args: cli.Exactly("GROUP"), Hidden: true,
+		Long: "limits is run by the server's unit, which init writes. Before a start it overrides the settings that are\n" +
+			"too low for a standby. After the start, with --started, it takes that back. It needs no daemon.",
+	}
+	started := c.Flags().Bool("started", false, "the server has started")
+	file := c.Flags().String("config", "", "the configuration file")
+	node := c.Flags().String("node", "", "this node's name")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		g, err := databaseOf(*file, *node, args[0])
+		if err != nil {
+			return err
+		}
+		own, err := wire.ServerOf(g, "", slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
+		if err != nil {
+			return err
+		}
+		defer own.Stop()
+		server, has := own.(limited)
+		switch {
+		case !has:
+			return nil
+		case *started:
+			return server.RestoreLimits(c.Context())
+		}
+		return server.OverrideLimits(c.Context())
+	}
+	return c
+}
