@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 )
 
 // Database is what is known of the data behind a group.
@@ -31,6 +32,8 @@ func (g Group) Data() string {
 		return "nobody said yet which node has the data; on that node: solevip db init " + g.Name
 	case !g.Held || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
+	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):
+		return fmt.Sprintf("nobody writes; %s wrote last, and its server is down", d.Writer)
 	case d.Partner == "":
 		return d.Writer + " writes, alone: no other node has all of its writes"
 	}
