@@ -138,3 +138,17 @@ func (e Exchange) move(from, to string, last bool) error {
 	}
 	return errors.Join(durable.SyncDir(from), durable.SyncDir(to))
 }
+
+// Received is how many bytes of new data wait.
+func (e Exchange) Received() (sum uint64) {
+	filepath.WalkDir(e.Fresh(), func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return nil
+		}
+		if info, err := entry.Info(); err == nil {
+			sum += uint64(info.Size())
+		}
+		return nil
+	})
+	return sum
+}

@@ -81,6 +81,7 @@ func (s *Server) problems(f facts) []database.Problem {
 			"%d replicas acknowledge commits, so that nobody knows which of them has the last one", n)
 	}
 	out = append(out, s.host.Storage(f.set)...)
+	out = append(out, s.installationProblems(f)...)
 	out = append(out, f.replica.problems(f.set)...)
 	return append(out, s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.surveyNow)...)
 }

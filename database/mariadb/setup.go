@@ -1,19 +1,25 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/setup"
 )
 
 // Plan is what [Server.Setup] prepares a server for.
 type Plan = database.Plan
+
+// startsClosed makes the server start closed.
+var startsClosed = setting{name: "read_only", value: "ON", once: true}
 
 // setting is a line of the settings file.
 type setting struct {
@@ -36,7 +42,6 @@ func settings(id uint32) []setting {
 		{name: "rpl_semi_sync_master_wait_point", value: "AFTER_SYNC"},
 		{name: "rpl_semi_sync_master_timeout", value: mysqlbase.WaitForever},
 		{name: "slave_net_timeout", value: "10"},
-		{name: "read_only", value: "ON", once: true},
 	}
 }
 
@@ -56,53 +61,78 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 		return nil, err
 	}
 	more, err := c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables
-		WHERE variable_name IN ('bind_address', 'relay_log')`)
+		WHERE variable_name IN ('bind_address', 'relay_log', 'log_bin_basename')`)
 	if err != nil {
 		return nil, err
 	}
 	for name, value := range more {
 		f.set[name] = value
 	}
-	want := s.wanted(p, f)
-	steps, err := s.files(p, want)
+	if err := setup.CanReceive(p, s.programs()); err != nil {
+		return nil, err
+	}
+	account, err := s.accountSteps(ctx, c, p)
 	if err != nil {
 		return nil, err
 	}
-	apply, err := s.apply(want, f)
+	unit, err := s.unitSteps(p)
 	if err != nil {
 		return nil, err
 	}
-	steps = append(steps, s.host.DisableSocket(ctx)...)
-	steps = append(steps, apply...)
-	if p.Data {
-		ready, err := c.AccountReady(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if !ready {
-			steps = append(steps, database.Step{
-				Text: fmt.Sprintf("create the schema solevip, and the account %s with %s", mysqlbase.Account, privileges),
-				Do:   s.with((*session).createAccount),
-			})
-		}
+	file := s.readSettings()
+	want := wanted(p, f, file)
+	open := f.set["read_only"] == "OFF" && !p.Managed
+	// An open server is made to start closed last of all: until then it survives an init that ends.
+	var closing []database.Step
+	final := append(slices.Clone(want), startsClosed)
+	if open && file.values[startsClosed.name] == "" {
+		closing = file.close(final)
+	} else {
+		want = final
 	}
-	return steps, nil
+	write := file.write(want)
+	if open {
+		closing = append(closing, unit...)
+	} else {
+		write = append(write, setup.Lasting(unit)...)
+	}
+	apply, err := s.apply(p, write, want, f)
+	return slices.Concat(s.host.DisableSocket(ctx), apply, account, closing), err
+}
+
+func (s *Server) accountSteps(ctx context.Context, c *session, p Plan) ([]database.Step, error) {
+	if !p.Data {
+		return nil, nil
+	}
+	if ready, err := c.AccountReady(ctx); err != nil || ready {
+		return nil, err
+	}
+	return []database.Step{{
+		Text: fmt.Sprintf("create the schema solevip, and the account %s with %s", mysqlbase.Account, privileges),
+		Do:   s.with((*session).createAccount),
+	}}, nil
 }
 
 // wanted are the settings of this server. What was written once stays, or the file would change
-// each time.
-func (s *Server) wanted(p Plan, f facts) []setting {
-	written, _ := os.ReadFile(s.settingsFile())
-	has := func(name string) bool { return strings.Contains(string(written), "\n"+name+" = ") }
+// each time. Names and addresses stay as the server has them: another file may have set them.
+func wanted(p Plan, f facts, file settingsText) []setting {
 	out := settings(mysqlbase.ServerID(p.ID, f.set["server_id"]))
-	if f.set["log_bin"] != "ON" || has("log_bin") { // else it keeps its name
-		out = append(out, setting{name: "log_bin", value: "binlog", restart: true})
+	relay := slices.IndexFunc(out, func(set setting) bool { return set.name == "relay_log" })
+	out[relay].value = cmp.Or(f.set["relay_log"], out[relay].value)
+	if name := file.values["log_bin"]; f.set["log_bin"] != "ON" || name != "" { // else it keeps its name
+		if now := f.set["log_bin_basename"]; now != "" && filepath.Base(now) != filepath.Base(name) {
+			name = now
+		}
+		out = append(out, setting{name: "log_bin", value: cmp.Or(name, "binlog"), restart: true})
 	}
-	if _, known := mysqlbase.LogsKept(f.set); !known || has("binlog_expire_logs_seconds") { // by default all are kept, until the disk is full
-		out = append(out, setting{name: "binlog_expire_logs_seconds", value: "604800"})
+	seconds := file.values["binlog_expire_logs_seconds"]
+	if _, known := mysqlbase.LogsKept(f.set); !known || seconds != "" { // by default all are kept, until the disk is full
+		out = append(out, setting{name: "binlog_expire_logs_seconds", value: cmp.Or(seconds, "604800")})
 	}
-	if mysqlbase.Loopback(f.set["bind_address"]) || has("bind_address") {
+	if now := f.set["bind_address"]; mysqlbase.Loopback(now) {
 		out = append(out, setting{name: "bind_address", value: "*", restart: true})
+	} else if written := file.values["bind_address"]; written != "" {
+		out = append(out, setting{name: "bind_address", value: cmp.Or(now, written), once: true})
 	}
 	return out
 }
@@ -122,42 +152,19 @@ func (f facts) usable() error {
 	return nil
 }
 
-// files are the steps that write files. Where a Control starts the server, its options are that
-// program's.
-func (s *Server) files(p Plan, want []setting) ([]database.Step, error) {
-	var steps []database.Step
-	path := s.settingsFile()
-	if path != "" {
-		text := "# Written by solevip db init. A server that starts is closed: solevip opens the one that may take writes.\n[mariadbd]\n"
-		for _, set := range want {
-			text += set.name + " = " + set.value + "\n"
-		}
-		steps = append(steps, mysqlbase.Write(path, text)...)
-	}
+// unitSteps write the drop-in. Where a Control starts the server, its options are that program's.
+func (s *Server) unitSteps(p Plan) ([]database.Step, error) {
 	if s.o.Control != "" {
-		return steps, nil
+		return nil, nil
 	}
-	if path == "" {
+	if s.settingsFile() == "" {
 		return nil, errors.New("no directory for the server's settings is there (/etc/mysql/mariadb.conf.d or /etc/my.cnf.d)")
 	}
-	unit, err := s.host.WriteDropIn(s.dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
-	return append(steps, unit...), err
+	return s.host.WriteDropIn(s.dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
 }
 
-func (s *Server) settingsFile() string {
-	if s.o.Settings != "" || s.o.Control != "" {
-		return s.o.Settings
-	}
-	for _, dir := range []string{"/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"} {
-		if info, err := os.Stat(dir); err == nil && info.IsDir() {
-			return dir + "/90-solevip.cnf"
-		}
-	}
-	return ""
-}
-
-// apply has the running server take the settings: by a restart only where it must be.
-func (s *Server) apply(want []setting, f facts) ([]database.Step, error) {
+// apply has the server take the settings that some steps write: by a restart only where it must be.
+func (s *Server) apply(p Plan, write []database.Step, want []setting, f facts) ([]database.Step, error) {
 	var change, restart []string
 	for _, set := range want {
 		now, known := f.set[set.name]
@@ -169,23 +176,31 @@ func (s *Server) apply(want []setting, f facts) ([]database.Step, error) {
 			change = append(change, "SET GLOBAL "+set.name+" = "+set.value)
 		}
 	}
-	var steps []database.Step
-	if len(change) > 0 {
-		steps = append(steps, database.Step{
-			Text: strings.Join(change, "; "),
-			Do:   s.with(func(c *session, ctx context.Context) error { return c.Do(ctx, change...) }),
-		})
-	}
-	if len(restart) > 0 && s.settingsFile() == "" {
+	switch {
+	case len(restart) > 0 && s.settingsFile() == "":
 		return nil, fmt.Errorf("%s must start the server with other settings: %s", s.o.Control, strings.Join(restart, ", "))
+	case p.Replaced || len(change)+len(restart) == 0:
+		return setup.Lasting(write), nil
+	case len(restart) > 0:
+		return s.host.Restart(s, p, restart, s.asBefore(p, f)).After(p, write), nil
 	}
-	if len(restart) > 0 {
-		steps = append(steps, database.Step{
-			Text: "restart the server, for " + strings.Join(restart, ", ") + ": its clients are cut off",
-			Do:   func(ctx context.Context) error { return s.host.Restart(ctx, s, f.set["read_only"] == "OFF") },
-		})
+	return append(setup.Lasting(write), database.Step{
+		Text: strings.Join(change, "; "),
+		Do:   s.with(func(c *session, ctx context.Context) error { return c.Do(ctx, change...) }),
+	}), nil
+}
+
+// asBefore gives a server that was restarted back to its clients and its scheduled events. It is
+// nil where the server was closed, or is the daemon's to open.
+func (s *Server) asBefore(p Plan, f facts) func(context.Context) error {
+	if p.Managed || f.set["read_only"] != "OFF" {
+		return nil
 	}
-	return steps, nil
+	statements := []string{"SET GLOBAL read_only = OFF"}
+	if f.set["event_scheduler"] == "ON" {
+		statements = append(statements, "SET GLOBAL event_scheduler = ON")
+	}
+	return s.with(func(c *session, ctx context.Context) error { return c.Do(ctx, statements...) })
 }
 
 func (s *Server) with(do func(*session, context.Context) error) func(context.Context) error {

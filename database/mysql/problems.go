@@ -47,6 +47,7 @@ func (r rule) check(f facts) (database.Problem, bool) {
 func (s *Server) problems(f facts) []database.Problem {
 	out := slices.Concat(f.problems(), s.host.Storage(f.set), mysqlbase.ReplicaProblems(f.replica, "REPLICA"),
 		s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.survey))
+	out = append(out, missingPrograms()...)
 	if s.o.Control == "" {
 		out = append(out, unitProblems(s.o.Unit, s.host.DropInFile())...)
 	}

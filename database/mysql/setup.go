@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/setup"
 )
 
 // privileges are what the account may do: read the binary log, and ask how replication stands.
@@ -37,9 +38,16 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.S
 		}
 		account, err1 := s.accountSteps(ctx, c, p)
 		unit, err2 := s.unitSteps(p)
-		listen, err3 := s.listenSteps(f)
-		steps = slices.Concat(s.statements(in.missingPlugins()), s.gtidSteps(in), s.statements(in.missingSettings(p)), account, listen, unit)
-		return cmp.Or(err1, err2, err3)
+		listen, err3 := s.listenSteps(p, f)
+		closing, err4 := s.closingSteps(ctx, c, in)
+		closing = append(closing, unit...)
+		// An open server is made to start closed last of all: until then it survives an init that ends.
+		last := slices.Concat(listen, closing)
+		if p.Managed || f.on("read_only") {
+			last = slices.Concat(setup.Lasting(closing), listen)
+		}
+		steps = slices.Concat(s.statements(in.missingPlugins()), s.gtidSteps(in), s.statements(in.missingSettings(p)), account, last)
+		return cmp.Or(err1, err2, err3, err4)
 	})
 	return steps, err
 }
@@ -102,14 +110,40 @@ func (in installation) missingSettings(p database.Plan) (statements []string) {
 			statements = append(statements, p.Remedy)
 		}
 	}
-	return append(statements, in.unpersisted...)
+	return statements
+}
+
+// startClosed are the variables that make the server start closed, and without replicating.
+var startClosed = []string{"read_only", "super_read_only", "skip_replica_start"}
+
+func (c session) persisted(ctx context.Context) (map[string]string, error) {
+	return c.Pairs(ctx, "SELECT variable_name AS name, variable_value AS value FROM performance_schema.persisted_variables")
+}
+
+// closingSteps persist those variables.
+func (s *Server) closingSteps(ctx context.Context, c session, in installation) ([]database.Step, error) {
+	steps := s.statements(in.unpersisted)
+	if len(steps) == 0 {
+		return nil, nil
+	}
+	before, err := c.persisted(ctx)
+	var back []string
+	for _, name := range startClosed {
+		if value, was := before[name]; was {
+			back = append(back, "SET PERSIST_ONLY "+name+" = "+mysqlbase.OnOff(value == "ON" || value == "1"))
+		} else {
+			back = append(back, "RESET PERSIST IF EXISTS "+name)
+		}
+	}
+	steps[0].Undo = s.statements(back)[0].Do
+	return steps, err
 }
 
 // closedAtStart lists the statements that are missing for the server to start closed, and without
 // replicating.
 func (c session) closedAtStart(ctx context.Context) (statements []string, err error) {
-	persisted, err := c.Pairs(ctx, "SELECT variable_name AS name, variable_value AS value FROM performance_schema.persisted_variables")
-	for _, name := range []string{"read_only", "super_read_only", "skip_replica_start"} {
+	persisted, err := c.persisted(ctx)
+	for _, name := range startClosed {
 		if value := persisted[name]; value != "ON" && value != "1" {
 			statements = append(statements, "SET PERSIST_ONLY "+name+" = ON")
 		}
@@ -130,7 +164,7 @@ func (s *Server) gtidSteps(in installation) []database.Step {
 		if err := c.Exec(ctx, "SET PERSIST enforce_gtid_consistency = ON"); err != nil {
 			return err
 		}
-		patience, cancel := mysqlbase.Soon(ctx, time.Minute)
+		patience, cancel := mysqlbase.Soon(ctx, 50*time.Second) // within the step's minute
 		defer cancel()
 		for _, mode := range modes {
 			err := mysqlbase.Until(patience, func() (bool, error) {
@@ -175,7 +209,7 @@ func (s *Server) unitSteps(p database.Plan) ([]database.Step, error) {
 
 // listenSteps let other machines connect. Debian's and Ubuntu's packages only listen on loopback,
 // and bind_address can't be persisted. Files are read in the order of their names.
-func (s *Server) listenSteps(f facts) ([]database.Step, error) {
+func (s *Server) listenSteps(p database.Plan, f facts) ([]database.Step, error) {
 	addresses := strings.Split(f.set["bind_address"], ",")
 	if len(slices.DeleteFunc(addresses, mysqlbase.Loopback)) > 0 {
 		return nil, nil
@@ -187,10 +221,22 @@ func (s *Server) listenSteps(f facts) ([]database.Step, error) {
 	if path == "" {
 		return nil, fmt.Errorf("the server only listens on %s; write bind_address = * into its file, and restart it", f.set["bind_address"])
 	}
-	return append(mysqlbase.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n"), database.Step{
-		Text: "restart the server, for bind_address: its clients are cut off",
-		Do:   func(ctx context.Context) error { return s.host.Restart(ctx, s, !f.on("read_only")) },
-	}), nil
+	write := mysqlbase.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
+	return s.host.Restart(s, p, []string{"bind_address"}, s.asBefore(p, f)).After(p, write), nil
+}
+
+// asBefore gives a server that was restarted back to its clients. It is nil where the server was
+// closed, or is the daemon's to open.
+func (s *Server) asBefore(p database.Plan, f facts) func(context.Context) error {
+	switch {
+	case p.Managed || f.on("read_only"):
+		return nil
+	case f.replica == nil:
+		return func(ctx context.Context) error { return s.Open(ctx, false) }
+	}
+	return func(ctx context.Context) error { // Open would refuse a server that follows another
+		return s.with(ctx, func(c session, _ facts) error { return c.Exec(ctx, "SET GLOBAL read_only = OFF") })
+	}
 }
 
 // statements is the step that runs some, if there are any.
@@ -211,7 +257,11 @@ func (s *Server) step(text string, do func(session, context.Context) error) []da
 			if err := c.Exec(ctx, "SET GLOBAL super_read_only = OFF"); err != nil {
 				return err
 			}
-			return errors.Join(do(c, ctx), c.Exec(ctx, "SET GLOBAL super_read_only = ON"))
+			err := do(c, ctx)
+			// The time may be up, and the connection gone with it.
+			ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), 10*time.Second)
+			defer cancel()
+			return errors.Join(err, s.with(ctx, func(c session, _ facts) error { return c.Exec(ctx, "SET GLOBAL super_read_only = ON") }))
 		})
 	}}}
 }

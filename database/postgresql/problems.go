@@ -73,6 +73,7 @@ func (s *Server) problems(ctx context.Context, c *session, f facts) []database.P
 	if room, part, err := local.Free(s.o.Data); err == nil && part < leastFree {
 		add(false, "", "the disk of %s is nearly full: %d MB left", s.o.Data, room>>20)
 	}
+	out = append(out, s.missingPrograms()...)
 	return append(out, s.surveyed(ctx, c, f)...)
 }
 

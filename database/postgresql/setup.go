@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
@@ -32,19 +32,33 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if major, _ := strconv.Atoi(strings.FieldsFunc(f.set["server_version"], func(r rune) bool { return r < '0' || r > '9' })[0]); major < 13 {
 		return nil, fmt.Errorf("PostgreSQL %s is too old; 13 or later is needed", f.set["server_version"])
 	}
-	steps, err := s.unit(p)
+	if err := setup.CanReceive(p, s.needed()); err != nil {
+		return nil, err
+	}
+	dropIn, err := s.unit(p)
 	if err != nil {
 		return nil, err
 	}
-	steps = append(steps, s.access(f)...)
-	steps = append(steps, s.settings(f)...)
-	if ready, err := c.accountReady(ctx); err != nil || ready || !p.Data {
-		return steps, err
+	account, err := s.accountSteps(ctx, c, p)
+	if err != nil {
+		return nil, err
 	}
-	return append(steps, database.Step{
+	if p.Managed || f.standby() {
+		return slices.Concat(setup.Lasting(dropIn), s.access(f), s.settings(p, f), account), nil
+	}
+	// An open server is made to start closed last of all: until then it survives an init that ends,
+	// and its restart keeps the rows of unlogged tables.
+	return slices.Concat(s.access(f), s.settings(p, f), account, dropIn), nil
+}
+
+func (s *Server) accountSteps(ctx context.Context, c *session, p database.Plan) ([]database.Step, error) {
+	if ready, err := c.accountReady(ctx); err != nil || ready || !p.Data {
+		return nil, err
+	}
+	return []database.Step{{
 		Text: "create the schema solevip, and the account " + account + " with REPLICATION, pg_monitor, and the functions that pg_rewind needs",
 		Do:   s.with((*session).createAccount),
-	}), nil
+	}}, nil
 }
 
 // unit is the step that writes the drop-in. Where a Control starts the server, solevip alone does
@@ -57,21 +71,7 @@ func (s *Server) unit(p database.Plan) ([]database.Step, error) {
 		return nil, err
 	}
 	path := "/etc/systemd/system/" + strings.TrimSuffix(s.o.Unit, ".service") + ".service.d/solevip.conf"
-	if now, err := os.ReadFile(path); err == nil && string(now) == s.dropIn(p) {
-		return nil, nil
-	}
-	return []database.Step{{
-		Text: "write " + path,
-		Do: func(ctx context.Context) error {
-			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-				return err
-			}
-			if err := os.WriteFile(path, []byte(s.dropIn(p)), 0o644); err != nil {
-				return err
-			}
-			return run(ctx, "systemctl", "daemon-reload")
-		},
-	}}, nil
+	return setup.Then(setup.Write(path, s.dropIn(p)), func(ctx context.Context) error { return run(ctx, "systemctl", "daemon-reload") }), nil
 }
 
 // access lets the account in from other machines. The first line that fits counts, so these go
@@ -106,7 +106,7 @@ func (s *Server) access(f facts) []database.Step {
 
 // settings has the running server take what the promise rests on: by a restart only where it must
 // be.
-func (s *Server) settings(f facts) []database.Step {
+func (s *Server) settings(p database.Plan, f facts) []database.Step {
 	var change, restart []string
 	want := func(name, value string, again bool) {
 		change = append(change, "ALTER SYSTEM SET "+name+" = "+quote(value))
@@ -149,30 +149,11 @@ func (s *Server) settings(f facts) []database.Step {
 			return c.do(ctx, append(change, "SELECT pg_reload_conf()")...)
 		}),
 	}}
-	if len(restart) > 0 {
-		steps = append(steps, database.Step{
-			Text: "restart the server, for " + strings.Join(restart, ", ") + ": its clients are cut off",
-			Do:   func(ctx context.Context) error { return s.restart(ctx, !f.standby()) },
-		})
+	if len(restart) == 0 {
+		return steps
 	}
-	return steps
-}
-
-// restart leaves the server as open as it was.
-func (s *Server) restart(ctx context.Context, open bool) error {
-	if err := s.stop(ctx); err != nil {
-		return err
-	}
-	if !open {
-		return s.Start(ctx, database.Replica)
-	}
-	if err := s.Start(ctx, database.Writer); err != nil {
-		return err
-	}
-	if _, err := s.Complete(ctx); err != nil {
-		return err
-	}
-	return s.Open(ctx, false)
+	steps[0].Undo = s.restorer(restart)
+	return s.restart(p, f, restart).After(p, steps)
 }
 
 func (s *Server) with(do func(*session, context.Context) error) func(context.Context) error {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"hash/fnv"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/setup"
 )
 
 // ServerID is the number that a server shall have: 1 is what it has when nobody gave it one.
@@ -36,20 +36,7 @@ func Loopback(address string) bool {
 }
 
 // Write is the step that writes a file, unless it is so already.
-func Write(path, text string) []database.Step {
-	if now, err := os.ReadFile(path); err == nil && string(now) == text {
-		return nil
-	}
-	return []database.Step{{
-		Text: "write " + path,
-		Do: func(context.Context) error {
-			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-				return err
-			}
-			return os.WriteFile(path, []byte(text), 0o644)
-		},
-	}}
-}
+func Write(path, text string) []database.Step { return setup.Write(path, text) }
 
 // DropInFile is the file by which solevip changes the server's unit.
 func (h *Host) DropInFile() string {
@@ -64,25 +51,23 @@ func (h *Host) WriteDropIn(text string, words ...string) ([]database.Step, error
 			return nil, fmt.Errorf("%q can't be written into a unit: use a name without spaces and special characters", word)
 		}
 	}
-	unit := Write(h.DropInFile(), text)
-	for i, step := range unit {
-		unit[i].Do = func(ctx context.Context) error {
-			if err := step.Do(ctx); err != nil {
-				return err
-			}
-			return Run(ctx, "systemctl", "daemon-reload")
-		}
-	}
-	return unit, nil
+	return setup.Then(Write(h.DropInFile(), text), func(ctx context.Context) error { return Run(ctx, "systemctl", "daemon-reload") }), nil
 }
 
-// Restart leaves the server as open as it was.
-func (h *Host) Restart(ctx context.Context, server database.Server, open bool) error {
-	if err := h.Stop(ctx); err != nil {
-		return err
+// Restart is the restart of a server for some settings. Reopen gives it back to its clients, and is
+// nil for a server that stays closed.
+func (h *Host) Restart(server database.Server, p database.Plan, names []string, reopen func(context.Context) error) setup.Restart {
+	role := database.Writer
+	if p.Managed && !p.Data {
+		role = database.Replica
 	}
-	if err := server.Start(ctx, database.Writer); err != nil || !open {
-		return err
+	return setup.Restart{
+		For: names, Stop: h.Stop, Look: server.Look, Runs: func() bool { return h.Find().Runs() },
+		Start: func(ctx context.Context) error {
+			if err := server.Start(ctx, role); err != nil || reopen == nil {
+				return err
+			}
+			return reopen(ctx)
+		},
 	}
-	return server.Open(ctx, false)
 }

@@ -1,0 +1,137 @@
+package dbinit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/database"
+)
+
+// Daemon is the one on this node.
+type Daemon interface {
+	api.DatabaseNodes
+	Status(context.Context) (api.Status, error)
+}
+
+// Server is the database server on this node.
+type Server interface {
+	database.Inspector
+	Look(context.Context) database.State
+	Setup(context.Context, database.Plan) ([]database.Step, error)
+}
+
+// Init is the setup of one group's server on this node.
+type Init struct {
+	For      database.Plan // what the ledger says is filled in later
+	Daemon   Daemon
+	Server   Server
+	Operator string
+	Runner   Runner
+	// ContentsOf asks another node for its databases. It may be nil.
+	ContentsOf func(ctx context.Context, node string) ([]database.Content, error)
+}
+
+const (
+	readyWithin = time.Minute     // for the ledger, and for a server that restarts
+	heldWithin  = 3 * time.Minute // for the first claim, which may have to fence
+	// withDatabases is the first version of the ledger that records who has the data.
+	withDatabases = 2
+)
+
+// Plan finds what is to be done. It changes nothing.
+func (i Init) Plan(ctx context.Context) (Plan, error) {
+	var g api.Group
+	err := i.Runner.await(ctx, "the server of "+i.For.Group, readyWithin, func(ctx context.Context) (err error) {
+		if _, g, err = i.status(ctx); err != nil {
+			return err
+		}
+		return i.unready(ctx, g.Database)
+	})
+	if err != nil {
+		return Plan{}, hint.With(err, "nothing was changed; the server and solevip must both run: see solevip db status")
+	}
+	d, p := g.Database, i.For
+	p.Managed, p.Data = d.Writer != "", d.Writer == "" || d.Writer == p.Node
+	p.Replaced = !p.Data && d.Server.LagMS < 0
+	plan := Plan{Node: p.Node, Writer: d.Writer, group: p.Group, explains: -1}
+	err = i.Runner.watch(ctx, "reading the server's settings: ", database.Step{Do: func(ctx context.Context) (err error) {
+		plan.steps, err = i.Server.Setup(ctx, p)
+		return err
+	}})
+	if err != nil {
+		return Plan{}, fmt.Errorf("the server of %s: %w", p.Group, err)
+	}
+	if p.Replaced || !p.Managed {
+		plan.explains = len(plan.steps)
+	}
+	i.inspect(ctx, &plan, p, d)
+	switch {
+	case p.Replaced:
+		plan.steps = append(plan.steps, i.replace(plan))
+	case !p.Managed:
+		plan.steps = append(plan.steps, i.record(), i.held())
+	case p.Data && (len(plan.steps) > 0 || unheld(g, p.Node) != nil):
+		plan.steps = append(plan.steps, i.held())
+	}
+	for _, s := range plan.steps {
+		plan.Steps = append(plan.Steps, s.Text)
+	}
+	return plan, context.Cause(ctx)
+}
+
+// Do carries a plan out. It changes nothing before the ledger can take the record.
+func (i Init) Do(ctx context.Context, plan Plan) error {
+	err := i.Runner.await(ctx, "the ledger", readyWithin, func(ctx context.Context) error {
+		switch s, g, err := i.status(ctx); {
+		case err != nil:
+			return err
+		case !s.Quorum:
+			return errors.New("there is no quorum")
+		case s.Upgrade != nil && s.Upgrade.Version < withDatabases:
+			return fmt.Errorf("its version %d isn't in force until all nodes run this release; not yet seen: %v", withDatabases, s.Upgrade.WaitsFor)
+		case g.Database.Writer != plan.Writer:
+			return final{fmt.Errorf("the plan is out of date: %s has the data now", cmp.Or(g.Database.Writer, "nobody"))}
+		}
+		return nil
+	})
+	if err != nil {
+		return hint.With(err, "nothing was changed; see solevip status, and run it again")
+	}
+	return i.Runner.Run(ctx, plan.steps)
+}
+
+// status returns the daemon's status, and the group in it. The group has a database with a server.
+func (i Init) status(ctx context.Context) (api.Status, api.Group, error) {
+	s, err := i.Daemon.Status(ctx)
+	if err != nil {
+		return s, api.Group{}, err
+	}
+	n := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == i.For.Group })
+	if n < 0 || s.Groups[n].Database == nil || s.Groups[n].Database.Server == nil {
+		return s, api.Group{}, final{fmt.Errorf("the daemon knows no database for group %s; first run solevip reload", i.For.Group)}
+	}
+	return s, s.Groups[n], nil
+}
+
+// unready says why the server can't be set up at this moment. Once another node has the data, the
+// daemon closes this server, which cuts sessions off and restarts PostgreSQL.
+func (i Init) unready(ctx context.Context, d *api.Database) error {
+	state := i.Server.Look(ctx)
+	switch other := d.Writer != "" && d.Writer != i.For.Node; {
+	case !state.Up && d.Server.Stopped:
+		return final{errors.New("the server was stopped; start it with systemctl")}
+	case !state.Up && len(state.Problems) > 0:
+		return errors.New(state.Problems[0].Text)
+	case !state.Up:
+		return errors.New("it doesn't answer")
+	case other && (state.Writable || d.Server.Writable || !d.Server.Up):
+		return fmt.Errorf("solevip is closing it, because %s has the data", d.Writer)
+	}
+	return nil
+}

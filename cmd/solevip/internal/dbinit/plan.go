@@ -1,0 +1,136 @@
+package dbinit
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/database"
+)
+
+// Plan is what init will do, and what is at stake. Lists of databases are null where they aren't
+// known, or no step concerns the data.
+type Plan struct {
+	Node            string             `json:"node"`
+	Steps           []string           `json:"steps"`
+	Writer          string             `json:"writer,omitempty"` // the node that has the data; "" when nobody said yet
+	Databases       []database.Content `json:"databases"`        // of this server
+	WriterDatabases []database.Content `json:"writer_databases"`
+	Lost            []string           `json:"lost,omitempty"` // by the copy
+	Warnings        []string           `json:"warnings,omitempty"`
+
+	group    string
+	steps    []database.Step
+	explains int // the step before which the databases are shown; negative: none
+}
+
+// inspect adds what is at stake. A question without an answer becomes a warning.
+func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.Database) {
+	ask := func(what string, question func(context.Context) error) {
+		if err := i.Runner.watch(ctx, "reading "+what+": ", database.Step{Do: question}); err != nil {
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s could not be read: %v", what, err))
+		}
+	}
+	list := func(to *[]database.Content, contents func(context.Context) ([]database.Content, error)) func(context.Context) error {
+		return func(ctx context.Context) error {
+			found, err := contents(ctx)
+			if err == nil {
+				*to = append([]database.Content{}, found...)
+			}
+			return err
+		}
+	}
+	ask("the server's tables", func(ctx context.Context) error {
+		cautions, err := i.Server.Cautions(ctx, p)
+		for _, c := range cautions {
+			plan.Warnings = append(plan.Warnings, strings.TrimSuffix(c.Text+"; "+c.Remedy, "; "))
+		}
+		return err
+	})
+	if plan.explains < 0 {
+		return
+	}
+	ask("the databases of "+p.Node, list(&plan.Databases, i.Server.Contents))
+	if !p.Replaced {
+		if plan.Databases != nil && len(plan.Databases) == 0 {
+			plan.Warnings = append(plan.Warnings, "this server has no database; if another node has the data, run solevip db init there first")
+		}
+		return
+	}
+	if i.ContentsOf != nil {
+		ask("the databases of "+d.Writer, list(&plan.WriterDatabases, func(ctx context.Context) ([]database.Content, error) { return i.ContentsOf(ctx, d.Writer) }))
+	}
+	plan.Lost = plan.losses(d.Server.Extra)
+}
+
+// losses names what a copy destroys. Extra are transactions that the writer is known to lack.
+func (p Plan) losses(extra string) (out []string) {
+	for _, c := range p.Databases {
+		text := fmt.Sprintf("database %s (%s)", c.Name, size(c.Bytes))
+		switch {
+		case p.WriterDatabases == nil:
+		case slices.ContainsFunc(p.WriterDatabases, func(w database.Content) bool { return w.Name == c.Name }):
+			text += ", which is replaced by that of " + p.Writer
+		default:
+			text += ", which " + p.Writer + " does NOT have"
+		}
+		out = append(out, text)
+	}
+	if extra != "" {
+		out = append(out, "transactions that "+p.Writer+" lacks: solevip db extra "+p.group+" shows them")
+	}
+	return append(out, "the accounts of this server, which are replaced by those of "+p.Writer)
+}
+
+// Print shows the plan to a person.
+func (p Plan) Print(w io.Writer) {
+	if len(p.Steps) == 0 {
+		fmt.Fprintf(w, "%s: nothing is left to do on %s\n", p.group, p.Node)
+	} else {
+		fmt.Fprintf(w, "on %s:\n", p.Node)
+	}
+	for n, text := range p.Steps {
+		if n == p.explains {
+			printContents(w, p.Node, p.Databases)
+			printContents(w, p.Writer, p.WriterDatabases)
+		}
+		fmt.Fprintf(w, "%3d. %s\n", n+1, text)
+	}
+	for _, text := range p.Lost {
+		fmt.Fprintf(w, "     lost on %s: %s\n", p.Node, text)
+	}
+	for _, text := range p.Warnings {
+		fmt.Fprintf(w, "  ! %s\n", text)
+	}
+}
+
+func printContents(w io.Writer, node string, all []database.Content) {
+	if all == nil {
+		return
+	}
+	names := []string{"no database"}
+	for n, c := range all {
+		names = append(names[:n], fmt.Sprintf("%s (%s)", c.Name, size(c.Bytes)))
+	}
+	fmt.Fprintf(w, "     %s has: %s\n", node, strings.Join(names, ", "))
+}
+
+func sum(all []database.Content) (bytes uint64) {
+	for _, c := range all {
+		bytes += c.Bytes
+	}
+	return bytes
+}
+
+func size(bytes uint64) string {
+	switch {
+	case bytes >= 1<<30:
+		return fmt.Sprintf("%.1f GB", float64(bytes)/(1<<30))
+	case bytes >= 1<<20:
+		return fmt.Sprintf("%.1f MB", float64(bytes)/(1<<20))
+	}
+	return fmt.Sprintf("%d kB", (bytes+1023)>>10)
+}

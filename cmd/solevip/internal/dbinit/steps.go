@@ -1,0 +1,107 @@
+package dbinit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/database"
+)
+
+// record is the step that tells the ledger who has the data. From then on the server must start
+// closed, so earlier steps are taken back only when the ledger is seen without the record.
+func (i Init) record() database.Step {
+	self := i.For.Node
+	request := api.EntrustRequest{Group: i.For.Group, To: self, First: true, Operator: i.Operator, Reason: "db init"}
+	text := fmt.Sprintf("record that %s has the data of %s; from then on solevip opens and closes its server", self, i.For.Group)
+	step := waiting(text, readyWithin, func(ctx context.Context) error {
+		switch _, g, err := i.status(ctx); {
+		case err != nil:
+			return err
+		case g.Database.Writer == self: // an earlier attempt got through, and its answer was lost
+			return nil
+		case g.Database.Writer != "":
+			return final{fmt.Errorf("%s was recorded meanwhile as the node that has the data", g.Database.Writer)}
+		}
+		return i.Daemon.Entrust(ctx, request)
+	})
+	step.Settles = true
+	step.Undo = func(ctx context.Context) error {
+		select {
+		case <-time.After(grace): // a proposal may still be on its way
+		case <-ctx.Done():
+		}
+		switch s, g, err := i.status(ctx); {
+		case err != nil || !s.Quorum:
+			return fmt.Errorf("%w, because nobody knows whether the ledger has the record", errKeep)
+		case g.Database.Writer != "":
+			return fmt.Errorf("%w, because the ledger says that %s has the data", errKeep, g.Database.Writer)
+		}
+		return nil
+	}
+	return step
+}
+
+// held is the step that waits until clients can write through the group's addresses.
+func (i Init) held() database.Step {
+	step := waiting(fmt.Sprintf("wait until %s is held, and its server takes writes", i.For.Group), heldWithin, func(ctx context.Context) error {
+		_, g, err := i.status(ctx)
+		if err != nil {
+			return err
+		}
+		return unheld(g, i.For.Node)
+	})
+	wait := step.Do
+	step.Do = func(ctx context.Context) error {
+		if err := wait(ctx); err != nil {
+			return hint.With(err, "this node is set up, and solevip goes on trying; see solevip status and solevip db status")
+		}
+		return nil
+	}
+	return step
+}
+
+// unheld says why nobody can write through a group's addresses.
+func unheld(g api.Group, self string) error {
+	d := g.Database
+	switch {
+	case !g.Held || g.Holder != d.Writer:
+		return errors.New("the group isn't held: " + cmp.Or(g.Blocked, d.Server.Failed, g.Reason))
+	case d.Writer == self && !d.Server.Writable:
+		return errors.New("the server isn't open: " + cmp.Or(d.Server.Failed, d.Server.Doing))
+	}
+	return nil
+}
+
+// replace is the step that has the daemon fetch a copy. It is limited by lack of progress.
+func (i Init) replace(plan Plan) database.Step {
+	total := sum(plan.WriterDatabases)
+	// No bytes arrive while MySQL clones itself, or while a copy is prepared and started.
+	silence := 2 * time.Hour
+	if plan.WriterDatabases != nil {
+		silence = 15*time.Minute + time.Duration(total>>30)*time.Minute
+	}
+	var most uint64
+	return database.Step{
+		Text:   fmt.Sprintf("replace the data of this server by a copy of those of %s: what it has now goes", plan.Writer),
+		Within: silence,
+		Do: func(ctx context.Context) error {
+			_, err := i.Daemon.Rebuild(ctx, api.RebuildRequest{Group: i.For.Group})
+			return err
+		},
+		Progress: func() (uint64, string) {
+			now := i.Server.Received()
+			switch most = max(most, now); {
+			case most == 0:
+				return 0, plan.Writer + " prepares the copy"
+			case now == 0:
+				return most + 1, "the server starts with the copy"
+			}
+			return now, size(now) + " received"
+		},
+	}
+}

@@ -1,0 +1,72 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+// restartWithin is long, because a large server writes its memory out before it ends.
+const restartWithin = 10 * time.Minute
+
+// Restart is how a server takes settings that it only reads when it starts.
+type Restart struct {
+	For []string // the names of the settings
+	// Stop ends the server in order, and returns when it has ended.
+	Stop func(context.Context) error
+	// Start starts the server unless it runs, and leaves it as open as it was before the setup.
+	Start func(context.Context) error
+	Look  func(context.Context) database.State
+	Runs  func() bool
+}
+
+// After returns the steps that write the settings, and then the restart. A restart that fails is
+// taken back: the server gets its old settings, and starts with them. A server that gets a copy
+// isn't restarted.
+func (r Restart) After(p database.Plan, settings []database.Step) []database.Step {
+	if p.Replaced {
+		return Lasting(settings)
+	}
+	return append(slices.Clone(settings), database.Step{
+		Text:  "restart the server, for " + strings.Join(r.For, ", ") + ": its clients are cut off",
+		Whole: true, Settles: true, Within: restartWithin,
+		Do: func(ctx context.Context) error {
+			if err := r.Stop(ctx); err != nil {
+				return fmt.Errorf("stop the server: %w", err)
+			}
+			if err := r.Start(ctx); err != nil {
+				return fmt.Errorf("start the server with the new settings: %w", err)
+			}
+			return nil
+		},
+		Undo: func(ctx context.Context) (failed error) {
+			for _, s := range slices.Backward(settings) {
+				if s.Undo != nil {
+					failed = errors.Join(failed, s.Undo(ctx))
+				}
+			}
+			if err := r.settled(ctx); err != nil {
+				return errors.Join(failed, err)
+			}
+			return errors.Join(failed, r.Start(ctx))
+		},
+	})
+}
+
+// settled waits until the server answers or has ended. One that is slow to stop or to start may be
+// well, so it is left alone.
+func (r Restart) settled(ctx context.Context) error {
+	for r.Runs() && !r.Look(ctx).Up {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the server neither answers nor ends; start it when it has ended: %w", context.Cause(ctx))
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+	return nil
+}

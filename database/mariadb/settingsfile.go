@@ -1,0 +1,116 @@
+package mariadb
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/setup"
+)
+
+// The server reads a directory's files in the order of their names, and the last value counts.
+// Earlier releases wrote formerName, which comes before Red Hat's mariadb-server.cnf.
+const (
+	settingsName = "zz-solevip.cnf"
+	formerName   = "90-solevip.cnf"
+)
+
+const settingsHead = "# Written by solevip db init. A server that starts is closed: solevip opens the one that may take writes.\n[mariadbd]\n"
+
+// settingsFile is the file that has solevip's settings, or will have them; "" where there is no
+// place for one.
+func (s *Server) settingsFile() string {
+	path, former := s.settingsPlaces()
+	if _, err := os.Stat(path); err != nil && former != "" {
+		return former
+	}
+	return path
+}
+
+// settingsPlaces returns where the settings belong, and the file of an earlier release if it exists.
+func (s *Server) settingsPlaces() (path, former string) {
+	path = s.o.Settings
+	for _, dir := range []string{"/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"} {
+		if info, err := os.Stat(dir); path == "" && s.o.Control == "" && err == nil && info.IsDir() {
+			path = filepath.Join(dir, settingsName)
+		}
+	}
+	former = filepath.Join(filepath.Dir(path), formerName)
+	if _, err := os.Stat(former); err != nil || filepath.Base(path) != settingsName {
+		return path, ""
+	}
+	return path, former
+}
+
+// settingsText is the settings file as it is now.
+type settingsText struct {
+	path, former string
+	lines        []string          // below the head
+	values       map[string]string // of the lines before another section begins
+}
+
+func (s *Server) readSettings() settingsText {
+	t := settingsText{values: map[string]string{}}
+	t.path, t.former = s.settingsPlaces()
+	text, _ := os.ReadFile(s.settingsFile())
+	body := string(text)
+	if _, below, found := strings.Cut(body, "[mariadbd]\n"); found {
+		body = below
+	}
+	ours := true
+	for line := range strings.Lines(body) {
+		line = strings.TrimSuffix(line, "\n")
+		t.lines = append(t.lines, line)
+		ours = ours && !strings.HasPrefix(strings.TrimSpace(line), "[")
+		if name, value, is := strings.Cut(line, " = "); is && ours {
+			t.values[name] = value
+		}
+	}
+	return t
+}
+
+// with is the text that has some settings, and below them the lines that somebody else added.
+func (t settingsText) with(want []setting) string {
+	text := settingsHead
+	for _, set := range want {
+		text += set.name + " = " + set.value + "\n"
+	}
+	for _, line := range t.lines {
+		if !slices.ContainsFunc(want, func(set setting) bool { return line == set.name+" = "+t.values[set.name] }) {
+			text += line + "\n"
+		}
+	}
+	return text
+}
+
+// write is the step that gives the file some settings, unless it has them.
+func (t settingsText) write(want []setting) []database.Step {
+	switch {
+	case t.path == "":
+		return nil
+	case t.former == "":
+		return setup.Write(t.path, t.with(want))
+	}
+	return []database.Step{setup.Change("move "+t.former+" to "+t.path+", which the server reads last", func() error {
+		if err := setup.Put(t.path, t.with(want)); err != nil {
+			return err
+		}
+		if err := os.Remove(t.former); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}, t.path, t.former)}
+}
+
+// close is the step that adds read_only to the file.
+func (t settingsText) close(want []setting) []database.Step {
+	if t.path == "" {
+		return nil
+	}
+	text := "add read_only = ON to " + t.path + ": from its next start on, the server waits for solevip to open it"
+	return []database.Step{setup.Change(text, func() error { return setup.Put(t.path, t.with(want)) }, t.path)}
+}
