@@ -185,6 +185,9 @@ func (v *view) databaseWarnings(g *group) []string {
 	}
 	var out []string
 	in := v.record.Groups[g.nameIn(v.record)]
+	if in.Data.Writer == "" { // db init mends what is wrong with the server, or names it
+		return []string{"it is not set up yet; on the node that has the data, run solevip db init " + g.o.Name}
+	}
 	r := g.keeper.Report()
 	if in.Holder == v.o.Boot && in.Writes() && v.now >= g.alone+lonely {
 		out = append(out, fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back; see solevip db status", v.o.Node))

@@ -33,6 +33,9 @@ type Init struct {
 	Server   Server
 	Operator string
 	Runner   Runner
+	// Align compares this server's settings with the writer's. Its steps come before the copy, and
+	// its notes are shown with the plan. It may be nil.
+	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
 	// ContentsOf asks another node for its databases. It may be nil.
 	ContentsOf func(ctx context.Context, node string) ([]database.Content, error)
 }
@@ -66,6 +69,13 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	}})
 	if err != nil {
 		return Plan{}, fmt.Errorf("the server of %s: %w", p.Group, err)
+	}
+	if i.Align != nil && !p.Data {
+		steps, notes, err := i.Align(ctx, d.Writer)
+		if err != nil {
+			return Plan{}, err
+		}
+		plan.steps, plan.Warnings = append(plan.steps, steps...), notes
 	}
 	if p.Replaced || !p.Managed {
 		plan.explains = len(plan.steps)

@@ -1,0 +1,151 @@
+package dbinit
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/database"
+)
+
+// node stands in for a daemon and its server. Each duration says from when on something is so.
+type node struct {
+	diary
+	began                               time.Time
+	up, version, held, closed, isolated time.Duration
+	writer                              string
+	entrust                             func(*node) error
+	plan                                database.Plan
+}
+
+const never = 1000 * time.Hour
+
+func (n *node) is(from time.Duration) bool { return time.Since(n.began) >= from }
+
+func (n *node) Status(ctx context.Context) (api.Status, error) {
+	state := n.Look(ctx)
+	d := &api.Database{Writer: n.writer, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1}}
+	s := api.Status{Quorum: n.isolated == 0 || !n.is(n.isolated)}
+	s.Groups = []api.Group{{Name: "orders", Holder: n.writer, Held: n.writer != "" && n.is(n.held), Reason: "db2 can't be fenced", Database: d}}
+	if !n.is(n.version) {
+		s.Upgrade = &api.Upgrade{Version: 1, To: 3, WaitsFor: []string{"arb"}}
+	}
+	return s, nil
+}
+
+func (n *node) Entrust(_ context.Context, r api.EntrustRequest) error {
+	if n.entrust != nil {
+		return n.entrust(n)
+	}
+	if !n.is(n.version) {
+		n.did = append(n.did, "too early")
+	}
+	n.writer = r.To
+	return nil
+}
+
+func (n *node) Rebuild(ctx context.Context, _ api.RebuildRequest) (api.RebuildAnswer, error) {
+	if n.Look(ctx).Writable {
+		return api.RebuildAnswer{}, errors.New("this server takes writes")
+	}
+	n.did = append(n.did, "copy")
+	return api.RebuildAnswer{}, nil
+}
+
+func (n *node) Look(context.Context) database.State {
+	return database.State{Up: n.is(n.up), Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
+}
+
+func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
+	if n.plan = p; !n.Look(ctx).Up {
+		return nil, errors.New("no such socket")
+	}
+	return []database.Step{n.step("drop-in", 0, nil)}, nil
+}
+
+func (*node) Contents(context.Context) ([]database.Content, error) {
+	return []database.Content{{Name: "shop", Bytes: 3 << 20}, {Name: "wiki", Bytes: 5 << 30}}, nil
+}
+
+func (*node) Cautions(context.Context, database.Plan) ([]database.Problem, error) {
+	return []database.Problem{{Text: "pg_waldump is missing", Remedy: "install it"}}, nil
+}
+
+func (*node) Received() uint64 { return 0 }
+
+// init runs the command on db1, and returns its plan and all that it wrote.
+func (n *node) init(t *testing.T) (Plan, string, error) {
+	n.began = time.Now()
+	var out strings.Builder
+	i := Init{For: database.Plan{Group: "orders", Node: "db1"}, Daemon: n, Server: n, Runner: Runner{&out, &out}}
+	i.ContentsOf = func(context.Context, string) ([]database.Content, error) {
+		return []database.Content{{Name: "shop", Bytes: 1 << 30}}, nil
+	}
+	plan, err := i.Plan(t.Context())
+	if err == nil {
+		plan.Print(&out)
+		err = i.Do(t.Context(), plan)
+	}
+	return plan, out.String(), err
+}
+
+func TestInit(t *testing.T) {
+	refuses := func(*node) error { return errors.New("refused") }
+	for name, row := range map[string]struct {
+		node          node
+		did, err, out string
+	}{
+		"it waits for a server that restarts":    {node{up: 20 * time.Second}, "drop-in", "", "waiting for the server of orders"},
+		"a server that stays down ends it":       {node{up: never}, "", "it doesn't answer", ""},
+		"it waits for the ledger's version":      {node{version: 20 * time.Second}, "drop-in", "", "waiting for the ledger"},
+		"an old ledger ends it before any step":  {node{version: never}, "", "not yet seen: [arb]", ""},
+		"it ends only when the group is held":    {node{held: time.Minute}, "drop-in", "", "3. still at it after 55s: the group isn't held"},
+		"it says why the group isn't held":       {node{held: never}, "drop-in", "db2 can't be fenced", ""},
+		"without a record the server is as ever": {node{entrust: refuses}, "drop-in, undo drop-in", "refused", ""},
+		"a record in doubt keeps the drop-in":    {node{entrust: refuses, isolated: time.Second}, "drop-in", "nobody knows", ""},
+		"a lost answer is no failure": {
+			node{entrust: func(n *node) error { n.writer = "db1"; return errors.New("lost") }}, "drop-in", "", "  3. done",
+		},
+		"the first plan shows the data": {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record that db1"},
+		"the copy waits until the daemon has closed the server": {
+			node{writer: "db2", closed: 3 * time.Second}, "drop-in, copy", "", "     db2 has: shop (1.0 GB)\n  2. replace",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := row.node
+				_, out, err := n.init(t)
+				if (err == nil) != (row.err == "") || err != nil && !strings.Contains(err.Error(), row.err) {
+					t.Errorf("error %v, want %q", err, row.err)
+				}
+				if did := strings.Join(n.did, ", "); did != row.did || !strings.Contains(out, row.out) {
+					t.Errorf("did %q, want %q; wrote\n%s", did, row.did, out)
+				}
+			})
+		})
+	}
+}
+
+func TestPlanNamesWhatIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := node{writer: "db2", closed: time.Second}
+		plan, out, err := n.init(t)
+		if err != nil || !n.plan.Replaced || !n.plan.Managed || n.plan.Data {
+			t.Fatalf("%v, with %+v", err, n.plan)
+		}
+		encoded, _ := json.Marshal(plan)
+		for _, want := range []string{"database wiki (5.0 GB), which db2 does NOT have", "pg_waldump is missing; install it"} {
+			if !strings.Contains(out, want) || !strings.Contains(string(encoded), want) {
+				t.Errorf("no %q in\n%s%s", want, out, encoded)
+			}
+		}
+		if want := `{"node":"db1","steps":["drop-in","replace`; !strings.HasPrefix(string(encoded), want) {
+			t.Errorf("released fields: %s", encoded)
+		}
+	})
+}
