@@ -21,6 +21,9 @@ type Exchange struct {
 	Vital string
 	// Own are patterns of files that aren't part of the data, such as certificates: they stay.
 	Own []string
+	// Linked is a folder that may be a link to another disk. Then the link stays, and what is behind
+	// it is exchanged there: first of all, and it comes back whenever the other data do.
+	Linked string
 }
 
 // Fresh is where the new data wait.
@@ -39,6 +42,16 @@ func (e Exchange) Mend() error {
 	if err := e.Undo(); err != nil {
 		return err
 	}
+	return e.Discard()
+}
+
+// Discard deletes new data that still wait.
+func (e Exchange) Discard() error {
+	if there, linked := e.behindLink(); linked {
+		if err := os.RemoveAll(there.Fresh()); err != nil {
+			return err
+		}
+	}
 	return os.RemoveAll(e.Fresh())
 }
 
@@ -48,20 +61,40 @@ func (e Exchange) Adopt() error {
 	for _, pattern := range e.Own {
 		files, _ := filepath.Glob(filepath.Join(e.Data, pattern))
 		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err == nil {
-				err = os.WriteFile(filepath.Join(e.Fresh(), filepath.Base(file)), text, 0o600)
-			}
-			if err != nil {
+			if err := e.keep(file); err != nil {
 				return err
 			}
 		}
 	}
+	if err := e.keepLink(); err != nil {
+		return err
+	}
 	return ChownLike(e.Fresh(), e.Data)
+}
+
+// keep puts a file among the new data. A link stays a link, so a certificate is still renewed.
+func (e Exchange) keep(file string) error {
+	to := filepath.Join(e.Fresh(), filepath.Base(file))
+	if err := os.RemoveAll(to); err != nil { // the writer's, which may be a link
+		return err
+	}
+	if target, err := os.Readlink(file); err == nil && e.outside(file) {
+		return os.Symlink(target, to)
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(to, text, 0o600)
 }
 
 // Do puts the old data aside and the new ones into their place.
 func (e Exchange) Do() error {
+	if there, linked := e.behindLink(); linked {
+		if err := there.Do(); err != nil {
+			return err
+		}
+	}
 	if err := os.Mkdir(e.leaving(), 0o700); err != nil {
 		return err
 	}
@@ -79,6 +112,24 @@ func (e Exchange) Do() error {
 
 // Undo brings the old data back. Without any aside it does nothing.
 func (e Exchange) Undo() error {
+	there, linked := e.behindLink()
+	if !linked {
+		return e.undo()
+	}
+	// With this folder, Mend finishes an Undo that a crash interrupts between the two disks.
+	if err := errors.Join(os.MkdirAll(e.Fresh(), 0o700), durable.SyncDir(e.Data)); err != nil {
+		return err
+	}
+	if err := there.undo(); err != nil {
+		return err
+	}
+	if err := e.undo(); err != nil {
+		return err
+	}
+	return e.Discard()
+}
+
+func (e Exchange) undo() error {
 	if _, err := os.Stat(e.old()); err == nil {
 		// What is in the directory belongs to the new data.
 		entries, err := os.ReadDir(e.Data)
@@ -107,7 +158,14 @@ func (e Exchange) Undo() error {
 }
 
 // Forget deletes the old data.
-func (e Exchange) Forget() error { return os.RemoveAll(e.old()) }
+func (e Exchange) Forget() error {
+	if there, linked := e.behindLink(); linked {
+		if err := there.Forget(); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(e.old())
+}
 
 func ours(entry fs.DirEntry) bool {
 	return strings.HasPrefix(entry.Name(), ".solevip-") || entry.Name() == "lost+found"

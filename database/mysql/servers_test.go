@@ -295,3 +295,32 @@ func carry(to, from net.Conn, budget *atomic.Int64) {
 		}
 	}
 }
+
+// TestStartingClosedIsTakenBack: it is the last step of a setup, and can be undone.
+func TestStartingClosedIsTakenBack(t *testing.T) {
+	a := newServer(t, "")
+	must(t, a.Open(a.ctx, false))
+	a.do("RESET PERSIST read_only", "RESET PERSIST super_read_only")
+	steps, err := a.Setup(a.ctx, database.Plan{Group: "orders", Data: true})
+	must(t, err)
+	last := steps[len(steps)-1]
+	for _, row := range []struct {
+		do   func(context.Context) error
+		want int
+	}{{last.Do, 0}, {last.Undo, 2}} {
+		must(t, row.do(a.ctx))
+		must(t, a.with(a.ctx, func(c session, _ facts) error {
+			missing, err := c.closedAtStart(a.ctx)
+			if len(missing) != row.want {
+				t.Errorf("after %q: %v", last.Text, missing)
+			}
+			return err
+		}))
+	}
+	if contents, err := a.Contents(a.ctx); err != nil || len(contents) != 1 || contents[0].Name != "shop" {
+		t.Errorf("contents: %v, %v", contents, err)
+	}
+	if cautions, err := a.Cautions(a.ctx, database.Plan{Data: true}); err != nil || len(cautions) > 0 {
+		t.Errorf("cautions: %v, %v", cautions, err)
+	}
+}

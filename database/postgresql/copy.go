@@ -25,9 +25,9 @@ type header struct {
 	Bytes   uint64 // about how large the data are
 }
 
-// exchange keeps the server's own settings.
+// exchange keeps the server's own settings, and its log on the disk where it is.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "global", Own: own}
+	return local.Exchange{Data: s.o.Data, Vital: "global", Own: own, Linked: "pg_wal"}
 }
 
 // Send implements [database.Server].
@@ -85,21 +85,21 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 		return err
 	}
 	if err := s.unpack(ctx, swap.Fresh(), &local.Unframed{From: from}); err != nil {
-		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+		return errors.Join(err, swap.Discard())
 	}
 	if s.runs() {
 		if err := s.stop(ctx); err != nil {
-			return errors.Join(err, os.RemoveAll(swap.Fresh()))
+			return errors.Join(err, swap.Discard())
 		}
 	}
 	// A rewind that broke off left the server's own settings beside the data.
 	if s.ruined() {
 		if err := copyFiles(s.aside(), s.o.Data); err != nil {
-			return errors.Join(err, os.RemoveAll(swap.Fresh()))
+			return errors.Join(err, swap.Discard())
 		}
 	}
 	if err := swap.Adopt(); err != nil {
-		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+		return errors.Join(err, swap.Discard())
 	}
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo())

@@ -1,0 +1,75 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// TestSetupRestart: the restart of an open server keeps its unlogged tables, and one that fails is
+// taken back.
+func TestSetupRestart(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	a.do("CREATE UNLOGGED TABLE public.sessions AS SELECT 1 AS id")
+	plan := database.Plan{Group: "shop", Data: true}
+	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || len(cautions) != 1 || !strings.Contains(cautions[0].Text, "public.sessions in postgres") {
+		t.Errorf("cautions: %v, %v", cautions, err)
+	}
+	if contents, err := a.Contents(a.ctx()); err != nil || len(contents) != 1 || contents[0].Bytes < 1<<20 {
+		t.Errorf("contents: %v, %v", contents, err)
+	}
+	if steps, err := a.Setup(a.ctx(), database.Plan{Managed: true, Replaced: true}); err != nil || len(steps) != 1 {
+		t.Errorf("a server that gets a copy is restarted: %v, %v", steps, err)
+	}
+	asBefore := func() {
+		t.Helper()
+		if !a.Look(a.ctx()).Writable || a.get("SELECT count(*) FROM public.sessions") != "1" || a.get("SHOW listen_addresses") != "127.0.0.1" {
+			t.Fatal("the server isn't as it was")
+		}
+	}
+	steps, err := a.Setup(a.ctx(), plan) // for listen_addresses
+	must(t, err)
+	restart := steps[len(steps)-1]
+	must(t, restart.Do(a.ctx()))
+	asBefore()
+	file, err := os.OpenFile(a.file(settingsFile), os.O_APPEND|os.O_WRONLY, 0)
+	must(t, err)
+	defer file.Close()
+	_, err = file.WriteString("listen_addresses = 'unclosed\n")
+	must(t, err)
+	if err := restart.Do(a.ctx()); err == nil {
+		t.Fatal("the server starts with a broken setting")
+	}
+	must(t, restart.Undo(a.ctx()))
+	asBefore()
+}
+
+// TestCopyKeepsLinkedLog: a log on a disk of its own stays there.
+func TestCopyKeepsLinkedLog(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, "a"), newNode(t, "b")
+	must(t, os.Rename(b.file("pg_wal"), b.dir+"/disk"))
+	must(t, os.Symlink(b.dir+"/disk", b.file("pg_wal")))
+	a.open()
+	a.do("INSERT INTO public.orders VALUES (1, 'a')")
+	must(t, a.copyTo(b, 0))
+	if target, err := os.Readlink(b.file("pg_wal")); target != b.dir+"/disk" || b.get("SELECT who FROM public.orders") != "a" {
+		t.Errorf("pg_wal leads to %q: %v", target, err)
+	}
+}
+
+func TestMissingProgramsAreNamed(t *testing.T) {
+	s := &Server{o: Options{Programs: t.TempDir()}}
+	got := text(database.State{Problems: s.missingPrograms()})
+	for _, want := range []string{"pg_waldump is missing", "postgresql-contrib", "pg_rewind", "pg_basebackup"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in\n%s", want, got)
+		}
+	}
+}
