@@ -15,6 +15,9 @@ func TestOnlyPeersGetSettings(t *testing.T) {
 	if err := stranger.GetSettings(t.Context(), "db1", "or/ders", &got); err == nil {
 		t.Error("a node of another cluster got settings")
 	}
+	if err := stranger.GetContents(t.Context(), "db1", "orders", &got); err == nil || strings.Contains(err.Error(), "too old") {
+		t.Errorf("a node of another cluster asked for the contents: %v", err)
+	}
 	if _, err := asks.request(t.Context(), "db1", "settings", "/v1/unknown"); err == nil || !strings.Contains(err.Error(), "too old") {
 		t.Errorf("a route that the peer lacks: %v", err)
 	}

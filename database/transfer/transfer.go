@@ -32,6 +32,8 @@ type Options struct {
 	Send func(ctx context.Context, group string, to io.Writer) error
 	// Settings returns the settings of a group's server, which are sent as JSON. It may be nil.
 	Settings func(ctx context.Context, group string) (any, error)
+	// Contents returns the list of its databases likewise. It may be nil.
+	Contents func(ctx context.Context, group string) (any, error)
 	Log      *slog.Logger
 }
 
@@ -49,7 +51,8 @@ func New(o Options) *Service {
 	s := &Service{o: o}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/copy/{group}", s.give)
-	mux.HandleFunc("GET /v1/settings/{group}", s.giveSettings)
+	mux.HandleFunc("GET /v1/settings/{group}", s.answer("settings", o.Settings))
+	mux.HandleFunc("GET /v1/contents/{group}", s.answer("contents", o.Contents))
 	// What is wrong with a connection is told to whoever asked, and a stranger's attempt is no news.
 	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
 	limit.Handshakes(s.server)

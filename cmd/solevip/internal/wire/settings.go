@@ -57,12 +57,20 @@ func (w *Wiring) watchSettings(servers map[string]*daemon.Database, peers *trans
 
 // SettingsOf asks the daemon of another node for the settings of a group's server.
 func SettingsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Setting, err error) {
+	peers, err := askerOf(conf, self)
+	if err == nil {
+		err = peers.GetSettings(ctx, node, group, &out)
+	}
+	return out, err
+}
+
+// askerOf asks other nodes in the name of this one.
+func askerOf(conf config.Config, self string) (_ *transfer.Service, err error) {
 	o := transfer.Options{Self: self, Peers: copyPorts(conf, self)}
 	if conf.Cluster.TLS != (config.TLS{}) {
 		if o.TLS, err = loadCertificate(ClusterTLS, conf.Cluster.TLS.For(self)); err != nil {
 			return nil, err
 		}
 	}
-	err = transfer.New(o).GetSettings(ctx, node, group, &out)
-	return out, err
+	return transfer.New(o), nil
 }
