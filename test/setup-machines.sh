@@ -1,43 +1,40 @@
 #!/bin/sh
 # Gets what the lab's virtual machines need: qemu, and the kernels of the Debian releases that are
 # named as arguments (default: bookworm). Kernels are unpacked into a cache folder, not installed.
-# If something can't be had, this says why, and the tests that need it are skipped.
+# On a system that can't have them this says why, and the tests that need them are skipped.
 set -eu
+. "$(dirname "$0")/setup-common.sh"
 
-folder=${SOLEVIP_MACHINES:-${XDG_CACHE_HOME:-$HOME/.cache}/solevip/machines}
-PATH=$PATH:/usr/sbin:/sbin
-export DEBIAN_FRONTEND=noninteractive
-
+folder=${SOLEVIP_MACHINES:-$cache/machines}
 without() {
 	echo "setup: tests in virtual machines are skipped: $*"
 	exit 0
 }
-quietly() {
-	"$@" >"$work/log" 2>&1 || without "$(tail -n 1 "$work/log")"
-}
 
 [ "$(uname -sm)" = "Linux x86_64" ] || without "they need Linux on x86-64"
 [ "$(id -u)" = 0 ] || without "they need root"
+command -v apt-get >/dev/null || without "they need Debian or Ubuntu"
 mkdir -p "$folder"
+folder=$(realpath "$folder")
+lock "$folder"
+for left in "$folder"/new.*; do
+	discard "$left"
+done
 work=$(mktemp -d "$folder/new.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
+finish_dpkg
 missing=
 for package in qemu-system-x86 kmod e2fsprogs cpio xz-utils zstd libpopt0 libnl-genl-3-200 debian-archive-keyring; do
 	dpkg-query -W -f '${Status}' $package 2>/dev/null | grep -q 'ok installed' || missing="$missing $package"
 done
-if [ -n "$missing" ] || [ ! -d "$folder/tools" ]; then
-	quietly apt-get update
-fi
-if [ -n "$missing" ]; then
-	echo "setup: installing from this system's package sources:$missing"
-	quietly apt-get -o DPkg::Lock::Timeout=300 install -y --no-install-recommends $missing
-fi
+[ -z "$missing" ] || apt_install $missing
 
 # Installing these two would rebuild this system's initramfs and add a service.
 if [ ! -d "$folder/tools" ]; then
-	quietly apt-get download busybox-static ipvsadm
+	apt_update
+	patiently apt-get download busybox-static ipvsadm
 	mkdir tools
 	for package in ./*.deb; do
 		quietly dpkg-deb -x "$package" unpacked
@@ -64,9 +61,11 @@ uncompress() {
 
 for release in "${@:-bookworm}"; do
 	[ ! -d "$folder/$release" ] || continue
-	mirror=${SOLEVIP_DEBIAN_MIRROR:-$(apt-get indextargets --format '$(ORIGIN) $(REPO_URI)' 'Created-By: Packages' |
-		sed -n 's/^Debian //p' | grep -v security | head -n 1)}
-	[ -n "$mirror" ] || without "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
+	mirror=${SOLEVIP_DEBIAN_MIRROR:-}
+	if [ -z "$mirror" ]; then
+		[ "$(system)" = debian ] || without "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
+		find_mirror
+	fi
 	echo "setup: unpacking the kernel of Debian $release into $folder/$release"
 	mkdir -p "$work/$release/lists/partial" "$work/$release/kernel/lib"
 	cd "$work/$release"
@@ -75,7 +74,7 @@ for release in "${@:-bookworm}"; do
 	package=$(apt_in_release apt-cache depends linux-image-amd64 | sed -n 's/^ *Depends: \(linux-image-.*\)/\1/p')
 	quietly apt_in_release apt-get download "$package"
 	quietly dpkg-deb -x ./*.deb all
-	uncompress all/boot/vmlinuz-* >kernel/vmlinux || without "the kernel of $release can't be uncompressed"
+	uncompress all/boot/vmlinuz-* >kernel/vmlinux || fail "the kernel of $release can't be uncompressed"
 	quietly mv "$(find all -maxdepth 3 -path '*/lib/modules')" kernel/lib
 	# Most of the package drives hardware that the guests don't have.
 	for unused in sound drivers/gpu drivers/media drivers/scsi drivers/infiniband drivers/net/ethernet drivers/net/wireless; do

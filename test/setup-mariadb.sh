@@ -4,17 +4,12 @@
 #
 #   SOLEVIP_MARIADB=$(test/setup-mariadb.sh) go test ./database/mariadb
 set -eu
+. "$(dirname "$0")/setup-common.sh"
 
-folder=${SOLEVIP_MARIADB:-${XDG_CACHE_HOME:-$HOME/.cache}/solevip/mariadb}
-PATH=$PATH:/usr/sbin:/sbin
+folder=${SOLEVIP_MARIADB:-$cache/mariadb}
 if [ ! -x "$folder/usr/sbin/mariadbd" ]; then
-	source=$(apt-get indextargets --format '$(ORIGIN) $(REPO_URI)' 'Created-By: Packages' | sed -n 's/^Debian //p' | grep -v security | head -n 1)
-	[ -n "$source" ] || { echo "setup: this system is not Debian; SOLEVIP_MARIADB can name a folder with a server" >&2; exit 1; }
-	command -v debootstrap >/dev/null 2>&1 || DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends debootstrap >&2
-	rm -rf "$folder.new"
-	mkdir -p "${folder%/*}"
-	debootstrap --variant=minbase --include=mariadb-server-core,mariadb-client,mariadb-backup trixie "$folder.new" "$source" >&2
-	rm -rf "$folder.new"/var/cache/apt/archives/*.deb
-	mv "$folder.new" "$folder"
+	[ "$(system)" = debian ] || fail "this system is not Debian; SOLEVIP_MARIADB can name a folder with a server"
+	bootstrap "$folder" trixie mariadb-server-core,mariadb-client,mariadb-backup
+	[ -x "$folder/usr/sbin/mariadbd" ] || fail "$folder has no usr/sbin/mariadbd; remove the folder, and try again"
 fi
 echo "$folder"

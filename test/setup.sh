@@ -2,6 +2,7 @@
 # Installs what the demo and the tests use from Debian or Ubuntu, if it is missing, and says so.
 # Nothing of it is needed to run solevip itself.
 set -eu
+. "$(dirname "$0")/setup-common.sh"
 cd "$(dirname "$0")/.."
 
 # command=package
@@ -10,7 +11,14 @@ needs="ip=iproute2 nft=nftables fence_ipmilan=fence-agents ping=iputils-ping ps=
 	mariadb-backup=mariadb-backup mariadb-binlog=mariadb-client nova=python3-novaclient"
 # The same, but only unpacked here, in bin/tools: to install it would start a service.
 unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql"
-PATH=$PATH:/usr/sbin:/sbin:$PWD/bin/tools/usr/bin:$PWD/bin/tools/usr/sbin:/usr/lib/frr:$PWD/bin/tools/usr/lib/frr
+# Only a run that has the lock changes bin/tools. One that was interrupted leaves bin/tools/deb.
+if [ "$(id -u)" = 0 ]; then
+	lock bin/tools
+	[ ! -d bin/tools/deb ] || discard bin/tools/usr
+	discard bin/tools/deb
+	finish_dpkg
+fi
+PATH=$PATH:$PWD/bin/tools/usr/bin:$PWD/bin/tools/usr/sbin:/usr/lib/frr:$PWD/bin/tools/usr/lib/frr
 for dir in /usr/lib/postgresql/*/bin "$PWD"/bin/tools/usr/lib/postgresql/*/bin; do
 	PATH=$PATH:$dir
 done
@@ -36,33 +44,20 @@ if [ "$(id -u)" != 0 ]; then
 	exit 1
 fi
 
-export DEBIAN_FRONTEND=noninteractive
-log=$(mktemp)
-quietly() {
-	if ! "$@" >>"$log" 2>&1; then
-		cat "$log" >&2
-		rm -f "$log"
-		exit 1
-	fi
-}
-quietly apt-get update
-if [ -n "$install" ]; then
-	echo "setup: installing from this system's package sources:$install"
-	quietly apt-get install -y --no-install-recommends $install
-fi
+[ -z "$install" ] || apt_install $install
 if [ -n "$unpack" ]; then
+	apt_update
 	# The package postgresql is empty: it names the version that this system has.
 	version=$(apt-cache depends postgresql | sed -n 's/^ *Depends: postgresql-\([0-9]*\)$/\1/p')
 	unpack=$(echo "$unpack" | sed "s/postgresql/postgresql-$version postgresql-client-$version/")
 	libraries=$(apt-cache depends $unpack | sed -n 's/^ *Depends: \(lib[^ ]*\)$/\1/p' | sort -u)
 	echo "setup: unpacking into bin/tools:$unpack; installing their libraries:" $libraries
-	quietly apt-get install -y --no-install-recommends --no-upgrade $libraries
+	patiently apt-get install -y --no-install-recommends --no-upgrade $libraries
 	mkdir -p bin/tools/deb
-	for package in $unpack; do
-		(cd bin/tools/deb && quietly apt-get download "$package")
-		quietly dpkg-deb -x bin/tools/deb/"$package"_*.deb bin/tools
+	(cd bin/tools/deb && patiently apt-get download $unpack)
+	for package in bin/tools/deb/*.deb; do
+		quietly dpkg-deb -x "$package" bin/tools
 	done
 	rm -rf bin/tools/deb
 fi
-rm -f "$log"
 echo "setup: done"
