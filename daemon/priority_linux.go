@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,17 +27,19 @@ func TakeRealTime() error {
 		if err != nil {
 			return fmt.Errorf("real time: %w (%s)", err, whyOrdinary())
 		}
-		if raised == 0 { // else an ordinary thread may have started another one meanwhile
+		if len(raised) == 0 { // else an ordinary thread may have started another one meanwhile
 			return nil
 		}
+		awaitClones(raised)
 	}
 }
 
-// raiseThreads raises those that are ordinary, and counts them.
-func raiseThreads() (raised int, err error) {
+// raiseThreads raises those that are ordinary, and returns them. One that has ended meanwhile is
+// among them, because it may have started another one first.
+func raiseThreads() (raised []int, err error) {
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	for _, t := range threads {
 		id, err := strconv.Atoi(t.Name())
@@ -49,14 +53,45 @@ func raiseThreads() (raised int, err error) {
 		if err == nil {
 			err = unix.SchedSetAttr(id, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realTime}, 0)
 		}
-		switch {
-		case err == nil:
-			raised++
-		case !errors.Is(err, unix.ESRCH): // it has ended
+		if err != nil && !errors.Is(err, unix.ESRCH) {
 			return raised, err
 		}
+		raised = append(raised, id)
 	}
 	return raised, nil
+}
+
+// cloneWithin limits the wait for a thread of a C library that blocks all signals for good.
+const cloneWithin = 2 * time.Second
+
+// awaitClones waits until the threads have finished any clone(2) that they were in. The kernel
+// copies the policy early in that call, and lists the new thread only at its end. A thread takes
+// a signal only after its call has ended, and Go ignores a SIGURG that it didn't expect.
+//
+// syscall.AllThreadsSyscall is not available with cgo. It also spins while it waits, and a spinning
+// thread in real time keeps the ordinary ones from its processor.
+func awaitClones(threads []int) {
+	for _, id := range threads {
+		_ = unix.Tgkill(os.Getpid(), id, unix.SIGURG) // it fails for a thread that has ended
+	}
+	deadline := time.Now().Add(cloneWithin)
+	for _, id := range threads {
+		for isPending(id, unix.SIGURG) && time.Now().Before(deadline) {
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// isPending reports whether a thread has yet to take a signal that was sent to it.
+func isPending(thread int, signal unix.Signal) bool {
+	status, _ := os.ReadFile("/proc/self/task/" + strconv.Itoa(thread) + "/status") // empty if it has ended
+	for line := range strings.Lines(string(status)) {
+		if mask, found := strings.CutPrefix(line, "SigPnd:"); found {
+			bits, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64)
+			return err == nil && bits&(1<<(signal-1)) != 0
+		}
+	}
+	return false
 }
 
 // whyOrdinary is why the kernel refuses, as far as that can be known, and what to do.

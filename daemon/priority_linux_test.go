@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -81,4 +83,25 @@ func takesRealTime(t *testing.T) {
 		return
 	}
 	t.Errorf("%d threads: %v", len(threads), found)
+}
+
+// Go blocks all signals while it starts a thread, so this thread looks like one that is in clone(2).
+func TestAThreadThatStartsAnotherIsWaitedFor(t *testing.T) {
+	var finished atomic.Bool
+	thread := make(chan int)
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		var urgent, former unix.Sigset_t
+		urgent.Val[0] = 1 << (unix.SIGURG - 1)
+		_ = unix.PthreadSigmask(unix.SIG_BLOCK, &urgent, &former) // if it fails, so does the test
+		thread <- unix.Gettid()
+		time.Sleep(50 * time.Millisecond) // the kernel's signals know no virtual time
+		finished.Store(true)
+		_ = unix.PthreadSigmask(unix.SIG_SETMASK, &former, nil)
+	}()
+	awaitClones([]int{<-thread})
+	if !finished.Load() {
+		t.Error("it was not waited for")
+	}
 }
