@@ -62,13 +62,17 @@ type Revived struct {
 }
 
 // Promoted is the end of a [Promote].
-type Promoted struct{ Err error }
+type Promoted struct {
+	Err      error
+	Database bool // the database server failed, not the hook
+}
 
 // Demoted is the end of a [Demote]. Kept says that a planned one was given up, and the service goes on
 // as it was.
 type Demoted struct {
-	Err  error
-	Kept bool
+	Err      error
+	Kept     bool
+	Database bool // the database server failed, not the hook
 }
 
 // Bound is the end of a [Bind].

@@ -19,9 +19,11 @@ const (
 
 // grip is what this node has of the group: the service behind it, and its addresses in the kernel.
 type grip struct {
-	service   service
-	demoteAt  time.Duration // when a demote hook that failed is tried again
-	cancelled bool          // the promote hook was told to end
+	service  service
+	demoteAt time.Duration // when a demote hook that failed is tried again
+
+	failedDemote Demoted // the last one, if it failed
+	cancelled    bool    // the promote hook was told to end
 
 	up                 bool          // the addresses may be up: true from Bind until a finished Unbind
 	bound              string        // those that are up

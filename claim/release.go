@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -89,5 +90,5 @@ func (m *Machine) whyLost(now time.Duration) string {
 	case m.pursuit.running && m.clear():
 		return "the suspect is harmless by now: " + string(m.group.Evidence)
 	}
-	return m.trouble
+	return cmp.Or(m.trouble, "the cause has passed, but a hand-over that has begun is finished")
 }

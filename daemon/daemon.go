@@ -34,7 +34,8 @@ type Daemon struct {
 
 	// These are for people.
 	alarms       alarms
-	dangers      dangers // as they were reported last
+	dangers      dangers // as they were found last
+	uncleared    dangers // those that were logged, and have had no all-clear
 	otherFiles   fileCheck
 	certificates []api.Certificate
 	notices      *notices // nil: nobody is notified

@@ -1,12 +1,15 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/database"
 )
 
 // Two things mean that a failover will not happen, or does not: a group is unprotected when this
@@ -16,7 +19,11 @@ import (
 // databaseKind is a danger to the data behind a group.
 const databaseKind = "at risk of losing writes"
 
-// danger is one group that is unprotected or blocked, and because of which node.
+// serverDownKind is a database server on this node that doesn't answer.
+const serverDownKind = "without its database server"
+
+// danger is one group that is unprotected or blocked, and because of which node. Where no
+// node or address is the cause, node is the reason's text.
 type danger struct{ group, kind, node string }
 
 // dangers says why each of them is.
@@ -37,31 +44,100 @@ func (v *view) dangers() dangers {
 		}
 		v.contests(g, out)
 		v.astray(g, out)
-		for _, why := range v.databaseWarnings(g) {
-			out[danger{g.o.Name, databaseKind, why}] = why
-		}
+		v.databaseDangers(g, out)
 	}
 	return out
 }
 
-func (x danger) String() string { return fmt.Sprintf("group %s is %s", x.group, x.kind) }
+// databaseDangers are those of this node's server behind a group. A server that doesn't answer
+// takes no writes, so it loses none.
+func (v *view) databaseDangers(g *group, out dangers) {
+	if g.keeper == nil {
+		return
+	}
+	down := func(r database.Report) bool { return r.At != 0 && !r.Up }
+	// The keeper runs beside the loop, so the server may come or go between these lines.
+	before := g.keeper.Report()
+	warnings := v.databaseWarnings(g)
+	kind := databaseKind
+	if down(before) || down(g.keeper.Report()) {
+		kind = serverDownKind
+		if len(warnings) == 0 {
+			out[danger{g.o.Name, kind, ""}] = ""
+		}
+	}
+	for _, why := range warnings {
+		out[danger{g.o.Name, kind, why}] = why
+	}
+}
 
-// report logs which ones began and which ended since it was otherwise.
-func (is dangers) report(was dangers, log *slog.Logger, n *notices) {
+func (x danger) String() string {
+	if x.kind == serverDownKind {
+		return fmt.Sprintf("this node's database server of group %s is down", x.group)
+	}
+	return fmt.Sprintf("group %s is %s", x.group, x.kind)
+}
+
+// allClear says that the last danger of this kind has ended.
+func (x danger) allClear() string {
+	if x.kind == serverDownKind {
+		return fmt.Sprintf("this node's database server of group %s answers again", x.group)
+	}
+	return x.String() + " no more"
+}
+
+// general is the danger without what tells it from others of its kind.
+func (x danger) general() danger { return danger{group: x.group, kind: x.kind} }
+
+// kinds are the general dangers among them.
+func (is dangers) kinds() map[danger]bool {
+	out := map[danger]bool{}
+	for x := range is {
+		out[x.general()] = true
+	}
+	return out
+}
+
+// target is the log's field for the node or address. It is empty if the danger has only a reason.
+func (x danger) target(why string) slog.Attr {
+	if x.node == why {
+		return slog.Attr{}
+	}
+	return slog.String("target", x.node)
+}
+
+// report logs which dangers began and which ended, and returns what to pass as was the next time.
+// The all-clear comes only when a group's last danger of a kind has ended.
+func (is dangers) report(was dangers, log *slog.Logger, n *notices) dangers {
+	open, lasts, known := dangers{}, is.kinds(), was.kinds()
+	maps.Copy(open, is)
+	cleared := map[danger]bool{}
+	for x, why := range was {
+		_, same := is[x]
+		switch {
+		case same:
+		case x.kind == databaseKind && lasts[danger{group: x.group, kind: serverDownKind}]:
+			open[x] = why // nobody knows whether it was mended until the server answers
+		case !lasts[x.general()]:
+			if !cleared[x.general()] {
+				log.Info(x.allClear(), x.target(why))
+			}
+			cleared[x.general()] = true
+		case x.node != why:
+			log.Info(x.String()+" still, but not because of this target", "target", x.node)
+		}
+	}
 	for x, why := range is {
-		if _, known := was[x]; known {
+		// The error of a server that is down changes often, and it is the same outage.
+		if _, same := was[x]; same || x.kind == serverDownKind && known[x.general()] {
 			continue
 		}
-		log.Warn(x.String(), "target", x.node, "reason", why)
-		if x.kind == contestedKind || x.kind == databaseKind || x.kind == unreachableKind {
+		log.Warn(x.String(), x.target(why), "reason", cmp.Or(why, "see solevip db status"))
+		if why != "" && slices.Contains([]string{contestedKind, databaseKind, serverDownKind, unreachableKind}, x.kind) {
 			n.alarm(x.group, x.String()+": "+why)
 		}
 	}
-	for x := range was {
-		if _, lasts := is[x]; !lasts {
-			log.Info(x.String()+" no more", "target", x.node)
-		}
-	}
+	return open
 }
 
 // ledgerOf is what this node last saw of a group's agreement.

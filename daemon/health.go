@@ -69,7 +69,7 @@ func (d *Daemon) assess(now time.Duration, g *group) {
 			return
 		}
 		g.unfit = ""
-		d.log.Info("fit", "group", g.o.Name)
+		d.log.Info("this node may hold the group again", "group", g.o.Name)
 		d.step(now, g, g.welcome(now, d.view(now).ended != "")...)
 		for _, r := range g.routers {
 			if !r.deaf && r.cut == nil {

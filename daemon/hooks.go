@@ -66,15 +66,16 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 	d.task(func(context.Context) {
 		defer stop(nil)
 		kept, err := g.moveData(ctx, keeper, a, moves)
+		inDatabase := err != nil
 		if err == nil || stage == "demote" && !kept {
 			err = errors.Join(err, d.o.runHook(ctx, h, stage, facts, d.log))
 		}
 		d.post(func(now time.Duration) {
 			switch a.(type) {
 			case claim.Promote:
-				d.step(now, g, claim.Promoted{Err: err})
+				d.step(now, g, claim.Promoted{Err: err, Database: inDatabase})
 			case claim.Demote:
-				d.step(now, g, claim.Demoted{Err: err, Kept: kept})
+				d.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})
 			case claim.Announce:
 				g.posts--
 				if err != nil {

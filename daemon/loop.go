@@ -150,9 +150,8 @@ func (d *Daemon) checkOncePerSecond(now time.Duration) {
 	}
 	d.closeForgotten(now)
 	d.dropLeftovers(now)
-	dangers := d.view(now).dangers()
-	dangers.report(d.dangers, d.log, d.notices)
-	d.dangers = dangers
+	d.dangers = d.view(now).dangers()
+	d.uncleared = d.dangers.report(d.uncleared, d.log, d.notices)
 	for _, g := range d.groups {
 		g.noteHolder(d.o.Node, d.o.Nodes)
 		if g.lacksLink() {

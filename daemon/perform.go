@@ -109,6 +109,8 @@ func describe(now time.Duration, a claim.Action) string {
 		return lasts("bind", a.Permit)
 	case claim.Announce:
 		return lasts("announce", a.Permit)
+	case claim.Farewell:
+		return fmt.Sprintf("notify the peers that epoch %d is released (advert with priority 0)", a.Epoch)
 	}
 	return fmt.Sprint(a)
 }

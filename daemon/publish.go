@@ -117,8 +117,10 @@ func (v *view) findings(alarms []string, certificates []api.Certificate, dangers
 		switch x.kind {
 		case contestedKind:
 			f.Warnings = append(f.Warnings, x.String()+": "+why)
-		case databaseKind:
-			f.Warnings = append(f.Warnings, fmt.Sprintf("database of %s: %s", x.group, why))
+		case databaseKind, serverDownKind:
+			if why != "" {
+				f.Warnings = append(f.Warnings, fmt.Sprintf("database of %s: %s", x.group, why))
+			}
 		}
 	}
 	slices.Sort(f.Warnings)

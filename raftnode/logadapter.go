@@ -2,12 +2,15 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger hands Raft's own lines to slog. They are one level lower there than Raft thinks,
@@ -31,6 +34,7 @@ type slogSink struct {
 func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch {
+	case closedHere(args):
 	case level >= hclog.Error:
 		to = slog.LevelWarn
 	case level == hclog.Warn:
@@ -59,4 +63,15 @@ func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...an
 		return
 	}
 	s.log.LogAttrs(ctx, to, msg, attrs...)
+}
+
+// closedHere reports whether a line's error only says that this node closed its own connection or
+// transport, as it does at each stop.
+func closedHere(args []any) bool {
+	for _, arg := range args {
+		if err, ok := arg.(error); ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrTransportShutdown)) {
+			return true
+		}
+	}
+	return false
 }

@@ -2,11 +2,15 @@ package raftnode
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestRaftsLinesReachTheLogOnceInAWhile(t *testing.T) {
@@ -27,4 +31,18 @@ func TestRaftsLinesReachTheLogOnceInAWhile(t *testing.T) {
 			t.Errorf("got %s\nwant %s", lines[0], want)
 		}
 	})
+}
+
+func TestAStopIsNoWarning(t *testing.T) {
+	for err, warns := range map[error]bool{
+		&net.OpError{Op: "read", Err: net.ErrClosed}: false,
+		raft.ErrTransportShutdown:                    false,
+		errors.New("unknown rpc type 9"):             true,
+	} {
+		var out bytes.Buffer
+		raftLogger(slog.New(slog.NewTextHandler(&out, nil))).Error("failed to decode incoming command", "error", err)
+		if strings.Contains(out.String(), "level=WARN") != warns {
+			t.Errorf("%v: %q", err, &out)
+		}
+	}
 }

@@ -68,7 +68,7 @@ func (n *Node) bridge(ctx context.Context, r *raft.Raft) bool {
 			continue
 		}
 		err = n.TransferLeadership(ctx, name)
-		n.log.Warn("leadership handed over", "to", name, "reason", "it reaches "+strings.Join(more, ", ")+", and this node doesn't", "err", err)
+		n.log.Warn(handOverOutcome(err), "to", name, "reason", "it reaches "+strings.Join(more, ", ")+", and this node doesn't", "err", err)
 		return true
 	}
 	return false

@@ -11,7 +11,7 @@ import (
 
 // left out of the demo's story: how Raft finds its leader, and states on the way that the decisions
 // beside them tell already. `solevip-lab logs` has everything.
-var leftOut = regexp.MustCompile(`from=raft|^(claiming|backup|ledger|registered|configuration|leadership handed over)\b|announce: permit`)
+var leftOut = regexp.MustCompile(`from=raft|^(claiming|backup|ledger|registered|configuration|leadership (not )?handed over)\b|announce: permit`)
 
 // rewritten makes a log's line shorter, in order.
 var rewritten = []struct {

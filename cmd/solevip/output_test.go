@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/app"
 )
 
 func TestErrorsComeWithWhatHelps(t *testing.T) {
@@ -15,7 +16,7 @@ func TestErrorsComeWithWhatHelps(t *testing.T) {
 		err  error
 		want string
 	}{
-		"nobody listens":           {fmt.Errorf("%w at a socket", api.ErrNoDaemon), "start it with solevip run"},
+		"nobody listens":           {fmt.Errorf("%w at a socket", api.ErrNoDaemon), startHint(app.SystemdRuns())},
 		"a frozen daemon":          {fmt.Errorf("%w: no answer", api.ErrHangs), "restart it"},
 		"the socket is root's":     {fmt.Errorf("%w (%w)", api.ErrNoDaemon, fs.ErrPermission), "ask as root"},
 		"run by an ordinary user":  {fmt.Errorf("mkdir /var/lib/solevip: %w", fs.ErrPermission), "run it as root"},
@@ -25,6 +26,14 @@ func TestErrorsComeWithWhatHelps(t *testing.T) {
 	} {
 		if got := hintOf(tt.err); !strings.HasPrefix(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestTheHintStartsTheDaemonAsThisMachineDoes(t *testing.T) {
+	for systemd, want := range map[bool]string{true: "start it with systemctl start solevip,", false: "start it with solevip run,"} {
+		if got := startHint(systemd); !strings.HasPrefix(got, want) {
+			t.Errorf("systemd %v: %q, want %q", systemd, got, want)
 		}
 	}
 }
