@@ -78,10 +78,11 @@ BENCH ?= .
 bench: setup build ## measure, beside keepalived and fence agents (root)
 	SOLEVIP_BENCH_BIN=$(CURDIR)/bin SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test ./test/bench -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 30m
 
-lint: ## gofmt, vet, staticcheck
+lint: ## gofmt, vet, staticcheck, and the Go API against the released one
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 	$(GO) vet ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
+	GO="$(GO)" test/api/check.sh
 
 install: build ## install the binary and the systemd unit
 	install -D -m 0755 bin/solevip $(DESTDIR)/usr/sbin/solevip
