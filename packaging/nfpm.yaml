@@ -19,6 +19,8 @@ contents:
     dst: /
     type: tree
     expand: true
+    # These belong to the system. nfpm knows the other such directories by itself.
+    disown_subtree: [/lib/systemd, /lib/systemd/system, /usr/share/zsh/vendor-completions]
   - {dst: /etc/solevip, type: dir, file_info: {mode: 0750}}
 scripts:
   postinstall: packaging/scripts/postinstall.sh

@@ -2,6 +2,7 @@
 # Builds a .deb, a .rpm and a tarball in dist, for this machine's architecture or $GOARCH. The version is the tag's, or begins with 0 and says
 # when and what was committed last.
 set -eu
+umask 022 # the packages take their modes from the files that are made here
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
 NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
@@ -26,7 +27,7 @@ CGO_ENABLED=0 $GO build -trimpath -tags grpcnotrace -ldflags "-s -w -X main.rele
 install -m 0644 packaging/solevip.service $root/lib/systemd/system/
 
 # What this machine runs tells how to use it, whatever it was built for.
-GOARCH='' $GO build -tags man -o $dist/teller ./cmd/solevip
+GOARCH='' CGO_ENABLED=0 $GO build -trimpath -tags grpcnotrace,man -o $dist/teller ./cmd/solevip
 SOLEVIP_MAN=$root/usr/share/man/man8 $dist/teller
 rm $root/usr/share/man/man8/solevip-completion-*
 gzip -9n $root/usr/share/man/man8/*
@@ -37,6 +38,7 @@ rm $dist/teller
 
 cp README.md CHANGELOG.md LICENSE packaging/prometheus.rules.yaml packaging/grafana.dashboard.json $root/usr/share/doc/solevip/
 cp -r docs packaging/examples $root/usr/share/doc/solevip/
+chmod -R u=rwX,go=rX $root # a copy has the modes of the checkout
 
 name=solevip-$PACKAGE_VERSION-linux-$ARCH
 tar -C $root --owner=0 --group=0 --sort=name --mtime=@"$SOURCE_DATE_EPOCH" --transform "s,^\.,$name," -czf "$dist/$name.tar.gz" .

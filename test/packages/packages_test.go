@@ -91,7 +91,7 @@ var build = sync.OnceValues(func() (out []byte, err error) {
 	if built, err = os.MkdirTemp("", "solevip-packages"); err != nil {
 		return nil, err
 	}
-	c := exec.Command("../../packaging/packages.sh")
+	c := exec.Command("sh", "-c", "umask 002 && ../../packaging/packages.sh") // as many users have it
 	c.Env = append(os.Environ(), "DIST="+built)
 	return c.CombinedOutput()
 })
