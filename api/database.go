@@ -20,6 +20,10 @@ type Database struct {
 	Fork string `json:"fork,omitempty"`
 	// Warnings say what could cost writes, or keeps this node's server away.
 	Warnings []string `json:"warnings,omitempty"`
+	// DetachedBy is the operator who detached the database. Then solevip leaves all of its servers alone.
+	DetachedBy string `json:"detached_by,omitempty"`
+	// Restored says that Writer is "" because the ledger comes from a backup.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // Data says in one line who writes, and who has every acknowledged write; "" without a database.
@@ -30,6 +34,8 @@ func (g Group) Data() string {
 		return ""
 	case d.Writer == "":
 		return "nobody said yet which node has the data; on that node: solevip db init " + g.Name
+	case d.DetachedBy != "":
+		return g.detached()
 	case !g.Held || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):
@@ -47,6 +53,8 @@ type DatabaseNode struct {
 	MayTakeOver bool   `json:"may_take_over"`
 	Why         string `json:"why,omitempty"`  // not
 	Note        string `json:"note,omitempty"` // what is wrong there
+	// Detached says that db detach ran on the node, and db init did not since.
+	Detached bool `json:"detached,omitempty"`
 }
 
 // DatabaseServer is the server of the node that was asked.

@@ -112,6 +112,9 @@ func Handler(n Node) http.Handler {
 	if s, ok := n.(StandbyNode); ok {
 		standbyRoute(mux, s)
 	}
+	if d, ok := n.(DetachNode); ok {
+		detachRoute(mux, d)
+	}
 	if d, ok := n.(DatabaseNodes); ok {
 		databaseRoutes(mux, d)
 	}

@@ -45,6 +45,11 @@ type Data struct {
 	// At is when Writer last began to write, or was entrusted, by the wall clock of who proposed that, in Unix
 	// milliseconds: for people, never compared.
 	At int64 `json:"at,omitempty"`
+	// DetachedBy is the operator of a [Detach] that is in force, from version 3 on. There is no Partner then.
+	DetachedBy string `json:"detached_by,omitempty"`
+	// Ordinary are the nodes whose servers were detached and not set up again, sorted, with spaces
+	// between them. None of them becomes the partner.
+	Ordinary string `json:"ordinary,omitempty"`
 }
 
 // Known reports whether the ledger knows a database behind the group. After a backup was restored it may know of
@@ -80,6 +85,8 @@ func (d Data) mayWrite(group, node, life string) error {
 		return fmt.Errorf("nobody said yet which node has the data: solevip db init %s", group)
 	case d.Writer == node:
 		return nil
+	case d.IsDetached():
+		return d.errDetached()
 	case d.Partner != node:
 		return fmt.Errorf("%s wrote last, and %s may lack writes", d.Writer, node)
 	case life == "":
@@ -96,7 +103,7 @@ func (c Take) checkData(g Group) error {
 	switch {
 	case !g.Data.Known():
 		return nil
-	case c.Protection != ProtectFence:
+	case c.Protection != ProtectFence && !g.Data.IsDetached():
 		return refuse(Unacceptable, "%s has a database, and needs protection %s", c.Group, ProtectFence)
 	}
 	return g.writable(c.Group, c.Boot, c.Life)
@@ -115,7 +122,7 @@ func (d Data) restored() Data {
 	if d.Writer == "" {
 		return d
 	}
-	return Data{Former: d.Writer, Serial: d.Serial, Entrusted: d.Entrusted, At: d.At}
+	return Data{Former: d.Writer, Serial: d.Serial, Entrusted: d.Entrusted, At: d.At, Ordinary: d.Ordinary}
 }
 
 // maxLife bounds the life of a server, and maxPosition what it calls a place in its log, in bytes.

@@ -68,6 +68,8 @@ func (c Open) apply(r Record) (Record, error) {
 		return r, checkLife(c.Life)
 	case len(c.Position) > maxPosition:
 		return r, refuse(Unacceptable, "%d bytes are too many for a position", len(c.Position))
+	case d.IsDetached():
+		return r, refuse(Unacceptable, "%v", d.errDetached())
 	case !g.Suspect.IsZero():
 		return r, refuse(Unacceptable, "%v may still write to the database of %s", g.Suspect, c.Group)
 	case g.Protection != ProtectFence:
@@ -78,7 +80,7 @@ func (c Open) apply(r Record) (Record, error) {
 	}
 	switch {
 	case d.Writer != c.Boot.Node:
-		d = Data{Writer: c.Boot.Node, Former: d.Writer, Clean: true, Position: c.Position, Entrusted: d.Entrusted}
+		d = Data{Writer: c.Boot.Node, Former: d.Writer, Clean: true, Position: c.Position, Entrusted: d.Entrusted, Ordinary: d.Ordinary}
 	case d.Former == "" || d.Epoch == 0:
 		d.Position = c.Position
 	default:
@@ -112,6 +114,8 @@ func (c Pair) apply(r Record) (Record, error) {
 		return r, refuse(Stale, "the database record of %s changed since it was read (%d, now %d)", c.Group, c.Seen, g.Data.Serial)
 	case checkLife(c.Life) != nil:
 		return r, checkLife(c.Life)
+	case g.Data.IsDetached() || g.Data.IsOrdinary(c.Partner):
+		return r, refuse(Unacceptable, "the database server of %s is detached", c.Partner)
 	case c.Partner == c.Boot.Node:
 		return r, refuse(Unacceptable, "%s can't be its own partner", c.Partner)
 	case n.Boot.IsZero() || n.Fenced:

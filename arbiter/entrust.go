@@ -37,13 +37,15 @@ func (c Entrust) apply(r Record) (Record, error) {
 		return r, refuse(Stale, "%s is at epoch %d, not %d", c.Group, g.Epoch, c.Epoch)
 	case c.To != "" && to.Boot.IsZero():
 		return r, refuse(Unacceptable, "%s is not a node of this cluster", c.To)
-	case g.Writes():
+	case g.Data.IsDetached() && c.To != "": // nothing would close the server that is writable
+		return r, refuse(Unacceptable, "%v", g.Data.errDetached())
+	case g.Writes() && !g.Data.IsDetached():
 		return r, refuse(Busy, "%s holds %s and writes to its database; if it is certainly off: solevip fence confirm %s", g.Holder.Node, c.Group, g.Holder.Node)
 	}
 	was := g.Data
 	g.Data = Data{Writer: c.To, Serial: was.Serial + 1, Entrusted: Brief(c.Operator + ": " + c.Reason), At: c.At}
 	if c.To != "" {
-		g.Data.Former = was.Writer
+		g.Data.Former, g.Data.Ordinary = was.Writer, was.Ordinary
 		if was.Writer == "" || was.Writer == c.To {
 			g.Data.Former = was.Former
 		}

@@ -18,7 +18,7 @@ func (f *facts) whyNoData() string {
 		return ""
 	case !f.rec.KnowsData():
 		return "its database waits until every node is upgraded"
-	case !f.cfg.Database:
+	case !f.cfg.Database && !f.rec.Groups[name].Data.IsDetached():
 		return "there is a database behind it, and this node's file has none"
 	}
 	if err := f.rec.MayWrite(name, f.cfg.Self.Node, f.life); err != nil {
@@ -44,7 +44,7 @@ func (f *facts) lacksData() string {
 // this node's file while it was the writer. So the group is never given back as clean.
 func (f *facts) leavesOpen() bool {
 	data := f.group.Data
-	return !f.cfg.Database && data.Writer == f.cfg.Self.Node && data.Epoch > 0
+	return !f.cfg.Database && data.Writer == f.cfg.Self.Node && data.Epoch > 0 && !data.IsDetached()
 }
 
 // movesInVain reports whether the group is held here, and can't go where it was moved: that node can't have the database any more, or

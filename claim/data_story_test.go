@@ -8,7 +8,7 @@ import (
 )
 
 // aboutDatabases are the verbs of stories about a database. "serves LIFE" is what the machine hears of its own server,
-// "tells LIFE" what its session is to tell, and "entrust NODE" an operator's word. "forgets-database" takes it out of the file. With a node in front, "serves LIFE" is
+// "tells LIFE" what its session is to tell, and "entrust NODE" an operator's word. "detaches" is db detach, and "forgets-database" takes it out of the file. With a node in front, "serves LIFE" is
 // what its beats say from now on, and "opens", "pairs NODE" and "goes-alone" are what its daemon proposes.
 func (s *story) aboutDatabases(w []string) error {
 	g := s.ledger.Groups["g"]
@@ -35,6 +35,8 @@ func (s *story) aboutDatabases(w []string) error {
 	case "tells":
 		s.session.TellServers(servedAs(rest))
 		s.stepSession(claim.Ticked{})
+	case "detaches":
+		return s.happens(arbiter.Detach{Node: s.cfg.Self.Node, Group: "g", Epoch: g.Epoch, Operator: "ann"})
 	case "entrust":
 		return s.happens(arbiter.Entrust{Node: "arb", Group: "g", Epoch: g.Epoch, To: rest, Operator: "ann", Reason: "it was filled"})
 	default:

@@ -134,17 +134,19 @@ func (g *group) dataFault() string {
 // databaseStatus is nil for a group without one.
 func (v *view) databaseStatus(g *group) *api.Database {
 	in := v.record.Groups[g.nameIn(v.record)]
-	if g.o.Database == nil && !in.Data.Known() {
+	if g.o.Database == nil && (!in.Data.Known() || in.Data.IsDetached() && !g.o.NamesDatabase) {
 		return nil
 	}
 	s := &api.Database{
 		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(v.o.Node),
+		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		n := v.record.Nodes[name]
 		told, _ := n.Server(g.nameIn(v.record))
 		may := v.record.MayWrite(g.nameIn(v.record), name, told.Life)
 		node := api.DatabaseNode{Node: name, Up: told.Life != "" || told.Note == hasExtra, MayTakeOver: may == nil, Note: told.Note}
+		node.Detached, node.Up = in.Data.IsOrdinary(name), node.Up || told.Note == ordinary
 		if may != nil {
 			node.Why = may.Error()
 		}
@@ -160,6 +162,9 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	}
 	if r.Lag >= 0 {
 		s.Server.LagMS = r.Lag.Milliseconds()
+	}
+	if in.Data.IsDetached() { // nothing is promised, so nothing is wrong
+		return s
 	}
 	if drift := g.o.Database.Drift; drift != nil {
 		r.Problems = slices.Concat(r.Problems, drift())
@@ -180,7 +185,7 @@ const lonely = 20 * time.Second
 
 // databaseWarnings say what could cost writes, or keeps this node's server away.
 func (v *view) databaseWarnings(g *group) []string {
-	if g.keeper == nil {
+	if g.keeper == nil || v.record.Groups[g.nameIn(v.record)].Data.IsDetached() {
 		return nil
 	}
 	var out []string
@@ -211,7 +216,11 @@ func (v *view) tellServers() string {
 	out := map[string]arbiter.Served{}
 	for _, g := range v.groups {
 		if g.keeper != nil {
-			out[g.nameIn(v.record)] = g.served()
+			name := g.nameIn(v.record)
+			out[name] = g.served()
+			if data := v.record.Groups[name].Data; data.IsOrdinary(v.o.Node) && !data.IsDetached() && out[name].Life != "" {
+				out[name] = arbiter.Served{Note: ordinary}
+			}
 		}
 	}
 	return arbiter.Servers(out)

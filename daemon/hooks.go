@@ -62,7 +62,7 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 		g.stopHook = stop
 	}
 	moves := g.machine.View().Group.Next != "" && !d.stopping && g.unfit == ""
-	keeper := d.keeperFor(g)
+	keeper := d.keeperToMove(now, g)
 	d.task(func(context.Context) {
 		defer stop(nil)
 		kept, err := g.moveData(ctx, keeper, a, moves)

@@ -40,11 +40,12 @@ const (
 	goAlone       // the ledger first, then the server
 	pair          // the server first, then the ledger
 	follow        // the writer
+	unpair        // the database is detached: the ledger has no partner any more
 	complain      // nothing can be done; the reason is for people
 )
 
 func (s step) String() string {
-	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "nothing"}[s]
+	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "unpair", "nothing"}[s]
 }
 
 // memory is what the choice remembers from one look to the next. Instants are of the caller's clock; 0
@@ -88,6 +89,8 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	switch {
 	case g.Data.Writer == "":
 		return nothing, "nobody said yet which node has the data: solevip db init " + o.Group
+	case g.Data.IsDetached():
+		return chooseDetached(g, s)
 	case s.Up && s.Writable && !serves && g.adopts():
 		return nothing, "open as before db init, until this node has the group"
 	case s.Up && s.Writable && !serves:

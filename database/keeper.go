@@ -218,6 +218,9 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	case goAlone:
 		log.Warn("going on without a partner")
 		err = k.goAlone(ctx, g.Epoch)
+	case unpair:
+		log.Info("ending the wait for a replica")
+		err = k.o.Server.Unpair(ctx)
 	case pair:
 		partner, _ := g.answering(k.Report().Answering)
 		log.Info("pairing", "partner", partner.Node)
@@ -348,6 +351,9 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 		return err
 	}
 	defer k.give()
+	if k.leavesAlone(epoch) {
+		return nil
+	}
 	if s := k.look(ctx); !s.Up {
 		if err := k.start(ctx); err != nil {
 			return err
@@ -375,6 +381,9 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 		return err
 	}
 	defer k.give()
+	if k.leavesAlone(0) {
+		return nil
+	}
 	k.mu.Lock()
 	epoch := k.serves
 	k.serves = 0
@@ -409,6 +418,9 @@ func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	k.mu.Lock()
 	g, serves := k.standing, k.serves != 0
 	k.mu.Unlock()
+	if g.Data.IsDetached() {
+		return errors.New("the database is detached")
+	}
 	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
 		return fmt.Errorf("%s has the authoritative data, so it cannot be rebuilt", g.Self)
 	}
@@ -453,7 +465,7 @@ func (k *Keeper) Fault() string {
 	r, serves := k.report, k.serves != 0
 	partner, paired := k.standing.member(k.standing.Data.Partner)
 	switch {
-	case r.At == 0 || k.standing.Data.Writer == "":
+	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
 		return ""
 	case r.Stop.Ordered && (!serves || r.Stop.Done && paired && partner.Alive):
 		return r.Stop.String()

@@ -2,6 +2,8 @@
 # After an installation and after an upgrade, of the .deb and of the .rpm. A daemon that runs goes over to the new program with the
 # addresses up; where it refuses, the old one goes on.
 set -e
+# dpkg also calls this after a removal was refused. Then nothing has changed, and the daemon is left alone.
+case ${1:-} in abort-remove | abort-deconfigure) exit 0 ;; esac
 # Members of this group may read the status. It stays after a purge, as system groups do.
 getent group solevip >/dev/null || groupadd --system solevip
 [ -d /run/systemd/system ] || exit 0

@@ -1,6 +1,26 @@
 #!/bin/sh
-# Before a removal, not before an upgrade: the daemon hands over what it holds.
+# Before a removal, not before an upgrade: the daemon hands over what it holds. A database server whose unit depends on solevip
+# would not start without it, and only the cluster knows whether it may be writable. So then nothing is stopped or removed.
 set -e
-case ${1:-} in upgrade | 1) exit 0 ;; esac
+case ${1:-} in upgrade | failed-upgrade | [1-9]*) exit 0 ;; esac
+found=
+for file in /etc/systemd/system/*.service.d/solevip.conf; do
+	[ -e "$file" ] && [ "$file" != /etc/systemd/system/solevip.service.d/solevip.conf ] || continue
+	echo "solevip: error: not removed, because a database server depends on solevip: $file" >&2
+	found=yes
+done
+if [ -n "$found" ]; then
+	cat >&2 <<'END'
+solevip: hint: nothing was stopped. Give the server back first, on every member, while the cluster still runs:
+    solevip db detach GROUP        (solevip db status names the group)
+  If there is no quorum any more, this leaves a server that starts closed (read-only):
+    1. systemctl stop UNIT         (the database's unit, named in the path above)
+    2. systemctl disable --now solevip
+    3. PostgreSQL only: touch standby.signal in its data directory, as the user postgres
+    4. remove the file above, and run systemctl daemon-reload
+  Then remove the package. "Leaving without a quorum" in solevip's docs/databases.md says how to open one server by hand.
+END
+	exit 1
+fi
 [ -d /run/systemd/system ] || exit 0
 systemctl --quiet disable --now solevip.service

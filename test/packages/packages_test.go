@@ -49,6 +49,13 @@ echo mine >/etc/solevip/solevip.yaml
 mkdir -p /var/lib/solevip && echo ledger >/var/lib/solevip/raft.db
 install_it
 say upgraded
+mkdir -p /etc/systemd/system/mariadb.service.d && : >/etc/systemd/system/mariadb.service.d/solevip.conf
+if dpkg -P solevip >/log 2>&1; then echo "removed, and a database depends on it"; fi
+say refused
+grep -o "solevip db detach GROUP" /log
+install_it
+say upgraded with a database
+rm /etc/systemd/system/mariadb.service.d/solevip.conf
 dpkg -r solevip >/dev/null 2>&1
 say removed
 cat /etc/solevip/solevip.yaml /var/lib/solevip/raft.db
@@ -67,6 +74,12 @@ systemctl --quiet is-active solevip.service
 /usr/share/doc/solevip/examples/postgresql.sh
 == upgraded
 systemctl enable --now solevip
+systemctl daemon-reload
+systemctl --quiet is-active solevip.service
+systemctl reload solevip.service
+== refused
+solevip db detach GROUP
+== upgraded with a database
 systemctl daemon-reload
 systemctl --quiet is-active solevip.service
 systemctl reload solevip.service

@@ -36,6 +36,8 @@ type Init struct {
 	// Align compares this server's settings with the writer's. Its steps come before the copy, and
 	// its notes are shown with the plan. It may be nil.
 	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
+	// Attach is asked only where the server was detached.
+	Attach func(context.Context, api.DetachRequest) error
 	// ContentsOf asks another node for its databases. It may be nil.
 	ContentsOf func(ctx context.Context, node string) ([]database.Content, error)
 }
@@ -60,7 +62,10 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		return Plan{}, hint.With(err, "nothing was changed; the server and solevip must both run: see solevip db status")
 	}
 	d, p := g.Database, i.For
-	p.Managed, p.Data = d.Writer != "", d.Writer == "" || d.Writer == p.Node
+	if err := i.mayAttach(d); err != nil {
+		return Plan{}, err
+	}
+	p.Managed, p.Data = d.Writer != "" && d.DetachedBy == "", d.Writer == "" || d.Writer == p.Node
 	p.Replaced = !p.Data && d.Server.LagMS < 0
 	plan := Plan{Node: p.Node, Writer: d.Writer, group: p.Group, explains: -1}
 	err = i.Runner.watch(ctx, "reading the server's settings: ", database.Step{Do: func(ctx context.Context) (err error) {
@@ -82,6 +87,12 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	}
 	i.inspect(ctx, &plan, p, d)
 	switch {
+	case d.DetachedBy != "":
+		plan.steps = append(plan.steps, i.attach(), i.held())
+	case p.Replaced && d.IsDetached(p.Node):
+		plan.steps = append(plan.steps, i.replace(plan), i.attach())
+	case d.IsDetached(p.Node):
+		plan.steps = append(plan.steps, i.attach())
 	case p.Replaced:
 		plan.steps = append(plan.steps, i.replace(plan))
 	case !p.Managed:

@@ -1,0 +1,55 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+)
+
+// DetachNode is a [Node] that can end its care of a database.
+type DetachNode interface {
+	// Detach has the ledger agree, and returns when the node leaves its server alone. It doesn't change the server.
+	Detach(ctx context.Context, r DetachRequest) error
+}
+
+// DetachRequest says that the server of the node that is asked is to be an ordinary one.
+type DetachRequest struct {
+	Group    string `json:"group"`
+	Operator string `json:"operator"`
+	// Writer is the node that the operator was shown as the writer. If it is another by now, the request is refused.
+	Writer string `json:"writer,omitempty"`
+	// Undo says that the server is set up for solevip again.
+	Undo bool `json:"undo,omitempty"`
+	// Forget erases a detached database from the ledger: then every member may take the group.
+	Forget bool `json:"forget,omitempty"`
+	// DryRun only asks whether the ledger would refuse.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// detached says how a detached database stands, and what to do next.
+func (g Group) detached() string {
+	return fmt.Sprintf("detached by %s: only %s may hold the group; when solevip db detach %s has run on every member, take database: out of every node's file, and run solevip reload",
+		g.Database.DetachedBy, g.Database.Writer, g.Name)
+}
+
+// IsDetached reports whether db detach ran on a node, and db init did not since.
+func (d Database) IsDetached(node string) bool {
+	return slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == node && n.Detached })
+}
+
+func detachRoute(mux *http.ServeMux, n DetachNode) {
+	mux.HandleFunc("POST /v1/database/detach", func(w http.ResponseWriter, r *http.Request) {
+		req, err := body[DetachRequest](w, r)
+		if err == nil {
+			err = n.Detach(r.Context(), req)
+		}
+		answer(w, struct{}{}, err)
+	})
+}
+
+// Detach has the ledger agree that the node's server is to be an ordinary one.
+func (c *Client) Detach(ctx context.Context, r DetachRequest) error {
+	_, err := ask[struct{}](ctx, c, "/v1/database/detach", r)
+	return err
+}

@@ -1,0 +1,111 @@
+package arbiter
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// withDetach is the version of the ledger that brought [Detach].
+const withDetach = 3
+
+// Detach ends solevip's care of the database behind a group. Each member proposes it before its
+// server is made an ordinary one. From the first of them on, nobody opens or closes a server. The
+// writer's stays writable, so only the writer may hold the group. It excludes the partner's [Take].
+//
+// With Undo a node says that its server is set up again. The writer must be the first, and that
+// attaches the database.
+type Detach struct {
+	Node     string `json:"node"`
+	Group    string `json:"group"`
+	Epoch    uint64 `json:"epoch"`
+	Operator string `json:"operator"`
+	Undo     bool   `json:"undo,omitempty"`
+}
+
+// Actor is the node in whose name the command acts.
+func (c Detach) Actor() string { return c.Node }
+
+func (c Detach) String() string {
+	verb := "detach"
+	if c.Undo {
+		verb = "attach"
+	}
+	return fmt.Sprintf("%s the database of %s epoch %d on %s for %s", verb, c.Group, c.Epoch, c.Node, c.Operator)
+}
+
+// IsDetached reports whether solevip leaves all servers of the group alone.
+func (d Data) IsDetached() bool { return d.DetachedBy != "" }
+
+// IsOrdinary reports whether a node's server was detached, and was not set up again.
+func (d Data) IsOrdinary(node string) bool { return slices.Contains(strings.Fields(d.Ordinary), node) }
+
+// withOrdinary returns the data with a node among the ordinary ones, or not.
+func (d Data) withOrdinary(node string, is bool) Data {
+	nodes := slices.DeleteFunc(strings.Fields(d.Ordinary), func(n string) bool { return n == node })
+	if is {
+		nodes = append(nodes, node)
+	}
+	slices.Sort(nodes)
+	d.Ordinary = strings.Join(nodes, " ")
+	return d
+}
+
+// errDetached says why no other node gets a database that is detached.
+func (d Data) errDetached() error {
+	return fmt.Errorf("the database is detached, and only the server on %s is writable", d.Writer)
+}
+
+func (c Detach) apply(r Record) (Record, error) {
+	g := r.Groups[c.Group]
+	switch {
+	case c.Operator == "":
+		return r, refuse(Unacceptable, "detaching or attaching a database needs an operator")
+	case r.Nodes[c.Node].Boot.IsZero():
+		return r, refuse(Unacceptable, "%s is not a node of this cluster", c.Node)
+	case g.Epoch != c.Epoch:
+		return r, refuse(Stale, "%s is at epoch %d, not %d", c.Group, g.Epoch, c.Epoch)
+	case g.Data.Writer == "":
+		return r, refuse(Incomplete, "%v", g.Data.mayWrite(c.Group, c.Node, ""))
+	case !g.Suspect.IsZero():
+		return r, refuse(Busy, "%v may still write to the database of %s", g.Suspect, c.Group)
+	}
+	change := c.detached
+	if c.Undo {
+		change = c.attached
+	}
+	data, err := change(g)
+	if err != nil {
+		return r, err
+	}
+	g.Data = data
+	return r.withGroup(c.Group, g), nil
+}
+
+func (c Detach) detached(g Group) (Data, error) {
+	d := g.Data.withOrdinary(c.Node, true)
+	switch {
+	case d.IsDetached():
+		return d, nil
+	case g.Next != "" || !g.Holder.IsZero() && !g.Writes():
+		return d, refuse(Busy, "%s is changing hands", c.Group)
+	}
+	d.DetachedBy, d.Partner, d.Life = Brief(c.Operator), "", ""
+	d.Serial++
+	return d, nil
+}
+
+func (c Detach) attached(g Group) (Data, error) {
+	d := g.Data.withOrdinary(c.Node, false)
+	switch {
+	case !d.IsDetached():
+		return d, nil
+	case c.Node != d.Writer:
+		return d, refuse(Unacceptable, "%v: attach it there first", d.errDetached())
+	case !g.Holder.IsZero():
+		d.Epoch = g.Epoch // its server is open already, whenever it took the group
+	}
+	d.DetachedBy = ""
+	d.Serial++
+	return d, nil
+}

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/database"
+)
+
+const dbDetachUsage = `detach gives this node's database server back as an ordinary one: writable on the writer, read-only on
+the others, also after a restart. Clients go on writing. It shows its plan and asks first.
+
+Run it on every member, in any order. From the first run on nothing fails over: the group stays with
+the writer. Then take database: out of the file. solevip db init attaches the servers again.
+
+  solevip db detach orders
+  solevip db detach orders --dry-run`
+
+// detachStepTime is how long one step may take. None copies data or restarts a server.
+const detachStepTime = 2 * time.Minute
+
+func newDBDetach() *cobra.Command {
+	c := &cobra.Command{Use: "detach GROUP", Short: "give this node's database server back as an ordinary one", Long: dbDetachUsage, Args: cli.Exactly("GROUP")}
+	yes := c.Flags().BoolP("yes", "y", false, "don't ask")
+	dry := c.Flags().Bool("dry-run", false, "only show what would be done")
+	forget := c.Flags().Bool("forget", false, "once database: is out of the file, let every member take the group")
+	f := addClientFlags(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		makePlan := f.planDetach
+		if *forget {
+			makePlan = f.planForget
+		}
+		s, err := f.api().Status(c.Context())
+		if err != nil {
+			return err
+		}
+		if s, err = only(s, args[0]); err != nil {
+			return cli.UsageError(err)
+		}
+		if !s.Quorum {
+			return hint.With(errors.New("there is no quorum, so nobody knows which server may be writable"),
+				`start solevip on the other nodes; if they are gone for good, see "Leaving without a quorum" in docs/databases.md`)
+		}
+		p := detachPlan{node: s.Node, stop: func() {}}
+		defer func() { p.stop() }()
+		if err := makePlan(c.Context(), s, &p); err != nil {
+			return err
+		}
+		if f.json() {
+			return cli.PrintJSON(c.OutOrStdout(), map[string]any{"node": p.node, "steps": p.texts()})
+		}
+		return p.run(c, *dry, *yes)
+	}
+	return c
+}
+
+// detachPlan is what detach finds to do.
+type detachPlan struct {
+	node  string
+	steps []database.Step
+	after string // how things stand after the steps, and what to do next
+	stop  func() // closes the connections to the server
+}
+
+func (p *detachPlan) texts() []string {
+	out := []string{}
+	for _, s := range p.steps {
+		out = append(out, s.Text)
+	}
+	return out
+}
+
+func (p *detachPlan) run(c *cobra.Command, dry, yes bool) error {
+	out := c.OutOrStdout()
+	if len(p.steps) == 0 {
+		_, err := fmt.Fprintf(out, "nothing is left to do on %s\n%s\n", p.node, p.after)
+		return err
+	}
+	fmt.Fprintf(out, "on %s:\n", p.node)
+	for n, text := range p.texts() {
+		fmt.Fprintf(out, "%3d. %s\n", n+1, text)
+	}
+	if dry || !yes && !agreed(c.Context(), c.InOrStdin(), out) {
+		return context.Cause(c.Context())
+	}
+	for n, s := range p.steps {
+		ctx, cancel := context.WithTimeoutCause(c.Context(), detachStepTime, fmt.Errorf("not done within %v", detachStepTime))
+		err := s.Do(ctx)
+		cancel()
+		if err != nil {
+			return hint.With(fmt.Errorf("step %d: %w", n+1, err), "what was done stays; mend that, and run it again: it goes on where it ended")
+		}
+		fmt.Fprintf(out, "%3d. done\n", n+1)
+	}
+	_, err := fmt.Fprintln(out, p.after)
+	return err
+}
+
+func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) error {
+	group := s.Groups[0].Name
+	g, err := databaseOf(s.Configuration.File, s.Node, group)
+	if err != nil {
+		return err
+	}
+	d := s.Groups[0].Database
+	if d == nil {
+		return hint.With(fmt.Errorf("the daemon knows no database of group %s", group), "solevip reload")
+	}
+	// Where db init never got as far as the ledger, no server depends on another: each stays as it is.
+	request := api.DetachRequest{Group: group, Operator: operatorName(), DryRun: true}
+	recorded := d.Writer != "" || d.Restored
+	if recorded {
+		if err := f.api().Detach(ctx, request); err != nil {
+			return err
+		}
+	}
+	server, err := wire.ServerOf(g, f.runDir, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	p.stop = server.Stop
+	ctx, cancel := context.WithTimeout(ctx, detachStepTime)
+	defer cancel()
+	state := server.Look(ctx)
+	writer := d.Writer == s.Node || !recorded && state.Writable
+	switch {
+	case !state.Up:
+		return hint.With(fmt.Errorf("the database server of %s doesn't answer", group), "start it with systemctl, and run this again")
+	case state.Writable && !writer:
+		return hint.With(fmt.Errorf("this server accepts writes, and %s is the writer", d.Writer), "make it read-only, and run this again")
+	}
+	own, err := server.(database.Detacher).Detach(ctx, writer)
+	if err != nil {
+		return fmt.Errorf("the server of %s: %w", group, err)
+	}
+	if recorded && (len(own) > 0 || d.DetachedBy == "" || !d.IsDetached(s.Node)) {
+		p.steps = append(p.steps, f.recordDetach(group, d.Writer))
+	}
+	p.steps = append(p.steps, own...)
+	is := "read-only"
+	if writer {
+		is = "writable"
+	}
+	p.after = fmt.Sprintf("%s: the server on %s is an ordinary one, and %s\n"+
+		"next: run this on every member; then take database: out of every node's file, and run solevip reload", group, s.Node, is)
+	return nil
+}
+
+// recordDetach is the step in the ledger. The steps after it were chosen for a writer, and the group
+// may have moved while the operator read them.
+func (f *client) recordDetach(group, writer string) database.Step {
+	return database.Step{
+		Text: fmt.Sprintf("record that the database of %s is detached: only %s may hold the group, and nothing fails over", group, writer),
+		Do: func(ctx context.Context) error {
+			return f.api().Detach(ctx, api.DetachRequest{Group: group, Operator: operatorName(), Writer: writer})
+		},
+	}
+}
+
+func (f *client) planForget(ctx context.Context, s api.Status, p *detachPlan) error {
+	r := api.DetachRequest{Group: s.Groups[0].Name, Operator: operatorName(), Forget: true}
+	trial := r
+	trial.DryRun = true
+	p.steps = []database.Step{{
+		Text: fmt.Sprintf("forget the database of %s: every member may take the addresses, also one whose server is read-only", r.Group),
+		Do:   func(ctx context.Context) error { return f.api().Detach(ctx, r) },
+	}}
+	p.after = r.Group + " is a group without a database"
+	return f.api().Detach(ctx, trial)
+}

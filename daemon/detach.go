@@ -1,0 +1,104 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
+)
+
+// Detach has the ledger agree that this node's server is an ordinary one, or is so no more.
+func (q *requests) Detach(ctx context.Context, req api.DetachRequest) error {
+	p, err := decide(ctx, q.withView, func(v *view) (detachment, error) { return v.detach(req) })
+	if err != nil || req.DryRun {
+		return err
+	}
+	note := detachedNote(q.o.RunDir, req.Group)
+	if req.Undo || req.Forget {
+		if err := os.Remove(note); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := q.client.agree(ctx, p.command); err != nil {
+		return disagreement(err)
+	}
+	if req.Undo || req.Forget {
+		return nil
+	}
+	if err := p.keeper.AwaitDetached(ctx); err != nil || note == "" {
+		return err
+	}
+	return os.WriteFile(note, nil, 0o600)
+}
+
+// detachedNote is the file by which a daemon that starts without a quorum knows of a detach; ""
+// without a run directory.
+func detachedNote(runDir, group string) string {
+	if runDir == "" {
+		return ""
+	}
+	return filepath.Join(runDir, group+".detached")
+}
+
+// keeperToMove is the keeper that opens or closes the server when a group moves, or nil. It must
+// know of a detach before it is asked.
+func (d *Daemon) keeperToMove(now time.Duration, g *group) *database.Keeper {
+	if g.keeper == nil {
+		return d.keeperFor(g)
+	}
+	v := d.view(now)
+	if !v.known {
+		if _, err := os.Stat(detachedNote(d.o.RunDir, g.o.Name)); err == nil {
+			return nil
+		}
+	}
+	g.keeper.Tell(v.standing(g))
+	return g.keeper
+}
+
+// detachment is a command that the ledger would take as it stands, and the keeper that it concerns.
+type detachment struct {
+	command arbiter.Command
+	keeper  *database.Keeper
+}
+
+func (v *view) detach(req api.DetachRequest) (detachment, error) {
+	g := v.byName[req.Group]
+	if g == nil || !g.o.Member {
+		return detachment{}, &api.Error{What: fmt.Sprintf("%s is no member of a group %q", v.o.Node, req.Group), Hint: "run it on a member; see solevip status"}
+	}
+	name := g.nameIn(v.record)
+	in := v.record.Groups[name]
+	var c arbiter.Command = arbiter.Detach{Node: v.o.Node, Group: name, Epoch: in.Epoch, Operator: req.Operator, Undo: req.Undo}
+	switch {
+	case !req.Forget && g.keeper == nil:
+		return detachment{}, &api.Error{What: fmt.Sprintf("group %s has no database in the file", req.Group), Hint: "put database: back into the group, then: solevip reload"}
+	case req.Writer != "" && req.Writer != in.Data.Writer:
+		return detachment{}, &api.Error{What: fmt.Sprintf("%s is not the writer of %s any more", req.Writer, req.Group), Hint: "run it again"}
+	case !req.Forget:
+	case in.Data.Writer != "" && !in.Data.IsDetached():
+		return detachment{}, &api.Error{What: fmt.Sprintf("the database of %s is not detached", req.Group), Hint: "on every member: solevip db detach " + req.Group}
+	case g.o.Database != nil:
+		return detachment{}, &api.Error{What: fmt.Sprintf("group %s still has a database in the file", req.Group), Hint: "take database: out of every node's file, then: solevip reload"}
+	default:
+		c = arbiter.Entrust{Node: v.o.Node, Group: name, Epoch: in.Epoch, Operator: req.Operator, Reason: "db detach --forget"}
+	}
+	if err := v.record.Readable(c); err != nil {
+		return detachment{}, &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}
+	}
+	if _, err := arbiter.Apply(v.record, c); err != nil {
+		return detachment{}, &api.Error{What: err.Error(), Hint: "nothing was changed; solevip status says what the group waits for"}
+	}
+	return detachment{c, g.keeper}, nil
+}
+
+// ordinary is told of a server that was detached, and not set up again. Its unit might start it
+// writable, so it tells no life, and is nobody's partner.
+const ordinary = "it was detached; solevip db init sets it up again"

@@ -1,0 +1,68 @@
+package database
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+func detached(writer string) Standing {
+	return Standing{Self: "db1", Members: []Member{one, two}, Epoch: 3, Holds: true, Data: arbiter.Data{Writer: writer, Epoch: 3, DetachedBy: "ann"}}
+}
+
+func TestADetachedServerIsLeftAlone(t *testing.T) {
+	for name, row := range map[string]struct {
+		writer string
+		state  State
+		done   []string
+	}{
+		"the writer's wait ends":           {"db1", open, []string{"server: unpair"}},
+		"a closed writer is not opened":    {"db1", State{Up: true, Life: "life1"}, nil},
+		"a server that is down stays down": {"db1", State{}, nil},
+		"a replica is not re-pointed":      {"db2", State{Up: true, Life: "life1"}, nil},
+		"a writable one is not closed":     {"db2", open, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t, 5*time.Second, row.state, detached(row.writer))
+				want(t, b.after(time.Minute), row.done...)
+				if err := b.Promote(t.Context(), 3); err != nil {
+					t.Error(err)
+				}
+				if err := b.Demote(t.Context(), time.Second, false); err != nil {
+					t.Error(err)
+				}
+				want(t, b.after(time.Minute))
+				if fault := b.Fault(); fault != "" {
+					t.Errorf("the node is unfit: %s", fault)
+				}
+			})
+		})
+	}
+}
+
+func TestAWriterThatIsAttachedAgainStaysOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := detached("db1")
+		b := newBench(t, 5*time.Second, State{Up: true, Writable: true, Life: "life1"}, g)
+		if err := b.Promote(t.Context(), 3); err != nil {
+			t.Fatal(err)
+		}
+		g.Data.DetachedBy = ""
+		b.Tell(g)
+		want(t, b.after(time.Minute))
+	})
+}
+
+func TestADetachWaitsUntilTheKeeperKnows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, replica, follows)
+		began := time.Now()
+		time.AfterFunc(3*time.Second, func() { b.Tell(detached("db2")) })
+		if err := b.AwaitDetached(t.Context()); err != nil || time.Since(began) < 3*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}

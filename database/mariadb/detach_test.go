@@ -1,0 +1,69 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"os"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+func TestDetachedServersGoOnReplicating(t *testing.T) {
+	a, b := newPair(t)
+	a.detach(true)
+	b.detach(false)
+	a.do("CREATE DATABASE later")
+	b.await("it replicates", func() bool {
+		return b.get("SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name = 'later'") == "1"
+	})
+	if writer, other := a.look(), b.look(); !writer.Writable || writer.Waits || other.Writable || other.Acknowledges {
+		t.Errorf("the writer: %+v\nthe other: %+v", writer, other)
+	}
+}
+
+func TestADetachedServerStartsInItsRole(t *testing.T) {
+	const written = "# Written by solevip db init.\n[mariadbd]\nserver_id = 77\nrpl_semi_sync_master_timeout = 31536000000\nread_only = ON\n"
+	for name, row := range map[string]struct {
+		file   string
+		writer bool
+	}{"a closed writer": {"90-solevip.cnf", true}, "a writer with the newer file": {"zz-solevip.cnf", true}, "another": {"90-solevip.cnf", false}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newPlain(t, "a", "")
+			must(t, os.WriteFile(n.dir+"/conf.d/"+row.file, []byte(written), 0o644))
+			must(t, n.Start(n.ctx(), database.Writer))
+			n.detach(row.writer)
+			n.restartsAs(row.writer)
+			if got := n.get("SELECT CONCAT(@@server_id, ' ', @@rpl_semi_sync_master_timeout)"); got != "77 10000" {
+				t.Errorf("server_id and time-out are %s", got)
+			}
+		})
+	}
+}
+
+// detach does what db detach does. Afterwards nothing is left to do.
+func (n *node) detach(writer bool) {
+	n.t.Helper()
+	steps, err := n.Detach(n.ctx(), writer)
+	must(n.t, err)
+	for _, step := range steps {
+		n.t.Log(step.Text)
+		must(n.t, step.Do(n.ctx()))
+	}
+	if again, err := n.Detach(n.ctx(), writer); err != nil || len(again) > 0 {
+		n.t.Fatalf("after the detach there is %v, %v", again, err)
+	}
+}
+
+// restartsAs kills the server, and starts it as its unit does without solevip.
+func (n *node) restartsAs(writable bool) {
+	n.t.Helper()
+	must(n.t, n.Kill(n.ctx()))
+	must(n.t, mysqlbase.Run(n.ctx(), n.o.Control, "start"))
+	n.await("it starts", func() bool { return n.Look(n.ctx()).Up })
+	if s := n.Look(n.ctx()); s.Writable != writable || s.Waits {
+		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
+	}
+}

@@ -1,0 +1,49 @@
+//go:build linux
+
+package mysql
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+func TestDetachedServersAreOrdinary(t *testing.T) {
+	a, b, _ := newPair(t, "")
+	a.detach(true)
+	b.detach(false)
+	must(t, <-a.order(1))
+	b.await("it replicates", func() bool { return b.orders() == "1" })
+	a.restartsAs(true)
+	b.restartsAs(false)
+	must(t, <-a.order(2))
+	b.await("it replicates after a restart", func() bool { return b.orders() == "1,2" })
+	if got := b.get("SELECT @@super_read_only"); got != "1" {
+		t.Errorf("the replica has super_read_only = %s", got)
+	}
+}
+
+// detach does what db detach does. Afterwards nothing is left to do.
+func (n *node) detach(writer bool) {
+	n.t.Helper()
+	steps, err := n.Detach(n.ctx, writer)
+	must(n.t, err)
+	for _, step := range steps {
+		n.t.Log(step.Text)
+		must(n.t, step.Do(n.ctx))
+	}
+	if again, err := n.Detach(n.ctx, writer); err != nil || len(again) > 0 {
+		n.t.Fatalf("after the detach there is %v, %v", again, err)
+	}
+}
+
+// restartsAs kills the server, and starts it as its unit does without solevip.
+func (n *node) restartsAs(writable bool) {
+	n.t.Helper()
+	must(n.t, n.Kill(n.ctx))
+	must(n.t, mysqlbase.Run(n.ctx, n.o.Control, "start"))
+	n.await("it starts", func() bool { return n.Look(n.ctx).Up })
+	if s := n.Look(n.ctx); s.Writable != writable || s.Waits {
+		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
+	}
+}

@@ -1,0 +1,148 @@
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
+)
+
+var _ database.Detacher = (*Server)(nil)
+
+// ownSlots selects the replication slots that solevip made.
+const ownSlots = "FROM pg_replication_slots WHERE starts_with(slot_name, '" + slotPrefix + "')"
+
+// Detach implements [database.Detacher]. A standby stays one by its standby.signal. The drop-in
+// goes last: while it is there, the package can't be removed.
+func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, error) {
+	c, err := s.session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	f, err := c.facts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var steps []database.Step
+	opens := writer && f.standby()
+	if opens {
+		steps = append(steps, database.OpenStep(s))
+	}
+	// Opening sets synchronous_standby_names and makes a slot, so both are undone after it.
+	set, err := c.ownSettings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(set) > 0 || opens {
+		steps = append(steps, database.Step{
+			Text: "reset what solevip set of " + strings.Join(resetAtDetach, ", ") + ": commits wait for no standby",
+			Do:   s.with((*session).resetSettings),
+		})
+	}
+	if strings.Contains(f.set["primary_conninfo"], partnerName) && !writer {
+		steps = append(steps, database.Step{Text: "connect to the writer as a plain standby, not as its partner", Do: s.with((*session).endPartnership)})
+	}
+	slot, err := c.row(ctx, "SELECT slot_name "+ownSlots)
+	if err != nil {
+		return nil, err
+	}
+	if slot != nil || opens {
+		steps = append(steps, database.Step{
+			Text: "drop the replication slots " + slotPrefix + "*: a standby that used one pauses until it is detached, too",
+			Do:   s.with((*session).dropOwnSlots),
+		})
+	}
+	steps = append(steps, s.signalSteps(writer, f)...)
+	if s.o.Control == "" {
+		steps = append(steps, unit.Named(s.o.Unit).Detach(ctx)...)
+	}
+	return steps, nil
+}
+
+// resetAtDetach are the settings of ALTER SYSTEM that harm a server which nobody looks after.
+var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "default_transaction_read_only", "restart_after_crash"}
+
+// ownSettings are those of them that are set. A slot that solevip didn't make stays in use.
+func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
+	rows, err := c.rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+quote("%/"+settingsFile))
+	for _, r := range rows {
+		foreign := r["name"] == "primary_slot_name" && r["setting"] != "" && !strings.HasPrefix(r["setting"], slotPrefix)
+		if slices.Contains(resetAtDetach, r["name"]) && !foreign {
+			names = append(names, r["name"])
+		}
+	}
+	return names, err
+}
+
+// resetSettings ends the wait. The note goes first, as in [Server.Unpair].
+func (c *session) resetSettings(ctx context.Context) error {
+	n := c.s.note()
+	if err := c.s.writeNote(note{Life: n.Life, Born: n.Born}); err != nil {
+		return err
+	}
+	names, err := c.ownSettings(ctx)
+	if err != nil {
+		return err
+	}
+	var statements []string
+	for _, name := range names {
+		statements = append(statements, "ALTER SYSTEM RESET "+name)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second) // Ctrl-C must not leave out the reload
+	defer cancel()
+	return c.do(ctx, append(statements, "SELECT pg_reload_conf()")...)
+}
+
+// endPartnership changes the name under which a standby connects. So a keeper sets its replication
+// up anew, with a slot, when it is attached again. Commits would stall while the writer still waits
+// for the old name, so it gets some seconds to stop that.
+func (c *session) endPartnership(ctx context.Context) error {
+	f, err := c.facts(ctx)
+	if err != nil {
+		return err
+	}
+	brief, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if there, err := c.s.remote(brief, c, database.Peer{Node: f.source["host"], Address: f.follows()}); err == nil {
+		defer there.drop()
+		_ = until(brief, func() (bool, error) { // a writer that doesn't answer holds nothing up
+			r, err := there.row(brief, "SELECT current_setting('synchronous_standby_names') AS names")
+			return err != nil || r["names"] == "", err
+		})
+	}
+	plain := strings.Replace(f.set["primary_conninfo"], partnerName, replicaName, 1)
+	return c.do(ctx, "ALTER SYSTEM SET primary_conninfo = "+quote(plain), "SELECT pg_reload_conf()")
+}
+
+// dropOwnSlots also drops a slot that is in use: nobody would drop it when its standby is gone.
+func (c *session) dropOwnSlots(ctx context.Context) error {
+	return until(ctx, func() (bool, error) {
+		failed := c.do(ctx, "SELECT pg_drop_replication_slot(slot_name) "+ownSlots+" AND NOT active", "SELECT pg_terminate_backend(active_pid) "+ownSlots+" AND active")
+		left, err := c.row(ctx, "SELECT slot_name "+ownSlots)
+		if err != nil || left == nil {
+			return true, err
+		}
+		return false, errors.Join(failed, fmt.Errorf("slot %s is still in use", left["slot_name"]))
+	})
+}
+
+// signalSteps make standby.signal agree with what the server is, so that a restart changes nothing.
+func (s *Server) signalSteps(writer bool, f facts) []database.Step {
+	path := s.file(standbyFile)
+	_, err := os.Stat(path)
+	switch missing := errors.Is(err, fs.ErrNotExist); {
+	case !writer && missing:
+		return []database.Step{{Text: "write " + path, Do: func(context.Context) error { return s.write(standbyFile, "") }}}
+	case writer && !missing && !f.standby(): // a promotion removes it
+		return []database.Step{{Text: "remove " + path, Do: func(context.Context) error { return os.Remove(path) }}}
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+func TestDetachedServersAreOrdinary(t *testing.T) {
+	a, b := newPair(t)
+	a.detach(true)
+	a.do("CREATE TABLE public.later ()") // no standby receives now
+	b.detach(false)
+	if b.Look(b.ctx()).Acknowledges {
+		t.Error("the standby still connects as the partner")
+	}
+	a.restartsAs(true)
+	b.restartsAs(false)
+	b.await("it replicates", func() bool { return b.get("SELECT count(*) FROM pg_class WHERE relname = 'later'") == "1" })
+	if slots := a.slots() + b.slots(); slots != "" {
+		t.Errorf("slots are left: %s", slots)
+	}
+}
+
+func TestADetachOpensAClosedWriter(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a")
+	must(t, a.Start(a.ctx(), database.Writer))
+	a.detach(true)
+	a.restartsAs(true)
+}
+
+// detach does what db detach does. Afterwards nothing is left to do.
+func (n *node) detach(writer bool) {
+	n.t.Helper()
+	steps, err := n.Detach(n.ctx(), writer)
+	must(n.t, err)
+	for _, step := range steps {
+		n.t.Log(step.Text)
+		must(n.t, step.Do(n.ctx()))
+	}
+	if again, err := n.Detach(n.ctx(), writer); err != nil || len(again) > 0 {
+		n.t.Fatalf("after the detach there is %v, %v", again, err)
+	}
+}
+
+// restartsAs kills the server, and starts it as its unit does without solevip.
+func (n *node) restartsAs(writable bool) {
+	n.t.Helper()
+	must(n.t, n.Kill(n.ctx()))
+	must(n.t, run(n.ctx(), n.o.Control, "start"))
+	n.await("it starts", func() bool { return n.Look(n.ctx()).Up })
+	if s := n.Look(n.ctx()); s.Writable != writable || s.Waits {
+		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
+	}
+}
