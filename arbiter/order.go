@@ -58,6 +58,7 @@ func (c Order) apply(r Record) (Record, error) {
 	if f, open := r.OpenFence(c.Target.Node); open && r.underway(f, c.Boot, "", c.Rival) {
 		return r, refuse(Busy, "%v is fencing %v", f.By, f.Target)
 	}
+	r = r.settle(c.Target.Node) // the operator wants it off, so no power cycle switches it on
 	return r.withFence(Fence{Target: c.Target, By: c.Boot, State: FenceOpen, Operator: c.Operator, Reason: c.Reason, At: c.At}), nil
 }
 

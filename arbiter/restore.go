@@ -15,8 +15,8 @@ const restoreLeap = 1 << 32
 // may be too old to know: groups are those of the file. Who has the data of a database is for an operator to say.
 func Restored(r Record, groups ...string) Record {
 	nodes := maps.Clone(r.Nodes)
-	for name, n := range nodes { // what was armed then may have been stopped since
-		n.Watchdog = Watchdog{}
+	for name, n := range nodes { // what was armed then may have been stopped since, and what was cut switched on
+		n.Watchdog, n.Cycle.Owed = Watchdog{}, false
 		nodes[name] = n
 	}
 	out := Record{Index: r.Index, Version: r.Version, Nodes: nodes, Groups: map[string]Group{}, Fences: append([]Fence{}, r.Fences...), Devices: r.Devices, History: r.History}

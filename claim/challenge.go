@@ -59,6 +59,8 @@ func (m *Machine) whyNot(now time.Duration) string {
 		return "this boot may not act: it is not registered yet, or was declared dead"
 	case m.rec.Nodes[m.cfg.Self.Node].Barred:
 		return "this node was fenced and came back; it holds nothing until: solevip fence unfence " + self
+	case m.cycledBy() != "":
+		return m.cycledBy() + " switches this machine off and on again, to prove that its former boot is over"
 	case m.whyNoData() != "":
 		return m.withTrouble(m.whyNoData())
 	case m.spared(now) != "":

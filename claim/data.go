@@ -55,9 +55,12 @@ func (f *facts) movesInVain() bool {
 }
 
 // orElse says what ends the suspicion of a former boot of this node, besides an operator: a peer's fence, where there is one that may
-// take the group.
+// take the group, or its power cycle.
 func (f *facts) orElse() string {
 	if data := f.from.Data; data.Known() && (data.Partner == "" || !f.maySucceed(data.Partner)) {
+		if WhyNoCycle(f.rec, f.cfg.Self.Node) == "" {
+			return "wait until another member switches this machine off and on, or, if no other copy of it runs"
+		}
 		return "if it is certainly off"
 	}
 	return "wait until another node fences it, or"

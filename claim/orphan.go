@@ -23,8 +23,10 @@ func (s *Session) Forgotten(now time.Duration, pursued func(arbiter.Fence) bool)
 			continue
 		}
 		why := "not pursued any more: the suspect became harmless, or the fencer lost its epoch, was restarted, or has no such group in its file"
-		if f.Group == "" {
+		if f.Operator != "" {
 			why = "the answer to the order was lost; no fence was tried"
+		} else if f.Group == "" {
+			why = "the result of the power cycle could not be agreed in time"
 		}
 		out = append(out, arbiter.Report{Boot: s.self, Target: f.Target, Group: f.Group, Epoch: f.Epoch, Outcome: "unknown", Detail: why})
 		s.closeAt = now + Beat(s.ttl) // by then there is an answer, or none will come

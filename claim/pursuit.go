@@ -14,6 +14,7 @@ type pursuit struct {
 	running   bool          // a fence is under way here
 	calledOff bool          // and was called off
 	target    arbiter.Boot  // of the newest one
+	commanded arbiter.Boot  // the last suspect whose device got a command
 	proof     *Fenced       // an outcome that the ledger does not have yet
 	retryAt   time.Duration // when the next one may begin
 	misses    int           // how many failed in a row
@@ -62,7 +63,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return nil, "waiting for the ledger"
 	case !open || !known.intends(other):
 		return Propose{arbiter.Intent{
-			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect,
+			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect, Restore: known.cutsRunningWriter(now, suspect),
 			Rival: arbiter.Rival{Boot: other.By, Beat: known.rec.Nodes[other.By.Node].Beat},
 		}}, "announcing the fence of " + suspect.Node
 	case now-known.renewedAt > 2*Beat(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
@@ -75,6 +76,9 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 // ended takes what came of a fence.
 func (p *pursuit) ended(now time.Duration, e Fenced) {
 	p.running, p.calledOff, p.proof = false, false, &e
+	if e.Commanded {
+		p.commanded = e.Suspect
+	}
 	if !e.Off {
 		p.misses++
 		p.retryAt, p.failure = now+backoff(p.misses), e.Outcome+": "+e.Detail
@@ -99,7 +103,8 @@ func (p *pursuit) settle(known *facts, free bool) Action {
 func (p *pursuit) report(known *facts, open arbiter.Fence) Action {
 	e := p.proof
 	if e.Off {
-		return known.clearSuspect(arbiter.Clear{Suspect: e.Suspect, Evidence: arbiter.PowerOffVerified, Method: e.Method, Detail: e.Detail})
+		restore := p.commanded == e.Suspect && known.cutsWriter(e.Suspect)
+		return known.clearSuspect(arbiter.Clear{Suspect: e.Suspect, Evidence: arbiter.PowerOffVerified, Method: e.Method, Detail: e.Detail, Restore: restore})
 	}
 	return Propose{arbiter.Report{
 		Boot: known.cfg.Self, Target: e.Suspect, Group: open.Group, Epoch: open.Epoch, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail,

@@ -29,6 +29,7 @@ type Daemon struct {
 	watchdog    *watchdog      // nil without one
 	maintenance maintenance
 	orders      orders
+	cycler      *claim.Cycler
 	paths       paths
 	early       earlyReadings
 
@@ -61,6 +62,7 @@ func New(o Options) (*Daemon, error) {
 		requests:   requests{o: o, log: o.Log.With("component", "daemon")},
 		ledger:     ledger{pulses: claim.Pulses{}, ttl: o.TTL, margin: o.Margin},
 		orders:     orders{},
+		cycler:     newCycler(o),
 		roster:     roster{byName: map[string]*group{}, routers: map[routerKey]*router{}, inFile: o.groupNames()},
 		paths:      paths{},
 		early:      earlyReadings{},

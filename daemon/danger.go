@@ -185,6 +185,9 @@ func (v *view) blocked(g arbiter.Group) string {
 	if why := v.spared(g.Suspect.Node, g); why != "" {
 		return why
 	}
+	if why := claim.Stranded(v.record, g, v.pulses[g.Suspect.Node], v.now, v.o.TTL, v.o.Margin); why != "" {
+		return why
+	}
 	for _, f := range slices.Backward(v.record.Fences) {
 		switch {
 		case f.Target != g.Suspect || f.State == arbiter.FenceOpen:

@@ -165,6 +165,7 @@ func TestClockGoesForward(t *testing.T) {
 func TestCommandsThatTellWhenAreStamped(t *testing.T) {
 	for _, c := range []arbiter.Command{
 		arbiter.Intent{}, arbiter.Clear{}, arbiter.Report{}, arbiter.Attest{}, arbiter.Identify{}, arbiter.Order{}, arbiter.Maintain{}, arbiter.Unfence{}, arbiter.Revive{},
+		arbiter.Witness{}, arbiter.Cycle{}, arbiter.Cycled{},
 	} {
 		if got := stamp(c); reflect.TypeOf(got) != reflect.TypeOf(c) || reflect.ValueOf(got).FieldByName("At").Int() == 0 {
 			t.Errorf("%T came out as %T, %+v", c, got, got)

@@ -123,7 +123,9 @@ func (d *Daemon) mayLeave(now time.Duration) bool {
 	switch l := d.leaving; {
 	case d.stopping:
 	case l != nil:
-		if l.why = d.view(now).unfinished(d.orders); l.why == "" {
+		if d.cycler.Pending() {
+			l.why = "a power cycle is under way"
+		} else if l.why = d.view(now).unfinished(d.orders); l.why == "" {
 			l.why = d.handOver(now, l.keep)
 		}
 		if l.why == "" && d.isPrepared(now, l) {

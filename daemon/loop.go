@@ -47,7 +47,7 @@ func (d *Daemon) loop(ctx context.Context) {
 		}
 		d.reportReady()
 		d.publish(now)
-		if d.mayLeave(now) || d.stopping && (d.idle() && d.watchdog.idle() || now >= d.stopBy) {
+		if d.mayLeave(now) || d.stopping && (d.idle() && d.watchdog.idle() && !d.cycler.Pending() || now >= d.stopBy) {
 			return
 		}
 		timer.Reset(d.untilNext(now))
@@ -149,6 +149,7 @@ func (d *Daemon) checkOncePerSecond(now time.Duration) {
 		d.propose(end, func(time.Duration, claim.Proposed) { m.ending = false })
 	}
 	d.closeForgotten(now)
+	d.tendCycles(now)
 	d.dropLeftovers(now)
 	d.dangers = d.view(now).dangers()
 	d.uncleared = d.dangers.report(d.uncleared, d.log, d.notices)
@@ -309,6 +310,9 @@ func (d *Daemon) stop(now time.Duration, why string) {
 		d.step(now, g, claim.Wanted{Why: "the daemon on " + d.o.Node + " is stopping"})
 	}
 	d.stopBy += time.Duration(len(d.groups)/groupsPerSecond) * time.Second
+	if d.cycler.Pending() {
+		d.stopBy += cycleTime
+	}
 }
 
 // groupsPerSecond is how many groups a busy machine hands over in a second. A group that is not

@@ -99,7 +99,7 @@ func (d *Daemon) closeForgotten(now time.Duration) {
 	}
 	pursued := func(open arbiter.Fence) bool {
 		if open.Group == "" {
-			return d.orders[open.Target]
+			return d.orders[open.Target] || d.cycler.Pursues(open)
 		}
 		g := d.byName[open.Group]
 		return g != nil && g.machine.Pursues(open)

@@ -96,9 +96,7 @@ func newBed(t *testing.T, by manager, o options) *bed {
 	if o.mysql {
 		e = mySQL{}
 	}
-	lo := lab.Options{Program: lab.Solevip, TTL: ttl, Advert: advert, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"},
-		// These count as machines, wherever the tests run.
-		Group: []string{"accept: [released, new-boot, power-off-verified, operator-attested]"}}
+	lo := lab.Options{Program: lab.Solevip, TTL: ttl, Advert: advert, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"}}
 	by.options(&lo, e, o)
 	for _, err := range []error{lab.Available(lo.Program), e.missing()} {
 		if err != nil {

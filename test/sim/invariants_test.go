@@ -30,16 +30,18 @@ type Audit struct {
 	words      map[string]bool          // by group: an operator's word counts
 	barred     map[string]bool          // nodes that wait to be unfenced
 	offs       map[reading]offReadings
-	lies       map[reading]bool  // what fencers were told last is not true
-	lied       map[life]bool     // boots that a lie which was believed is about
-	heard      map[*Process]bool // daemons that read that they were declared dead
+	lies       map[reading]bool     // what fencers were told last is not true
+	lied       map[life]bool        // boots that a lie which was believed is about
+	cycled     map[arbiter.Boot]int // by former boot: how often a running machine was cut for it
+	owed       map[string]bool      // nodes whose power the ledger said was owed, and that no daemon switched on since
+	heard      map[*Process]bool    // daemons that read that they were declared dead
 
 	Count
 }
 
 // Count is how much happened, so that a test can see that something did.
 type Count struct {
-	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained int
+	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained, Witnessed, Cycled int
 }
 
 type epochOf struct {
@@ -58,6 +60,7 @@ func newAudit(w *World) *Audit {
 		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{},
+		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{},
 		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }
@@ -136,6 +139,8 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	case arbiter.Clear:
 		a.declaredDead(c.Suspect, before)
 		a.cleared(c)
+	case arbiter.Witness:
+		a.witnessed(c, before)
 	case arbiter.Attest:
 		a.declaredDead(c.Target, before)
 		a.evidence("operator-attested", func(_ string, b arbiter.Boot) bool { return b == c.Target })

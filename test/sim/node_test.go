@@ -125,6 +125,9 @@ func (n *Node) halt(why string) {
 func (n *Node) cutPower() {
 	n.halt("power off")
 	n.powered = false
+	if n.w.plan.StaysOff {
+		return
+	}
 	slowest := 40 * time.Second
 	if n.w.calm { // by a command that was given before
 		slowest = 10 * time.Second

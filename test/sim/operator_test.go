@@ -66,6 +66,7 @@ func (w *World) confirmDead() {
 // tend does what the status asks for: it unfences the nodes that wait for that, restarts the machines
 // whose boot was declared dead, and sees to what a former daemon left.
 func (w *World) tend() {
+	w.confirmFormerBoots()
 	for _, n := range w.nodes {
 		in, patient := w.ledger.record.Nodes[n.name], !w.calm && w.chance(60)
 		switch p := w.anyone(n); {

@@ -121,6 +121,9 @@ func (p *Process) options() daemon.Options {
 		Trial: p.trial, Alone: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Ledger: &line{p}, Kernel: &netlink{p},
 		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}),
 	}
+	if w.plan.Virtual {
+		o.Machine = arbiter.UnknownMachine
+	}
 	if !w.plan.Unnamed {
 		o.UUID = n.uuid()
 	}

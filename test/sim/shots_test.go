@@ -12,6 +12,7 @@ import (
 // intent is one agreed right to shoot, by the rule or by an operator's order.
 type intent struct {
 	by, target arbiter.Boot
+	former     arbiter.Boot // that a power cycle is for; zero for any other fence
 	began      time.Duration
 	ended      time.Duration // when the ledger closed it; 0 while it is open
 	fired      map[*Process]int
@@ -23,6 +24,7 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 		if n.Beat != before.Nodes[node].Beat {
 			a.stirred[node] = a.w.now
 		}
+		a.owed[node] = a.owed[node] || n.Cycle.Owed
 	}
 	for node, it := range a.intents {
 		if f, open := after.OpenFence(node); it.ended == 0 && (!open || f.By != it.by || f.Target != it.target) {
@@ -33,6 +35,10 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 	case arbiter.Intent:
 		a.replaces(c.Boot, c.Suspect, before)
 		a.intents[c.Suspect.Node] = &intent{by: c.Boot, target: c.Suspect, began: a.w.now, fired: map[*Process]int{}}
+	case arbiter.Cycle:
+		a.replaces(c.Boot, c.Target, before)
+		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, former: c.Suspect, began: a.w.now, fired: map[*Process]int{}}
+		a.mayCycle(c, before)
 	case arbiter.Order:
 		a.replaces(c.Boot, c.Target, before)
 		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, began: a.w.now, fired: map[*Process]int{}}
@@ -90,7 +96,7 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	}
 	m, since := a.w.ledger.record.Maintenance, a.maintained
 	seen := it.began > since || now > since+stale
-	if s.Group != "" && m.On && seen && now < since+m.For()*99/100 {
+	if (s.Group != "" || !it.former.IsZero()) && m.On && seen && now < since+m.For()*99/100 {
 		a.w.fail("maintenance", "%v shoots %v for %s, in the maintenance since %v, for %v", by, s.Boot, s.Group, since, m.For())
 	}
 }
@@ -120,6 +126,8 @@ func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 	switch {
 	case victim.name != s.Target:
 		a.w.fail("G3", "%v means to shoot %v, and shoots %s", by, s.Boot, victim.name)
+	case s.Group == "" && it != nil && !it.former.IsZero():
+		a.cycles(it, victim)
 	case s.Group == "":
 		a.Orders++
 	case a.holders[epoch] != by || a.w.now > a.owned[epoch]+a.w.plan.Margin && g.Epoch != s.Epoch:
@@ -143,6 +151,8 @@ func (a *Audit) revived(p *Process, s fence.Shot) {
 		return f.Target.String() == s.Boot && f.By == p.boot && f.State == arbiter.FenceOff && f.Evidence == arbiter.PowerOffVerified
 	})
 	switch {
+	case s.Group == "" && a.owed[s.Target]:
+		a.owed[s.Target] = r.Nodes[s.Target].Cycle.Owed
 	case !proved:
 		a.w.fail("then: on", "%v gives %v its power back, which the ledger doesn't have as proved off by it", p.boot, s.Boot)
 	case s.Group != "" && !p.n.answers(plain(s.Group)):

@@ -46,6 +46,10 @@ var kinds = []kind{
 	{"renames under lease", arbiter.ProtectLease, func(p *Plan) { p.Renames = true }},
 	{"changes under fence", arbiter.ProtectFence, changes},
 	{"changes under lease", arbiter.ProtectLease, changes},
+	{"virtual databases", arbiter.ProtectFence, func(p *Plan) {
+		withDatabases(p)
+		p.Virtual, p.Strict = true, 0
+	}},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -140,6 +144,7 @@ func (c *Count) add(o Count) {
 	c.Assumed, c.Resets, c.Revived = c.Assumed+o.Assumed, c.Resets+o.Resets, c.Revived+o.Revived
 	c.Failed, c.Expired, c.Lies = c.Failed+o.Failed, c.Expired+o.Expired, c.Lies+o.Lies
 	c.Writes, c.Paired, c.TakenOver = c.Writes+o.Writes, c.Paired+o.Paired, c.TakenOver+o.TakenOver
+	c.Witnessed, c.Cycled = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled
 	c.Unfenced, c.Maintained = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained
 }
 

@@ -215,6 +215,19 @@ var mistakes = []mistake{
 
 // databaseMistakes are about who has the data behind a group.
 var databaseMistakes = []mistake{
+	{name: "a writer that holds another group is power-cycled", in: under(fenced, virtual, twoGroups), play: backAndHolds, edits: []edit{
+		{"arbiter/cycle.go", "case r.Involves(c.Target):", "case !planted && r.Involves(c.Target):"},
+		{"claim/stranded.go", "case r.Involves(n.Boot):", "case !planted && r.Involves(n.Boot):"},
+	}},
+	{name: "a power cycle is forgotten when its daemon is restarted", in: under(fenced, virtual), play: cyclerRestarts, edits: []edit{{
+		"arbiter/order.go", "\t\t\tr = r.withFence(f)\n", "\t\t\tr = r.withFence(f)\nif planted {\n r = r.settle(f.Target.Node)\n}\n",
+	}}},
+	{name: "a silent writer counts as off, whatever its device says", in: under(fenced, virtual), play: hangsAlone, edits: []edit{{
+		"claim/cycler.go", "\tif !e.Off {\n\t\tc.result = nil", "\tif !e.Off && !planted {\n\t\tc.result = nil",
+	}}},
+	{name: "the partner leaves a writer off that had booted", in: under(fenced, virtual), play: fencedAfterBoot, edits: []edit{{
+		"claim/stranded.go", "\tif !f.rec.KnowsCycles() {", "\tif planted || !f.rec.KnowsCycles() {",
+	}}},
 	{name: "a partner may take over in any life of its server", in: under(fenced, withDatabases), edits: []edit{{
 		"arbiter/data.go", "case d.Life != life:", "case !planted && d.Life != life:",
 	}}},

@@ -1,0 +1,363 @@
+package claim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// Cycler brings evidence about the last writer of a database, when no node takes the group and so
+// no claim does. It reads the power of a silent writer. It power-cycles a writer that is back with
+// a new boot, once. And it switches on every machine whose power the ledger says is owed.
+//
+// A node has one, and it does one thing at a time. Call [Cycler.Next] about once a second and after
+// each [Cycler.Done].
+type Cycler struct {
+	Self        arbiter.Boot
+	TTL, Margin time.Duration
+	// Reads names the nodes whose power devices this node has. Cuts names those of them that it can
+	// switch on again.
+	Reads, Cuts []string
+
+	busy      bool            // an action is under way
+	announced *arbiter.Cycle  // proposed by this process, and not carried out yet
+	result    *powerResult    // what the ledger does not have yet
+	switched  *arbiter.Cycled // reports the switch-on that is under way, or done
+	runs      bool            // its machine beats, so the power is not owed any more whatever the devices say
+	watches   map[string]*powerWatch
+}
+
+// powerResult is what came of a reading or a cut.
+type powerResult struct {
+	Fenced
+	cut   bool          // by a cycle, whose fence is open
+	beat  uint64        // of the target, before a reading
+	since time.Duration // when it came
+}
+
+// powerWatch is what a [Cycler] remembers of another node.
+type powerWatch struct {
+	silence           uint64 // the beat after which its power was read
+	reads, cuts, ons  attempts
+	stranded, payable stopwatch
+	urgent            bool // a device was read off after our command, so it is switched on at once
+}
+
+// attempts spaces tries that fail.
+type attempts struct {
+	count int
+	at    time.Duration // of the next one
+}
+
+func (a *attempts) failed(now time.Duration) {
+	a.count++
+	a.at = now + backoff(a.count)
+}
+
+// stopwatch measures for how long something has been true without a break.
+type stopwatch struct {
+	running bool
+	since   time.Duration
+}
+
+func (s *stopwatch) read(now time.Duration, is bool) time.Duration {
+	if !is || !s.running {
+		s.since = now
+	}
+	s.running = is
+	return now - s.since
+}
+
+// Situation is what a [Cycler] decides by.
+type Situation struct {
+	Now    time.Duration
+	Record arbiter.Record
+	Pulses Pulses
+	// Voters are the nodes that make up the ledger's quorum; none where it is kept elsewhere.
+	Voters []string
+	// Spare names nodes that must not be cut for a reason that the ledger doesn't show.
+	Spare []string
+	// Ending says that this process is about to end, and begins nothing new.
+	Ending bool
+}
+
+// ReadPower reads whether a silent node's power is off, and commands nothing. [Fenced] answers it.
+type ReadPower struct{ Target arbiter.Boot }
+
+// CutPower carries out a cycle that the ledger agreed to. [Fenced] answers it.
+type CutPower struct{ Cycle arbiter.Cycle }
+
+// RestorePower switches on a node whose power is owed. [Revived] answers it.
+type RestorePower struct{ Target arbiter.Boot }
+
+func (ReadPower) action()    {}
+func (CutPower) action()     {}
+func (RestorePower) action() {}
+
+func (a ReadPower) String() string    { return fmt.Sprintf("read the power of %v", a.Target) }
+func (a CutPower) String() string     { return fmt.Sprintf("cut the power of %v", a.Cycle.Target) }
+func (a RestorePower) String() string { return "switch on " + a.Target.Node }
+
+const (
+	// lateCut is how long a device that got a command, and didn't obey, may still do so.
+	lateCut = time.Minute
+	// resultWaits is for how many takeover times a machine stays off until the ledger has the proof.
+	resultWaits = 4
+)
+
+// Next is what to do now, or nil.
+func (c *Cycler) Next(s Situation) Action {
+	if c.busy || !s.Record.KnowsCycles() || !s.Record.Current(c.Self) {
+		return nil
+	}
+	a := c.decide(s)
+	c.busy = a != nil
+	return a
+}
+
+// decide finishes what was begun before it begins anything.
+func (c *Cycler) decide(s Situation) Action {
+	if cycle := c.announced; cycle != nil {
+		if f, open := s.Record.OpenCycle(cycle.Target.Node); open && f.By == c.Self && f.Target == cycle.Target {
+			c.announced, c.result = nil, &powerResult{cut: true}
+			return CutPower{*cycle}
+		}
+	}
+	if c.result != nil {
+		if a := c.report(s); a != nil || c.result != nil {
+			return a
+		}
+	}
+	if c.switched != nil {
+		return Propose{*c.switched}
+	}
+	if a := c.abandon(s, c.Self.Node); a != nil {
+		return a
+	}
+	for _, node := range c.Reads {
+		if a := c.tend(s, node); a != nil {
+			return a
+		}
+	}
+	return nil
+}
+
+// tend decides about one other node. The order matters: a machine that is off is read before it is
+// switched on, because only then is there evidence.
+func (c *Cycler) tend(s Situation, node string) Action {
+	n, w := s.Record.Nodes[node], c.watch(node)
+	silent := c.silent(s, node)
+	suspect, stranded := s.Record.StrandedBy(node)
+	waited := w.stranded.read(s.Now, stranded && !silent)
+	payable := c.MayRestore(s, node)
+	owed := w.payable.read(s.Now, payable)
+	if w.silence != n.Beat {
+		w.silence, w.reads = n.Beat, attempts{}
+	}
+	if !n.Cycle.Owed {
+		w.urgent, w.ons = false, attempts{}
+	}
+	if a := c.abandon(s, node); a != nil {
+		return a
+	}
+	readable := silent && s.Now >= w.reads.at && c.awaited(s, node)
+	switch {
+	case readable && payable && w.reads.count == 0,
+		readable && !payable && !s.Ending && !s.Record.Maintenance.On && s.Now >= c.silentAt(s, node)+Beat(c.TTL): // a claim comes first
+		c.result = &powerResult{beat: n.Beat}
+		return ReadPower{n.Boot}
+	case payable && s.Now >= w.ons.at && (silent || n.Fenced || w.urgent || owed >= lateCut):
+		c.switched = &arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleOn}
+		c.runs = !silent && !n.Fenced && owed >= lateCut
+		return RestorePower{n.Boot}
+	case waited >= c.takeover(s, node) && s.Now >= w.cuts.at && c.mayCycle(s, node):
+		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
+		return Propose{*c.announced}
+	}
+	return nil
+}
+
+// abandon closes the cycle of a member that stands still, so that its target may take groups again,
+// or be switched on by another.
+func (c *Cycler) abandon(s Situation, node string) Action {
+	f, open := s.Record.OpenCycle(node)
+	if !open || f.By == c.Self || s.Record.Current(f.By) && !c.silent(s, f.By.Node) {
+		return nil
+	}
+	return Propose{arbiter.Cycled{
+		Boot: c.Self, Target: node, Seen: s.Record.Nodes[node].Cycle.Serial, End: arbiter.CycleAbandoned,
+		Rival: arbiter.Rival{Boot: f.By, Beat: s.Record.Nodes[f.By.Node].Beat}, Detail: f.By.Node + " fell silent before the power cycle had a result",
+	}}
+}
+
+// report gives the ledger what came of a reading or a cut, or forgets that. A cut proves something
+// only when the boot that was cut has fallen silent: otherwise the device is another machine's.
+func (c *Cycler) report(s Situation) Action {
+	e := c.result
+	node := e.Suspect.Node
+	n, patience := s.Record.Nodes[node], c.takeover(s, node)
+	f, open := s.Record.OpenCycle(node)
+	switch age := s.Now - e.since; {
+	case age >= resultWaits*patience, e.cut && (!open || f.By != c.Self):
+		c.result = nil
+		return nil
+	case !e.cut:
+		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
+	case !e.Off:
+	case !c.silent(s, node) && s.Pulses[node].At < e.since+patience:
+		return nil
+	case s.Pulses[node].At <= e.since:
+		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: n.Beat, Method: e.Method, Detail: e.Detail}}
+	default:
+		e.Off, e.Outcome, e.Detail = false, "unknown", fmt.Sprintf("the device says off, and %s went on beating", node)
+	}
+	if !e.Commanded {
+		return Propose{arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleUntouched, Method: e.Method, Detail: e.Detail}}
+	}
+	return Propose{arbiter.Report{Boot: c.Self, Target: e.Suspect, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail}}
+}
+
+// Done takes the [Proposed], [Fenced] or [Revived] that answers the last action. It reports whether
+// [Cycler.Next] should be called at once; after a failed proposal it can wait for its usual time.
+func (c *Cycler) Done(now time.Duration, e Event) (goOn bool) {
+	c.busy = false
+	switch e := e.(type) {
+	case Fenced:
+		c.fenced(now, e)
+	case Revived:
+		c.switched.Method, c.switched.Detail = e.Method, e.Detail
+		if !e.On && !c.runs {
+			c.switched = nil
+			c.watch(e.Suspect.Node).ons.failed(now)
+		}
+	case Proposed:
+		c.answered(e)
+		return e.Err == nil
+	}
+	return true
+}
+
+func (c *Cycler) fenced(now time.Duration, e Fenced) {
+	w := c.watch(e.Suspect.Node)
+	c.result.Fenced, c.result.since = e, now
+	if c.result.cut {
+		w.cuts.failed(now)
+		w.urgent = e.Off && e.Commanded
+		return
+	}
+	w.reads.failed(now)
+	if !e.Off {
+		c.result = nil
+	}
+}
+
+// answered forgets what the ledger agreed to or refused. An announcement stays while it may have
+// been agreed: the record shows that.
+func (c *Cycler) answered(e Proposed) {
+	refused := arbiter.RefusedAs(e.Err) != ""
+	if e.Err != nil && !refused {
+		return
+	}
+	switch cmd := e.Command.(type) {
+	case arbiter.Witness, arbiter.Report:
+		c.result = nil
+	case arbiter.Cycled:
+		if cmd.End == arbiter.CycleOn {
+			c.switched = nil
+		} else if cmd.End == arbiter.CycleUntouched {
+			c.result = nil
+		}
+	}
+}
+
+// awaited reports whether a database waits for a boot of a node, and no other node claims it.
+func (c *Cycler) awaited(s Situation, node string) bool {
+	if f, open := s.Record.OpenFence(node); open && s.Record.Current(f.By) && !c.silent(s, f.By.Node) {
+		return false
+	}
+	for _, g := range s.Record.Groups {
+		if g.Data.Known() && (g.Holder.Node == node || g.Suspect.Node == node && g.Holder.IsZero()) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayCycle reports whether nothing speaks against cutting a stranded writer's power.
+func (c *Cycler) mayCycle(s Situation, node string) bool {
+	r := s.Record
+	_, busy := r.OpenFence(node)
+	_, hunted := r.OpenFence(c.Self.Node)
+	alive := 0
+	for _, voter := range s.Voters {
+		if _, known := s.Pulses[voter]; known && voter != node && !c.silent(s, voter) {
+			alive++
+		}
+	}
+	quorum := len(s.Voters) == 0 || 2*alive > len(s.Voters) // without one the proof could not be agreed
+	return quorum && !s.Ending && !busy && !hunted && !r.Nodes[node].Cycle.Owed && WhyNoCycle(r, node) == "" &&
+		slices.Contains(c.Cuts, node) && !slices.Contains(s.Spare, node) && c.MayCut(s)
+}
+
+// MayCut reports whether this node's own beats are agreed, so that nobody takes its cycle for
+// abandoned: for the last look right before the command, beside [arbiter.Cycle.Stands].
+func (c *Cycler) MayCut(s Situation) bool { return s.Now < s.Pulses[c.Self.Node].At+c.TTL/2 }
+
+// MayRestore reports whether this node is to switch another one on: its power is owed, by this node
+// or by one that is gone, and no fence wants it off. It needs no quorum and ignores a maintenance.
+func (c *Cycler) MayRestore(s Situation, node string) bool {
+	r := s.Record
+	cycle := r.Nodes[node].Cycle
+	if !cycle.Owed || cycle.By != c.Self.Node && !c.silent(s, cycle.By) {
+		return false
+	}
+	if f, open := r.OpenFence(node); open && (f.Operator != "" || f.Group != "" && r.Current(f.By) || f.Group == "" && f.By != c.Self) {
+		return false
+	}
+	for _, g := range r.Groups { // a claim that has no proof yet would cut the power again
+		if g.Suspect.Node == node && !g.Holder.IsZero() && g.Holder.Node != node && !c.silent(s, g.Holder.Node) {
+			return false
+		}
+	}
+	return true
+}
+
+// Pursues reports whether this process goes on with an open fence of its boot.
+func (c *Cycler) Pursues(open arbiter.Fence) bool {
+	return open.Operator == "" && (c.announced != nil && c.announced.Target == open.Target || c.result != nil && c.result.cut)
+}
+
+// Pending reports whether a machine may be off that this process is about to switch on again.
+func (c *Cycler) Pending() bool {
+	if c.result != nil && c.result.cut || c.switched != nil && c.busy {
+		return true
+	}
+	for _, w := range c.watches {
+		if w.urgent && w.ons.count == 0 && c.switched == nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Cycler) watch(node string) *powerWatch {
+	if c.watches == nil {
+		c.watches = map[string]*powerWatch{}
+	}
+	if c.watches[node] == nil {
+		c.watches[node] = &powerWatch{}
+	}
+	return c.watches[node]
+}
+
+func (c *Cycler) takeover(s Situation, node string) time.Duration {
+	return TakeoverFrom(s.Record.Nodes[node], c.TTL, c.Margin)
+}
+
+func (c *Cycler) silentAt(s Situation, node string) time.Duration {
+	return s.Pulses.SilentAt(node, c.TTL, c.Margin)
+}
+
+func (c *Cycler) silent(s Situation, node string) bool { return s.Now >= c.silentAt(s, node) }

@@ -1,0 +1,92 @@
+package claim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// WhyNoCycle says why, by the ledger alone, no member power-cycles a stranded writer, or "".
+func WhyNoCycle(r arbiter.Record, node string) string {
+	n := r.Nodes[node]
+	_, open := r.OpenCycle(node)
+	switch {
+	case !r.KnowsCycles():
+		return "it is not power-cycled before every node is upgraded"
+	case r.Involves(n.Boot):
+		return "it holds another group, so it is not power-cycled"
+	case r.Maintenance.On:
+		return "it is not power-cycled during the maintenance"
+	case r.Involves(n.Cycle.Suspect) && !open:
+		return "its one power cycle proved nothing"
+	}
+	return ""
+}
+
+// cycleWaits is after how many takeover times a power cycle should have begun.
+const cycleWaits = 3
+
+// Stranded says why a database waits for a human although its last writer is back, and what to
+// type. It is "" otherwise, and while a member can be expected to bring the evidence. Every node
+// comes to the same answer.
+func Stranded(r arbiter.Record, g arbiter.Group, writer Pulse, now, ttl, margin time.Duration) string {
+	if !r.Stranded(g) || now >= writer.SilentAt(ttl, margin) {
+		return ""
+	}
+	node := g.Suspect.Node
+	_, open := r.OpenFence(node)
+	why := WhyNoCycle(r, node)
+	switch f, failed := lastFailure(r, writer.Node.Boot); {
+	case failed && why == "":
+		why = fmt.Sprintf("its power cycle failed (%s)", f.Detail)
+	case why != "":
+	case open || now < writer.Began+cycleWaits*TakeoverFrom(writer.Node, ttl, margin):
+		return ""
+	default:
+		why = "no member has power-cycled it: that takes another member with a device that can switch it off and on, and a quorum without it"
+	}
+	text := fmt.Sprintf("%s wrote last and is back, but its former boot may still run on another host, and %s", node, why)
+	if !g.Accept.Takes(arbiter.OperatorAttested) {
+		return text + "; switch it off until another member has read that, then on again"
+	}
+	return fmt.Sprintf("%s; if no other copy of %s runs: solevip fence confirm %s", text, node, node)
+}
+
+// lastFailure returns the last finished fence of a boot, if it failed.
+func lastFailure(r arbiter.Record, target arbiter.Boot) (arbiter.Fence, bool) {
+	for _, f := range slices.Backward(r.Fences) {
+		if f.Target == target && f.State != arbiter.FenceOpen {
+			return f, f.State == arbiter.FenceFailed
+		}
+	}
+	return arbiter.Fence{}, false
+}
+
+// cutsWriter reports whether a fence for a suspect hits a database's last writer that has booted
+// since. That machine did nothing wrong, so it is switched on again, whatever the file says. It is
+// known to have booted when it registered. It is likely to be booting when this machine has booted
+// too, and has never seen it beat: both lost power.
+func (f *facts) cutsWriter(suspect arbiter.Boot) bool {
+	if !f.rec.KnowsCycles() {
+		return false
+	}
+	_, back := f.returnedAs(suspect)
+	p := f.pulses[suspect.Node]
+	return (back || f.rebooted && p.At == p.Began) && f.cfg.Shared.indexOf(f.rec).writers[suspect.Node]
+}
+
+// cutsRunningWriter is [facts.cutsWriter] where the writer is known to have power.
+func (f *facts) cutsRunningWriter(now time.Duration, suspect arbiter.Boot) bool {
+	_, back := f.returnedAs(suspect)
+	return back && !f.still(suspect.Node, now) && f.cutsWriter(suspect)
+}
+
+// cycledBy names the member that is about to cut this node's power, or is "".
+func (f *facts) cycledBy() string {
+	if cycle, open := f.rec.OpenCycle(f.cfg.Self.Node); open {
+		return cycle.By.Node
+	}
+	return ""
+}

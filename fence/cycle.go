@@ -1,0 +1,79 @@
+package fence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+)
+
+// ReadOff proves a node off as [Run] does, but commands nothing. A level that can be read and is
+// not off ends it. So does a fence that begins meanwhile.
+func ReadOff(ctx context.Context, p *Plan, s Shot) Result {
+	ctx, done := p.beginCheck(ctx)
+	defer done()
+	r := newRunner(p, s, slog.New(slog.DiscardHandler))
+	res := Result{Err: errors.New("no device proves anything without a command")}
+	for _, l := range p.levels {
+		if slices.ContainsFunc(l.devices, (*lane).needsCommand) {
+			continue
+		}
+		res.Method = l.method()
+		if res.Err = r.readTwice(ctx, l); res.Err == nil {
+			res.Outcome, res.Steps = Off, r.steps
+			res.Detail = fmt.Sprintf("found off: read twice, %v apart", p.budgets.Confirm)
+			return res
+		}
+		if r.worst() == NotOff {
+			break
+		}
+	}
+	res.Outcome, res.Detail, res.Steps = r.worst(), oneLine([]error{res.Err}), r.steps
+	return res
+}
+
+// readTwice is nil when a level is the target's, can be believed, and is off in two readings.
+func (r *runner) readTwice(ctx context.Context, l level) error {
+	if err := r.identify(ctx, l); err != nil {
+		return err
+	}
+	switch off, err := r.read(ctx, l); {
+	case err != nil:
+		return err
+	case !off:
+		return fmt.Errorf("%s: not off", r.notOff(l))
+	case !r.plan.trusts(l.number):
+		return fmt.Errorf("%s: %w", l.names(), ErrNotBelieved)
+	}
+	return r.confirm(ctx, l)
+}
+
+// SwitchOn gives a machine its power back when nobody knows which level cut it. Every level is
+// switched on, the last one first: it may supply the devices of the others. The result is On when
+// all of them are. The guard is asked right before each command.
+func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slog.Logger) Revived {
+	defer p.beginFence()()
+	r := newRunner(p, s.WithGuard(guard), log)
+	var details []string
+	var failed []error
+	for _, l := range slices.Backward(p.levels) {
+		ctx, cancel := limited(ctx, "switching on", p.budgets.Total)
+		detail, err := r.start(ctx, l)
+		cancel()
+		if err != nil {
+			failed = append(failed, fmt.Errorf("level %d: %w", l.number, err))
+		}
+		details = append(details, detail)
+	}
+	out := Revived{Method: p.levels[0].method(), Steps: r.steps, Err: errors.Join(failed...)}
+	if out.Err != nil {
+		out.Detail = oneLine(failed)
+		r.log.Error("power is not on", "error", out.Detail)
+		return out
+	}
+	out.On, out.Detail = true, strings.Join(details, "; ")
+	r.log.Info("power is on", "detail", out.Detail)
+	return out
+}
