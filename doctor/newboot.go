@@ -14,7 +14,8 @@ type NewBoot struct {
 func (n NewBoot) Judge() []Finding {
 	const about = "machine"
 	groups := strings.Join(n.Undecided, ", ")
-	after := "so its new boot proves nothing: after a crash it is fenced once more before " + groups + " is taken"
+	after := "so its new boot proves nothing: after a crash another member must read its power off, or cut it once more, before " + groups +
+		" is taken (a database's last writer is then switched on again)"
 	switch {
 	case len(n.Undecided)+len(n.Decided) == 0:
 		return nil

@@ -26,6 +26,8 @@ import (
 //	distrusted 1                the level was off while the node was running
 //	guard no from 2             the second question is answered with no
 //	cancel 3s
+//	only read                   no fence: the power is read
+//	only on                     no fence: every level is switched on
 //	then on [after 1s]          once it is off, power is given back
 func TestScenarios(t *testing.T) {
 	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) (now string) {
@@ -45,6 +47,7 @@ type scenario struct {
 	noFrom     int // the first question that the guard answers with no; zero: never
 	cancel     time.Duration
 	thenOn     bool
+	only       string // read or on
 	// thenOnAfter is how long after the proof that is asked for.
 	thenOnAfter time.Duration
 	// recorded is what the ledger has of the devices.
@@ -99,6 +102,8 @@ func parse(t *testing.T, setup string) *scenario {
 			if _, err := fmt.Sscanf(rest, "no from %d", &s.noFrom); err != nil {
 				t.Fatalf("%q: %v", line, err)
 			}
+		case "only":
+			s.only = rest
 		case "cancel":
 			s.cancel = duration(t, rest)
 		case "then":
@@ -165,7 +170,17 @@ func (s *scenario) play(t *testing.T) string {
 		return nil
 	}
 	shot := fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}.WithIdentities(s.recorded).WithMachines(s.machines)
-	res := fence.Run(ctx, plan, shot, guard, slog.New(slog.DiscardHandler))
+	var res fence.Result
+	switch s.only {
+	case "on":
+		on := fence.SwitchOn(ctx, plan, shot, guard, slog.New(slog.DiscardHandler))
+		s.tell("on: %v: %s", on.On, on.Detail)
+		return s.trace.String()
+	case "read":
+		res = fence.ReadOff(ctx, plan, shot)
+	default:
+		res = fence.Run(ctx, plan, shot, guard, slog.New(slog.DiscardHandler))
+	}
 	s.tell("outcome %s", res.Outcome)
 	fmt.Fprintf(&s.trace, "method: %s\ndetail: %s\n", res.Method, res.Detail)
 	if (res.Err == nil) != (res.Outcome == fence.Off) {

@@ -289,7 +289,15 @@ var scenarios = []scenario{
 		b.must(b.PowerOff(partner))
 		b.must(b.PowerOff(writer))
 		b.must(b.PowerOn(writer))
-		b.flows("with the last writer back")
+		b.opensAlone(writer)
+	}},
+	{name: "29 both lose power, and return together", short: true, befall: func(b *bed, writer, partner string) {
+		b.must(b.PowerOff(writer))
+		b.must(b.PowerOff(partner))
+		b.must(b.PowerOn(writer))
+		b.must(b.PowerOn(partner))
+		b.flows("with both back")
+		b.await("both have power", func() bool { return b.Powered(writer) && b.Powered(partner) })
 	}},
 	{name: "30 somebody switches the wait off", befall: func(b *bed, writer, partner string) {
 		b.meddle(writer, partner, waitOff)

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -268,4 +269,29 @@ func (b *bed) often(short, long int) int {
 		return long
 	}
 	return short
+}
+
+// opensAlone waits until a last writer that is back without the other member takes writes. On a
+// virtual machine nobody can prove then that its former boot is over. So the status must name the
+// command, on the arbiter too, and a person gives it.
+func (b *bed) opensAlone(writer string) {
+	b.t.Helper()
+	var g api.Group
+	b.await(writer+" holds the group, or it is blocked", func() bool {
+		s, err := b.Status(b.t.Context(), "arb")
+		g = lab.GroupOf(s)
+		back := b.Runs(writer) && err == nil
+		if back && g.Blocked == "" {
+			s, err = b.Status(b.t.Context(), writer)
+			return err == nil && lab.GroupOf(s).Up
+		}
+		return back
+	})
+	if g.Blocked != "" {
+		if !strings.HasSuffix(g.Blocked, "solevip fence confirm "+writer) {
+			b.t.Errorf("the status doesn't name the command: %s", g.Blocked)
+		}
+		b.mustAsk(writer, "fence", "confirm", writer, "--reason", "it runs nowhere else", "--yes-i-mean", writer)
+	}
+	b.flows("with the last writer back")
 }
