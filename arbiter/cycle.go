@@ -24,6 +24,9 @@ type PowerCycle struct {
 	By string `json:"by,omitempty"`
 	// Owed says that the power may have been cut, and must be switched on again.
 	Owed bool `json:"owed,omitempty"`
+	// Last is the last beat of the boot that was cut, if the node registered anew while the cycle was
+	// open: something else switched the machine on.
+	Last uint64 `json:"last,omitempty"`
 	// Serial counts the changes. [Cycle] and [Cycled] quote it.
 	Serial uint64 `json:"serial,omitempty"`
 }
@@ -56,6 +59,15 @@ func (r Record) OpenCycle(node string) (Fence, bool) {
 	return f, open && f.Group == "" && f.Operator == ""
 }
 
+// cycleAfter is the power cycle of a node that registers a boot.
+func (r Record) cycleAfter(b Boot) PowerCycle {
+	n := r.Nodes[b.Node]
+	if f, open := r.OpenCycle(b.Node); open && f.Target == n.Boot && b.Kernel != n.Boot.Kernel {
+		n.Cycle.Last = n.Beat
+	}
+	return n.Cycle
+}
+
 // Stranded reports whether nobody holds a group because a former boot of its database's writer is
 // suspected, and the writer's node is back with a new boot.
 func (r Record) Stranded(g Group) bool {
@@ -79,6 +91,7 @@ func (r Record) StrandedBy(node string) (Boot, bool) {
 
 // Witness agrees that a node's power was read off, twice, after the beat that it quotes. That ends
 // the node's newest boot and all former ones. It needs no intent, because reading harms nobody.
+// In an open [Cycle] it is about the boot that was cut, also when the next one has registered.
 type Witness struct {
 	Boot   Boot   `json:"boot"`   // the reader
 	Target Boot   `json:"target"` // the node's newest boot
@@ -152,6 +165,11 @@ func (c Witness) apply(r Record) (Record, error) {
 	}
 	node := c.Target.Node
 	n := r.Nodes[node]
+	open, is := r.OpenCycle(node)
+	cut := is && open.By == c.Boot && open.Target == c.Target
+	if cut && n.Boot.Kernel != c.Target.Kernel { // later boots have taken nothing, so no group names them
+		n.Boot, n.Beat = c.Target, n.Cycle.Last
+	}
 	ended := func(b Boot) bool { return b.Node == node }
 	involved := slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), func(g Group) bool { return ended(g.Holder) || ended(g.Suspect) })
 	switch {
@@ -165,7 +183,7 @@ func (c Witness) apply(r Record) (Record, error) {
 		return r, refuse(Stale, "no group waits for a boot of %s", node)
 	}
 	f := Fence{Target: c.Target, By: c.Boot, State: FenceOff, Method: c.Method, Outcome: "off", Evidence: PowerOffVerified, Detail: c.Detail, At: c.At}
-	if open, is := r.OpenCycle(node); is && open.By == c.Boot {
+	if cut {
 		f.Reason = open.Reason
 		r = r.withFence(f)
 	} else {
@@ -196,7 +214,7 @@ func (c Cycle) apply(r Record) (Record, error) {
 		return r, refuse(Busy, "%s is being fenced itself", c.Boot.Node)
 	}
 	n := r.Nodes[node]
-	n.Cycle.Suspect = c.Suspect
+	n.Cycle.Suspect, n.Cycle.Last = c.Suspect, 0
 	f := Fence{Target: c.Target, By: c.Boot, State: FenceOpen, Reason: "power cycle, to end its former boot", At: c.At}
 	return r.withNode(node, n).owe(node, c.Boot.Node).withFence(f), nil
 }

@@ -33,7 +33,7 @@ type Cycler struct {
 type powerResult struct {
 	Fenced
 	cut   bool          // by a cycle, whose fence is open
-	beat  uint64        // of the target, before a reading
+	beat  uint64        // of the target: before a reading, or at the end of a cut
 	since time.Duration // when it came
 }
 
@@ -193,12 +193,19 @@ func (c *Cycler) abandon(s Situation, node string) Action {
 }
 
 // report gives the ledger what came of a reading or a cut, or forgets that. A cut proves something
-// only when the boot that was cut has fallen silent: otherwise the device is another machine's.
+// only when the boot that was cut beats no more: otherwise the device is another machine's.
 func (c *Cycler) report(s Situation) Action {
 	e := c.result
 	node := e.Suspect.Node
 	n, patience := s.Record.Nodes[node], c.takeover(s, node)
 	f, open := s.Record.OpenCycle(node)
+	if e.cut && e.beat == 0 && n.Boot == e.Suspect {
+		e.beat = n.Beat
+	}
+	last, over := n.Beat, c.silent(s, node)
+	if n.Boot.Kernel != e.Suspect.Kernel { // something else has switched it on
+		last, over = n.Cycle.Last, true
+	}
 	switch age := s.Now - e.since; {
 	case age >= resultWaits*patience, e.cut && (!open || f.By != c.Self):
 		c.result = nil
@@ -206,10 +213,10 @@ func (c *Cycler) report(s Situation) Action {
 	case !e.cut:
 		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
 	case !e.Off:
-	case !c.silent(s, node) && s.Pulses[node].At < e.since+patience:
+	case !over && s.Pulses[node].At < e.since+patience:
 		return nil
-	case s.Pulses[node].At <= e.since:
-		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: n.Beat, Method: e.Method, Detail: e.Detail}}
+	case last == e.beat:
+		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
 	default:
 		e.Off, e.Outcome, e.Detail = false, "unknown", fmt.Sprintf("the device says off, and %s went on beating", node)
 	}

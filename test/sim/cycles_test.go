@@ -189,6 +189,19 @@ func cyclerRestarts(w *World) {
 	w.comesBack(1)
 }
 
+// switchedOnEarly is a hypervisor that starts the writer right after it was read off twice.
+func switchedOnEarly(w *World) {
+	writer, ok := w.lone()
+	if !ok {
+		return
+	}
+	writer.reboot()
+	if w.awaits("the writer is off", func() bool { return !writer.powered }) {
+		w.after(3*verifyPause, writer.boot)
+		w.comesBack(1)
+	}
+}
+
 // fencedAfterBoot is a writer that has registered its new boot when its partner takes the group.
 func fencedAfterBoot(w *World) {
 	writer, ok := w.paired()

@@ -28,6 +28,7 @@ var stories = []story{
 	{"a lone writer on a virtual machine is cut off, and runs", under(fenced, virtual), hangsAlone},
 	{"all virtual machines lose power", under(fenced, virtual), allLosePower},
 	{"the member that power-cycles the writer is restarted", under(fenced, virtual), cyclerRestarts},
+	{"somebody else switches the power-cycled writer on", under(fenced, virtual), switchedOnEarly},
 	{"the partner fences a writer that has booted", under(fenced, virtual), fencedAfterBoot},
 	{"the writer is back, and its power device is out of reach", under(fenced, virtual), backOutOfReach},
 	{"the writer is back in a maintenance", under(fenced, virtual), backInMaintenance},
