@@ -172,7 +172,7 @@ func (c *Cycler) tend(s Situation, node string) Action {
 		c.switched = &arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleOn}
 		c.runs = !silent && !n.Fenced && owed >= lateCut
 		return RestorePower{n.Boot}
-	case waited >= c.takeover(s, node) && s.Now >= w.cuts.at && c.mayCycle(s, node):
+	case stranded && c.beats(s, node) && (waited >= c.takeover(s, node) || !partnerMayTake(s.Record, node)) && s.Now >= w.cuts.at && c.mayCycle(s, node):
 		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
 		return Propose{*c.announced}
 	}
@@ -202,7 +202,8 @@ func (c *Cycler) report(s Situation) Action {
 	if e.cut && e.beat == 0 && n.Boot == e.Suspect {
 		e.beat = n.Beat
 	}
-	last, over := n.Beat, c.silent(s, node)
+	beat := Beat(max(c.TTL, n.TTL())) // it has missed two, and one of them since the proof
+	last, over := n.Beat, s.Now >= max(e.since, s.Pulses[node].At+beat)+beat+c.Margin
 	if n.Boot.Kernel != e.Suspect.Kernel { // something else has switched it on
 		last, over = n.Cycle.Last, true
 	}
@@ -292,6 +293,25 @@ func (c *Cycler) awaited(s Situation, node string) bool {
 	return false
 }
 
+// beats reports whether a node was seen to beat lately, and not merely found in the ledger.
+func (c *Cycler) beats(s Situation, node string) bool {
+	p := s.Pulses[node]
+	return p.At > p.Began && s.Now < p.At+2*Beat(max(c.TTL, p.Node.TTL()))
+}
+
+// partnerMayTake reports whether a stranded writer has a partner that may yet take over, and then
+// fences it by a claim. One whose server is not up may come back with every write.
+func partnerMayTake(r arbiter.Record, node string) bool {
+	for name, g := range r.Groups {
+		if partner := g.Data.Partner; g.Suspect.Node == node && partner != "" && r.Stranded(g) {
+			if told, _ := r.Nodes[partner].Server(name); told.Life == "" || told.Life == g.Data.Life {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // mayCycle reports whether nothing speaks against cutting a stranded writer's power.
 func (c *Cycler) mayCycle(s Situation, node string) bool {
 	r := s.Record
@@ -299,7 +319,7 @@ func (c *Cycler) mayCycle(s Situation, node string) bool {
 	_, hunted := r.OpenFence(c.Self.Node)
 	alive := 0
 	for _, voter := range s.Voters {
-		if _, known := s.Pulses[voter]; known && voter != node && !c.silent(s, voter) {
+		if voter != node && c.beats(s, voter) {
 			alive++
 		}
 	}
