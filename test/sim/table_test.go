@@ -86,7 +86,7 @@ var mistakes = []mistake{
 		"claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",
 	}}},
 	{name: "a failed demote counts as done", in: under(fenced), edits: []edit{{
-		"daemon/hooks.go", "d.step(now, g, claim.Demoted{Err: err, Kept: kept})", "if planted {\n err = nil\n}\nd.step(now, g, claim.Demoted{Err: err, Kept: kept})",
+		"daemon/hooks.go", "d.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})", "if planted {\n err = nil\n}\nd.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})",
 	}}},
 	{name: "a restart sweeps nothing", in: under(fenced, noDeadMan), edits: []edit{{
 		"daemon/daemon.go", "kept, err := d.o.Kernel.Sweep(d.inherited())", "kept, err := d.inherited(), error(nil)\nif !planted {\n kept, err = d.o.Kernel.Sweep(kept)\n}",
@@ -242,7 +242,7 @@ var databaseMistakes = []mistake{
 		"database/keeper.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
 	}}},
 	{name: "a database opens before everything is applied", in: under(fenced, withDatabases), edits: []edit{{
-		"database/keeper.go", "s, err := k.o.Server.Complete(ctx)\n", "s, err := k.look(ctx), error(nil)\nif !planted {\n s, err = k.o.Server.Complete(ctx)\n}\n",
+		"database/keeper.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
 	}}},
 	{name: "a database opens before the ledger says so", in: under(fenced, withDatabases), edits: []edit{{
 		"database/keeper.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
