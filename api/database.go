@@ -16,6 +16,8 @@ type Database struct {
 	Entrusted string          `json:"entrusted,omitempty"`
 	Nodes     []DatabaseNode  `json:"nodes"`
 	Server    *DatabaseServer `json:"server,omitempty"` // of the node that was asked
+	// Unopened says that the writer was named, and solevip has not opened its server yet.
+	Unopened bool `json:"unopened,omitempty"`
 	// Fork is set on a former writer: nothing that it wrote beyond this position was acknowledged.
 	Fork string `json:"fork,omitempty"`
 	// Warnings say what could cost writes, or keeps this node's server away.

@@ -140,6 +140,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	s := &api.Database{
 		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(v.o.Node),
 		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
+		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0,
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		n := v.record.Nodes[name]

@@ -43,14 +43,26 @@ type Init struct {
 }
 
 const (
-	readyWithin = time.Minute     // for the ledger, and for a server that restarts
-	heldWithin  = 3 * time.Minute // for the first claim, which may have to fence
+	readyWithin  = time.Minute // for the ledger, and for a server that restarts
+	quorumWithin = 20 * time.Second
+	heldWithin   = 3 * time.Minute // for the first claim, which may have to fence
 	// withDatabases is the first version of the ledger that records who has the data.
 	withDatabases = 2
 )
 
+var errNoQuorum = errors.New("there is no quorum")
+
 // Plan finds what is to be done. It changes nothing.
 func (i Init) Plan(ctx context.Context) (Plan, error) {
+	// A daemon that has just started may not know yet who has the data. Without a quorum there is
+	// still a plan to look at, and Do checks that it is up to date.
+	doubt := i.Runner.await(ctx, "the ledger", quorumWithin, func(ctx context.Context) error {
+		s, _, err := i.status(ctx)
+		if err == nil && !s.Quorum {
+			return errNoQuorum
+		}
+		return err
+	})
 	var g api.Group
 	err := i.Runner.await(ctx, "the server of "+i.For.Group, readyWithin, func(ctx context.Context) (err error) {
 		if _, g, err = i.status(ctx); err != nil {
@@ -85,6 +97,9 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	if p.Replaced || !p.Managed {
 		plan.explains = len(plan.steps)
 	}
+	if doubt != nil {
+		plan.Warnings = append(plan.Warnings, "this plan may be out of date: "+doubt.Error())
+	}
 	i.inspect(ctx, &plan, p, d)
 	switch {
 	case d.DetachedBy != "":
@@ -113,7 +128,7 @@ func (i Init) Do(ctx context.Context, plan Plan) error {
 		case err != nil:
 			return err
 		case !s.Quorum:
-			return errors.New("there is no quorum")
+			return errNoQuorum
 		case s.Upgrade != nil && s.Upgrade.Version < withDatabases:
 			return fmt.Errorf("its version %d isn't in force until all nodes run this release; not yet seen: %v", withDatabases, s.Upgrade.WaitsFor)
 		case g.Database.Writer != plan.Writer:

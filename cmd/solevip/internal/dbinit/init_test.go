@@ -16,11 +16,11 @@ import (
 // node stands in for a daemon and its server. Each duration says from when on something is so.
 type node struct {
 	diary
-	began                               time.Time
-	up, version, held, closed, isolated time.Duration
-	writer                              string
-	entrust                             func(*node) error
-	plan                                database.Plan
+	began                                               time.Time
+	up, version, held, closed, isolated, opened, quorum time.Duration
+	writer                                              string
+	entrust                                             func(*node) error
+	plan                                                database.Plan
 }
 
 const never = 1000 * time.Hour
@@ -30,7 +30,11 @@ func (n *node) is(from time.Duration) bool { return time.Since(n.began) >= from 
 func (n *node) Status(ctx context.Context) (api.Status, error) {
 	state := n.Look(ctx)
 	d := &api.Database{Writer: n.writer, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1}}
-	s := api.Status{Quorum: n.isolated == 0 || !n.is(n.isolated)}
+	d.Unopened = n.writer != "" && !n.is(n.opened)
+	if !n.is(n.quorum) {
+		d.Writer = ""
+	}
+	s := api.Status{Quorum: n.is(n.quorum) && (n.isolated == 0 || !n.is(n.isolated))}
 	s.Groups = []api.Group{{Name: "orders", Holder: n.writer, Held: n.writer != "" && n.is(n.held), Reason: "db2 can't be fenced", Database: d}}
 	if !n.is(n.version) {
 		s.Upgrade = &api.Upgrade{Version: 1, To: 3, WaitsFor: []string{"arb"}}
@@ -110,6 +114,10 @@ func TestInit(t *testing.T) {
 		"a record in doubt keeps the drop-in":    {node{entrust: refuses, isolated: time.Second}, "drop-in", "nobody knows", ""},
 		"a lost answer is no failure": {
 			node{entrust: func(n *node) error { n.writer = "db1"; return errors.New("lost") }}, "drop-in", "", "  3. done",
+		},
+		"a group that was held before doesn't count": {node{opened: time.Minute}, "drop-in", "", "has not taken the server over yet"},
+		"a daemon that has just started learns first who has the data": {
+			node{writer: "db2", closed: time.Second, quorum: 3 * time.Second}, "drop-in, copy", "", "waiting for the ledger",
 		},
 		"the first plan shows the data": {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record that db1"},
 		"the copy waits until the daemon has closed the server": {

@@ -62,7 +62,9 @@ func (r Runner) takeBack(ctx context.Context, begun []database.Step, settled int
 			return hint.With(errors.Join(cause, err), "run it again before the server's next start, or it stays closed then")
 		} else if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("step %d could not be taken back: %w", n+1, err))
+			continue
 		}
+		fmt.Fprintf(r.Talk, "%3d. was taken back\n", n+1)
 	}
 	if failed != nil {
 		return hint.With(errors.Join(cause, failed), "the server may be down or closed; see its log, start it, and run this again")

@@ -71,6 +71,8 @@ func unheld(g api.Group, self string) error {
 	switch {
 	case !g.Held || g.Holder != d.Writer:
 		return errors.New("the group isn't held: " + cmp.Or(g.Blocked, d.Server.Failed, g.Reason))
+	case d.Unopened: // the group may have been held since before it had a database
+		return errors.New("solevip has not taken the server over yet: " + cmp.Or(d.Server.Failed, g.Reason))
 	case d.Writer == self && !d.Server.Writable:
 		return errors.New("the server isn't open: " + cmp.Or(d.Server.Failed, d.Server.Doing))
 	}
