@@ -42,12 +42,13 @@ func fences(s api.Status) (out []task, told []string) {
 			}
 			text := fmt.Sprintf("%s can't be proved off%s, so no node may take %s. Repair its fence device, or boot it. Or make sure that it has no power, then:", n.Name, why, listed(waiting))
 			out = append(out, task{text, confirm + ` --reason "WHAT YOU SAW"`})
+			told = append(told, confirm)
 		case n.FencePathOK != nil && !*n.FencePathOK:
 			out = append(out, cannotFence(s.Node, n.Name, n.FencePaths...))
 		default:
 			continue
 		}
-		told = append(told, confirm, test)
+		told = append(told, test)
 	}
 	return out, told
 }
@@ -112,6 +113,9 @@ func split(s api.Status, text string) task {
 	commands := []string{"solevip maintenance off"}
 	for _, n := range s.Nodes {
 		commands = append(commands, "solevip fence test "+n.Name, "solevip fence unfence "+n.Name, "solevip node online "+n.Name, "solevip fence confirm "+n.Name+" --former")
+		if slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Suspect == n.Name && g.Database != nil && spared(s, g) }) {
+			commands = append(commands, "solevip fence confirm "+n.Name) // its former boot: the command asks before it acts
+		}
 	}
 	for _, c := range commands {
 		if before, ends := strings.CutSuffix(text, ": "+c); ends {
