@@ -33,13 +33,15 @@ test: setup ## run all tests (root, for those with real packets)
 	@test/setup-machines.sh
 	@test/setup-clouds.sh
 	@test/setup-root.sh
+	@test/setup-systemd.sh
 	$(GO) vet ./...
 	@rm -f bin/figures.txt; mkdir -p bin
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 3 ./test/db
 	$(GO) test -timeout 30m ./test/machines
+	$(GO) test -timeout 30m -count 1 -parallel 2 ./test/systemd
 	@cat bin/figures.txt 2>/dev/null || true
-	$(GO) test -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns$$ -e /test/db$$ -e /test/machines$$)
+	$(GO) test -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns$$ -e /test/db$$ -e /test/machines$$ -e /test/systemd$$)
 
 # Each scenario is followed by one more crash. The table that docs/databases.md explains goes to bin/databases.md.
 test-db: setup ## play all scenarios of a database under load, beside keepalived (root)
@@ -58,7 +60,7 @@ test-machines: setup ## run the tests in virtual machines, with the kernels of D
 	done
 
 race: ## run the tests without network namespaces under the race detector
-	$(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns -e /test/db -e /test/machines)
+	$(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns -e /test/db -e /test/machines -e /test/systemd)
 
 # One process for each processor: within one, seeds could not be replayed if goroutines ran at the same time.
 sim: ## simulate SEEDS clusters, from seed FROM

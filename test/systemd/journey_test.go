@@ -1,0 +1,169 @@
+//go:build linux
+
+// Package systemd follows the README and docs/databases.md on machines as people have them: Debian
+// with systemd, its database packages, the .deb, and the file as solevip init wrote it. It types the
+// documents' own commands, and measures no times.
+package systemd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/test/nspawn"
+)
+
+// journey is the life of a pair, in order. Each step begins where the one before it ended.
+var journey = []struct {
+	name string
+	do   func(*site)
+}{
+	{"README", (*site).followREADME},
+	{"db init", (*site).makePair},
+	{"switchover", (*site).switchOver},
+	{"reboot of the writer", (*site).rebootWriter},
+	{"power cut of the writer", (*site).cutWriter},
+	{"all three off and on", (*site).cutAll},
+	{"reinstall on the writer", (*site).reinstallOnWriter},
+	{"reinstall on the partner", (*site).reinstallOnPartner},
+	{"detach", (*site).detach},
+	{"removal of the package", (*site).removePackage},
+}
+
+func TestFromTheREADMEToLeaving(t *testing.T) {
+	for _, e := range engines {
+		t.Run(string(e.kind), func(t *testing.T) {
+			if err := nspawn.Available(e.kind); err != nil {
+				t.Skip(err)
+			}
+			t.Parallel()
+			s := newSite(t, e)
+			for _, step := range journey {
+				if !t.Run(step.name, func(t *testing.T) { s.play(t, step.do) }) {
+					return
+				}
+			}
+		})
+	}
+}
+
+func (s *site) followREADME() {
+	steps := blocks(s.t, "README.md", "Protect an address", "sh", 3)
+	s.run(nspawn.Client, `ln -s /mnt dist; dpkg-deb -x dist/solevip_*.deb built; ln -s built/usr/sbin bin`)
+	passwords := fmt.Sprintf(`printf '%%s\n' %s %[1]s | `, nspawn.BMCPassword)
+	s.run(nspawn.Client, passwords+strings.TrimPrefix(steps[0], "make build packages\n")) // they are built already
+	s.slowDown()
+	s.run(nspawn.Client, steps[1])
+	s.await("the address is up", func() error { return s.onAll(nodes, "solevip status") })
+	s.run(nspawn.Client, steps[2])
+}
+
+// makePair follows the numbered steps up to the last. Only db1 knows the application until then.
+func (s *site) makePair() {
+	s.run("db1", s.engine.createShop)
+	s.client = startClient(s.lab, s.engine)
+	steps := blocks(s.t, "docs/databases.md", pairSection, "sh", 4)
+	line := databaseLine(s.t, s.engine.kind)
+	for _, node := range nodes {
+		s.run(node, fmt.Sprintf(`sed -i '/^  orders:/a\%s' /etc/solevip/solevip.yaml`, line))
+		s.run(node, steps[0])
+	}
+	s.confirm("db1", steps[1])
+	s.confirm("db2", steps[2])
+	if p := s.awaitPair(); p.writer != "db1" {
+		s.t.Fatalf("%s writes, but db1 had the data", p.writer)
+	}
+}
+
+func (s *site) switchOver() {
+	before := s.awaitPair()
+	s.run(before.partner, blocks(s.t, "docs/databases.md", pairSection, "sh", 4)[3])
+	s.expectOneMove(before)
+}
+
+func (s *site) rebootWriter() {
+	before := s.awaitPair()
+	const bootID = "cat /proc/sys/kernel/random/boot_id"
+	oldBoot := s.run(before.writer, bootID)
+	s.run(before.writer, "systemd-run --no-block systemctl reboot") // a plain one may end the shell that asks
+	s.await("a new boot", func() error { return s.onAll([]string{before.writer}, "test $("+bootID+") != "+oldBoot) })
+	s.awaitBoot(before.writer)
+	s.expectOneMove(before)
+	life := s.journal(before.writer, "UNIT="+s.engine.unit, "_BOOT_ID="+strings.ReplaceAll(oldBoot, "-", ""))
+	stop := life[max(0, strings.LastIndex(life, "Stopping ")):]
+	if !strings.Contains(stop, "Deactivated successfully") || strings.Contains(stop, "KILL") {
+		s.t.Errorf("the server did not end in order:\n%s", stop)
+	}
+}
+
+func (s *site) cutWriter() {
+	before := s.awaitPair()
+	s.must(s.lab.PowerOff(before.writer))
+	s.awaitWrites()
+	s.expectRows(before.partner)
+	s.must(s.lab.PowerOn(before.writer))
+	s.expectOneMove(before)
+}
+
+// cutAll pulls the cables first, so that no node sees another one fail. Each machine is switched on once.
+func (s *site) cutAll() {
+	s.awaitPair()
+	for _, act := range []func(string) error{s.lab.Unplug, s.lab.PowerOff, s.lab.Plug, s.lab.PowerOn} {
+		for _, node := range nodes {
+			s.must(act(node))
+		}
+	}
+	s.awaitPair()
+}
+
+func (s *site) reinstallOnWriter() {
+	before := s.awaitPair()
+	s.reinstall(before.writer)
+	s.expectOneMove(before)
+}
+
+func (s *site) reinstallOnPartner() {
+	before := s.awaitPair()
+	s.reinstall(before.partner)
+	if after := s.awaitPair(); after != before {
+		s.t.Fatalf("the group moved: from %+v to %+v", before, after)
+	}
+}
+
+func (s *site) reinstall(node string) {
+	s.run(node, "DEBIAN_FRONTEND=noninteractive apt-get install --reinstall -y "+s.engine.packages)
+}
+
+func (s *site) detach() {
+	s.last = s.awaitPair()
+	steps := blocks(s.t, "docs/databases.md", "Leaving", "sh", 2)
+	s.confirm(s.last.writer, steps[0])
+	s.confirm(s.last.partner, steps[0])
+	for _, node := range nodes {
+		s.run(node, steps[1])
+	}
+	s.awaitWrites()
+	s.expectOrdinaryServers()
+}
+
+// removePackage takes the address away, so the client ends here.
+func (s *site) removePackage() {
+	s.client.stop()
+	for _, node := range []string{s.last.partner, s.last.writer, "arb"} {
+		s.run(node, "apt-get purge -y solevip")
+	}
+	for _, node := range members {
+		s.run(node, "systemctl restart "+s.engine.unit)
+	}
+	s.expectOrdinaryServers()
+}
+
+// expectOrdinaryServers checks that the last writer has every row and commits, and that the other is read-only.
+func (s *site) expectOrdinaryServers() {
+	s.t.Helper()
+	s.expectRows(s.last.writer)
+	s.run(s.last.writer, s.engine.sql("insert into t select min(n) - 1 from t"))
+	if closed := s.run(s.last.partner, s.engine.sql(s.engine.isReadOnly)); closed != "1" {
+		s.t.Errorf("%s takes writes, too", s.last.partner)
+	}
+}

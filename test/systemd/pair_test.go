@@ -1,0 +1,91 @@
+//go:build linux
+
+package systemd
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/solevip/solevip/api"
+)
+
+// pair is a group whose partner may take over. Each taking of the group raises the epoch by one.
+type pair struct {
+	writer, partner string
+	epoch           uint64
+}
+
+// pairAt is the pair as a member sees it, or an error while it sees none.
+func (s *site) pairAt(member string) (pair, error) {
+	out, err := s.try(member, "solevip status -o json")
+	if err != nil {
+		return pair{}, err
+	}
+	var status api.Status
+	if err := json.Unmarshal([]byte(out), &status); err != nil || len(status.Groups) != 1 {
+		return pair{}, fmt.Errorf("status of %s: %v\n%s", member, err, out)
+	}
+	g := status.Groups[0]
+	d := g.Database
+	if d == nil || !g.Held || g.Holder != d.Writer || d.Server == nil || !d.Server.Up || d.Server.Writable != (member == d.Writer) ||
+		!slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.MayTakeOver }) {
+		return pair{}, fmt.Errorf("%s sees no protected pair: %s", member, g.Data())
+	}
+	return pair{d.Writer, d.Partner, g.Epoch}, nil
+}
+
+// awaitPair waits until the client writes and both members see the same pair. Then no row may be missing.
+func (s *site) awaitPair() (p pair) {
+	s.t.Helper()
+	s.awaitWrites()
+	s.await("a writer, and a partner that may take over", func() (err error) {
+		if p, err = s.pairAt("db1"); err != nil {
+			return err
+		}
+		other, err := s.pairAt("db2")
+		if err == nil && other != p {
+			return fmt.Errorf("db1 sees %+v, db2 sees %+v", p, other)
+		}
+		return err
+	})
+	s.awaitWrites()
+	s.expectRows(p.writer)
+	return p
+}
+
+// expectOneMove waits for the pair, in which the members must have changed roles exactly once.
+func (s *site) expectOneMove(before pair) {
+	s.t.Helper()
+	want := pair{writer: before.partner, partner: before.writer, epoch: before.epoch + 1}
+	if after := s.awaitPair(); after != want {
+		s.t.Fatalf("the pair went from %+v to %+v, want %+v", before, after, want)
+	}
+}
+
+// awaitWrites waits for the acknowledgement of a row that is sent from now on.
+func (s *site) awaitWrites() {
+	s.t.Helper()
+	before, _, _ := s.client.progress()
+	s.await("the client's next write", func() error {
+		if _, rows, err := s.client.progress(); len(rows) == 0 || rows[len(rows)-1] <= before {
+			return fmt.Errorf("its last error: %v", err)
+		}
+		return nil
+	})
+}
+
+// expectRows checks that a server has the row from before db init, and each that was acknowledged since.
+func (s *site) expectRows(node string) {
+	s.t.Helper()
+	_, acknowledged, _ := s.client.progress()
+	has := map[string]bool{}
+	for row := range strings.FieldsSeq(s.run(node, s.engine.sql("select n from t"))) {
+		has[row] = true
+	}
+	if lost := slices.DeleteFunc(append(acknowledged, 0), func(row int) bool { return has[strconv.Itoa(row)] }); len(lost) > 0 {
+		s.t.Fatalf("%s lacks %d acknowledged rows: %v", node, len(lost), lost)
+	}
+}

@@ -1,0 +1,177 @@
+//go:build linux
+
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/nspawn"
+)
+
+// patience is for anything that must happen.
+const patience = 3 * time.Minute
+
+var (
+	members = []string{"db1", "db2"}
+	nodes   = []string{"db1", "db2", "arb"}
+)
+
+// site is a lab, and the administrator who works in it.
+type site struct {
+	t      *testing.T // of the present step
+	ctx    context.Context
+	lab    *nspawn.Lab
+	engine engine
+	client *client // nil until the application has a table
+	last   pair    // the roles before the servers were detached
+}
+
+// builtPackage is the content of the .deb. SOLEVIP_DEB names one that is built already.
+var builtPackage = sync.OnceValues(func() ([]byte, error) {
+	if path := os.Getenv("SOLEVIP_DEB"); path != "" {
+		return os.ReadFile(path)
+	}
+	dist, err := os.MkdirTemp("", "solevip-packages")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dist)
+	build := exec.Command("../../packaging/packages.sh")
+	build.Env = append(os.Environ(), "DIST="+dist)
+	out, err := build.CombinedOutput()
+	found, _ := filepath.Glob(filepath.Join(dist, "solevip_*.deb"))
+	if err != nil || len(found) != 1 {
+		return nil, fmt.Errorf("packages %v: %v\n%s", found, err, out)
+	}
+	return os.ReadFile(found[0])
+})
+
+func newSite(t *testing.T, e engine) *site {
+	// The machines would outlive this process, so an interruption fails the step and cleans up.
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	t.Cleanup(stop)
+	s := &site{t: t, ctx: ctx, engine: e}
+	deb, err := builtPackage()
+	s.must(err)
+	s.lab, err = nspawn.Up(ctx, filepath.Join(nspawn.DefaultRoot, fmt.Sprintf("test-%d-%s", os.Getpid(), e.kind)), e.kind)
+	s.must(err)
+	t.Cleanup(func() {
+		if s.client != nil {
+			s.client.stop()
+		}
+		if err := s.lab.Down(); err != nil {
+			t.Error(err)
+		}
+	})
+	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), "solevip_test.deb"), deb, 0o644))
+	return s
+}
+
+// play does one step of the journey. No step may leave a unit failed.
+func (s *site) play(t *testing.T, step func(*site)) {
+	s.t = t
+	began := time.Now()
+	defer func() {
+		if t.Failed() {
+			s.report(began)
+		}
+	}()
+	step(s)
+	for _, node := range nodes {
+		s.awaitBoot(node)
+		if failed := s.run(node, "systemctl list-units --failed --plain --no-legend"); failed != "" {
+			t.Errorf("failed units on %s:\n%s", node, failed)
+		}
+	}
+}
+
+// slowDown sets the ttl to SOLEVIP_TTL, for trials on an overloaded machine. By default the file stays as it is.
+func (s *site) slowDown() {
+	if ttl := os.Getenv("SOLEVIP_TTL"); ttl != "" {
+		s.run(nspawn.Client, fmt.Sprintf(`sed -i 's/ttl: 3s/ttl: %s/' orders/*/solevip.yaml`, ttl))
+	}
+}
+
+// report logs what each node says now, and the end of its journal.
+func (s *site) report(since time.Time) {
+	for _, node := range nodes {
+		status, _ := s.try(node, "timeout 10 solevip status || true; timeout 10 solevip db status")
+		journal := s.journal(node, "--lines=80", fmt.Sprintf("--since=@%d", since.Unix()), "--unit=solevip", "--unit="+s.engine.unit)
+		s.t.Logf("%s (power: %t):\n%s\n\n%s", node, s.lab.Powered(node), status, journal)
+		if log, _ := s.try(node, "tail -n 20 /var/log/postgresql/*.log 2>/dev/null"); log != "" {
+			s.t.Logf("PostgreSQL's log on %s:\n%s", node, log)
+		}
+	}
+}
+
+func (s *site) journal(node string, args ...string) string {
+	out, err := s.lab.Journal(context.WithoutCancel(s.ctx), node, args...)
+	if err != nil {
+		s.t.Error(err)
+	}
+	return out
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *site) try(machine, commands string) (string, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, 2*patience)
+	defer cancel()
+	return s.lab.Run(ctx, machine, commands)
+}
+
+// run types commands once. They must work at the first attempt.
+func (s *site) run(machine, commands string) string {
+	s.t.Helper()
+	out, err := s.try(machine, commands)
+	s.must(err)
+	return out
+}
+
+// confirm types commands, and answers y to whatever they ask.
+func (s *site) confirm(machine, commands string) {
+	s.t.Helper()
+	s.t.Logf("%s# %s\n%s", machine, commands, s.run(machine, "yes | {\n"+commands+"\n}"))
+}
+
+func (s *site) onAll(machines []string, commands string) (err error) {
+	for _, machine := range machines {
+		_, failure := s.try(machine, commands)
+		err = errors.Join(err, failure)
+	}
+	return err
+}
+
+func (s *site) awaitBoot(machine string) {
+	s.t.Helper()
+	s.must(s.lab.AwaitBoot(s.ctx, machine))
+}
+
+// await repeats a check until it finds nothing wrong.
+func (s *site) await(what string, check func() error) {
+	s.t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(500 * time.Millisecond) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) || s.ctx.Err() != nil {
+			s.t.Fatalf("waited in vain for: %s\n%v", what, err)
+		}
+	}
+}
