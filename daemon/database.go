@@ -191,7 +191,7 @@ func (v *view) databaseWarnings(g *group) []string {
 	}
 	var out []string
 	in := v.record.Groups[g.nameIn(v.record)]
-	if in.Data.Writer == "" { // db init mends what is wrong with the server, or names it
+	if !in.Data.Known() { // db init mends what is wrong with the server, or names it
 		return []string{"it is not set up yet; on the node that has the data, run solevip db init " + g.o.Name}
 	}
 	r := g.keeper.Report()
