@@ -139,6 +139,8 @@ func rebootsAlone(w *World) {
 }
 
 func offAlone(w *World) {
+	w.calm = true
+	w.runTo(time.Minute + 5*time.Second) // a device that read off while its node first booted is believed again
 	if writer, ok := w.lone(); ok {
 		writer.cutPower()
 		w.runTo(w.now + 15*time.Second)
@@ -261,8 +263,11 @@ func backAndHolds(w *World) {
 		groups := w.ledger.record.Groups
 		return groups["g1"].Data.Partner == "" && groups["g2"].Idle()
 	}) {
+		writer.bmc.mood = bmcGone // so no cycle comes first
 		writer.reboot()
 		w.check(writer, "g2", true)
+		w.awaits("the writer holds g2", func() bool { return writer.answers("g2") })
+		writer.bmc.heal()
 		w.waitsForAHuman(writer)
 	}
 }
