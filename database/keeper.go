@@ -468,7 +468,7 @@ func (k *Keeper) Fault() string {
 	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
 		return ""
 	case r.Stop.Ordered && (!serves || r.Stop.Done && paired && partner.Alive):
-		return r.Stop.String()
+		return "its database server was stopped"
 	case r.Up || !serves && k.standing.undecided():
 		return ""
 	case serves && (!paired || !partner.Alive || k.o.Clock()-k.memory.down < downLimit):

@@ -32,7 +32,7 @@ func TestAStoppedServerStaysStoppedAndACrashedOneDoesNot(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
 		b.server.becomes(State{}, stopped)
 		want(t, b.after(time.Hour))
-		if r := b.Report(); r.Doing != stopped.String() || b.Fault() != stopped.String() {
+		if r := b.Report(); r.Doing != stopped.String() || b.Fault() == "" {
 			t.Errorf("it reports %q, and the fault %q", r.Doing, b.Fault())
 		}
 		if err := b.Promote(t.Context(), 4); err == nil {

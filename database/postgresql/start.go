@@ -86,7 +86,7 @@ func (s *Server) launch(ctx context.Context) error {
 	if s.o.Control != "" {
 		err = run(ctx, s.o.Control, "start")
 	} else {
-		err = run(ctx, "systemctl", "restart", s.o.Unit) // it may not have noticed that the server was stopped
+		err = s.startUnit(ctx)
 	}
 	if err != nil {
 		return err

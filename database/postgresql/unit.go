@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/solevip/solevip/database"
@@ -17,6 +18,16 @@ KillMode=mixed
 `, s.aside(), s.ownerName, s.file(standbyFile))
 	start += limitLines(p)
 	return unit.Named(s.o.Unit).Text(p, unit.Parts{Start: start})
+}
+
+// startUnit starts the service. A start joins one that is under way, as at boot, where a restart
+// would kill it. Only a unit that has not noticed the end of its server needs a restart.
+func (s *Server) startUnit(ctx context.Context) error {
+	verb := "start"
+	if run(ctx, "systemctl", "is-active", "--quiet", s.o.Unit) == nil && !s.postmaster().Runs() {
+		verb = "restart"
+	}
+	return run(ctx, "systemctl", verb, s.o.Unit)
 }
 
 // Stopped implements [database.Stoppable].

@@ -94,6 +94,9 @@ func (s *site) rebootWriter() {
 	if !strings.Contains(stop, "Deactivated successfully") || strings.Contains(stop, "KILL") {
 		s.t.Errorf("the server did not end in order:\n%s", stop)
 	}
+	if start := s.journal(before.writer, "UNIT="+s.engine.unit, "-b"); strings.Contains(start, "KILL") {
+		s.t.Errorf("the server was killed in its start:\n%s", start)
+	}
 }
 
 func (s *site) cutWriter() {
