@@ -79,7 +79,7 @@ func (d *Daemon) tendCycles(now time.Duration) {
 		d.log.Warn("power-cycling the last writer of a database once, to prove that its former boot is over", "target", a.Cycle.Target.Node)
 		run(a.Cycle.Target, func(ctx context.Context, plan *fence.Plan, shot fence.Shot) claim.Event {
 			began := time.Now()
-			r := fence.Run(ctx, plan, shot, func() error { return d.mayCut(ctx, a.Cycle) }, log)
+			r := fence.Cut(ctx, plan, shot, func() error { return d.mayCut(ctx, a.Cycle) }, log)
 			d.fenced(shot.Target, r, time.Since(began))
 			return outcomeOfFence(a.Cycle.Target, r)
 		})

@@ -9,6 +9,14 @@ import (
 	"strings"
 )
 
+// Cut is [Run] for a power cycle, which gets no second attempt. So when something else switches the
+// machine on between the two readings, the command is repeated, twice at most.
+func Cut(ctx context.Context, p *Plan, s Shot, guard func() error, log *slog.Logger) Result {
+	r := newRunner(p, s.WithGuard(guard), log)
+	r.repeats = 2
+	return r.run(ctx)
+}
+
 // ReadOff proves a node off as [Run] does, but commands nothing. A level that can be read and is
 // not off ends it. So does a fence that begins meanwhile.
 func ReadOff(ctx context.Context, p *Plan, s Shot) Result {

@@ -51,10 +51,14 @@ type Result struct {
 // each irreversible command, and its first no ends the fence. Run returns when power is proved
 // off, when every level has failed, when the budget is used up, or promptly after ctx ends.
 func Run(ctx context.Context, p *Plan, s Shot, guard func() error, log *slog.Logger) Result {
+	return newRunner(p, s.WithGuard(guard), log).run(ctx)
+}
+
+func (r *runner) run(ctx context.Context) Result {
+	p := r.plan
 	defer p.beginFence()()
 	ctx, cancel := limited(ctx, "the whole fence", p.budgets.Total)
 	defer cancel()
-	r := newRunner(p, s.WithGuard(guard), log)
 	var res Result
 	var failed []error
 	for _, l := range p.levels {
@@ -104,6 +108,8 @@ type runner struct {
 	acked map[*lane]bool
 	// commanded says that a device was told something, which may have arrived whatever it answered.
 	commanded bool
+	// repeats is how often the command is still repeated for a machine that is on again.
+	repeats int
 }
 
 func newRunner(p *Plan, s Shot, log *slog.Logger) *runner {
@@ -234,6 +240,12 @@ func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error
 			}
 		}
 		switch {
+		case errors.Is(err, errOnAgain) && r.repeats > 0:
+			r.repeats--
+			if doubt, err = r.shoot(ctx, l); err != nil {
+				return "", err
+			}
+			continue
 		case doubt != nil:
 			return "", fmt.Errorf("%w; then %w", doubt, err)
 		case time.Since(answered) >= r.plan.budgets.Silence:

@@ -28,6 +28,7 @@ import (
 //	cancel 3s
 //	only read                   no fence: the power is read
 //	only on                     no fence: every level is switched on
+//	only cut                    the cut of a power cycle
 //	then on [after 1s]          once it is off, power is given back
 func TestScenarios(t *testing.T) {
 	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) (now string) {
@@ -47,7 +48,7 @@ type scenario struct {
 	noFrom     int // the first question that the guard answers with no; zero: never
 	cancel     time.Duration
 	thenOn     bool
-	only       string // read or on
+	only       string // read, on or cut
 	// thenOnAfter is how long after the proof that is asked for.
 	thenOnAfter time.Duration
 	// recorded is what the ledger has of the devices.
@@ -176,6 +177,8 @@ func (s *scenario) play(t *testing.T) string {
 		on := fence.SwitchOn(ctx, plan, shot, guard, slog.New(slog.DiscardHandler))
 		s.tell("on: %v: %s", on.On, on.Detail)
 		return s.trace.String()
+	case "cut":
+		res = fence.Cut(ctx, plan, shot, guard, slog.New(slog.DiscardHandler))
 	case "read":
 		res = fence.ReadOff(ctx, plan, shot)
 	default:
@@ -219,6 +222,7 @@ func (s *scenario) play(t *testing.T) string {
 //	ack             has no status; its acknowledgement counts
 //	starts after D  power comes a while after it was asked for; without it, at once
 //	stays off       accepts the command to switch on and does nothing
+//	only once       with back: it stays off after a second command
 //	only off        can't switch on
 //	guesses         says off also when it doesn't know the power
 //	blind after D   loses sight of the machine a while after the command, or with it, and says off
@@ -244,7 +248,7 @@ func newDevice(t *testing.T, s *scenario, name, traits string) *device {
 			wait = duration(t, after)
 		}
 		switch trait {
-		case "on", "stuck", "refuses", "loses answers", "silent", "hangs", "garbled", "obeys", "back", "switched on", "starts", "stays off", "only off", "guesses", "blind":
+		case "on", "stuck", "refuses", "loses answers", "silent", "hangs", "garbled", "obeys", "back", "only once", "switched on", "starts", "stays off", "only off", "guesses", "blind":
 		case "off":
 			d.off = true
 		case "ack":
@@ -335,6 +339,9 @@ func (d *device) Status(ctx context.Context, _ fence.Shot) (fence.PowerState, er
 }
 
 func (d *device) Off(ctx context.Context, _ fence.Shot) error {
+	if d.is("only once") && !d.goesOff.IsZero() {
+		delete(d.traits, "back")
+	}
 	d.s.tell("%s OFF", d.name)
 	if err := d.answers(ctx); err != nil {
 		return err
