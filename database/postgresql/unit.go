@@ -3,9 +3,11 @@ package postgresql
 import (
 	"context"
 	"fmt"
+	"os/exec"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/proc"
 )
 
 // dropIn has each start of the unit be one as a standby, and none while the data are being rewound.
@@ -20,14 +22,33 @@ KillMode=mixed
 	return unit.Named(s.o.Unit).Text(p, unit.Parts{Start: start})
 }
 
-// startUnit starts the service. A start joins one that is under way, as at boot, where a restart
-// would kill it. Only a unit that has not noticed the end of its server needs a restart.
+// startUnit starts the service. A start that is under way, as at boot, is joined: a restart would
+// kill its server. If that start was for a server that has ended since, another one follows.
 func (s *Server) startUnit(ctx context.Context) error {
-	verb := "start"
-	if run(ctx, "systemctl", "is-active", "--quiet", s.o.Unit) == nil && !s.postmaster().Runs() {
-		verb = "restart"
+	state := s.unitState(ctx)
+	if state == "activating" {
+		if err := run(ctx, "systemctl", "start", s.o.Unit); err == nil && s.postmaster().Runs() {
+			return nil
+		}
+		state = s.unitState(ctx)
 	}
-	return run(ctx, "systemctl", verb, s.o.Unit)
+	if state == "active" && !s.postmaster().Runs() { // the unit has not noticed the end of its server
+		return run(ctx, "systemctl", "restart", s.o.Unit)
+	}
+	return run(ctx, "systemctl", "start", s.o.Unit)
+}
+
+// unitState is the service's ActiveState, or "" when systemd doesn't tell.
+func (s *Server) unitState(ctx context.Context) string {
+	path, err := exec.LookPath("systemctl")
+	if err != nil {
+		return ""
+	}
+	r, err := proc.Run(ctx, proc.Command{Path: path, Args: []string{"is-active", s.o.Unit}, Env: proc.Env()})
+	if err != nil {
+		return ""
+	}
+	return r.LastLine()
 }
 
 // Stopped implements [database.Stoppable].

@@ -1,0 +1,30 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestHowAUnitWithoutAServerIsStarted(t *testing.T) {
+	for state, want := range map[string]string{
+		"inactive":   "start",
+		"active":     "restart",
+		"activating": "start start", // the first one joins a start whose server has ended
+	} {
+		dir := t.TempDir()
+		script := "#!/bin/sh\nif [ $1 = is-active ]; then echo " + state + "; else echo $1 >>" + dir + "/verbs; fi\n"
+		if err := os.WriteFile(dir+"/systemctl", []byte(script), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+		s := &Server{o: Options{Unit: "db.service", Data: dir}}
+		err := s.startUnit(t.Context())
+		verbs, _ := os.ReadFile(dir + "/verbs")
+		if got := strings.Join(strings.Fields(string(verbs)), " "); err != nil || got != want {
+			t.Errorf("a unit that is %s gets %q, not %q: %v", state, got, want, err)
+		}
+	}
+}
