@@ -254,6 +254,7 @@ func (k *Keeper) start(ctx context.Context) error {
 
 // done notes how a step ended.
 func (k *Keeper) done(what step, err error, log *slog.Logger) {
+	stopped := k.stopped().Ordered
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	extra, _ := errors.AsType[*Extra](err)
@@ -261,7 +262,7 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 		k.report.Extra = extra
 	}
 	k.memory.ended(k.o.Clock(), what, err != nil)
-	if err == nil || errors.Is(err, context.Canceled) { // a step that had to give way did not fail
+	if err == nil || stopped || errors.Is(err, context.Canceled) { // a step that had to give way did not fail
 		k.report.Failed = ""
 		return
 	}
