@@ -234,6 +234,10 @@ func (c Cycle) allowed(r Record) error {
 		return refuse(Unacceptable, "%v holds a group, or may have one up", c.Target)
 	case r.Maintenance.On:
 		return refuse(Unacceptable, "a maintenance suspends fencing")
+	case r.Nodes[node].Standby != "":
+		return refuse(Unacceptable, "%s is on standby", node)
+	case r.RunsOrdinary(node):
+		return refuse(Unacceptable, "%s has a detached database server, which may have clients", node)
 	}
 	return nil
 }

@@ -40,6 +40,16 @@ func (d Data) IsDetached() bool { return d.DetachedBy != "" }
 // IsOrdinary reports whether a node's server was detached, and was not set up again.
 func (d Data) IsOrdinary(node string) bool { return slices.Contains(strings.Fields(d.Ordinary), node) }
 
+// RunsOrdinary reports whether a node has a database server that runs without holding a group.
+func (r Record) RunsOrdinary(node string) bool {
+	for _, g := range r.Groups {
+		if g.Data.IsOrdinary(node) {
+			return true
+		}
+	}
+	return false
+}
+
 // withOrdinary returns the data with a node among the ordinary ones, or not.
 func (d Data) withOrdinary(node string, is bool) Data {
 	nodes := slices.DeleteFunc(strings.Fields(d.Ordinary), func(n string) bool { return n == node })

@@ -26,6 +26,7 @@ type Cycler struct {
 	result    *powerResult    // what the ledger does not have yet
 	switched  *arbiter.Cycled // reports the switch-on that is under way, or done
 	runs      bool            // its machine beats, so the power is not owed any more whatever the devices say
+	stops     bool            // its machine may be shutting down, so a device that reads on settles nothing
 	watches   map[string]*powerWatch
 }
 
@@ -35,6 +36,7 @@ type powerResult struct {
 	cut   bool          // by a cycle, whose fence is open
 	beat  uint64        // of the target: before a reading, or at the end of a cut
 	since time.Duration // when it came
+	again bool          // the power was read once more, after a beat that was agreed late
 }
 
 // powerWatch is what a [Cycler] remembers of another node.
@@ -103,6 +105,8 @@ func (a RestorePower) String() string { return "switch on " + a.Target.Node }
 const (
 	// lateCut is how long a device that got a command, and didn't obey, may still do so.
 	lateCut = time.Minute
+	// slowStop is how long a silent machine may take to shut down, while its device reads on.
+	slowStop = 5 * time.Minute
 	// resultWaits is for how many takeover times a machine stays off until the ledger has the proof.
 	resultWaits = 4
 )
@@ -159,7 +163,8 @@ func (c *Cycler) tend(s Situation, node string) Action {
 	if !n.Cycle.Owed {
 		w.urgent, w.ons = false, attempts{}
 	}
-	if a := c.abandon(s, node); a != nil {
+	stuck := !c.MayCut(s) && owed >= resultWaits*c.takeover(s, node) // the quorum may need the machine
+	if a := c.abandon(s, node); a != nil && !stuck {
 		return a
 	}
 	readable := silent && s.Now >= w.reads.at && c.awaited(s, node)
@@ -171,6 +176,7 @@ func (c *Cycler) tend(s Situation, node string) Action {
 	case payable && s.Now >= w.ons.at && (silent || n.Fenced || w.urgent || owed >= lateCut):
 		c.switched = &arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleOn}
 		c.runs = !silent && !n.Fenced && owed >= lateCut
+		c.stops = silent && !n.Fenced && owed < slowStop
 		return RestorePower{n.Boot}
 	case stranded && c.beats(s, node) && (waited >= c.takeover(s, node) || !partnerMayTake(s.Record, node)) && s.Now >= w.cuts.at && c.mayCycle(s, node):
 		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
@@ -207,6 +213,7 @@ func (c *Cycler) report(s Situation) Action {
 	if n.Boot.Kernel != e.Suspect.Kernel { // something else has switched it on
 		last, over = n.Cycle.Last, true
 	}
+	late := last == e.beat+1 && n.Boot == e.Suspect && !e.again // a new leader may agree to it after the cut
 	switch age := s.Now - e.since; {
 	case age >= resultWaits*patience, e.cut && (!open || f.By != c.Self):
 		c.result = nil
@@ -214,8 +221,11 @@ func (c *Cycler) report(s Situation) Action {
 	case !e.cut:
 		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
 	case !e.Off:
-	case !over && s.Pulses[node].At < e.since+patience:
+	case !over && (late || s.Pulses[node].At < e.since+patience):
 		return nil
+	case late:
+		e.beat, e.again = last, true
+		return ReadPower{e.Suspect}
 	case last == e.beat:
 		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
 	default:
@@ -236,9 +246,10 @@ func (c *Cycler) Done(now time.Duration, e Event) (goOn bool) {
 		c.fenced(now, e)
 	case Revived:
 		c.switched.Method, c.switched.Detail = e.Method, e.Detail
-		if !e.On && !c.runs {
-			c.switched = nil
-			c.watch(e.Suspect.Node).ons.failed(now)
+		if !e.On && !c.runs || c.stops && !e.Commanded {
+			w := c.watch(e.Suspect.Node)
+			w.ons.failed(now)
+			c.switched, w.reads = nil, attempts{at: w.ons.at} // it may be off by then
 		}
 	case Proposed:
 		c.answered(e)
@@ -249,6 +260,7 @@ func (c *Cycler) Done(now time.Duration, e Event) (goOn bool) {
 
 func (c *Cycler) fenced(now time.Duration, e Fenced) {
 	w := c.watch(e.Suspect.Node)
+	e.Commanded = e.Commanded || c.result.Commanded
 	c.result.Fenced, c.result.since = e, now
 	if c.result.cut {
 		w.cuts.failed(now)
@@ -269,7 +281,11 @@ func (c *Cycler) answered(e Proposed) {
 		return
 	}
 	switch cmd := e.Command.(type) {
-	case arbiter.Witness, arbiter.Report:
+	case arbiter.Witness:
+		if overtaken := refused && e.Record.Nodes[cmd.Target.Node].Beat != cmd.Seen; !overtaken || !c.result.cut {
+			c.result = nil
+		}
+	case arbiter.Report:
 		c.result = nil
 	case arbiter.Cycled:
 		if cmd.End == arbiter.CycleOn {
@@ -340,7 +356,7 @@ func (c *Cycler) MayRestore(s Situation, node string) bool {
 	if !cycle.Owed || cycle.By != c.Self.Node && !c.silent(s, cycle.By) {
 		return false
 	}
-	if f, open := r.OpenFence(node); open && (f.Operator != "" || f.Group != "" && r.Current(f.By) || f.Group == "" && f.By != c.Self) {
+	if f, open := r.OpenFence(node); open && (f.Operator != "" || f.Group != "" && r.Current(f.By) || f.Group == "" && f.By != c.Self && !c.silent(s, f.By.Node)) {
 		return false
 	}
 	for _, g := range r.Groups { // a claim that has no proof yet would cut the power again

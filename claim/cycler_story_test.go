@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 )
 
@@ -17,17 +18,27 @@ type cyclerStage struct {
 	voters []string
 	asked  claim.Action // of a device, and not answered
 	said   string
+	mute   bool   // the ledger has no quorum
+	late   string // the node of which a beat is agreed right before the next proposal
 }
 
 // aboutCycles are the verbs of stories about a cycler. "cycler NODE TARGET [VOTER...]" begins one,
 // as a new process does. "tick N BEATING..." lets so many seconds pass in which these nodes beat.
-// "device WORD" answers it: off, off-already, not-off, no-answer, on, not-on.
+// "device WORD" answers it: off, off-already, not-off, no-answer, on, on-already, not-on.
+// "quorum lost" leaves proposals without an answer, until "quorum back". "overtaken NODE" has a
+// beat of that node agreed right before the next proposal.
 func (s *story) aboutCycles(w []string) error {
 	switch w[0] {
 	case "cycler":
 		targets := w[2:3]
 		c := &claim.Cycler{Self: s.boot(w[1]), TTL: ttl, Margin: margin, Reads: targets, Cuts: targets}
 		s.cycler = &cyclerStage{Cycler: c, pulses: claim.Pulses{}, voters: w[3:]}
+	case "quorum":
+		s.cycler.mute = w[1] == "lost"
+	case "standby", "online":
+		return s.commit(arbiter.Standby{Node: "b", Target: w[1], On: w[0] == "standby", Operator: "ann", Reason: "firmware"})
+	case "overtaken":
+		s.cycler.late = w[1]
 	case "tick":
 		var seconds int
 		if _, err := fmt.Sscan(w[1], &seconds); err != nil {
@@ -66,7 +77,7 @@ func (c *cyclerStage) answer(word string) (claim.Event, error) {
 	case claim.CutPower:
 		e.Suspect, e.Commanded = a.Cycle.Target, slices.Contains([]string{"off", "not-off"}, word)
 	case claim.RestorePower:
-		return claim.Revived{Suspect: a.Target, On: word == "on", Method: "ipmi"}, nil
+		return claim.Revived{Suspect: a.Target, On: strings.HasPrefix(word, "on"), Commanded: word != "on-already", Method: "ipmi"}, nil
 	default:
 		return nil, errors.New("no device is asked")
 	}
@@ -82,11 +93,19 @@ func (s *story) cycle() {
 		if a == nil {
 			break
 		}
-		s.say("-> %v", a)
 		p, proposes := a.(claim.Propose)
+		if proposes && c.mute {
+			c.Done(s.now, claim.Proposed{Command: p.Command, Err: errors.New("no quorum")})
+			break
+		}
+		s.say("-> %v", a)
 		if !proposes {
 			c.asked = a
 			break
+		}
+		if c.late != "" {
+			s.say("a beat of %s comes first: %v", c.late, s.commit(s.beatOf(c.late)) == nil)
+			c.late = ""
 		}
 		err := s.commit(p.Command)
 		if err != nil {

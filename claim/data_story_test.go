@@ -9,7 +9,7 @@ import (
 
 // aboutDatabases are the verbs of stories about a database. "serves LIFE" is what the machine hears of its own server,
 // "tells LIFE" what its session is to tell, and "entrust NODE" an operator's word. "detaches" is db detach, and "forgets-database" takes it out of the file. With a node in front, "serves LIFE" is
-// what its beats say from now on, and "opens", "pairs NODE" and "goes-alone" are what its daemon proposes.
+// what its beats say from now on, and "opens", "pairs NODE", "detaches" and "goes-alone" are what its daemon proposes.
 func (s *story) aboutDatabases(w []string) error {
 	g := s.ledger.Groups["g"]
 	if len(w) > 1 {
@@ -22,6 +22,8 @@ func (s *story) aboutDatabases(w []string) error {
 			return s.happens(arbiter.Open{Group: "g", Boot: self, Epoch: g.Epoch, Life: s.served[w[0]], Position: "0-1-7"})
 		case "pairs":
 			return s.happens(arbiter.Pair{Group: "g", Boot: self, Epoch: g.Epoch, Partner: w[2], Life: s.served[w[2]], Seen: g.Data.Serial})
+		case "detaches":
+			return s.happens(arbiter.Detach{Node: w[0], Group: "g", Epoch: g.Epoch, Operator: "ann"})
 		case "goes-alone":
 			return s.happens(arbiter.Alone{Group: "g", Boot: self, Epoch: g.Epoch})
 		}

@@ -59,6 +59,8 @@ type Revived struct {
 	On      bool
 	Method  string
 	Detail  string
+	// Commanded says that a device was told to switch on: it wasn't just found on.
+	Commanded bool
 }
 
 // Promoted is the end of a [Promote].

@@ -19,6 +19,10 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 		return "it holds another group, so it is not power-cycled"
 	case r.Maintenance.On:
 		return "it is not power-cycled during the maintenance"
+	case n.Standby != "":
+		return "it is not power-cycled while it is on standby"
+	case r.RunsOrdinary(node):
+		return "its detached database server may have clients, so it is not power-cycled"
 	case r.Involves(n.Cycle.Suspect) && !open:
 		return "its one power cycle proved nothing"
 	}

@@ -86,9 +86,21 @@ func (d *Daemon) tendCycles(now time.Duration) {
 	case claim.RestorePower:
 		run(a.Target, func(ctx context.Context, plan *fence.Plan, shot fence.Shot) claim.Event {
 			r := fence.SwitchOn(ctx, plan, shot, func() error { return d.mayRestore(ctx, shot.Target) }, log)
-			return claim.Revived{Suspect: a.Target, On: r.On, Method: r.Method, Detail: r.Detail}
+			return claim.Revived{Suspect: a.Target, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
 		})
 	}
+}
+
+// leftOff names the silent nodes that a power cycle should have switched on again by now.
+func (v *view) leftOff() []string {
+	var out []string
+	for _, n := range v.o.Nodes {
+		_, open := v.record.OpenFence(n.Name)
+		if cycle := v.record.Nodes[n.Name].Cycle; cycle.Owed && !open && v.now >= v.silentAt(n.Name)+cycleTime {
+			out = append(out, fmt.Sprintf("%s was to be switched off and on again by %s, and is not back; if it is off, switch it on", n.Name, cycle.By))
+		}
+	}
+	return out
 }
 
 func outcomeOfFence(target arbiter.Boot, r fence.Result) claim.Fenced {

@@ -187,7 +187,7 @@ func (d *Daemon) revive(g *group, a claim.Revive) {
 	}
 	d.task(func(ctx context.Context) {
 		r := fence.Revive(ctx, plan, shot, a.Method, guard, d.o.Log.With("component", "fence"))
-		done := claim.Revived{Suspect: a.Suspect, Epoch: a.Epoch, On: r.On, Method: r.Method, Detail: r.Detail}
+		done := claim.Revived{Suspect: a.Suspect, Epoch: a.Epoch, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
 		d.post(func(now time.Duration) { d.step(now, g, done) })
 	})
 }

@@ -53,7 +53,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 		s.Groups = append(s.Groups, v.groupStatus(g, s.Quorum))
 	}
 	s.Warnings = append(s.Warnings, s.Dangers()...)
-	s.Warnings = slices.Concat(s.Warnings, v.unidentified(), v.barred(), v.standby(), v.unrecorded(), v.unreturned(),
+	s.Warnings = slices.Concat(s.Warnings, v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
 		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record), v.localWarnings())
 	if d.o.Balancer != nil {
 		s.VirtualServers = d.o.Balancer.Status()

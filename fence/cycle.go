@@ -75,7 +75,7 @@ func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slo
 		}
 		details = append(details, detail)
 	}
-	out := Revived{Method: p.levels[0].method(), Steps: r.steps, Err: errors.Join(failed...)}
+	out := Revived{Method: p.levels[0].method(), Steps: r.steps, Commanded: r.commanded, Err: errors.Join(failed...)}
 	if out.Err != nil {
 		out.Detail = oneLine(failed)
 		r.log.Error("power is not on", "error", out.Detail)

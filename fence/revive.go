@@ -15,6 +15,8 @@ type Revived struct {
 	Detail string
 	Steps  []Step
 	Err    error // why it isn't on; nil when On
+	// Commanded says that a device was told to switch on: it wasn't just found on.
+	Commanded bool
 }
 
 // ErrNoOn is a device that can only cut power.
@@ -42,7 +44,7 @@ func Revive(ctx context.Context, p *Plan, s Shot, method string, guard func() er
 		out.Err, out.Detail = err, oneLine([]error{err})
 		r.log.Error("power is not on", "method", method, "error", err)
 	}
-	out.Steps = r.steps
+	out.Steps, out.Commanded = r.steps, r.commanded
 	return out
 }
 

@@ -107,10 +107,15 @@ func (w *World) waitsForAHuman(writer *Node) {
 	if up := w.upOn("g1"); len(up) > 0 || w.audit.Shots > 0 {
 		w.fail("G3", "g1 is up on %v, and power was cut %d times", up, w.audit.Shots)
 	}
-	if w.Found != "" {
-		return
-	}
-	for _, n := range w.nodes {
+	w.allSay("solevip fence confirm "+writer.name, w.nodes...)
+}
+
+// allSay is that the status of these nodes warns with a text.
+func (w *World) allSay(want string, nodes ...*Node) {
+	for _, n := range nodes {
+		if w.Found != "" {
+			return
+		}
 		told := make(chan string, 1)
 		p := n.process
 		p.request(func(ctx context.Context) error {
@@ -119,8 +124,8 @@ func (w *World) waitsForAHuman(writer *Node) {
 			return err
 		})
 		if w.awaits("the status comes", func() bool { return len(told) > 0 }) {
-			if text := <-told; !strings.Contains(text, "solevip fence confirm "+writer.name) {
-				w.fail("G5", "%s does not name the command: %q", n.name, text)
+			if text := <-told; !strings.Contains(text, want) {
+				w.fail("G5", "%s does not say %q: %q", n.name, want, text)
 			}
 		}
 	}
@@ -200,6 +205,38 @@ func switchedOnEarly(w *World) {
 	writer.reboot()
 	if w.awaits("the writer is off", func() bool { return !writer.powered }) {
 		w.after(3*verifyPause, writer.boot)
+		w.comesBack(1)
+	}
+}
+
+// obeysLate is a writer that falls silent at the command, and loses its power only after the time for the proof.
+func obeysLate(w *World) {
+	writer, ok := w.lone()
+	if !ok {
+		return
+	}
+	writer.bmc.mood = bmcLate
+	writer.reboot()
+	if w.awaits("the writer is cut", func() bool { return w.audit.Shots > 0 }) {
+		writer.kill("shuts down")
+		if w.awaits("the writer is off", func() bool { return !writer.powered }) && w.awaits("it is on again", func() bool { return writer.powered }) {
+			w.comesBack(1)
+		}
+	}
+}
+
+// refusesOn is a device that takes no command after the cut.
+func refusesOn(w *World) {
+	writer, ok := w.lone()
+	if !ok {
+		return
+	}
+	writer.reboot()
+	if w.awaits("the writer is off", func() bool { return !writer.powered }) {
+		writer.bmc.mood = bmcRefuses
+		w.runTo(w.now + recovery)
+		w.allSay("if it is off, switch it on", w.anyone(writer).n)
+		writer.bmc.heal()
 		w.comesBack(1)
 	}
 }
