@@ -71,6 +71,8 @@ type Machine struct {
 	Silent    bool  `json:"silent,omitempty"` // it beat, and has not done so for longer than a lease lasts
 	Fenced    bool  `json:"fenced"`           // this boot was proved or attested dead
 	Barred    bool  `json:"barred,omitempty"` // it came back after a fence and waits to be unfenced
+	// Returned says that it registered a new boot, and that a group still waits for a former one.
+	Returned bool `json:"returned,omitempty"`
 	// Standby says who took it out of service, and why; "" when nobody did.
 	Standby string `json:"standby,omitempty"`
 	// FencePathOK says whether the last check of a level of its fence devices succeeded; null when
@@ -254,6 +256,8 @@ type ConfirmRequest struct {
 	Reason   string `json:"reason"`
 	// Former says that only its former daemons are: the node may run.
 	Former bool `json:"former,omitempty"`
+	// Returned says that only a former boot is: see [Machine.Returned]. It is refused if no group waits for one.
+	Returned bool `json:"returned,omitempty"`
 	// IgnoreAdvertsFrom lists other machines' addresses, with commas: their adverts prove nothing.
 	IgnoreAdvertsFrom string `json:"ignore_adverts_from,omitempty"`
 	// DryRun only checks whether it would be accepted.

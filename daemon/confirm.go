@@ -29,9 +29,17 @@ func (q *requests) FenceConfirm(ctx context.Context, req api.ConfirmRequest) err
 	if len(ignored) > 0 {
 		req.Reason += " (ignoring adverts from " + strings.Join(ignored, ", ") + ")"
 	}
-	t, err := decide(ctx, q.withView, func(v *view) (target, error) { return v.looksDead(req.Node, ignored...) })
+	t, err := decide(ctx, q.withView, func(v *view) (target, error) {
+		if _, back := v.formerBoot(req.Node); req.Returned && !back {
+			return target{}, &api.Error{What: fmt.Sprintf("no group waits for a former boot of %s any more", req.Node), Hint: "see solevip status"}
+		}
+		return v.looksDead(req.Node, ignored...)
+	})
 	if err != nil {
 		return err
+	}
+	if t.back && req.Reason != "" {
+		req.Reason = "only its former boot: " + req.Reason
 	}
 	if q.o.Reachable != nil && !t.back && q.o.Reachable(ctx, req.Node) {
 		return alive(req.Node, "its machine answers at the cluster port")
@@ -58,8 +66,8 @@ type target struct {
 // of its own.
 func (v *view) looksDead(node string, ignored ...string) (target, error) {
 	n, known := v.record.Nodes[node]
-	former := v.suspectOf(node, n.Boot)
-	if former.Kernel != n.Boot.Kernel && v.record.Current(n.Boot) {
+	former, back := v.formerBoot(node)
+	if back {
 		if sign := v.advertOf(node, former, ignored); sign != "" {
 			return target{}, alive(node, sign)
 		}
@@ -76,6 +84,13 @@ func (v *view) looksDead(node string, ignored ...string) (target, error) {
 		return target{}, alive(node, sign)
 	}
 	return target{former, n.Beat, false}, nil
+}
+
+// formerBoot is [view.suspectOf], and whether the node has registered on another kernel since.
+func (v *view) formerBoot(node string) (former arbiter.Boot, back bool) {
+	newest := v.record.Nodes[node].Boot
+	former = v.suspectOf(node, newest)
+	return former, former.Kernel != newest.Kernel && v.record.Current(newest)
 }
 
 // advertOf tells of an advert heard lately that a node sent, or may have sent: where it is a group's

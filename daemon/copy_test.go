@@ -104,10 +104,18 @@ func TestAVirtualMachineThatIsStartedElsewhere(t *testing.T) {
 		c.await("ledger db2: report", 5*takeover)
 		time.Sleep(takeover)
 		c.want("promotions on db2", c.tape.count("db2 promote"), 0)
-		if err := c.machine["copy"].running.FenceConfirm(t.Context(), api.ConfirmRequest{Node: "db1", Operator: "ann", Reason: "pulled the plug of its old host"}); err != nil {
+		back := c.machine["copy"].running
+		if s, err := back.Status(t.Context()); err != nil || !s.Nodes[0].Returned || s.Nodes[1].Returned {
+			t.Errorf("only db1 has returned: %+v, %v", s.Nodes, err)
+		}
+		word := api.ConfirmRequest{Node: "db1", Returned: true, Operator: "ann", Reason: "pulled the plug of its old host"}
+		if err := back.FenceConfirm(t.Context(), word); err != nil {
 			t.Fatal(err)
 		}
 		c.await("db2 binds db", 2*takeover)
+		fences := c.ledger.record().Fences
+		c.want("the record", fences[len(fences)-1].Detail, "only its former boot: pulled the plug of its old host")
+		c.says(back.FenceConfirm(t.Context(), word), "no group waits for a former boot of db1")
 		if err := c.stop("copy"); err != nil {
 			t.Error(err)
 		}

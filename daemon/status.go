@@ -137,6 +137,7 @@ func (v *view) machineStatus(n Node) api.Machine {
 	if p, ok := v.pulses[n.Name]; ok {
 		m.BeatAgeMS, m.Fenced = (v.now - p.At).Milliseconds(), p.Node.Fenced
 		m.Barred, m.Standby = p.Node.Barred, v.record.Nodes[n.Name].Standby
+		_, m.Returned = v.formerBoot(n.Name)
 		m.Silent = v.now >= v.silentAt(n.Name)
 		m.Boot = p.Node.Boot.Kernel + "/" + p.Node.Boot.Incarnation
 		if n.Name != v.o.Node && !m.Silent && !m.Fenced {
