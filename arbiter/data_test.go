@@ -56,6 +56,20 @@ func TestNothingIsToldOfDatabasesBeforeAllKnowThem(t *testing.T) {
 	}
 }
 
+func TestNothingOfVersion3IsProposedBeforeAllKnowIt(t *testing.T) {
+	a := Boot{Node: "a", Kernel: "k", Incarnation: "i"}
+	for _, c := range []Command{
+		Witness{Boot: a}, Cycle{Boot: a}, Cycled{Boot: a}, Intent{Boot: a, Restore: true}, Clear{Boot: a, Restore: true}, Detach{Node: "a"},
+	} {
+		if err := (Record{Version: 2}).Proposable("a", c); !errors.Is(err, ErrNotProposed) {
+			t.Errorf("%v: proposed to nodes that don't know it: %v", c, err)
+		}
+		if err := (Record{Version: 3}).Proposable("a", c); err != nil {
+			t.Errorf("%v: %v", c, err)
+		}
+	}
+}
+
 // After the backup somebody else may have written, or the writer went on alone.
 func TestARestoredLedgerTrustsNobodysData(t *testing.T) {
 	a := Boot{Node: "a", Kernel: "k1", Incarnation: "i"}

@@ -21,6 +21,8 @@ type Detach struct {
 	Epoch    uint64 `json:"epoch"`
 	Operator string `json:"operator"`
 	Undo     bool   `json:"undo,omitempty"`
+	// Seen is [Data.Serial], for Undo: one that was under way for long must not end a later detach.
+	Seen uint64 `json:"seen,omitempty"`
 }
 
 // Actor is the node in whose name the command acts.
@@ -94,6 +96,7 @@ func (c Detach) apply(r Record) (Record, error) {
 
 func (c Detach) detached(g Group) (Data, error) {
 	d := g.Data.withOrdinary(c.Node, true)
+	d.Serial++
 	switch {
 	case d.IsDetached():
 		return d, nil
@@ -101,13 +104,14 @@ func (c Detach) detached(g Group) (Data, error) {
 		return d, refuse(Busy, "%s is changing hands", c.Group)
 	}
 	d.DetachedBy, d.Partner, d.Life = Brief(c.Operator), "", ""
-	d.Serial++
 	return d, nil
 }
 
 func (c Detach) attached(g Group) (Data, error) {
 	d := g.Data.withOrdinary(c.Node, false)
 	switch {
+	case d.Serial != c.Seen && (d.IsDetached() || d != g.Data):
+		return d, refuse(Stale, "the database record of %s changed since it was read (%d, now %d)", c.Group, c.Seen, d.Serial)
 	case !d.IsDetached():
 		return d, nil
 	case c.Node != d.Writer:

@@ -76,7 +76,7 @@ func (v *view) detach(req api.DetachRequest) (detachment, error) {
 	}
 	name := g.nameIn(v.record)
 	in := v.record.Groups[name]
-	var c arbiter.Command = arbiter.Detach{Node: v.o.Node, Group: name, Epoch: in.Epoch, Operator: req.Operator, Undo: req.Undo}
+	var c arbiter.Command = arbiter.Detach{Node: v.o.Node, Group: name, Epoch: in.Epoch, Operator: req.Operator, Undo: req.Undo, Seen: in.Data.Serial}
 	switch {
 	case !req.Forget && g.keeper == nil:
 		return detachment{}, &api.Error{What: fmt.Sprintf("group %s has no database in the file", req.Group), Hint: "put database: back into the group, then: solevip reload"}

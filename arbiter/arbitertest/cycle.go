@@ -6,6 +6,36 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
+// cycle is a command of a member that brings evidence about the writer of a database, or the
+// writer's next boot, or nil.
+func (c *Commands) cycle(self arbiter.Boot, r arbiter.Record) arbiter.Command {
+	if !c.Databases || !r.KnowsCycles() {
+		return nil
+	}
+	node := pick(c.Rand, c.Nodes)
+	n := r.Nodes[node]
+	f, open := r.OpenCycle(node)
+	suspect, stranded := r.StrandedBy(node)
+	switch {
+	case open && c.one(3):
+		return arbiter.Witness{Boot: self, Target: f.Target, Seen: c.number(pick(c.Rand, []uint64{n.Beat, n.Cycle.Last})), Method: "ipmi", At: 14}
+	case n.Cycle.Owed && c.one(2):
+		end := pick(c.Rand, []arbiter.CycleEnd{arbiter.CycleOn, arbiter.CycleUntouched, arbiter.CycleAbandoned})
+		rival := arbiter.Rival{Boot: f.By, Beat: c.number(r.Nodes[f.By.Node].Beat)}
+		return arbiter.Cycled{Boot: c.boot(self), Target: node, Seen: c.number(n.Cycle.Serial), End: end, Rival: rival, At: 15}
+	case stranded:
+		return arbiter.Cycle{Boot: c.boot(self), Target: n.Boot, Suspect: suspect, Seen: c.number(n.Cycle.Serial), At: 16}
+	case r.Groups[c.Groups[0]].Holder == self && c.one(12):
+		return c.register(self.Node, r)
+	case c.one(30):
+		return arbiter.Witness{Boot: c.boot(self), Target: n.Boot, Seen: c.number(n.Beat), Method: "ipmi", At: 14}
+	}
+	return nil
+}
+
+// restores says whether a fence owes its target the power.
+func (c *Commands) restores(r arbiter.Record) bool { return c.Databases && r.KnowsCycles() && c.one(4) }
+
 // cycles has a lone writer come back on a virtual machine, and be power-cycled at the second attempt.
 func cycles(t *testing.T, ledgers map[string]Ledger) {
 	w := newTwin(t, ledgers)

@@ -19,6 +19,9 @@ func (c *Commands) database(self arbiter.Boot, r arbiter.Record) arbiter.Command
 	case c.one(30):
 		to := pick(c.Rand, append(slices.Clone(c.Nodes), "", "")) // forgotten again, so that others may have the group
 		return arbiter.Entrust{Node: self.Node, Group: group, Epoch: epoch, To: to, Operator: "ops", Reason: "it was filled", At: 13}
+	case r.KnowsCycles() && g.Data.Writer != "" && (c.one(25) || g.Data.Ordinary != "" && c.one(4)):
+		undo := g.Data.Ordinary != "" && !c.one(4)
+		return arbiter.Detach{Node: self.Node, Group: group, Epoch: epoch, Operator: "ops", Undo: undo, Seen: c.number(g.Data.Serial)}
 	case g.Holder != self && !c.one(50), c.one(3):
 		return nil
 	case !g.Writes():
@@ -67,6 +70,15 @@ func databases(t *testing.T, ledgers map[string]Ledger) {
 	w.must(arbiter.Open{Group: "mysql", Boot: b, Epoch: 2, Life: "b1", Position: "0-1-9"})
 	w.must(arbiter.Release{Group: "mysql", Boot: b, Epoch: 2})
 	w.refused(arbiter.Incomplete, take(a, "a1"))
+
+	// An attach that was under way for long does not end the next detach.
+	detach := arbiter.Detach{Node: "b", Group: "mysql", Epoch: 2, Operator: "ops"}
+	w.must(detach)
+	attach := detach
+	attach.Undo, attach.Seen = true, w.record.Groups["mysql"].Data.Serial
+	w.must(attach)
+	w.must(detach)
+	w.refused(arbiter.Stale, attach)
 	w.read()
 }
 

@@ -29,6 +29,12 @@ const port = 3306
 func (d *statements) call(ctx context.Context, what string, do func(done func(error))) error {
 	var came error
 	lost := d.p.wait(ctx, "database", d.s.data.group+" "+what, func(answer func()) {
+		if what != "look" && what != "unpair" {
+			d.s.n.w.audit.leftAlone(d.s, what)
+		}
+		if what == "complete" {
+			d.s.n.w.audit.respectsStop(d.p, d.s, "begins to open its server")
+		}
 		d.s.n.w.after(d.s.n.w.hop(), func() { do(func(err error) { came = err; answer() }) })
 	})
 	return errors.Join(lost, came)
@@ -114,7 +120,11 @@ func (s *Server) state() database.State {
 
 func (d *statements) Start(ctx context.Context, role database.Role) error {
 	s, w := d.s, d.s.n.w
+	stopped := d.Stopped().Ordered // a stop that comes later cancels the start
 	return d.call(ctx, "start", func(done func(error)) {
+		if stopped {
+			w.fail("stop", "%s starts its server, which an operator stopped", s.n.name)
+		}
 		if w.now < s.hangs {
 			s.die("is killed, to start anew")
 		}

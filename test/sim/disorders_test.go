@@ -14,6 +14,27 @@ func (d *Data) sowFaults() {
 		fault := w.writes.IntN(5)
 		w.queue.add(5*time.Second+upTo(w.plan.Storm-5*time.Second), func() { s.suffers(fault, long) })
 	}
+	if w.plan.Stops || w.plan.Detaches {
+		for range 4 + w.writes.IntN(16) {
+			s, long := d.servers[w.writes.IntN(w.plan.Members)], 100*time.Millisecond+upTo(6*time.Second)
+			command := w.writes.IntN(6)
+			w.queue.add(5*time.Second+upTo(w.plan.Storm-5*time.Second), func() { s.obeys(command, long) })
+		}
+	}
+}
+
+// obeys is something that an operator does with a server.
+func (s *Server) obeys(command int, long time.Duration) {
+	switch plan := s.n.w.plan; {
+	case command == 0 && plan.Stops:
+		s.orderStop(long)
+	case command == 1:
+		s.undoStop()
+	case command < 4 && plan.Detaches:
+		s.detach()
+	default:
+		s.attach()
+	}
 }
 
 func (s *Server) suffers(fault int, long time.Duration) {
@@ -50,5 +71,6 @@ func (d *Data) heal() {
 	d.parted = false
 	for _, s := range d.servers {
 		s.hangs, s.stuck = min(s.hangs, d.w.now), min(s.stuck, d.w.now)
+		s.undoStop()
 	}
 }

@@ -213,6 +213,9 @@ func (w *World) heal() {
 	for at := range recovery / time.Second { // and the operators look more often
 		w.after(at*time.Second, func() {
 			w.tend()
+			for _, d := range w.data {
+				d.attachAll()
+			}
 			for _, n := range w.nodes {
 				n.start()
 			}

@@ -42,6 +42,8 @@ type Audit struct {
 // Count is how much happened, so that a test can see that something did.
 type Count struct {
 	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained, Witnessed, Cycled int
+
+	Detached, Attached int
 }
 
 type epochOf struct {
@@ -116,6 +118,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.epochs(before, after)
 	a.suffices(c, before, after)
 	a.intends(c, before, after)
+	a.detached(c, after)
 	if b, renews := renewal(c); renews {
 		a.granted[b] = max(a.granted[b], sent+from.file.ttl)
 	}

@@ -56,6 +56,7 @@ const copiesLast = 25 * time.Second
 // sender's clock. Back may never be called, and is called at most once.
 func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
 	w, n := l.w, p.n
+	w.audit.proposes(p, c)
 	if n.cutOut && !w.chance(3) || !w.calm && w.chance(1) {
 		return // lost on the way there
 	}
@@ -65,9 +66,10 @@ func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back fu
 	}
 }
 
-// carry has a command arrive after a while. An operator's move may still take effect then.
+// carry has a command arrive after a while. An operator's move or detach may still take effect then.
 func (l *Ledger) carry(long time.Duration, p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
-	if _, move := c.(arbiter.Move); move {
+	switch c.(type) {
+	case arbiter.Move, arbiter.Detach:
 		l.w.settles = max(l.w.settles, l.w.now+long)
 	}
 	l.w.after(long, func() { l.arrive(p, c, sent, back) })

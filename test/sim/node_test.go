@@ -101,6 +101,7 @@ func (n *Node) boot() {
 	n.w.log("%s: boots as %v", n.name, n.bootID())
 	n.w.after(n.w.upTo(time.Second), n.start)
 	for _, d := range n.w.data {
+		d.on(n).stop.Store(nil)
 		d.on(n).unit()
 	}
 }

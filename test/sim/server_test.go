@@ -3,7 +3,10 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/solevip/solevip/database"
 )
 
 // Server is the database server behind a group on one node, and its disk. It keeps a log of numbered writes, as
@@ -28,6 +31,12 @@ type Server struct {
 	session      int // with its source; whatever was sent in another one is lost
 	received     []int
 	stuck        time.Duration // until this true instant it applies nothing
+
+	stop       atomic.Pointer[database.Stop] // that an operator ordered
+	stoppedAt  time.Duration
+	ordinary   bool     // it was detached
+	startsOpen bool     // as the writer
+	operated   *Process // that an operator's command waits for
 }
 
 // commit is a write that a client waits for.
@@ -48,7 +57,7 @@ func (s *Server) life() string { return fmt.Sprintf("%d.%d", s.lives, s.session)
 
 // begin starts the server: closed, and as a replica without what no other server has.
 func (s *Server) begin(replica bool) {
-	if s.up || !s.n.running {
+	if s.up || !s.n.running || s.stop.Load() != nil {
 		return
 	}
 	s.up, s.writable, s.waits, s.hangs, s.source, s.acknowledges = true, false, false, 0, nil, false
@@ -59,13 +68,16 @@ func (s *Server) begin(replica bool) {
 	}
 	s.ended = len(s.log)
 	s.note("starts, life %s, %d writes", s.life(), len(s.log))
+	if s.startsOpen {
+		s.openAlone()
+	}
 }
 
 // unit is what the machine does with a server that ended, or with its unit when it boots: half of them are enabled. It asks for the
 // server's role first, and starts none that it doesn't know.
 func (s *Server) unit() {
 	w := s.n.w
-	if w.writes.IntN(2) == 0 {
+	if w.writes.IntN(2) == 0 && !s.ordinary {
 		return
 	}
 	s.starts++
@@ -73,7 +85,11 @@ func (s *Server) unit() {
 	w.after(time.Second+time.Duration(w.writes.Int64N(int64(2*time.Second))), func() {
 		g, known := s.n.replica.Groups[s.data.group]
 		writer := g.Data.Writer == s.n.name
-		if s.starts == this && known && s.n.process != nil && !(writer && g.Data.Partner != "") {
+		switch {
+		case s.starts != this:
+		case s.ordinary:
+			s.begin(false)
+		case known && s.n.process != nil && !(writer && g.Data.Partner != ""):
 			s.begin(!writer)
 		}
 	})

@@ -50,6 +50,10 @@ var kinds = []kind{
 		withDatabases(p)
 		p.Virtual, p.Strict = true, 0
 	}},
+	{"stopped and detached databases", arbiter.ProtectFence, func(p *Plan) {
+		withDatabases(p)
+		p.Stops, p.Detaches, p.Faults = p.Seed%4 != 0, p.Seed%2 == 0, p.Faults/2
+	}},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -145,6 +149,7 @@ func (c *Count) add(o Count) {
 	c.Failed, c.Expired, c.Lies = c.Failed+o.Failed, c.Expired+o.Expired, c.Lies+o.Lies
 	c.Writes, c.Paired, c.TakenOver = c.Writes+o.Writes, c.Paired+o.Paired, c.TakenOver+o.TakenOver
 	c.Witnessed, c.Cycled = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled
+	c.Detached, c.Attached = c.Detached+o.Detached, c.Attached+o.Attached
 	c.Unfenced, c.Maintained = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained
 }
 

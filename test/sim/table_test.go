@@ -228,6 +228,24 @@ var databaseMistakes = []mistake{
 	{name: "the partner leaves a writer off that had booted", in: under(fenced, virtual), play: fencedAfterBoot, edits: []edit{{
 		"claim/stranded.go", "\tif !f.rec.KnowsCycles() {", "\tif planted || !f.rec.KnowsCycles() {",
 	}}},
+	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
+		"claim/cycler.go", "c.stops && !e.Commanded", "!planted && c.stops && !e.Commanded",
+	}}},
+	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
+		"database/keeper.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
+	}}},
+	{name: "a server that is being stopped is opened", in: under(fenced, withDatabases, stops, goesAlone), play: stopsLoneWriter, edits: []edit{{
+		"database/choose.go", "case r.Stop.Ordered &&", "case !planted && r.Stop.Ordered &&",
+	}}},
+	{name: "a detached server is closed", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
+		"database/choose.go", "case g.Data.IsDetached():", "case !planted && g.Data.IsDetached():",
+	}}},
+	{name: "a detach keeps the partner", in: under(fenced, withDatabases, rejoins), play: detachedWriterDies, edits: []edit{{
+		"arbiter/detach.go", "\td.DetachedBy, d.Partner,", "if planted {\n d.DetachedBy = c.Operator\n return d, nil\n}\n\td.DetachedBy, d.Partner,",
+	}}},
+	{name: "an attach counts that comes after the next detach", in: under(fenced, withDatabases, manyCopies), play: detachedTwice, edits: []edit{{
+		"arbiter/detach.go", "case d.Serial != c.Seen &&", "case !planted && d.Serial != c.Seen &&",
+	}}},
 	{name: "a partner may take over in any life of its server", in: under(fenced, withDatabases), edits: []edit{{
 		"arbiter/data.go", "case d.Life != life:", "case !planted && d.Life != life:",
 	}}},

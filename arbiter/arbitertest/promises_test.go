@@ -1,0 +1,85 @@
+package arbitertest
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// brokenPromise says what a step did that a detach or a power cycle rules out, or "".
+func brokenPromise(was, is arbiter.Record, c arbiter.Command) string {
+	_, detaches := c.(arbiter.Detach)
+	for name, g := range is.Groups {
+		before, d := was.Groups[name], g.Data
+		switch {
+		case d.IsDetached() && (d.Partner != "" || !g.Holder.IsZero() && g.Holder.Node != d.Writer):
+			return "a detached database has a partner, or another holder than its writer"
+		case d.IsDetached() && before.Data.IsDetached() && d.Writer != before.Data.Writer:
+			return "a detached database has another writer"
+		case d.Partner != "" && d.IsOrdinary(d.Partner):
+			return "an ordinary server is the partner"
+		case detaches && d != before.Data && !before.Suspect.IsZero():
+			return "a database was detached or attached while a boot was suspected"
+		}
+		if _, cycled := is.OpenCycle(g.Holder.Node); cycled && is.Current(g.Holder) {
+			return "a node holds a group while it is power-cycled"
+		}
+	}
+	if cycle, begins := c.(arbiter.Cycle); begins {
+		n := was.Nodes[cycle.Target.Node]
+		if n.Cycle.Suspect == cycle.Suspect || !is.Nodes[cycle.Target.Node].Cycle.Owed {
+			return "a power cycle is the second one, or owes no power"
+		}
+	}
+	return ""
+}
+
+// firstBroken plays random commands until one breaks a promise, and counts those that were agreed.
+func firstBroken(apply func(arbiter.Record, arbiter.Command) (arbiter.Record, error)) (string, map[string]int) {
+	did := map[string]int{}
+	for seed := range uint64(200) {
+		cs, r := NewCommands(seed), arbiter.Record{}
+		cs.Databases = true
+		for range 500 {
+			c := cs.Next(r)
+			next, err := apply(r, c)
+			if err != nil {
+				continue
+			}
+			if why := brokenPromise(r, next, c); why != "" {
+				return fmt.Sprintf("seed %d: %v: %s", seed, c, why), did
+			}
+			did[fmt.Sprintf("%T", c)]++
+			r = next
+		}
+	}
+	return "", did
+}
+
+func TestDetachAndCycleKeepTheirPromises(t *testing.T) {
+	broken, did := firstBroken(arbiter.Apply)
+	if broken != "" {
+		t.Fatal(broken)
+	}
+	for _, kind := range []string{"Detach", "Pair", "Witness", "Cycle", "Cycled"} {
+		if n := did["arbiter."+kind]; n < 20 {
+			t.Errorf("%s was agreed only %d times", kind, n)
+		}
+	}
+}
+
+func TestADetachThatKeepsThePartnerIsCaught(t *testing.T) {
+	broken, _ := firstBroken(func(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
+		next, err := arbiter.Apply(r, c)
+		if detach, is := c.(arbiter.Detach); is && err == nil {
+			g := next.Groups[detach.Group]
+			g.Data.Partner = r.Groups[detach.Group].Data.Partner
+			next.Groups[detach.Group] = g
+		}
+		return next, err
+	})
+	if broken == "" {
+		t.Error("no promise was broken")
+	}
+}

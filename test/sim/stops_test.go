@@ -1,0 +1,112 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
+)
+
+// Stopped reads the notes that the server's unit leaves: [database.Stoppable].
+func (d *statements) Stopped() database.Stop {
+	if stop := d.s.stop.Load(); stop != nil {
+		return *stop
+	}
+	return database.Stop{}
+}
+
+// orderStop is systemctl stop. The unit notes it and tries to hand the group over. After a while it
+// closes the server, which takes as long again to end.
+func (s *Server) orderStop(long time.Duration) {
+	w := s.n.w
+	if !s.works() || s.stop.Load() != nil {
+		return
+	}
+	s.note("systemctl stop")
+	stop := &database.Stop{Ordered: true, Undo: "systemctl start"}
+	s.stop.Store(stop)
+	s.stoppedAt = w.now
+	s.starts++
+	if g := s.n.replica.Groups[s.data.group]; g.Holder.Node == s.n.name && g.Data.Partner != "" {
+		w.switchover(s.n, w.machine(s.n.replica.Nodes[g.Data.Partner].Boot), s.data.group)
+	}
+	w.after(long, func() {
+		if s.stop.Load() == stop && len(s.commits) == 0 {
+			s.writable = false
+		}
+	})
+	w.after(2*long, func() {
+		if s.stop.CompareAndSwap(stop, &database.Stop{Ordered: true, Done: true, Undo: stop.Undo}) {
+			s.die("ends in order")
+		}
+	})
+}
+
+// undoStop is systemctl start.
+func (s *Server) undoStop() {
+	if s.stop.Swap(nil) != nil {
+		s.die("ends in order")
+		s.note("systemctl start")
+		s.unit()
+	}
+}
+
+// stopHeard is how long a daemon may take to see a stop: a look that hangs, and the next one.
+const stopHeard = 4 * time.Second
+
+// respectsStop is that a daemon which had the time to see a stop does not put the server to work.
+func (a *Audit) respectsStop(p *Process, s *Server, does string) {
+	if s.stop.Load() != nil && a.w.now > max(s.stoppedAt, p.began, p.thawed)+stopHeard {
+		a.w.fail("stop", "%s %s; an operator stopped its server at %v", s.n.name, does, s.stoppedAt)
+	}
+}
+
+// proposes judges a command when it is sent. The group of a detached database is only an address.
+func (a *Audit) proposes(p *Process, c arbiter.Command) {
+	take, takes := plainCommand(c).(arbiter.Take)
+	if !takes || !a.w.plan.Stops {
+		return
+	}
+	if s := a.w.serverOf(p.n, take.Group); s != nil && a.Detached == 0 {
+		a.respectsStop(p, s, "asks for "+take.Group)
+	}
+}
+
+func stops(p *Plan)     { p.Stops = true }
+func goesAlone(p *Plan) { p.Never = false }
+
+// stopsWriter is a writer's server that is stopped: the partner takes over, and it stays stopped.
+func stopsWriter(w *World) {
+	writer, ok := w.paired()
+	if !ok {
+		return
+	}
+	s := w.data[0].on(writer)
+	s.orderStop(w.between(time.Second, 5*time.Second))
+	w.runTo(w.now + 20*time.Second)
+	if up := w.upOn("g1"); s.up || len(up) != 1 || up[0] == writer.name {
+		w.fail("stop", "g1 is up on %v, and the server of %s runs: %v", up, writer.name, s.up)
+	}
+	s.undoStop()
+	w.comesBack(0)
+}
+
+// stopsLoneWriter is a stop that takes long, with nobody to hand over to.
+func stopsLoneWriter(w *World) {
+	writer, ok := w.paired()
+	if !ok {
+		return
+	}
+	w.data[0].part(time.Minute)
+	if !w.awaits("the writer goes on alone", func() bool { return w.ledger.record.Groups["g1"].Data.Partner == "" }) {
+		return
+	}
+	s := w.data[0].on(writer)
+	s.orderStop(2 * stopHeard)
+	w.runTo(w.now + 20*time.Second)
+	writer.kill("daemon killed")
+	w.after(time.Second, writer.start)
+	w.runTo(w.now + 20*time.Second)
+	s.undoStop()
+	w.comesBack(0)
+}
