@@ -27,5 +27,5 @@ scripts:
   preremove: packaging/scripts/preremove.sh
   postremove: packaging/scripts/postremove.sh
 overrides:
-  deb: {depends: [nftables, passwd], recommends: [iproute2, fence-agents]}
+  deb: {depends: [nftables, passwd], recommends: [iproute2], suggests: [fence-agents]} # the agents bring dozens of packages
   rpm: {depends: [nftables, /usr/sbin/groupadd]}

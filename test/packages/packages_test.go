@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -131,6 +132,10 @@ func TestInstallUpgradeRemovePurge(t *testing.T) {
 	deb, _ := filepath.Glob(filepath.Join(dist, "*.deb"))
 	if len(deb) != 1 {
 		t.Fatal("no .deb was built")
+	}
+	// apt installs what is recommended, and the README's IPMI needs no agent.
+	if with, err := exec.Command("dpkg-deb", "--field", deb[0], "Depends", "Recommends").Output(); err != nil || strings.Contains(string(with), "fence-agents") {
+		t.Errorf("every node gets the fence agents: %v\n%s", err, with)
 	}
 	out, err := exec.Command("unshare", "--mount", "sh", "-c", inside, "sh", t.TempDir(), deb[0]).CombinedOutput()
 	if err != nil {
