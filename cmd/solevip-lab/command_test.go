@@ -35,6 +35,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		{"half of a demo that there isn't", []string{"demo", "--only", "pacemaker"}, "solevip and keepalived"},
 		{"a database without systemd", []string{"up", "--database", "mariadb"}, "need --systemd"},
 		{"a database that Debian lacks", []string{"up", "--systemd", "--database", "mysql"}, "mariadb and postgresql"},
+		{"a name that is the directory of all labs", []string{"up", "--systemd", "--name", ""}, "use up to 20 of"},
 		{"a flag that systemd's lab would ignore", []string{"up", "--systemd", "--ttl", "5s"}, "--ttl doesn't work"},
 		{"a binary that isn't there", []string{"up", "--bin", "/nonexistent/solevip"}, "/nonexistent/solevip"},
 	}

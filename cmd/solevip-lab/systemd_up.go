@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
@@ -76,6 +77,9 @@ until ping -c 1 -W 1 ` + systemdVIP + ` >/dev/null; do sleep 0.2; done`
 const systemdVIP = "10.0.0.100"
 
 func (f *systemdFlags) up(c *cobra.Command, p *place) error {
+	if err := lab.CheckName(p.name); err != nil {
+		return err
+	}
 	database := cmp.Or(nspawn.Database(f.database), nspawn.None)
 	if err := nspawn.Available(database); err != nil {
 		return err
@@ -87,6 +91,7 @@ func (f *systemdFlags) up(c *cobra.Command, p *place) error {
 	if _, err := p.open(); err == nil {
 		return errors.New("there is a lab of that name: remove it with `solevip-lab down`, or choose another with --name")
 	}
+	fmt.Fprintln(c.ErrOrStderr(), "booting db1, db2, arb and client")
 	l, err := nspawn.Up(c.Context(), p.systemdDirectory(), database)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%w: a lab needs a new directory", err)
@@ -99,8 +104,13 @@ func (f *systemdFlags) up(c *cobra.Command, p *place) error {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), 5*time.Minute)
 	defer cancel()
-	if _, err := l.Run(ctx, nspawn.Client, startCluster); err != nil {
-		return fmt.Errorf("the machines run, but the cluster doesn't; see `solevip-lab logs`: %w", err)
+	fmt.Fprintln(c.ErrOrStderr(), "installing and starting solevip")
+	_, err = l.Run(ctx, nspawn.Client, startCluster)
+	switch {
+	case c.Context().Err() != nil:
+		return errors.Join(context.Cause(c.Context()), l.Down())
+	case err != nil:
+		return fmt.Errorf("the machines run, but the cluster doesn't; see `solevip-lab logs`, then `solevip-lab down`: %w", err)
 	}
 	out := c.OutOrStdout()
 	fmt.Fprintf(out, "db1, db2 and arb run solevip; group orders has %s\n\n", systemdVIP)

@@ -65,9 +65,17 @@ type Options struct {
 	RealServers bool         `json:"real_servers"` // the switch also has the namespaces of [RealServers]
 }
 
+// CheckName says why a lab can't have this name, or nil.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("lab name %q: use up to 20 of a-z, 0-9 and -", name)
+	}
+	return nil
+}
+
 func (o Options) withDefaults() (Options, error) {
-	if !validName.MatchString(o.Name) {
-		return o, fmt.Errorf("lab name %q: use up to 20 of a-z, 0-9 and -", o.Name)
+	if err := CheckName(o.Name); err != nil {
+		return o, err
 	}
 	if o.Dir == "" {
 		o.Dir = filepath.Join(DefaultRoot, o.Name)

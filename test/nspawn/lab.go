@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/solevip/solevip/test/bmc"
 )
@@ -73,7 +74,7 @@ func system(name string) string {
 	return filepath.Join(cache, "solevip", "systemd-lab", name)
 }
 
-// Up makes a lab in dir, which must not exist, and returns when all machines have booted.
+// Up makes a lab in dir, which must be new or empty, and returns when all machines have booted.
 // If that fails, nothing is left.
 func Up(ctx context.Context, dir string, database Database) (*Lab, error) {
 	if err := Available(database); err != nil {
@@ -89,6 +90,7 @@ func Up(ctx context.Context, dir string, database Database) (*Lab, error) {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return nil, err
 	}
+	_ = syscall.Rmdir(dir) // only an empty one goes; Mkdir reports any other
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -221,6 +223,21 @@ func (l *Lab) Down() error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+	return l.removeFiles()
+}
+
+// removeFiles removes the state file last. The disks take seconds, and without that file nobody
+// could finish a removal that was interrupted.
+func (l *Lab) removeFiles() error {
+	entries, _ := os.ReadDir(l.Dir) // RemoveAll reports the same fault
+	for _, e := range entries {
+		if e.Name() == stateFile {
+			continue
+		}
+		if err := os.RemoveAll(l.path(e.Name())); err != nil {
+			return err
+		}
+	}
 	return os.RemoveAll(l.Dir)
 }
 
@@ -238,9 +255,11 @@ func ipIn(netns, ipCommand string) error {
 	return host("ip", append([]string{"-n", netns}, strings.Fields(ipCommand)...)...)
 }
 
-// host runs a program outside the machines.
+// host runs a program outside the machines. Ctrl-C doesn't reach it, so no step is done by halves.
 func host(program string, args ...string) error {
-	if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
+	c := exec.Command(program, args...)
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
 	return nil

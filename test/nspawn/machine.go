@@ -123,18 +123,21 @@ func (l *Lab) Run(ctx context.Context, name, script string) (string, error) {
 
 // AwaitBoot waits until systemd has started all units of a machine, well or not.
 func (l *Lab) AwaitBoot(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, bootLimit)
+	limit, cancel := context.WithTimeout(ctx, bootLimit)
 	defer cancel()
-	for l.Powered(name) && ctx.Err() == nil {
-		state, _ := l.Run(ctx, name, "systemctl is-system-running --wait")
+	for l.Powered(name) && limit.Err() == nil {
+		state, _ := l.Run(limit, name, "systemctl is-system-running --wait")
 		if state == "running" || state == "degraded" {
 			return nil
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
+	if ctx.Err() != nil { // nothing is wrong with the machine
+		return context.Cause(ctx)
+	}
 	console, _ := os.ReadFile(l.path(name, "console"))
 	return fmt.Errorf("%s has not booted: %w; its console ends with:\n%s",
-		name, cmp.Or(ctx.Err(), errors.New("it is off")), console[max(0, len(console)-2000):])
+		name, cmp.Or(limit.Err(), errors.New("it is off")), console[max(0, len(console)-2000):])
 }
 
 // Journal is the output of journalctl for all boots of a machine. It works while that is off, too.
