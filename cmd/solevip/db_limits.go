@@ -2,11 +2,11 @@ package main
 
 import (
 	"context"
-	"log/slog"
 
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/journal"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
 )
 
@@ -30,7 +30,7 @@ func newDBLimits() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		own, err := wire.ServerOf(g, "", slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
+		own, err := wire.ServerOf(g, "", journal.CommandLog(c.ErrOrStderr()))
 		if err != nil {
 			return err
 		}
