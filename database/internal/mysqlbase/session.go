@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -157,9 +158,12 @@ func (c *Session) kill() {
 	c.second.ExecContext(ctx, fmt.Sprintf("KILL %d", c.id)) // if it fails, the server hangs or the session is gone
 }
 
-// verb is the beginning of a statement: what follows may be a secret.
+// verb is the beginning of a statement, or the table of a query: the rest may be a secret.
 func verb(text string) string {
 	words := strings.Fields(text)
+	if from := slices.Index(words, "FROM"); from > 0 && from+1 < len(words) && words[0] == "SELECT" {
+		return "query of " + strings.Trim(words[from+1], "(),;")
+	}
 	return strings.Trim(strings.Join(words[:min(len(words), 3)], " "), ";")
 }
 
@@ -167,6 +171,9 @@ func verb(text string) string {
 func because(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn) {
+		return fmt.Errorf("the server closed the connection (%w)", err)
 	}
 	return err
 }
