@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
@@ -21,6 +22,10 @@ const databaseKind = "at risk of losing writes"
 
 // serverDownKind is a database server on this node that doesn't answer.
 const serverDownKind = "without its database server"
+
+// unprovedKind is a database that has no partner, or whose server on this node is restarting. That
+// is part of every move, so it is not logged. It only holds the all-clear back.
+const unprovedKind = "not proved safe"
 
 // danger is one group that is unprotected or blocked, and because of which node. Where no
 // node or address is the cause, node is the reason's text.
@@ -44,27 +49,47 @@ func (v *view) dangers() dangers {
 		}
 		v.contests(g, out)
 		v.astray(g, out)
-		v.databaseDangers(g, out)
+		if g.keeper != nil {
+			v.databaseDangers(g, g.keeper.Report(), out)
+		}
 	}
 	return out
 }
 
+// restartTime is how long a server may be down without a warning where that is in order: after a
+// boot, in a move, or after an operator's stop.
+const restartTime = 10 * time.Second
+
+// noteOutage notes from when on a server that is down is worth a warning. The failure of one that
+// serves clients is worth it at once.
+func (g *group) noteOutage(now time.Duration, r database.Report) {
+	switch {
+	case r.At == 0 || r.Up:
+		g.outage = never
+	case r.Serves && !r.Stop.Ordered:
+		g.outage = min(g.outage, now)
+	default:
+		g.outage = min(g.outage, now+restartTime)
+	}
+}
+
 // databaseDangers are those of this node's server behind a group. A server that doesn't answer
 // takes no writes, so it loses none.
-func (v *view) databaseDangers(g *group, out dangers) {
-	if g.keeper == nil {
-		return
+func (v *view) databaseDangers(g *group, r database.Report, out dangers) {
+	in := v.record.Groups[g.nameIn(v.record)]
+	if !in.Writes() || in.Data.Partner == "" {
+		out[danger{g.o.Name, unprovedKind, ""}] = ""
 	}
-	down := func(r database.Report) bool { return r.At != 0 && !r.Up }
-	// The keeper runs beside the loop, so the server may come or go between these lines.
-	before := g.keeper.Report()
-	warnings := v.databaseWarnings(g)
-	kind := databaseKind
-	if down(before) || down(g.keeper.Report()) {
+	kind, warnings := databaseKind, v.databaseWarnings(g, r)
+	switch {
+	case r.At == 0:
+	case !r.Up && v.now >= g.outage:
 		kind = serverDownKind
-		if len(warnings) == 0 {
-			out[danger{g.o.Name, kind, ""}] = ""
-		}
+	case !r.Up || r.Stop.Ordered:
+		kind = unprovedKind
+	}
+	if kind != databaseKind && len(warnings) == 0 {
+		warnings = []string{""}
 	}
 	for _, why := range warnings {
 		out[danger{g.o.Name, kind, why}] = why
@@ -115,9 +140,9 @@ func (is dangers) report(was dangers, log *slog.Logger, n *notices) dangers {
 	for x, why := range was {
 		_, same := is[x]
 		switch {
-		case same:
-		case x.kind == databaseKind && lasts[danger{group: x.group, kind: serverDownKind}]:
-			open[x] = why // nobody knows whether it was mended until the server answers
+		case same || x.kind == unprovedKind:
+		case x.kind == databaseKind && (lasts[danger{group: x.group, kind: serverDownKind}] || lasts[danger{group: x.group, kind: unprovedKind}]):
+			open[x] = why // it is over only when the server answers, and a partner has every write
 		case !lasts[x.general()]:
 			if !cleared[x.general()] {
 				log.Info(x.allClear(), x.target(why))
@@ -129,7 +154,7 @@ func (is dangers) report(was dangers, log *slog.Logger, n *notices) dangers {
 	}
 	for x, why := range is {
 		// The error of a server that is down changes often, and it is the same outage.
-		if _, same := was[x]; same || x.kind == serverDownKind && known[x.general()] {
+		if _, same := was[x]; same || x.kind == unprovedKind || x.kind == serverDownKind && known[x.general()] {
 			continue
 		}
 		log.Warn(x.String(), x.target(why), "reason", cmp.Or(why, "see solevip db status"))

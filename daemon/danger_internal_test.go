@@ -5,6 +5,10 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
 )
 
 func TestDangersAreLoggedWhenTheyBeginAndEnd(t *testing.T) {
@@ -58,6 +62,55 @@ func TestThereIsNoFalseAllClear(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		was = step.is.report(was, slog.New(slog.NewTextHandler(&out, nil)), nil)
+		if lines := strings.Count(out.String(), "\n"); lines > 1 || lines == 0 != (step.want == "") || !strings.Contains(out.String(), step.want) {
+			t.Errorf("%s: %s", step.name, &out)
+		}
+	}
+}
+
+func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
+	alone := arbiter.Group{Epoch: 1, Holder: bootOf("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1}}
+	paired, detached := alone, alone
+	paired.Data.Partner, detached.Data.DetachedBy = "db1", "ann"
+	up := database.Report{At: 1, State: database.State{Up: true}}
+	down := database.Report{At: 1, State: database.State{Problems: []database.Problem{{Text: "it doesn't run", Breaks: true}}}}
+	crashed, stopping, unsafe := down, up, up
+	crashed.Serves = true
+	stopping.Serves, stopping.Stop.Ordered = true, true
+	unsafe.Problems = []database.Problem{{Text: "fsync is off", Breaks: true}}
+
+	v := viewOf(paired)
+	g := v.byName["db"]
+	var was dangers
+	for _, step := range []struct {
+		name   string
+		after  time.Duration
+		ledger arbiter.Group
+		server database.Report
+		want   string // what the only line has, "" for none
+	}{
+		{"before db init", 0, arbiter.Group{}, up, "is not set up yet"},
+		{"one node has the only copy", 0, alone, up, ""},
+		{"it has a partner", 0, paired, up, "losing writes no more"},
+		{"a restart begins", 0, paired, stopping, ""},
+		{"the server is down for it", 0, paired, down, ""},
+		{"and back", restartTime - 1, paired, up, ""},
+		{"it is down again", time.Minute, paired, down, ""},
+		{"and stays so", restartTime, paired, down, "is down"},
+		{"it is back", 0, paired, up, "answers again"},
+		{"the writer's server crashes", 0, paired, crashed, "is down"},
+		{"the group leaves it", 0, alone, down, ""},
+		{"it is back once more", 0, alone, up, "answers again"},
+		{"a setting is unsafe", 0, paired, unsafe, "fsync is off"},
+		{"a detach mends nothing", 0, detached, unsafe, ""},
+	} {
+		v.now += step.after
+		v.record.Groups["db"] = step.ledger
+		g.noteOutage(v.now, step.server)
+		is := dangers{}
+		v.databaseDangers(g, step.server, is)
+		var out bytes.Buffer
+		was = is.report(was, slog.New(slog.NewTextHandler(&out, nil)), nil)
 		if lines := strings.Count(out.String(), "\n"); lines > 1 || lines == 0 != (step.want == "") || !strings.Contains(out.String(), step.want) {
 			t.Errorf("%s: %s", step.name, &out)
 		}

@@ -70,6 +70,7 @@ func (d *Daemon) tendDatabase(now time.Duration, g *group) {
 		g.alone = min(g.alone, now)
 	}
 	g.keeper.Tell(v.standing(g))
+	g.noteOutage(now, g.keeper.Report())
 	if r := g.keeper.Report(); r.Life != g.life {
 		g.life = r.Life
 		d.step(now, g, claim.Served{Life: r.Life})
@@ -176,7 +177,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	if r.Extra != nil {
 		s.Server.Extra = cmp.Or(r.Extra.Detail, r.Extra.Positions)
 	}
-	s.Warnings = v.databaseWarnings(g)
+	s.Warnings = v.databaseWarnings(g, r)
 	return s
 }
 
@@ -185,8 +186,8 @@ func (v *view) databaseStatus(g *group) *api.Database {
 const lonely = 20 * time.Second
 
 // databaseWarnings say what could cost writes, or keeps this node's server away.
-func (v *view) databaseWarnings(g *group) []string {
-	if g.keeper == nil || v.record.Groups[g.nameIn(v.record)].Data.IsDetached() {
+func (v *view) databaseWarnings(g *group, r database.Report) []string {
+	if v.record.Groups[g.nameIn(v.record)].Data.IsDetached() {
 		return nil
 	}
 	var out []string
@@ -194,7 +195,6 @@ func (v *view) databaseWarnings(g *group) []string {
 	if !in.Data.Known() { // db init mends what is wrong with the server, or names it
 		return []string{"it is not set up yet; on the node that has the data, run solevip db init " + g.o.Name}
 	}
-	r := g.keeper.Report()
 	if in.Holder == v.o.Boot && in.Writes() && v.now >= g.alone+lonely {
 		out = append(out, fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back; see solevip db status", v.o.Node))
 	}

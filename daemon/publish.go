@@ -117,7 +117,7 @@ func (v *view) findings(alarms []string, certificates []api.Certificate, dangers
 		switch x.kind {
 		case contestedKind:
 			f.Warnings = append(f.Warnings, x.String()+": "+why)
-		case databaseKind, serverDownKind:
+		case databaseKind, serverDownKind, unprovedKind:
 			if why != "" {
 				f.Warnings = append(f.Warnings, fmt.Sprintf("database of %s: %s", x.group, why))
 			}

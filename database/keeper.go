@@ -39,6 +39,7 @@ type Report struct {
 	Doing  string        // what is being done, or why nothing is
 	Extra  *Extra        // what keeps it from following the writer
 	Stop   Stop          // that an operator ordered
+	Serves bool          // it was opened for an epoch, and nobody has begun to close it
 	Failed string        // how the last step failed; "" once one went well
 }
 
@@ -101,7 +102,9 @@ func (k *Keeper) Inherit(epoch uint64) {
 func (k *Keeper) Report() Report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.report
+	r := k.report
+	r.Serves = k.serves != 0
+	return r
 }
 
 // Run looks at the server every second, and does what is to be done, until ctx ends. It leaves the
