@@ -6,12 +6,19 @@ FROM    ?= 1
 TIME    ?= 30s
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 # grpcnotrace leaves out a tracing page of gRPC that would make the binary a quarter bigger.
-BUILD   := CGO_ENABLED=0 $(GO) build -trimpath -tags grpcnotrace -ldflags "-s -w -X main.release=$(VERSION)"
+BUILD   := $(GO) build -tags grpcnotrace -ldflags "-s -w -X main.release=$(VERSION)"
+
+# Tests and linters compile as the release does, so that each package is compiled only once.
+export CGO_ENABLED := 0
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
 # What test/setup.sh unpacked, and where Debian keeps servers.
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 
-.PHONY: help build setup demo test test-db test-machines race sim fuzz bench lint install packages pictures clean
+# What test/setup-NAME.sh gets for the tests, the slowest first.
+SETUPS := $(addprefix setup-,systemd mysql root machines clouds)
+
+.PHONY: $(SETUPS) help build setup demo test test-db test-machines race sim fuzz bench lint install packages pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
@@ -23,25 +30,28 @@ build: ## build bin/solevip and bin/solevip-lab
 setup: ## install what the demo and the tests need, if it is missing
 	@test/setup.sh
 
+$(SETUPS):
+	@test/$@.sh
+
 demo: setup build ## show a failover with a fenced peer, beside keepalived (root)
 	bin/solevip-lab demo --bin bin/solevip
 
-# test/netns comes first, as its clusters live by short leases. They wait most of the time, so that several go side
-# by side. The figures are those of the faults that it inflicts on solevip and on keepalived in this run.
+# The clusters of these packages live by short leases, so they don't run beside the other tests.
+LABS := netns db machines systemd packages
+OTHERS = $$($(GO) list ./... | grep -v $(LABS:%=-e /test/%$$))
+
+# Most tests wait most of the time, so more of them run side by side than there are processors. The figures are those
+# of the faults that this run inflicts on solevip and on keepalived.
 test: setup ## run all tests (root, for those with real packets)
-	@test/setup-mysql.sh
-	@test/setup-machines.sh
-	@test/setup-clouds.sh
-	@test/setup-root.sh
-	@test/setup-systemd.sh
+	@$(MAKE) --no-print-directory -j 3 $(SETUPS)
 	$(GO) vet ./...
 	@rm -f bin/figures.txt; mkdir -p bin
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 3 ./test/db
 	$(GO) test -timeout 30m ./test/machines
-	$(GO) test -timeout 30m -count 1 -parallel 2 ./test/systemd
+	$(GO) test -timeout 30m -count 1 -p 2 -parallel 2 ./test/systemd ./test/packages
 	@cat bin/figures.txt 2>/dev/null || true
-	$(GO) test -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns$$ -e /test/db$$ -e /test/machines$$ -e /test/systemd$$)
+	$(GO) test -timeout 30m -p 4 $(OTHERS)
 
 # Each scenario is followed by one more crash. The table that docs/databases.md explains goes to bin/databases.md.
 test-db: setup ## play all scenarios of a database under load, beside keepalived (root)
@@ -60,7 +70,7 @@ test-machines: setup ## run the tests in virtual machines, with the kernels of D
 	done
 
 race: ## run the tests without network namespaces under the race detector
-	$(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v -e /test/netns -e /test/db -e /test/machines -e /test/systemd)
+	CGO_ENABLED=1 $(GO) test -race -timeout 30m $(OTHERS)
 
 # One process for each processor: within one, seeds could not be replayed if goroutines ran at the same time.
 sim: ## simulate SEEDS clusters, from seed FROM

@@ -121,7 +121,11 @@ bootstrap() {
 	find_mirror
 	echo "setup: unpacking a minimal $2 with $3 into $1" >&2
 	discard "$1.new"
+	# One sync at the end replaces dpkg's sync of each file.
+	mkdir -p "$1.new/etc/dpkg/dpkg.cfg.d"
+	echo force-unsafe-io >"$1.new/etc/dpkg/dpkg.cfg.d/unpacking"
 	quietly timeout --foreground 1200 unshare --mount debootstrap --variant=minbase --include="$3" "$2" "$1.new" "$mirror"
-	rm -f "$1.new"/var/cache/apt/archives/*.deb
+	rm -f "$1.new"/var/cache/apt/archives/*.deb "$1.new/etc/dpkg/dpkg.cfg.d/unpacking"
+	sync -f "$1.new"
 	mv -T "$1.new" "$1"
 }

@@ -72,7 +72,7 @@ func buildEtcd() (string, error) {
 	}
 	fresh := fmt.Sprintf("%s.%d", path, os.Getpid())
 	build := exec.Command("go", "build", "-o", fresh, "go.etcd.io/etcd/server/v3")
-	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false")
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
 	}
