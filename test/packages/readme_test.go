@@ -63,7 +63,6 @@ func (s *site) followREADME(dist string) {
 	s.run(fmt.Sprintf(`ln -s '%s' dist; dpkg-deb -x dist/*.deb built; ln -s built/usr/sbin bin`, dist))
 	write := strings.TrimPrefix(steps[0][1], "make build packages\n") // they are built already
 	s.t.Log(s.run(`printf 'secret-db1\nsecret-db2\n' | ` + write))
-	s.run(`sed -i 's/ttl: 3s/ttl: 10s/' orders/*/solevip.yaml`) // other tests keep this machine busy
 	s.run(steps[1][1])
 	for command := range strings.SplitSeq(steps[2][1], "\n") {
 		s.eventually(command)
