@@ -43,9 +43,12 @@ func (c Entrust) apply(r Record) (Record, error) {
 		return r, refuse(Busy, "%s holds %s and writes to its database; if it is certainly off: solevip fence confirm %s", g.Holder.Node, c.Group, g.Holder.Node)
 	}
 	was := g.Data
-	g.Data = Data{Writer: c.To, Serial: was.Serial + 1, Entrusted: Brief(c.Operator + ": " + c.Reason), At: c.At}
+	g.Data = Data{Writer: c.To, Serial: was.Serial + 1, Entrusted: Brief(c.Operator + ": " + c.Reason), At: c.At, Ordinary: was.Ordinary}
+	if !was.Known() { // a database begins with db init, which has set that server up
+		g.Data = g.Data.withOrdinary(c.To, false)
+	}
 	if c.To != "" {
-		g.Data.Former, g.Data.Ordinary = was.Writer, was.Ordinary
+		g.Data.Former = was.Writer
 		if was.Writer == "" || was.Writer == c.To {
 			g.Data.Former = was.Former
 		}

@@ -15,7 +15,8 @@ func (i Init) mayAttach(d *api.Database) error {
 	if d.DetachedBy == "" || d.Writer == i.For.Node {
 		return nil
 	}
-	return hint.With(fmt.Errorf("the database of %s is detached, and %s has the data", i.For.Group, d.Writer), "run this on "+d.Writer+" first")
+	return hint.With(fmt.Errorf("the database of %s is detached, and %s has the data", i.For.Group, d.Writer),
+		"run this on "+d.Writer+` first; to begin with this node's data instead, see "Leaving" in docs/databases.md`)
 }
 
 // attach is the step that tells the ledger that a detached server is set up again. As with

@@ -35,13 +35,14 @@ func TestInitAttachesADetachedServer(t *testing.T) {
 	}{
 		"the writer is set up first":            {"db1", "ann", nil, "drop-in, attach", false},
 		"a refusal leaves it an ordinary one":   {"db1", "ann", errors.New("refused"), "drop-in, attach, undo drop-in", true},
+		"a forgotten database begins anew":      {"", "", nil, "drop-in", false},
 		"another node waits for the writer":     {"db2", "ann", nil, "", true},
 		"another node attaches after its setup": {"db2", "", nil, "drop-in, copy, attach", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := &node{began: time.Now(), writer: row.writer}
-				if row.writer != "db1" {
+				if row.writer == "db2" {
 					n.closed = time.Nanosecond
 				}
 				i := Init{For: database.Plan{Group: "orders", Node: "db1"}, Daemon: detachedNode{n, row.by}, Server: n, Runner: Runner{io.Discard, io.Discard}}

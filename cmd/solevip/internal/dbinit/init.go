@@ -104,14 +104,14 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	switch {
 	case d.DetachedBy != "":
 		plan.steps = append(plan.steps, i.attach(), i.held())
+	case !p.Managed:
+		plan.steps = append(plan.steps, i.record(), i.held())
 	case p.Replaced && d.IsDetached(p.Node):
 		plan.steps = append(plan.steps, i.replace(plan), i.attach())
 	case d.IsDetached(p.Node):
 		plan.steps = append(plan.steps, i.attach())
 	case p.Replaced:
 		plan.steps = append(plan.steps, i.replace(plan))
-	case !p.Managed:
-		plan.steps = append(plan.steps, i.record(), i.held())
 	case p.Data && (len(plan.steps) > 0 || unheld(g, p.Node) != nil):
 		plan.steps = append(plan.steps, i.held())
 	}
