@@ -49,7 +49,7 @@ func (d *Daemon) keeperOf(g *group) *database.Keeper {
 	}
 	k := database.NewKeeper(database.Options{
 		Group: g.o.Name, Boot: d.o.Boot, Server: g.o.Database.Server, AloneAfter: g.o.Database.AloneAfter, Never: g.o.Database.Never,
-		Agree: d.client.agree, Clock: d.o.Clock, Log: d.o.Log.With("component", "database"),
+		Agree: d.agreeForKeeper(g), Clock: d.o.Clock, Log: d.o.Log.With("component", "database"),
 		Changed: func() { d.post(func(now time.Duration) { d.tendDatabase(now, g) }) },
 	})
 	if in := g.in(); in != nil {
@@ -192,7 +192,7 @@ func (v *view) databaseWarnings(g *group, r database.Report) []string {
 	}
 	var out []string
 	in := v.record.Groups[g.nameIn(v.record)]
-	if !in.Data.Known() { // db init mends what is wrong with the server, or names it
+	if v.known && !in.Data.Known() { // db init mends what is wrong with the server, or names it
 		return []string{"it is not set up yet; on the node that has the data, run solevip db init " + g.o.Name}
 	}
 	if in.Holder == v.o.Boot && in.Writes() && v.now >= g.alone+lonely {

@@ -21,8 +21,8 @@ func (q *requests) Detach(ctx context.Context, req api.DetachRequest) error {
 		return err
 	}
 	note := detachedNote(q.o.RunDir, req.Group)
-	if req.Undo || req.Forget {
-		if err := os.Remove(note); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if req.Undo {
+		if err := removeNote(note); err != nil {
 			return err
 		}
 	}
@@ -45,6 +45,27 @@ func detachedNote(runDir, group string) string {
 		return ""
 	}
 	return filepath.Join(runDir, group+".detached")
+}
+
+func removeNote(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// agreeForKeeper has the ledger agree to the commands of a group's keeper. The note of a detach goes
+// before the server opens: another node may have ended that detach, and the note would keep it open.
+func (d *Daemon) agreeForKeeper(g *group) func(context.Context, arbiter.Command) error {
+	note := detachedNote(d.o.RunDir, g.o.Name)
+	return func(ctx context.Context, c arbiter.Command) error {
+		if _, opens := c.(arbiter.Open); opens {
+			if err := removeNote(note); err != nil {
+				return err
+			}
+		}
+		return d.client.agree(ctx, c)
+	}
 }
 
 // keeperToMove is the keeper that opens or closes the server when a group moves, or nil. It must
@@ -97,6 +118,34 @@ func (v *view) detach(req api.DetachRequest) (detachment, error) {
 		return detachment{}, &api.Error{What: err.Error(), Hint: "nothing was changed; solevip status says what the group waits for"}
 	}
 	return detachment{c, g.keeper}, nil
+}
+
+// detachWarnings name what a detach that was left half done does to this node's servers.
+func (v *view) detachWarnings() (out []string) {
+	for _, g := range v.groups {
+		data := v.record.Groups[g.nameIn(v.record)].Data
+		if !data.IsDetached() || !g.o.Member {
+			continue
+		}
+		var r database.Report
+		if g.keeper != nil {
+			r = g.keeper.Report()
+		}
+		var why string
+		switch writer := data.Writer == v.o.Node; {
+		case g.keeper == nil && !data.IsOrdinary(v.o.Node):
+			why = "still needs solevip to start; put database: back into the file, run solevip reload, then"
+		case r.At == 0:
+		case writer && !r.Writable:
+			why = "takes no writes, and solevip doesn't open it; start it if it is down, then"
+		case !writer && r.Writable:
+			why = "takes writes, although " + data.Writer + " is the writer; make it read-only, then"
+		}
+		if why != "" {
+			out = append(out, fmt.Sprintf("the database of %s is detached, and the server on %s %s: solevip db detach %[1]s", g.o.Name, v.o.Node, why))
+		}
+	}
+	return out
 }
 
 // ordinary is told of a server that was detached, and not set up again. Its unit might start it

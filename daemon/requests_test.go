@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/vrrp"
@@ -664,5 +666,95 @@ func TestDeviceOfANodeThatIsOffIsHealthy(t *testing.T) {
 		}
 		time.Sleep(2 * time.Minute)
 		c.want("unprotected", len(c.status("db1").Groups[0].Unprotected), 0)
+	})
+}
+
+// switchable is a database server that is only open or closed.
+type switchable struct {
+	database.Server
+	writable atomic.Bool
+}
+
+func (s *switchable) Look(context.Context) database.State {
+	return database.State{Up: true, Life: "life", Writable: s.writable.Load()}
+}
+func (s *switchable) Complete(ctx context.Context) (database.State, error) { return s.Look(ctx), nil }
+func (s *switchable) Open(context.Context, bool) error                     { s.writable.Store(true); return nil }
+func (s *switchable) Close(context.Context, bool) error                    { s.writable.Store(false); return nil }
+func (s *switchable) Follow(context.Context, database.Peer, bool) error    { return nil }
+
+// entrust says on db2 that a node has the data, or forgets the database.
+func (c *cluster) entrust(to string) {
+	c.t.Helper()
+	if err := c.machine["db2"].running.Entrust(c.t.Context(), api.EntrustRequest{Group: "db", To: to, Operator: "ann", Reason: "test"}); err != nil {
+		c.t.Fatal(err)
+	}
+	time.Sleep(3 * takeover)
+}
+
+// detached begins with a database that db1 writes to, and detaches it on one node.
+func (c *cluster) detached(on string) map[string]*switchable {
+	c.t.Helper()
+	servers := map[string]*switchable{"db1": {}, "db2": {}}
+	c.alter = func(node string, o *daemon.Options) {
+		if s := servers[node]; s != nil {
+			o.Groups[0].Database = &daemon.Database{Server: s, Peers: []database.Peer{{Node: "db1"}, {Node: "db2"}}, CloseWithin: time.Second}
+		}
+	}
+	c.start("db1", "db2")
+	time.Sleep(3 * takeover)
+	c.entrust("db1")
+	if err := c.machine[on].running.Detach(c.t.Context(), api.DetachRequest{Group: "db", Operator: "ann"}); err != nil {
+		c.t.Fatal(err)
+	}
+	time.Sleep(takeover)
+	return servers
+}
+
+func TestADaemonWithoutAQuorumClosesOnlyAnAttachedServer(t *testing.T) {
+	for name, attached := range map[string]bool{"detached": false, "forgotten on another node, and set up again": true} {
+		t.Run(name, func(t *testing.T) {
+			story(t, func(t *testing.T, c *cluster) {
+				servers := c.detached("db1")
+				if attached {
+					c.entrust("")
+					c.entrust("db1")
+				}
+				c.want("open", servers["db1"].writable.Load(), true)
+				c.kill("db1")
+				writer := &switchable{} // the killed daemon goes on with the other one
+				writer.writable.Store(true)
+				servers["db1"] = writer
+				withServers := c.alter
+				c.alter = func(node string, o *daemon.Options) {
+					withServers(node, o)
+					o.Ledger.(*replica).set(silent)
+				}
+				c.start("db1")
+				time.Sleep(ttl)
+				c.want("open without a lease", writer.writable.Load(), !attached)
+				c.want("advice to run db init", strings.Contains(strings.Join(c.status("db1").Warnings, "\n"), "not set up"), false)
+				c.kill("db1")
+			})
+		})
+	}
+}
+
+func TestADetachThatIsHalfDoneIsReported(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		servers := c.detached("db2")
+		warns := func(node, of string) bool {
+			time.Sleep(takeover)
+			return strings.Contains(strings.Join(c.status(node).Warnings, "\n"), of)
+		}
+		c.want("a warning", warns("db1", "detached") || warns("db2", "detached"), false)
+		servers["db1"].writable.Store(false) // it restarted, and its unit still has it start closed
+		c.want("a closed writer is reported", warns("db1", "takes no writes"), true)
+		servers["db2"].writable.Store(true)
+		c.want("a second writer is reported", warns("db2", "although db1 is the writer"), true)
+		c.kill("db1")
+		delete(servers, "db1")
+		c.start("db1")
+		c.want("a file without database: is reported", warns("db1", "put database: back"), true)
 	})
 }
