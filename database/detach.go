@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -14,6 +15,9 @@ type Detacher interface {
 	// have agreed before the first one.
 	Detach(ctx context.Context, writer bool) ([]Step, error)
 }
+
+// ErrStillWaits refuses to detach a replica while the writer's commits would wait for it for ever.
+var ErrStillWaits = errors.New("the writer's commits still wait for this server: run solevip db detach on the writer first")
 
 // chooseDetached is all that a keeper does with a detached database: it ends the writer's wait.
 // Otherwise commits would wait for ever once the partner's server is an ordinary one.

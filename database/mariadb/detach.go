@@ -54,7 +54,9 @@ func (c *session) endSemiSync(ctx context.Context) error {
 	off := []string{"SET GLOBAL rpl_semi_sync_slave_enabled = OFF"}
 	if f.replica != nil && f.replica["slave_sql_running"] == "Yes" {
 		// A receiver says whether it acknowledges when it connects.
-		c.s.host.AwaitUnpaired(ctx, c.Session, f.replica.source(), "rpl_semi_sync_master_enabled")
+		if err := c.s.host.AwaitUnpaired(ctx, c.Session, f.replica.source(), "rpl_semi_sync_master_enabled"); err != nil {
+			return err
+		}
 		off = []string{"SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD", off[0], "START SLAVE IO_THREAD"}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), receiverTime) // Ctrl-C must not leave the receiver stopped

@@ -3,6 +3,7 @@
 package mariadb
 
 import (
+	"errors"
 	"os"
 	"testing"
 
@@ -41,6 +42,18 @@ func TestADetachedServerStartsInItsRole(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAPartnerIsNotDetachedWhileCommitsWaitForIt(t *testing.T) {
+	a, b := newPair(t)
+	steps, err := b.Detach(b.ctx(), false)
+	for ; err == nil && len(steps) > 0; steps = steps[1:] {
+		err = steps[0].Do(b.ctx())
+	}
+	if !errors.Is(err, database.ErrStillWaits) {
+		t.Fatalf("the detach ends with %v", err)
+	}
+	a.do("CREATE SCHEMA later")
 }
 
 // detach does what db detach does. Afterwards nothing is left to do.

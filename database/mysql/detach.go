@@ -15,7 +15,6 @@ var _ database.Detacher = (*Server)(nil)
 // Detach implements [database.Detacher]. The drop-in goes last: while it is there, the package
 // can't be removed.
 func (s *Server) Detach(ctx context.Context, writer bool) (steps []database.Step, err error) {
-
 	f, err := s.variables(ctx)
 	if err != nil {
 		return nil, err
@@ -46,7 +45,9 @@ func (s *Server) endSemiSync(ctx context.Context) error {
 		off := []string{"SET GLOBAL rpl_semi_sync_replica_enabled = OFF"}
 		if f.replica != nil && f.replica["replica_sql_running"] == "Yes" {
 			// A receiver says whether it acknowledges when it connects.
-			s.host.AwaitUnpaired(ctx, c.Session, f.source(), "rpl_semi_sync_source_enabled")
+			if err := s.host.AwaitUnpaired(ctx, c.Session, f.source(), "rpl_semi_sync_source_enabled"); err != nil {
+				return err
+			}
 			off = []string{"STOP REPLICA IO_THREAD FOR CHANNEL ''", off[0], "START REPLICA IO_THREAD FOR CHANNEL ''"}
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), receiverTime) // Ctrl-C must not leave the receiver stopped

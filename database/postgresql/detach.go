@@ -109,17 +109,31 @@ func (c *session) endPartnership(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	brief, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	if there, err := c.s.remote(brief, c, database.Peer{Node: f.source["host"], Address: f.follows()}); err == nil {
-		defer there.drop()
-		_ = until(brief, func() (bool, error) { // a writer that doesn't answer holds nothing up
-			r, err := there.row(brief, "SELECT current_setting('synchronous_standby_names') AS names")
-			return err != nil || r["names"] == "", err
-		})
+	if c.sourceWaits(ctx, f) {
+		return database.ErrStillWaits
 	}
 	plain := strings.Replace(f.set["primary_conninfo"], partnerName, replicaName, 1)
 	return c.do(ctx, "ALTER SYSTEM SET primary_conninfo = "+quote(plain), "SELECT pg_reload_conf()")
+}
+
+// sourceWaits reports whether the writer's commits still wait after some seconds. A writer that
+// doesn't answer holds nothing up.
+func (c *session) sourceWaits(ctx context.Context, f facts) (waits bool) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	there, err := c.s.remote(ctx, c, database.Peer{Node: f.source["host"], Address: f.follows()})
+	if err != nil {
+		return false
+	}
+	defer there.drop()
+	_ = until(ctx, func() (bool, error) {
+		r, err := there.row(ctx, "SELECT current_setting('synchronous_standby_names') <> '' AND NOT pg_is_in_recovery() AS waits")
+		if err == nil {
+			waits = r["waits"] == "t"
+		}
+		return err != nil || !waits, err
+	})
+	return waits
 }
 
 // dropOwnSlots also drops a slot that is in use: nobody would drop it when its standby is gone.
