@@ -378,8 +378,8 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 var ErrKept = errors.New("the database could not be closed in time, and goes on")
 
 // Demote closes the server: after it no write is acknowledged. A planned move may wait for it no longer
-// than limit: then everything is as it was, and the error is [ErrKept]. Otherwise what can't be closed
-// by then is killed.
+// than limit: then everything is as it was, and the error is [ErrKept], unless the server is about
+// to be stopped. Otherwise what can't be closed by then is killed.
 func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) error {
 	if err := k.take(ctx); err != nil {
 		return err
@@ -403,6 +403,11 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 	err := k.o.Server.Close(polite, true)
 	if err == nil {
 		return nil
+	}
+	if k.stopped().Ordered { // the stop cuts the clients off anyway, and a server that ends can't be closed
+		last, cancel := context.WithTimeout(ctx, 2*killWithin)
+		defer cancel()
+		return k.shut(last)
 	}
 	again, cancel := context.WithTimeout(ctx, killWithin)
 	defer cancel()
@@ -462,12 +467,20 @@ func (k *Keeper) give() {
 // crashed server that comes back within it needs no move.
 const downLimit = 10 * time.Second
 
+// endLimit takes the place of downLimit while the server ends in order, which takes a large one
+// minutes. A move would kill it, and its unit has tried one already.
+const endLimit = 5 * time.Minute
+
 // Fault says why this node should not have the group, or "".
 func (k *Keeper) Fault() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r, serves := k.report, k.serves != 0
 	partner, paired := k.standing.member(k.standing.Data.Partner)
+	limit := downLimit
+	if r.Stop.Ordered {
+		limit = endLimit
+	}
 	switch {
 	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
 		return ""
@@ -475,7 +488,7 @@ func (k *Keeper) Fault() string {
 		return "its database server was stopped"
 	case r.Up || !serves && k.standing.undecided():
 		return ""
-	case serves && (!paired || !partner.Alive || k.o.Clock()-k.memory.down < downLimit):
+	case serves && (!paired || !partner.Alive || k.o.Clock()-k.memory.down < limit):
 		return ""
 	}
 	return "its database server is down"

@@ -50,24 +50,44 @@ func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
 	for name, row := range map[string]struct {
 		g     Standing
 		stop  Stop
+		after time.Duration
 		moves bool
 	}{
-		"it has ended":                           {serving, stopped, true},
-		"it still ends, and must not be killed":  {serving, stopping, false},
-		"it has ended, and nobody else may open": {alone, stopped, false},
+		"it has ended":                           {serving, stopped, 2 * time.Second, true},
+		"it still ends, and must not be killed":  {serving, stopping, 2 * time.Minute, false},
+		"it hangs while it ends":                 {serving, stopping, endLimit + time.Second, true},
+		"it has ended, and nobody else may open": {alone, stopped, time.Hour, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, 5*time.Second, State{}, row.g)
 				b.Inherit(3)
 				b.server.becomes(State{}, row.stop)
-				want(t, b.after(2*time.Second))
+				want(t, b.after(row.after))
 				if moves := b.Fault() != ""; moves != row.moves {
 					t.Errorf("the fault is %q", b.Fault())
 				}
 			})
 		})
 	}
+}
+
+func TestALongWriteDoesNotKeepTheGroupOnAServerThatIsBeingStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, open, serving)
+		b.Inherit(3)
+		b.server.becomes(open, stopping)
+		b.server.fails["close"] = errHangs
+		time.AfterFunc(time.Second, func() { // the write ends only when it is cut off
+			b.server.mu.Lock()
+			defer b.server.mu.Unlock()
+			clear(b.server.fails)
+		})
+		if err := b.Demote(t.Context(), 10*time.Second, true); err != nil {
+			t.Error(err)
+		}
+		want(t, b.tape.take(), "server: close patient=true", "server: close patient=false")
+	})
 }
 
 func TestTheFirstWriterIsNeverClosed(t *testing.T) {
