@@ -15,3 +15,21 @@ func TestDBStatusSaysWhatBlocksTheGroup(t *testing.T) {
 		t.Errorf("the command is missing:\n%s", &out)
 	}
 }
+
+func TestOnlyAReplicaIsSafeToStopWithoutTheFile(t *testing.T) {
+	for name, row := range map[string]struct {
+		holder, writer         string
+		quorum, writable, safe bool
+	}{
+		"another node writes":     {"db2", "db2", true, false, true},
+		"it is still open":        {"db2", "db2", true, true, false},
+		"it is about to open":     {"db1", "db2", true, false, false},
+		"it wrote last":           {"db2", "db1", true, false, false},
+		"the ledger is not known": {"db2", "db2", false, false, false},
+	} {
+		s := api.Status{Node: "db1", Quorum: row.quorum, Groups: []api.Group{{Held: true, Holder: row.holder}}}
+		if isReplica(s, &api.Database{Writer: row.writer, Server: &api.DatabaseServer{Up: true, Writable: row.writable}}) != row.safe {
+			t.Errorf("%s: want %t", name, row.safe)
+		}
+	}
+}
