@@ -37,7 +37,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 			return fmt.Errorf("bring back the data that were being replaced: %w", err)
 		}
 		err := s.launch(ctx, role)
-		if err != nil && role == database.Replica && ctx.Err() == nil {
+		if err != nil && role == database.Replica && ctx.Err() == nil && s.wasAsked() {
 			// It refuses to remove a change of a table (10.11, 11.8). With everything, it starts;
 			// Follow then says what is extra.
 			s.o.Log.Warn("the server doesn't start as a replica; trying to start it with all that it has", "err", err)
@@ -74,6 +74,13 @@ func (s *Server) launch(ctx context.Context, role database.Role) error {
 		return err
 	}
 	return s.host.StartUnit(ctx)
+}
+
+// wasAsked reports whether a start that failed got as far as the server. The unit leaves the role
+// file empty when the daemon names no role, and an operator may have stopped the unit meanwhile.
+func (s *Server) wasAsked() bool {
+	role, _ := os.ReadFile(s.o.RoleFile)
+	return s.o.Control != "" || len(role) > 0 && !s.Stopped().Ordered
 }
 
 // launchWhole starts the server with all that it has, whatever the ledger says to its unit.

@@ -19,8 +19,10 @@ func TestUnit(t *testing.T) {
 	n.o.Control, n.o.Unit, n.o.RoleFile = "", filepath.Base(n.dir)+".service", n.dir+"/run/role"
 	program(n.dir+"/solevip", `[ "$*" = "db role orders" ] && cat `+n.dir+"/ledger")
 	must(t, os.WriteFile(n.dir+"/drop-in", []byte(n.dropIn(Plan{Group: "orders", Program: n.dir + "/solevip"})), 0o600))
-	if err := n.Start(n.ctx(), database.Writer); err == nil {
-		t.Error("it starts, though nobody says as what")
+	for _, role := range []database.Role{database.Writer, database.Replica} {
+		if err := n.Start(n.ctx(), role); err == nil {
+			t.Fatal("it starts, though nobody says as what")
+		}
 	}
 	startsAs := func(role string) {
 		t.Helper()

@@ -17,5 +17,13 @@ ExecStartPre=+/bin/sh -c 'mkdir -p %[2]s && { mv -f %[5]s %[1]s 2>/dev/null || e
 	return s.host.Unit().Text(p, unit.Parts{Start: start, Asks: true})
 }
 
+func (s *Server) unitProblems() []database.Problem {
+	if s.o.Control != "" {
+		return nil
+	}
+	u := s.host.Unit()
+	return append(u.Missing(u.DropIn()), s.host.UnitProblems()...)
+}
+
 // Stopped implements [database.Stoppable].
 func (s *Server) Stopped() database.Stop { return s.host.Unit().Stopped() }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
@@ -97,6 +98,9 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 		if err := copyFiles(s.aside(), s.o.Data); err != nil {
 			return errors.Join(err, swap.Discard())
 		}
+	}
+	if err := unit.Named(s.o.Unit).ForgetStop(); err != nil { // the order for a copy starts a stopped server
+		return errors.Join(err, swap.Discard())
 	}
 	if err := swap.Adopt(); err != nil {
 		return errors.Join(err, swap.Discard())

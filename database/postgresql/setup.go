@@ -71,7 +71,7 @@ func (s *Server) unit(p database.Plan) ([]database.Step, error) {
 		return nil, err
 	}
 	path := "/etc/systemd/system/" + strings.TrimSuffix(s.o.Unit, ".service") + ".service.d/solevip.conf"
-	return setup.Then(setup.Write(path, s.dropIn(p)), func(ctx context.Context) error { return run(ctx, "systemctl", "daemon-reload") }), nil
+	return setup.Then(setup.Write(path, s.dropIn(p)), unit.Named(s.o.Unit).Load), nil
 }
 
 // access lets the account in from other machines. The first line that fits counts, so these go

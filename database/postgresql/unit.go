@@ -32,6 +32,9 @@ func (s *Server) startUnit(ctx context.Context) error {
 		}
 		state = s.unitState(ctx)
 	}
+	if err := unit.Named(s.o.Unit).MayStart(); err != nil {
+		return err
+	}
 	if state == "active" && !s.postmaster().Runs() { // the unit has not noticed the end of its server
 		return run(ctx, "systemctl", "restart", s.o.Unit)
 	}
@@ -54,11 +57,11 @@ func (s *Server) unitState(ctx context.Context) string {
 // Stopped implements [database.Stoppable].
 func (s *Server) Stopped() database.Stop { return unit.Named(s.o.Unit).Stopped() }
 
-// unitProblems reports a drop-in of an older release.
+// unitProblems reports a drop-in that is missing, or of an older release.
 func (s *Server) unitProblems() []database.Problem {
 	if s.o.Control != "" {
 		return nil
 	}
 	u := unit.Named(s.o.Unit)
-	return u.Outdated(u.DropIn())
+	return append(u.Missing(u.DropIn()), u.Outdated(u.DropIn())...)
 }

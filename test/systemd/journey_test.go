@@ -26,6 +26,7 @@ var journey = []struct {
 	{"all three off and on", (*site).cutAll},
 	{"reinstall on the writer", (*site).reinstallOnWriter},
 	{"reinstall on the partner", (*site).reinstallOnPartner},
+	{"stop of a server that is down", (*site).stopWhileDown},
 	{"detach", (*site).detach},
 	{"removal of the package", (*site).removePackage},
 }
@@ -135,6 +136,17 @@ func (s *site) reinstallOnPartner() {
 
 func (s *site) reinstall(node string) {
 	s.run(node, "DEBIAN_FRONTEND=noninteractive apt-get install --reinstall -y "+s.engine.packages)
+}
+
+// stopWhileDown has the server end by itself first. No daemon runs meanwhile, which would start it.
+func (s *site) stopWhileDown() {
+	node, unit := s.awaitPair().partner, s.engine.unit
+	s.run(node, "systemctl stop solevip; systemctl kill --kill-whom=main "+unit)
+	s.await("the server has ended", func() error { return s.onAll([]string{node}, "systemctl is-active "+unit+" | grep -x inactive") })
+	s.run(node, "systemctl stop "+unit+"; systemctl start solevip")
+	s.await("the daemon knows the ledger", func() error { return s.onAll([]string{node}, "solevip db role orders") })
+	s.await("the stop is reported", func() error { return s.onAll([]string{node}, "solevip db status | grep 'stopped on purpose'") })
+	s.run(node, "systemctl is-active "+unit+" | grep -x inactive; systemctl start "+unit)
 }
 
 func (s *site) detach() {

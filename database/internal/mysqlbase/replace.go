@@ -35,6 +35,9 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 			return errors.Join(err, os.RemoveAll(swap.Fresh()))
 		}
 	}
+	if err := h.Unit().ForgetStop(); err != nil { // the order for a copy starts a stopped server
+		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+	}
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo())
 	}

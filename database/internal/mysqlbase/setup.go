@@ -51,7 +51,7 @@ func (h *Host) WriteDropIn(text string, words ...string) ([]database.Step, error
 			return nil, fmt.Errorf("%q can't be written into a unit: use a name without spaces and special characters", word)
 		}
 	}
-	return setup.Then(Write(h.DropInFile(), text), func(ctx context.Context) error { return Run(ctx, "systemctl", "daemon-reload") }), nil
+	return setup.Then(Write(h.DropInFile(), text), h.Unit().Load), nil
 }
 
 // Restart is the restart of a server for some settings. Reopen gives it back to its clients, and is

@@ -15,6 +15,9 @@ func (h *Host) Unit() unit.Unit { return unit.Named(h.o.Unit) }
 func (h *Host) StartUnit(ctx context.Context) error {
 	// Starts that "db role" refused count against the unit's limit. If this fails, so does the start.
 	_ = Run(ctx, "systemctl", "reset-failed", h.o.Unit)
+	if err := h.Unit().MayStart(); err != nil {
+		return err
+	}
 	if err := Run(ctx, "systemctl", "start", h.o.Unit); err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package unit
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -19,6 +21,7 @@ type Parts struct {
 
 // Text is the whole drop-in. What it relies on is in systemd.service(5):
 //   - ExecStop also runs after the server has ended by itself. MAINPID is unset then.
+//   - ExecStop also runs when systemd gives the server up, as after an OOM kill. SERVICE_RESULT says so.
 //   - A stop that interrupts a start runs ExecStopPost only.
 //   - A failed ExecCondition skips the start, and does not leave the unit failed.
 //   - Units stop in the reverse order of their start, so the daemon outlives the server.
@@ -40,16 +43,33 @@ After=solevip.service
 	}
 	fmt.Fprintf(&b, "ExecStartPre=+/bin/sh -c 'rm -f %s %s'\n", u.stopping(), u.stopped())
 	b.WriteString(parts.Start)
-	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'if [ -e %[1]s ] || systemctl list-jobs --no-legend %[2]s | grep -qw stop; then mkdir -p %[3]s; touch %[4]s; fi'\n",
-		u.stopping(), u.Name, u.Notes, u.stopped())
+	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'mkdir -p %s; if [ -e %s ] || systemctl list-jobs --no-legend %s | grep -qw stop; then touch %s; fi'\n",
+		u.Notes, u.stopping(), u.Name, u.stopped())
+	b.WriteString(u.watchLines())
 	unclosed := "true"
 	if parts.KillUnclosed {
 		unclosed = "kill -9 $$MAINPID"
 	}
 	fmt.Fprintf(&b, `ExecStop=
-ExecStop=+/bin/sh -c '[ -z "$$MAINPID" ] || { mkdir -p %s; touch %s; %s db leave %s --stopping --run-dir %s --config %s --node %s || %s; }'
+ExecStop=+/bin/sh -c '[ -z "$$MAINPID" ] || { mkdir -p %s; [ "$$SERVICE_RESULT" != success ] || touch %s; %s db leave %s --stopping --run-dir %s --config %s --node %s || %s; }'
 `, u.Notes, u.stopping(), p.Program, p.Group, p.RunDir, p.File, p.Node, unclosed)
 	return b.String()
+}
+
+// watchLines note a stop that comes while the server is down: after a crash, or after solevip has
+// closed PostgreSQL. Systemd runs no command of the unit then, but it stops a unit that is part of it.
+func (u Unit) watchLines() string {
+	name := strings.ReplaceAll(strings.TrimSuffix(u.Name, ".service"), "@", "-") + "-solevip-watch"
+	return fmt.Sprintf(`# The unit that this starts notes a stop that comes while the server is down.
+ExecStopPost=+/bin/sh -c '[ -e %[1]s ] || systemd-run --no-block --collect --remain-after-exit --unit %[2]s --description "Notes a stop of %[3]s" -p PartOf=%[3]s -p After=%[3]s -p "$$0" true 2>/dev/null || true' "ExecStop=/bin/sh -c 'systemctl --quiet is-active %[3]s || touch %[1]s'"
+`, u.stopped(), name, u.Name)
+}
+
+// Load has systemd read a drop-in that was written while the server runs. A note from the time
+// without a drop-in is out of date: no start has removed it.
+func (u Unit) Load(ctx context.Context) error {
+	_, err := systemctl(ctx, "daemon-reload")
+	return errors.Join(err, u.ForgetStop())
 }
 
 // Literal refuses the user's texts in a drop-in that systemd or the shell would not take literally.

@@ -40,7 +40,15 @@ func (u Unit) Stopped() database.Stop {
 	return database.Stop{Ordered: true, Done: done, Undo: "systemctl start " + u.Name}
 }
 
-// ForgetStop removes the notes of a stop that solevip itself ordered.
+// MayStart refuses to undo an operator's stop. One may come at any time in a step that restarts the server.
+func (u Unit) MayStart() error {
+	if stop := u.Stopped(); stop.Ordered {
+		return errors.New(stop.String())
+	}
+	return nil
+}
+
+// ForgetStop removes the notes of a stop that solevip itself ordered, or that a later order ends.
 func (u Unit) ForgetStop() error {
 	for _, path := range []string{u.stopping(), u.stopped()} {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -62,6 +70,18 @@ func (u Unit) Outdated(path string) []database.Problem {
 	return []database.Problem{{
 		Text:   fmt.Sprintf("the drop-in of %s is from an older release: a stop of the server counts as a crash", u.Name),
 		Remedy: "solevip db init writes the new one, without a restart",
+	}}
+}
+
+// Missing reports that there is no drop-in at a path.
+func (u Unit) Missing(path string) []database.Problem {
+	if exists(path) {
+		return nil
+	}
+	return []database.Problem{{
+		Text:   u.Name + " lacks solevip's drop-in, so the server may start writable",
+		Remedy: "solevip db init on this node writes " + path,
+		Breaks: true,
 	}}
 }
 

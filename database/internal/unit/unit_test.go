@@ -27,10 +27,13 @@ func play(t *testing.T, text, key string, env ...string) bool {
 	return true
 }
 
-// newUnit has a systemctl that prints $SAYS, and a solevip that fails.
+// newUnit has a systemctl that prints $SAYS, a systemd-run that does nothing, and a solevip that fails.
 func newUnit(t *testing.T) (Unit, string) {
 	bin := t.TempDir()
 	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$SAYS\"\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(bin, "systemd-run"), []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
@@ -46,15 +49,17 @@ func TestTheUnitTellsAStopFromACrash(t *testing.T) {
 	}{
 		{"it crashes", "ExecStop", "MAINPID=", false, false},
 		{"it has crashed", "ExecStopPost", "SAYS=", false, false},
-		{"it is stopped", "ExecStop", "MAINPID=7", true, false},
+		{"it is out of memory", "ExecStop", "MAINPID=7,SERVICE_RESULT=oom-kill", false, false},
+		{"systemd has given it up", "ExecStopPost", "SAYS=", false, false},
+		{"it is stopped", "ExecStop", "MAINPID=7,SERVICE_RESULT=success", true, false},
 		{"it has stopped", "ExecStopPost", "SAYS=", true, true},
 		{"it is started", "ExecStartPre", "SAYS=", false, false},
 		{"its start was interrupted by a stop", "ExecStopPost", "SAYS=9 db.service stop running", true, true},
 	} {
-		if !play(t, text, event.key, event.env) {
+		if !play(t, text, event.key, strings.Split(event.env, ",")...) {
 			t.Errorf("%s: the unit fails", event.name)
 		}
-		if got := u.Stopped(); got.Ordered != event.ordered || got.Done != event.done {
+		if got := u.Stopped(); got.Ordered != event.ordered || got.Done != event.done || (u.MayStart() != nil) != event.ordered {
 			t.Errorf("%s: %#v", event.name, got)
 		}
 	}
@@ -73,11 +78,14 @@ func TestOnlyAtBootIsAStartWithoutARoleSkipped(t *testing.T) {
 func TestADropInOfAnOlderReleaseIsReported(t *testing.T) {
 	u, text := newUnit(t)
 	path := filepath.Join(t.TempDir(), "solevip.conf")
+	if got := u.Missing(path); len(got) != 1 || !got[0].Breaks {
+		t.Errorf("without a drop-in: %v", got)
+	}
 	for content, problems := range map[string]int{text: 0, "[Service]\nExecStartPre=+/usr/sbin/solevip db role orders\n": 1} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := u.Outdated(path); len(got) != problems {
+		if got := append(u.Missing(path), u.Outdated(path)...); len(got) != problems {
 			t.Errorf("%v for:\n%s", got, content)
 		}
 	}
