@@ -2,6 +2,7 @@ package mariadb
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -51,7 +52,10 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		brief, cancel := mysqlbase.Soon(ctx, time.Second)
 		defer cancel()
 		c, err := s.session(brief)
-		if err != nil {
+		switch {
+		case err != nil && s.host.Gone(): // it was found in its shutdown
+			return true, errors.New("the server has ended; its error log says why")
+		case err != nil:
 			return false, err
 		}
 		defer c.Close()

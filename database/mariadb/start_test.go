@@ -7,7 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -45,4 +47,17 @@ func TestUnit(t *testing.T) {
 	startsAs("MASTER")
 	must(t, n.Start(n.ctx(), database.Replica))
 	startsAs("SLAVE")
+}
+
+func TestAStartDoesNotWaitForAServerThatEnds(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a", 1)
+	must(t, n.Start(n.ctx(), database.Writer))
+	ending := n.host.Find()
+	must(t, ending.Signal(syscall.SIGSTOP)) // like a server in its shutdown, it answers nobody
+	ctx := n.ctx()
+	time.AfterFunc(time.Second, func() { _ = ending.Kill(ctx) })
+	if err := n.Start(ctx, database.Writer); ctx.Err() != nil {
+		t.Errorf("it waited until its time was up: %v", err)
+	}
 }
