@@ -39,7 +39,7 @@ func newDBDetach() *cobra.Command {
 		if *forget {
 			makePlan = f.planForget
 		}
-		s, err := f.api().Status(c.Context())
+		s, err := f.statusWithQuorum(c.Context())
 		if err != nil {
 			return err
 		}
@@ -61,6 +61,18 @@ func newDBDetach() *cobra.Command {
 		return p.run(c, *dry, *yes)
 	}
 	return c
+}
+
+// quorumTime is how long detach waits for a quorum. A reload comes just before --forget, and may cost an election.
+const quorumTime = 10 * time.Second
+
+// statusWithQuorum returns a status without a quorum only after quorumTime.
+func (f *client) statusWithQuorum(ctx context.Context) (api.Status, error) {
+	for end := time.Now().Add(quorumTime); ; time.Sleep(200 * time.Millisecond) {
+		if s, err := f.api().Status(ctx); err != nil || s.Quorum || time.Now().After(end) {
+			return s, err
+		}
+	}
 }
 
 // detachPlan is what detach finds to do.
