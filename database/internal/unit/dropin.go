@@ -43,9 +43,9 @@ After=solevip.service
 	}
 	fmt.Fprintf(&b, "ExecStartPre=+/bin/sh -c 'rm -f %s %s'\n", u.stopping(), u.stopped())
 	b.WriteString(parts.Start)
+	b.WriteString(u.watchLines()) // first, so that no stop falls between the two
 	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'mkdir -p %s; if [ -e %s ] || systemctl list-jobs --no-legend %s | grep -qw stop; then touch %s; fi'\n",
 		u.Notes, u.stopping(), u.Name, u.stopped())
-	b.WriteString(u.watchLines())
 	unclosed := "true"
 	if parts.KillUnclosed {
 		unclosed = "kill -9 $$MAINPID"
@@ -61,8 +61,8 @@ ExecStop=+/bin/sh -c '[ -z "$$MAINPID" ] || { mkdir -p %s; [ "$$SERVICE_RESULT" 
 func (u Unit) watchLines() string {
 	name := strings.ReplaceAll(strings.TrimSuffix(u.Name, ".service"), "@", "-") + "-solevip-watch"
 	return fmt.Sprintf(`# The unit that this starts notes a stop that comes while the server is down.
-ExecStopPost=+/bin/sh -c '[ -e %[1]s ] || systemd-run --no-block --collect --remain-after-exit --unit %[2]s --description "Notes a stop of %[3]s" -p PartOf=%[3]s -p After=%[3]s -p "$$0" true 2>/dev/null || true' "ExecStop=/bin/sh -c 'systemctl --quiet is-active %[3]s || touch %[1]s'"
-`, u.stopped(), name, u.Name)
+ExecStopPost=+/bin/sh -c '[ -e %[4]s ] || systemd-run --no-block --collect --remain-after-exit --unit %[2]s --description "Notes a stop of %[3]s" -p PartOf=%[3]s -p After=%[3]s -p "$$0" true 2>/dev/null || true' "ExecStop=/bin/sh -c 'systemctl --quiet is-active %[3]s || touch %[1]s'"
+`, u.stopped(), name, u.Name, u.stopping())
 }
 
 // Load has systemd read a drop-in that was written while the server runs. A note from the time
