@@ -58,10 +58,11 @@ ExecStop=+/bin/sh -c '[ -z "$$MAINPID" ] || { mkdir -p %s; [ "$$SERVICE_RESULT" 
 
 // watchLines note a stop that comes while the server is down: after a crash, or after solevip has
 // closed PostgreSQL. Systemd runs no command of the unit then, but it stops a unit that is part of it.
+// It does so for a restart, too, also for its own after a crash.
 func (u Unit) watchLines() string {
 	name := strings.ReplaceAll(strings.TrimSuffix(u.Name, ".service"), "@", "-") + "-solevip-watch"
 	return fmt.Sprintf(`# The unit that this starts notes a stop that comes while the server is down.
-ExecStopPost=+/bin/sh -c '[ -e %[4]s ] || systemd-run --no-block --collect --remain-after-exit --unit %[2]s --description "Notes a stop of %[3]s" -p PartOf=%[3]s -p After=%[3]s -p "$$0" true 2>/dev/null || true' "ExecStop=/bin/sh -c 'systemctl --quiet is-active %[3]s || touch %[1]s'"
+ExecStopPost=+/bin/sh -c '[ -e %[4]s ] || systemd-run --no-block --collect --remain-after-exit --unit %[2]s --description "Notes a stop of %[3]s" -p PartOf=%[3]s -p After=%[3]s -p "$$0" true 2>/dev/null || true' "ExecStop=/bin/sh -c 'systemctl --quiet is-active %[3]s || systemctl list-jobs --no-legend %[3]s | grep -qw -e start -e restart || touch %[1]s'"
 `, u.stopped(), name, u.Name, u.stopping())
 }
 

@@ -27,13 +27,13 @@ func play(t *testing.T, text, key string, env ...string) bool {
 	return true
 }
 
-// newUnit has a systemctl that prints $SAYS, a systemd-run that does nothing, and a solevip that fails.
+// newUnit has a systemctl that prints $SAYS, a systemd-run that saves its arguments, and a solevip that fails.
 func newUnit(t *testing.T) (Unit, string) {
 	bin := t.TempDir()
-	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$SAYS\"\n"), 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$SAYS\"\n[ -z \"$DOWN\" ]\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(bin, "systemd-run"), []byte("#!/bin/sh\n"), 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(bin, "systemd-run"), []byte("#!/bin/sh\nprintf '%s\\n' \"$@\" >\"$0.args\"\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
@@ -65,6 +65,27 @@ func TestTheUnitTellsAStopFromACrash(t *testing.T) {
 	}
 	if err := u.ForgetStop(); err != nil || u.Stopped().Ordered {
 		t.Errorf("the stop is not forgotten: %v", err)
+	}
+}
+
+func TestOnlyAStopOfAServerThatIsDownIsNotedByTheWatchingUnit(t *testing.T) {
+	for name, row := range map[string]struct {
+		env   []string
+		noted bool
+	}{
+		"it is down, and is stopped":           {[]string{"DOWN=yes", "SAYS=9 db.service stop waiting"}, true},
+		"it is down, and systemd restarts it":  {[]string{"DOWN=yes", "SAYS=9 db.service restart waiting"}, false},
+		"it runs, and only the watch is ended": {nil, false},
+	} {
+		u, text := newUnit(t)
+		play(t, text, "ExecStopPost", "SAYS=")
+		watch, err := os.ReadFile(filepath.Join(filepath.Dir(u.Notes), "systemd-run.args"))
+		if err != nil || !play(t, strings.Replace(string(watch), "ExecStop=", "ExecStop=+", 1), "ExecStop", row.env...) {
+			t.Fatalf("%s: %v\n%s", name, err, watch)
+		}
+		if got := u.Stopped(); got.Done != row.noted {
+			t.Errorf("%s: %#v", name, got)
+		}
 	}
 }
 
