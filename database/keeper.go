@@ -484,6 +484,8 @@ func (k *Keeper) Fault() string {
 	switch {
 	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
 		return ""
+	case r.Stop.Ordered && serves && partner.Life != k.standing.Data.Life: // nobody could take over
+		return ""
 	case r.Stop.Ordered && (!serves || r.Stop.Done && paired && partner.Alive):
 		return "its database server was stopped"
 	case r.Up || !serves && k.standing.undecided():

@@ -47,6 +47,8 @@ func TestAStoppedServerStaysStoppedAndACrashedOneDoesNot(t *testing.T) {
 func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
 	alone := serving
 	alone.Data.Partner, alone.Data.Life = "", ""
+	restarted := serving
+	restarted.Data.Life = "an earlier one"
 	for name, row := range map[string]struct {
 		g     Standing
 		stop  Stop
@@ -56,6 +58,7 @@ func TestAStoppedWriterHandsOverWhenItsServerHasEnded(t *testing.T) {
 		"it has ended":                           {serving, stopped, 2 * time.Second, true},
 		"it still ends, and must not be killed":  {serving, stopping, 2 * time.Minute, false},
 		"it hangs while it ends":                 {serving, stopping, endLimit + time.Second, true},
+		"it has ended, and so has the partner's": {restarted, stopped, time.Hour, false},
 		"it has ended, and nobody else may open": {alone, stopped, time.Hour, false},
 	} {
 		t.Run(name, func(t *testing.T) {
