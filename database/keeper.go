@@ -59,6 +59,7 @@ type Keeper struct {
 	memory   memory
 	serves   uint64             // the epoch for which the server is open; 0: it is closed
 	stop     context.CancelFunc // of the step under way
+	unopened bool               // a promotion has begun on a closed server, and did not get as far as opening it
 }
 
 // NewKeeper is a keeper that has done nothing yet.
@@ -310,6 +311,9 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 	if err := k.o.Agree(ctx, open); err != nil {
 		return fmt.Errorf("the ledger does not let the database open: %w", err)
 	}
+	k.mu.Lock()
+	k.unopened = false
+	k.mu.Unlock()
 	return k.o.Server.Open(ctx, k.o.Never)
 }
 
@@ -351,6 +355,9 @@ func (k *Keeper) shut(ctx context.Context) error {
 
 // Promote opens the server for an epoch that this node holds, before the group's addresses come up.
 func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
+	k.mu.Lock()
+	k.unopened = k.serves == 0 && !k.report.Writable && k.standing.Data.Partner == k.standing.Self
+	k.mu.Unlock()
 	if err := k.take(ctx); err != nil {
 		return err
 	}
@@ -389,12 +396,15 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 		return nil
 	}
 	k.mu.Lock()
-	epoch := k.serves
-	k.serves = 0
+	epoch, unopened := k.serves, k.unopened
+	k.serves, k.unopened = 0, false
 	if k.report.At != 0 && !k.report.Up { // it hangs, and is killed in the end: the outage needn't be longer
 		limit, planned = min(limit, lookEvery), false
 	}
 	k.mu.Unlock()
+	if unopened && k.stopped().Ordered { // the group came as the partner was stopped: a Close would kill it as it ends
+		return nil
+	}
 	polite, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if !planned {

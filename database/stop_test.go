@@ -93,6 +93,32 @@ func TestALongWriteDoesNotKeepTheGroupOnAServerThatIsBeingStopped(t *testing.T) 
 	})
 }
 
+func TestAPartnerThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
+	for name, row := range map[string]struct {
+		state State
+		done  []string
+	}{
+		"it was never opened":     {State{}, nil},
+		"it may have been opened": {replica, []string{"server: close patient=false"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t, 5*time.Second, replica, follows)
+				b.server.becomes(row.state, stopping)
+				b.server.fails["open"] = context.Canceled
+				if err := b.Promote(t.Context(), 4); err == nil {
+					t.Error("it was promoted")
+				}
+				b.tape.take()
+				if err := b.Demote(t.Context(), time.Second, false); err != nil {
+					t.Error(err)
+				}
+				want(t, b.tape.take(), row.done...)
+			})
+		})
+	}
+}
+
 func TestTheFirstWriterIsNeverClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, State{Up: true, Writable: true, Life: "life1"}, Standing{Epoch: 1, Data: arbiter.Data{Writer: "db1"}})
