@@ -26,6 +26,8 @@ type Database struct {
 	DetachedBy string `json:"detached_by,omitempty"`
 	// Restored says that Writer is "" because the ledger comes from a backup.
 	Restored bool `json:"restored,omitempty"`
+	// Unread says that Writer is "" because the node has not reached the ledger since it started.
+	Unread bool `json:"unread,omitempty"`
 }
 
 // Data says in one line who writes, and who has every acknowledged write; "" without a database.
@@ -34,6 +36,8 @@ func (g Group) Data() string {
 	switch {
 	case d == nil:
 		return ""
+	case d.Unread:
+		return "this node has not reached the ledger since it started, so it can't say who has the data"
 	case d.Writer == "":
 		return "nobody said yet which node has the data; on that node: solevip db init " + g.Name
 	case d.DetachedBy != "":
@@ -44,8 +48,18 @@ func (g Group) Data() string {
 		return fmt.Sprintf("nobody writes; %s wrote last, and its server is down", d.Writer)
 	case d.Partner == "":
 		return d.Writer + " writes, alone: no other node has all of its writes"
+	case !g.Paired():
+		return fmt.Sprintf("%s writes; the server of %s is down or has restarted, so it can't take over now", d.Writer, d.Partner)
 	}
 	return fmt.Sprintf("%s writes; %s has every acknowledged write, and may take over", d.Writer, d.Partner)
+}
+
+// Paired reports whether the group's database has a writer, and a partner that may take over.
+func (g Group) Paired() bool {
+	d := g.Database
+	return d != nil && g.Held && d.Partner != "" && !slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool {
+		return n.Node == d.Writer && !n.Up || n.Node == d.Partner && !n.MayTakeOver
+	})
 }
 
 // DatabaseNode is the server of one member, as far as the ledger knows.
@@ -63,7 +77,8 @@ type DatabaseNode struct {
 type DatabaseServer struct {
 	Up       bool              `json:"up"`
 	Writable bool              `json:"writable"`
-	Stopped  bool              `json:"stopped,omitempty"` // by an operator: solevip does not start it
+	Stopped  bool              `json:"stopped,omitempty"`    // by an operator: solevip does not start it
+	NotSetUp bool              `json:"not_set_up,omitempty"` // db init has not run on this node
 	Version  string            `json:"version,omitempty"`
 	Position string            `json:"position,omitempty"`
 	Waiting  int               `json:"waiting"` // commits that wait for the partner

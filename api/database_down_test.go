@@ -13,3 +13,16 @@ func TestAWriterWhoseServerIsDownDoesNotWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestAPartnerIsNamedOnlyWhileItMayTakeOver(t *testing.T) {
+	for may, want := range map[bool]string{
+		true:  "db1 writes; db2 has every acknowledged write, and may take over",
+		false: "db1 writes; the server of db2 is down or has restarted, so it can't take over now",
+	} {
+		nodes := []DatabaseNode{{Node: "db1", Up: true}, {Node: "db2", Up: true, MayTakeOver: may}}
+		g := Group{Held: true, Holder: "db1", Database: &Database{Writer: "db1", Partner: "db2", Nodes: nodes}}
+		if got := g.Data(); got != want || g.Paired() != may {
+			t.Errorf("paired %v: %s", g.Paired(), got)
+		}
+	}
+}

@@ -76,17 +76,21 @@ func (g *group) noteOutage(now time.Duration, r database.Report) {
 // databaseDangers are those of this node's server behind a group. A server that doesn't answer
 // takes no writes, so it loses none.
 func (v *view) databaseDangers(g *group, r database.Report, out dangers) {
-	in := v.record.Groups[g.nameIn(v.record)]
-	if !in.Writes() || in.Data.Partner == "" {
+	name := g.nameIn(v.record)
+	in := v.record.Groups[name]
+	partner, _ := v.record.Nodes[in.Data.Partner].Server(name)
+	if !in.Writes() || !v.record.Current(in.Holder) || v.record.MayWrite(name, in.Data.Partner, partner.Life) != nil {
 		out[danger{g.o.Name, unprovedKind, ""}] = ""
 	}
 	kind, warnings := databaseKind, v.databaseWarnings(g, r)
 	switch {
-	case r.At == 0:
+	case r.At == 0 || !in.Data.Known(): // db init may restart the server
 	case !r.Up && v.now >= g.outage:
 		kind = serverDownKind
 	case !r.Up || r.Stop.Ordered:
 		kind = unprovedKind
+	case !r.Source.IsValid() && r.Failed == "" && r.Extra == nil && in.Data.Writer != v.o.Node && in.Data.Partner != v.o.Node:
+		kind = unprovedKind // nobody depends on it, and its first attempt to follow shows what it lacks
 	}
 	if kind != databaseKind && len(warnings) == 0 {
 		warnings = []string{""}

@@ -72,6 +72,9 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	alone := arbiter.Group{Epoch: 1, Holder: bootOf("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1}}
 	paired, detached := alone, alone
 	paired.Data.Partner, detached.Data.DetachedBy = "db1", "ann"
+	paired.Data.Life = "first"
+	restarted, rebooted := paired, paired
+	restarted.Data.Life, rebooted.Holder.Kernel = "former", "former"
 	up := database.Report{At: 1, State: database.State{Up: true}}
 	down := database.Report{At: 1, State: database.State{Problems: []database.Problem{{Text: "it doesn't run", Breaks: true}}}}
 	crashed, stopping, unsafe := down, up, up
@@ -79,7 +82,15 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	stopping.Serves, stopping.Stop.Ordered = true, true
 	unsafe.Problems = []database.Problem{{Text: "fsync is off", Breaks: true}}
 
+	fresh := unsafe
+	fresh.NotSetUp, fresh.Failed = true, database.ErrNotSetUp.Error()
+
 	v := viewOf(paired)
+	v.record.Nodes["db1"], v.record.Groups["db"] = arbiter.Node{}, arbiter.Group{}
+	if said := v.databaseWarnings(v.byName["db"], up); said != nil {
+		t.Errorf("before the ledger is read: %q", said)
+	}
+	v.record.Nodes["db1"] = arbiter.Node{Boot: bootOf("db1"), Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "first"}})}
 	g := v.byName["db"]
 	var was dangers
 	for _, step := range []struct {
@@ -90,7 +101,12 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		want   string // what the only line has, "" for none
 	}{
 		{"before db init", 0, arbiter.Group{}, up, "is not set up yet"},
+		{"db init restarts the server", 0, arbiter.Group{}, crashed, ""},
+		{"db init has run on the other node", 0, alone, unsafe, ""},
+		{"this server can't follow", 0, alone, fresh, "on db1, run solevip db init db"},
 		{"one node has the only copy", 0, alone, up, ""},
+		{"the partner may not take over", 0, restarted, up, ""},
+		{"the writer has booted again", 0, rebooted, up, ""},
 		{"it has a partner", 0, paired, up, "losing writes no more"},
 		{"a restart begins", 0, paired, stopping, ""},
 		{"the server is down for it", 0, paired, down, ""},

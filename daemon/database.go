@@ -135,13 +135,13 @@ func (g *group) dataFault() string {
 // databaseStatus is nil for a group without one.
 func (v *view) databaseStatus(g *group) *api.Database {
 	in := v.record.Groups[g.nameIn(v.record)]
-	if g.o.Database == nil && (!in.Data.Known() || in.Data.IsDetached() && !g.o.NamesDatabase) {
+	if g.o.Database == nil && !g.o.NamesDatabase && (!in.Data.Known() || in.Data.IsDetached()) {
 		return nil
 	}
 	s := &api.Database{
 		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(v.o.Node),
 		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
-		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0,
+		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: v.unread(in.Data),
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		n := v.record.Nodes[name]
@@ -161,6 +161,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	s.Server = &api.DatabaseServer{
 		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting,
 		LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
+		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread,
 	}
 	if r.Lag >= 0 {
 		s.Server.LagMS = r.Lag.Milliseconds()
@@ -181,6 +182,12 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	return s
 }
 
+// unread reports whether the ledger may know a database although this node's record has none. A
+// record is empty after a start, and is up to date once it has this boot.
+func (v *view) unread(data arbiter.Data) bool {
+	return !data.Known() && v.record.Nodes[v.o.Node].Boot != v.o.Boot
+}
+
 // lonely is how long a writer may have no partner until people are told: after a move it has none for a
 // moment.
 const lonely = 20 * time.Second
@@ -192,8 +199,13 @@ func (v *view) databaseWarnings(g *group, r database.Report) []string {
 	}
 	var out []string
 	in := v.record.Groups[g.nameIn(v.record)]
-	if v.known && !in.Data.Known() { // db init mends what is wrong with the server, or names it
+	switch { // db init mends what is wrong with the server, or names it
+	case v.unread(in.Data):
+		return nil
+	case !in.Data.Known():
 		return []string{"it is not set up yet; on the node that has the data, run solevip db init " + g.o.Name}
+	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != v.o.Node:
+		return []string{fmt.Sprintf("%s has no copy of the data yet; on %[1]s, run solevip db init %s", v.o.Node, g.o.Name)}
 	}
 	if in.Holder == v.o.Boot && in.Writes() && v.now >= g.alone+lonely {
 		out = append(out, fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back; see solevip db status", v.o.Node))

@@ -45,6 +45,8 @@ func (v *view) held(g *group, holder string, quorum bool) bool {
 		return false
 	case holder == v.o.Node:
 		return g.machine.Serves(v.now)
+	case v.record.Groups[name].Holder.Kernel != v.record.Nodes[holder].Boot.Kernel: // the beats are a new boot's
+		return false
 	default:
 		return v.record.Up(name) && v.now < v.silentAt(holder)
 	}

@@ -46,6 +46,11 @@ func TestAGroupIsHeldWhileItsHolderBeats(t *testing.T) {
 	if v.held(db, "", true) || v.held(db, "db1", true) {
 		t.Error("nobody has it, or this node, which has not brought it up")
 	}
+	v.record.Nodes["db2"] = arbiter.Node{Boot: arbiter.Boot{Node: "db2", Kernel: "next", Incarnation: "i"}, Beat: 2}
+	if v.held(db, "db2", true) {
+		t.Error("its holder has booted since")
+	}
+	v.record.Nodes["db2"] = arbiter.Node{Boot: bootOf("db2"), Beat: 1}
 	v.now = v.silentAt("db2")
 	if v.held(db, "db2", true) {
 		t.Error("its holder is silent")

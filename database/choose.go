@@ -102,7 +102,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case g.Aside && !(s.Up && serves):
 		return nothing, "maintenance is on, so it is left alone"
 	case !s.Up && !serves && g.undecided():
-		return nothing, "down until it is known who writes next"
+		return nothing, "it starts when it is known who writes next"
 	case !s.Up:
 		return start, "it is down"
 	case serves:
@@ -183,6 +183,8 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 		return nothing, "waiting for " + writer.Node + ", which wrote last"
 	case !follows:
 		return follow, "it doesn't follow " + writer.Node
+	case !s.Acknowledges && g.isPartner():
+		return follow, "it doesn't acknowledge the commits of " + writer.Node + " yet"
 	case s.Acknowledges != g.isPartner():
 		return follow, "another node is the writer's partner now"
 	case lost >= patience:

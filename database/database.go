@@ -9,6 +9,7 @@ package database
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -121,3 +122,7 @@ type Extra struct {
 func (e *Extra) Error() string {
 	return fmt.Sprintf("it has transactions that the writer lacks (%s): %s", e.Positions, e.Detail)
 }
+
+// ErrNotSetUp says that a server has no account for replication. It gets one from db init: the
+// first server by a statement, the others with their copy.
+var ErrNotSetUp = errors.New("this server has no account for replication yet; run solevip db init on its node")

@@ -41,6 +41,8 @@ type Report struct {
 	Stop   Stop          // that an operator ordered
 	Serves bool          // it was opened for an epoch, and nobody has begun to close it
 	Failed string        // how the last step failed; "" once one went well
+
+	NotSetUp bool // it failed with [ErrNotSetUp]
 }
 
 // Keeper looks after the server behind one group: it opens and closes it when the group moves, and in
@@ -104,7 +106,7 @@ func (k *Keeper) Report() Report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := k.report
-	r.Serves = k.serves != 0
+	r.Serves, r.NotSetUp = k.serves != 0, r.NotSetUp && r.Failed != ""
 	return r
 }
 
@@ -270,6 +272,7 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 		k.report.Failed = ""
 		return
 	}
+	k.report.NotSetUp = errors.Is(err, ErrNotSetUp)
 	if text := err.Error(); text != k.report.Failed {
 		log.Warn("database step failed", "step", what.String(), "error", err)
 		k.report.Failed = text

@@ -8,6 +8,10 @@ func databases(all []api.Group) (out []Finding) {
 		if g.Database == nil || g.Database.Server == nil {
 			continue
 		}
+		if s := g.Database.Server; s.NotSetUp && len(s.Problems) > 0 {
+			out = append(out, Finding{Warning, "database of " + g.Name, "this server is not set up yet",
+				"solevip db init " + g.Name + " changes the settings below for you"})
+		}
 		for _, p := range g.Database.Server.Problems {
 			level := Warning
 			if p.Breaks {

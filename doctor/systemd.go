@@ -72,7 +72,7 @@ func (m Machine) PowerKey(n Node) []Finding {
 		does = "poweroff"
 	}
 	return []Finding{{Warning, "power button", "begins an orderly shutdown (HandlePowerKey is " + does + "), which takes too long for a fence by a BMC that presses it, or for ever",
-		"write HandlePowerKey=ignore into /etc/systemd/logind.conf, restart systemd-logind, and see with: solevip fence test " + n.Name + " --shoot"}}
+		"write HandlePowerKey=ignore into /etc/systemd/logind.conf, restart systemd-logind, and try it from another member: solevip fence test " + n.Name + " --shoot"}}
 }
 
 // unitRule is what a setting of the daemon's unit must not be.

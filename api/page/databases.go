@@ -15,7 +15,7 @@ func databases(s api.Status) []database {
 			continue
 		}
 		is := no
-		if g.Held && g.Database.Partner != "" {
+		if g.Paired() {
 			is = yes
 		}
 		out = append(out, database{g, is})

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+
+	"github.com/solevip/solevip/database"
 )
 
 // account is the user as which servers replicate from each other, and compare their logs.
@@ -23,13 +25,11 @@ var rights = []string{
 		"pg_read_binary_file(text, bigint, bigint, boolean) TO " + account,
 }
 
-var errNoAccount = errors.New("there is no account for replication yet; run solevip db init on the server that has the data")
-
 // password reads what every copy has: only the server's own user may.
 func (c *session) password(ctx context.Context) (string, error) {
 	r, err := c.row(ctx, "SELECT password FROM solevip.account WHERE name = "+quote(account))
 	if is(err, errNoTable) || is(err, errNoSchema) || err == nil && r == nil {
-		return "", errNoAccount
+		return "", database.ErrNotSetUp
 	}
 	return r["password"], err
 }
@@ -42,7 +42,7 @@ func (c *session) createAccount(ctx context.Context) error {
 		return err
 	}
 	password, err := c.password(ctx)
-	if errors.Is(err, errNoAccount) {
+	if errors.Is(err, database.ErrNotSetUp) {
 		password = rand.Text()
 		err = c.do(ctx, "INSERT INTO solevip.account VALUES ("+quote(account)+", "+quote(password)+")")
 	}
@@ -60,7 +60,7 @@ func (c *session) createAccount(ctx context.Context) error {
 
 // accountReady reports whether the account is there with its password.
 func (c *session) accountReady(ctx context.Context) (bool, error) {
-	if _, err := c.password(ctx); errors.Is(err, errNoAccount) {
+	if _, err := c.password(ctx); errors.Is(err, database.ErrNotSetUp) {
 		return false, nil
 	} else if err != nil {
 		return false, err

@@ -27,14 +27,12 @@ var schema = []string{
 	"CREATE TABLE IF NOT EXISTS solevip.account (name VARCHAR(80) PRIMARY KEY, password VARCHAR(80) NOT NULL) ENGINE = InnoDB",
 }
 
-var errNoAccount = errors.New("there is no account for replication yet; run solevip db init on the server that has the data")
-
 // Password is that of the account for replication.
 func (c *Session) Password(ctx context.Context) (string, error) {
 	var out string
 	err := c.QueryRowContext(ctx, "SELECT password FROM solevip.account WHERE name = ?", Account).Scan(&out)
 	if errors.Is(err, sql.ErrNoRows) || Is(err, errNoTable) || Is(err, errNoSchema) {
-		return "", errNoAccount
+		return "", database.ErrNotSetUp
 	}
 	return out, c.ended(ctx, "read the password for replication", err)
 }
@@ -45,7 +43,7 @@ func (c *Session) CreateSchema(ctx context.Context) (string, error) {
 		return "", err
 	}
 	password, err := c.Password(ctx)
-	if errors.Is(err, errNoAccount) {
+	if errors.Is(err, database.ErrNotSetUp) {
 		password = "Aa1-" + rand.Text() // what rules for passwords ask for
 		err = c.Exec(ctx, "INSERT INTO solevip.account VALUES (?, ?)", Account, password)
 	}
@@ -55,7 +53,7 @@ func (c *Session) CreateSchema(ctx context.Context) (string, error) {
 // AccountReady reports whether the account for replication is there with its password.
 func (c *Session) AccountReady(ctx context.Context) (bool, error) {
 	_, err := c.Password(ctx)
-	if errors.Is(err, errNoAccount) {
+	if errors.Is(err, database.ErrNotSetUp) {
 		return false, nil
 	} else if err != nil {
 		return false, err
