@@ -58,8 +58,12 @@ var builtPackage = sync.OnceValues(func() ([]byte, error) {
 
 func newSite(t *testing.T, e engine) *site {
 	// The machines would outlive this process, so an interruption fails the step and cleans up.
-	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	t.Cleanup(stop)
+	if end, limited := t.Deadline(); limited { // at its timeout go test runs no cleanup
+		ctx, stop = context.WithDeadline(ctx, end.Add(-30*time.Second))
+		t.Cleanup(stop)
+	}
 	s := &site{t: t, ctx: ctx, engine: e}
 	deb, err := builtPackage()
 	s.must(err)
@@ -86,12 +90,14 @@ func (s *site) play(t *testing.T, step func(*site)) {
 			s.report(began)
 		}
 	}()
+	paired := s.client != nil
 	step(s)
 	for _, node := range nodes {
 		s.awaitBoot(node)
 		if failed := s.run(node, "systemctl list-units --failed --plain --no-legend"); failed != "" {
 			t.Errorf("failed units on %s:\n%s", node, failed)
 		}
+		s.checkJournal(node, began, paired)
 	}
 }
 
