@@ -183,6 +183,16 @@ func limitLines(p database.Plan) string {
 // launchWithLimits starts the server with at least the limits that a standby needs, and waits until
 // it answers. If it fails for a limit all the same, the error names the setting.
 func (s *Server) launchWithLimits(ctx context.Context) error {
+	// A start that systemd has begun has its own overrides, and its server may be reading them now.
+	if s.o.Control == "" && s.unitState(ctx) == "activating" {
+		err := run(ctx, "systemctl", "start", s.o.Unit)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil && s.postmaster().Runs():
+			return s.answers(ctx)
+		}
+	}
 	if err := s.OverrideLimits(ctx); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@
 package postgresql
 
 import (
+	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -26,5 +27,24 @@ func TestHowAUnitWithoutAServerIsStarted(t *testing.T) {
 		if got := strings.Join(strings.Fields(string(verbs)), " "); err != nil || got != want {
 			t.Errorf("a unit that is %s gets %q, not %q: %v", state, got, want, err)
 		}
+	}
+}
+
+func TestAStartThatIsJoinedKeepsItsLimits(t *testing.T) {
+	dir := t.TempDir()
+	overridden := "max_connections = 200" + overrideMark
+	// The first start is the one that is joined. It notes the settings that its server would read.
+	script := "#!/bin/sh\ncd " + dir + "\nif [ $1 = is-active ]; then [ -e read ] || echo activating; exit; fi\n" +
+		"[ -e read ] || cp " + settingsFile + " read\nexit 1\n"
+	for name, text := range map[string]string{"systemctl": script, settingsFile: overridden} {
+		if err := os.WriteFile(dir+"/"+name, []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	s := &Server{o: Options{Unit: "db.service", Data: dir, Log: slog.New(slog.DiscardHandler)}}
+	err := s.launchWithLimits(t.Context())
+	if read, _ := os.ReadFile(dir + "/read"); string(read) != overridden {
+		t.Errorf("the server reads %q: %v", read, err)
 	}
 }
