@@ -139,7 +139,7 @@ func TestAServerThatTookAnothersPlaceIsClosedUntilItHasTheGroup(t *testing.T) {
 
 func TestACancelledCloseKillsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, 5*time.Second, open, Standing{Epoch: 3, Data: arbiter.Data{Writer: "db1", Epoch: 3}})
+		b := newBench(t, 5*time.Second, State{Up: true, Writable: true}, Standing{Epoch: 3, Data: arbiter.Data{Writer: "db1", Epoch: 3}})
 		b.server.fails["close"] = errHangs
 		want(t, b.after(time.Second), "server: close patient=false")
 		if err := b.Promote(context.Background(), 3); err != nil {
