@@ -2,8 +2,12 @@ package database
 
 import (
 	"context"
+	"errors"
 	"time"
 )
+
+// ErrStays is returned by an Undo that finds no reason to take its step back.
+var ErrStays = errors.New("the step stays")
 
 // Step is one thing that a setup does. It can be shown before it is done.
 type Step struct {
@@ -14,7 +18,8 @@ type Step struct {
 	Undo func(context.Context) error
 	// Settles says that no step up to this one is taken back once this one is done.
 	Settles bool
-	// Whole says that an interrupt waits for the step, because half of it leaves the server down.
+	// Whole says that the step restarts the server. An interrupt waits for it, because half of it
+	// leaves the server down.
 	Whole bool
 	// Within limits Do, and Undo likewise. Zero is a minute.
 	Within time.Duration

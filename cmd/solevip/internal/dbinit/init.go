@@ -45,7 +45,8 @@ type Init struct {
 const (
 	readyWithin  = time.Minute // for the ledger, and for a server that restarts
 	quorumWithin = 20 * time.Second
-	heldWithin   = 3 * time.Minute // for the first claim, which may have to fence
+	followWithin = 10 * time.Second // for a server that may only have lost its connection
+	heldWithin   = 3 * time.Minute  // for the first claim, which may have to fence
 	// withDatabases is the first version of the ledger that records who has the data.
 	withDatabases = 2
 )
@@ -73,12 +74,16 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, hint.With(err, "nothing was changed; the server and solevip must both run: see solevip db status")
 	}
-	d, p := g.Database, i.For
+	d, p := i.afterFollowing(ctx, g.Database), i.For
+	if d.Restored { // the record would decide a loss of writes, without a word
+		return Plan{}, hint.With(errors.New("the ledger comes from a backup, so nobody knows which node has every write"),
+			"compare the servers, then: solevip db accept-loss "+p.Group+" --to NODE --reason TEXT")
+	}
 	if err := i.mayAttach(d); err != nil {
 		return Plan{}, err
 	}
 	p.Managed, p.Data = d.Writer != "" && d.DetachedBy == "", d.Writer == "" || d.Writer == p.Node
-	p.Replaced = !p.Data && d.Server.LagMS < 0
+	p.Replaced = !p.Data && !i.hasCopy(d)
 	plan := Plan{Node: p.Node, Writer: d.Writer, group: p.Group, explains: -1}
 	err = i.Runner.watch(ctx, "reading the server's settings: ", database.Step{Do: func(ctx context.Context) (err error) {
 		plan.steps, err = i.Server.Setup(ctx, p)
@@ -87,6 +92,7 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, fmt.Errorf("the server of %s: %w", p.Group, err)
 	}
+	i.checkRestarts(plan.steps, p)
 	if i.Align != nil && !p.Data {
 		steps, notes, err := i.Align(ctx, d.Writer)
 		if err != nil {
@@ -170,4 +176,33 @@ func (i Init) unready(ctx context.Context, d *api.Database) error {
 		return fmt.Errorf("solevip is closing it, because %s has the data", d.Writer)
 	}
 	return nil
+}
+
+// hasCopy reports whether this server follows the writer, or is its partner. A partner's data are
+// never replaced for a lost connection: they may be the only ones with every write.
+func (i Init) hasCopy(d *api.Database) bool {
+	return d.Server.LagMS >= 0 || slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == i.For.Node && n.MayTakeOver })
+}
+
+// afterFollowing returns the status once the daemon has tried to follow the writer. Until then a
+// server that has just restarted, or just got its copy, looks like one that needs a copy.
+func (i Init) afterFollowing(ctx context.Context, d *api.Database) *api.Database {
+	untried := func() bool {
+		return d.Writer != "" && d.Writer != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && d.Server.Failed == "" && d.Server.Extra == ""
+	}
+	if !untried() {
+		return d
+	}
+	// If it takes longer, the plan has a copy, and says so.
+	_ = i.Runner.watch(ctx, "  ", waiting("", followWithin, func(ctx context.Context) error {
+		_, g, err := i.status(ctx)
+		if err != nil {
+			return err
+		}
+		if d = g.Database; untried() {
+			return errors.New("solevip tries whether this server can follow " + d.Writer)
+		}
+		return nil
+	}))
+	return d
 }

@@ -18,6 +18,8 @@ type node struct {
 	diary
 	began                                               time.Time
 	up, version, held, closed, isolated, opened, quorum time.Duration
+	follows                                             time.Duration // zero: never
+	partner, restored, restartsInVain                   bool
 	writer                                              string
 	entrust                                             func(*node) error
 	plan                                                database.Plan
@@ -29,7 +31,11 @@ func (n *node) is(from time.Duration) bool { return time.Since(n.began) >= from 
 
 func (n *node) Status(ctx context.Context) (api.Status, error) {
 	state := n.Look(ctx)
-	d := &api.Database{Writer: n.writer, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1}}
+	d := &api.Database{Writer: n.writer, Restored: n.restored, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1}}
+	if n.follows > 0 && n.is(n.follows) {
+		d.Server.LagMS = 0
+	}
+	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.partner}, {Node: "db2", MayTakeOver: true}}
 	d.Unopened = n.writer != "" && !n.is(n.opened)
 	if !n.is(n.quorum) {
 		d.Writer = ""
@@ -62,12 +68,15 @@ func (n *node) Rebuild(ctx context.Context, _ api.RebuildRequest) (api.RebuildAn
 }
 
 func (n *node) Look(context.Context) database.State {
-	return database.State{Up: n.is(n.up), Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
+	return database.State{Up: n.is(n.up), Lag: -1, Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
 }
 
 func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, error) {
 	if n.plan = p; !n.Look(ctx).Up {
 		return nil, errors.New("no such socket")
+	}
+	if n.restartsInVain {
+		return []database.Step{with(n.step("restart", 0, nil), func(s *database.Step) { s.Whole = true })}, nil
 	}
 	return []database.Step{n.step("drop-in", 0, nil)}, nil
 }
@@ -119,7 +128,12 @@ func TestInit(t *testing.T) {
 		"a daemon that has just started learns first who has the data": {
 			node{writer: "db2", closed: time.Second, quorum: 3 * time.Second}, "drop-in, copy", "", "waiting for the ledger",
 		},
-		"the first plan shows the data": {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record that db1"},
+		"a partner that lost its connection keeps its data": {node{writer: "db2", closed: time.Second, partner: true}, "drop-in", "", ""},
+		"a server that is about to follow keeps its data":   {node{writer: "db2", closed: time.Second, follows: 4 * time.Second}, "drop-in", "", ""},
+		"it doesn't decide for a restored ledger":           {node{restored: true}, "", "comes from a backup", ""},
+		"a restart in vain is a failure":                    {node{restartsInVain: true}, "restart, undo restart", "doesn't have all", ""},
+		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "isn't held", "read-only or a replica"},
+		"the first plan shows the data":                     {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record that db1"},
 		"the copy waits until the daemon has closed the server": {
 			node{writer: "db2", closed: 3 * time.Second}, "drop-in, copy", "", "     db2 has: shop (1.0 GB)\n  2. replace",
 		},

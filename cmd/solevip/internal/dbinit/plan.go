@@ -58,6 +58,9 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 		if plan.Databases != nil && len(plan.Databases) == 0 {
 			plan.Warnings = append(plan.Warnings, "this server has no database; if another node has the data, run solevip db init there first")
 		}
+		if state := i.Server.Look(ctx); d.Writer == "" && state.Up && (!state.Writable || state.Lag >= 0) {
+			plan.Warnings = append(plan.Warnings, "this server is read-only or a replica; if another node takes the writes, run solevip db init there first")
+		}
 		return
 	}
 	if i.ContentsOf != nil {

@@ -60,6 +60,9 @@ func (r Runner) takeBack(ctx context.Context, begun []database.Step, settled int
 		err := r.watch(context.WithoutCancel(ctx), fmt.Sprintf("%3d. ", n+1), database.Step{Do: s.Undo, Within: s.Within})
 		if errors.Is(err, errKeep) {
 			return hint.With(errors.Join(cause, err), "run it again before the server's next start, or it stays closed then")
+		} else if errors.Is(err, database.ErrStays) {
+			fmt.Fprintf(r.Talk, "%3d. stays: it does no harm\n", n+1)
+			continue
 		} else if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("step %d could not be taken back: %w", n+1, err))
 			continue

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -105,5 +106,26 @@ func (i Init) replace(plan Plan) database.Step {
 			}
 			return now, size(now) + " received"
 		},
+	}
+}
+
+// checkRestarts has a restart fail if the server needs another one after it. Otherwise each run
+// would restart the server in vain, and report success.
+func (i Init) checkRestarts(steps []database.Step, p database.Plan) {
+	for n, s := range steps {
+		if !s.Whole {
+			continue
+		}
+		steps[n].Do = func(ctx context.Context) error {
+			if err := s.Do(ctx); err != nil {
+				return err
+			}
+			// Only an answer proves that the restart was in vain.
+			if left, _ := i.Server.Setup(ctx, p); slices.ContainsFunc(left, func(s database.Step) bool { return s.Whole }) {
+				return hint.With(errors.New("the server was restarted, and doesn't have all of this step's settings"),
+					"a file that it reads later, or its command line, overrides them; remove them there, and run it again")
+			}
+			return nil
+		}
 	}
 }
