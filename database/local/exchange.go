@@ -1,12 +1,14 @@
 package local
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/durable"
 )
@@ -30,6 +32,41 @@ type Exchange struct {
 func (e Exchange) Fresh() string   { return filepath.Join(e.Data, ".solevip-new") }
 func (e Exchange) leaving() string { return filepath.Join(e.Data, ".solevip-leaving") } // only a part of the old data is in it
 func (e Exchange) old() string     { return filepath.Join(e.Data, ".solevip-old") }     // all of them are
+func (e Exchange) gone() string    { return filepath.Join(e.Data, ".solevip-gone") }    // they are being deleted
+
+// Begin clears away what an earlier exchange left. Its old data must go, or a failure of this one
+// would bring them back in place of the present ones.
+func (e Exchange) Begin() error {
+	if err := e.Mend(); err != nil {
+		return err
+	}
+	return e.Forget()
+}
+
+// Pending reports whether an exchange has begun and not ended.
+func (e Exchange) Pending() bool {
+	return slices.ContainsFunc([]string{e.Fresh(), e.leaving(), e.old()}, func(dir string) bool {
+		_, err := os.Stat(dir)
+		return err == nil
+	})
+}
+
+// finishWithin is how long an exchange goes on after its caller has given up.
+const finishWithin = 2 * time.Minute
+
+// Finishing is the context for the stop, the exchange and the start. It outlasts its parent: systemd
+// goes on with a stop or a start that nobody waits for, so neither can be taken back at once.
+func Finishing(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
+	release := context.AfterFunc(parent, func() {
+		select {
+		case <-time.After(finishWithin):
+			cancel(context.Cause(parent))
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() { release(); cancel(nil) }
+}
 
 // Mend ends what a crash interrupted: the old data come back, unless the new ones had all taken
 // their place.
@@ -81,11 +118,15 @@ func (e Exchange) keep(file string) error {
 	if target, err := os.Readlink(file); err == nil && e.outside(file) {
 		return os.Symlink(target, to)
 	}
-	text, err := os.ReadFile(file)
-	if err != nil {
+	text, err1 := os.ReadFile(file)
+	info, err2 := os.Stat(file)
+	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	return os.WriteFile(to, text, 0o600)
+	if err := durable.WriteFile(to, text); err != nil {
+		return err
+	}
+	return os.Chmod(to, info.Mode().Perm()|0o400) // the server's user will own it
 }
 
 // Do puts the old data aside and the new ones into their place.
@@ -157,14 +198,20 @@ func (e Exchange) undo() error {
 	return errors.Join(os.Remove(e.leaving()), durable.SyncDir(e.Data))
 }
 
-// Forget deletes the old data.
+// Forget deletes the old data. They are renamed first, so that no part of them can come back.
 func (e Exchange) Forget() error {
 	if there, linked := e.behindLink(); linked {
 		if err := there.Forget(); err != nil {
 			return err
 		}
 	}
-	return os.RemoveAll(e.old())
+	if err := os.RemoveAll(e.gone()); err != nil {
+		return err
+	}
+	if err := os.Rename(e.old(), e.gone()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return os.RemoveAll(e.gone())
 }
 
 func ours(entry fs.DirEntry) bool {

@@ -3,10 +3,13 @@
 package local
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func must(t *testing.T, err error) {
@@ -69,4 +72,36 @@ func TestInterruptedExchange(t *testing.T) {
 	if got := read(e.Data); got != strings.ReplaceAll(old, "old", "new") {
 		t.Errorf("after all: %s", got)
 	}
+}
+
+// TestDataOfAnEarlierExchangeNeverComeBack: the daemon ended before it had deleted them.
+func TestDataOfAnEarlierExchangeNeverComeBack(t *testing.T) {
+	e := Exchange{Data: t.TempDir(), Vital: "mysql"}
+	receive := func(text string) {
+		must(t, e.Begin())
+		must(t, os.Mkdir(e.Fresh(), 0o700))
+		must(t, os.WriteFile(e.Fresh()+"/mysql", []byte(text), 0o600))
+	}
+	for _, text := range []string{"first", "second", "third"} {
+		receive(text)
+		must(t, e.Do())
+	}
+	receive("broken off")
+	must(t, e.Mend())
+	if text, err := os.ReadFile(e.Data + "/mysql"); string(text) != "third" || e.Pending() {
+		t.Errorf("the data are %q: %v", text, err)
+	}
+}
+
+func TestAnExchangeOutlastsItsCallerForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		parent, interrupt := context.WithCancel(t.Context())
+		ctx, end := Finishing(parent)
+		defer end()
+		began := time.Now()
+		time.AfterFunc(time.Hour, interrupt)
+		if <-ctx.Done(); time.Since(began) != time.Hour+finishWithin {
+			t.Errorf("it ended after %v", time.Since(began))
+		}
+	})
 }

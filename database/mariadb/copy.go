@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -125,5 +126,19 @@ func (s *Server) receive(ctx context.Context, dir string, from *local.Unframed) 
 	if err != nil {
 		return h, fmt.Errorf("prepare the copy: %w", err)
 	}
-	return h, nil
+	return h, dropLinks(dir)
+}
+
+// dropLinks deletes the files that lead to tables with a DATA DIRECTORY. The copy has those tables
+// itself, and InnoDB refuses one that it also finds in the other place, from an earlier time.
+func dropLinks(dir string) error {
+	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || filepath.Ext(path) != ".isl" {
+			return err
+		}
+		if _, err := os.Stat(strings.TrimSuffix(path, ".isl") + ".ibd"); err != nil {
+			return fmt.Errorf("the copy lacks a table from outside the data directory: %w", err)
+		}
+		return os.Remove(path)
+	})
 }

@@ -100,3 +100,31 @@ func TestCopy(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 }
+
+// TestCopyWithFilesElsewhere: the writer may have files outside its data directory. The receiver
+// must not, because its old ones would be taken for the copy's.
+func TestCopyWithFilesElsewhere(t *testing.T) {
+	if _, err := exec.LookPath("mariadb-backup"); err != nil {
+		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
+	}
+	t.Parallel()
+	disk := t.TempDir()
+	a, b := newNode(t, "a", 1, "--innodb-data-home-dir="+disk), newNode(t, "b", 2)
+	must(t, exec.Command("mv", a.dir+"/data/ibdata1", disk).Run())
+	must(t, errors.Join(a.Start(a.ctx(), database.Replica), b.Start(b.ctx(), database.Replica)))
+	if err := b.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "innodb_data_home_dir is") {
+		t.Errorf("a copy beside an old system tablespace: %v", err)
+	}
+	fill := func(table string) {
+		a.do("CREATE TABLE shop."+table+" (id INT PRIMARY KEY) DATA DIRECTORY = '"+disk+"'", "INSERT INTO shop."+table+" VALUES (7)")
+	}
+	fill("far_old")
+	must(t, a.host.Stop(a.ctx()))
+	must(t, a.Start(a.ctx(), database.Writer))
+	fill("far_new") // only the log has it yet
+	must(t, a.copyTo(b, 0))
+	links, _ := filepath.Glob(b.dir + "/data/shop/*.isl") // they would lead to the other server's files
+	if got := b.get("SELECT id FROM shop.far_old JOIN shop.far_new USING (id)"); got != "7" || links != nil {
+		t.Errorf("the tables from another disk have %q, with the links %v", got, links)
+	}
+}

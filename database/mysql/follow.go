@@ -18,6 +18,9 @@ const errSourceLog = "13114"
 // Follow implements [database.Server].
 func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool) error {
 	return s.with(ctx, func(c session, f facts) error {
+		if err := s.forgetOld(); err != nil { // the daemon may have ended while a copy started
+			return err
+		}
 		if !f.on("read_only") {
 			if err := s.Close(ctx, false); err != nil {
 				return err

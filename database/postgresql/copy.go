@@ -82,12 +82,14 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 			return errors.New("this server takes writes; its data aren't replaced")
 		}
 	}
-	if err := swap.Mend(); err != nil {
+	if err := swap.Begin(); err != nil {
 		return err
 	}
 	if err := s.unpack(ctx, swap.Fresh(), &local.Unframed{From: from}); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
+	ctx, finished := local.Finishing(ctx)
+	defer finished()
 	if s.runs() {
 		if err := s.stop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())

@@ -27,6 +27,9 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if err != nil {
 		return err
 	}
+	if err := s.exchange().Forget(); err != nil { // the daemon may have ended while a copy started
+		return err
+	}
 	if f.follows() != writer.Address || f.receiver["status"] != "streaming" {
 		if err := s.agree(ctx, writer); err != nil {
 			return err

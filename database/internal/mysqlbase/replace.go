@@ -21,7 +21,10 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 			return errors.New("this server takes writes; its data aren't replaced")
 		}
 	}
-	if err := swap.Mend(); err != nil {
+	if err := h.FitsCopy(ctx); err != nil {
+		return err
+	}
+	if err := swap.Begin(); err != nil {
 		return err
 	}
 	if err := receive(swap.Fresh()); err != nil {
@@ -30,6 +33,8 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 	if err := swap.Adopt(); err != nil {
 		return errors.Join(err, os.RemoveAll(swap.Fresh()))
 	}
+	ctx, finished := local.Finishing(ctx)
+	defer finished()
 	if h.Find() != (local.Process{}) {
 		if err := h.Stop(ctx); err != nil {
 			return errors.Join(err, os.RemoveAll(swap.Fresh()))
