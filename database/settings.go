@@ -14,6 +14,8 @@ type Setting struct {
 	Local bool `json:"local,omitempty"`
 	// Rules are the content of a setting that is a file of rules, in order and without secrets.
 	Rules []string `json:"rules,omitempty"`
+	// Secrets are those that Rules leave out. They are compared, and never shown.
+	Secrets []string `json:"secrets,omitempty"`
 	// File is the text of that file. It may contain secrets, so it is never shown.
 	File string `json:"file,omitempty"`
 }

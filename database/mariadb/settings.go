@@ -63,6 +63,10 @@ func adoptedFile(written string, more []database.Setting) string {
 		if set.Name == "character_set_server" { // the server doesn't start with another set's collation
 			delete(values, "collation_server")
 		}
+		if set.Name == "collation_server" { // another file may name another set
+			charset, _, _ := strings.Cut(set.Configured(), "_")
+			values["character_set_server"] = `"` + charset + `"`
+		}
 		values[cmp.Or(optionNames[set.Name], set.Name)] = `"` + set.Configured() + `"`
 	}
 	text := "# Written by solevip db init: values of the writer. They override the other files; you may change them.\n[mariadbd]\n"

@@ -24,6 +24,14 @@ func TestAdoptedSettingsOutlastARestart(t *testing.T) {
 		t.Errorf("left to a person: %v", plan.Manual)
 	}
 	must(t, plan.Steps[0].Do(n.ctx()))
+	own, err := n.Settings(n.ctx()) // each variable needs an option that the server knows
+	must(t, err)
+	plan, err = n.PlanAdoption(n.ctx(), own)
+	must(t, err)
+	must(t, plan.Steps[0].Do(n.ctx()))
+	if text := adoptedFile("", wanted[1:2]); !strings.Contains(text, `character_set_server = "latin2"`) {
+		t.Errorf("a collation without its character set:\n%s", text)
+	}
 	check := func(when string) {
 		all, err := n.Settings(n.ctx())
 		must(t, err)
@@ -42,4 +50,18 @@ func TestAdoptedSettingsOutlastARestart(t *testing.T) {
 	must(t, os.WriteFile(n.o.Control, []byte(strings.Replace(string(control), "--no-defaults", "--defaults-file="+n.dir+"/zz-solevip_adopted.cnf", 1)), 0o700))
 	must(t, n.Start(n.ctx(), database.Replica))
 	check("after a restart")
+}
+
+func TestWhatClientsWouldMissIsReported(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a", 1)
+	must(t, n.Start(n.ctx(), database.Replica))
+	n.do(`INSERT INTO mysql.global_priv VALUES ('%', 'modern', '{"plugin": "ed25519"}')`)
+	all, err := n.Settings(n.ctx())
+	must(t, err)
+	for name, want := range map[string]string{"the list of missing authentication plugins": "ed25519", "the check of clients' certificates": "OFF"} {
+		if !slices.ContainsFunc(all, func(s database.Setting) bool { return s.Name == name && s.Value == want }) {
+			t.Errorf("%s isn't %s: %+v", name, want, all)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,11 +22,25 @@ const (
 	identName = "pg_ident.conf"
 )
 
-// hbaQuestion leaves out solevip's own rules, which each server gets from its setup. It also leaves
-// out options that are passwords.
-const hbaQuestion = `SELECT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask, auth_method,
-	(SELECT string_agg(o, ' ') FROM unnest(options) AS o WHERE o !~* '^[a-z]*(passw|secret)')) AS rule
-	FROM pg_hba_file_rules WHERE type IS NOT NULL AND user_name <> '{` + account + `}'`
+// ownRules let the account in from other machines. The first line that fits counts, so they go first.
+const ownRules = "# Written by solevip db init\nhost replication " + account + " all scram-sha-256\nhost postgres " + account + " all scram-sha-256\n"
+
+func withOwnRules(text string) string {
+	if strings.Contains(strings.ReplaceAll(text, "\r\n", "\n"), ownRules) {
+		return text
+	}
+	return ownRules + text
+}
+
+// hbaQuestion leaves out solevip's own rules, which each server gets from its setup. It keeps the
+// options that are passwords apart.
+const hbaQuestion = `SELECT type, concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask, auth_method,
+	(SELECT string_agg(o, ' ') FROM unnest(options) AS o WHERE o !~* '^[a-z]*(passw|secret)')) AS rule,
+	(SELECT string_agg(o, ' ') FROM unnest(options) AS o WHERE o ~* '^[a-z]*(passw|secret)') AS secret
+	FROM pg_hba_file_rules WHERE user_name IS DISTINCT FROM '{` + account + `}'`
+
+// brokenRule stands for a line with an error. The server's message may quote a password.
+const brokenRule = "a line with an error, with which the server doesn't start; see pg_hba_file_rules"
 
 // accessRules are the rules that the two files have now. A file that can't be read is left out.
 func (c *session) accessRules(ctx context.Context, hba, ident string) (out []database.Setting, err error) {
@@ -36,7 +51,12 @@ func (c *session) accessRules(ctx context.Context, hba, ident string) (out []dat
 		}
 		set := database.Setting{Name: hbaName, File: string(text)}
 		for _, r := range rows {
-			set.Rules = append(set.Rules, r["rule"])
+			if r["type"] == "" {
+				r["rule"] = brokenRule
+			}
+			if set.Rules = append(set.Rules, r["rule"]); r["secret"] != "" {
+				set.Secrets = append(set.Secrets, r["secret"])
+			}
 		}
 		out = append(out, set)
 	}
@@ -59,8 +79,11 @@ func ruleLines(text string) (out []string) {
 
 var namesOtherFile = regexp.MustCompile(`^include(_if_exists|_dir)? |[ ,]@`)
 
-func rulesObstacle(text string) string {
-	for _, line := range ruleLines(text) {
+func rulesObstacle(set database.Setting) string {
+	if slices.Contains(set.Rules, brokenRule) {
+		return "mend the writer's file, and run db init again"
+	}
+	for _, line := range ruleLines(set.File) {
 		if namesOtherFile.MatchString(line) {
 			return "the writer's file includes other files; copy them all yourself, and reload the server"
 		}

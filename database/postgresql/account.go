@@ -15,6 +15,7 @@ const account = "solevip_replica"
 const (
 	errNoTable  = "42P01"
 	errNoSchema = "3F000"
+	errBadValue = "22023"
 )
 
 // rights are what the account needs: the functions are those that pg_rewind reads the writer's

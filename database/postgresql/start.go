@@ -113,6 +113,8 @@ func (s *Server) answers(ctx context.Context) error {
 		c, err := s.session(brief)
 		if err == nil {
 			c.Close()
+		} else if lacksLocale(err) { // no waiting mends that
+			return true, fmt.Errorf("%w; install the locales that its databases need", err)
 		} else if !s.postmaster().Runs() {
 			return true, errors.New("the server ended while it started; its log says why")
 		}

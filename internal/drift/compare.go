@@ -32,7 +32,8 @@ func Compare(here, there Server) []Difference {
 		if i < 0 || own.Local || there.Settings[i].Local {
 			continue
 		}
-		if other := there.Settings[i]; own.Configured() != other.Configured() || !slices.Equal(own.Rules, other.Rules) {
+		other := there.Settings[i]
+		if own.Configured() != other.Configured() || !slices.Equal(own.Rules, other.Rules) || !slices.Equal(own.Secrets, other.Secrets) {
 			out = append(out, Difference{Here: own, There: other, Self: here.Node, Peer: there.Node})
 		}
 	}
@@ -43,6 +44,9 @@ func Compare(here, there Server) []Difference {
 func (d Difference) String() string {
 	if len(d.Here.Rules)+len(d.There.Rules) == 0 {
 		return fmt.Sprintf("%s is %s on %s, and %s on %s", d.Here.Name, shown(d.Here.Configured()), d.Self, shown(d.There.Configured()), d.Peer)
+	}
+	if slices.Equal(d.Here.Rules, d.There.Rules) {
+		return fmt.Sprintf("%s has other passwords on %s than on %s", d.Here.Name, d.Self, d.Peer)
 	}
 	parts := slices.Concat(onlyOn(d.Peer, d.There.Rules, d.Here.Rules), onlyOn(d.Self, d.Here.Rules, d.There.Rules))
 	if len(parts) == 0 {

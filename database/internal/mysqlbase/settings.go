@@ -1,6 +1,7 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"regexp"
@@ -19,14 +20,20 @@ var adoptable = strings.Fields(`character_set_server collation_server sql_mode t
 
 // The names of facts that are no variables of the server.
 const (
-	tlsName  = "TLS"
-	zoneName = "the machine's time zone"
+	tlsName        = "TLS"
+	zoneName       = "the machine's time zone"
+	authorityName  = "the check of clients' certificates"
+	everywhereName = "listening on all addresses"
+	pluginsName    = "the list of missing authentication plugins"
 )
 
 // manual are the settings that both servers should share, and that a person must change.
 var manual = map[string]string{
 	tlsName:                    "TLS needs this server's own key and certificate; set ssl_cert and ssl_key yourself",
 	zoneName:                   "set it with timedatectl set-timezone, and restart the server",
+	authorityName:              "set ssl_ca yourself, or accounts that require a certificate can't log in",
+	everywhereName:             "write bind_address = * into the server's file, and restart it",
+	pluginsName:                "accounts that use them can't log in; load them in the server's file, and restart it",
 	"require_secure_transport": "set it yourself, once TLS works on both servers",
 	"skip_name_resolve":        "it changes which accounts match; write it into the server's file, and restart the server",
 	"lower_case_table_names":   "it must fit the data; set this server up anew with the writer's value before it gets a copy",
@@ -51,7 +58,7 @@ func (h *Host) Settings(ctx context.Context, tlsQuestion string) ([]database.Set
 	for i, name := range names {
 		quoted[i] = Quote(name)
 	}
-	rows, err := c.Rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ("+strings.Join(quoted, ", ")+")")
+	rows, err := c.Rows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ("+strings.Join(quoted, ", ")+", 'ssl_ca', 'ssl_capath', 'bind_address')")
 	if err != nil {
 		return nil, err
 	}
@@ -68,6 +75,13 @@ func (h *Host) Settings(ctx context.Context, tlsQuestion string) ([]database.Set
 	if zone, err := c.Row(ctx, zoneQuestion); err == nil && values["time_zone"] == "SYSTEM" {
 		values[zoneName] = zone["zone"]
 	}
+	values[authorityName] = OnOff(values["ssl_ca"]+values["ssl_capath"] != "")
+	if addresses := slices.DeleteFunc(strings.Split(values["bind_address"], ","), Loopback); len(addresses) > 0 { // the setup mends loopback
+		values[everywhereName] = OnOff(slices.ContainsFunc(addresses, func(a string) bool { return a == "" || a == "*" || a == "0.0.0.0" || a == "::" }))
+	}
+	if missing, err := c.missingPlugins(ctx); err == nil {
+		values[pluginsName] = strings.Join(missing, ", ")
+	}
 	var out []database.Setting
 	for _, name := range names {
 		if value, known := values[name]; known {
@@ -75,6 +89,19 @@ func (h *Host) Settings(ctx context.Context, tlsQuestion string) ([]database.Set
 		}
 	}
 	return out, ctx.Err()
+}
+
+// missingPlugins are those that accounts need and the server hasn't loaded. A copy brings the
+// accounts, but not the options that load their plugins.
+func (c *Session) missingPlugins(ctx context.Context) (missing []string, err error) {
+	loaded, err1 := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
+	needed, err2 := c.Rows(ctx, "SELECT DISTINCT plugin FROM mysql.user ORDER BY 1")
+	for _, r := range needed {
+		if name := strings.ToLower(r["plugin"]); name != "" && loaded[name] != "ACTIVE" {
+			missing = append(missing, name)
+		}
+	}
+	return missing, cmp.Or(err1, err2)
 }
 
 // plainValue matches what can be written into a statement and into an option file as it is.
