@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
-	"github.com/solevip/solevip/proc"
 )
 
 // Contents implements [database.Inspector].
@@ -24,6 +24,9 @@ func (s *Server) Received() uint64 { return s.exchange().Received() }
 // Cautions implements [database.Inspector].
 func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
 	tables, err := s.host.MemoryTables(ctx, p)
+	if unfit := s.host.FitsCopy(ctx); unfit != nil {
+		tables = append(tables, database.Problem{Text: "this server can't receive a copy, which it may need after a crash: " + unfit.Error()})
+	}
 	return slices.Concat(setup.Missing(s.programs()), s.unitCautions(ctx), tables), err
 }
 
@@ -52,18 +55,24 @@ func (s *Server) dropsOptions() database.Problem {
 	}
 }
 
-// unitCautions reads the command with which the unit starts the server.
+// unitCautions reads the command and the options with which the unit starts the server.
 func (s *Server) unitCautions(ctx context.Context) []database.Problem {
-	systemctl, err := exec.LookPath("systemctl")
-	if s.o.Control != "" || err != nil {
+	if s.o.Control != "" {
 		return nil
 	}
-	r, err := proc.Run(ctx, proc.Command{Path: systemctl, Args: []string{"show", "--property=ExecStart", s.o.Unit}, Env: proc.Env()})
-	if err != nil || !bytes.Contains(r.Output, []byte("argv[]=")) || bytes.Contains(r.Output, []byte("MYSQLD_OPTS")) {
-		return nil
+	if command := s.host.Unit().Property(ctx, "ExecStart"); command != "" && !strings.Contains(command, "MYSQLD_OPTS") {
+		return []database.Problem{s.dropsOptions()}
 	}
-	return []database.Problem{s.dropsOptions()}
+	if setsOptions.MatchString(s.host.Unit().Property(ctx, "Environment")) {
+		return []database.Problem{{
+			Text:   s.o.Unit + " sets MYSQLD_OPTS, and solevip replaces that: the server loses those options at its next start",
+			Remedy: "move them into the server's file",
+		}}
+	}
+	return nil
 }
+
+var setsOptions = regexp.MustCompile(`(^|[ "])MYSQLD_OPTS=[^ "]`)
 
 // lostOptions reports whether a process has solevip's options in its environment, and not on its
 // command line. They are in the environment only if the drop-in was in force at its start.

@@ -71,11 +71,14 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 	if err := setup.CanReceive(p, s.programs()); err != nil {
 		return nil, err
 	}
+	if err := s.host.FitsCopy(ctx); err != nil && p.Replaced {
+		return nil, err
+	}
 	account, err := s.accountSteps(ctx, c, p)
 	if err != nil {
 		return nil, err
 	}
-	unit, err := s.unitSteps(p)
+	unit, err := s.unitSteps(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +119,7 @@ func (s *Server) accountSteps(ctx context.Context, c *session, p Plan) ([]databa
 // wanted are the settings of this server. What was written once stays, or the file would change
 // each time. Names and addresses stay as the server has them: another file may have set them.
 func wanted(p Plan, f facts, file settingsText) []setting {
-	out := settings(mysqlbase.ServerID(p.ID, f.set["server_id"]))
+	out := settings(mysqlbase.ServerID(p, f.set["server_id"]))
 	relay := slices.IndexFunc(out, func(set setting) bool { return set.name == "relay_log" })
 	out[relay].value = cmp.Or(f.set["relay_log"], out[relay].value)
 	if name := file.values["log_bin"]; f.set["log_bin"] != "ON" || name != "" { // else it keeps its name
@@ -126,7 +129,10 @@ func wanted(p Plan, f facts, file settingsText) []setting {
 		out = append(out, setting{name: "log_bin", value: cmp.Or(name, "binlog"), restart: true})
 	}
 	seconds := file.values["binlog_expire_logs_seconds"]
-	if _, known := mysqlbase.LogsKept(f.set); !known || seconds != "" { // by default all are kept, until the disk is full
+	if kept, known := mysqlbase.LogsKept(f.set); !known || seconds != "" { // by default all are kept, until the disk is full
+		if known {
+			seconds = strconv.Itoa(int(kept.Seconds()))
+		}
 		out = append(out, setting{name: "binlog_expire_logs_seconds", value: cmp.Or(seconds, "604800")})
 	}
 	if now := f.set["bind_address"]; mysqlbase.Loopback(now) {
@@ -153,14 +159,14 @@ func (f facts) usable() error {
 }
 
 // unitSteps write the drop-in. Where a Control starts the server, its options are that program's.
-func (s *Server) unitSteps(p Plan) ([]database.Step, error) {
+func (s *Server) unitSteps(ctx context.Context, p Plan) ([]database.Step, error) {
 	if s.o.Control != "" {
 		return nil, nil
 	}
 	if s.settingsFile() == "" {
 		return nil, errors.New("no directory for the server's settings is there (/etc/mysql/mariadb.conf.d or /etc/my.cnf.d)")
 	}
-	return s.host.WriteDropIn(s.dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
+	return s.host.WriteDropIn(ctx, s.dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
 }
 
 // apply has the server take the settings that some steps write: by a restart only where it must be.

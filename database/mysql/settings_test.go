@@ -3,6 +3,7 @@
 package mysql
 
 import (
+	"os"
 	"testing"
 
 	"github.com/solevip/solevip/database"
@@ -24,9 +25,17 @@ func TestAdoptedSettingsOutlastARestart(t *testing.T) {
 	plan, err := n.PlanAdoption(n.ctx, wanted)
 	must(t, err)
 	must(t, plan.Steps[0].Do(n.ctx))
+	own, err := n.Settings(n.ctx) // the server must start with each of them
+	must(t, err)
+	plan, err = n.PlanAdoption(n.ctx, own)
+	must(t, err)
+	must(t, plan.Steps[0].Do(n.ctx))
 	n.do("SET PERSIST_ONLY max_connections = 77")
 	if got := settings(); !got["max_connections"].Pending || got["max_connections"].Next != "77" || got["TLS"].Value == "" || got["the machine's time zone"].Value == "" {
 		t.Errorf("before the restart: %+v", got)
+	}
+	if got, known := settings()["the list of missing authentication plugins"]; !known || got.Value != "" {
+		t.Errorf("plugins of a new server: %+v", got)
 	}
 	must(t, n.host.Stop(n.ctx))
 	n.start()
@@ -34,6 +43,16 @@ func TestAdoptedSettingsOutlastARestart(t *testing.T) {
 	for _, want := range append(wanted, database.Setting{Name: "max_connections", Value: "77"}) {
 		if s := got[want.Name]; s.Value != want.Value || s.Pending {
 			t.Errorf("%+v, want %+v", s, want)
+		}
+	}
+}
+
+func TestSettingsDirIsOneThatTheServerReads(t *testing.T) {
+	etc := t.TempDir()
+	for text, want := range map[string]string{"[mysqld]\n": "", "#!includedir " + etc + "/my.cnf.d\n": "", "!includedir " + etc + "/my.cnf.d\n": etc + "/my.cnf.d"} {
+		must(t, os.WriteFile(etc+"/my.cnf", []byte(text), 0o600))
+		if got := settingsDir(etc); got != want {
+			t.Errorf("with %q: %q", text, got)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -33,11 +33,11 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.S
 		if err != nil {
 			return err
 		}
-		if err := in.usable(); err != nil {
+		if err := cmp.Or(in.usable(), s.host.FitsCopy(ctx)); err != nil {
 			return err
 		}
 		account, err1 := s.accountSteps(ctx, c, p)
-		unit, err2 := s.unitSteps(p)
+		unit, err2 := s.unitSteps(ctx, p)
 		listen, err3 := s.listenSteps(p, f)
 		closing, err4 := s.closingSteps(ctx, c, in)
 		closing = append(closing, unit...)
@@ -52,11 +52,8 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) (steps []database.S
 	return steps, err
 }
 
-// innoDBPlaces are the variables that move InnoDB's files out of the data directory.
-const innoDBPlaces = "innodb_data_home_dir innodb_log_group_home_dir innodb_undo_directory"
-
 func (c session) installation(ctx context.Context, f facts) (installation, error) {
-	more, err1 := c.Row(ctx, selectVariables("bind_address persisted_globals_load performance_schema datadir "+innoDBPlaces))
+	more, err1 := c.Row(ctx, selectVariables("bind_address persisted_globals_load performance_schema"))
 	plugins, err2 := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
 	unpersisted, err3 := c.closedAtStart(ctx)
 	maps.Copy(f.set, more)
@@ -83,11 +80,6 @@ func (in installation) usable() error {
 			return fmt.Errorf("%s; %s", p.Text, p.Remedy)
 		}
 	}
-	for name := range strings.FieldsSeq(innoDBPlaces) {
-		if dir := filepath.Clean(in.set[name]); dir != "." && dir != filepath.Clean(in.set["datadir"]) {
-			return fmt.Errorf("%s is %s, and a copy only replaces the data directory; move those files there", name, dir)
-		}
-	}
 	return nil
 }
 
@@ -102,7 +94,7 @@ func (in installation) missingPlugins() (statements []string) {
 
 func (in installation) missingSettings(p database.Plan) (statements []string) {
 	want := append([]rule{
-		{name: "server_id", want: fmt.Sprint(mysqlbase.ServerID(p.ID, in.set["server_id"]))},
+		{name: "server_id", want: fmt.Sprint(mysqlbase.ServerID(p, in.set["server_id"]))},
 		{name: "replica_net_timeout", want: "10"},
 	}, rules...)
 	for _, r := range want {
@@ -200,11 +192,11 @@ func (c session) createAccount(ctx context.Context) error {
 		"GRANT "+privileges+" ON *.* TO "+who)
 }
 
-func (s *Server) unitSteps(p database.Plan) ([]database.Step, error) {
+func (s *Server) unitSteps(ctx context.Context, p database.Plan) ([]database.Step, error) {
 	if s.o.Control != "" {
 		return nil, nil
 	}
-	return s.host.WriteDropIn(dropIn(s.host.Unit(), p), p.Program, p.Group, p.RunDir, p.File, p.Node)
+	return s.host.WriteDropIn(ctx, dropIn(s.host.Unit(), p), p.Program, p.Group, p.RunDir, p.File, p.Node)
 }
 
 // listenSteps let other machines connect. Debian's and Ubuntu's packages only listen on loopback,
@@ -215,7 +207,7 @@ func (s *Server) listenSteps(p database.Plan, f facts) ([]database.Step, error) 
 		return nil, nil
 	}
 	path := s.o.Settings
-	if dir := "/etc/mysql/mysql.conf.d"; path == "" && s.o.Control == "" && exists(dir) {
+	if dir := settingsDir("/etc"); path == "" && s.o.Control == "" && dir != "" {
 		path = dir + "/zz-solevip.cnf"
 	}
 	if path == "" {
@@ -223,6 +215,19 @@ func (s *Server) listenSteps(p database.Plan, f facts) ([]database.Step, error) 
 	}
 	write := mysqlbase.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
 	return s.host.Restart(s, p, []string{"bind_address"}, s.asBefore(p, f)).After(p, write), nil
+}
+
+// settingsDir is the directory whose files the server reads last, or "". Oracle's .rpm has my.cnf.d,
+// and doesn't include it.
+func settingsDir(etc string) string {
+	if dir := etc + "/mysql/mysql.conf.d"; exists(dir) {
+		return dir
+	}
+	dir := etc + "/my.cnf.d"
+	if text, _ := os.ReadFile(etc + "/my.cnf"); strings.Contains("\n"+string(text), "\n!includedir "+dir) {
+		return dir
+	}
+	return ""
 }
 
 // asBefore gives a server that was restarted back to its clients. It is nil where the server was

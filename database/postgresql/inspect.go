@@ -31,6 +31,16 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 	if !p.Data {
 		return out, nil
 	}
+	spaces, err := s.rowsIn(ctx, "postgres", "SELECT spcname FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global') ORDER BY 1")
+	if err != nil {
+		return out, err
+	}
+	for _, r := range spaces {
+		out = append(out, database.Problem{
+			Text:   "no other node can get a copy while this server has the tablespace " + r["spcname"],
+			Remedy: "move its tables to pg_default, and drop it",
+		})
+	}
 	names, first, err := s.unlogged(ctx)
 	if len(names) > 5 {
 		names = append(names[:5], fmt.Sprintf("and %d more", len(names)-5))

@@ -24,6 +24,10 @@ func TestSetupRestart(t *testing.T) {
 	if contents, err := a.Contents(a.ctx()); err != nil || len(contents) != 1 || contents[0].Bytes < 1<<20 {
 		t.Errorf("contents: %v, %v", contents, err)
 	}
+	a.do("CREATE TABLESPACE fast LOCATION " + quote(a.dir+"/run"))
+	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || !strings.Contains(text(database.State{Problems: cautions}), "tablespace fast") {
+		t.Errorf("cautions: %v, %v", cautions, err)
+	}
 	if steps, err := a.Setup(a.ctx(), database.Plan{Managed: true, Replaced: true}); err != nil || len(steps) != 1 {
 		t.Errorf("a server that gets a copy is restarted: %v, %v", steps, err)
 	}

@@ -3,6 +3,7 @@
 package postgresql
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -124,4 +125,76 @@ func TestAStartThatFailsForALimitNamesIt(t *testing.T) {
 	if err := n.Start(n.ctx(), database.Replica); err == nil || !strings.Contains(err.Error(), "max_connections is 50, and these data need at least 100") {
 		t.Errorf("with a value on the command line, which no file overrides: %v", err)
 	}
+}
+
+func TestWhatClientsWouldMissIsReported(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a", "search_path = 'shop, public'", "ssl_ca_file = 'ca.crt'", "max_files_per_process = 100")
+	control, err := os.ReadFile(n.o.Control)
+	must(t, err)
+	must(t, os.WriteFile(n.o.Control, []byte(strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)), 0o700))
+	must(t, n.configure(setting{"hba_file", n.o.Data + "//pg_hba.conf"}))
+	n.open()
+	all, err := n.Settings(n.ctx())
+	must(t, err)
+	if i := slices.IndexFunc(all, func(s database.Setting) bool { return s.Pending }); i >= 0 {
+		t.Errorf("no restart would change %+v", all[i])
+	}
+	n.do("ALTER SYSTEM SET listen_addresses = 'localhost, 192.0.2.1'", "UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'template1'")
+	for name, want := range map[string]string{"search_path": "shop,public", authorityName: "on", everywhereName: "off", localesName: "no_such"} {
+		if got := n.setting(name).Value; got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+	n.do("UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'postgres'", "ALTER SYSTEM SET listen_addresses = '127.0.0.1'")
+	must(t, n.stop(n.ctx()))
+	ctx := n.ctx()
+	if err := n.Start(ctx, database.Replica); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "install the locales") {
+		t.Errorf("a start without the locale: %v", err)
+	}
+}
+
+func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a")
+	const local = "local all,replication all peer\r\n"
+	link, file := n.file("pg_hba.conf"), n.dir+"/run/rules"
+	must(t, errors.Join(os.WriteFile(file, []byte(local), 0o644), os.Remove(link), os.Symlink(file, link)))
+	n.open()
+	f, err := n.ask(n.ctx())
+	must(t, err)
+	must(t, n.access(f)[0].Do(n.ctx()))
+	writers := local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\r\nhost all app all radius radiusservers=127.0.0.1 radiussecrets=hush\r\n"
+	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: hbaName, File: writers}})
+	must(t, err)
+	must(t, plan.Steps[0].Do(n.ctx()))
+	if text, _ := os.ReadFile(file); string(text) != ownRules+writers {
+		t.Errorf("the file behind the link:\n%s", text)
+	}
+	if got := n.setting(hbaName); len(got.Rules) != 2 || strings.Contains(got.Rules[1], "hush") || len(got.Secrets) != 1 {
+		t.Errorf("%+v", got)
+	}
+	must(t, os.WriteFile(file, []byte(local+"host all all nonsense\n"), 0o644))
+	if plan, err := n.PlanAdoption(n.ctx(), []database.Setting{n.setting(hbaName)}); err != nil || len(plan.Steps) > 0 {
+		t.Errorf("a file with an error is taken over: %+v, %v", plan, err)
+	}
+}
+
+func TestAValueThatStopsTheServerIsTakenBack(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a")
+	n.open()
+	must(t, os.WriteFile(n.dir+"/broken.so", nil, 0o644))
+	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: n.dir + "/broken"}})
+	must(t, err)
+	must(t, plan.Steps[0].Do(n.ctx()))
+	if err := plan.Steps[0].Undo(n.ctx()); !errors.Is(err, database.ErrStays) {
+		t.Errorf("while the server runs: %v", err)
+	}
+	must(t, n.stop(n.ctx()))
+	if err := n.Start(n.ctx(), database.Replica); err == nil {
+		t.Fatal("the server starts with an empty library")
+	}
+	must(t, plan.Steps[0].Undo(n.ctx()))
+	must(t, n.Start(n.ctx(), database.Replica))
 }

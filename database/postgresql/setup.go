@@ -2,7 +2,6 @@ package postgresql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -13,8 +12,6 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
-	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
 )
 
 // Setup lists what is still to be done before solevip can manage this server. It changes nothing
@@ -35,7 +32,7 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if err := setup.CanReceive(p, s.needed()); err != nil {
 		return nil, err
 	}
-	dropIn, err := s.unit(p)
+	dropIn, err := s.unit(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -44,11 +41,11 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 		return nil, err
 	}
 	if p.Managed || f.standby() {
-		return slices.Concat(setup.Lasting(dropIn), s.access(f), s.settings(p, f), account), nil
+		return slices.Concat(setup.Lasting(dropIn), s.access(f), s.settings(ctx, p, f), account), nil
 	}
 	// An open server is made to start closed last of all: until then it survives an init that ends,
 	// and its restart keeps the rows of unlogged tables.
-	return slices.Concat(s.access(f), s.settings(p, f), account, dropIn), nil
+	return slices.Concat(s.access(f), s.settings(ctx, p, f), account, dropIn), nil
 }
 
 func (s *Server) accountSteps(ctx context.Context, c *session, p database.Plan) ([]database.Step, error) {
@@ -63,23 +60,20 @@ func (s *Server) accountSteps(ctx context.Context, c *session, p database.Plan) 
 
 // unit is the step that writes the drop-in. Where a Control starts the server, solevip alone does
 // that.
-func (s *Server) unit(p database.Plan) ([]database.Step, error) {
+func (s *Server) unit(ctx context.Context, p database.Plan) ([]database.Step, error) {
 	if s.o.Control != "" {
 		return nil, nil
 	}
 	if err := unit.Named(s.o.Unit).Literal(p, s.o.Data, s.ownerName); err != nil {
 		return nil, err
 	}
-	path := "/etc/systemd/system/" + strings.TrimSuffix(s.o.Unit, ".service") + ".service.d/solevip.conf"
-	return setup.Then(setup.Write(path, s.dropIn(p)), unit.Named(s.o.Unit).Load), nil
+	return setup.DropIn(ctx, unit.Named(s.o.Unit), s.dropIn(p)), nil
 }
 
-// access lets the account in from other machines. The first line that fits counts, so these go
-// first.
+// access is the step that adds [ownRules].
 func (s *Server) access(f facts) []database.Step {
 	path := f.set["hba_file"]
-	lines := "# Written by solevip db init\nhost replication " + account + " all scram-sha-256\nhost postgres " + account + " all scram-sha-256\n"
-	if now, err := os.ReadFile(path); err == nil && strings.Contains(string(now), lines) {
+	if now, err := os.ReadFile(path); err == nil && withOwnRules(string(now)) == string(now) {
 		return nil
 	}
 	return []database.Step{{
@@ -89,14 +83,7 @@ func (s *Server) access(f facts) []database.Step {
 			if err != nil {
 				return err
 			}
-			info, err := os.Stat(path)
-			if err != nil {
-				return err
-			}
-			if err := durable.WriteFile(path+".solevip", append([]byte(lines), now...)); err != nil {
-				return err
-			}
-			if err := errors.Join(os.Chmod(path+".solevip", info.Mode().Perm()), local.ChownLike(path+".solevip", path), os.Rename(path+".solevip", path)); err != nil {
+			if err := (ruleFile{path, withOwnRules(string(now))}).write(path); err != nil {
 				return err
 			}
 			return s.with(func(c *session, ctx context.Context) error { return c.do(ctx, "SELECT pg_reload_conf()") })(ctx)
@@ -106,7 +93,7 @@ func (s *Server) access(f facts) []database.Step {
 
 // settings has the running server take what the promise rests on: by a restart only where it must
 // be.
-func (s *Server) settings(p database.Plan, f facts) []database.Step {
+func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []database.Step {
 	var change, restart []string
 	want := func(name, value string, again bool) {
 		change = append(change, "ALTER SYSTEM SET "+name+" = "+quote(value))
@@ -153,7 +140,7 @@ func (s *Server) settings(p database.Plan, f facts) []database.Step {
 		return steps
 	}
 	steps[0].Undo = s.restorer(restart)
-	return s.restart(p, f, restart).After(p, steps)
+	return s.restart(ctx, p, f, restart).After(p, steps)
 }
 
 func (s *Server) with(do func(*session, context.Context) error) func(context.Context) error {

@@ -96,7 +96,7 @@ func (h *Host) Stop(ctx context.Context) error {
 	if h.o.Control != "" {
 		err = Run(ctx, h.o.Control, "stop")
 	} else {
-		err = errors.Join(Run(ctx, "systemctl", "stop", h.o.Unit), h.Unit().ForgetStop())
+		err = h.Unit().Stop(ctx)
 	}
 	if err != nil {
 		return err

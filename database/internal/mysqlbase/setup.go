@@ -13,12 +13,13 @@ import (
 )
 
 // ServerID is the number that a server shall have: 1 is what it has when nobody gave it one.
-func ServerID(wanted uint32, now string) uint32 {
-	if id, err := strconv.ParseUint(now, 10, 32); wanted == 0 && err == nil && id > 1 {
+// The node's name goes into a new one, because clones of a machine share its id.
+func ServerID(p database.Plan, now string) uint32 {
+	if id, err := strconv.ParseUint(now, 10, 32); p.ID == 0 && err == nil && id > 1 {
 		return uint32(id)
 	}
-	if wanted != 0 {
-		return wanted
+	if p.ID != 0 {
+		return p.ID
 	}
 	machine, err := os.ReadFile("/etc/machine-id")
 	if err != nil {
@@ -26,7 +27,7 @@ func ServerID(wanted uint32, now string) uint32 {
 		machine = []byte(host)
 	}
 	h := fnv.New32a()
-	h.Write(machine)
+	h.Write(append(machine, p.Node...))
 	return max(h.Sum32(), 2)
 }
 
@@ -45,13 +46,13 @@ func (h *Host) DropInFile() string {
 
 // WriteDropIn is the step that writes that file, unless it is so already. Words are the user's texts
 // in it, which systemd and the shell must take literally.
-func (h *Host) WriteDropIn(text string, words ...string) ([]database.Step, error) {
+func (h *Host) WriteDropIn(ctx context.Context, text string, words ...string) ([]database.Step, error) {
 	for _, word := range words {
 		if word == "" || strings.ContainsAny(word, "'\"\\%$`;&|<>()*?[#~ \t\n") {
 			return nil, fmt.Errorf("%q can't be written into a unit: use a name without spaces and special characters", word)
 		}
 	}
-	return setup.Then(Write(h.DropInFile(), text), h.Unit().Load), nil
+	return setup.DropIn(ctx, h.Unit(), text), nil
 }
 
 // Restart is the restart of a server for some settings. Reopen gives it back to its clients, and is
@@ -61,7 +62,7 @@ func (h *Host) Restart(server database.Server, p database.Plan, names []string, 
 	if p.Managed && !p.Data {
 		role = database.Replica
 	}
-	return setup.Restart{
+	r := setup.Restart{
 		For: names, Stop: h.Stop, Look: server.Look, Runs: func() bool { return h.Find().Runs() },
 		Start: func(ctx context.Context) error {
 			if err := server.Start(ctx, role); err != nil || reopen == nil {
@@ -70,4 +71,8 @@ func (h *Host) Restart(server database.Server, p database.Plan, names []string, 
 			return reopen(ctx)
 		},
 	}
+	if h.o.Control == "" && !p.Managed { // the daemon starts a managed server that stays down
+		r.Unit = h.Unit()
+	}
+	return r
 }

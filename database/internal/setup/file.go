@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/durable"
 )
 
@@ -59,14 +60,27 @@ func Put(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	if err := durable.WriteFile(path, []byte(text)); err != nil {
+	fresh := path + ".solevip" // the server's user can't read it at first
+	if err := durable.WriteFile(fresh, []byte(text)); err != nil {
 		return err
 	}
-	return os.Chmod(path, 0o644)
+	if err := os.Chmod(fresh, 0o644); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(fresh, path), durable.SyncDir(filepath.Dir(path)))
 }
 
-// Then has a function follow each of some steps, and each Undo.
-func Then(steps []database.Step, then func(context.Context) error) []database.Step {
+// DropIn is the step that writes a unit's drop-in and has systemd read it. If an earlier setup ended
+// between the two, the step does the rest.
+func DropIn(ctx context.Context, u unit.Unit, text string) []database.Step {
+	if write := Write(u.DropIn(), text); len(write) > 0 || u.Property(ctx, "NeedDaemonReload") != "yes" {
+		return then(write, u.Load)
+	}
+	return []database.Step{{Text: "systemctl daemon-reload: the files of " + u.Name + " have changed", Do: u.Load}}
+}
+
+// then has a function follow each of some steps, and each Undo.
+func then(steps []database.Step, next func(context.Context) error) []database.Step {
 	after := func(first func(context.Context) error) func(context.Context) error {
 		if first == nil {
 			return nil
@@ -75,7 +89,7 @@ func Then(steps []database.Step, then func(context.Context) error) []database.St
 			if err := first(ctx); err != nil {
 				return err
 			}
-			return then(ctx)
+			return next(ctx)
 		}
 	}
 	steps = slices.Clone(steps)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/unit"
 )
 
 // restartWithin is long, because a large server writes its memory out before it ends.
@@ -19,6 +20,9 @@ type Restart struct {
 	For []string // the names of the settings
 	// Stop ends the server in order, and returns when it has ended.
 	Stop func(context.Context) error
+	// Unit is restarted in place of Stop, unless it is zero. Then the server comes back even if the
+	// setup is killed.
+	Unit unit.Unit
 	// Start starts the server unless it runs, and leaves it as open as it was before the setup.
 	Start func(context.Context) error
 	Look  func(context.Context) database.State
@@ -36,7 +40,11 @@ func (r Restart) After(p database.Plan, settings []database.Step) []database.Ste
 		Text:  "restart the server, for " + strings.Join(r.For, ", ") + ": its clients are cut off",
 		Whole: true, Settles: true, Within: restartWithin,
 		Do: func(ctx context.Context) error {
-			if err := r.Stop(ctx); err != nil {
+			if r.Unit.Name != "" {
+				if err := r.Unit.Restart(ctx); err != nil {
+					return fmt.Errorf("restart the server with the new settings: %w", err)
+				}
+			} else if err := r.Stop(ctx); err != nil {
 				return fmt.Errorf("stop the server: %w", err)
 			}
 			if err := r.Start(ctx); err != nil {

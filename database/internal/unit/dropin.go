@@ -42,7 +42,7 @@ After=solevip.service
 		fmt.Fprintf(&b, `ExecCondition=+/bin/sh -c '[ "$$(systemctl is-system-running)" != starting ] || JOURNAL_STREAM= %s db role %s --run-dir %s >/dev/null'`+"\n",
 			p.Program, p.Group, p.RunDir)
 	}
-	fmt.Fprintf(&b, "ExecStartPre=+/bin/sh -c 'rm -f %s %s'\n", u.stopping(), u.stopped())
+	fmt.Fprintf(&b, "ExecStartPre=+/bin/sh -c 'rm -f %s %s %s'\n", u.stopping(), u.stopped(), u.own())
 	b.WriteString(parts.Start)
 	b.WriteString(u.watchLines()) // first, so that no stop falls between the two
 	fmt.Fprintf(&b, "ExecStopPost=+/bin/sh -c 'mkdir -p %s; if [ -e %s ] || systemctl list-jobs --no-legend %s | grep -qw stop; then touch %s; fi'\n",

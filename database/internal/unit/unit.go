@@ -1,6 +1,6 @@
 // Package unit is the systemd unit of a database server, as far as all kinds share it: the part of
 // the drop-in that hands the group over before a stop, and the note by which the daemon tells that
-// stop from a crash. It does not start or stop servers.
+// stop from a crash. It does not decide when a server starts or stops.
 package unit
 
 import (
@@ -31,10 +31,13 @@ func Named(name string) Unit {
 func (u Unit) stopping() string { return filepath.Join(u.Notes, u.Name+".stopping") }
 func (u Unit) stopped() string  { return filepath.Join(u.Notes, u.Name+".stopped") }
 
+// own exists beside them if the stop is solevip's: see [Unit.Stop]. Each start removes it, too.
+func (u Unit) own() string { return filepath.Join(u.Notes, u.Name+".own") }
+
 // Stopped reads the notes.
 func (u Unit) Stopped() database.Stop {
 	done := exists(u.stopped())
-	if !done && !exists(u.stopping()) {
+	if !done && !exists(u.stopping()) || done && exists(u.own()) {
 		return database.Stop{}
 	}
 	return database.Stop{Ordered: true, Done: done, Undo: "systemctl start " + u.Name}
@@ -50,7 +53,7 @@ func (u Unit) MayStart() error {
 
 // ForgetStop removes the notes of a stop that solevip itself ordered, or that a later order ends.
 func (u Unit) ForgetStop() error {
-	for _, path := range []string{u.stopping(), u.stopped()} {
+	for _, path := range []string{u.stopping(), u.stopped(), u.own()} {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

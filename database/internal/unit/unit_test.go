@@ -3,6 +3,7 @@
 package unit
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -109,5 +110,25 @@ func TestADropInOfAnOlderReleaseIsReported(t *testing.T) {
 		if got := append(u.Missing(path), u.Outdated(path)...); len(got) != problems {
 			t.Errorf("%v for:\n%s", got, content)
 		}
+	}
+}
+
+func TestSolevipsOwnStopIsNoOperatorsEvenIfItsCallerEnds(t *testing.T) {
+	u, text := newUnit(t)
+	stop := func() {
+		play(t, text, "ExecStop", "MAINPID=7", "SERVICE_RESULT=success")
+		play(t, text, "ExecStopPost", "SAYS=")
+	}
+	ended, end := context.WithCancel(t.Context())
+	end()
+	if err := u.Stop(ended); err == nil {
+		t.Error("the stop is waited for")
+	}
+	if stop(); u.Stopped().Ordered {
+		t.Error("the server stays stopped")
+	}
+	play(t, text, "ExecStartPre")
+	if stop(); !u.Stopped().Ordered {
+		t.Error("a later stop isn't respected")
 	}
 }
