@@ -75,10 +75,6 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		return Plan{}, hint.With(err, "nothing was changed; the server and solevip must both run: see solevip db status")
 	}
 	d, p := i.afterFollowing(ctx, g.Database), i.For
-	if d.Restored { // the record would decide a loss of writes, without a word
-		return Plan{}, hint.With(errors.New("the ledger comes from a backup, so nobody knows which node has every write"),
-			"compare the servers, then: solevip db accept-loss "+p.Group+" --to NODE --reason TEXT")
-	}
 	if err := i.mayAttach(d); err != nil {
 		return Plan{}, err
 	}

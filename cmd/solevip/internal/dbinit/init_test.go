@@ -130,7 +130,7 @@ func TestInit(t *testing.T) {
 		},
 		"a partner that lost its connection keeps its data": {node{writer: "db2", closed: time.Second, partner: true}, "drop-in", "", ""},
 		"a server that is about to follow keeps its data":   {node{writer: "db2", closed: time.Second, follows: 4 * time.Second}, "drop-in", "", ""},
-		"it doesn't decide for a restored ledger":           {node{restored: true}, "", "comes from a backup", ""},
+		"a restored ledger is named before the decision":    {node{restored: true}, "drop-in", "", "comes from a backup"},
 		"a restart in vain is a failure":                    {node{restartsInVain: true}, "restart, undo restart", "doesn't have all", ""},
 		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "isn't held", "read-only or a replica"},
 		"the first plan shows the data":                     {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record that db1"},

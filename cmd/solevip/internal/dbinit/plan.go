@@ -54,6 +54,10 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 		return
 	}
 	ask("the databases of "+p.Node, list(&plan.Databases, i.Server.Contents))
+	if d.Restored {
+		plan.Warnings = append(plan.Warnings, "the ledger comes from a backup, and does not say which node wrote last; "+
+			"compare the servers first, because writes that only another one has are given up")
+	}
 	if !p.Replaced {
 		if plan.Databases != nil && len(plan.Databases) == 0 {
 			plan.Warnings = append(plan.Warnings, "this server has no database; if another node has the data, run solevip db init there first")
