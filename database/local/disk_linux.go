@@ -31,6 +31,16 @@ func Free(dir string) (bytes uint64, part float64, err error) {
 	return st.Bavail * uint64(st.Bsize), float64(st.Bavail) / float64(max(st.Blocks, 1)), nil
 }
 
+// isMountPoint reports whether a file system is mounted on a path. Kernels before 5.8 don't say so
+// themselves; there a bind mount from the same file system goes unnoticed.
+func isMountPoint(path string) bool {
+	var st, parent unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st) != nil || unix.Statx(unix.AT_FDCWD, filepath.Dir(path), 0, 0, &parent) != nil {
+		return false
+	}
+	return st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 || st.Dev_major != parent.Dev_major || st.Dev_minor != parent.Dev_minor
+}
+
 // Owner is whose a file is.
 func Owner(path string) (user, group int, err error) {
 	var st unix.Stat_t

@@ -23,8 +23,8 @@ type Exchange struct {
 	Vital string
 	// Own are patterns of files that aren't part of the data, such as certificates: they stay.
 	Own []string
-	// Linked is a folder that may be a link to another disk. Then the link stays, and what is behind
-	// it is exchanged there: first of all, and it comes back whenever the other data do.
+	// Linked is a folder that may be a link to another disk, or its mount point. Then that stays, and
+	// what is behind it is exchanged there: first of all, and it comes back whenever the other data do.
 	Linked string
 }
 
@@ -178,7 +178,7 @@ func (e Exchange) undo() error {
 			return err
 		}
 		for _, entry := range entries {
-			if !ours(entry) {
+			if !e.stays(entry) {
 				err = errors.Join(err, os.RemoveAll(filepath.Join(e.Data, entry.Name())))
 			}
 		}
@@ -214,8 +214,9 @@ func (e Exchange) Forget() error {
 	return os.RemoveAll(e.gone())
 }
 
-func ours(entry fs.DirEntry) bool {
-	return strings.HasPrefix(entry.Name(), ".solevip-") || entry.Name() == "lost+found"
+// stays reports whether an entry of the data directory is neither moved nor deleted.
+func (e Exchange) stays(entry fs.DirEntry) bool {
+	return strings.HasPrefix(entry.Name(), ".solevip-") || entry.Name() == "lost+found" || entry.Name() == e.Linked && e.mounted()
 }
 
 // move moves all entries, the vital one first or last.
@@ -233,11 +234,11 @@ func (e Exchange) move(from, to string, last bool) error {
 			entries = slices.Insert(entries, 0, vital)
 		}
 	}
-	for _, e := range entries {
-		if ours(e) {
+	for _, entry := range entries {
+		if e.stays(entry) {
 			continue
 		}
-		if err := os.Rename(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+		if err := os.Rename(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name())); err != nil {
 			return err
 		}
 	}

@@ -11,9 +11,17 @@ import (
 	"github.com/solevip/solevip/durable"
 )
 
-// behindLink is the exchange of the folder to which Linked leads, if that is outside the data.
-// During an exchange the link is in one of four places.
+// mounted reports whether Linked is a mount point.
+func (e Exchange) mounted() bool {
+	return e.Linked != "" && isMountPoint(filepath.Join(e.Data, e.Linked))
+}
+
+// behindLink is the exchange of the folder to which Linked leads, if that is mounted or outside the
+// data. During an exchange a link is in one of four places.
 func (e Exchange) behindLink() (Exchange, bool) {
+	if e.mounted() {
+		return Exchange{Data: filepath.Join(e.Data, e.Linked)}, true
+	}
 	data, err := filepath.EvalSymlinks(e.Data)
 	if e.Linked == "" || err != nil {
 		return Exchange{}, false
@@ -40,7 +48,7 @@ func (e Exchange) outside(path string) bool {
 	return errors.Join(err1, err2, err3) != nil || !filepath.IsLocal(within)
 }
 
-// keepLink moves the new data's folder Linked to the other disk, and puts the link in its place.
+// keepLink moves the new data's folder Linked to the other disk, and puts the link, if any, in its place.
 func (e Exchange) keepLink() error {
 	there, linked := e.behindLink()
 	if !linked {
@@ -49,8 +57,7 @@ func (e Exchange) keepLink() error {
 	// All in that folder will be deleted by root, and the server's user decides where the link leads.
 	owner, _, err1 := Owner(e.Data)
 	other, _, err2 := Owner(there.Data)
-	target, err3 := os.Readlink(filepath.Join(e.Data, e.Linked))
-	if err := errors.Join(err1, err2, err3); err != nil {
+	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
 	if owner != other || !there.outside(e.Data) {
@@ -64,6 +71,13 @@ func (e Exchange) keepLink() error {
 		return fmt.Errorf("move %s to %s: %w", e.Linked, there.Data, err)
 	}
 	if err := errors.Join(ChownLike(there.Fresh(), e.Data), os.RemoveAll(folder)); err != nil {
+		return err
+	}
+	if e.mounted() {
+		return durable.SyncDir(e.Fresh())
+	}
+	target, err := os.Readlink(filepath.Join(e.Data, e.Linked))
+	if err != nil {
 		return err
 	}
 	return errors.Join(os.Symlink(target, folder), durable.SyncDir(e.Fresh()))

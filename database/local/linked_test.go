@@ -5,12 +5,16 @@ package local
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
-// withLink is an exchange that was adopted, whose log and certificate are links to another disk.
-func withLink(t *testing.T) (e, there Exchange) {
+// withOtherDisk is an exchange that was adopted. Its certificate is a link, and attach puts its log
+// on another disk.
+func withOtherDisk(t *testing.T, attach func(t *testing.T, disk, folder string)) (e, there Exchange) {
 	root := t.TempDir()
 	e = Exchange{Data: root + "/data", Vital: "global", Linked: "wal", Own: []string{"*.crt"}}
 	for path, text := range map[string]string{
@@ -20,14 +24,31 @@ func withLink(t *testing.T) (e, there Exchange) {
 		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
-	must(t, os.Symlink("../disk", e.Data+"/wal"))
+	attach(t, root+"/disk", e.Data+"/wal")
 	must(t, os.Symlink(root+"/own.crt", e.Data+"/server.crt"))
 	must(t, e.Adopt())
 	return e, Exchange{Data: root + "/disk"}
 }
 
-// TestLinkedFolder: the data and their log are both old or both new, and the log is on its disk.
 func TestLinkedFolder(t *testing.T) {
+	testOtherDisk(t, func(t *testing.T, _, folder string) { must(t, os.Symlink("../disk", folder)) })
+}
+
+func TestMountedFolder(t *testing.T) {
+	testOtherDisk(t, func(t *testing.T, disk, folder string) {
+		runtime.LockOSThread() // the thread ends with the test, and its mounts with it
+		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+			t.Skipf("needs a mount namespace: %v", err)
+		}
+		must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
+		must(t, os.Mkdir(folder, 0o700))
+		must(t, unix.Mount(disk, folder, "", unix.MS_BIND, ""))
+		t.Cleanup(func() { must(t, unix.Unmount(folder, 0)) })
+	})
+}
+
+// testOtherDisk: the data and their log are both old or both new, and the log is on its disk.
+func testOtherDisk(t *testing.T, attach func(t *testing.T, disk, folder string)) {
 	for name, row := range map[string]struct {
 		steps func(e, there Exchange) []error
 		want  string
@@ -41,7 +62,7 @@ func TestLinkedFolder(t *testing.T) {
 		}, "old"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e, there := withLink(t)
+			e, there := withOtherDisk(t, attach)
 			for _, err := range row.steps(e, there) {
 				must(t, err)
 			}

@@ -25,4 +25,5 @@ func (Process) Kill(context.Context) error    { return errSystem }
 func Born(string) (string, error)             { return "", errSystem }
 func Free(string) (uint64, float64, error)    { return 0, 0, errSystem }
 func Owner(string) (user, group int, e error) { return 0, 0, errSystem }
+func isMountPoint(string) bool                { return false }
 func ChownLike(string, string) error          { return errSystem }
