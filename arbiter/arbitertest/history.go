@@ -77,6 +77,7 @@ func Concurrent(t *testing.T, ledgers map[string]Ledger, load Load, disturb func
 type input struct {
 	node    string
 	command arbiter.Command
+	number  int  // of the operation; its repeats have the same
 	maybe   bool // it may have been carried out at some instant in between, or not
 	end     bool // nothing: only commands of unknown outcome come later
 }
@@ -136,7 +137,8 @@ func (h *history) do(ctx context.Context, l Ledger, node string, c arbiter.Comma
 func (h *history) record(node string, c arbiter.Command, out output, call, back time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	op := porcupine.Operation{ClientId: clientOf[node], Input: input{node: node, command: c}, Call: int64(call), Output: out, Return: int64(back)}
+	in := input{node: node, command: c, number: len(h.ops)}
+	op := porcupine.Operation{ClientId: clientOf[node], Input: in, Call: int64(call), Output: out, Return: int64(back)}
 	_, beat := c.(arbiter.Beat)
 	switch _, registration := c.(arbiter.Register); {
 	case out.unknown && c == nil:
@@ -148,7 +150,8 @@ func (h *history) record(node string, c arbiter.Command, out output, call, back 
 		op.Return = math.MaxInt64 // it may be carried out any time from now on
 	case h.repeats && (beat || registration) && back-call > slow:
 		again := op
-		again.ClientId, again.Input, again.Output = op.ClientId+1, input{node: node, command: c, maybe: true}, output{}
+		in.maybe = true
+		again.ClientId, again.Input, again.Output = op.ClientId+1, in, output{}
 		for range maxAgain {
 			h.ops = append(h.ops, again)
 		}
@@ -223,54 +226,8 @@ func canon(r arbiter.Record) string {
 	return string(b)
 }
 
-// state of the model: a record, and its text to compare by. Commands of unknown outcome that had no
-// effect are put after the end, so that porcupine needn't try them everywhere.
-type state struct {
-	record arbiter.Record
-	text   string
-	ended  bool
-}
-
-// model is the ledger as one thing that does one command after the other.
-var model = (&porcupine.NondeterministicModel{
-	Init: func() []any { return []any{state{text: canon(arbiter.Record{})}} },
-	Step: func(was, in, out any) []any { return step(was.(state), in.(input), out.(output)) },
-	Equal: func(a, b any) bool {
-		return a.(state).text == b.(state).text && a.(state).ended == b.(state).ended
-	},
-	DescribeOperation: func(in, out any) string {
-		i, o := in.(input), out.(output)
-		return fmt.Sprintf("%s: %v -> %q unknown=%v", i.node, i.command, o.code, o.unknown)
-	},
-}).ToModel()
-
-// step is the states that the ledger can be in after an operation with this output; none when it
-// can't have had it.
-func step(s state, i input, o output) []any {
-	switch {
-	case i.end:
-		s.ended = true
-		return []any{s}
-	case s.ended && !o.unknown, !s.ended && i.command == nil && o.record != s.text:
-		return nil
-	case s.ended, i.command == nil:
-		return []any{s}
-	}
-	next, err := arbiter.Apply(s.record, i.command)
-	after := state{record: next, text: canon(next)}
-	switch {
-	case i.maybe && err != nil:
-		return []any{s}
-	case i.maybe:
-		return []any{s, after}
-	case arbiter.RefusedAs(err) != o.code: // "" of what was carried out, and of what is unknown
-		return nil
-	}
-	return []any{after}
-}
-
 func (h *history) judge() porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(model, h.complete(), judgeLimit)
+	return porcupine.CheckOperationsTimeout(newModel(), h.complete(), judgeLimit)
 }
 
 // complete is the history with the end that the model needs.
@@ -282,7 +239,7 @@ func (h *history) complete() []porcupine.Operation {
 // explain tells how far a history goes that can't have happened, and what can't come next.
 func (h *history) explain() string {
 	const around = 12
-	_, info := porcupine.CheckOperationsVerbose(model, h.complete(), judgeLimit)
+	_, info := porcupine.CheckOperationsVerbose(newModel(), h.complete(), judgeLimit)
 	var longest []porcupine.Operation
 	for _, partial := range info.PartialLinearizationsOperations()[0] {
 		if len(partial) > len(longest) {
