@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	// ttl leaves room for machines that are busy with more than one cluster.
-	ttl    = 3 * time.Second
-	advert = 500 * time.Millisecond
+	// ttl is the one that solevip init writes.
+	ttl = 3 * time.Second
 	// patience bounds every wait. Few things take a third of it.
 	patience = 90 * time.Second
 	// private is the directory that each machine has for itself.
@@ -96,7 +95,7 @@ func newBed(t *testing.T, by manager, o options) *bed {
 	if o.mysql {
 		e = mySQL{}
 	}
-	lo := lab.Options{Program: lab.Solevip, TTL: ttl, Advert: advert, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"}}
+	lo := lab.Options{Program: lab.Solevip, TTL: ttl, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"}}
 	by.options(&lo, e, o)
 	for _, err := range []error{lab.Available(lo.Program), e.missing()} {
 		if err != nil {
