@@ -163,17 +163,7 @@ func (c *session) loadRules(ctx context.Context, files []ruleFile) error {
 	if bad != nil { // its message may quote a password
 		return fmt.Errorf("the server refuses line %s of %s", bad["line_number"], hbaName)
 	}
-	before, err := c.row(ctx, "SELECT pg_conf_load_time() AS at, pg_reload_conf()")
-	if err != nil {
-		return err
-	}
-	// This session gets the signal from the first process, which then reads the rules before it
-	// accepts another connection.
-	err = until(ctx, func() (bool, error) {
-		r, err := c.row(ctx, "SELECT pg_conf_load_time() AS at")
-		return err != nil || r["at"] != before["at"], err
-	})
-	if err != nil {
+	if err := c.reload(ctx); err != nil {
 		return err
 	}
 	again, err := c.s.connect(ctx, "postgres")

@@ -63,7 +63,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 // calm lets writes that have begun end, while new ones are refused to all who don't insist.
 func (c *session) calm(ctx context.Context) error {
 	// The server writes all out when it stops. The more is written before, the shorter that takes.
-	if err := c.do(ctx, "CHECKPOINT", "ALTER SYSTEM SET default_transaction_read_only = on", "SELECT pg_reload_conf()"); err != nil {
+	if err := c.reload(ctx, "CHECKPOINT", "ALTER SYSTEM SET default_transaction_read_only = on"); err != nil {
 		return err
 	}
 	return until(ctx, func() (bool, error) {
@@ -93,5 +93,5 @@ func (s *Server) Reopen(ctx context.Context) error {
 	if f.standby() {
 		return errors.New("the server was started anew since it was closed")
 	}
-	return c.do(ctx, "ALTER SYSTEM RESET default_transaction_read_only", "SELECT pg_reload_conf()")
+	return c.reload(ctx, "ALTER SYSTEM RESET default_transaction_read_only")
 }

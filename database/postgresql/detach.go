@@ -98,7 +98,7 @@ func (c *session) resetSettings(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second) // Ctrl-C must not leave out the reload
 	defer cancel()
-	return c.do(ctx, append(statements, "SELECT pg_reload_conf()")...)
+	return c.reload(ctx, statements...)
 }
 
 // endPartnership changes the name under which a standby connects. So a keeper sets its replication
@@ -113,7 +113,7 @@ func (c *session) endPartnership(ctx context.Context) error {
 		return database.ErrStillWaits
 	}
 	plain := strings.Replace(f.set["primary_conninfo"], partnerName, replicaName, 1)
-	return c.do(ctx, "ALTER SYSTEM SET primary_conninfo = "+quote(plain), "SELECT pg_reload_conf()")
+	return c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = "+quote(plain))
 }
 
 // sourceWaits reports whether the writer's commits still wait after some seconds. A writer that

@@ -52,6 +52,7 @@ func (n *node) detach(writer bool) {
 	must(n.t, err)
 	for _, step := range steps {
 		n.t.Log(step.Text)
+		n.delaySignals()
 		must(n.t, step.Do(n.ctx()))
 	}
 	if again, err := n.Detach(n.ctx(), writer); err != nil || len(again) > 0 {

@@ -80,8 +80,8 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err != nil {
 		return err
 	}
-	err = c.do(ctx, "ALTER SYSTEM SET primary_slot_name = "+quote(slot), "ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(writer, who)),
-		"ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()")
+	err = c.reload(ctx, "ALTER SYSTEM SET primary_slot_name = "+quote(slot), "ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(writer, who)),
+		"ALTER SYSTEM SET synchronous_standby_names = ''")
 	if err != nil {
 		return err
 	}

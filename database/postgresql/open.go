@@ -24,7 +24,7 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 	}
 	defer c.Close()
 	if f.set["primary_conninfo"] != "" {
-		if err := c.do(ctx, "ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()"); err != nil {
+		if err := c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = ''"); err != nil {
 			return database.State{}, err
 		}
 	}
@@ -46,7 +46,7 @@ func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, e
 			err = c.do(ctx, "SELECT pg_wal_replay_resume()")
 		}
 		if delay := f.set["recovery_min_apply_delay"]; err == nil && delay != "0" {
-			err = c.do(ctx, "ALTER SYSTEM SET recovery_min_apply_delay = 0", "SELECT pg_reload_conf()")
+			err = c.reload(ctx, "ALTER SYSTEM SET recovery_min_apply_delay = 0")
 		}
 		if err == nil {
 			err = c.do(ctx, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()

@@ -27,7 +27,7 @@ func (s *Server) waitFor(ctx context.Context, c *session, who string) error {
 	if who != "" {
 		value = name(who)
 	}
-	if err := c.do(ctx, "ALTER SYSTEM SET synchronous_standby_names = "+quote(value), "SELECT pg_reload_conf()"); err != nil || who == "" {
+	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_standby_names = "+quote(value)); err != nil || who == "" {
 		return err
 	}
 	err := until(ctx, func() (bool, error) {
@@ -97,7 +97,7 @@ func (c *session) insist(ctx context.Context) error {
 	if f, err := c.facts(ctx); err != nil || f.insists() {
 		return err
 	}
-	if err := c.do(ctx, "ALTER SYSTEM SET synchronous_commit = on", "SELECT pg_reload_conf()"); err != nil {
+	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_commit = on"); err != nil {
 		return err
 	}
 	return until(ctx, func() (bool, error) {

@@ -168,7 +168,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 		out.Steps = append(out.Steps, database.Step{
 			Text: strings.Join(change, "; "),
 			Do: s.with(func(c *session, ctx context.Context) error {
-				return c.do(ctx, append(change, "SELECT pg_reload_conf()")...)
+				return c.reload(ctx, change...)
 			}),
 			Undo: s.ifItStaysDown(s.restorer(changed)),
 		})

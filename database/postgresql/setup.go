@@ -86,7 +86,7 @@ func (s *Server) access(f facts) []database.Step {
 			if err := (ruleFile{path, withOwnRules(string(now))}).write(path); err != nil {
 				return err
 			}
-			return s.with(func(c *session, ctx context.Context) error { return c.do(ctx, "SELECT pg_reload_conf()") })(ctx)
+			return s.with(func(c *session, ctx context.Context) error { return c.reload(ctx) })(ctx)
 		},
 	}}
 }
@@ -133,7 +133,7 @@ func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []datab
 	steps := []database.Step{{
 		Text: strings.Join(change, "; "),
 		Do: s.with(func(c *session, ctx context.Context) error {
-			return c.do(ctx, append(change, "SELECT pg_reload_conf()")...)
+			return c.reload(ctx, change...)
 		}),
 	}}
 	if len(restart) == 0 {
