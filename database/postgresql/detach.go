@@ -31,6 +31,9 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkFiles(ctx); err != nil {
+		return nil, err
+	}
 	var steps []database.Step
 	opens := writer && f.standby()
 	if opens {

@@ -4,6 +4,8 @@ package postgresql
 
 import (
 	"context"
+	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -41,6 +43,36 @@ func TestAChangeIsInForceWhenItsStepEnds(t *testing.T) {
 		must(t, got.Err)
 		if value := string(got.Rows[0][0]); value != step.want {
 			t.Errorf("%s is %q for a client, want %q", step.setting, value, step.want)
+		}
+	}
+}
+
+// TestAMistakeInAFileIsNamedFirst: a setup would stop a server that can't start again, and a detach
+// would leave one whose commits still wait.
+func TestAMistakeInAFileIsNamedFirst(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	a.do("ALTER SYSTEM RESET wal_log_hints") // it waits for a restart, and no file names it
+	path := a.file("postgresql.conf")
+	good, err := os.ReadFile(path)
+	must(t, err)
+	for line, want := range map[string]string{
+		"work_mem = '4MB":       path + ", line 1: syntax error",
+		"wrok_mem = 4MB":        path + ", line 1: unrecognized configuration parameter",
+		"include 'gone.conf'":   path + ", line 1: could not open file",
+		"work_mem = much":       path + ", line 1: setting could not be applied",
+		"wal_level = much":      path + ", line 1: setting could not be applied",
+		"max_connections = 77":  "", // it only waits for a restart
+		"extension.setting = 1": "",
+	} {
+		must(t, os.WriteFile(path, append([]byte(line+"\n"), good...), 0o600))
+		_, setup := a.Setup(a.ctx(), database.Plan{Group: "shop", Data: true})
+		_, detach := a.Detach(a.ctx(), true)
+		for _, err := range []error{setup, detach} {
+			if (err != nil) != (want != "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("with %q the error is %v, want %q", line, err, want)
+			}
 		}
 	}
 }

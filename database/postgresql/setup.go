@@ -29,6 +29,9 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if major, _ := strconv.Atoi(strings.FieldsFunc(f.set["server_version"], func(r rune) bool { return r < '0' || r > '9' })[0]); major < 13 {
 		return nil, fmt.Errorf("PostgreSQL %s is too old; 13 or later is needed", f.set["server_version"])
 	}
+	if err := c.checkFiles(ctx); err != nil {
+		return nil, err
+	}
 	if err := setup.CanReceive(p, s.needed()); err != nil {
 		return nil, err
 	}
