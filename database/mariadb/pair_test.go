@@ -25,6 +25,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/test/mariadbd"
 	"github.com/solevip/solevip/test/ports"
 )
 
@@ -65,9 +66,8 @@ var template = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	data := filepath.Join(dir, "data")
-	out, err := exec.Command("mariadb-install-db", "--no-defaults", "--force", "--user=root", "--skip-test-db", "--innodb-log-file-size=8M", "--datadir="+data).CombinedOutput()
-	if err != nil {
-		return dir, fmt.Errorf("%w: %s", err, out)
+	if err := mariadbd.Initialize(data, "--force", "--auth-root-authentication-method=socket"); err != nil {
+		return dir, err
 	}
 	if err := writeControl(dir, 1, 3, "--skip-networking"); err != nil {
 		return dir, err

@@ -62,7 +62,7 @@ func newNode(t *testing.T, settings string) *node {
 	n.peer = database.Peer{Node: fmt.Sprint("db", id), Address: at}
 	must(t, os.MkdirAll(n.dir+"/conf.d", 0o700))
 	must(t, os.Mkdir(n.dir+"/logs", 0o700))
-	n.write("my.cnf", fmt.Sprintf("[mysqld]\n%sdatadir = DIR/data\nsocket = DIR/sock\npid_file = DIR/pid\nskip_name_resolve\n"+
+	n.write("my.cnf", fmt.Sprintf("[mysqld]\n%sdatadir = DIR/data\ntmpdir = DIR\nsocket = DIR/sock\npid_file = DIR/pid\nskip_name_resolve\n"+
 		"bind_address = %s\nport = %d\nserver_id = %d\n%s\n!includedir DIR/conf.d\n", mysqld.Small, at.Addr(), at.Port(), id+1, settings))
 	// It ignores the options of a start, as a unit does: the persisted settings must suffice.
 	n.write("control", `#!/bin/sh

@@ -16,6 +16,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/mariadbd"
 )
 
 // mariaDB is Debian's. more is added to the settings of both servers.
@@ -30,19 +31,7 @@ func (mariaDB) missing() error {
 	return nil
 }
 
-func (mariaDB) install(dir string) error {
-	// A server that starts removes temporary tables from where it keeps its own.
-	tmp := dir + ".tmp"
-	if err := os.Mkdir(tmp, 0o700); err != nil {
-		return err
-	}
-	out, err := exec.Command("mariadb-install-db", "--no-defaults", "--user=root", "--auth-root-authentication-method=normal",
-		"--skip-test-db", "--innodb-log-file-size=8M", "--tmpdir="+tmp, "--datadir="+dir).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return nil
-}
+func (mariaDB) install(dir string) error { return mariadbd.Initialize(dir) }
 
 // mariaDBSettings are those of a plain server with a binary log. The name of a log that nobody
 // writes tells the judge which server it speaks to.

@@ -23,6 +23,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/solevip/solevip/test/mariadbd"
 	"github.com/solevip/solevip/test/ports"
 )
 
@@ -40,7 +41,7 @@ type pair struct {
 type kind struct {
 	hook      string
 	client    string // a folder with the client, if it isn't in the PATH
-	install   func(data string) []string
+	install   func(data string) error
 	start     []string
 	user      string // for replication
 	follow    string // with a port
@@ -74,12 +75,10 @@ func newMariaDB(t *testing.T, options ...string) *pair {
 		t.Fatal(err)
 	}
 	return newPair(t, dir, kind{
-		hook: "../../packaging/examples/mariadb.sh",
-		install: func(data string) []string {
-			return []string{"mariadb-install-db", "--no-defaults", "--user=root", "--auth-root-authentication-method=normal", "--skip-test-db", "--datadir=" + data}
-		},
-		start: []string{"mariadbd", "--no-defaults", "--gtid-strict-mode", "--read-only"},
-		user:  "CREATE USER copy@'127.0.0.1' IDENTIFIED BY 'copy'",
+		hook:    "../../packaging/examples/mariadb.sh",
+		install: func(data string) error { return mariadbd.Initialize(data) },
+		start:   []string{"mariadbd", "--no-defaults", "--gtid-strict-mode", "--read-only"},
+		user:    "CREATE USER copy@'127.0.0.1' IDENTIFIED BY 'copy'",
 		follow: "CHANGE MASTER TO master_host = '127.0.0.1', master_port = %d, master_user = 'copy', master_password = 'copy', " +
 			"master_use_gtid = slave_pos, master_connect_retry = 1",
 		slowly:    "CHANGE MASTER TO master_connect_retry = 60",
@@ -98,7 +97,9 @@ func newPair(t *testing.T, dir string, k kind, options []string) *pair {
 		}
 		os.RemoveAll(dir)
 	})
-	p.run(k.install(filepath.Join(dir, "a"))...)
+	if err := k.install(filepath.Join(dir, "a")); err != nil {
+		t.Fatal(err)
+	}
 	p.run("cp", "-a", filepath.Join(dir, "a"), filepath.Join(dir, "b"))
 	os.Remove(filepath.Join(dir, "b", "auto.cnf")) // MySQL's name of a server
 	for i, name := range []string{"a", "b"} {
@@ -167,7 +168,8 @@ func (p *pair) start(name string) {
 		p.t.Fatal(err)
 	}
 	defer log.Close()
-	command := slices.Concat(p.kind.start, []string{"--user=root", "--datadir=" + filepath.Join(p.dir, name), "--socket=" + p.socket(name),
+	data := filepath.Join(p.dir, name)
+	command := slices.Concat(p.kind.start, []string{"--user=root", "--datadir=" + data, "--tmpdir=" + data, "--socket=" + p.socket(name),
 		"--pid-file=" + filepath.Join(p.dir, name+".pid"), "--bind-address=127.0.0.1", "--port=" + strconv.Itoa(s.port), "--server-id=" + strconv.Itoa(s.id),
 		"--log-bin=binlog", "--log-slave-updates", "--skip-name-resolve", "--innodb-buffer-pool-size=32M", "--innodb-flush-log-at-trx-commit=2"}, s.options)
 	s.cmd = exec.Command(command[0], command[1:]...)

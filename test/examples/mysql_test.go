@@ -46,7 +46,7 @@ func newMySQL(t *testing.T, options ...string) *pair {
 	return newPair(t, dir, kind{
 		hook:    "../../packaging/examples/mysql.sh",
 		client:  client,
-		install: func(data string) []string { return []string{"cp", "-a", seed, data} },
+		install: func(data string) error { return os.CopyFS(data, os.DirFS(seed)) },
 		start: []string{"chroot", root, "mysqld", "--no-defaults", "--super-read-only", "--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--mysqlx=OFF",
 			"--secure-file-priv=", "--plugin-load-add=semisync_source.so", "--plugin-load-add=semisync_replica.so"},
 		user: "CREATE USER copy@'127.0.0.1' IDENTIFIED BY 'copy'",

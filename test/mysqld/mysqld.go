@@ -65,10 +65,15 @@ func Install(bin string) error {
 
 // Initialize makes the data of a new server. Each copy of them gets its own UUID when it starts.
 func Initialize(dir string) error {
+	tmp, err := os.MkdirTemp("", "mysql") // a server that starts deletes the temporary tables of others
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(tmp)
 	if err := os.WriteFile(dir+".cnf", []byte("[mysqld]\n"+Small), 0o600); err != nil {
 		return err
 	}
-	if out, err := exec.Command("mysqld", "--defaults-file="+dir+".cnf", "--initialize-insecure", "--datadir="+dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command("mysqld", "--defaults-file="+dir+".cnf", "--initialize-insecure", "--datadir="+dir, "--tmpdir="+tmp).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	return os.Remove(dir + "/auto.cnf")

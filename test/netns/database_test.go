@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/mariadbd"
 )
 
 var members = []string{"db1", "db2"}
@@ -32,8 +33,7 @@ type database struct {
 func (d database) install() {
 	d.t.Helper()
 	seed := filepath.Join(d.dir, "seed")
-	d.run(exec.Command("mariadb-install-db", "--no-defaults", "--user=root", "--auth-root-authentication-method=normal",
-		"--skip-test-db", "--datadir="+seed))
+	d.must(mariadbd.Initialize(seed))
 	for _, n := range members {
 		d.run(exec.Command("cp", "-a", seed, filepath.Join(d.dir, n)))
 	}
@@ -54,7 +54,8 @@ func (d database) boot(node string) {
 	d.must(err)
 	defer out.Close()
 	cmd := exec.Command("ip", "netns", "exec", d.Namespace(node), "mariadbd", "--no-defaults", "--user=root",
-		"--datadir="+filepath.Join(d.dir, node), "--socket="+d.socket(node), "--pid-file="+filepath.Join(d.dir, node+".pid"),
+		"--datadir="+filepath.Join(d.dir, node), "--tmpdir="+filepath.Join(d.dir, node),
+		"--socket="+d.socket(node), "--pid-file="+filepath.Join(d.dir, node+".pid"),
 		"--bind-address=0.0.0.0", "--server-id="+strconv.Itoa(n.Priority), "--log-bin=binlog", "--log-slave-updates", "--read-only",
 		"--innodb-buffer-pool-size=32M", "--innodb-log-file-size=8M", "--performance-schema=OFF",
 		"--rpl-semi-sync-master-enabled=ON", "--rpl-semi-sync-slave-enabled=ON",
