@@ -86,6 +86,9 @@ type State struct {
 	// Life is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
 	// neither spaces nor control characters.
 	Life string
+	// Copy identifies this copy of the data: one word that stays through restarts and rewinds, and
+	// changes when the files are replaced or restored. It is "" where that isn't known.
+	Copy string
 	// Position is the end of its log, in the words of the server.
 	Position string
 	// Source is whom it follows, or invalid; Connected says that it receives, Applying that it applies.
@@ -96,21 +99,33 @@ type State struct {
 	Acknowledges bool
 	// Lag is how far it is behind its source, or negative where that isn't known.
 	Lag time.Duration
-	// Waits says that commits wait for a replica, Waiting how many do now.
+	// Waits says that commits wait for a replica exactly as solevip set it, Waiting how many do now.
 	Waits   bool
 	Waiting int
-	// Answering are the replicas that are connected and acknowledge commits, by address.
+	// Answering are the replicas whose acknowledgement ends a commit, by address. A member that was
+	// proved to connect from another address is listed with that of its [Peer].
 	Answering []netip.Addr
-	Version   string
-	Problems  []Problem
+	// Unsure says why commits may have ended that the partner lacks, until it has confirmed them; or
+	// which part of the state could not be read. The partner stays, and isn't shown as able to take over.
+	Unsure   string
+	Version  string
+	Problems []Problem
 }
 
 // Problem is something about a server that people should know.
 type Problem struct {
 	Text   string // one line
 	Remedy string // a command, or what to change; may be empty
-	// Breaks says that the promise can't be kept while it lasts.
+	// Breaks says that a take-over could lose an acknowledged write, or fail, while it lasts. On the
+	// writer or on its partner that ends the partnership.
 	Breaks bool
+	// Gap says that it breaks the promise by leaving writes out of the writer's log, or out of this
+	// replica. A replica that was affected needs a new copy before it is a partner again.
+	Gap bool
+	// Warns says that it needs a human, although it doesn't break the promise.
+	Warns bool
+	// Mendable says that [Prover.Mend] corrects it.
+	Mendable bool
 }
 
 // Extra is what this server has committed and the writer lacks.

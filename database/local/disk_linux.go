@@ -2,9 +2,11 @@ package local
 
 import (
 	"fmt"
+	"hash/fnv"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,6 +21,23 @@ func Born(path string) (string, error) {
 		return "", nil
 	}
 	return fmt.Sprintf("%d.%d.%d", st.Ino, st.Btime.Sec, st.Btime.Nsec), nil
+}
+
+// CopyID is a short word that identifies a file or directory: a copy of it has another one, and so
+// has one that was restored. It is "" for one that doesn't exist. Without times of birth the
+// inode's number is all that it has to go by.
+func CopyID(path string) string {
+	var st unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO|unix.STATX_BTIME, &st) != nil {
+		return ""
+	}
+	h := fnv.New64a()
+	if st.Mask&unix.STATX_BTIME == 0 {
+		fmt.Fprint(h, st.Ino)
+	} else { // some file systems number their inodes anew at each mount
+		fmt.Fprint(h, st.Btime.Sec, st.Btime.Nsec)
+	}
+	return strconv.FormatUint(h.Sum64(), 36)
 }
 
 // Free is how much room a directory's file system has, in bytes, and which part of the whole that

@@ -23,6 +23,7 @@ func (Process) WorksIn(string) bool           { return false }
 func (Process) Signal(syscall.Signal) error   { return errSystem }
 func (Process) Kill(context.Context) error    { return errSystem }
 func Born(string) (string, error)             { return "", errSystem }
+func CopyID(string) string                    { return "" }
 func Free(string) (uint64, float64, error)    { return 0, 0, errSystem }
 func Owner(string) (user, group int, e error) { return 0, 0, errSystem }
 func isMountPoint(string) bool                { return false }

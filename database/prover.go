@@ -1,0 +1,59 @@
+package database
+
+import (
+	"context"
+	"errors"
+)
+
+// Prover is a [Server] that can prove, every second, that a take-over would lose nothing. The
+// partner of a server that is no Prover is never shown as able to take over.
+//
+// CommitHeartbeat, LastHeartbeat and Received may run beside each other, and beside any step except
+// Complete, Close and Replace: the keeper ends a heartbeat before those.
+type Prover interface {
+	// Expect says what the ledger knows. It is called before the first look and after each change,
+	// and returns at once.
+	Expect(Expected)
+	// CommitHeartbeat commits the heartbeat row as a client's write is committed: logged, synced,
+	// and waiting for the partner where commits wait. It creates the table if that is missing, and
+	// writes nothing on a closed server. It returns the commit's place in the log, as one short
+	// word for [Prover.Received].
+	//
+	// A commit that isn't in the log fails with [ErrNotLogged]. One whose wait was ended before the
+	// partner answered fails with [ErrUnconfirmed]. Giving up acknowledges no client's commit.
+	CommitHeartbeat(ctx context.Context, h Heartbeat) (position string, err error)
+	// LastHeartbeat reads the heartbeat row. It is zero, without an error, where there is none.
+	LastHeartbeat(ctx context.Context) (Heartbeat, error)
+	// Received reports whether this replica has received the writer's log up to a heartbeat's
+	// position, whether it is applied or not.
+	Received(ctx context.Context, position string) (bool, error)
+	// Mend corrects the problems that are [Problem.Mendable]. It loses nothing, restarts nothing,
+	// and ends no commit's wait.
+	Mend(ctx context.Context) error
+}
+
+// Heartbeat is the row that the writer commits about once a second.
+type Heartbeat struct {
+	// Data identifies the database that all copies are copies of: up to 32 letters and digits.
+	Data string
+	// Number grows with each heartbeat, whichever node writes.
+	Number uint64
+}
+
+// Expected is what the ledger says of a server's place in its group.
+type Expected struct {
+	// Partner is set on the writer: the only replica whose acknowledgement may end a commit. It is
+	// zero while the ledger names none; [Server.Pair] then names the next one.
+	Partner Peer
+	// Members are the servers of all other members.
+	Members []Peer
+	// Fork is set on the other members if the writer took over as a partner: the [State.Position]
+	// at which it did. What they have from the former writer beyond that was never acknowledged.
+	Fork string
+}
+
+// Errors of [Prover.CommitHeartbeat].
+var (
+	ErrNotLogged   = errors.New("the heartbeat was committed, and is not in the server's log")
+	ErrUnconfirmed = errors.New("the heartbeat's wait was ended before the partner answered")
+)
