@@ -118,6 +118,7 @@ func (s *Server) state(f facts) database.State {
 		Up:       true,
 		Writable: f.set["read_only"] == "OFF",
 		Life:     s.life(f),
+		Copy:     s.copyID(),
 		Position: f.position().String(),
 		Lag:      -1,
 		Waits:    f.waits(),
@@ -247,6 +248,12 @@ func (s *Server) life(f facts) string {
 		fmt.Fprint(h, " ", log)
 	}
 	return strconv.FormatUint(h.Sum64(), 16)
+}
+
+// copyID goes by InnoDB's first file, which every restore replaces. Where that has another name or
+// place, it goes by the directory of the server's own tables.
+func (s *Server) copyID() string {
+	return cmp.Or(local.CopyID(filepath.Join(s.o.Data, "ibdata1")), local.CopyID(filepath.Join(s.o.Data, "mysql")))
 }
 
 func (s *Server) relayIndex(f facts) string {

@@ -18,10 +18,13 @@ import (
 // positions.
 const Account = "solevip_replica"
 
-// schema keeps what every copy needs: the account's password, the marker of [Session.BeginMarker], and
-// which scheduled events the writer runs. Only root may read it.
+const createSchema = "CREATE DATABASE IF NOT EXISTS solevip"
+
+// schema keeps what every copy needs: the account's password, the heartbeat, the marker of
+// [Session.BeginMarker], and which scheduled events the writer runs. Only root may read it.
 var schema = []string{
-	"CREATE DATABASE IF NOT EXISTS solevip",
+	createSchema,
+	createHeartbeat,
 	"CREATE TABLE IF NOT EXISTS solevip.marker (id CHAR(36) CHARACTER SET ascii PRIMARY KEY) ENGINE = InnoDB",
 	"CREATE TABLE IF NOT EXISTS solevip.event (place VARCHAR(64), name VARCHAR(64), PRIMARY KEY (place, name)) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin ENGINE = InnoDB",
 	"CREATE TABLE IF NOT EXISTS solevip.account (name VARCHAR(80) PRIMARY KEY, password VARCHAR(80) NOT NULL) ENGINE = InnoDB",
@@ -31,7 +34,7 @@ var schema = []string{
 func (c *Session) Password(ctx context.Context) (string, error) {
 	var out string
 	err := c.QueryRowContext(ctx, "SELECT password FROM solevip.account WHERE name = ?", Account).Scan(&out)
-	if errors.Is(err, sql.ErrNoRows) || Is(err, errNoTable) || Is(err, errNoSchema) {
+	if errors.Is(err, sql.ErrNoRows) || missing(err) {
 		return "", database.ErrNotSetUp
 	}
 	return out, c.ended(ctx, "read the password for replication", err)

@@ -54,6 +54,7 @@ type Host struct {
 	o     *Options
 	work  *sql.DB // for what changes something
 	watch *sql.DB // for Look, and to end what was given up
+	beat  *sql.DB // for heartbeats
 
 	mu        sync.Mutex
 	process   local.Process            // the server, as it answered last
@@ -90,6 +91,9 @@ func New(kind Kind, o *Options) (*Host, error) {
 	if h.watch, err = h.pool(4); err != nil {
 		return nil, err
 	}
+	if h.beat, err = h.pool(1); err != nil {
+		return nil, err
+	}
 	return h, nil
 }
 
@@ -97,6 +101,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 func (h *Host) Disconnect() {
 	h.work.Close()
 	h.watch.Close()
+	h.beat.Close()
 }
 
 // defaults are the options that the server's files give it.

@@ -105,7 +105,7 @@ func (h *Host) take(ctx context.Context, from, second *sql.DB) (*Session, error)
 		conn.Close()
 		return nil, fmt.Errorf("connect to %s: %w", h.kind.Name, because(ctx, err))
 	}
-	if from == h.work || from == h.watch {
+	if from == h.work || from == h.watch || from == h.beat {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.own[fmt.Sprint(c.id)] = h.process

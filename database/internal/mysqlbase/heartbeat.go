@@ -1,0 +1,100 @@
+package mysqlbase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/solevip/solevip/database"
+)
+
+const (
+	// HeartbeatTable has one row. The column "written" makes each write a change, also where a
+	// number is repeated: a log of rows leaves out a write that changes nothing.
+	HeartbeatTable  = "solevip.heartbeat"
+	createHeartbeat = "CREATE TABLE IF NOT EXISTS " + HeartbeatTable + ` (id TINYINT UNSIGNED PRIMARY KEY,
+		data VARCHAR(32) CHARACTER SET ascii NOT NULL, number BIGINT UNSIGNED NOT NULL, written DATETIME(6) NOT NULL) ENGINE = InnoDB`
+
+	// HeartbeatWrite begins the statement that writes the row, as a log of statements shows it.
+	HeartbeatWrite = "INSERT INTO " + HeartbeatTable + " "
+	// HeartbeatCommit is how the list of processes shows a heartbeat that waits, also one that an
+	// earlier daemon began.
+	HeartbeatCommit = "COMMIT /* solevip heartbeat */ AND NO CHAIN NO RELEASE"
+)
+
+// ErrClosed says that no heartbeat was written, because the server accepts no writes.
+var ErrClosed = errors.New("the server is closed")
+
+// Heartbeats takes the connection that is kept for heartbeats alone. As with [Host.Lasting], a
+// statement that is given up goes on in the server.
+func (h *Host) Heartbeats(ctx context.Context) (*Session, error) { return h.take(ctx, h.beat, nil) }
+
+// WriteHeartbeat commits the heartbeat row, and creates its table where that is missing. It keeps the
+// server's binlog_format, because readers of the log may understand no other. The caller finds out
+// whether the commit was logged and confirmed.
+func (c *Session) WriteHeartbeat(ctx context.Context, h database.Heartbeat) error {
+	err := c.writeHeartbeat(ctx, h)
+	if !missing(err) {
+		return err
+	}
+	if err := c.Do(ctx, createSchema, createHeartbeat); err != nil {
+		return err
+	}
+	return c.writeHeartbeat(ctx, h)
+}
+
+func (c *Session) writeHeartbeat(ctx context.Context, h database.Heartbeat) error {
+	// With binlog_format = STATEMENT, InnoDB refuses writes at a lower level.
+	if err := c.Exec(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"); err != nil {
+		return err
+	}
+	if err := c.isOpen(ctx); err != nil {
+		return err
+	}
+	err := c.begin(ctx)
+	if err == nil {
+		err = c.Exec(ctx, HeartbeatWrite+"VALUES (1, ?, ?, UTC_TIMESTAMP(6)) ON DUPLICATE KEY UPDATE data = ?, number = ?, written = UTC_TIMESTAMP(6)",
+			h.Data, h.Number, h.Data, h.Number)
+	}
+	if err == nil {
+		err = c.isOpen(ctx) // the write may have waited for a lock while the server was closed
+	}
+	if err == nil {
+		err = c.Exec(ctx, HeartbeatCommit)
+	}
+	c.began = err != nil && c.Exec(ctx, "ROLLBACK AND NO CHAIN NO RELEASE") != nil
+	return err
+}
+
+// isOpen fails on a closed server, which would accept the writes of an administrator.
+func (c *Session) isOpen(ctx context.Context) error {
+	row, err := c.Row(ctx, "SELECT @@global.read_only + 0 AS closed")
+	if err == nil && row["closed"] != "0" {
+		return ErrClosed
+	}
+	return err
+}
+
+// LastHeartbeat does the work of [database.Prover.LastHeartbeat].
+func (h *Host) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
+	c, err := h.Watch(ctx)
+	if err != nil {
+		return database.Heartbeat{}, err
+	}
+	defer c.Close()
+	row, err := c.Row(ctx, "SELECT data, number FROM "+HeartbeatTable+" WHERE id = 1")
+	if missing(err) {
+		return database.Heartbeat{}, nil
+	} else if row == nil {
+		return database.Heartbeat{}, err
+	}
+	number, err := strconv.ParseUint(row["number"], 10, 64)
+	if err != nil {
+		return database.Heartbeat{}, fmt.Errorf("number of the heartbeat: %w", err)
+	}
+	return database.Heartbeat{Data: row["data"], Number: number}, nil
+}
+
+// missing reports whether a statement failed because its table or its schema doesn't exist.
+func missing(err error) bool { return Is(err, errNoTable) || Is(err, errNoSchema) }

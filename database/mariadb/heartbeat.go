@@ -1,0 +1,79 @@
+package mariadb
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/solevip/solevip/database"
+)
+
+var _ database.Prover = (*Server)(nil)
+
+// Expect implements [database.Prover].
+func (s *Server) Expect(e database.Expected) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e.Partner != (database.Peer{}) {
+		s.partner = &e.Partner
+	}
+}
+
+// CommitHeartbeat implements [database.Prover].
+func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+	c, err := s.wrap(s.host.Heartbeats(ctx))
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	before, err := c.commits(ctx)
+	if err != nil {
+		return "", err
+	}
+	if err := c.WriteHeartbeat(ctx, h); err != nil {
+		return "", err
+	}
+	after, err := c.commits(ctx)
+	switch {
+	case err != nil:
+		return "", err
+	case after["own"] == before["own"]:
+		return "", database.ErrNotLogged
+	case before["waits"] == "1" && (after["waits"] != "1" || after["slips"] != before["slips"]):
+		return "", database.ErrUnconfirmed
+	}
+	return after["own"], nil
+}
+
+// commits reads this session's last transaction in the log, whether commits wait, and how many
+// commits of all sessions have ended without an answer.
+func (c *session) commits(ctx context.Context) (map[string]string, error) {
+	return c.Row(ctx, `SELECT @@last_gtid AS own, @@global.rpl_semi_sync_master_enabled + 0 AS waits,
+		(SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_master_no_tx') AS slips`)
+}
+
+// LastHeartbeat implements [database.Prover].
+func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
+	return s.host.LastHeartbeat(ctx)
+}
+
+// HasReceived implements [database.Prover].
+func (s *Server) HasReceived(ctx context.Context, at string) (bool, error) {
+	want, err := parsePosition(at)
+	if err != nil || len(want) == 0 {
+		return false, fmt.Errorf("%q is no position of a heartbeat", at)
+	}
+	c, err := s.wrap(s.host.Watch(ctx))
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	r, err := c.replica(ctx)
+	if err != nil {
+		return false, err
+	}
+	received, err := parsePosition(r["gtid_io_pos"])
+	return received.reaches(want), err
+}
+
+// Mend implements [database.Prover].
+func (s *Server) Mend(context.Context) error { return nil }

@@ -1,0 +1,57 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// beat commits a heartbeat, and returns its position.
+func (n *node) beat(number uint64) string {
+	n.t.Helper()
+	at, err := n.CommitHeartbeat(n.ctx(), database.Heartbeat{Data: "shop", Number: number})
+	must(n.t, err)
+	return at
+}
+
+func (n *node) awaitHeartbeat(number uint64) {
+	n.t.Helper()
+	n.await("the heartbeat is applied", func() bool {
+		h, err := n.LastHeartbeat(n.ctx())
+		return err == nil && h == database.Heartbeat{Data: "shop", Number: number}
+	})
+}
+
+// TestHeartbeat: a pair without the table gets one, and the row arrives in each format of the log.
+func TestHeartbeat(t *testing.T) {
+	a, b := newPair(t, "--transaction-isolation=READ-COMMITTED")
+	a.do("DROP TABLE solevip.heartbeat")
+	if h, err := a.LastHeartbeat(a.ctx()); err != nil || h != (database.Heartbeat{}) {
+		t.Errorf("without a table: %v, %v", h, err)
+	}
+	for i, format := range []string{"STATEMENT", "MIXED", "ROW"} {
+		c, err := a.host.Heartbeats(a.ctx())
+		must(t, err)
+		must(t, c.Exec(a.ctx(), "SET SESSION binlog_format = "+format))
+		c.Close()
+		a.beat(uint64(i + 1))
+		at := a.beat(uint64(i + 1)) // a number may be repeated
+		b.awaitHeartbeat(uint64(i + 1))
+		if has, err := b.HasReceived(b.ctx(), at); !has || err != nil {
+			t.Errorf("%s: %s wasn't received: %v", format, at, err)
+		}
+	}
+	if has, err := b.HasReceived(b.ctx(), "0-1-1000"); has || err != nil {
+		t.Errorf("a position that nobody wrote: %v, %v", has, err)
+	}
+	if _, err := b.CommitHeartbeat(b.ctx(), database.Heartbeat{Number: 9}); !errors.Is(err, mysqlbase.ErrClosed) {
+		t.Errorf("a heartbeat on a closed server: %v", err)
+	}
+	if one, other := a.look().Copy, b.look().Copy; one == "" || one == other {
+		t.Errorf("the copies are called %q and %q", one, other)
+	}
+}
