@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -89,7 +90,7 @@ func (e Exchange) Discard() error {
 			return err
 		}
 	}
-	return os.RemoveAll(e.Fresh())
+	return errors.Join(os.RemoveAll(e.Fresh()), os.RemoveAll(e.order()))
 }
 
 // Adopt gives the new data to the owner of the old ones, and copies the files that aren't the
@@ -198,13 +199,21 @@ func (e Exchange) undo() error {
 	return errors.Join(os.Remove(e.leaving()), durable.SyncDir(e.Data))
 }
 
-// Forget deletes the old data. They are renamed first, so that no part of them can come back.
+// Forget ends an exchange. It deletes the old data, unless [Exchange.KeepOld] was called.
 func (e Exchange) Forget() error {
+	if err := e.retire(); err != nil {
+		return fmt.Errorf("keep the old data: %w", err)
+	}
 	if there, linked := e.behindLink(); linked {
-		if err := there.Forget(); err != nil {
+		if err := there.deleteOld(); err != nil {
 			return err
 		}
 	}
+	return e.deleteOld()
+}
+
+// deleteOld renames the old data first, so that no part of them can come back.
+func (e Exchange) deleteOld() error {
 	if err := os.RemoveAll(e.gone()); err != nil {
 		return err
 	}
@@ -246,8 +255,11 @@ func (e Exchange) move(from, to string, last bool) error {
 }
 
 // Received is how many bytes of new data wait.
-func (e Exchange) Received() (sum uint64) {
-	filepath.WalkDir(e.Fresh(), func(_ string, entry fs.DirEntry, err error) error {
+func (e Exchange) Received() (sum uint64) { return sizeOf(e.Fresh()) }
+
+// sizeOf is how many bytes the files below a directory have.
+func sizeOf(dir string) (sum uint64) {
+	filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return nil
 		}

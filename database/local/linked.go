@@ -83,7 +83,7 @@ func (e Exchange) keepLink() error {
 	return errors.Join(os.Symlink(target, folder), durable.SyncDir(e.Fresh()))
 }
 
-// copyTree copies folders and files, and has the disk keep them.
+// copyTree copies folders, files and links, and has the disk keep them.
 func copyTree(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
@@ -94,14 +94,27 @@ func copyTree(from, to string) error {
 	}
 	for _, entry := range entries {
 		copyOne := copyFile
-		if entry.Type() == fs.ModeDir {
+		switch entry.Type() {
+		case fs.ModeDir:
 			copyOne = copyTree
+		case fs.ModeSymlink:
+			copyOne = copyLink
+		case fs.ModeSocket, fs.ModeNamedPipe:
+			continue
 		}
 		if err := copyOne(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name())); err != nil {
 			return err
 		}
 	}
 	return durable.SyncDir(to)
+}
+
+func copyLink(from, to string) error {
+	target, err := os.Readlink(from)
+	if err != nil {
+		return err
+	}
+	return os.Symlink(target, to)
 }
 
 func copyFile(from, to string) error {

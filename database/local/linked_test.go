@@ -35,16 +35,18 @@ func TestLinkedFolder(t *testing.T) {
 }
 
 func TestMountedFolder(t *testing.T) {
-	testOtherDisk(t, func(t *testing.T, disk, folder string) {
-		runtime.LockOSThread() // the thread ends with the test, and its mounts with it
-		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-			t.Skipf("needs a mount namespace: %v", err)
-		}
-		must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
-		must(t, os.Mkdir(folder, 0o700))
-		must(t, unix.Mount(disk, folder, "", unix.MS_BIND, ""))
-		t.Cleanup(func() { must(t, unix.Unmount(folder, 0)) })
-	})
+	testOtherDisk(t, mount)
+}
+
+func mount(t *testing.T, disk, folder string) {
+	runtime.LockOSThread() // the thread ends with the test, and its mounts with it
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		t.Skipf("needs a mount namespace: %v", err)
+	}
+	must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
+	must(t, os.Mkdir(folder, 0o700))
+	must(t, unix.Mount(disk, folder, "", unix.MS_BIND, ""))
+	t.Cleanup(func() { must(t, unix.Unmount(folder, 0)) })
 }
 
 // testOtherDisk: the data and their log are both old or both new, and the log is on its disk.

@@ -99,6 +99,20 @@ func TestCopy(t *testing.T) {
 	}
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
+
+	t.Log("a server starts with the old data that were kept")
+	data, err := filepath.EvalSymlinks(b.o.Data)
+	must(t, err)
+	kept, _ := filepath.Glob(data + "-extra-*")
+	if len(kept) != 1 || !strings.Contains(text(b.look()), kept[0]) {
+		t.Fatalf("kept: %v; the status says: %s", kept, text(b.look()))
+	}
+	must(t, b.Kill(b.ctx()))
+	must(t, errors.Join(os.RemoveAll(data), os.Rename(kept[0], data)))
+	must(t, b.Start(b.ctx(), database.Writer))
+	if b.get("SELECT who FROM shop.orders WHERE id = 1000000") != "old" {
+		t.Error("the old row is gone")
+	}
 }
 
 // TestCopyWithFilesElsewhere: the writer may have files outside its data directory. The receiver
@@ -122,7 +136,11 @@ func TestCopyWithFilesElsewhere(t *testing.T) {
 	must(t, a.host.Stop(a.ctx()))
 	must(t, a.Start(a.ctx(), database.Writer))
 	fill("far_new") // only the log has it yet
+	b.do("DROP DATABASE shop")
 	must(t, a.copyTo(b, 0))
+	if kept := b.exchange().Kept(); kept != nil {
+		t.Errorf("an empty server's data were kept: %v", kept)
+	}
 	links, _ := filepath.Glob(b.dir + "/data/shop/*.isl") // they would lead to the other server's files
 	if got := b.get("SELECT id FROM shop.far_old JOIN shop.far_new USING (id)"); got != "7" || links != nil {
 		t.Errorf("the tables from another disk have %q, with the links %v", got, links)

@@ -53,7 +53,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if err != nil {
 		state.Problems = append(state.Problems, database.Problem{Text: "part of the state isn't known: " + err.Error()})
 	}
-	state.Problems = slices.Concat(state.Problems, s.problems(f), s.unitProblems())
+	state.Problems = slices.Concat(state.Problems, s.problems(f), s.unitProblems(), s.exchange().Kept())
 	return state
 }
 

@@ -54,7 +54,7 @@ func newDir() (dir string, remove func(), err error) {
 	if err != nil {
 		return dir, func() { os.RemoveAll(dir) }, os.Mkdir(dir+"/data", 0o700)
 	}
-	return dir, func() { os.RemoveAll(dir); os.RemoveAll(data) }, os.Symlink(data, dir+"/data")
+	return dir, func() { os.RemoveAll(dir); os.RemoveAll(data) }, errors.Join(os.Mkdir(data+"/data", 0o700), os.Symlink(data+"/data", dir+"/data"))
 }
 
 // template is a data directory with the schema and the account that both servers of a pair have,

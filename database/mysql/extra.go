@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -41,7 +42,7 @@ func (s *Server) describe(ctx context.Context, c session, set string) string {
 	return text + "; all of it is in " + path
 }
 
-func (s *Server) extraFile(name string) string { return filepath.Clean(s.o.Data) + "-extra-" + name }
+func (s *Server) extraFile(name string) string { return local.KeptPath(s.o.Data, name) }
 
 // saveExtra decodes transactions with mysqlbinlog.
 func (s *Server) saveExtra(ctx context.Context, c session, set, path string) error {

@@ -259,6 +259,9 @@ func TestRebuild(t *testing.T) {
 	if b.look().Writable {
 		t.Error("the copy takes writes")
 	}
+	if kept, _ := filepath.Glob(b.extraFile("*/shop/orders.ibd")); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), "old data") {
+		t.Errorf("the old data are in %v; the status says: %v", kept, b.look().Problems)
+	}
 	must(t, <-a.order(2))
 	a.pairWith(b)
 	must(t, a.Kill(a.ctx))

@@ -50,6 +50,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 		s.events.Found(s.o.Log, eventsEvery, s.noteEvents)
 	}
 	state.Problems = append(s.problems(whole), s.host.UnitProblems()...)
+	state.Problems = append(state.Problems, s.exchange().Kept()...)
 	return state
 }
 

@@ -90,6 +90,11 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 	}
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
+	if !s.isEmpty(ctx) {
+		if err := swap.KeepOld(); err != nil {
+			return errors.Join(err, swap.Discard())
+		}
+	}
 	if s.runs() {
 		if err := s.stop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())
@@ -116,6 +121,9 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 		err = s.Start(ctx, database.Replica)
 	}
 	if err == nil {
+		if err := swap.MoveKeptOut(); err != nil {
+			s.o.Log.Warn("the old data stay inside the data directory", "err", err)
+		}
 		return nil
 	}
 	// The time may be up, and the old data must come back all the same.

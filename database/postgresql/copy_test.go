@@ -5,6 +5,7 @@ package postgresql
 import (
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -88,5 +89,20 @@ func TestCopy(t *testing.T) {
 	}
 	if slots := a.Start(a.ctx(), database.Replica); slots != nil || a.get("SELECT count(*) FROM pg_replication_slots WHERE slot_name !~ '^solevip_standby_'") != "0" {
 		t.Errorf("a copy left its slot, or %v", slots)
+	}
+
+	t.Log("a server starts with the old data that were kept")
+	kept, _ := filepath.Glob(b.o.Data + "-extra-*")
+	if len(kept) != 1 || !strings.Contains(text(b.Look(b.ctx())), kept[0]) {
+		t.Fatalf("kept: %v; the status says: %s", kept, text(b.Look(b.ctx())))
+	}
+	must(t, b.Kill(b.ctx()))
+	must(t, errors.Join(os.RemoveAll(b.o.Data), os.Rename(kept[0], b.o.Data)))
+	b.open()
+	if b.get("SELECT who FROM public.orders WHERE id = 1000000") != "old" || b.isEmpty(b.ctx()) {
+		t.Error("the old row is gone")
+	}
+	if b.do("DROP TABLE public.orders"); !b.isEmpty(b.ctx()) {
+		t.Error("a server without tables isn't empty")
 	}
 }

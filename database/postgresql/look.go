@@ -92,6 +92,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	}
 	state := f.state()
 	state.Problems = append(s.problems(ctx, c, f), s.unitProblems()...)
+	state.Problems = append(state.Problems, s.exchange().Kept()...)
 	return state
 }
 

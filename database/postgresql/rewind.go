@@ -37,6 +37,9 @@ func (s *Server) ruined() bool {
 // rewind takes the data back to where their log and the writer's parted, and starts the server with
 // them.
 func (s *Server) rewind(ctx context.Context, c, there *session, writer database.Peer) error {
+	if err := s.exchange().MoveKeptOut(); err != nil { // pg_rewind deletes what the writer lacks
+		return err
+	}
 	password, err := c.password(ctx)
 	if err != nil {
 		return err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -28,20 +27,25 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 		return err
 	}
 	if err := receive(swap.Fresh()); err != nil {
-		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+		return errors.Join(err, swap.Discard())
 	}
 	if err := swap.Adopt(); err != nil {
-		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+		return errors.Join(err, swap.Discard())
 	}
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
+	if !h.isEmpty(ctx) {
+		if err := swap.KeepOld(); err != nil {
+			return errors.Join(err, swap.Discard())
+		}
+	}
 	if h.Find() != (local.Process{}) {
 		if err := h.Stop(ctx); err != nil {
-			return errors.Join(err, os.RemoveAll(swap.Fresh()))
+			return errors.Join(err, swap.Discard())
 		}
 	}
 	if err := h.Unit().ForgetStop(); err != nil { // the order for a copy starts a stopped server
-		return errors.Join(err, os.RemoveAll(swap.Fresh()))
+		return errors.Join(err, swap.Discard())
 	}
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo())
@@ -57,6 +61,15 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 		return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), back)
 	}
 	return nil
+}
+
+// isEmpty reports whether the server says that it has no database of users. Positions would prove
+// less: no position shows a write that bypassed the binary log.
+func (h *Host) isEmpty(ctx context.Context) bool {
+	ctx, cancel := Soon(ctx, 10*time.Second)
+	defer cancel()
+	contents, err := h.Contents(ctx)
+	return err == nil && len(contents) == 0
 }
 
 // Room fails unless the disk of a directory has room for a copy of so many bytes.
@@ -75,6 +88,9 @@ func SizeOf(dir string) uint64 {
 		dir = real
 	}
 	filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && e.IsDir() && strings.HasPrefix(e.Name(), ".solevip-") {
+			return fs.SkipDir
+		}
 		if err != nil || e.IsDir() {
 			return nil
 		}

@@ -73,7 +73,7 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 	plan.Lost = plan.losses(d.Server.Extra)
 }
 
-// losses names what a copy destroys. Extra are transactions that the writer is known to lack.
+// losses names what a copy takes out of the server. Extra are transactions that the writer is known to lack.
 func (p Plan) losses(extra string) (out []string) {
 	for _, c := range p.Databases {
 		text := fmt.Sprintf("database %s (%s)", c.Name, size(c.Bytes))
@@ -107,7 +107,7 @@ func (p Plan) Print(w io.Writer) {
 		fmt.Fprintf(w, "%3d. %s\n", n+1, text)
 	}
 	for _, text := range p.Lost {
-		fmt.Fprintf(w, "     lost on %s: %s\n", p.Node, text)
+		fmt.Fprintf(w, "     removed from the server on %s: %s\n", p.Node, text)
 	}
 	for _, text := range p.Warnings {
 		fmt.Fprintf(w, "  ! %s\n", text)

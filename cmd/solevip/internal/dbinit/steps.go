@@ -90,7 +90,7 @@ func (i Init) replace(plan Plan) database.Step {
 	}
 	var most uint64
 	return database.Step{
-		Text:   fmt.Sprintf("replace the data of this server by a copy of those of %s: what it has now goes", plan.Writer),
+		Text:   fmt.Sprintf("replace the data of this server by a copy of those of %s; unless it is empty, its old data are kept beside the data directory", plan.Writer),
 		Within: silence,
 		Do: func(ctx context.Context) error {
 			_, err := i.Daemon.Rebuild(ctx, api.RebuildRequest{Group: i.For.Group})

@@ -1,0 +1,245 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/durable"
+)
+
+// All that a rewind, a cut or a new copy removes is kept beside the data, as DATA-extra-NAME.
+// solevip never deletes it. Old data that can't leave their disk stay in the data directory.
+const (
+	besideInfix  = "-extra-"
+	insidePrefix = ".solevip-extra-"
+	keptShown    = 4 // paths in a problem
+)
+
+// KeptPath is the place beside the data for something that is removed from them.
+func KeptPath(data, name string) string { return filepath.Clean(data) + besideInfix + name }
+
+// Kept reports all that was kept of earlier data, as one problem or none. It only lists a few
+// directories, so each look may call it.
+func (e Exchange) Kept() []database.Problem {
+	paths := e.keptPaths()
+	if len(paths) == 0 {
+		return nil
+	}
+	var names []string
+	for _, path := range paths[max(0, len(paths)-keptShown):] {
+		names = append(names, path+" ("+e.describeKept(path)+")")
+	}
+	if len(paths) > keptShown {
+		names = append(names, fmt.Sprintf("and %d more", len(paths)-keptShown))
+	}
+	return []database.Problem{{
+		Text:   "solevip kept what the writer may lack: " + strings.Join(names, ", "),
+		Remedy: "look whether any of it is needed, enter that at the writer, then delete it",
+	}}
+}
+
+func (e Exchange) describeKept(path string) string {
+	_, err := os.Lstat(filepath.Join(path, e.Vital))
+	switch {
+	case err == nil || strings.HasPrefix(filepath.Base(path), insidePrefix):
+		return "old data that a new copy replaced"
+	case filepath.Ext(path) == ".binlog":
+		return "removed transactions, as a binary log"
+	}
+	return "transactions of this server"
+}
+
+// keptPaths lists what was kept, oldest first.
+func (e Exchange) keptPaths() (paths []string) {
+	for _, place := range e.besides() {
+		paths = append(paths, withPrefix(filepath.Dir(place), filepath.Base(place)+besideInfix)...)
+	}
+	paths = append(paths, e.keptInside()...)
+	if there, linked := e.behindLink(); linked {
+		paths = append(paths, there.keptInside()...)
+	}
+	changed := map[string]time.Time{}
+	for _, path := range paths {
+		if info, err := os.Lstat(path); err == nil {
+			changed[path] = info.ModTime()
+		}
+	}
+	slices.SortStableFunc(paths, func(a, b string) int { return changed[a].Compare(changed[b]) })
+	return paths
+}
+
+func (e Exchange) keptInside() []string { return withPrefix(e.Data, insidePrefix) }
+
+// besides are the data directory and, if that is a link, its target.
+func (e Exchange) besides() []string {
+	data := filepath.Clean(e.Data)
+	if _, err := os.Readlink(data); err != nil {
+		return []string{data}
+	}
+	if target, err := filepath.EvalSymlinks(data); err == nil {
+		return []string{data, target}
+	}
+	return []string{data}
+}
+
+func withPrefix(dir, prefix string) (paths []string) {
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), prefix) {
+			paths = append(paths, filepath.Join(dir, entry.Name()))
+		}
+	}
+	return paths
+}
+
+// order is a file with the name under which the old data are to be kept.
+func (e Exchange) order() string { return filepath.Join(e.Data, ".solevip-keep") }
+
+// KeepOld makes [Exchange.Forget] keep the old data instead of deleting them, also in a later
+// process. It is called before [Exchange.Do].
+func (e Exchange) KeepOld() error {
+	name := time.Now().UTC().Format("20060102-150405")
+	for slices.ContainsFunc(e.keptPaths(), func(path string) bool { return strings.HasSuffix(path, name) }) {
+		name += "b"
+	}
+	return durable.WriteFile(e.order(), []byte(name))
+}
+
+// retire carries out the order of KeepOld. From then on the old data can't come back.
+func (e Exchange) retire() error {
+	name, err := os.ReadFile(e.order())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	disks := []Exchange{e}
+	if there, linked := e.behindLink(); linked {
+		disks = append(disks, there)
+	}
+	for _, disk := range disks {
+		kept := filepath.Join(disk.Data, insidePrefix+filepath.Base(string(name)))
+		if err := renameDurably(disk.old(), kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	_ = e.moveOut(renameDurably) // they are as safe inside, and Kept finds them there
+	return errors.Join(os.Remove(e.order()), durable.SyncDir(e.Data))
+}
+
+// MoveKeptOut moves old data out of the data directory that no rename could. It copies them, which
+// takes time. That is for servers whose tools would send or delete all that is in the directory.
+func (e Exchange) MoveKeptOut() error {
+	if err := e.moveOut(e.moveAcrossDisks); err != nil {
+		return fmt.Errorf("old data are kept inside the data directory; move them elsewhere, or delete them: %w", err)
+	}
+	return nil
+}
+
+// moveOut puts each folder of old data beside the data directory, with its part from the other disk.
+func (e Exchange) moveOut(move func(from, to string) error) error {
+	for _, kept := range e.keptInside() {
+		if err := e.gather(kept, move); err != nil {
+			return err
+		}
+		name := strings.TrimPrefix(filepath.Base(kept), insidePrefix)
+		var err error
+		for _, place := range e.besides() {
+			if err = renameDurably(kept, KeptPath(place, name)); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			err = move(kept, KeptPath(e.Data, name))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// gather makes a folder of old data one with which a server can start. Its link must go: that leads
+// to the files of the running server.
+func (e Exchange) gather(kept string, move func(from, to string) error) error {
+	if err := e.own(kept); err != nil {
+		return err
+	}
+	there, linked := e.behindLink()
+	if !linked {
+		return nil
+	}
+	folder, part := filepath.Join(kept, e.Linked), filepath.Join(there.Data, filepath.Base(kept))
+	if _, err := os.Readlink(folder); err == nil {
+		if err := os.Remove(folder); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Lstat(part); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := e.own(part); err != nil {
+		return err
+	}
+	return move(part, folder)
+}
+
+// own gives a folder to the owner of the data, who owns all in it already.
+func (e Exchange) own(folder string) error {
+	user, group, err := Owner(e.Data)
+	if err != nil {
+		return err
+	}
+	return os.Lchown(folder, user, group)
+}
+
+func renameDurably(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return errors.Join(durable.SyncDir(filepath.Dir(to)), durable.SyncDir(filepath.Dir(from)))
+}
+
+// moveAcrossDisks copies a folder, and then deletes it. Each of the two is whole while it has its name.
+func (e Exchange) moveAcrossDisks(from, to string) error {
+	if renameDurably(from, to) == nil {
+		return nil
+	}
+	if _, err := os.Lstat(to); err != nil { // otherwise a crash came after the copy
+		if err := e.copyWhole(from, to); err != nil {
+			return err
+		}
+	}
+	gone := Exchange{Data: filepath.Dir(from)}.gone()
+	if err := errors.Join(os.RemoveAll(gone), renameDurably(from, gone)); err != nil {
+		return err
+	}
+	return os.RemoveAll(gone)
+}
+
+// copyWhole fills at most half of the free room: the other disk may be the system's.
+func (e Exchange) copyWhole(from, to string) error {
+	dir := filepath.Dir(to)
+	partial := filepath.Join(dir, ".solevip-partial-"+filepath.Base(to))
+	if err := os.RemoveAll(partial); err != nil {
+		return err
+	}
+	room, _, err := Free(dir)
+	if err != nil {
+		return err
+	}
+	if need := sizeOf(from); need > room/2 {
+		return fmt.Errorf("%s has %d MB, too much for the disk of %s", from, need>>20, dir)
+	}
+	if err := errors.Join(copyTree(from, partial), ChownLike(partial, e.Data)); err != nil {
+		return errors.Join(err, os.RemoveAll(partial))
+	}
+	return renameDurably(partial, to)
+}
