@@ -38,7 +38,7 @@ func (c *session) password(ctx context.Context) (string, error) {
 // createAccount makes the schema and the account, with a password of its own, unless they are
 // there.
 func (c *session) createAccount(ctx context.Context) error {
-	err := c.do(ctx, "CREATE SCHEMA IF NOT EXISTS solevip", "CREATE TABLE IF NOT EXISTS solevip.account (name text PRIMARY KEY, password text NOT NULL)")
+	err := c.do(ctx, append(createHeartbeat, "CREATE TABLE IF NOT EXISTS solevip.account (name text PRIMARY KEY, password text NOT NULL)")...)
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func (c *session) calm(ctx context.Context) error {
 	}
 	return until(ctx, func() (bool, error) {
 		busy, err := c.row(ctx, `SELECT count(*) AS n FROM pg_stat_activity WHERE backend_type = 'client backend' AND backend_xid IS NOT NULL
-			AND pid <> pg_backend_pid() AND (state = 'active' OR state_change > clock_timestamp() - interval '1 second')`)
+			AND application_name <> '`+heartbeatSession+`' AND pid <> pg_backend_pid() AND (state = 'active' OR state_change > clock_timestamp() - interval '1 second')`)
 		switch {
 		case ctx.Err() != nil:
 			return true, fmt.Errorf("writes that have begun don't end: %w", context.Cause(ctx))

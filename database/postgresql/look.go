@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
 )
 
 // lookTime is how long the whole of [Server.Look] may take.
@@ -67,8 +68,9 @@ func (s *Server) Look(ctx context.Context) database.State {
 	lowering := s.lowering.Load()
 	state := s.look(ctx)
 	if !state.Up && (lowering || s.lowering.Load()) {
-		return s.lookWhileLowering()
+		state = s.lookWhileLowering()
 	}
+	state.Copy = local.CopyID(s.file(controlFile)) // the server and pg_rewind write it in place
 	return state
 }
 
@@ -97,7 +99,7 @@ func (s *Server) look(ctx context.Context) database.State {
 }
 
 func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Text: "PostgreSQL doesn't answer: " + err.Error(), Breaks: true}}}
+	return database.State{Lag: -1, Problems: []database.Problem{{Text: "PostgreSQL doesn't answer: " + err.Error(), Warns: true}}}
 }
 
 func (f facts) standby() bool { return f.row["standby"] == "t" }

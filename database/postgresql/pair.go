@@ -102,7 +102,8 @@ func (c *session) insist(ctx context.Context) error {
 	}
 	return until(ctx, func() (bool, error) {
 		r, err := c.row(ctx, `SELECT count(*) AS n, current_setting('synchronous_commit') AS now FROM pg_stat_activity
-			WHERE backend_type = 'client backend' AND state = 'active' AND pid <> pg_backend_pid() AND query_start < pg_conf_load_time() + interval '1 second'`)
+			WHERE backend_type = 'client backend' AND state = 'active' AND wait_event IS DISTINCT FROM 'SyncRep'
+			AND pid <> pg_backend_pid() AND query_start < pg_conf_load_time() + interval '1 second'`)
 		if err != nil || r["n"] == "0" && r["now"] == "on" {
 			return true, err
 		}

@@ -59,13 +59,16 @@ type Server struct {
 	owner     proc.User // as whom its programs run
 	uid       int
 	ownerName string
-	idle      chan *session // connections that are kept
+	// Each keeps one connection. With that of a look they fit into the three that a full server
+	// reserves for its own user.
+	idle, quiet chan *session
 
 	tending sync.WaitGroup
 	end     context.CancelFunc // of what goes on beside the steps
 	ctx     context.Context
 
 	mu         sync.Mutex
+	expect     database.Expected
 	survey     survey
 	configFile string // the main file of settings, as the server last named it
 
@@ -90,7 +93,7 @@ func New(o Options) (*Server, error) {
 	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
 		return nil, errors.New("socket and data directory of PostgreSQL: write absolute paths")
 	}
-	s := &Server{o: o, idle: make(chan *session, 2)}
+	s := &Server{o: o, idle: make(chan *session, 1), quiet: make(chan *session, 1)}
 	var err error
 	if s.uid, _, err = local.Owner(o.Data); err != nil {
 		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
@@ -114,6 +117,8 @@ func (s *Server) Stop() {
 	for {
 		select {
 		case c := <-s.idle:
+			c.drop()
+		case c := <-s.quiet:
 			c.drop()
 		default:
 			return

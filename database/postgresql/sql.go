@@ -45,9 +45,17 @@ type row map[string]string
 
 // Close keeps the connection, if it is of use.
 func (c *session) Close() {
-	if c.s != nil && !c.conn.IsClosed() {
+	if c.s == nil {
+		c.drop()
+		return
+	}
+	c.keepIn(c.s.idle)
+}
+
+func (c *session) keepIn(pool chan *session) {
+	if !c.conn.IsClosed() {
 		select {
-		case c.s.idle <- c:
+		case pool <- c:
 			return
 		default:
 		}
@@ -70,15 +78,20 @@ var parameters = map[string]string{
 
 // session takes a connection, to be closed by the caller.
 func (s *Server) session(ctx context.Context) (*session, error) {
+	return s.take(ctx, s.idle, func() (*session, error) { return s.connect(ctx, "postgres") })
+}
+
+// take returns a kept connection that still works, or else a new one.
+func (s *Server) take(ctx context.Context, pool chan *session, connect func() (*session, error)) (*session, error) {
 	for {
 		select {
-		case c := <-s.idle:
+		case c := <-pool:
 			if _, err := c.rows(ctx, "SELECT 1"); err == nil {
 				return c, nil
 			}
 			c.drop() // the server was restarted
 		default:
-			return s.connect(ctx, "postgres")
+			return connect()
 		}
 	}
 }

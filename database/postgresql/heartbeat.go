@@ -1,0 +1,146 @@
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/solevip/solevip/database"
+)
+
+var _ database.Prover = (*Server)(nil)
+
+// heartbeatRow is a sequence in the database postgres. Its value is the heartbeat's number, and its
+// comment names the data. A heartbeat leaves one record of the resource manager Sequence in the log,
+// and a commit that waits like any other.
+//
+// A table would do harm. Its old versions pile up behind an old snapshot, and their removal cancels
+// long queries on standbys. A publication FOR ALL TABLES would send it to subscribers that lack it.
+const heartbeatRow = "solevip.heartbeat"
+
+// heartbeatSession is the application_name of the connection that commits heartbeats.
+const heartbeatSession = "solevip heartbeat"
+
+var createHeartbeat = []string{"CREATE SCHEMA IF NOT EXISTS solevip", "CREATE SEQUENCE IF NOT EXISTS " + heartbeatRow + " MINVALUE 0"}
+
+// Expect implements [database.Prover].
+func (s *Server) Expect(e database.Expected) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.expect = e
+}
+
+// expected is what the ledger said last.
+func (s *Server) expected() database.Expected {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.expect
+}
+
+// quietly runs a function on the heartbeats' own connection, whose statements the server doesn't log.
+func (s *Server) quietly(ctx context.Context, do func(*session) error) error {
+	c, err := s.take(ctx, s.quiet, func() (*session, error) {
+		c, err := s.connect(ctx, "postgres")
+		if err != nil {
+			return nil, err
+		}
+		err = c.do(ctx, "SET log_statement = none; SET log_min_duration_statement = -1; SET log_duration = off; SET application_name = "+quote(heartbeatSession))
+		if err != nil {
+			c.drop()
+		}
+		return c, err
+	})
+	if err != nil {
+		return err
+	}
+	defer c.keepIn(s.quiet)
+	return do(c)
+}
+
+// CommitHeartbeat implements [database.Prover]. When ctx ends, the driver cancels the wait of this
+// one commit.
+func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
+	err = s.quietly(ctx, func(c *session) error {
+		position, err = c.commitHeartbeat(ctx, h)
+		return err
+	})
+	return position, err
+}
+
+func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+	before, err := c.row(ctx, `SELECT pg_is_in_recovery() AS standby, obj_description(to_regclass('`+heartbeatRow+`'), 'pg_class') AS data,
+		current_setting('synchronous_standby_names') <> '' AND current_setting('synchronous_commit') IN ('on', 'remote_apply') AS waits`)
+	if err != nil {
+		return "", err
+	}
+	if before["standby"] == "t" {
+		return "", errors.New("the server is closed")
+	}
+	var statements []string
+	if before["data"] != h.Data || h.Data == "" {
+		statements = append(append(statements, createHeartbeat...), "COMMENT ON SEQUENCE "+heartbeatRow+" IS "+quote(h.Data))
+	}
+	// The place lies between the heartbeat's record and the end of its commit. All statements of one
+	// query are one transaction.
+	statements = append(statements, fmt.Sprintf("SELECT setval('%s', %d)", heartbeatRow, h.Number),
+		"SELECT at, left(pg_walfile_name(at), 8) AS timeline FROM pg_current_wal_insert_lsn() AS at")
+	all, err := c.all(ctx, strings.Join(statements, "; "))
+	if err != nil {
+		return "", err
+	}
+	place := all[len(all)-1][0]
+	if before["waits"] == "t" {
+		if err := c.confirmed(ctx, place["at"]); err != nil {
+			return "", err
+		}
+	}
+	return place["timeline"] + ":" + place["at"], nil
+}
+
+// confirmed fails unless a standby for which commits wait has the log beyond a place. A commit also
+// succeeds when its wait is cancelled, or switched off.
+func (c *session) confirmed(ctx context.Context, at string) error {
+	r, err := c.row(ctx, "SELECT pid FROM pg_stat_replication WHERE sync_priority > 0 AND flush_lsn > "+quote(at))
+	if err == nil && r == nil {
+		return database.ErrUnconfirmed
+	}
+	return err
+}
+
+// LastHeartbeat implements [database.Prover].
+func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
+	err = s.quietly(ctx, func(c *session) error {
+		r, err := c.row(ctx, "SELECT obj_description(id, 'pg_class') AS data, pg_sequence_last_value(id) AS number FROM to_regclass('"+heartbeatRow+"') AS id")
+		if err != nil || r["number"] == "" {
+			return err
+		}
+		h.Data = r["data"]
+		h.Number, err = strconv.ParseUint(r["number"], 10, 64)
+		return err
+	})
+	return h, err
+}
+
+// HasReceived implements [database.Prover]. A former writer's log may be longer and lack the
+// heartbeat all the same: it is on an older timeline.
+func (s *Server) HasReceived(ctx context.Context, position string) (has bool, err error) {
+	first, second, _ := strings.Cut(position, ":")
+	timeline, err1 := strconv.ParseUint(first, 16, 32)
+	at, err2 := parseLSN(second)
+	if err1 != nil || err2 != nil {
+		return false, fmt.Errorf("%q is no place of a heartbeat", position)
+	}
+	err = s.quietly(ctx, func(c *session) error {
+		r, err := c.row(ctx, fmt.Sprintf(`SELECT pg_is_in_recovery() AND greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '%s'
+			AND coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+				(SELECT greatest(min_recovery_end_timeline, timeline_id) FROM pg_control_recovery(), pg_control_checkpoint())) >= %d AS has`, at, timeline))
+		has = r["has"] == "t"
+		return err
+	})
+	return has, err
+}
+
+// Mend implements [database.Prover].
+func (s *Server) Mend(ctx context.Context) error { return s.with((*session).insist)(ctx) }

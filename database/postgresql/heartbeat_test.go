@@ -1,0 +1,99 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+func beat(number uint64) database.Heartbeat { return database.Heartbeat{Data: "shop1", Number: number} }
+
+// beatInVain begins a heartbeat, and returns when that waits.
+func (n *node) beatInVain(ctx context.Context, number uint64) <-chan error {
+	ended := make(chan error, 1)
+	go func() { _, err := n.CommitHeartbeat(ctx, beat(number)); ended <- err }()
+	n.await("the heartbeat waits", func() bool { return n.Look(n.ctx()).Waiting == 1 })
+	return ended
+}
+
+func (n *node) lastBeat() database.Heartbeat {
+	n.t.Helper()
+	h, err := n.LastHeartbeat(n.ctx())
+	must(n.t, err)
+	return h
+}
+
+func (n *node) received(position string) bool {
+	n.t.Helper()
+	has, err := n.HasReceived(n.ctx(), position)
+	must(n.t, err)
+	return has
+}
+
+// TestHeartbeat: it goes a client's way, and is in nobody's way.
+func TestHeartbeat(t *testing.T) {
+	a, b := newPair(t, "log_statement = all")
+	a.do("DROP SEQUENCE solevip.heartbeat") // an earlier release made none
+	if h := a.lastBeat(); h != (database.Heartbeat{}) {
+		t.Errorf("before the first heartbeat there is %v", h)
+	}
+	at, err := a.CommitHeartbeat(a.ctx(), beat(1))
+	must(t, err)
+	if !b.received(at) {
+		t.Error("a heartbeat is confirmed, and the partner lacks it")
+	}
+	b.await("it is applied", func() bool { return b.lastBeat() == beat(1) })
+	if _, err := b.CommitHeartbeat(b.ctx(), beat(2)); err == nil {
+		t.Error("a closed server commits a heartbeat")
+	}
+	if log, _ := os.ReadFile(a.dir + "/log"); strings.Contains(string(log), "setval") {
+		t.Error("heartbeats are in the server's log")
+	}
+
+	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
+	a.await("the partner is gone", func() bool { return len(a.Look(a.ctx()).Answering) == 0 })
+	ended := a.beatInVain(a.ctx(), 2)
+	a.do("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+	if err := <-ended; !errors.Is(err, database.ErrUnconfirmed) {
+		t.Errorf("a cancelled heartbeat ends with %v", err)
+	}
+	brief, giveUp := context.WithCancel(a.ctx())
+	ended = a.beatInVain(brief, 3)
+	giveUp()
+	<-ended
+	a.await("a heartbeat that was given up waits no more", func() bool { s := a.Look(a.ctx()); return s.Up && s.Waiting == 0 })
+
+	a.do("ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()")
+	a.await("commits don't wait", func() bool { s := a.Look(a.ctx()); return s.Up && !s.Waits })
+	at, err = a.CommitHeartbeat(a.ctx(), beat(4)) // it waits no more than a client's commit
+	must(t, err)
+	if b.received(at) {
+		t.Error("the partner is away, and has received a heartbeat")
+	}
+	must(t, a.Mend(a.ctx()))
+
+	ended = a.beatInVain(a.ctx(), 5)
+	copyID := a.Look(a.ctx()).Copy
+	must(t, a.Close(a.ctx(), true))
+	if err := <-ended; err == nil {
+		t.Error("a heartbeat is confirmed by the stop")
+	}
+	b.takeOver()
+	at, err = b.CommitHeartbeat(b.ctx(), beat(6))
+	must(t, err)
+	must(t, a.Start(a.ctx(), database.Replica))
+	if a.received(at) {
+		t.Error("the former writer has a heartbeat of the new one")
+	}
+	must(t, a.Follow(a.ctx(), b.peer, true))
+	a.await("it has the new writer's heartbeat", func() bool { return a.received(at) && a.lastBeat() == beat(6) })
+	if now := a.Look(a.ctx()).Copy; now != copyID || now == "" || now == b.Look(b.ctx()).Copy {
+		t.Errorf("the copy was %q, and is %q after a rewind", copyID, now)
+	}
+}
