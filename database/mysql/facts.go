@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"maps"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 // facts are what the server says about itself.
 type facts struct {
 	process  local.Process
+	copy     string            // see [database.State.Copy]
 	set      map[string]string // global variables
 	counts   map[string]string // global status
 	threads  []map[string]string
@@ -27,6 +29,9 @@ type facts struct {
 	answering   []netip.Addr // only in Look
 }
 
+// dictionary is the file that lives as long as the data: the server never makes it anew.
+const dictionary = "mysql.ibd"
+
 // errNoVariable is the server's error number for a variable that it doesn't have.
 const errNoVariable = 1193
 
@@ -35,9 +40,11 @@ var (
 	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_mode enforce_gtid_consistency
 		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
 		replica_skip_errors replica_exec_mode replica_net_timeout binlog_expire_logs_seconds binlog_error_action event_scheduler offline_mode`)
-	pluginVariables = selectVariables(`rpl_semi_sync_source_enabled rpl_semi_sync_source_timeout rpl_semi_sync_source_wait_point
-		rpl_semi_sync_source_wait_no_replica rpl_semi_sync_replica_enabled`)
+	pluginVariables = selectVariables(pluginNames)
 )
+
+const pluginNames = `rpl_semi_sync_source_enabled rpl_semi_sync_source_timeout rpl_semi_sync_source_wait_point
+	rpl_semi_sync_source_wait_no_replica rpl_semi_sync_source_wait_for_replica_count rpl_semi_sync_replica_enabled`
 
 // selectVariables makes a query that needs no table. Switches come as 0 and 1.
 func selectVariables(names string) string {
@@ -62,7 +69,7 @@ func (s *Server) variables(ctx context.Context) (facts, error) {
 		return facts{}, err
 	}
 	maps.Copy(set, more)
-	return facts{process: s.host.Find(), set: set}, nil
+	return facts{process: s.host.Find(), copy: local.CopyID(filepath.Join(s.o.Data, dictionary)), set: set}, nil
 }
 
 func (s *Server) facts(ctx context.Context, c session) (facts, error) {

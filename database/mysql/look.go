@@ -55,7 +55,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 }
 
 func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MySQL doesn't answer: " + err.Error(), Breaks: true}}}
+	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MySQL doesn't answer: " + err.Error(), Warns: true}}}
 }
 
 func (s *Server) watch(ctx context.Context, f facts) (facts, error) {
@@ -90,7 +90,8 @@ func (s *Server) blocked(f facts, err error) database.State {
 	if state.Life = ""; known {
 		state.Life = s.last.life()
 	}
-	state.Problems = []database.Problem{{Text: "part of the state isn't known: " + err.Error()}}
+	state.Unsure = "part of the state isn't known: " + err.Error()
+	state.Problems = []database.Problem{{Text: state.Unsure}}
 	if state.Waits {
 		state.Problems[0].Remedy = blockedLogins
 	}
@@ -101,7 +102,7 @@ const blockedLogins = "a CREATE USER or GRANT that waits for the partner blocks 
 
 func (f facts) state() database.State {
 	out := database.State{
-		Up: true, Writable: !f.on("read_only"), Life: f.life(), Version: f.set["version"], Lag: -1,
+		Up: true, Writable: !f.on("read_only"), Life: f.life(), Copy: f.copy, Version: f.set["version"], Lag: -1,
 		Position: position(f.set["gtid_executed"], f.replica["source_uuid"]),
 		Waits:    f.waits(), Waiting: f.waiting(),
 	}

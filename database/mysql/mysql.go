@@ -40,11 +40,13 @@ type Server struct {
 	closed   local.Process // that Close found open, for Reopen
 	last     facts         // of the last Look that got all answers
 	progress progress
+	expected database.Expected
 }
 
 var (
 	_ database.Server  = (*Server)(nil)
 	_ database.Trimmer = (*Server)(nil)
+	_ database.Prover  = (*Server)(nil)
 )
 
 // New finds the server. It needn't run.
