@@ -50,6 +50,15 @@ type Data struct {
 	// Ordinary are the nodes whose servers were detached and not set up again, sorted, with spaces
 	// between them. None of them becomes the partner.
 	Ordinary string `json:"ordinary,omitempty"`
+	// Copies are the trusted copies as NODE=ID, sorted, with spaces between them: see [Trust]. Without
+	// a list, as before version 3, all are trusted. Distrusts counts how often one was taken off it.
+	Copies    string `json:"copies,omitempty"`
+	Distrusts uint64 `json:"distrusts,omitempty"`
+	// Heartbeat is the newest one that a former process reported: see [Record.NewestHeartbeat].
+	Heartbeat Heartbeat `json:"heartbeat,omitzero"`
+	// GivenUp is the last epoch before an operator named the writer. Its heartbeats, and those
+	// before, may be missing from the data that count.
+	GivenUp uint64 `json:"given_up,omitempty"`
 }
 
 // Known reports whether the ledger knows a database behind the group. After a backup was restored it may know of
@@ -122,7 +131,7 @@ func (d Data) restored() Data {
 	if d.Writer == "" {
 		return d
 	}
-	return Data{Former: d.Writer, Serial: d.Serial, Entrusted: d.Entrusted, At: d.At, Ordinary: d.Ordinary}
+	return Data{Former: d.Writer, Serial: d.Serial, Entrusted: d.Entrusted, At: d.At, Ordinary: d.Ordinary, Copies: d.Copies, Distrusts: d.Distrusts}
 }
 
 // maxLife bounds the life of a server, and maxPosition what it calls a place in its log, in bytes.

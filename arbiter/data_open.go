@@ -34,6 +34,8 @@ type Alone struct {
 	Group string `json:"group"`
 	Boot  Boot   `json:"boot"`
 	Epoch uint64 `json:"epoch"`
+	// Gap says that the writer has committed what isn't in its log, so no other copy is trusted any more.
+	Gap bool `json:"gap,omitempty"`
 }
 
 // Actor is the node in whose name the command acts.
@@ -80,7 +82,7 @@ func (c Open) apply(r Record) (Record, error) {
 	}
 	switch {
 	case d.Writer != c.Boot.Node:
-		d = Data{Writer: c.Boot.Node, Former: d.Writer, Clean: true, Position: c.Position, Entrusted: d.Entrusted, Ordinary: d.Ordinary}
+		d.Writer, d.Former, d.Clean, d.Position = c.Boot.Node, d.Writer, true, c.Position
 	case d.Former == "" || d.Epoch == 0:
 		d.Position = c.Position
 	default:
@@ -122,6 +124,8 @@ func (c Pair) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "%s is not a running node of this cluster", c.Partner)
 	case told.Life != c.Life:
 		return r, refuse(Stale, "the database server of %s has the run id %q, not %q", c.Partner, told.Life, c.Life)
+	case !g.Data.Trusts(c.Partner, told.Copy):
+		return r, refuse(Incomplete, "the copy of %s on %s is not trusted", c.Group, c.Partner)
 	}
 	g.Data.Partner, g.Data.Life = c.Partner, c.Life
 	g.Data.Serial++
@@ -135,6 +139,10 @@ func (c Alone) apply(r Record) (Record, error) {
 	g, err := writes(r, c.Boot, c.Group, c.Epoch)
 	if err != nil {
 		return r, err
+	}
+	if c.Gap {
+		g.Data.Copies = g.Data.onlyOf(c.Boot.Node)
+		g.Data.Distrusts++
 	}
 	g.Data.Partner, g.Data.Life = "", ""
 	g.Data.Serial++

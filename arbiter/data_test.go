@@ -30,7 +30,7 @@ func TestANodeTellsOfItsServers(t *testing.T) {
 }
 
 func TestANoteIsNoNewLife(t *testing.T) {
-	text := func(group, life, note string) string { return Servers(map[string]Served{group: {life, note}}) }
+	text := func(group, life, note string) string { return Servers(map[string]Served{group: {Life: life, Note: note}}) }
 	was := text("db", "7.1", "follows")
 	for other, same := range map[string]bool{
 		text("db", "7.1", "lags"): true, text("db", "7.2", "follows"): false, text("db", "", "down"): false, text("nfs", "7.1", "follows"): false, "": false,

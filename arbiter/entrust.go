@@ -47,6 +47,15 @@ func (c Entrust) apply(r Record) (Record, error) {
 	if !was.Known() { // a database begins with db init, which has set that server up
 		g.Data = g.Data.withOrdinary(c.To, false)
 	}
+	if r.KnowsCopies() {
+		g.Data.Distrusts, g.Data.GivenUp = was.Distrusts+1, g.Epoch
+		if !g.Holder.IsZero() && !was.IsDetached() { // it has not opened, and may yet do so in this epoch
+			g.Data.GivenUp--
+		}
+		if told, _ := to.Server(c.Group); c.To != "" {
+			g.Data.Copies = was.entrustedCopies(c.To, told.Copy)
+		}
+	}
 	if c.To != "" {
 		g.Data.Former = was.Writer
 		if was.Writer == "" || was.Writer == c.To {

@@ -3,6 +3,7 @@ package arbiter
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -12,7 +13,19 @@ type Served struct {
 	// while the server is down.
 	Life string
 	Note string // how it stands, for people
+
+	// Copy is the id of its copy of the data; "" where that isn't known.
+	Copy string
+	// Committed is the newest heartbeat that this process has committed as the writer.
+	Committed Heartbeat
+	// Facts are what else the node reports, on one line without tabs. The ledger doesn't read them.
+	// Gist is a word that changes when they must not wait for the next beat. It isn't read back.
+	Facts, Gist string
 }
+
+// factsOf is the first column of a group's second line. No group has such a name, so a release that
+// doesn't know the line skips it.
+func factsOf(group string) string { return group + " facts" }
 
 // maxServers bounds the notes of a node about its servers, in bytes.
 const maxServers = 4096
@@ -32,23 +45,35 @@ func Servers(servers map[string]Served) string {
 		}
 		out.WriteString(group + "\t" + s.Life + "\t" + note + "\n")
 	}
+	for _, group := range slices.Sorted(maps.Keys(servers)) {
+		if s := servers[group]; s.Facts != "" {
+			gist := s.Gist + s.Copy + strconv.FormatBool(s.Committed.Last)
+			out.WriteString(strings.Join([]string{factsOf(group), gist, s.Copy, s.Committed.text(), s.Facts}, "\t") + "\n")
+		}
+	}
 	return out.String()
 }
 
 // Server is the node's server behind a group, as of its last beat. Without one the node's file has no database for the group, or
 // its boot said nothing yet.
-func (n Node) Server(group string) (Served, bool) {
+func (n Node) Server(group string) (s Served, told bool) {
 	for line := range strings.Lines(n.Servers) {
 		name, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-		if name == group {
-			life, note, _ := strings.Cut(rest, "\t")
-			return Served{Life: life, Note: note}, true
+		switch name {
+		case group:
+			s.Life, s.Note, _ = strings.Cut(rest, "\t")
+			told = true
+		case factsOf(group):
+			if columns := strings.Split(rest, "\t"); len(columns) >= 4 {
+				s.Copy, s.Committed, s.Facts = columns[1], parseHeartbeat(columns[2]), columns[3]
+			}
 		}
 	}
-	return Served{}, false
+	return s, told
 }
 
-// SameLives reports whether two texts tell of the same servers in the same lives, whatever their notes say.
+// SameLives reports whether two texts tell of the same servers in the same lives and with
+// the same gist, whatever their notes say.
 func SameLives(a, b string) bool {
 	return a == b || lives(a) == lives(b)
 }

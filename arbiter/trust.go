@@ -1,0 +1,136 @@
+package arbiter
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// A replica's position says how far it has followed, and nothing of what it began with or left out
+// on the way. So the ledger lists the copies that solevip made, or that an operator vouched for. Only
+// those become a partner.
+
+// withTrust is the version of the ledger that brought [Trust], [Alone.Gap] and [Data.Heartbeat].
+const withTrust = 3
+
+// KnowsCopies reports whether the ledger can tell which copies of a database are trusted.
+func (r Record) KnowsCopies() bool { return r.AtLeast(withTrust) }
+
+// AnyCopy stands in [Data.Copies] for a copy that is trusted, and whose id isn't known yet.
+const AnyCopy = "*"
+
+// Trust says that a node's own copy of the data is whole. Without a Copy it says that the copy may
+// have missed writes, which also ends that node's partnership.
+type Trust struct {
+	Node  string `json:"node"`
+	Group string `json:"group"`
+	Copy  string `json:"copy,omitempty"`
+	// Seen is [Data.Distrusts] from before the copy was made: it may lack what was missed since.
+	Seen uint64 `json:"seen,omitempty"`
+	// Members are those of the group, with spaces between them. A database from before version 3 has
+	// no list yet, and begins it with all of them.
+	Members string `json:"members,omitempty"`
+}
+
+// Actor is the node in whose name the command acts.
+func (c Trust) Actor() string { return c.Node }
+
+func (c Trust) String() string {
+	if c.Copy == "" {
+		return fmt.Sprintf("distrust the copy of %s on %s", c.Group, c.Node)
+	}
+	return fmt.Sprintf("trust the copy %s of %s on %s", c.Copy, c.Group, c.Node)
+}
+
+// CopyOf is the id of a node's trusted copy: [AnyCopy] where that isn't known, "" where it has none.
+func (d Data) CopyOf(node string) string {
+	if d.Copies == "" {
+		return AnyCopy
+	}
+	return d.copies()[node]
+}
+
+// Trusts reports whether a node's copy, by its id, may become the partner.
+func (d Data) Trusts(node, id string) bool {
+	trusted := d.CopyOf(node)
+	return trusted == AnyCopy || trusted != "" && trusted == id
+}
+
+// TrustsReplica reports whether any copy but the writer's is trusted.
+func (d Data) TrustsReplica() bool { return d.Copies != d.onlyOf(d.Writer) }
+
+func (d Data) copies() map[string]string {
+	out := map[string]string{}
+	for entry := range strings.FieldsSeq(d.Copies) {
+		node, id, _ := strings.Cut(entry, "=")
+		out[node] = id
+	}
+	return out
+}
+
+// onlyOf is the list in which no other node's copy is trusted.
+func (d Data) onlyOf(node string) string {
+	if id := d.CopyOf(node); id != "" {
+		return node + "=" + id
+	}
+	return node + "=" + AnyCopy
+}
+
+func listCopies(copies map[string]string) string {
+	var entries []string
+	for _, node := range slices.Sorted(maps.Keys(copies)) {
+		if copies[node] != "" {
+			entries = append(entries, node+"="+copies[node])
+		}
+	}
+	return strings.Join(entries, " ")
+}
+
+func (c Trust) apply(r Record) (Record, error) {
+	g := r.Groups[c.Group]
+	d := g.Data
+	switch {
+	case r.Nodes[c.Node].Boot.IsZero():
+		return r, refuse(Unacceptable, "%s is not a node of this cluster", c.Node)
+	case d.Writer == "":
+		return r, refuse(Incomplete, "%v", d.mayWrite(c.Group, c.Node, ""))
+	case c.Copy != "" && !isLife(c.Copy), len(c.Members) > maxServers:
+		return r, refuse(Unacceptable, "%.40q is not a valid id of a copy, or the members are too many", c.Copy)
+	case c.Copy == "" && c.Node == d.Writer:
+		return r, refuse(Unacceptable, "%s wrote last, so its copy of %s is the one that counts", c.Node, c.Group)
+	case c.Copy != "" && c.Seen != d.Distrusts:
+		return r, refuse(Stale, "writes of %s may have been missed since the copy on %s was made", c.Group, c.Node)
+	}
+	copies := d.copies()
+	if d.Copies == "" {
+		for _, node := range append(strings.Fields(c.Members), d.Writer, d.Partner) {
+			copies[node] = AnyCopy
+		}
+		delete(copies, "")
+	}
+	if c.Node == d.Partner && (c.Copy == "" || !d.Trusts(c.Node, c.Copy)) { // it is not the copy that was paired
+		d.Partner, d.Life = "", ""
+		d.Serial++
+	}
+	if c.Copy == "" {
+		d.Distrusts++
+	}
+	copies[c.Node] = c.Copy
+	d.Copies = listCopies(copies)
+	g.Data = d
+	return r.withGroup(c.Group, g), nil
+}
+
+// entrustedCopies is the list once an operator has named the writer, whose server has a copy with
+// an id. The other copies stay trusted only if they go on from the same history. They don't if the
+// writer's copy was never trusted, or if the last writer is named again because it lost writes.
+func (d Data) entrustedCopies(to, id string) string {
+	if id == "" { // its server, or its release, can't identify a copy
+		return d.Copies
+	}
+	if d.Known() && d.Writer != to && d.Trusts(to, id) {
+		return d.Copies
+	}
+	return to + "=" + id
+}
