@@ -42,16 +42,30 @@ func (g Group) Data() string {
 		return "nobody said yet which node has the data; on that node: solevip db init " + g.Name
 	case d.DetachedBy != "":
 		return g.detached()
+	case d.node(d.Writer).Outdated:
+		return "nobody writes; " + d.node(d.Writer).Why
 	case !g.Held || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):
 		return fmt.Sprintf("nobody writes; %s wrote last, and its server is down", d.Writer)
 	case d.Partner == "":
 		return d.Writer + " writes, alone: no other node has all of its writes"
-	case !g.Paired():
+	case !g.Paired() && (!d.node(d.Partner).Up || d.node(d.Partner).Why == ""):
 		return fmt.Sprintf("%s writes; the server of %s is down or has restarted, so it can't take over now", d.Writer, d.Partner)
+	case !g.Paired() && d.node(d.Partner).Complete:
+		return fmt.Sprintf("%s writes; %s has every acknowledged write, but can't take over now: %s", d.Writer, d.Partner, d.node(d.Partner).Why)
+	case !g.Paired():
+		return fmt.Sprintf("%s writes; %s can't take over now: %s", d.Writer, d.Partner, d.node(d.Partner).Why)
 	}
 	return fmt.Sprintf("%s writes; %s has every acknowledged write, and may take over", d.Writer, d.Partner)
+}
+
+// node is a member's server; zero for another name.
+func (d *Database) node(name string) DatabaseNode {
+	if i := slices.IndexFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == name }); i >= 0 {
+		return d.Nodes[i]
+	}
+	return DatabaseNode{}
 }
 
 // Paired reports whether the group's database has a writer, and a partner that may take over.
@@ -71,6 +85,16 @@ type DatabaseNode struct {
 	Note        string `json:"note,omitempty"` // what is wrong there
 	// Detached says that db detach ran on the node, and db init did not since.
 	Detached bool `json:"detached,omitempty"`
+	// Complete says that it is proved to have every acknowledged write, so a switchover may go there.
+	// MayTakeOver needs more, such as a quorum and a fence device for the writer.
+	Complete bool `json:"complete,omitempty"`
+	// Untrusted says that it is no partner before it has a new copy, or an operator's word for this one.
+	Untrusted bool `json:"untrusted,omitempty"`
+	// Outdated says that it was not opened, because its data may lack acknowledged writes.
+	Outdated bool `json:"outdated,omitempty"`
+	// Received and Applied are the numbers of the newest heartbeats in its log, and in its data.
+	Received uint64 `json:"heartbeat_received,omitempty"`
+	Applied  uint64 `json:"heartbeat_applied,omitempty"`
 }
 
 // DatabaseServer is the server of the node that was asked.

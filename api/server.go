@@ -115,6 +115,9 @@ func Handler(n Node) http.Handler {
 	if d, ok := n.(DetachNode); ok {
 		detachRoute(mux, d)
 	}
+	if v, ok := n.(Voucher); ok {
+		vouchRoutes(mux, v)
+	}
 	if d, ok := n.(DatabaseNodes); ok {
 		databaseRoutes(mux, d)
 	}

@@ -1,6 +1,10 @@
 package claim
 
-import "github.com/solevip/solevip/arbiter"
+import (
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
 
 // Behind a group may be a database. Then the group is only for a node that has every acknowledged write: the ledger says who
 // that is ([arbiter.Data]). It counts only for the life that the node's server had then.
@@ -78,6 +82,18 @@ func (s *Session) TellServers(servers string) bool {
 	changed := s.servers != servers
 	s.servers = servers
 	return changed
+}
+
+// ReportEvery has the session beat at least that often, for reports that others take as fresh. With
+// 0 only the ttl counts.
+func (s *Session) ReportEvery(every time.Duration) { s.reportEvery = every }
+
+// beatEvery is the time between two beats.
+func (s *Session) beatEvery() time.Duration {
+	if s.reportEvery > 0 {
+		return min(Beat(s.ttl), s.reportEvery)
+	}
+	return Beat(s.ttl)
 }
 
 // newLife reports whether the ledger knows another life of a server here than it has. Others wait for that: nobody becomes a

@@ -12,10 +12,13 @@ import (
 // nothing new for such a record may skip it. It catches up before its next step, so it never decides
 // by an older record, and [Shared] knows when the skipped beats were seen.
 
-// Routine reports whether a record differs from the one before only in beats, in groups, and in
-// which groups are down.
+// Routine reports whether a record differs from the one before only in beats, in groups, in which
+// groups are down, and in the numbers that nodes report of their database servers.
 func Routine(was, is arbiter.Record) bool {
 	sameNodes := maps.EqualFunc(was.Nodes, is.Nodes, func(a, b arbiter.Node) bool {
+		if arbiter.SameLives(a.Servers, b.Servers) {
+			a.Servers = b.Servers
+		}
 		a.Beat, a.Down = b.Beat, b.Down
 		return a == b
 	})

@@ -27,6 +27,7 @@ type Session struct {
 	self        arbiter.Boot
 	shared      string // see arbiter.Register
 	ttl, margin time.Duration
+	reportEvery time.Duration // see [Session.ReportEvery]
 
 	now        time.Duration
 	rec        arbiter.Record
@@ -127,12 +128,12 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 		s.twin.slow = true
 		s.twin.spoke = arbiter.RefusedAs(e.Err) != arbiter.Stale
 	case s.registered:
-		s.beatAt = e.Sent + Beat(s.ttl)
+		s.beatAt = e.Sent + s.beatEvery()
 		if _, beat := e.Command.(arbiter.Beat); beat {
 			s.count(e.Record.Nodes[s.self.Node].Beat, now-e.Sent)
 		}
 	default:
-		s.registered, s.beatAt = true, e.Sent+Beat(s.ttl)
+		s.registered, s.beatAt = true, e.Sent+s.beatEvery()
 	}
 }
 

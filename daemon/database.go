@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // Database is the server behind a group. Its keeper opens it before the addresses come up and after the fence, and closes it
@@ -71,10 +72,10 @@ func (d *Daemon) tendDatabase(now time.Duration, g *group) {
 	}
 	g.keeper.Tell(v.standing(g))
 	g.noteOutage(now, g.keeper.Report())
+	d.moved = true // its facts may have changed
 	if r := g.keeper.Report(); r.Life != g.life {
 		g.life = r.Life
 		d.step(now, g, claim.Served{Life: r.Life})
-		d.moved = true
 	}
 	d.assess(now, g)
 }
@@ -83,6 +84,7 @@ func (d *Daemon) tendDatabase(now time.Duration, g *group) {
 func (v *view) standing(g *group) database.Standing {
 	in := v.record.Groups[g.nameIn(v.record)]
 	s := database.Standing{Self: v.o.Node, Data: in.Data, Aside: v.record.Maintenance.On}
+	s.KnowsCopies, s.Heartbeat = v.record.KnowsCopies(), v.record.NewestHeartbeat(g.nameIn(v.record))
 	if in.Holder == v.o.Boot {
 		s.Epoch = in.Epoch
 	}
@@ -90,9 +92,64 @@ func (v *view) standing(g *group) database.Standing {
 	for _, p := range g.o.Database.Peers {
 		n := v.record.Nodes[p.Node]
 		told, _ := n.Server(g.nameIn(v.record))
-		s.Members = append(s.Members, database.Member{Peer: p, Life: told.Life, Alive: !n.Fenced && v.now < v.silentAt(p.Node)})
+		s.Members = append(s.Members, database.Member{
+			Peer: p, Life: told.Life, Alive: !n.Fenced && v.now < v.silentAt(p.Node), Told: told, Fresh: v.reports(p.Node),
+		})
 	}
 	return s
+}
+
+// reports says whether a node's last beat is fresh enough to prove something.
+func (v *view) reports(node string) bool {
+	p, known := v.pulses[node]
+	return known && !p.Node.Fenced && v.now-p.At <= proof.Fresh
+}
+
+// sideOf is a member's server by its last beat.
+func (v *view) sideOf(g *group, node string) proof.Side {
+	name := g.nameIn(v.record)
+	told, _ := v.record.Nodes[node].Server(name)
+	return proof.SideOf(node, told, v.record.Groups[name].Data, v.reports(node))
+}
+
+// verdict says whether a node may take a group's database. The ledger says who is entitled. While
+// the writer serves, that also needs fresh proof.
+func (v *view) verdict(g *group, node string) proof.Verdict {
+	name := g.nameIn(v.record)
+	in, side := v.record.Groups[name], v.sideOf(g, node)
+	writer := v.sideOf(g, in.Data.Writer)
+	serves := in.Writes() && v.now < v.silentAt(writer.Node) && (writer.Open || !writer.Reports)
+	switch err := v.record.MayWrite(name, node, side.Life); {
+	case side.Lacks != "":
+		return proof.Verdict{Level: proof.Broken, Why: side.Lacks}
+	case err != nil && side.Life != "" && !side.Trusted && in.Data.Writer != "" && !in.Data.IsDetached():
+		return proof.Verdict{Level: proof.Broken, Why: proof.Untrusted(node)}
+	case err != nil && in.Data.Writer != "" && !in.Data.IsDetached() && proof.Fault(writer, side) != "":
+		return proof.Verdict{Level: proof.Broken, Why: proof.Fault(writer, side)}
+	case err != nil:
+		return proof.Verdict{Level: proof.Broken, Why: err.Error()}
+	case node == writer.Node:
+		return proof.Verdict{Level: proof.Proved}
+	case !serves:
+		return proof.Entitled(side)
+	}
+	return proof.Judge(proof.Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: v.noFailover(g, writer.Node, node)})
+}
+
+// noFailover says why a group could not move from a silent writer to a node, whatever their data, or "".
+func (v *view) noFailover(g *group, writer, node string) string {
+	left := slices.DeleteFunc(slices.Clone(v.health.Voters), func(voter string) bool { return voter == writer || v.now >= v.silentAt(voter) })
+	switch unfit := v.record.Nodes[node].WhyUnfit(g.o.Name); {
+	case standbyOf(v.record, node) != "":
+		return standbyOf(v.record, node)
+	case unfit != "":
+		return node + ": " + unfit
+	case v.record.Maintenance.On:
+		return "maintenance is on"
+	case len(v.health.Voters) > 0 && 2*len(left) <= len(v.health.Voters):
+		return fmt.Sprintf("without %s there would be no quorum", writer)
+	}
+	return ""
 }
 
 // keeperFor is the one that opens and closes the database behind a group. That of a group which is only given back is another
@@ -146,11 +203,11 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		n := v.record.Nodes[name]
 		told, _ := n.Server(g.nameIn(v.record))
-		may := v.record.MayWrite(g.nameIn(v.record), name, told.Life)
-		node := api.DatabaseNode{Node: name, Up: told.Life != "" || told.Note == hasExtra, MayTakeOver: may == nil, Note: told.Note}
-		node.Detached, node.Up = in.Data.IsOrdinary(name), node.Up || told.Note == ordinary
-		if may != nil {
-			node.Why = may.Error()
+		side, verdict := v.sideOf(g, name), v.verdict(g, name)
+		node := api.DatabaseNode{
+			Node: name, Up: told.Life != "" || told.Note == hasExtra || told.Note == ordinary, Detached: in.Data.IsOrdinary(name),
+			MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: told.Note,
+			Untrusted: name != in.Data.Writer && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
 		}
 		s.Nodes = append(s.Nodes, node)
 	}
@@ -207,6 +264,14 @@ func (v *view) databaseWarnings(g *group, r database.Report) []string {
 	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != v.o.Node:
 		return []string{fmt.Sprintf("%s has no copy of the data yet; on %[1]s, run solevip db init %s", v.o.Node, g.o.Name)}
 	}
+	self := v.sideOf(g, v.o.Node)
+	if self.Lacks != "" {
+		out = append(out, fmt.Sprintf("%s, so its server stays closed; bring the newest data back, or name the node with the best: "+
+			"solevip db accept-loss %s --to NODE --reason TEXT", self.Lacks, g.o.Name))
+	}
+	if in.Data.Writer != v.o.Node && self.Life != "" && !self.Trusted && in.Writes() {
+		out = append(out, fmt.Sprintf("%s; on %s, run solevip db init %s", proof.Untrusted(v.o.Node), v.o.Node, g.o.Name))
+	}
 	if in.Holder == v.o.Boot && in.Writes() && v.now >= g.alone+lonely {
 		out = append(out, fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back; see solevip db status", v.o.Node))
 	}
@@ -217,7 +282,7 @@ func (v *view) databaseWarnings(g *group, r database.Report) []string {
 		out = append(out, fmt.Sprintf("%s has transactions that the writer lacks, so it doesn't follow it; solevip db extra %s shows them, and solevip db rebuild %[2]s gives them up", v.o.Node, g.o.Name))
 	}
 	for _, p := range r.Problems {
-		if p.Breaks {
+		if p.Breaks || p.Warns {
 			out = append(out, strings.TrimSuffix(v.o.Node+": "+p.Text+"; "+p.Remedy, "; "))
 		}
 	}
@@ -230,9 +295,11 @@ func (v *view) tellServers() string {
 	for _, g := range v.groups {
 		if g.keeper != nil {
 			name := g.nameIn(v.record)
-			out[name] = g.served()
+			out[name] = g.served(v.unreachable(g, v.record.Groups[name].Data.Writer))
 			if data := v.record.Groups[name].Data; data.IsOrdinary(v.o.Node) && !data.IsDetached() && out[name].Life != "" {
-				out[name] = arbiter.Served{Note: ordinary}
+				s := out[name]
+				s.Life, s.Note = "", ordinary
+				out[name] = s
 			}
 		}
 	}
@@ -244,12 +311,11 @@ const hasExtra = "it has transactions that the writer lacks"
 
 // served is the life of a group's server, with what others should know of it. One that can be nobody's partner tells none, so that
 // the next one has its turn.
-func (g *group) served() arbiter.Served {
-	r := g.keeper.Report()
-	s := arbiter.Served{Life: r.Life}
+func (g *group) served(obstacle string) arbiter.Served {
+	r, s := g.keeper.Report(), g.keeper.Served(obstacle)
 	switch {
 	case r.Extra != nil:
-		return arbiter.Served{Note: hasExtra}
+		s.Life, s.Note = "", hasExtra
 	case r.Stop.Ordered:
 		s.Note = r.Stop.String()
 	case r.Failed != "":

@@ -3,6 +3,7 @@ package daemon
 import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // Who is the holder by the ledger need not have the addresses up: it may still fence, or promote. So each node's beats tell what
@@ -29,7 +30,11 @@ func (v *view) tell(s *claim.Session) (news bool) {
 		}
 	}
 	news = s.TellDown(arbiter.Down(down...))
-	news = s.TellServers(v.tellServers()) || news
+	servers := v.tellServers()
+	if servers != "" {
+		s.ReportEvery(proof.Every)
+	}
+	news = s.TellServers(servers) || news
 	return s.TellUnfit(arbiter.Unfit(unfit)) || news
 }
 

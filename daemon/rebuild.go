@@ -50,3 +50,21 @@ func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Reb
 	}
 	return api.RebuildAnswer{From: p.from}, nil
 }
+
+// Vouch has the ledger trust this node's copy of a group's data as it is.
+func (q *requests) Vouch(ctx context.Context, req api.VouchRequest) error {
+	keeper, err := decide(ctx, q.withView, func(v *view) (*database.Keeper, error) {
+		if g := v.byName[req.Group]; g != nil && g.keeper != nil {
+			return g.keeper, nil
+		}
+		return nil, &api.Error{What: fmt.Sprintf("%s has no database for a group %q", v.o.Node, req.Group), Hint: "see solevip db status"}
+	})
+	if err != nil {
+		return err
+	}
+	if err := keeper.Vouch(ctx); err != nil {
+		return &api.Error{What: fmt.Sprintf("the copy of %s on %s is not trusted: %v", req.Group, q.o.Node, err), Hint: "without --keep-data it gets a new copy"}
+	}
+	q.o.Log.Warn("an operator vouched for this node's copy of the data", "group", req.Group, "operator", req.Operator)
+	return nil
+}

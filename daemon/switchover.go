@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // switchoverTime is how long a switchover may take besides the hooks.
@@ -16,7 +17,7 @@ const switchoverTime = 15 * time.Second
 // Switchover asks for a planned move, and waits until a node has the group up again: the new one, or
 // another one if the new node can't take it, which is an error.
 func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
-	p, err := decide(ctx, d.withView, func(v *view) (move, error) { return v.plan(req) })
+	p, err := d.planWhenProved(ctx, req)
 	if req.DryRun {
 		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch}, err
 	}
@@ -77,6 +78,8 @@ type move struct {
 	from  arbiter.Group
 	to    string
 	limit time.Duration
+	// unproved says that it is refused for want of a proof that may yet come.
+	unproved bool
 }
 
 func (v *view) plan(req api.SwitchoverRequest) (move, error) {
@@ -85,13 +88,14 @@ func (v *view) plan(req api.SwitchoverRequest) (move, error) {
 		return move{}, &api.Error{What: fmt.Sprintf("no group is called %q", req.Group), Hint: "see solevip status"}
 	}
 	from, to, err := v.target(g, req.To)
+	unproved := err == nil && v.forMove(g, to).Level == proof.Unproved
 	if why := v.whyUnfit(g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
 		err = &api.Error{
 			What: fmt.Sprintf("%s can't take %s: %s", to, g.o.Name, why),
 			Hint: "fix that first, or add --force: if it still can't, another node takes the group",
 		}
 	}
-	return move{from, to, switchoverTime + g.o.Promote.Timeout + g.o.demoteTime()}, err
+	return move{from, to, switchoverTime + g.o.Promote.Timeout + g.o.demoteTime(), unproved}, err
 }
 
 // whyUnfit is why a node can't take a group, as far as this one knows.
@@ -99,16 +103,51 @@ func (v *view) whyUnfit(g *group, node string) string {
 	if why := standbyOf(v.record, node); why != "" {
 		return why
 	}
-	if g.o.Database != nil {
-		told, _ := v.record.Nodes[node].Server(g.nameIn(v.record))
-		if err := v.record.MayWrite(g.nameIn(v.record), node, told.Life); err != nil {
-			return err.Error()
-		}
+	if verdict := v.forMove(g, node); !verdict.Whole() {
+		return verdict.Why
 	}
 	if node == v.o.Node {
 		return g.unfit
 	}
 	return v.record.Nodes[node].WhyUnfit(g.o.Name)
+}
+
+// forMove is the verdict on a node's data for a planned move. During an upgrade a member may report
+// nothing, and a writer that is being stopped commits no heartbeat; then the ledger's word is all
+// that there is.
+func (v *view) forMove(g *group, node string) proof.Verdict {
+	data := v.record.Groups[g.nameIn(v.record)].Data
+	if g.o.Database == nil && !data.Known() {
+		return proof.Verdict{Level: proof.Proved}
+	}
+	verdict := v.verdict(g, node)
+	older := func(node string) bool { return v.record.Nodes[node].Knows < arbiter.Version }
+	stops := v.record.NewestHeartbeat(g.nameIn(v.record)).Last
+	if verdict.Level == proof.Unproved && (older(node) || older(data.Writer) || stops) {
+		return proof.Verdict{Level: proof.Complete}
+	}
+	return verdict
+}
+
+// proofTime is how long a switchover waits for the proof that the partner is complete. A busy
+// server may be late with a heartbeat, and a new partner has yet to confirm.
+const proofTime = 5 * time.Second
+
+// planWhenProved plans a move, and waits a while where only that proof is missing.
+func (d *Daemon) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(proofTime); ; {
+		p, err := decide(ctx, d.withView, func(v *view) (move, error) { return v.plan(req) })
+		if err == nil || !p.unproved || time.Now().After(end) {
+			return p, err
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return p, err
+		}
+	}
 }
 
 // stays answers a switchover to who holds the group already, if a majority says so, too.

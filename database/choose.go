@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // Standing is how a group stands, as this node knows it from the ledger.
@@ -20,6 +21,9 @@ type Standing struct {
 	Members []Member
 	// Aside says that an operator works on the machines: servers are neither started nor rearranged.
 	Aside bool
+	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
+	KnowsCopies bool
+	Heartbeat   arbiter.Heartbeat
 }
 
 // Member is one node that may hold the group.
@@ -27,6 +31,9 @@ type Member struct {
 	Peer
 	Life  string // of its server, as it told; "" while that is down
 	Alive bool
+	// Told is all that it reported of its server. Fresh says that it did so a moment ago.
+	Told  arbiter.Served
+	Fresh bool
 }
 
 // step is one thing to do, with what makes it safe; the order within each is in the [Keeper].
@@ -41,11 +48,14 @@ const (
 	pair          // the server first, then the ledger
 	follow        // the writer
 	unpair        // the database is detached: the ledger has no partner any more
+	distrust      // a copy may have missed writes
+	enrol         // the ledger lacks the id of this node's copy
+	mend          // what the server can correct by itself
 	complain      // nothing can be done; the reason is for people
 )
 
 func (s step) String() string {
-	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "unpair", "nothing"}[s]
+	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "unpair", "distrust", "enrol", "mend", "nothing"}[s]
 }
 
 // memory is what the choice remembers from one look to the next. Instants are of the caller's clock; 0
@@ -57,10 +67,23 @@ type memory struct {
 	tried  time.Duration // when a step ended last
 	last   step          // that one
 	failed int           // how often it failed in a row
+	chores time.Duration // until when no chore is done
 }
+
+// isChore reports whether a step can wait for all others, and holds none of them up when it fails.
+func (s step) isChore() bool { return s == enrol || s == mend }
+
+// chorePause is how long chores rest after one failed, and how long one may take.
+const chorePause = 5 * time.Second
 
 // ended notes how a step ended.
 func (m *memory) ended(now time.Duration, what step, failed bool) {
+	if what.isChore() {
+		if m.chores = now + lookEvery/2; failed {
+			m.chores = now + chorePause
+		}
+		return
+	}
 	m.tried, m.last = now, what
 	if m.failed++; !failed {
 		m.failed = 0
@@ -95,9 +118,13 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 		return nothing, "open as before db init, until this node has the group"
 	case s.Up && s.Writable && !serves:
 		return shut, "it accepts writes, and this node doesn't hold the group"
+	case s.Up && s.Writable && r.own.Lacks != "":
+		return shut, r.own.Lacks
+	case r.missed != "" && g.KnowsCopies && g.mustDistrust() && (serves || g.Data.Writer != g.Self) && !m.repeats(now, distrust):
+		return distrust, r.missed
 	case r.Stop.Ordered && !(s.Up && s.Writable): // a writer that hands over still needs its partner kept
 		return nothing, r.Stop.String()
-	case m.pauses(now):
+	case m.pauses(now) && !(serves && s.Writable && m.last != goAlone && g.Data.Partner != ""): // a partnership can always end
 		return nothing, ""
 	case g.Aside && !(s.Up && serves):
 		return nothing, "maintenance is on, so it is left alone"
@@ -106,7 +133,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case !s.Up:
 		return start, "it is down"
 	case serves:
-		return m.serve(now, o, g, s)
+		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:
 		return nothing, "closed; this node wrote last"
 	}
@@ -118,36 +145,70 @@ func (m *memory) pauses(now time.Duration) bool {
 	return m.failed > 0 && now < m.tried+min(time.Second<<min(m.failed-1, 5), 30*time.Second)
 }
 
+// repeats reports whether a step is the one that failed a moment ago.
+func (m *memory) repeats(now time.Duration, what step) bool { return m.last == what && m.pauses(now) }
+
+// chore is what is done when nothing else is.
+func (m *memory) chore(now time.Duration, g Standing, r Report, serves bool) (step, string) {
+	mendable := r.problem(func(p Problem) bool { return p.Mendable })
+	switch {
+	case now < m.chores || !r.Up || r.Stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached():
+		return nothing, ""
+	case g.unlisted(r, serves):
+		return enrol, "the ledger lacks the id of this copy"
+	case mendable != "" && !g.Aside && g.Data.Trusts(g.Self, r.Copy):
+		return mend, mendable
+	}
+	return nothing, ""
+}
+
 // again reports whether a step was done a moment ago: what came of it may not be known yet.
 func (m *memory) again(now time.Duration, what step) bool {
 	return what == m.last && now < m.tried+lookEvery
 }
 
 // serve is what the writer does: it keeps a partner, as long as there is one.
-func (m *memory) serve(now time.Duration, o *Options, g Standing, s State) (step, string) {
-	partner, answers := g.answering(s.Answering)
-	lonely := since(&m.lonely, now, !answers)
-	switch paired := g.Data.Partner != ""; {
-	case !s.Writable:
+func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (step, string) {
+	paired := g.Data.Partner != ""
+	var verdict proof.Verdict
+	if paired {
+		verdict = proof.Judge(g.pair(r.own, g.Data.Partner))
+	}
+	lonely := since(&m.lonely, now, verdict.Level == proof.Silent)
+	candidate, answers := g.answering(r.Answering)
+	unfit := "no other node has all of its writes"
+	if answers {
+		unfit = g.whyNotPair(r.own, candidate)
+	}
+	switch {
+	case !r.Writable:
 		return reopen, "it was closed, or restarted"
 	case g.Data.Writer != g.Self || g.Data.Epoch != g.Epoch:
 		return reopen, "the ledger doesn't know yet that it writes"
-	case paired && !s.Waits:
-		return goAlone, "somebody has its commits wait for no replica any more"
-	case paired && !answers && !o.Never && lonely >= o.AloneAfter:
+	case verdict.Level == proof.Broken:
+		return goAlone, verdict.Why
+	case verdict.Level == proof.Silent && !o.Never && lonely >= o.AloneAfter:
 		return goAlone, fmt.Sprintf("%s has not answered for %v", g.Data.Partner, lonely.Round(100*time.Millisecond))
-	case !answers && paired:
-		return nothing, g.Data.Partner + " doesn't answer; commits wait for it"
-	case !answers && s.Waits && !o.Never:
-		return goAlone, "its commits wait for nobody"
-	case !answers:
-		return nothing, "alone: no other node has all of its writes"
-	case partner.Life == "" || !partner.Alive:
-		return nothing, "waiting for word of the server on " + partner.Node
-	case g.Data.Partner != partner.Node || g.Data.Life != partner.Life:
-		return pair, partner.Node + " is there"
+	case verdict.Level == proof.Silent || m.pauses(now):
+		return nothing, verdict.Why
+	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
+		return pair, candidate.Node + " is there"
+	case !paired && r.Waits && !o.Never:
+		return goAlone, "its commits wait for no partner"
+	case !paired:
+		return nothing, "alone: " + unfit
+	case !verdict.Whole():
+		return nothing, verdict.Why
 	}
-	return nothing, partner.Node + " has every acknowledged write"
+	return nothing, g.Data.Partner + " has every acknowledged write"
+}
+
+// whyNotPair says why a member whose server answers can't become the partner, or "".
+func (g Standing) whyNotPair(own proof.Facts, m Member) string {
+	if m.Life == "" || !m.Alive {
+		return "waiting for word of the server on " + m.Node
+	}
+	return proof.WhyNotPair(g.pair(own, m.Node))
 }
 
 // answering is the member whose server acknowledges commits. Of several nobody could say which has the
@@ -183,9 +244,9 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 		return nothing, "waiting for " + writer.Node + ", which wrote last"
 	case !follows:
 		return follow, "it doesn't follow " + writer.Node
-	case !s.Acknowledges && g.isPartner():
+	case !s.Acknowledges && g.isPartner(s.Copy):
 		return follow, "it doesn't acknowledge the commits of " + writer.Node + " yet"
-	case s.Acknowledges != g.isPartner():
+	case s.Acknowledges != g.isPartner(s.Copy):
 		return follow, "another node is the writer's partner now"
 	case lost >= patience:
 		return follow, fmt.Sprintf("it has not received or applied anything for %v", lost.Round(time.Second))
@@ -213,15 +274,25 @@ func (g Standing) adopts() bool {
 func (g Standing) undecided() bool { return g.Data.Writer == g.Self && g.Data.Partner != "" }
 
 // isPartner reports whether this node is the one whose answers the writer waits for: the ledger's, also while that is silent, because
-// what another one acknowledged it would lack. Without one it is the first whose server could be it.
-func (g Standing) isPartner() bool {
+// what another one acknowledged it would lack. Without one it is the first whose copy is trusted, and
+// whose server could be it. One with a problem that breaks the promise comes last.
+func (g Standing) isPartner(id string) bool {
 	if g.Data.Partner != "" {
 		return g.Data.Partner == g.Self
 	}
+	last := ""
 	for _, m := range g.Members {
-		if m.Node != g.Data.Writer && (m.Alive && m.Life != "" || m.Node == g.Self) {
+		s := g.side(m.Node)
+		if m.Node == g.Self {
+			s.Trusted = g.Data.Trusts(g.Self, id)
+		}
+		switch {
+		case m.Node == g.Data.Writer || !s.Trusted || m.Node != g.Self && (!m.Alive || m.Life == ""):
+		case s.Breaks == "":
 			return m.Node == g.Self
+		case last == "":
+			last = m.Node
 		}
 	}
-	return false
+	return last == g.Self
 }

@@ -1,16 +1,19 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // Options are what a keeper is made of.
@@ -43,16 +46,23 @@ type Report struct {
 	Failed string        // how the last step failed; "" once one went well
 
 	NotSetUp bool // it failed with [ErrNotSetUp]
+
+	made   made
+	own    proof.Facts // only while a step is chosen
+	missed string      // likewise
 }
 
 // Keeper looks after the server behind one group: it opens and closes it when the group moves, and in
 // between keeps a partner for the writer, or follows the writer. One thing is done at a time.
 type Keeper struct {
-	o     Options
-	turn  chan struct{} // to change the server
-	kick  chan struct{}
-	looks atomic.Uint64 // that were begun
-	turns atomic.Uint64 // that have ended
+	o      Options
+	prover Prover        // nil if the server is none
+	turn   chan struct{} // to change the server
+	kick   chan struct{}
+	opened chan struct{} // the next heartbeat needn't wait
+	late   *time.Timer   // fires when the last heartbeat is no longer fresh
+	looks  atomic.Uint64 // that were begun
+	turns  atomic.Uint64 // that have ended
 
 	mu       sync.Mutex
 	standing Standing
@@ -62,6 +72,15 @@ type Keeper struct {
 	serves   uint64             // the epoch for which the server is open; 0: it is closed
 	stop     context.CancelFunc // of the step under way
 	unopened bool               // a promotion has begun on a closed server, and did not get as far as opening it
+	opening  bool               // no heartbeat begins: the server is being completed
+
+	lookedAt uint64 // the serial of the ledger's record when the report's look began
+	copyID   string // the last that a look knew
+	beating  beating
+	reading  reading
+	missed   string // why writes may have been left out, until the ledger knows
+	lacking  lacking
+	gist     string // of the facts that were announced last
 }
 
 // NewKeeper is a keeper that has done nothing yet.
@@ -72,7 +91,9 @@ func NewKeeper(o Options) *Keeper {
 	if o.Changed == nil {
 		o.Changed = func() {}
 	}
-	k := &Keeper{o: o, turn: make(chan struct{}, 1), kick: make(chan struct{}, 1)}
+	k := &Keeper{o: o, turn: make(chan struct{}, 1), kick: make(chan struct{}, 1), opened: make(chan struct{}, 1), late: time.NewTimer(0)}
+	k.late.Stop()
+	k.prover, _ = o.Server.(Prover)
 	k.turn <- struct{}{}
 	return k
 }
@@ -91,7 +112,21 @@ const (
 func (k *Keeper) Tell(g Standing) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	was := k.standing
 	k.standing = g
+	if k.prover != nil && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
+		k.prover.Expect(g.expected())
+	}
+	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || g.gists() != was.gists() {
+		k.again()
+	}
+}
+
+// writes reports whether the server is open for an epoch in which the ledger has it as the writer.
+// It is called with the lock.
+func (k *Keeper) writes() bool {
+	g := k.standing
+	return k.serves != 0 && !k.opening && k.serves == g.Epoch && g.Data.Epoch == g.Epoch && g.Data.Writer == g.Self && !g.Data.IsDetached()
 }
 
 // Inherit says that a former process of this boot opened the server for an epoch that still runs.
@@ -117,9 +152,13 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer tick.Stop()
 	var steps sync.WaitGroup
 	defer steps.Wait()
+	if k.prover != nil {
+		steps.Go(func() { k.beat(ctx, k.prover) })
+	}
 	for ctx.Err() == nil {
 		turns := k.turns.Load()
 		k.look(ctx)
+		k.wakeHeartbeat()
 		select {
 		case <-k.turn:
 			if k.turns.Load() != turns { // the server was changed since that look; another one is due
@@ -131,7 +170,11 @@ func (k *Keeper) Run(ctx context.Context) {
 				k.turn <- struct{}{}
 				break
 			}
-			ctx, stop := context.WithTimeout(ctx, stepWithin)
+			within := stepWithin
+			if what.isChore() {
+				within = chorePause
+			}
+			ctx, stop := context.WithTimeout(ctx, within)
 			k.mu.Lock()
 			k.stop = stop
 			k.mu.Unlock()
@@ -145,6 +188,8 @@ func (k *Keeper) Run(ctx context.Context) {
 		select {
 		case <-tick.C:
 		case <-k.kick:
+		case <-k.late.C:
+			k.announce()
 		case <-ctx.Done():
 		}
 	}
@@ -162,7 +207,15 @@ func (k *Keeper) look(ctx context.Context) State {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
 	serial := k.looks.Add(1)
+	k.mu.Lock()
+	g := k.standing
+	k.mu.Unlock()
 	s := k.o.Server.Look(ctx)
+	var read reading
+	if k.prover != nil && s.Up && !s.Writable && g.Data.Writer != "" && g.Data.Writer != g.Self && !g.Data.IsDetached() {
+		read = k.read(ctx, k.prover, g)
+		s.Lag = g.lag(s, read)
+	}
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return s // the end of this process says nothing about the server
 	}
@@ -172,12 +225,34 @@ func (k *Keeper) look(ctx context.Context) State {
 	news := k.report.At == 0 || s.Life != k.report.Life || s.Up != k.report.Up || s.Writable != k.report.Writable || stop != k.report.Stop
 	if serial > k.reported { // a slow look may be overtaken
 		k.report.State, k.report.Stop, k.report.At, k.reported = s, stop, now, serial
+		k.lookedAt = g.Data.Serial
+		k.noteProof(now, s, read)
 	}
 	k.mu.Unlock()
 	if news {
 		k.o.Changed()
 	}
+	k.announce()
 	return s
+}
+
+// noteProof takes what a look adds to the proof. It is called with the lock.
+func (k *Keeper) noteProof(now time.Duration, s State, read reading) {
+	k.copyID = cmp.Or(s.Copy, k.copyID)
+	k.reading.update(now, read)
+	k.noteGap(s)
+	if k.lacking.outdated(s, k.standing.Data.Serial) {
+		k.lacking = lacking{}
+	}
+	switch b := &k.beating; {
+	case !s.Waits:
+		b.unanswered = false
+	case k.prover != nil && s.Waiting > 0 && b.underWay(now) > proof.Fresh-proof.Every:
+		b.unanswered = true
+	}
+	if k.report.Stop.Ordered && k.standing.Data.Writer == k.standing.Self {
+		k.beating.committed.Last = true
+	}
 }
 
 func (k *Keeper) stopped() Stop {
@@ -193,12 +268,14 @@ func (k *Keeper) next() (step, string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	serves := k.serves != 0 && k.serves == k.standing.Epoch
-	what, why := k.memory.choose(now, &k.o, k.standing, k.report, serves)
+	r := k.report
+	r.own, r.missed = k.facts(now), k.missed
+	what, why := k.memory.choose(now, &k.o, k.standing, r, serves)
 	if why != "" {
 		k.report.Doing = why
 	}
-	if k.memory.again(now, what) {
-		return nothing, why
+	if what == nothing || k.memory.again(now, what) {
+		return k.memory.chore(now, k.standing, r, serves)
 	}
 	return what, why
 }
@@ -223,7 +300,15 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
 		log.Warn("going on without a partner")
-		err = k.goAlone(ctx, g.Epoch)
+		err = k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch})
+	case distrust:
+		log.Warn("writes may have been left out, so a new copy is needed")
+		err = k.distrust(ctx, g)
+	case enrol:
+		err = k.enrol(ctx)
+	case mend:
+		log.Warn("correcting the database server")
+		err = k.mend(ctx)
 	case unpair:
 		log.Info("ending the wait for a replica")
 		err = k.o.Server.Unpair(ctx)
@@ -234,7 +319,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	case follow:
 		writer, _ := g.member(g.Data.Writer)
 		log.Info("following the writer", "writer", writer.Node)
-		err = k.o.Server.Follow(ctx, writer.Peer, g.isPartner())
+		err = k.o.Server.Follow(ctx, writer.Peer, g.isPartner(k.Report().Copy))
 	}
 	k.done(what, err, log)
 }
@@ -268,6 +353,12 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 		k.report.Extra = extra
 	}
 	k.memory.ended(k.o.Clock(), what, err != nil)
+	if what.isChore() { // its problem stays in the status
+		if err != nil && !errors.Is(err, context.Canceled) {
+			log.Warn("database step failed", "step", what.String(), "error", err)
+		}
+		return
+	}
 	if err == nil || stopped || errors.Is(err, context.Canceled) { // a step that had to give way did not fail
 		k.report.Failed = ""
 		return
@@ -281,11 +372,33 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 
 // goAlone has the writer go on without a partner. From the moment at which the ledger says so, nobody
 // else may take the group; before that, no commit may end alone.
-func (k *Keeper) goAlone(ctx context.Context, epoch uint64) error {
-	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch}); err != nil {
+// With alone_after: never its commits go on waiting, or wait again.
+func (k *Keeper) goAlone(ctx context.Context, c arbiter.Alone) error {
+	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: c.Epoch, Gap: c.Gap}); err != nil {
 		return err
 	}
-	return k.o.Server.Unpair(ctx)
+	switch s := k.Report(); {
+	case !k.o.Never:
+		return k.o.Server.Unpair(ctx)
+	case s.Writable && !s.Waits:
+		return k.o.Server.Open(ctx, true)
+	}
+	return nil
+}
+
+// distrust tells the ledger which copies may have missed writes.
+func (k *Keeper) distrust(ctx context.Context, g Standing) error {
+	if g.Data.Writer == g.Self {
+		return k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch, Gap: true})
+	}
+	return k.o.Agree(ctx, k.trust(g, "", 0))
+}
+
+func (k *Keeper) mend(ctx context.Context) error {
+	if k.prover == nil {
+		return errors.ErrUnsupported
+	}
+	return k.prover.Mend(ctx)
 }
 
 // pair gives the writer a partner. From the moment at which the ledger says so, the partner may take the
@@ -300,13 +413,19 @@ func (k *Keeper) pair(ctx context.Context, g Standing, partner Member) error {
 	if err == nil || k.o.Never {
 		return err
 	}
-	return errors.Join(err, k.goAlone(ctx, g.Epoch)) // whatever the ledger says by now
+	return errors.Join(err, k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch})) // whatever the ledger says by now
 }
 
 // open makes the server the writer of an epoch: it has everything that it acknowledged, the ledger says
 // so, and then it accepts writes.
 func (k *Keeper) open(ctx context.Context, epoch uint64) error {
+	k.setOpening(true)
+	defer k.setOpening(false)
+	k.endHeartbeat(ctx)
 	s, err := k.complete(ctx)
+	if err == nil {
+		err = k.verify(ctx, s)
+	}
 	if err != nil {
 		return fmt.Errorf("the database is not complete: %w", err)
 	}
@@ -318,6 +437,12 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 	k.unopened = false
 	k.mu.Unlock()
 	return k.o.Server.Open(ctx, k.o.Never)
+}
+
+func (k *Keeper) setOpening(is bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.opening = is
 }
 
 // complete has the server apply all that it received. That closes it, so it is left out for the
@@ -344,6 +469,7 @@ const adoptTries = 10
 
 // shut closes the server, or kills it. A step that is cancelled never kills.
 func (k *Keeper) shut(ctx context.Context) error {
+	k.endHeartbeat(ctx)
 	err := k.o.Server.Close(ctx, false)
 	if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return err
@@ -398,6 +524,11 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 	if k.leavesAlone(0) {
 		return nil
 	}
+	if planned {
+		if err := k.lastCheck(ctx); err != nil {
+			return err
+		}
+	}
 	k.mu.Lock()
 	epoch, unopened := k.serves, k.unopened
 	k.serves, k.unopened = 0, false
@@ -413,6 +544,7 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 	if !planned {
 		return k.shut(polite)
 	}
+	k.endHeartbeat(polite)
 	err := k.o.Server.Close(polite, true)
 	if err == nil {
 		return nil
@@ -431,6 +563,28 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 	return fmt.Errorf("%w: %w", ErrKept, err)
 }
 
+// lastCheck ends a partnership that broke since the last look, before a planned move hands the
+// group to the partner. The move is then off, unless the server is about to be stopped.
+func (k *Keeper) lastCheck(ctx context.Context) error {
+	if r := k.Report(); k.prover == nil || !r.Up || !r.Serves {
+		return nil
+	}
+	k.look(ctx)
+	now := k.o.Clock()
+	k.mu.Lock()
+	g, own, writes := k.standing, k.facts(now), k.writes()
+	k.mu.Unlock()
+	verdict := proof.Judge(g.pair(own, g.Data.Partner))
+	if !writes || g.Data.Partner == "" || verdict.Level != proof.Broken {
+		return nil
+	}
+	err := k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch, Gap: own.Gap && g.KnowsCopies})
+	if err == nil && k.stopped().Ordered {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("%w: %s", ErrKept, verdict.Why), err)
+}
+
 // Rebuild replaces this node's data by a copy. It refuses where that is what others would be copied from.
 func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	if err := k.take(ctx); err != nil {
@@ -446,12 +600,21 @@ func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
 		return fmt.Errorf("%s has the authoritative data, so it cannot be rebuilt", g.Self)
 	}
+	if err := g.whyNoCopy(); err != nil {
+		return err
+	}
 	if err := k.o.Server.Replace(ctx, from); err != nil {
 		return err
 	}
 	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.report.Extra, k.report.Failed, k.memory = nil, "", memory{}
+	k.report.Extra, k.report.Failed, k.memory, k.missed = nil, "", memory{}, ""
+	k.report.Copy, k.report.made = "", made{is: true, seen: g.Data.Distrusts}
+	k.reported = k.looks.Load() // a look that has begun may be of the old data
+	k.mu.Unlock()
+	k.look(ctx)
+	if err := k.enrol(ctx); err != nil { // it is tried again, unless it was refused
+		k.o.Log.Warn("the new copy is not trusted yet", "group", k.o.Group, "error", err)
+	}
 	return nil
 }
 
@@ -497,6 +660,8 @@ func (k *Keeper) Fault() string {
 	switch {
 	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
 		return ""
+	case k.lacking.why != "":
+		return k.lacking.why
 	case r.Stop.Ordered && serves && partner.Life != k.standing.Data.Life: // nobody could take over
 		return ""
 	case r.Stop.Ordered && (!serves || r.Stop.Done && paired && partner.Alive):

@@ -1,6 +1,10 @@
 package metrics
 
-import "github.com/solevip/solevip/api"
+import (
+	"slices"
+
+	"github.com/solevip/solevip/api"
+)
 
 var (
 	dataWriter   = desc("solevip_database_writer", "1 for the node whose server wrote last.", "group", "writer")
@@ -21,7 +25,8 @@ func (g gauges) database(group string, d *api.Database) {
 	if d.Writer != "" {
 		g.value(dataWriter, 1, group, d.Writer)
 	}
-	g.truth(dataPaired, d.Partner != "", group)
+	unproved := slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && !n.MayTakeOver })
+	g.truth(dataPaired, d.Partner != "" && !unproved, group)
 	s := d.Server
 	if s == nil {
 		return

@@ -38,6 +38,8 @@ type Init struct {
 	Align func(ctx context.Context, writer string) (steps []database.Step, notes []string, err error)
 	// Attach is asked only where the server was detached.
 	Attach func(context.Context, api.DetachRequest) error
+	// Vouch is set where the operator wants this replica's data kept, in place of a copy.
+	Vouch func(context.Context, api.VouchRequest) error
 	// ContentsOf asks another node for its databases. It may be nil.
 	ContentsOf func(ctx context.Context, node string) ([]database.Content, error)
 }
@@ -79,7 +81,12 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		return Plan{}, err
 	}
 	p.Managed, p.Data = d.Writer != "" && d.DetachedBy == "", d.Writer == "" || d.Writer == p.Node
-	p.Replaced = !p.Data && !i.hasCopy(d)
+	vouches := !p.Data && i.Vouch != nil && !i.hasCopy(d)
+	if vouches && !i.follows(d) {
+		return Plan{}, hint.With(fmt.Errorf("this server doesn't follow %s, so its data can't be kept: %s", d.Writer, cmp.Or(d.Server.Extra, d.Server.Failed, d.Server.Doing)),
+			"nothing was changed; without --keep-data it gets a copy")
+	}
+	p.Replaced = !p.Data && !i.hasCopy(d) && !vouches
 	plan := Plan{Node: p.Node, Writer: d.Writer, group: p.Group, explains: -1}
 	err = i.Runner.watch(ctx, "reading the server's settings: ", database.Step{Do: func(ctx context.Context) (err error) {
 		plan.steps, err = i.Server.Setup(ctx, p)
@@ -102,7 +109,14 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	if doubt != nil {
 		plan.Warnings = append(plan.Warnings, "this plan may be out of date: "+doubt.Error())
 	}
+	if p.Replaced && i.follows(d) {
+		plan.Warnings = append(plan.Warnings, "this server replicates already, but solevip can't know whether it has the same data, so it makes a copy; "+
+			"if you have compared the two servers, --keep-data spares that")
+	}
 	i.inspect(ctx, &plan, p, d)
+	if vouches {
+		plan.steps = append(plan.steps, i.vouch(d.Writer))
+	}
 	switch {
 	case d.DetachedBy != "":
 		plan.steps = append(plan.steps, i.attach(), i.held())
@@ -174,17 +188,24 @@ func (i Init) unready(ctx context.Context, d *api.Database) error {
 	return nil
 }
 
-// hasCopy reports whether this server follows the writer, or is its partner. A partner's data are
-// never replaced for a lost connection: they may be the only ones with every write.
+// hasCopy reports whether this server follows the writer with a trusted copy, or is its partner. A
+// partner's data are never replaced for a lost connection: they may be the only ones with every write.
 func (i Init) hasCopy(d *api.Database) bool {
-	return d.Server.LagMS >= 0 || slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == i.For.Node && n.MayTakeOver })
+	var self api.DatabaseNode
+	if n := slices.IndexFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == i.For.Node }); n >= 0 {
+		self = d.Nodes[n]
+	}
+	return !self.Untrusted && (i.follows(d) || self.MayTakeOver || d.Partner == i.For.Node)
 }
+
+// follows reports whether this server replicates from the writer.
+func (i Init) follows(d *api.Database) bool { return d.Server.LagMS >= 0 }
 
 // afterFollowing returns the status once the daemon has tried to follow the writer. Until then a
 // server that has just restarted, or just got its copy, looks like one that needs a copy.
 func (i Init) afterFollowing(ctx context.Context, d *api.Database) *api.Database {
 	untried := func() bool {
-		return d.Writer != "" && d.Writer != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && d.Server.Failed == "" && d.Server.Extra == ""
+		return d.Writer != "" && d.Writer != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && !i.follows(d) && d.Server.Failed == "" && d.Server.Extra == ""
 	}
 	if !untried() {
 		return d

@@ -109,6 +109,16 @@ func (i Init) replace(plan Plan) database.Step {
 	}
 }
 
+// vouch is the step that has the ledger trust this replica's data. It waits for a server that an
+// earlier step has restarted.
+func (i Init) vouch(writer string) database.Step {
+	text := fmt.Sprintf("keep the data of this server, on your word that they are the same as those of %s; "+
+		"solevip compares nothing, and a row that is missing here is lost at a take-over", writer)
+	return waiting(text, readyWithin, func(ctx context.Context) error {
+		return i.Vouch(ctx, api.VouchRequest{Group: i.For.Group, Operator: i.Operator})
+	})
+}
+
 // checkRestarts has a restart fail if the server needs another one after it. Otherwise each run
 // would restart the server in vain, and report success.
 func (i Init) checkRestarts(steps []database.Step, p database.Plan) {

@@ -1,0 +1,148 @@
+package database
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// Served is what the other nodes must know of this server. Obstacle is why this node could not take
+// the group from a silent writer, or "".
+func (k *Keeper) Served(obstacle string) arbiter.Served {
+	now := k.o.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	out := arbiter.Served{Life: k.report.Life, Copy: k.copyID, Committed: k.beating.committed}
+	if k.report.At != 0 {
+		f := k.facts(now)
+		f.Obstacle = arbiter.Brief(obstacle)
+		out.Facts, out.Gist = f.String(), f.Gist()
+	}
+	return out
+}
+
+// announce calls [Options.Changed] if the facts have news.
+func (k *Keeper) announce() {
+	gist := k.Served("").Gist
+	k.mu.Lock()
+	news := gist != k.gist
+	k.gist = gist
+	k.mu.Unlock()
+	if news {
+		k.o.Changed()
+	}
+}
+
+// facts sums up the last look and the heartbeats. It is called with the lock.
+func (k *Keeper) facts(now time.Duration) proof.Facts {
+	g, s := k.standing, k.report.State
+	f := proof.Facts{Serial: k.lookedAt, Up: s.Up, Open: s.Writable, Gap: k.missed != "", Lacks: k.lacking.why}
+	if !s.Up {
+		return f
+	}
+	f.Breaks = arbiter.Brief(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), k.missed))
+	f.Gap = f.Gap || s.problem(func(p Problem) bool { return p.Gap }) != ""
+	f.Unsure = arbiter.Brief(s.Unsure)
+	if now-k.report.At > lookEvery+lookWithin {
+		f.Unsure = "its server was not looked at lately"
+	}
+	if g.Data.Writer == g.Self {
+		b := &k.beating
+		f.Data, f.Applied, f.Position = b.committed.Data, b.committed.Number, b.position
+		f.Waits, f.Beating, f.Unanswered = s.Waits, b.fresh(now) && b.committed.Epoch == g.Data.Epoch, b.unanswered
+		if b.failed != nil && !f.Beating {
+			f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("no heartbeat: "+b.failed.Error()))
+		}
+		f.Answered, f.Stranger = g.answered(s.Answering, k.prover != nil)
+		return f
+	}
+	r := &k.reading
+	f.Data, f.Applied, f.Received = r.applied.Data, r.applied.Number, r.received
+	f.Receiving, f.Acknowledges, f.Applying = s.Connected, s.Acknowledges, s.Applying
+	f.Advancing = r.since != 0 && k.report.At-r.since < proof.Standstill-proof.Every/2 // looks come a second apart
+	if r.failed != nil {
+		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("its heartbeat can't be read: "+r.failed.Error()))
+	}
+	if i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Address == s.Source }); i >= 0 {
+		f.Source = g.Members[i].Node
+	}
+	return f
+}
+
+// problem is the text of the first problem of a kind, or "".
+func (s State) problem(is func(Problem) bool) string {
+	if i := slices.IndexFunc(s.Problems, is); i >= 0 {
+		return s.Problems[i].Text
+	}
+	return ""
+}
+
+// answered reports whether the ledger's partner acknowledges, and names another replica that does.
+// Only a [Prover] is exact: it knows a member that connects from another of its addresses.
+func (g Standing) answered(from []netip.Addr, exact bool) (answered bool, stranger string) {
+	partner, paired := g.member(g.Data.Partner)
+	if m, one := g.answering(from); !paired || one && !exact && m.Node == partner.Node {
+		return paired, ""
+	}
+	for _, at := range from {
+		if at.Unmap() != partner.Address.Addr() {
+			return false, at.String()
+		}
+	}
+	return len(from) > 0, ""
+}
+
+// side is a member's server as its daemon reported it last.
+func (g Standing) side(node string) proof.Side {
+	m, _ := g.member(node)
+	told := m.Told
+	told.Life = m.Life
+	return proof.SideOf(node, told, g.Data, m.Fresh)
+}
+
+// pair is this writer by its own facts, and a member by that one's report.
+func (g Standing) pair(own proof.Facts, node string) proof.Pair {
+	writer := proof.Side{Node: g.Self, Facts: own, Reports: true, Fresh: true, Trusted: true}
+	return proof.Pair{Writer: writer, Partner: g.side(node), Serial: g.Data.Serial, Life: g.Data.Life}
+}
+
+// gists changes when the writer must look again at what another member reports.
+func (g Standing) gists() (all string) {
+	for _, m := range g.Members {
+		if m.Node != g.Self && g.Data.Writer == g.Self {
+			all += g.side(m.Node).Gist()
+		}
+	}
+	return all
+}
+
+// expected is what the server is told of its place.
+func (g Standing) expected() Expected {
+	var e Expected
+	for _, m := range g.Members {
+		if m.Node != g.Self {
+			e.Members = append(e.Members, m.Peer)
+		}
+	}
+	switch partner, _ := g.member(g.Data.Partner); {
+	case g.Data.Writer == g.Self:
+		e.Partner = partner.Peer
+	case g.Data.Clean:
+		e.Fork = g.Data.Position
+	}
+	return e
+}
+
+// lag is how far a replica is behind, as far as the heartbeats show more than its server admits. A
+// server whose applier stands may report no lag at all.
+func (g Standing) lag(s State, r reading) time.Duration {
+	writer := g.side(g.Data.Writer)
+	if !s.Connected || r.failed != nil || !writer.Fresh || writer.Data != r.applied.Data || writer.Applied <= r.applied.Number+1 {
+		return s.Lag
+	}
+	return max(s.Lag, time.Duration(writer.Applied-r.applied.Number)*proof.Every)
+}

@@ -1,0 +1,198 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// made is a copy that solevip has made, until the ledger trusts it.
+type made struct {
+	is   bool
+	seen uint64 // [arbiter.Data.Distrusts] when it began
+}
+
+// lacking is why a server was not opened. It lasts while the data and the ledger's record stay.
+type lacking struct {
+	why        string
+	life, copy string
+	serial     uint64
+}
+
+// trust is the command about this node's own copy. An empty id takes the trust away.
+func (k *Keeper) trust(g Standing, id string, seen uint64) arbiter.Trust {
+	var members []string
+	for _, m := range g.Members {
+		members = append(members, m.Node)
+	}
+	return arbiter.Trust{Node: g.Self, Group: k.o.Group, Copy: id, Seen: seen, Members: strings.Join(members, " ")}
+}
+
+// unlisted reports whether this node's copy is to be trusted, and the ledger lacks its id.
+func (g Standing) unlisted(r Report, serves bool) bool {
+	listed := g.Data.CopyOf(g.Self)
+	switch {
+	case !g.KnowsCopies || r.Copy == "" || listed == r.Copy:
+		return false
+	case g.Data.Writer == g.Self:
+		return serves && r.Writable && r.own.Beating
+	}
+	return r.made.is || listed == arbiter.AnyCopy && r.Connected && !r.own.Gap
+}
+
+// enrol has the ledger list this node's copy by its id.
+func (k *Keeper) enrol(ctx context.Context) error {
+	k.mu.Lock()
+	g, id, made := k.standing, k.report.Copy, k.report.made
+	k.mu.Unlock()
+	if id == "" || !g.KnowsCopies {
+		return nil
+	}
+	seen := g.Data.Distrusts
+	if made.is {
+		seen = made.seen
+	}
+	err := k.o.Agree(ctx, k.trust(g, id, seen))
+	if err == nil || arbiter.RefusedAs(err) != "" {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.report.made.is = false
+	}
+	return err
+}
+
+// mustDistrust reports whether the ledger trusts a copy that may have missed writes: the others if
+// this node writes, and otherwise its own.
+func (g Standing) mustDistrust() bool {
+	if g.Data.Writer == g.Self {
+		return g.Data.TrustsReplica()
+	}
+	return g.Data.CopyOf(g.Self) != ""
+}
+
+// noteGap remembers that writes were left out, until the ledger knows: the cause may be gone by then.
+// It is called with the lock.
+func (k *Keeper) noteGap(s State) {
+	g := k.standing
+	why := s.problem(func(p Problem) bool { return p.Gap })
+	switch writer := g.Data.Writer == g.Self; {
+	case g.Data.Writer == "" || g.Data.IsDetached() || g.KnowsCopies && !g.mustDistrust():
+		k.missed = ""
+	case why != "" && s.Writable == writer: // a closed writer has committed nothing
+		k.missed = why
+	}
+}
+
+// Vouch has the ledger trust the copy that this node has, on an operator's word.
+func (k *Keeper) Vouch(ctx context.Context) error {
+	if err := k.take(ctx); err != nil {
+		return err
+	}
+	defer k.give()
+	s := k.look(ctx)
+	k.mu.Lock()
+	g, extra := k.standing, k.report.Extra
+	k.mu.Unlock()
+	writer, _ := g.member(g.Data.Writer)
+	switch gap := s.problem(func(p Problem) bool { return p.Gap }); {
+	case g.Data.Writer == "" || g.Data.Writer == g.Self:
+		return fmt.Errorf("%s is no replica", g.Self)
+	case gap != "":
+		return errors.New(gap)
+	case extra != nil:
+		return extra
+	case !s.Up || s.Source != writer.Address || !s.Connected:
+		return fmt.Errorf("its server doesn't follow %s", writer.Node)
+	}
+	if err := g.whyNoCopy(); err != nil {
+		return err
+	}
+	return k.enrol(ctx)
+}
+
+// whyNoCopy says why no copy of the writer's data could be trusted now.
+func (g Standing) whyNoCopy() error {
+	switch writer := g.side(g.Data.Writer); {
+	case writer.Lacks != "":
+		return fmt.Errorf("%s; this node's data may be the only complete copy", writer.Lacks)
+	case writer.Gap && writer.Open:
+		return fmt.Errorf("%s: %s; a copy would fall behind unnoticed", writer.Node, writer.Breaks)
+	}
+	return nil
+}
+
+// lacksHeartbeat says how a server's row falls short of the newest committed heartbeat, or "".
+func (g Standing) lacksHeartbeat(row Heartbeat) string {
+	switch h := g.Heartbeat; {
+	case !g.KnowsCopies || h.Number == 0:
+		return ""
+	case row.Data != h.Data:
+		return fmt.Sprintf("the data on %s are empty, or of another database", g.Self)
+	case row.Number < h.Number:
+		return fmt.Sprintf("the data on %s lack the writes of about %d s", g.Self, h.Number-row.Number)
+	}
+	return ""
+}
+
+// lacks says why a server that has applied everything may lack acknowledged writes, or "". A
+// heartbeat reaches the ledger a second late, so other files than those that committed it prove
+// nothing, unless the server was stopped in order after it.
+func (g Standing) lacks(row Heartbeat, id string) string {
+	if partner := g.side(g.Data.Partner); partner.Serial == g.Data.Serial && partner.Data == g.Heartbeat.Data && partner.Applied > g.Heartbeat.Number {
+		g.Heartbeat.Number, g.Heartbeat.Last = partner.Applied, false
+	}
+	switch moved := g.Data.Writer == g.Self && g.Heartbeat.Last; {
+	case g.Data.Epoch == 0: // an operator has just named these data
+		return ""
+	case g.lacksHeartbeat(row) != "":
+		return g.lacksHeartbeat(row)
+	case id != "" && !g.Data.Trusts(g.Self, id) && !moved:
+		return fmt.Sprintf("the data on %s were replaced or restored, and may lack the last writes", g.Self)
+	}
+	return ""
+}
+
+// verify refuses to open a server that may lack acknowledged writes.
+func (k *Keeper) verify(ctx context.Context, s State) error {
+	if k.prover == nil {
+		return nil
+	}
+	row, err := k.prover.LastHeartbeat(ctx)
+	if err != nil {
+		return fmt.Errorf("last heartbeat: %w", err)
+	}
+	if s.Copy == "" {
+		s.Copy = k.look(ctx).Copy
+	}
+	k.mu.Lock()
+	g, missed := k.standing, k.missed
+	k.mu.Unlock()
+	if missed != "" && g.Data.Writer != g.Self {
+		return k.refuse(s, g.Self+": "+missed)
+	}
+	if why := g.lacks(row, s.Copy); why != "" {
+		return k.refuse(s, why)
+	}
+	return nil
+}
+
+// refuse notes why a server must stay closed, and returns that as an error.
+func (k *Keeper) refuse(s State, why string) error {
+	if !s.Up {
+		return errors.New("the server doesn't answer")
+	}
+	k.mu.Lock()
+	k.lacking = lacking{why: why, life: s.Life, copy: s.Copy, serial: k.standing.Data.Serial}
+	k.mu.Unlock()
+	k.announce()
+	k.again()
+	return errors.New(why)
+}
+
+// outdated reports whether the server deserves another try.
+func (l lacking) outdated(s State, serial uint64) bool {
+	return serial != l.serial || s.Up && (s.Life != l.life || s.Copy != l.copy)
+}

@@ -1,0 +1,73 @@
+// Package proof decides whether a database's partner may take over, from what the two daemons report
+// of their servers. It is pure, and knows no kind of server: every node comes to the same verdict
+// from the same reports. It grants nothing. The ledger says who is entitled to take over.
+package proof
+
+import (
+	"encoding/json"
+	"hash/fnv"
+	"strconv"
+)
+
+// Facts are what one daemon reports of its own server. The zero value proves nothing.
+type Facts struct {
+	// Serial is that of the ledger's database record when the server was looked at. Facts from before
+	// a pairing say nothing of it.
+	Serial uint64 `json:"serial,omitempty"`
+	Up     bool   `json:"up,omitempty"`
+	Open   bool   `json:"open,omitempty"`
+	Breaks string `json:"breaks,omitempty"` // the first problem that breaks the promise
+	Gap    bool   `json:"gap,omitempty"`    // writes are left out of its log, or of its data
+	Unsure string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
+	Lacks  string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
+
+	// Data identifies the database. Applied is the newest heartbeat in its table.
+	Data    string `json:"data,omitempty"`
+	Applied uint64 `json:"applied,omitempty"`
+
+	// The writer's facts.
+	Position   string `json:"position,omitempty"`   // of the heartbeat Applied, in its log
+	Waits      bool   `json:"waits,omitempty"`      // commits wait exactly as solevip set it
+	Answered   bool   `json:"answered,omitempty"`   // the partner is connected, and acknowledges
+	Stranger   string `json:"stranger,omitempty"`   // the address of another replica that acknowledges
+	Beating    bool   `json:"beating,omitempty"`    // a heartbeat was committed within [Fresh]
+	Unanswered bool   `json:"unanswered,omitempty"` // a commit waited in vain, and no heartbeat ended since
+
+	// A replica's facts.
+	Source       string `json:"source,omitempty"` // the member that it follows
+	Receiving    bool   `json:"receiving,omitempty"`
+	Acknowledges bool   `json:"acknowledges,omitempty"`
+	Applying     bool   `json:"applying,omitempty"`
+	Advancing    bool   `json:"advancing,omitempty"` // it applied a heartbeat within [Standstill]
+	Received     uint64 `json:"received,omitempty"`  // the newest heartbeat in its log
+
+	// Obstacle is why this node could not take the group from a silent writer, whatever its data.
+	Obstacle string `json:"obstacle,omitempty"`
+}
+
+// String is the facts as a beat carries them: one line without tabs.
+func (f Facts) String() string {
+	text, _ := json.Marshal(f) // numbers and strings can't fail
+	return string(text)
+}
+
+// Parse reads what [Facts.String] wrote. It reports false for any other text.
+func Parse(text string) (Facts, bool) {
+	var f Facts
+	if err := json.Unmarshal([]byte(text), &f); err != nil {
+		return Facts{}, false
+	}
+	return f, true
+}
+
+// Gist is a word that changes when other nodes must learn of the facts at once. Numbers that grow
+// every second, and the wording of a reason, can wait for the next beat.
+func (f Facts) Gist() string {
+	f.Applied, f.Received, f.Position = min(f.Applied, 1), 0, ""
+	for _, reason := range []*string{&f.Breaks, &f.Unsure, &f.Lacks, &f.Obstacle} {
+		*reason = strconv.FormatBool(*reason != "")
+	}
+	h := fnv.New32a()
+	h.Write([]byte(f.String()))
+	return strconv.FormatUint(uint64(h.Sum32()), 36)
+}

@@ -1,0 +1,239 @@
+package proof
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+const (
+	// Every is how often the writer commits a heartbeat, and how often each daemon reports.
+	Every = time.Second
+	// Fresh is how old a heartbeat or a report may be. It is below two heartbeats, so that a status
+	// shows whatever happened that long ago.
+	Fresh = Every + 750*time.Millisecond
+	// Standstill is how long a replica may apply no heartbeat. It reads the table once a second, so
+	// two readings in a row may be the same.
+	Standstill = 3 * Every
+)
+
+// Limits, in heartbeats.
+const (
+	// maxLag is how far a partner may be behind. A take-over waits until that is applied.
+	maxLag = 10
+	// maxUnreceived is how far the partner's report may trail the writer's. A heartbeat's position
+	// travels through the ledger, is looked up, and travels back.
+	maxUnreceived = 8
+)
+
+// Side is one server, as the judging node knows it.
+type Side struct {
+	Node string
+	Facts
+	Reports bool // its daemon reports facts at all
+	Fresh   bool // that daemon was heard within [Fresh]
+	// Life is the server's now; "" while it is down.
+	Life string
+	// Trusted says that the ledger trusts its copy of the data.
+	Trusted bool
+}
+
+// SideOf is a node's server by what its last beat told.
+func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Side {
+	facts, reports := Parse(told.Facts)
+	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: data.Trusts(node, told.Copy)}
+}
+
+// Pair is a writer, and the replica that is its partner or could be.
+type Pair struct {
+	Writer, Partner Side
+	// Serial and Life are those of the ledger's record.
+	Serial uint64
+	Life   string
+	// Obstacle is why the cluster could not move the group from a silent writer, whatever the data.
+	Obstacle string
+}
+
+// Level is what follows from a verdict. The zero value is that nothing is proved.
+type Level int
+
+// The levels.
+const (
+	// Unproved keeps the partner, but it isn't shown as able to take over, and gets no planned move.
+	Unproved Level = iota
+	// Silent is Unproved, and counts towards alone_after.
+	Silent
+	// Broken ends the partnership at once.
+	Broken
+	// Complete means that the partner has every acknowledged write. A planned move may go there,
+	// but no failover could.
+	Complete
+	// Proved means that the partner may take over.
+	Proved
+)
+
+func (l Level) String() string {
+	return [...]string{"unproved", "silent", "broken", "complete", "proved"}[l]
+}
+
+// Verdict is a level, and the reason unless that is [Proved].
+type Verdict struct {
+	Level Level
+	Why   string
+}
+
+// Whole reports whether the partner is proved to have every acknowledged write.
+func (v Verdict) Whole() bool { return v.Level == Complete || v.Level == Proved }
+
+// Judge says whether the ledger's partner may take over from a writer that serves. The worst level
+// comes first, and Proved only when no rule is left.
+func Judge(p Pair) Verdict {
+	if why := p.breach(); why != "" {
+		return Verdict{Broken, why}
+	}
+	if why := p.silence(); why != "" {
+		return Verdict{Silent, why}
+	}
+	if why := p.doubt(); why != "" {
+		return Verdict{Unproved, why}
+	}
+	if p.Obstacle != "" {
+		return Verdict{Complete, p.Obstacle}
+	}
+	if p.Partner.Obstacle != "" {
+		return Verdict{Complete, p.Partner.Obstacle}
+	}
+	return Verdict{Level: Proved}
+}
+
+// WhyNotPair says why a replica can't become the partner, or "". One that is behind may: from then
+// on no write is on the writer alone. So may one whose release reports nothing, during an upgrade.
+func WhyNotPair(p Pair) string {
+	switch r := p.Partner; {
+	case Fault(p.Writer, p.Partner) != "":
+		return Fault(p.Writer, p.Partner)
+	case !r.Reports:
+		return ""
+	case !r.seen():
+		return "waiting for word of the server on " + r.Node
+	}
+	return p.unlinked()
+}
+
+// Entitled is the verdict on the ledger's partner once the writer is gone. Nothing can be proved any
+// more: what the ledger says stands, unless the partner knows better.
+func Entitled(r Side) Verdict {
+	if r.seen() && r.Breaks != "" {
+		return Verdict{Broken, r.Node + ": " + r.Breaks}
+	}
+	return Verdict{Level: Proved}
+}
+
+// seen reports whether the facts are fresh ones of a server that answers.
+func (s Side) seen() bool { return s.Reports && s.Fresh && s.Up }
+
+// current reports whether the facts are also from after the ledger's last change.
+func (p Pair) current(s Side) bool { return s.seen() && s.Serial == p.Serial }
+
+// Fault is what is wrong with a writer or a replica, paired or not; or "".
+func Fault(w, r Side) string {
+	switch {
+	case w.seen() && w.Breaks != "":
+		return w.Node + ": " + w.Breaks
+	case r.seen() && r.Breaks != "":
+		return r.Node + ": " + r.Breaks
+	case r.Life != "" && !r.Trusted:
+		return Untrusted(r.Node)
+	}
+	return ""
+}
+
+// Untrusted is the reason for a copy that the ledger doesn't trust.
+func Untrusted(node string) string {
+	return node + " needs a new copy: solevip did not make this one, or it may have missed writes"
+}
+
+// breach is positive knowledge that a take-over could lose a write.
+func (p Pair) breach() string {
+	switch w, r := p.Writer, p.Partner; {
+	case Fault(p.Writer, p.Partner) != "":
+		return Fault(p.Writer, p.Partner)
+	case !p.current(w) || !w.Open:
+		return ""
+	case !w.Waits:
+		return fmt.Sprintf("the commits of %s don't wait for %s as solevip set it", w.Node, r.Node)
+	case w.Stranger != "":
+		return fmt.Sprintf("a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
+	case p.current(r) && r.Unsure == "" && w.Beating && w.Applied > r.Received+maxUnreceived:
+		return fmt.Sprintf("%s has not received %d heartbeats that were acknowledged", r.Node, w.Applied-r.Received)
+	}
+	return ""
+}
+
+// silence is why commits can't count on the partner's answer.
+func (p Pair) silence() string {
+	switch w, r := p.Writer, p.Partner; {
+	case !w.seen() || !w.Open:
+		return ""
+	case !w.Answered || w.Unanswered:
+		return r.Node + " doesn't answer; commits wait for it"
+	case p.current(r) && (r.Source != w.Node || !r.Receiving):
+		return p.unlinked()
+	}
+	return ""
+}
+
+// unlinked says how a replica's own report falls short of a partner's, or "".
+func (p Pair) unlinked() string {
+	switch w, r := p.Writer, p.Partner; {
+	case r.Source != w.Node || !r.Receiving:
+		return fmt.Sprintf("%s doesn't receive from %s", r.Node, w.Node)
+	case !r.Acknowledges:
+		return fmt.Sprintf("%s doesn't acknowledge the commits of %s", r.Node, w.Node)
+	}
+	return ""
+}
+
+// doubt is the first part of the proof that is missing.
+func (p Pair) doubt() string {
+	for _, s := range []Side{p.Partner, p.Writer} {
+		if why := p.unseen(s); why != "" {
+			return why
+		}
+	}
+	switch w, r := p.Writer, p.Partner; {
+	case r.Life != p.Life:
+		return fmt.Sprintf("the database server of %s has restarted", r.Node)
+	case !w.Open:
+		return fmt.Sprintf("the database server of %s is closed", w.Node)
+	case !w.Beating:
+		return fmt.Sprintf("%s commits no heartbeat", w.Node)
+	case p.unlinked() != "":
+		return p.unlinked()
+	case !r.Applying:
+		return fmt.Sprintf("%s applies nothing", r.Node)
+	case r.Applied == 0 || r.Data != w.Data:
+		return fmt.Sprintf("%s has applied no heartbeat of %s yet", r.Node, w.Node)
+	case !r.Advancing || w.Applied > r.Applied+maxLag:
+		return fmt.Sprintf("%s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
+	}
+	return ""
+}
+
+// unseen says why a server's facts can't be counted on, or "".
+func (p Pair) unseen(s Side) string {
+	switch {
+	case !s.Fresh:
+		return "there is no fresh report from " + s.Node
+	case !s.Reports:
+		return s.Node + " reports no heartbeats: its daemon is starting, or is of an older release"
+	case !s.Up:
+		return fmt.Sprintf("the database server of %s doesn't answer", s.Node)
+	case s.Serial != p.Serial:
+		return s.Node + " has not confirmed the pairing yet"
+	case s.Unsure != "":
+		return s.Node + ": " + s.Unsure
+	}
+	return ""
+}
