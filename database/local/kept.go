@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +35,7 @@ func (e Exchange) Kept() []database.Problem {
 	}
 	var names []string
 	for _, path := range paths[max(0, len(paths)-keptShown):] {
-		names = append(names, path+" ("+e.describeKept(path)+")")
+		names = append(names, path+" ("+describeKept(path)+")")
 	}
 	if len(paths) > keptShown {
 		names = append(names, fmt.Sprintf("and %d more", len(paths)-keptShown))
@@ -45,10 +46,12 @@ func (e Exchange) Kept() []database.Problem {
 	}}
 }
 
-func (e Exchange) describeKept(path string) string {
-	_, err := os.Lstat(filepath.Join(path, e.Vital))
+// oldData matches the names that [Exchange.KeepOld] gives.
+var oldData = regexp.MustCompile(`-extra-\d{8}-\d{6}b*$`)
+
+func describeKept(path string) string {
 	switch {
-	case err == nil || strings.HasPrefix(filepath.Base(path), insidePrefix):
+	case oldData.MatchString(path):
 		return "old data that a new copy replaced"
 	case filepath.Ext(path) == ".binlog":
 		return "removed transactions, as a binary log"

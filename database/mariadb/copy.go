@@ -76,7 +76,7 @@ func optionValue(text string) string {
 }
 
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "mysql", Own: []string{"*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: s.o.Data, Vital: "mysql", Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].

@@ -20,6 +20,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -33,6 +34,8 @@ type Server struct {
 	o      *Options
 	host   *mysqlbase.Host
 	tables mysqlbase.Survey
+
+	trimmed atomic.Bool // Trim has seen the log since the last start
 
 	mu      sync.Mutex
 	closed  closing        // what Close did, for Reopen

@@ -55,9 +55,10 @@ func backupPosition(dir string) (position, error) {
 	return parsePosition(strings.Join(fields[2:], ""))
 }
 
-// settle tells a server with a new copy what its data hold, and deletes the old data. Otherwise it
-// does nothing.
+// settle tells a server with a new copy what its data hold, and ends the exchange. Otherwise it
+// only records where the binary log is.
 func (s *Server) settle(ctx context.Context, c *session) error {
+	s.noteIndex(ctx, c)
 	path := filepath.Join(s.o.Data, originFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -108,6 +108,7 @@ func (s *Server) surveyNow(ctx context.Context) ([]database.Problem, error) {
 		return nil, err
 	}
 	defer c.Close()
+	s.noteIndex(ctx, c)
 	tables, err := c.OtherEngines(ctx)
 	if err != nil {
 		return nil, err

@@ -66,6 +66,12 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 // launch starts the server, and returns when it answers, or has ended.
 func (s *Server) launch(ctx context.Context, role database.Role) error {
 	if s.o.Control != "" {
+		if trimmed := s.trimmed.Swap(false); role == database.Replica && !trimmed { // a unit does it in db role
+			defer s.trimmed.Store(false)
+			if err := s.Trim(ctx, ""); err != nil {
+				return err
+			}
+		}
 		if err := mysqlbase.Run(ctx, s.o.Control, append([]string{"start"}, options(role)...)...); err != nil {
 			return err
 		}

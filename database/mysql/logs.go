@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
+	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/durable"
 )
 
@@ -28,17 +28,7 @@ func (s *Server) index() string {
 }
 
 // logs are the paths in an index, oldest first.
-func (s *Server) logs(index string) (paths []string, err error) {
-	text, err := os.ReadFile(index)
-	for line := range strings.Lines(string(text)) {
-		path := strings.TrimSpace(line)
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(s.o.Data, path)
-		}
-		paths = append(paths, path)
-	}
-	return paths, err
-}
+func (s *Server) logs(index string) ([]string, error) { return logfile.Index(index, s.o.Data) }
 
 // Binary logs outside of the data directory survive when the data are replaced. A server that read
 // them would take their GTIDs for its own. So their index is put aside before a new copy starts.

@@ -6,14 +6,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 
+	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/durable"
 )
 
@@ -39,8 +38,8 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 	if err != nil || t == (tail{}) {
 		return err
 	}
-	saved := s.extraFile(fmt.Sprintf("%s-%d.binlog", name, last+1))
-	if err := saveTail(log, t, saved); err != nil {
+	saved, err := s.keepTail(log, t, fmt.Sprintf("%s-%d.binlog", name, last+1))
+	if err != nil {
 		return fmt.Errorf("save the unacknowledged transactions: %w", err)
 	}
 	if !s.host.Gone() { // its unit started it meanwhile
@@ -51,6 +50,18 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 	}
 	s.o.Log.Info("unacknowledged transactions were cut from the binary log", "transactions", t.transactions, "saved", saved)
 	return nil
+}
+
+// keepTail saves a tail beside the data, unless it has only solevip's own writes.
+func (s *Server) keepTail(log *os.File, t tail, name string) (path string, err error) {
+	ofUsers := false
+	_, err = logfile.Read(log.Name(), func(_ logfile.Log, next logfile.Transaction) {
+		ofUsers = ofUsers || next.Offset >= t.from && next.OfUsers
+	})
+	if err != nil || !ofUsers {
+		return "", err
+	}
+	return s.extraFile(name), logfile.Save(log, t.head, t.from, s.extraFile(name))
 }
 
 // openedNote is a file in the data directory with the GTIDs that the server had when it was last
@@ -68,24 +79,6 @@ func (s *Server) openedAt(uuid string) uint64 {
 		return math.MaxUint64
 	}
 	return lastOf(string(set), uuid)
-}
-
-// saveTail writes the log's head and its tail to a file.
-func saveTail(log *os.File, t tail, path string) error {
-	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
-	if err != nil {
-		return err
-	}
-	defer os.Remove(out.Name())
-	_, err = io.Copy(out, io.MultiReader(io.NewSectionReader(log, 0, t.head), io.NewSectionReader(log, t.from, math.MaxInt64-t.from)))
-	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
-		return err
-	}
-	// The daemon and the unit may both be here. The first file stays: it was read before any cut.
-	if err := os.Link(out.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return durable.SyncDir(filepath.Dir(path))
 }
 
 // savedTails are the files that Trim wrote since the server was last opened. Older ones have GTIDs

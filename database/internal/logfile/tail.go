@@ -1,0 +1,95 @@
+package logfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/durable"
+)
+
+// Tail is the end of a log, from one transaction on. The zero value has no transaction.
+type Tail struct {
+	first   Transaction
+	ofUsers bool
+}
+
+// Add makes the next transaction of the log a part of the tail.
+func (t *Tail) Add(next Transaction) {
+	if t.first.Offset == 0 {
+		t.first = next
+	}
+	t.ofUsers = t.ofUsers || next.OfUsers
+}
+
+// Keep saves a tail beside a data directory, and returns the file once the disk has it. A tail with
+// only solevip's own writes isn't saved. An encrypted log is saved as a whole.
+func Keep(data string, log Log, t Tail) (path string, err error) {
+	if !t.ofUsers && !log.Encrypted {
+		return "", nil
+	}
+	info, err := os.Stat(log.Path)
+	if err != nil {
+		return "", err
+	}
+	// The name is the same at each attempt, and another one after GTIDs or file names were used again.
+	when := info.ModTime()
+	if !log.Encrypted {
+		when = time.Unix(int64(t.first.Time), 0)
+	}
+	path = local.KeptPath(data, fmt.Sprintf("%s-%s-%d.binlog", when.UTC().Format("20060102-150405"), strings.TrimPrefix(filepath.Ext(log.Path), "."), t.first.Offset))
+	if saved, err := os.Stat(path); err == nil && saved.Size() >= log.head+info.Size()-t.first.Offset {
+		return path, durable.SyncDir(filepath.Dir(path))
+	}
+	file, err := os.Open(log.Path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	return path, Save(file, log.head, t.first.Offset, path)
+}
+
+// Save writes a log's head and its end to a file, and returns once the disk has it. The daemon and
+// the server's unit may both be here, so a file that is there only gives way to a longer one.
+func Save(log io.ReaderAt, head, from int64, path string) error {
+	out, err := os.CreateTemp(filepath.Dir(path), ".solevip-partial-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(out.Name())
+	size, err := io.Copy(out, io.MultiReader(io.NewSectionReader(log, 0, head), io.NewSectionReader(log, from, math.MaxInt64-from)))
+	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
+		return err
+	}
+	err = os.Link(out.Name(), path)
+	if errors.Is(err, fs.ErrExist) {
+		var saved fs.FileInfo
+		if saved, err = os.Stat(path); err == nil && saved.Size() < size {
+			err = os.Rename(out.Name(), path)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(path))
+}
+
+// Index returns the paths in a server's index of logs, oldest first.
+func Index(index, data string) (paths []string, err error) {
+	text, err := os.ReadFile(index)
+	for line := range strings.Lines(string(text)) {
+		path := strings.TrimSpace(line)
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(data, path)
+		}
+		paths = append(paths, path)
+	}
+	return paths, err
+}

@@ -1,0 +1,83 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// takeKept decodes the binary logs that were kept, and deletes them.
+func (n *node) takeKept() string {
+	n.t.Helper()
+	var all []byte
+	files, _ := filepath.Glob(n.o.Data + "-extra-*.binlog")
+	for _, file := range files {
+		if status := text(n.look()); !strings.Contains(status, file) {
+			n.t.Errorf("the status doesn't name %s: %s", file, status)
+		}
+		out, err := exec.Command("mariadb-binlog", "--no-defaults", "--verbose", file).CombinedOutput()
+		if err != nil {
+			n.t.Fatalf("%v: %s", err, out)
+		}
+		all = append(all, out...)
+		must(n.t, os.Remove(file))
+	}
+	return string(all)
+}
+
+// TestWhatACrashCutsIsKept: the server removes commits that waited, also from two files of a log
+// outside its data.
+func TestWhatACrashCutsIsKept(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a", 1, "--log-bin="+t.TempDir()+"/bin", "--max-binlog-size=4096")
+	must(t, a.Start(a.ctx(), database.Writer))
+	for round, row := range []struct {
+		name, format string
+		forked       bool
+		waiting      []string
+	}{
+		{"its partner took over", "ROW", true, []string{"'first' /* " + strings.Repeat("x", 5000) + " */", "'second'"}},
+		{"no fork is known", "STATEMENT", false, []string{"'third'"}},
+		{"only heartbeats, as rows", "ROW", true, nil},
+		{"only heartbeats, as statements", "MIXED", false, nil},
+	} {
+		a.do("SET GLOBAL binlog_format = " + row.format)
+		must(t, a.Open(a.ctx(), false))
+		a.do(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, 'acknowledged')", round))
+		fork := a.get("SELECT @@gtid_binlog_pos")
+		for n := range uint64(5) {
+			_, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop", Number: n})
+			must(t, err)
+		}
+		must(t, a.Open(a.ctx(), true))
+		for i, who := range row.waiting {
+			before := a.get("SELECT @@gtid_binlog_pos")
+			go a.client("app").Exec(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, %s)", 100+i, who))
+			a.await("it waits", func() bool { return a.get("SELECT @@gtid_binlog_pos") != before })
+		}
+		must(t, a.Kill(a.ctx()))
+		if row.forked {
+			must(t, a.Trim(a.ctx(), fork))
+		}
+		must(t, a.Start(a.ctx(), database.Replica))
+		kept := a.takeKept()
+		for _, who := range row.waiting {
+			if who, _, _ = strings.Cut(who, " "); !strings.Contains(kept, who) {
+				t.Errorf("%s: %s isn't kept: %s", row.name, who, kept)
+			}
+		}
+		if strings.Contains(kept, "acknowledged") || row.waiting == nil && kept != "" {
+			t.Errorf("%s: too much is kept: %s", row.name, kept)
+		}
+		if n := a.get("SELECT COUNT(*) FROM shop.orders WHERE id >= 100"); n != "0" {
+			t.Fatalf("%s: %s rows weren't cut", row.name, n)
+		}
+	}
+}
