@@ -7,7 +7,7 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// agree ends with data that can follow the writer's, or changes nothing.
+// agree ends with data that can follow the writer's, or leaves them as they are.
 func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	c, err := s.session(ctx)
 	if err != nil {
@@ -33,25 +33,51 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	case theirs["id"] != here["id"]:
 		return &database.Extra{Positions: "all", Detail: "this is another database than the writer's, and needs a copy of it: solevip db rebuild"}
 	}
+	if err := c.pauseArchive(ctx); err != nil {
+		return err
+	}
 	f, err := c.settle(ctx, func(facts) bool { return true })
 	if err != nil {
 		return err
 	}
-	end, err := parseLSN(f.row["at"])
+	l, err := s.findLogs(ctx, c, there, f)
 	if err != nil {
 		return err
 	}
-	logs := logs{s: s, there: there, segment: f.segment()}
-	if same, err := logs.same(ctx, end); same || err != nil {
-		return err
-	}
-	t, err := logs.parted(ctx, end)
+	t, err := l.compare(ctx)
 	if err != nil {
 		return err
 	}
-	if why := s.mayDiscard(ctx, t, f, there); why != nil {
-		return s.extra(ctx, c, t, why)
+	if t == nil || t.known {
+		if err := l.finishArchiving(ctx); err != nil {
+			return err
+		}
 	}
-	s.o.Log.Warn("removes what no replica has acknowledged", "from", t.from, "to", t.to, "commits", len(t.commits))
+	if t == nil {
+		return c.resumeArchive(ctx)
+	}
+	if why := l.mayDiscard(ctx, t, f); why != nil {
+		return l.extra(ctx, t, why)
+	}
+	if err := l.giveUp(ctx, t); err != nil {
+		return err
+	}
 	return s.rewind(ctx, c, there, writer)
+}
+
+// giveUp keeps the commits of a tail that is about to be removed.
+func (l logs) giveUp(ctx context.Context, t *tail) error {
+	log := l.s.o.Log.With("from", t.from, "to", t.to)
+	if len(t.commits) == 0 {
+		log.Info("rewinding to the writer's log; no client's commit is removed")
+		return nil
+	}
+	ctx, cancel := withoutDeadline(ctx)
+	defer cancel()
+	path, err := l.keepTail(ctx, t)
+	if err != nil {
+		return fmt.Errorf("it has %d commits that the writer lacks, and isn't rewound until they can be kept beside the data: %w", len(t.commits), err)
+	}
+	log.Warn("rewinding to the writer's log; the commits that it lacks are kept", "commits", len(t.commits), "kept", path)
+	return nil
 }

@@ -5,20 +5,33 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/database"
 )
 
-// mayDiscard says why a tail must not be removed, or nil: commits waited for a partner when it was
-// written, that partner is the writer now, and lacks them. So no client was told of any.
-func (s *Server) mayDiscard(ctx context.Context, t tail, f facts, there *session) error {
-	if !t.known {
-		return errors.New("nothing says where the two logs parted")
+// mayDiscard says why a tail must wait for a person, or nil: its commits waited for a partner, and
+// that partner is the writer now, and lacks them. A client that cancelled such a wait was answered
+// with success all the same, so they are kept before they are removed.
+func (l logs) mayDiscard(ctx context.Context, t *tail, f facts) error {
+	switch {
+	case !t.known:
+		return errors.New("its log can't be matched with the writer's, so nothing says where the two parted")
+	case len(t.commits) == 0:
+		return nil
+	case t.again:
+		return errors.New("the server was started again after the two logs parted, perhaps without solevip, and wrote")
+	case f.note.With != "":
+		return l.waitedForWriter(ctx, t, f)
+	case l.s.expected().Fork == t.from.String(): // a standby doesn't know whom its source waited for; the ledger does
+		return nil
 	}
-	r, err := there.row(ctx, "SELECT convert_from(pg_read_binary_file('"+noteFile+"'), 'UTF8') AS text")
+	return errors.New("nothing shows that these commits waited for the present writer; if they didn't wait, clients rely on them")
+}
+
+// waitedForWriter says why a former writer's note doesn't cover its tail, or nil.
+func (l logs) waitedForWriter(ctx context.Context, t *tail, f facts) error {
+	r, err := l.there.row(ctx, "SELECT convert_from(pg_read_binary_file('"+noteFile+"'), 'UTF8') AS text")
 	if err != nil {
 		return err
 	}
@@ -27,16 +40,12 @@ func (s *Server) mayDiscard(ctx context.Context, t tail, f facts, there *session
 		return err
 	}
 	switch {
-	case len(t.commits) == 0:
-		return nil
-	case f.note.With == "" || !strings.Contains(f.set["synchronous_standby_names"], f.note.With):
-		return errors.New("commits didn't wait for a partner, so clients were told of them")
+	case !strings.Contains(f.set["synchronous_standby_names"], f.note.With):
+		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the partner, clients rely on them")
 	case f.note.With != writer.Life:
 		return errors.New("the writer isn't the partner for which commits waited")
 	case t.from < f.note.Since:
 		return errors.New("some are older than the pair, so clients may have been told of them")
-	case t.again:
-		return errors.New("the server was started without solevip, and wrote")
 	}
 	return nil
 }
@@ -44,68 +53,21 @@ func (s *Server) mayDiscard(ctx context.Context, t tail, f facts, there *session
 const extraRows = 20 // that an error shows
 
 // extra describes the tail.
-func (s *Server) extra(ctx context.Context, c *session, t tail, why error) error {
-	out := &database.Extra{Positions: fmt.Sprintf("%s to %s", t.from, t.to), Detail: why.Error()}
+func (l logs) extra(ctx context.Context, t *tail, why error) error {
 	if !t.known {
-		out.Positions = "up to " + t.to.String()
-		out.Detail += "; a copy of the writer's data settles that: solevip db rebuild"
-		return out
+		return &database.Extra{Positions: "up to " + t.to.String(), Detail: why.Error() + "; a copy of the writer's data settles that: solevip db rebuild"}
 	}
-	out.Detail += fmt.Sprintf("; %d transactions", len(t.commits))
-	rows := s.show(ctx, c, t)
-	if len(rows) > extraRows {
-		rows = append(rows[:extraRows:extraRows], "... and more")
-	}
-	if len(rows) > 0 {
-		out.Detail += ", of which these rows are left: " + strings.Join(rows, "; ")
-	}
-	return out
-}
-
-// show finds the rows that transactions of a tail wrote. What they deleted, or changed again, isn't
-// among them.
-func (s *Server) show(ctx context.Context, c *session, t tail) (out []string) {
-	writers := map[table][]string{}
-	for tx, tables := range t.commits {
-		for _, at := range tables {
-			writers[at] = append(writers[at], tx)
-		}
-	}
-	for _, at := range slices.SortedFunc(maps.Keys(writers), func(a, b table) int { return strings.Compare(a.file, b.file) }) {
-		rows, err := s.rowsOf(ctx, c, at, writers[at])
-		if err != nil {
-			out = append(out, "those of a table that can't be read: "+err.Error())
-		}
-		if out = append(out, rows...); len(out) > extraRows {
+	var rows []string
+	for line, err := range l.rows(ctx, t) {
+		if err != nil || len(rows) == extraRows {
+			rows = append(rows, "... and more")
 			break
 		}
+		rows = append(rows, line)
+	}
+	out := &database.Extra{Positions: fmt.Sprintf("%s to %s", t.from, t.to), Detail: fmt.Sprintf("%v; %d transactions", why, len(t.commits))}
+	if len(rows) > 0 {
+		out.Detail += ", with these rows: " + strings.Join(rows, "; ")
 	}
 	return out
-}
-
-func (s *Server) rowsOf(ctx context.Context, c *session, at table, writers []string) ([]string, error) {
-	r, err := c.row(ctx, "SELECT datname FROM pg_database WHERE oid = "+at.database)
-	if err != nil || r == nil {
-		return nil, err // one of the server's own, which all databases share
-	}
-	there, err := s.connect(ctx, r["datname"])
-	if err != nil {
-		return nil, err
-	}
-	defer there.drop()
-	space := at.space
-	if space == "1663" { // the default
-		space = "0"
-	}
-	found, err := there.row(ctx, fmt.Sprintf(`SELECT c.oid::regclass AS name FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
-		WHERE c.oid = pg_filenode_relation(%s, %s) AND relkind = 'r' AND nspname NOT LIKE 'pg\_%%'`, space, at.file))
-	if err != nil || found == nil {
-		return nil, err
-	}
-	rows, err := there.rows(ctx, fmt.Sprintf("SELECT t::text AS text FROM %s AS t WHERE xmin::text IN ('%s') LIMIT %d", found["name"], strings.Join(writers, "', '"), extraRows+1))
-	var out []string
-	for _, row := range rows {
-		out = append(out, found["name"]+" "+row["text"])
-	}
-	return out, err
 }

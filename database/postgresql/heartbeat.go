@@ -143,4 +143,6 @@ func (s *Server) HasReceived(ctx context.Context, position string) (has bool, er
 }
 
 // Mend implements [database.Prover].
-func (s *Server) Mend(ctx context.Context) error { return s.with((*session).insist)(ctx) }
+func (s *Server) Mend(ctx context.Context) error {
+	return errors.Join(s.with((*session).insist)(ctx), s.with((*session).resumeArchive)(ctx))
+}

@@ -144,8 +144,12 @@ func (s *Server) override(all []shortfall) error {
 }
 
 // OverrideLimits has the next start use at least the limits that a standby needs. The server's unit
-// calls it, too, so that an operator's start and a boot work alike.
+// calls it, too, so that an operator's start and a boot work alike. That start also stays away from
+// the archive: see [noArchive].
 func (s *Server) OverrideLimits(ctx context.Context) error {
+	if err := s.guardStart(ctx); err != nil {
+		s.o.Log.Warn("the server may read from its archive before it is compared with the writer", "err", err)
+	}
 	if err := s.override(nil); err != nil { // a start that failed may have left some
 		return err
 	}
@@ -162,16 +166,18 @@ func (s *Server) OverrideLimits(ctx context.Context) error {
 // RestoreLimits takes [Server.OverrideLimits] back once the server has read its files, and records
 // that this life of the server has overridden limits.
 func (s *Server) RestoreLimits(ctx context.Context) error {
-	if text, _ := os.ReadFile(s.file(settingsFile)); !strings.Contains(string(text), overrideMark) {
+	text, _ := os.ReadFile(s.file(settingsFile))
+	overridden := strings.Contains(string(text), overrideMark)
+	if !overridden && !strings.Contains(string(text), noArchive) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	err := until(ctx, func() (bool, error) { return s.postmaster().Runs(), nil })
-	if err == nil {
+	if err == nil && overridden {
 		err = s.write(overrideFile, s.startedAs())
 	}
-	return errors.Join(err, s.override(nil))
+	return errors.Join(err, s.override(nil), s.writeGuard(false))
 }
 
 // limitLines are the lines of the drop-in that call those two. A failure of theirs stops no start.
@@ -200,7 +206,7 @@ func (s *Server) launchWithLimits(ctx context.Context) error {
 	if err == nil {
 		err = s.RestoreLimits(ctx)
 	} else {
-		err = errors.Join(err, s.override(nil))
+		err = errors.Join(err, s.override(nil), s.writeGuard(false))
 	}
 	if err == nil {
 		err = s.answers(ctx)

@@ -1,18 +1,16 @@
 package postgresql
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/solevip/solevip/proc"
 )
@@ -22,20 +20,68 @@ import (
 // timelines don't prove that: two servers that didn't know of each other may have begun the same
 // one.
 type logs struct {
-	s       *Server
-	there   *session
-	segment uint64 // size of a file
+	s           *Server
+	here, there *session
+	segment     lsn // size of a file
+	end         lsn // of this server's log
+	own, theirs history
 }
 
 // sample is how much is compared, in bytes.
 const sample = 512
 
-func (f facts) segment() uint64 {
-	n, _ := strconv.ParseUint(f.set["wal_segment_size"], 10, 64)
-	return max(n, 1<<20)
+var errPurged = errors.New("the writer no longer has the log that this server needs, so it needs a new copy: solevip db rebuild")
+
+// findLogs finds the timelines of both logs. This server must have applied all that it has.
+func (s *Server) findLogs(ctx context.Context, here, there *session, f facts) (l logs, err error) {
+	size, _ := strconv.ParseUint(f.set["wal_segment_size"], 10, 64)
+	l = logs{s: s, here: here, there: there, segment: lsn(max(size, 1<<20))}
+	if l.end, err = parseLSN(f.row["at"]); err != nil {
+		return l, err
+	}
+	if l.own, err = l.ownHistory(ctx); err != nil {
+		return l, err
+	}
+	r, err := there.row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS text
+		FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) AS id`)
+	if err != nil {
+		return l, err
+	}
+	l.theirs, err = parseHistory(timelineOf(r["id"]), r["text"])
+	return l, err
 }
 
-var errPurged = errors.New("the writer no longer has the log that this server needs, so it needs a new copy: solevip db rebuild")
+// ownHistory is that of the control file's timeline, or of a later one that a standby has entered
+// since that file was written.
+func (l logs) ownHistory(ctx context.Context) (history, error) {
+	c, err := l.s.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	later, _, err := l.s.laterTimelines(c)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range slices.Backward(later) {
+		if _, err := os.Stat(l.s.walFile(id.String() + l.suffix(l.end-1))); err == nil {
+			return l.s.history(id)
+		}
+	}
+	return l.s.history(c.timeline())
+}
+
+// suffix is the end of the name of the file with a byte. Before it comes its timeline.
+func (l logs) suffix(at lsn) string {
+	return fmt.Sprintf("%08X%08X", uint32(at>>32), uint32(at)/uint32(l.segment))
+}
+
+// start is where the file with a byte begins.
+func (l logs) start(at lsn) lsn { return at - at%l.segment }
+
+// name is the file of a log that has a byte. A timeline's first file repeats what came before it.
+func (l logs) name(h history, at lsn) string {
+	return h.at(l.start(at)+l.segment).String() + l.suffix(at)
+}
 
 // same reports whether both logs are the same up to a place.
 func (l logs) same(ctx context.Context, at lsn) (bool, error) {
@@ -46,144 +92,95 @@ func (l logs) same(ctx context.Context, at lsn) (bool, error) {
 	if end, err := parseLSN(r["at"]); err != nil || end < at {
 		return false, err
 	}
-	number, offset := (uint64(at)-1)/l.segment, (uint64(at)-1)%l.segment+1
-	size := min(offset, sample)
-	mine, err := l.mine(number)
-	if err != nil {
+	from := max(l.start(at-1), at-sample)
+	own, err := l.sample(l.s.walFile(l.name(l.own, from)), from, at)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
 		return false, err
 	}
-	file, err := os.Open(mine)
+	theirs, err := l.theirSample(ctx, from, at)
+	return err == nil && own == theirs, err
+}
+
+// sample reads a part of a file of the log, in hex.
+func (l logs) sample(path string, from, to lsn) (string, error) {
+	file, err := os.Open(path)
 	if err != nil {
-		return false, err
+		return "", err
 	}
 	defer file.Close()
-	own := make([]byte, size)
-	if _, err := file.ReadAt(own, int64(offset-size)); err != nil {
-		return false, err
-	}
-	r, err = l.there.row(ctx, fmt.Sprintf(`SELECT encode(pg_read_binary_file('pg_wal/' || max(f), %d, %d, true), 'hex') AS bytes
-		FROM pg_ls_dir('pg_wal', true, false) AS f WHERE f ~ '^[0-9A-F]{24}$' AND f LIKE '%%%s'`, offset-size, size, l.suffix(number)))
-	if err != nil {
-		return false, err
-	}
-	if r["bytes"] == "" {
-		return false, errPurged
-	}
-	return r["bytes"] == hex.EncodeToString(own), nil
+	bytes := make([]byte, to-from)
+	_, err = file.ReadAt(bytes, int64(from%l.segment))
+	return hex.EncodeToString(bytes), err
 }
 
-// suffix is the end of a file's name. Before it comes its timeline.
-func (l logs) suffix(number uint64) string {
-	each := uint64(1<<32) / l.segment
-	return fmt.Sprintf("%08X%08X", number/each, number%each)
+// theirSample reads a part of the writer's log; from the archive if the writer no longer has it.
+func (l logs) theirSample(ctx context.Context, from, to lsn) (string, error) {
+	name := l.name(l.theirs, from)
+	r, err := l.there.row(ctx, fmt.Sprintf("SELECT encode(pg_read_binary_file('pg_wal/%s', %d, %d, true), 'hex') AS bytes", name, uint64(from%l.segment), uint64(to-from)))
+	if err != nil || r["bytes"] != "" {
+		return r["bytes"], err
+	}
+	path, err := l.s.fetch(ctx, l.here, name)
+	if errors.Is(err, errNotArchived) {
+		return "", errPurged
+	} else if err != nil {
+		return "", err
+	}
+	defer os.Remove(path)
+	return l.sample(path, from, to)
 }
 
-// mine is this server's file with a number, on the newest timeline.
-func (l logs) mine(number uint64) (string, error) {
-	files, _ := filepath.Glob(l.s.file("pg_wal/????????" + l.suffix(number)))
-	if len(files) == 0 {
-		return "", errors.New("this server's log lacks its end")
+// compare finds what this server's log has and the writer's lacks. It is nil where that is nothing.
+func (l logs) compare(ctx context.Context) (*tail, error) {
+	from := min(l.own.fork(l.theirs), l.end)
+	if from == 0 {
+		return &tail{to: l.end}, nil
 	}
-	return slices.Max(files), nil
+	switch same, err := l.same(ctx, from); {
+	case err != nil:
+		return nil, err
+	case !same:
+		return &tail{to: l.end}, nil
+	case from == l.end:
+		return nil, nil
+	}
+	return l.readTail(ctx, from)
 }
 
-// tail is what this server's log has behind the place where it and the writer's parted.
-type tail struct {
-	from, to lsn
-	known    bool // from is
-	// commits are the transactions that it committed there, with the tables that they wrote to.
-	commits map[string][]table
-	// again says that it committed something after it had been started anew: nobody knows who was
-	// told of that.
-	again bool
+// files are the paths of this server's log from a place to its end.
+func (l logs) files(from lsn) (paths []string) {
+	for at := l.start(from); at < l.end; at += l.segment {
+		paths = append(paths, l.s.walFile(l.name(l.own, at)))
+	}
+	return paths
 }
 
-type table struct{ space, database, file string }
+// errUnreadable says that pg_waldump ran, and found no whole log.
+var errUnreadable = errors.New("pg_waldump can't read this server's log to its end")
 
-// parted finds out what is extra.
-func (l logs) parted(ctx context.Context, end lsn) (t tail, err error) {
-	t.to = end
-	file, err := l.mine((uint64(end) - 1) / l.segment)
-	if err != nil {
-		return t, err
-	}
-	timeline := filepath.Base(file)[:8]
-	// The writer's newest history names where each timeline before ended.
-	r, err := l.there.row(ctx, `SELECT convert_from(pg_read_binary_file('pg_wal/' || max(f)), 'UTF8') AS text
-		FROM pg_ls_dir('pg_wal', true, false) AS f WHERE f ~ '^[0-9A-F]{8}[.]history$'`)
-	if err != nil {
-		return t, err
-	}
-	for line := range strings.Lines(r["text"]) {
-		fields := strings.Fields(line)
-		if len(fields) < 2 {
-			continue
-		}
-		if id, err := strconv.ParseUint(fields[0], 10, 32); err != nil || fmt.Sprintf("%08X", id) != timeline {
-			continue
-		}
-		if t.from, err = parseLSN(fields[1]); err != nil {
-			return t, err
-		}
-		t.known, err = l.same(ctx, t.from)
-	}
-	if err != nil || !t.known || t.from >= end {
-		t.known = false
-		return t, err
-	}
-	return t, l.s.read(ctx, timeline, &t)
-}
-
-// read has pg_waldump list the tail.
-func (s *Server) read(ctx context.Context, timeline string, t *tail) error {
-	id, err := strconv.ParseUint(timeline, 16, 32)
+// dump has pg_waldump list this server's log from a place to its end. That program reads only one
+// timeline, so it gets links that give all files the name of the last.
+func (l logs) dump(ctx context.Context, from lsn, to io.Writer) error {
+	dir, err := os.MkdirTemp("", "solevip-wal")
 	if err != nil {
 		return err
 	}
-	r, w := io.Pipe()
-	done := make(chan error, 1)
-	go func() {
-		result, err := proc.Run(ctx, s.program("pg_waldump", w, "--path="+s.file("pg_wal"), fmt.Sprintf("--timeline=%d", id), "--start="+t.from.String(), "--end="+t.to.String()))
-		if err == nil && result.Code != 0 {
-			err = fmt.Errorf("pg_waldump: %s", result.LastLine())
-		}
-		w.Close()
-		done <- err
-	}()
-	t.list(r)
-	io.Copy(io.Discard, r)
-	return <-done
-}
-
-// list reads lines such as "rmgr: Heap len (rec/tot): 54/150, tx: 735, lsn: ..., desc: INSERT off
-// 1, blkref #0: rel 1663/5/16384 blk 0".
-func (t *tail) list(from io.Reader) {
-	t.commits = map[string][]table{}
-	wrote, restarted := map[string][]table{}, false
-	lines := bufio.NewScanner(from)
-	lines.Buffer(nil, 16<<20)
-	for lines.Scan() {
-		line := lines.Bytes()
-		_, what, _ := bytes.Cut(line, []byte("desc: "))
-		_, after, _ := bytes.Cut(line, []byte("tx:"))
-		number, _, _ := bytes.Cut(after, []byte(","))
-		tx := string(bytes.TrimSpace(number))
-		switch {
-		case bytes.HasPrefix(what, []byte("COMMIT")), bytes.HasPrefix(what, []byte("PREPARE")):
-			t.commits[tx] = wrote[tx]
-			t.again = t.again || restarted
-		case bytes.HasPrefix(what, []byte("CHECKPOINT_SHUTDOWN")), bytes.HasPrefix(what, []byte("END_OF_RECOVERY")):
-			restarted = true
-		case bytes.HasPrefix(line, []byte("rmgr: Heap")):
-			_, after, _ := bytes.Cut(what, []byte(": rel "))
-			rel, _, _ := bytes.Cut(after, []byte(" "))
-			if parts := strings.Split(string(rel), "/"); len(parts) == 3 {
-				if at := (table{parts[0], parts[1], parts[2]}); !slices.Contains(wrote[tx], at) {
-					wrote[tx] = append(wrote[tx], at)
-				}
-			}
-		}
+	defer os.RemoveAll(dir)
+	last := l.own.at(endless)
+	err = os.Chmod(dir, 0o755)
+	for _, path := range l.files(from) {
+		err = errors.Join(err, os.Symlink(path, filepath.Join(dir, last.String()+filepath.Base(path)[8:])))
 	}
+	if err != nil {
+		return err
+	}
+	r, err := proc.Run(ctx, l.s.program("pg_waldump", to, "--path="+dir, fmt.Sprintf("--timeline=%d", last), "--start="+from.String(), "--end="+l.end.String()))
+	if err == nil && r.Code != 0 {
+		err = fmt.Errorf("%w: %s", errUnreadable, r.LastLine())
+	}
+	return err
 }
 
 // program is one of the server's, run as its owner.

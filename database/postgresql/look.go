@@ -33,7 +33,7 @@ const question = `SELECT pg_is_in_recovery() AS standby, pg_last_wal_receive_lsn
 SELECT name, setting FROM pg_settings WHERE name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',
 	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
-	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'port');
+	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'port', 'restore_command');
 SELECT status, conninfo FROM pg_stat_wal_receiver;
 SELECT application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup FROM pg_stat_activity`
@@ -95,6 +95,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	state := f.state()
 	state.Problems = append(s.problems(ctx, c, f), s.unitProblems()...)
 	state.Problems = append(state.Problems, s.exchange().Kept()...)
+	state.Problems = append(state.Problems, s.archivePaused(f)...)
 	return state
 }
 

@@ -10,8 +10,8 @@
 //     only [Server.Open] promotes it. To close a writer is to stop it, and to open one is to begin
 //     a new timeline.
 //   - Data can't follow another server past the point where the two logs parted. pg_rewind takes
-//     them back to it. That is only done where the note beside the data proves that nothing behind
-//     that point was ever acknowledged.
+//     them back to it. That is only done where the commits behind that point waited for the
+//     present writer, and after they were kept beside the data.
 //   - A rewind that breaks off ruins the data. Then the server doesn't start any more, until it has
 //     a new copy.
 //   - What a standby acknowledged is on its disk, so its life lasts as long as its data, and not

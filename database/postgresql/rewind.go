@@ -56,11 +56,20 @@ func (s *Server) rewind(ctx context.Context, c, there *session, writer database.
 	if err != nil {
 		return err
 	}
+	options, err := c.archiveOptions(ctx)
+	if err != nil {
+		return err
+	}
+	// pg_rewind takes the end of a standby's log from its control file. A stop only records the true
+	// end there if it has no restartpoint left to make.
+	if err := c.do(ctx, "CHECKPOINT"); err != nil {
+		return err
+	}
 	if err := s.stop(ctx); err != nil {
 		return err
 	}
 	source := fmt.Sprintf("host=%s port=%d user=%s dbname=postgres", writer.Address.Addr(), writer.Address.Port(), account)
-	command := s.program("pg_rewind", nil, "--target-pgdata="+s.o.Data, "--source-server="+source)
+	command := s.program("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+source)...)
 	command.Env = append(command.Env, "PGPASSWORD="+password)
 	try := command
 	try.Args = append([]string{"--dry-run"}, command.Args...)
@@ -75,19 +84,44 @@ func (s *Server) rewind(ctx context.Context, c, there *session, writer database.
 	if err := rewound(long, command, password); err != nil {
 		return fmt.Errorf("%w: %w", errRuined, err)
 	}
-	if err := errors.Join(s.write(standbyFile, ""), s.beginLife()); err != nil {
+	// The writer archives its files itself. A second attempt from here would fail for good.
+	if err := errors.Join(s.write(standbyFile, ""), s.beginLife(), s.markArchived(s.readyFiles()...)); err != nil {
 		return err
 	}
 	if err := s.bringBack(); err != nil {
 		return err
 	}
 	// Pages came while the writer went on. Until the server has the log of that time, it answers
-	// nobody.
+	// nobody. An idle writer sends the last of that only with its next commit.
+	if err := there.do(ctx, "SET synchronous_commit = local", "SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
+		s.o.Log.Debug("no commit on the writer after the rewind", "err", err)
+	}
 	source = conninfo(writer, replicaName+s.note().Life)
 	if err := errors.Join(s.writePassword(password), s.configure(setting{"primary_conninfo", source}, setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""})); err != nil {
 		return err
 	}
 	return s.Start(ctx, database.Replica)
+}
+
+// archiveOptions let pg_rewind fetch the files of this server's log that only the archive still has.
+// Before version 15 it finds restore_command only if the settings are in the data directory.
+func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
+	if err := c.s.writeGuard(false); err != nil {
+		return nil, err
+	}
+	command, err := c.restoreCommand(ctx)
+	if err != nil || command == "" {
+		return nil, err
+	}
+	r, err := c.row(ctx, `SELECT current_setting('config_file') AS file, current_setting('server_version_num')::int >= 150000 AS recent,
+		current_setting('config_file') = current_setting('data_directory') || '/postgresql.conf' AS inside`)
+	switch {
+	case r["inside"] == "t":
+		return []string{"--restore-target-wal"}, nil
+	case r["recent"] == "t":
+		return []string{"--restore-target-wal", "--config-file=" + r["file"]}, nil
+	}
+	return nil, err
 }
 
 func rewound(ctx context.Context, command proc.Command, password string) error {

@@ -1,0 +1,101 @@
+package postgresql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// blocksAtOnce is how many of a table's blocks one question reads.
+const blocksAtOnce = 64
+
+// rows yields a line for each row that a tail's commits wrote or deleted. A row that they changed
+// again appears only as it is now. A table that the server refuses to read gets a line, too.
+func (l logs) rows(ctx context.Context, t *tail) iter.Seq2[string, error] {
+	writes := map[table][]write{}
+	for _, tx := range t.commits {
+		for _, w := range tx.writes {
+			writes[w.table] = append(writes[w.table], w)
+		}
+	}
+	tables := slices.SortedFunc(maps.Keys(writes), func(a, b table) int {
+		return cmp.Or(strings.Compare(a.database, b.database), strings.Compare(a.file, b.file))
+	})
+	return func(yield func(string, error) bool) {
+		for _, at := range tables {
+			more := true
+			err := l.rowsOf(ctx, at, writes[at], func(line string) bool {
+				more = yield(line, nil)
+				return more
+			})
+			if _, refused := errors.AsType[*pgconn.PgError](err); refused {
+				more = yield("those of a table that can't be read: "+err.Error(), nil)
+			} else if err != nil {
+				yield("", err)
+				return
+			}
+			if !more {
+				return
+			}
+		}
+	}
+}
+
+func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(string) bool) error {
+	r, err := l.here.row(ctx, "SELECT datname FROM pg_database WHERE oid = "+at.database)
+	if err != nil || r == nil || at.catalog() {
+		return err // one of the server's own
+	}
+	c, err := l.s.connect(ctx, r["datname"])
+	if err != nil {
+		return err
+	}
+	defer c.drop()
+	space := at.space
+	if space == "1663" { // the default
+		space = "0"
+	}
+	found, err := c.row(ctx, fmt.Sprintf(`SELECT c.oid::regclass AS name FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
+		WHERE c.oid = pg_filenode_relation(%s, %s) AND relkind = 'r' AND nspname NOT LIKE 'pg\_%%'`, space, at.file))
+	if err != nil || found == nil {
+		return err
+	}
+	if err := c.do(ctx, "SET enable_seqscan = off", "SET jit = off", "SET extra_float_digits = 3"); err != nil {
+		return err
+	}
+	label := r["datname"] + "." + found["name"]
+	writers := map[string][]string{} // by block
+	for _, w := range writes {
+		if w.deleted == "" {
+			writers[w.block] = append(writers[w.block], w.xid)
+		} else if !yield(fmt.Sprintf("%s, deleted at ctid (%s,%s)", label, w.block, w.deleted)) {
+			return nil
+		}
+	}
+	for blocks := range slices.Chunk(slices.Sorted(maps.Keys(writers)), blocksAtOnce) {
+		var xids []string
+		for _, block := range blocks {
+			xids = append(xids, writers[block]...)
+		}
+		// No row takes less than 28 bytes of a block. To ask by ctid spares a scan of the whole table.
+		rows, err := c.rows(ctx, fmt.Sprintf(`SELECT (t.*)::text AS text FROM ONLY %s AS t WHERE xmin::text = ANY('{%s}')
+			AND ctid = ANY(ARRAY(SELECT format('(%%s,%%s)', b, i)::tid FROM unnest('{%s}'::bigint[]) AS b, generate_series(1, current_setting('block_size')::int / 28) AS i))`,
+			found["name"], strings.Join(xids, ","), strings.Join(blocks, ",")))
+		if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			if !yield(label + " " + row["text"]) {
+				return nil
+			}
+		}
+	}
+	return nil
+}
