@@ -30,7 +30,9 @@ func TestANodeTellsOfItsServers(t *testing.T) {
 }
 
 func TestANoteIsNoNewLife(t *testing.T) {
-	text := func(group, life, note string) string { return Servers(map[string]Served{group: {Life: life, Note: note}}) }
+	text := func(group, life, note string) string {
+		return Servers(map[string]Served{group: {Life: life, Note: note}})
+	}
 	was := text("db", "7.1", "follows")
 	for other, same := range map[string]bool{
 		text("db", "7.1", "lags"): true, text("db", "7.2", "follows"): false, text("db", "", "down"): false, text("nfs", "7.1", "follows"): false, "": false,
@@ -60,6 +62,7 @@ func TestNothingOfVersion3IsProposedBeforeAllKnowIt(t *testing.T) {
 	a := Boot{Node: "a", Kernel: "k", Incarnation: "i"}
 	for _, c := range []Command{
 		Witness{Boot: a}, Cycle{Boot: a}, Cycled{Boot: a}, Intent{Boot: a, Restore: true}, Clear{Boot: a, Restore: true}, Detach{Node: "a"},
+		Trust{Node: "a"}, Alone{Boot: a, Gap: true},
 	} {
 		if err := (Record{Version: 2}).Proposable("a", c); !errors.Is(err, ErrNotProposed) {
 			t.Errorf("%v: proposed to nodes that don't know it: %v", c, err)
@@ -98,4 +101,33 @@ func TestARestoredLedgerTrustsNobodysData(t *testing.T) {
 	if _, err := Apply(r, take); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestFactsTravelOnALineOfTheirOwn(t *testing.T) {
+	told := Served{Life: "7.1", Note: "follows", Copy: "c1", Committed: Heartbeat{"D", 3, 40, true}, Facts: `{"up":true}`}
+	text := Servers(map[string]Served{"db": told})
+	if got, _ := (Node{Servers: text}).Server("db"); got != told {
+		t.Errorf("%q is read as %+v", text, got)
+	}
+	if before := Servers(map[string]Served{"db": {Life: "7.1", Note: "follows"}}); !strings.HasPrefix(text, before) {
+		t.Errorf("an older release would read another life or note from %q", text)
+	}
+	told.Committed.Number, told.Facts = 41, `{"up":true,"applied":41}`
+	if !SameLives(text, Servers(map[string]Served{"db": told})) {
+		t.Error("the next heartbeat is news")
+	}
+	if told.Gist = "other"; SameLives(text, Servers(map[string]Served{"db": told})) {
+		t.Error("another gist is no news")
+	}
+}
+
+func FuzzServers(f *testing.F) {
+	f.Add("db\t7.1\tfollows\ndb facts\tg\tc1\tD 3 40 true\t{}\n")
+	f.Add("db facts\t\t\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		told, _ := Node{Servers: text}.Server("db")
+		if again := parseHeartbeat(told.Committed.text()); again != told.Committed {
+			t.Errorf("%q has %+v, and then %+v", text, told.Committed, again)
+		}
+	})
 }

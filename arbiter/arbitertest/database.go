@@ -2,6 +2,7 @@ package arbitertest
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
@@ -22,12 +23,15 @@ func (c *Commands) database(self arbiter.Boot, r arbiter.Record) arbiter.Command
 	case r.KnowsCycles() && g.Data.Writer != "" && (c.one(25) || g.Data.Ordinary != "" && c.one(4)):
 		undo := g.Data.Ordinary != "" && !c.one(4)
 		return arbiter.Detach{Node: self.Node, Group: group, Epoch: epoch, Operator: "ops", Undo: undo, Seen: c.number(g.Data.Serial)}
+	case r.KnowsCopies() && g.Data.Writer != "" && (c.one(25) || g.Data.CopyOf(self.Node) == "" && c.one(2)):
+		id := pick(c.Rand, []string{"copy-1", "copy-1", "copy-1", "copy-2", ""})
+		return arbiter.Trust{Node: self.Node, Group: group, Copy: id, Seen: c.number(g.Data.Distrusts), Members: strings.Join(c.Nodes, " ")}
 	case g.Holder != self && !c.one(50), c.one(3):
 		return nil
 	case !g.Writes():
 		return arbiter.Open{Group: group, Boot: c.boot(self), Epoch: epoch, Life: c.life(), Position: "0-1-7", At: 12}
 	case c.one(3):
-		return arbiter.Alone{Group: group, Boot: c.boot(self), Epoch: epoch}
+		return arbiter.Alone{Group: group, Boot: c.boot(self), Epoch: epoch, Gap: r.KnowsCopies() && c.one(8)}
 	}
 	partner := pick(c.Rand, c.Nodes)
 	for _, name := range c.Nodes {
@@ -61,8 +65,11 @@ func databases(t *testing.T, ledgers map[string]Ledger) {
 	beat(b, "b1")
 	w.refused(arbiter.Stale, arbiter.Pair{Group: "mysql", Boot: a, Epoch: 1, Partner: "b", Life: "b2", Seen: w.record.Groups["mysql"].Data.Serial})
 	w.must(arbiter.Pair{Group: "mysql", Boot: a, Epoch: 1, Partner: "b", Life: "b1", Seen: w.record.Groups["mysql"].Data.Serial})
-	w.must(arbiter.Alone{Group: "mysql", Boot: a, Epoch: 1})
+	w.must(arbiter.Alone{Group: "mysql", Boot: a, Epoch: 1, Gap: true})
 	w.refused(arbiter.Incomplete, take(b, "b1"))
+	w.refused(arbiter.Incomplete, arbiter.Pair{Group: "mysql", Boot: a, Epoch: 1, Partner: "b", Life: "b1", Seen: w.record.Groups["mysql"].Data.Serial})
+	w.must(arbiter.Trust{Node: "b", Group: "mysql", Copy: "copy-b", Seen: w.record.Groups["mysql"].Data.Distrusts})
+	w.must(arbiter.Beat{Boot: b, Seen: w.record.Nodes["b"].Beat, Servers: arbiter.Servers(map[string]arbiter.Served{"mysql": {Life: "b1", Copy: "copy-b", Facts: "{}"}})})
 	w.must(arbiter.Pair{Group: "mysql", Boot: a, Epoch: 1, Partner: "b", Life: "b1", Seen: w.record.Groups["mysql"].Data.Serial})
 	w.must(take(b, "b1"))
 	w.refused(arbiter.NotYours, arbiter.Alone{Group: "mysql", Boot: a, Epoch: 1})
@@ -92,7 +99,8 @@ func (c *Commands) servers(r arbiter.Record) string {
 	all := map[string]arbiter.Served{}
 	for _, group := range c.Groups {
 		if !c.one(4) {
-			all[group] = arbiter.Served{Life: c.life(), Note: "follows"}
+			beat := arbiter.Heartbeat{Data: "D", Epoch: r.Groups[group].Data.Epoch, Number: r.Index}
+			all[group] = arbiter.Served{Life: c.life(), Note: "follows", Copy: "copy-1", Committed: beat, Facts: "{}"}
 		}
 	}
 	return arbiter.Servers(all)

@@ -19,6 +19,10 @@ func brokenPromise(was, is arbiter.Record, c arbiter.Command) string {
 			return "a detached database has another writer"
 		case d.Partner != "" && d.IsOrdinary(d.Partner):
 			return "an ordinary server is the partner"
+		case d.Partner != "" && d.CopyOf(d.Partner) == "":
+			return "a copy that isn't trusted is the partner"
+		case d.GivenUp == before.Data.GivenUp && d.Serial == before.Data.Serial && d.Heartbeat.Epoch < before.Data.Heartbeat.Epoch:
+			return "a heartbeat was forgotten"
 		case detaches && d != before.Data && !before.Suspect.IsZero():
 			return "a database was detached or attached while a boot was suspected"
 		}
@@ -62,7 +66,7 @@ func TestDetachAndCycleKeepTheirPromises(t *testing.T) {
 	if broken != "" {
 		t.Fatal(broken)
 	}
-	for _, kind := range []string{"Detach", "Pair", "Witness", "Cycle", "Cycled"} {
+	for _, kind := range []string{"Detach", "Pair", "Trust", "Witness", "Cycle", "Cycled"} {
 		if n := did["arbiter."+kind]; n < 20 {
 			t.Errorf("%s was agreed only %d times", kind, n)
 		}

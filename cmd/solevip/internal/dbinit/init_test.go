@@ -20,6 +20,7 @@ type node struct {
 	up, version, held, closed, isolated, opened, quorum time.Duration
 	follows                                             time.Duration // zero: never
 	partner, restored, restartsInVain                   bool
+	untrusted, keep                                     bool
 	writer                                              string
 	entrust                                             func(*node) error
 	plan                                                database.Plan
@@ -35,7 +36,7 @@ func (n *node) Status(ctx context.Context) (api.Status, error) {
 	if n.follows > 0 && n.is(n.follows) {
 		d.Server.LagMS = 0
 	}
-	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.partner}, {Node: "db2", MayTakeOver: true}}
+	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.partner, Untrusted: n.untrusted}, {Node: "db2", MayTakeOver: true}}
 	d.Unopened = n.writer != "" && !n.is(n.opened)
 	if !n.is(n.quorum) {
 		d.Writer = ""
@@ -99,6 +100,9 @@ func (n *node) init(t *testing.T) (Plan, string, error) {
 	i.ContentsOf = func(context.Context, string) ([]database.Content, error) {
 		return []database.Content{{Name: "shop", Bytes: 1 << 30}}, nil
 	}
+	if n.keep {
+		i.Vouch = func(context.Context, api.VouchRequest) error { n.did = append(n.did, "vouch"); return nil }
+	}
 	plan, err := i.Plan(t.Context())
 	if err == nil {
 		plan.Print(&out)
@@ -130,6 +134,9 @@ func TestInit(t *testing.T) {
 		},
 		"a partner that lost its connection keeps its data": {node{writer: "db2", closed: time.Second, partner: true}, "drop-in", "", ""},
 		"a server that is about to follow keeps its data":   {node{writer: "db2", closed: time.Second, follows: 4 * time.Second}, "drop-in", "", ""},
+		"a replica that was set up by hand gets a copy":     {node{writer: "db2", closed: time.Second, follows: 1, untrusted: true}, "drop-in, copy", "", "--keep-data spares that"},
+		"an operator may vouch for it":                      {node{writer: "db2", closed: time.Second, follows: 1, untrusted: true, keep: true}, "drop-in, vouch", "", "solevip compares nothing"},
+		"but not for a server that doesn't follow":          {node{writer: "db2", closed: time.Second, untrusted: true, keep: true}, "", "its data can't be kept", ""},
 		"a restored ledger is named before the decision":    {node{restored: true}, "drop-in", "", "comes from a backup"},
 		"a restart in vain is a failure":                    {node{restartsInVain: true}, "restart, undo restart", "doesn't have all", ""},
 		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "isn't held", "read-only or a replica"},

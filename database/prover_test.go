@@ -1,0 +1,314 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/netip"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// prover is a server with a heartbeat row.
+type prover struct {
+	*server
+	row    Heartbeat
+	commit func(context.Context) error // how a heartbeat ends; nil: in order
+}
+
+func (p *prover) Expect(Expected) {}
+
+func (p *prover) CommitHeartbeat(ctx context.Context, h Heartbeat) (string, error) {
+	p.mu.Lock()
+	commit := p.commit
+	p.mu.Unlock()
+	if commit != nil {
+		return "", commit(ctx)
+	}
+	p.set(func() { p.row = h })
+	return "here", nil
+}
+
+func (p *prover) LastHeartbeat(context.Context) (Heartbeat, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.row, nil
+}
+
+func (p *prover) HasReceived(context.Context, string) (bool, error) { return true, nil }
+
+func (p *prover) Mend(ctx context.Context) error {
+	return p.do(ctx, "mend", func(s *State) { s.Problems = nil })
+}
+
+func (p *prover) Replace(ctx context.Context, _ io.Reader) error {
+	return p.do(ctx, "replace", func(s *State) { s.Copy += "+" })
+}
+
+func (p *prover) set(change func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change()
+}
+
+// proving is the keeper of db1 with a prover, and the ledger's real rules.
+type proving struct {
+	*bench
+	prover *prover
+
+	mu     sync.Mutex
+	record arbiter.Record
+	newest arbiter.Heartbeat
+}
+
+// newProving begins with the ledger's data, at epoch 3. Both copies are trusted, and have heartbeat 50.
+func newProving(t *testing.T, alone time.Duration, s State, g Standing) *proving {
+	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
+	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
+	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: Heartbeat{"D", 50}}
+	b.record = arbiter.Record{
+		Version: arbiter.Version,
+		Nodes: map[string]arbiter.Node{
+			"db1": {Boot: bootOf("db1")},
+			"db2": {Boot: bootOf("db2"), Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {Life: "life2", Copy: "c2", Facts: "{}"}})},
+		},
+		Groups: map[string]arbiter.Group{"orders": {Epoch: 3, Holder: bootOf(g.Data.Writer), Protection: arbiter.ProtectFence, Data: g.Data}},
+	}
+	began := time.Now()
+	b.Keeper = NewKeeper(Options{
+		Group: "orders", Boot: bootOf("db1"), Server: b.prover, AloneAfter: alone, Never: alone == 0,
+		Clock: func() time.Duration { return time.Since(began) + time.Hour }, Agree: b.agree,
+	})
+	b.Inherit(g.Epoch)
+	b.tell()
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { b.Run(ctx) })
+	t.Cleanup(func() { stop(); running.Wait() })
+	return b
+}
+
+func bootOf(node string) arbiter.Boot { return arbiter.Boot{Node: node, Kernel: "k", Incarnation: "i"} }
+
+func (b *proving) agree(ctx context.Context, c arbiter.Command) error {
+	b.mu.Lock()
+	next, err := arbiter.Apply(b.record, c)
+	if err == nil {
+		b.record = next
+	}
+	b.mu.Unlock()
+	b.tape.add("ledger: %T", c)
+	b.tell()
+	return err
+}
+
+func (b *proving) data() arbiter.Data {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.record.Groups["orders"].Data
+}
+
+// tell hands the keeper the record, in which db2 reports nothing but its life and copy.
+func (b *proving) tell() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	in, other := b.record.Groups["orders"], two
+	other.Told.Copy = "c2"
+	g := Standing{Self: "db1", Data: in.Data, Holds: in.Writes(), Members: []Member{one, other}, KnowsCopies: true, Heartbeat: b.newest}
+	if in.Holder.Node == "db1" {
+		g.Epoch = in.Epoch
+	}
+	b.Tell(g)
+}
+
+func (b *proving) told() proof.Facts {
+	f, _ := proof.Parse(b.Served("").Facts)
+	return f
+}
+
+func (b *proving) problem(p ...Problem) { b.prover.set(func() { b.prover.state.Problems = p }) }
+
+func TestTheWriterCommitsAHeartbeatEverySecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		want(t, b.after(10*time.Second+time.Millisecond))
+		if f := b.told(); !f.Beating || f.Data != "D" || f.Applied != 61 {
+			t.Errorf("%+v", f)
+		}
+		b.prover.set(func() { b.prover.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() } })
+		want(t, b.after(2*proof.Every-10*time.Millisecond))
+		if b.told().Beating {
+			t.Error("no heartbeat has ended for two seconds, and the facts don't say so")
+		}
+		want(t, b.after(time.Minute)) // it waits for a lock or a disk, not for the partner
+	})
+}
+
+func TestKilledWaitsDoNotResetAloneAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.after(time.Second)
+		b.prover.set(func() { b.prover.commit = func(context.Context) error { return ErrUnconfirmed } })
+		want(t, b.after(5*time.Second))
+		if got := b.after(2 * time.Second); len(got) < 2 || got[0] != "ledger: arbiter.Alone" || got[1] != "server: unpair" {
+			t.Errorf("the writer doesn't go on alone: %q", got)
+		}
+	})
+}
+
+func TestWhatBreaksThePromiseEndsThePartnership(t *testing.T) {
+	stranger := func(b *proving) {
+		b.prover.set(func() {
+			b.prover.state.Answering = append(slices.Clone(open.Answering), netip.MustParseAddr("10.0.0.9"))
+		})
+	}
+	setting := func(b *proving) { b.problem(Problem{Text: "fsync is off", Breaks: true}) }
+	for name, row := range map[string]struct {
+		alone  time.Duration
+		change func(*proving)
+		want   []string
+	}{
+		"a setting":                   {time.Minute, setting, []string{"ledger: arbiter.Alone", "server: unpair"}},
+		"a stranger":                  {time.Minute, stranger, []string{"ledger: arbiter.Alone", "server: unpair"}},
+		"a setting, and never alone":  {0, setting, []string{"ledger: arbiter.Alone"}},
+		"a stranger, and never alone": {0, stranger, []string{"ledger: arbiter.Alone"}},
+		"no wait, and never alone": {0, func(b *proving) {
+			b.prover.set(func() { b.prover.state.Waits, b.prover.state.Answering = false, nil })
+		}, []string{"ledger: arbiter.Alone", "server: open wait=true"}},
+		"a setting that can be mended": {time.Minute, func(b *proving) {
+			b.problem(Problem{Text: "sync_binlog is 0", Breaks: true, Mendable: true})
+		}, []string{"ledger: arbiter.Alone", "server: unpair", "server: mend", "server: pair with db2", "ledger: arbiter.Pair"}},
+		"a warning": {time.Minute, func(b *proving) { b.problem(Problem{Text: "nearly full", Warns: true}) }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, row.alone, open, serving)
+				b.after(time.Second)
+				row.change(b)
+				want(t, b.after(proof.Every+time.Millisecond), row.want...)
+				want(t, b.after(20*time.Second))
+			})
+		})
+	}
+}
+
+func TestAfterAGapInTheLogNoReplicaIsTrusted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.after(time.Second)
+		b.prover.set(func() { b.prover.commit = func(context.Context) error { return ErrNotLogged } })
+		want(t, b.after(time.Second), "ledger: arbiter.Alone", "server: unpair")
+		b.prover.set(func() { b.prover.commit = nil })
+		want(t, b.after(time.Minute))
+		if d := b.data(); d.Copies != "db1=c1" {
+			t.Errorf("%+v", d)
+		}
+	})
+}
+
+func TestAPartnerWithAFilterNeedsANewCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, replica, follows)
+		b.problem(Problem{Text: "it has a filter", Breaks: true, Gap: true})
+		want(t, b.after(2*time.Second), "ledger: arbiter.Trust", "server: follow db2 partner=false")
+		if err := b.Vouch(t.Context()); err == nil {
+			t.Error("an operator's word counts while the filter is there")
+		}
+		b.problem()
+		want(t, b.after(time.Minute))
+		if d := b.data(); d.Partner != "" || d.Trusts("db1", "c1") {
+			t.Errorf("%+v", d)
+		}
+		if err := b.Rebuild(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		want(t, b.after(time.Minute), "server: replace", "ledger: arbiter.Trust", "server: follow db2 partner=true")
+		if d := b.data(); !d.Trusts("db1", "c1+") || d.Trusts("db1", "c1") {
+			t.Errorf("%+v", d)
+		}
+	})
+}
+
+func TestAPlannedMoveLooksOnceMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.problem(Problem{Text: "its log is off", Breaks: true, Gap: true})
+		if err := b.Demote(t.Context(), time.Second, true); !errors.Is(err, ErrKept) {
+			t.Errorf("it ended with %v", err)
+		}
+		want(t, b.after(time.Minute), "ledger: arbiter.Alone", "server: unpair")
+	})
+}
+
+func TestAWriterIsItsData(t *testing.T) {
+	for name, row := range map[string]struct {
+		row           Heartbeat
+		copy          string
+		stopped, open bool
+		running       bool // somebody has started it open
+	}{
+		"the same data":                        {row: Heartbeat{"D", 50}, copy: "c1", open: true},
+		"a heartbeat that was not reported":    {row: Heartbeat{"D", 51}, copy: "c1", open: true},
+		"files that were moved after a stop":   {row: Heartbeat{"D", 50}, copy: "c9", stopped: true, open: true},
+		"an older snapshot":                    {row: Heartbeat{"D", 49}, copy: "c1"},
+		"an older backup after a stop":         {row: Heartbeat{"D", 49}, copy: "c9", stopped: true},
+		"a backup of the last second":          {row: Heartbeat{"D", 50}, copy: "c9"},
+		"an empty disk":                        {copy: "c9"},
+		"another database":                     {row: Heartbeat{"E", 90}, copy: "c1"},
+		"an older backup that somebody opened": {row: Heartbeat{"D", 49}, copy: "c9", running: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, time.Minute, State{}, serving)
+				b.prover.set(func() { b.prover.fails["start"] = errors.New("not yet") })
+				b.after(time.Millisecond)
+				b.newest.Last = row.stopped
+				b.tell()
+				b.prover.set(func() {
+					b.prover.row, b.prover.state = row.row, State{Up: true, Writable: row.running, Life: "new", Copy: row.copy}
+				})
+				did := b.after(4 * time.Second)
+				if opened := b.Report().Writable; opened != row.open || (b.Fault() == "") != row.open {
+					t.Errorf("open: %v, fault %q, after %q", opened, b.Fault(), did)
+				}
+				if d := b.data(); !row.open && d.Partner != "db2" || row.open && !d.Trusts("db1", row.copy) {
+					t.Errorf("%+v", d)
+				}
+			})
+		})
+	}
+}
+
+func TestADumpThatIsLoadedIntoTheWriterClosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.prover.set(func() { b.prover.row = Heartbeat{"E", 3} })
+		want(t, b.after(time.Second))
+		if row, _ := b.prover.LastHeartbeat(t.Context()); row != (Heartbeat{"D", 53}) {
+			t.Errorf("the row is %+v", row)
+		}
+	})
+}
+
+func TestAnApplierThatStandsIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, replica, follows)
+		for range 5 {
+			b.prover.set(func() { b.prover.row.Number++ })
+			if b.after(time.Second); !b.told().Advancing {
+				t.Errorf("%+v", b.told())
+			}
+		}
+		if b.after(proof.Standstill); b.told().Advancing {
+			t.Errorf("%+v", b.told())
+		}
+	})
+}

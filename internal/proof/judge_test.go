@@ -1,0 +1,160 @@
+package proof
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// well is a pair of which everything is proved.
+func well() Pair {
+	return Pair{
+		Serial: 7, Life: "life",
+		Writer: Side{Node: "db1", Reports: true, Fresh: true, Trusted: true, Life: "own", Facts: Facts{
+			Serial: 7, Up: true, Open: true, Data: "D", Applied: 100, Position: "0-1-9", Waits: true, Answered: true, Beating: true,
+		}},
+		Partner: Side{Node: "db2", Reports: true, Fresh: true, Trusted: true, Life: "life", Facts: Facts{
+			Serial: 7, Up: true, Data: "D", Applied: 99, Received: 99, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Advancing: true,
+		}},
+	}
+}
+
+// scenarios each change one thing of a pair that is well. Pairs says that a replica in this state may
+// become the partner.
+var scenarios = []struct {
+	name   string
+	change func(*Pair)
+	level  Level
+	why    string
+	pairs  bool
+}{
+	{"the writer's log is off", func(p *Pair) { p.Writer.Breaks = "its log is off" }, Broken, "db1: its log is off", false},
+	{"the partner has a filter", func(p *Pair) { p.Partner.Breaks = "it has a filter" }, Broken, "db2: it has a filter", false},
+	{"the partner's copy was made by hand", func(p *Pair) { p.Partner.Trusted = false }, Broken, "db2 needs a new copy", false},
+	{"somebody changed the wait", func(p *Pair) { p.Writer.Waits = false }, Broken, "don't wait for db2", true},
+	{"a backup of the partner acknowledges", func(p *Pair) { p.Writer.Stranger = "10.0.0.9" }, Broken, "10.0.0.9", true},
+	{"acknowledged heartbeats don't arrive", func(p *Pair) { p.Writer.Applied = 109 }, Broken, "has not received 10 heartbeats", true},
+
+	{"the partner isn't connected", func(p *Pair) { p.Writer.Answered = false }, Silent, "db2 doesn't answer", true},
+	{"waiting commits are killed", func(p *Pair) { p.Writer.Unanswered = true }, Silent, "db2 doesn't answer", true},
+	{"the partner says that it isn't connected", func(p *Pair) { p.Partner.Receiving = false }, Silent, "doesn't receive from db1", false},
+	{"the partner follows another server", func(p *Pair) { p.Partner.Source = "" }, Silent, "doesn't receive from db1", false},
+
+	{"the partner's daemon is silent", func(p *Pair) { p.Partner.Fresh = false }, Unproved, "no fresh report from db2", false},
+	{"the writer's daemon is silent", func(p *Pair) { p.Writer.Fresh = false }, Unproved, "no fresh report from db1", true},
+	{"the partner runs an older release", func(p *Pair) { p.Partner.Reports, p.Partner.Facts = false, Facts{} }, Unproved, "older release", true},
+	{"the partner's server hangs", func(p *Pair) { p.Partner.Up = false }, Unproved, "server of db2 doesn't answer", false},
+	{"the partner has not looked since the pairing", func(p *Pair) { p.Partner.Serial-- }, Unproved, "db2 has not confirmed", true},
+	{"the writer has not looked since the pairing", func(p *Pair) { p.Writer.Serial-- }, Unproved, "db1 has not confirmed", true},
+	{"the partner's server has restarted", func(p *Pair) { p.Partner.Life = "other" }, Unproved, "has restarted", true},
+	{"a killed commit isn't confirmed yet", func(p *Pair) { p.Writer.Unsure = "a wait was ended" }, Unproved, "db1: a wait was ended", true},
+	{"the partner's table can't be read", func(p *Pair) { p.Partner.Unsure = "no table" }, Unproved, "db2: no table", true},
+	{"the writer is closed", func(p *Pair) { p.Writer.Open = false }, Unproved, "closed", true},
+	{"the writer's disk hangs", func(p *Pair) { p.Writer.Beating = false }, Unproved, "commits no heartbeat", true},
+	{"the partner doesn't acknowledge", func(p *Pair) { p.Partner.Acknowledges = false }, Unproved, "doesn't acknowledge", false},
+	{"the partner's applier is paused", func(p *Pair) { p.Partner.Applying = false }, Unproved, "applies nothing", true},
+	{"the partner's applier waits for a lock", func(p *Pair) { p.Partner.Advancing, p.Partner.Applied = false, 96 }, Unproved, "4 s behind", true},
+	{"the partner is far behind", func(p *Pair) { p.Partner.Applied = 60 }, Unproved, "40 s behind", true},
+	{"the partner has another database's heartbeat", func(p *Pair) { p.Partner.Data = "E" }, Unproved, "no heartbeat of db1", true},
+
+	{"the arbiter is away", func(p *Pair) { p.Obstacle = "no quorum" }, Complete, "no quorum", true},
+	{"the partner can't fence the writer", func(p *Pair) { p.Partner.Obstacle = "no fence path" }, Complete, "no fence path", true},
+}
+
+func TestScenarios(t *testing.T) {
+	if v := Judge(well()); v != (Verdict{Level: Proved}) || WhyNotPair(well()) != "" {
+		t.Fatalf("a pair that is well is %v: %s", v.Level, v.Why)
+	}
+	for _, s := range scenarios {
+		t.Run(s.name, func(t *testing.T) {
+			p := well()
+			s.change(&p)
+			if v := Judge(p); v.Level != s.level || !strings.Contains(v.Why, s.why) {
+				t.Errorf("%v: %q, want %v: %q", v.Level, v.Why, s.level, s.why)
+			}
+			if why := WhyNotPair(p); (why == "") != s.pairs {
+				t.Errorf("why it can't become the partner: %q", why)
+			}
+		})
+	}
+}
+
+func TestNoFaultHidesAnother(t *testing.T) {
+	r := rand.New(rand.NewPCG(27, 0))
+	for range 5000 {
+		p, whole := well(), true
+		var names []string
+		for _, i := range r.Perm(len(scenarios))[:1+r.IntN(4)] {
+			scenarios[i].change(&p)
+			names, whole = append(names, scenarios[i].name), whole && scenarios[i].level == Complete
+		}
+		if v := Judge(p); v.Level == Proved || v.Why == "" || v.Whole() != whole {
+			t.Fatalf("%q: %v: %q", names, v.Level, v.Why)
+		}
+	}
+}
+
+func TestAnOldReportEndsNoPartnership(t *testing.T) {
+	for name, change := range map[string]func(*Pair){
+		"a fault that a silent daemon reported last":  func(p *Pair) { p.Partner.Breaks, p.Partner.Fresh = "a filter", false },
+		"a server that is down gets its alone_after":  func(p *Pair) { p.Partner.Breaks, p.Partner.Up = "it is down", false },
+		"a look from before the wait was switched on": func(p *Pair) { p.Writer.Waits, p.Writer.Serial = false, 6 },
+		"a report from before it had caught up":       func(p *Pair) { p.Partner.Received, p.Partner.Serial = 3, 6 },
+	} {
+		p := well()
+		if change(&p); Judge(p).Level != Unproved {
+			t.Errorf("%s: %+v", name, Judge(p))
+		}
+	}
+}
+
+func TestNothingIsProvedWithoutFacts(t *testing.T) {
+	if v := Judge(Pair{}); v.Whole() {
+		t.Errorf("%+v", v)
+	}
+}
+
+func TestThePartnerOfADeadWriterStaysEntitled(t *testing.T) {
+	partner := well().Partner
+	partner.Receiving, partner.Advancing = false, false
+	if v := Entitled(partner); v.Level != Proved {
+		t.Errorf("%+v", v)
+	}
+	if partner.Breaks = "it can't apply"; Entitled(partner).Level != Broken {
+		t.Error("it knows that it can't apply, and is entitled")
+	}
+}
+
+// A fact that isn't in the gist reaches other nodes up to a second late.
+func TestEveryFactButTheNumbersIsNews(t *testing.T) {
+	base := Facts{Applied: 1}
+	for i, field := range reflect.VisibleFields(reflect.TypeFor[Facts]()) {
+		changed := base
+		switch v := reflect.ValueOf(&changed).Elem().Field(i); v.Kind() {
+		case reflect.Bool:
+			v.SetBool(true)
+		case reflect.String:
+			v.SetString("x")
+		default:
+			v.SetUint(5)
+		}
+		routine := field.Name == "Applied" || field.Name == "Received" || field.Name == "Position"
+		if news := changed.Gist() != base.Gist(); news == routine {
+			t.Errorf("%s: news is %v", field.Name, news)
+		}
+	}
+}
+
+func FuzzFacts(f *testing.F) {
+	f.Add(well().Writer.String())
+	f.Add(Facts{Breaks: "a\tb\nc"}.String())
+	f.Add("follows")
+	f.Fuzz(func(t *testing.T, text string) {
+		facts, ok := Parse(text)
+		again, _ := Parse(facts.String())
+		if !ok && facts != (Facts{}) || again != facts || strings.ContainsAny(facts.String(), "\t\n") {
+			t.Errorf("%q is %+v, and then %+v", text, facts, again)
+		}
+	})
+}
