@@ -43,7 +43,7 @@ func (g Group) Data() string {
 	case d.DetachedBy != "":
 		return g.detached()
 	case d.node(d.Writer).Outdated:
-		return "nobody writes; " + d.node(d.Writer).Why
+		return fmt.Sprintf("nobody writes; %s. Bring the newest data back, or: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
 	case !g.Held || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):

@@ -121,6 +121,23 @@ func (k *Keeper) nextHeartbeat(ctx context.Context, server Prover, g Standing) (
 	return Heartbeat{Data: cmp.Or(row.Data, rand.Text()), Number: row.Number + 1}, nil
 }
 
+// stillTheData refuses to drop the partner of a server that somebody has started open with older
+// data. Such a server waits for nobody. A row that can't be read holds nothing up.
+func (k *Keeper) stillTheData(ctx context.Context, g Standing) error {
+	if k.prover == nil || k.Report().Waits {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	defer cancel()
+	_, _ = k.nextHeartbeat(ctx, k.prover, g) // it notes what the data lack
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.lacking.why == "" {
+		return nil
+	}
+	return errors.New(k.lacking.why)
+}
+
 // beaten notes how a heartbeat ended.
 func (k *Keeper) beaten(h arbiter.Heartbeat, position, life string, err error) {
 	now := k.o.Clock()

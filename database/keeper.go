@@ -141,6 +141,9 @@ func (k *Keeper) Report() Report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := k.report
+	if g := k.standing; g.Data.Writer != g.Self && g.side(g.Data.Writer).Lacks != "" { // nothing may advise a new copy
+		r.Failed, r.Extra, r.Doing = "", nil, "keep these data: "+g.Data.Writer+" may lack writes that they have"
+	}
 	r.Serves, r.NotSetUp = k.serves != 0, r.NotSetUp && r.Failed != ""
 	return r
 }
@@ -300,7 +303,9 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
 		log.Warn("going on without a partner")
-		err = k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch})
+		if err = k.stillTheData(ctx, g); err == nil {
+			err = k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch})
+		}
 	case distrust:
 		log.Warn("writes may have been left out, so a new copy is needed")
 		err = k.distrust(ctx, g)

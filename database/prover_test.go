@@ -137,8 +137,10 @@ func (b *proving) problem(p ...Problem) { b.prover.set(func() { b.prover.state.P
 func TestTheWriterCommitsAHeartbeatEverySecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, 5*time.Second, open, serving)
-		want(t, b.after(10*time.Second+time.Millisecond))
-		if f := b.told(); !f.Beating || f.Data != "D" || f.Applied != 61 {
+		b.after(time.Millisecond)
+		first := b.told().Applied
+		want(t, b.after(10*time.Second))
+		if f := b.told(); !f.Beating || f.Data != "D" || first <= 50 || f.Applied != first+10 {
 			t.Errorf("%+v", f)
 		}
 		b.prover.set(func() { b.prover.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() } })
@@ -290,9 +292,10 @@ func TestADumpThatIsLoadedIntoTheWriterClosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, open, serving)
 		b.after(1100 * time.Millisecond)
+		last := b.told().Applied
 		b.prover.set(func() { b.prover.row = Heartbeat{"E", 3} })
 		want(t, b.after(time.Second))
-		if row, _ := b.prover.LastHeartbeat(t.Context()); row != (Heartbeat{"D", 53}) {
+		if row, _ := b.prover.LastHeartbeat(t.Context()); row != (Heartbeat{"D", last + 1}) {
 			t.Errorf("the row is %+v", row)
 		}
 	})

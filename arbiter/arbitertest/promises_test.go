@@ -42,7 +42,7 @@ func brokenPromise(was, is arbiter.Record, c arbiter.Command) string {
 // firstBroken plays random commands until one breaks a promise, and counts those that were agreed.
 func firstBroken(apply func(arbiter.Record, arbiter.Command) (arbiter.Record, error)) (string, map[string]int) {
 	did := map[string]int{}
-	for seed := range uint64(200) {
+	for seed := range uint64(260) {
 		cs, r := NewCommands(seed), arbiter.Record{}
 		cs.Databases = true
 		for range 500 {
