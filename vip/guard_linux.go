@@ -44,6 +44,7 @@ type guard struct {
 	judges bool // there are rules about translated connections
 
 	balanced Balanced
+	holds    map[uint16][]netip.Addr // the ports whose answers are held back, and from which addresses
 
 	clock      func() time.Duration
 	pool       map[subject]int // see members; nil: to be read back
@@ -91,7 +92,7 @@ const batchBuffer = 16 << 20 // bytes; a transaction is one packet, with up to 1
 var errLapsed = errors.New("guard element is gone")
 
 func dialGuard(name string, own bool) (*guard, error) {
-	g := &guard{name: name, owned: own}
+	g := &guard{name: name, owned: own, holds: map[uint16][]netip.Addr{}}
 	keep := func(c *netlink.Conn) error {
 		g.sock = c
 		return c.SetWriteBuffer(batchBuffer)
@@ -155,7 +156,7 @@ func (g *guard) describe() {
 }
 
 func (g *guard) chains() []*nftables.Chain {
-	return append([]*nftables.Chain{g.prerouting, g.input, g.output, g.forward, g.arpInput, g.arpOutput}, g.balancedChains()...)
+	return slices.Concat([]*nftables.Chain{g.prerouting, g.input, g.output, g.forward, g.arpInput, g.arpOutput}, g.balancedChains(), g.holdChains())
 }
 
 // of lists the sets that have a say in a subject. The first may have it deaf.
@@ -216,6 +217,9 @@ func (g *guard) install(p plan) error {
 		return err
 	}
 	if err := g.removeBalancedChains(); err != nil {
+		return err
+	}
+	if err := g.removeStaleHolds(); err != nil {
 		return err
 	}
 	fixed := g.fixed()

@@ -35,6 +35,18 @@ func (*Kernel) Bind(...claim.Permit) error { return errNotLinux }
 // Unbind fails: see Kernel.
 func (*Kernel) Unbind(...string) error { return errNotLinux }
 
+// Hold fails: see Kernel.
+func (*Kernel) Hold(string) error { return errNotLinux }
+
+// Release fails: see Kernel.
+func (*Kernel) Release(string) error { return errNotLinux }
+
+// Discard fails: see Kernel.
+func (*Kernel) Discard(string) error { return errNotLinux }
+
+// Holds reports false: see Kernel.
+func (*Kernel) Holds(string) bool { return false }
+
 // Reconcile fails: see Kernel.
 func (*Kernel) Reconcile() ([]Change, error) { return nil, errNotLinux }
 

@@ -66,6 +66,9 @@ func (g *guard) addRules() {
 	g.addGateRules()
 	g.addAcceptRules()
 	g.addBalancedRules()
+	for port, addrs := range g.holds {
+		g.addHoldRules(port, addrs)
+	}
 }
 
 // addLocalRules queues the same for link-local addresses, which are known by their link, too. What the machine says to itself goes by

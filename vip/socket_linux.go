@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -20,6 +21,8 @@ const (
 	diagMessageID  = 4  // the id in an inet_diag_msg
 	diagIDLen      = 48 // ports, addresses, interface, cookie
 	diagSource     = 4  // the local address in an id
+	diagTarget     = 20 // the peer's address in an id
+	diagQueued     = 60 // idiag_wqueue in an inet_diag_msg
 	diagLink       = 36 // the link that a socket is bound to, as those of link-local connections are; 0: none
 )
 
@@ -63,20 +66,25 @@ func (s *sockets) destroy(gone func(addr netip.Addr, link int) bool) (int, error
 }
 
 func (s *sockets) destroyOf(family, protocol byte, gone func(netip.Addr, int) bool) (int, error) {
-	all, err := s.conn.Execute(diagMessage(diagByFamily, netlink.Dump, family, protocol, nil))
+	all, err := s.list(family, protocol)
 	if err != nil {
-		return 0, fmt.Errorf("list of sockets (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG): %w", err)
+		return 0, err
 	}
-	killed := 0
-	for _, m := range all {
-		if len(m.Data) < diagMessageID+diagIDLen {
-			continue
-		}
-		id := m.Data[diagMessageID : diagMessageID+diagIDLen]
-		if !gone(localAddress(m.Data[0], id), int(binary.NativeEndian.Uint32(id[diagLink:]))) {
-			continue
-		}
-		_, err := s.conn.Execute(diagMessage(diagDestroy, netlink.Acknowledge, m.Data[0], protocol, id))
+	return s.destroyEach(slices.DeleteFunc(all, func(c connection) bool { return !gone(c.local.Addr(), c.link) }))
+}
+
+// destroyAt kills the TCP connections at one port of some addresses.
+func (s *sockets) destroyAt(addrs []netip.Addr, port uint16) error {
+	all, err := s.at(addrs, port)
+	if err == nil {
+		_, err = s.destroyEach(all)
+	}
+	return err
+}
+
+func (s *sockets) destroyEach(all []connection) (killed int, err error) {
+	for _, c := range all {
+		_, err := s.conn.Execute(diagMessage(diagDestroy, netlink.Acknowledge, c.family, c.protocol, c.id))
 		switch {
 		case err == nil:
 			killed++
@@ -88,6 +96,47 @@ func (s *sockets) destroyOf(family, protocol byte, gone func(netip.Addr, int) bo
 	return killed, nil
 }
 
+// connection is a socket with a peer. Its process may have ended.
+type connection struct {
+	family, protocol byte
+	id               []byte
+	local, remote    netip.AddrPort
+	link             int
+	queued           uint32 // bytes that the peer has not acknowledged
+}
+
+// at lists the TCP connections at one port of some addresses.
+func (s *sockets) at(addrs []netip.Addr, port uint16) ([]connection, error) {
+	four, err := s.list(unix.AF_INET, unix.IPPROTO_TCP)
+	if err != nil {
+		return nil, err
+	}
+	six, err := s.list(unix.AF_INET6, unix.IPPROTO_TCP)
+	elsewhere := func(c connection) bool { return c.local.Port() != port || !slices.Contains(addrs, c.local.Addr()) }
+	return slices.DeleteFunc(append(four, six...), elsewhere), err
+}
+
+func (s *sockets) list(family, protocol byte) ([]connection, error) {
+	answers, err := s.conn.Execute(diagMessage(diagByFamily, netlink.Dump, family, protocol, nil))
+	if err != nil {
+		return nil, fmt.Errorf("list of sockets (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG): %w", err)
+	}
+	var all []connection
+	for _, m := range answers {
+		if len(m.Data) < diagQueued+4 {
+			continue
+		}
+		id := m.Data[diagMessageID : diagMessageID+diagIDLen]
+		all = append(all, connection{
+			family: m.Data[0], protocol: protocol, id: id,
+			local:  netip.AddrPortFrom(diagAddress(m.Data[0], id[diagSource:]), binary.BigEndian.Uint16(id)),
+			remote: netip.AddrPortFrom(diagAddress(m.Data[0], id[diagTarget:]), binary.BigEndian.Uint16(id[2:])),
+			link:   int(binary.NativeEndian.Uint32(id[diagLink:])), queued: binary.NativeEndian.Uint32(m.Data[diagQueued:]),
+		})
+	}
+	return all, nil
+}
+
 func diagMessage(kind netlink.HeaderType, flags netlink.HeaderFlags, family, protocol byte, id []byte) netlink.Message {
 	body := make([]byte, diagRequestLen)
 	body[0], body[1] = family, protocol
@@ -96,12 +145,11 @@ func diagMessage(kind netlink.HeaderType, flags netlink.HeaderFlags, family, pro
 	return netlink.Message{Header: netlink.Header{Type: kind, Flags: flags | netlink.Request}, Data: body}
 }
 
-func localAddress(family byte, id []byte) netip.Addr {
-	source := id[diagSource:]
+func diagAddress(family byte, field []byte) netip.Addr {
 	if family == unix.AF_INET {
-		return netip.AddrFrom4([4]byte(source[:4]))
+		return netip.AddrFrom4([4]byte(field[:4]))
 	}
-	return netip.AddrFrom16([16]byte(source[:16])).Unmap()
+	return netip.AddrFrom16([16]byte(field[:16])).Unmap()
 }
 
 func (s *sockets) close() error { return errors.Join(s.conn.Close(), s.tracking.close()) }

@@ -20,6 +20,9 @@ func (k *Kernel) takeOver() error {
 			k.log.Warn("can't read what an earlier daemon guarded; addresses that only it knew are not removed", "err", err)
 		}
 		k.former = slices.DeleteFunc(before, func(s subject) bool { return k.owner[s] != nil })
+		if err := k.inheritHolds(); err != nil {
+			return err
+		}
 	}
 	return k.install()
 }
@@ -54,7 +57,7 @@ func (k *Kernel) Sweep(keep []string) error {
 		rest = append(rest, g)
 	}
 	k.swept = true
-	return errors.Join(errUnknown, k.lower(rest), k.sweepFormer(), k.sweepWays())
+	return errors.Join(errUnknown, k.lower(rest), k.sweepHolds(), k.sweepFormer(), k.sweepWays())
 }
 
 // widen lets what a new configuration added to groups that are up through for no longer than the rest of them, so that the next Bind finds

@@ -213,10 +213,12 @@ func (g *guard) handles() (map[string][]uint64, error) {
 				}
 			}
 		}
-		all[fmt.Sprintf("%d %s", c.Table.Family, c.Name)] = handles
+		all[chainKey(c)] = handles
 	}
 	return all, nil
 }
+
+func chainKey(c *nftables.Chain) string { return fmt.Sprintf("%d %s", c.Table.Family, c.Name) }
 
 // intact reports whether the tables are as installed. It is cheap while nobody changes any ruleset.
 func (g *guard) intact() (bool, error) {
