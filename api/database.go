@@ -111,6 +111,9 @@ type DatabaseServer struct {
 	Failed   string            `json:"failed,omitempty"`
 	Extra    string            `json:"extra,omitempty"` // what it has and the writer lacks
 	Problems []DatabaseProblem `json:"problems,omitempty"`
+	// AnswersHeld says that clients of the group's addresses get no answers, because commits wait
+	// for a silent partner.
+	AnswersHeld bool `json:"answers_held,omitempty"`
 }
 
 // DatabaseProblem is something about a server that people should know.

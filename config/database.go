@@ -15,6 +15,8 @@ type Database struct {
 	Never bool          `mapstructure:"-"`
 	// CloseWithin is how long a planned move waits for transactions to end.
 	CloseWithin time.Duration `mapstructure:"close_within" default:"10s" range:"100ms-10m"`
+	// HoldAnswers has the guard hold back answers to clients while commits wait for a silent partner.
+	HoldAnswers bool `mapstructure:"hold_answers" default:"true"`
 	// Addresses has where each member's server is reached by the others.
 	Addresses    map[string]netip.Addr `mapstructure:"addresses" computed:"cluster.nodes.NODE.address" entry:"NODE" hint:"write addresses: {db1: 10.1.0.5, db2: 10.1.0.6}"`
 	Port         uint16                `mapstructure:"port" computed:"3306; for postgresql 5432" range:"1-65535"`

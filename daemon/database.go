@@ -27,6 +27,8 @@ type Database struct {
 	Never      bool
 	// CloseWithin is how long a planned move waits for transactions to end.
 	CloseWithin time.Duration
+	// Guard holds back answers to clients while commits wait for a silent partner. It may be nil.
+	Guard database.Guard
 	// Drift lists the settings that differ between the servers, or wait for a restart. It must not
 	// block, and may be nil.
 	Drift func() []database.Problem
@@ -50,7 +52,7 @@ func (d *Daemon) keeperOf(g *group) *database.Keeper {
 	}
 	k := database.NewKeeper(database.Options{
 		Group: g.o.Name, Boot: d.o.Boot, Server: g.o.Database.Server, AloneAfter: g.o.Database.AloneAfter, Never: g.o.Database.Never,
-		Agree: d.agreeForKeeper(g), Clock: d.o.Clock, Log: d.o.Log.With("component", "database"),
+		Guard: g.o.Database.Guard, Agree: d.agreeForKeeper(g), Clock: d.o.Clock, Log: d.o.Log.With("component", "database"),
 		Changed: func() { d.post(func(now time.Duration) { d.tendDatabase(now, g) }) },
 	})
 	if in := g.in(); in != nil {
@@ -216,7 +218,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	}
 	r := g.keeper.Report()
 	s.Server = &api.DatabaseServer{
-		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting,
+		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting, AnswersHeld: r.AnswersHeld,
 		LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
 		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread,
 	}

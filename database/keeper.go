@@ -25,6 +25,9 @@ type Options struct {
 	// alone. Never says that it doesn't: rather no writes than one copy.
 	AloneAfter time.Duration
 	Never      bool
+	// Guard holds back answers to clients while commits wait for a silent partner. It may be nil,
+	// and needs a Server that is a [Meter].
+	Guard Guard
 	// Agree has the ledger agree to a command. An error means that it was refused, or that nobody
 	// knows.
 	Agree func(context.Context, arbiter.Command) error
@@ -45,7 +48,8 @@ type Report struct {
 	Serves bool          // it was opened for an epoch, and nobody has begun to close it
 	Failed string        // how the last step failed; "" once one went well
 
-	NotSetUp bool // it failed with [ErrNotSetUp]
+	NotSetUp    bool // it failed with [ErrNotSetUp]
+	AnswersHeld bool // by the [Guard]
 
 	made   made
 	own    proof.Facts // only while a step is chosen
@@ -63,6 +67,8 @@ type Keeper struct {
 	late   *time.Timer   // fires when the last heartbeat is no longer fresh
 	looks  atomic.Uint64 // that were begun
 	turns  atomic.Uint64 // that have ended
+
+	holder *holder // nil: answers are never held back
 
 	mu       sync.Mutex
 	standing Standing
@@ -94,6 +100,7 @@ func NewKeeper(o Options) *Keeper {
 	k := &Keeper{o: o, turn: make(chan struct{}, 1), kick: make(chan struct{}, 1), opened: make(chan struct{}, 1), late: time.NewTimer(0)}
 	k.late.Stop()
 	k.prover, _ = o.Server.(Prover)
+	k.holder = newHolder(o, k.ledgerForHold)
 	k.turn <- struct{}{}
 	return k
 }
@@ -131,6 +138,7 @@ func (k *Keeper) writes() bool {
 
 // Inherit says that a former process of this boot opened the server for an epoch that still runs.
 func (k *Keeper) Inherit(epoch uint64) {
+	k.holder.begin()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.serves = epoch
@@ -144,6 +152,7 @@ func (k *Keeper) Report() Report {
 	if g := k.standing; g.Data.Writer != g.Self && g.side(g.Data.Writer).Lacks != "" { // nothing may advise a new copy
 		r.Failed, r.Extra, r.Doing = "", nil, "keep these data: "+g.Data.Writer+" may lack writes that they have"
 	}
+	r.AnswersHeld = k.holder.holds()
 	r.Serves, r.NotSetUp = k.serves != 0, r.NotSetUp && r.Failed != ""
 	return r
 }
@@ -158,6 +167,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	if k.prover != nil {
 		steps.Go(func() { k.beat(ctx, k.prover) })
 	}
+	steps.Go(func() { k.holder.run(ctx) })
 	for ctx.Err() == nil {
 		turns := k.turns.Load()
 		k.look(ctx)
@@ -496,6 +506,7 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 		return err
 	}
 	defer k.give()
+	k.holder.begin()
 	if k.leavesAlone(epoch) {
 		return nil
 	}
@@ -521,11 +532,16 @@ var ErrKept = errors.New("the database could not be closed in time, and goes on"
 // Demote closes the server: after it no write is acknowledged. A planned move may wait for it no longer
 // than limit: then everything is as it was, and the error is [ErrKept], unless the server is about
 // to be stopped. Otherwise what can't be closed by then is killed.
-func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) error {
+func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) (failed error) {
 	if err := k.take(ctx); err != nil {
 		return err
 	}
 	defer k.give()
+	defer func() {
+		if failed == nil { // a server that may still be open stays under watch
+			k.holder.end()
+		}
+	}()
 	if k.leavesAlone(0) {
 		return nil
 	}

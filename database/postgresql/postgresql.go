@@ -63,6 +63,8 @@ type Server struct {
 	// reserves for its own user.
 	idle, quiet chan *session
 
+	meter meter
+
 	tending sync.WaitGroup
 	end     context.CancelFunc // of what goes on beside the steps
 	ctx     context.Context
@@ -114,6 +116,7 @@ func New(o Options) (*Server, error) {
 func (s *Server) Stop() {
 	s.end()
 	s.tending.Wait()
+	s.meter.close()
 	for {
 		select {
 		case c := <-s.idle:

@@ -97,6 +97,7 @@ groups:
       kind: mariadb
       alone_after: never
       close_within: 20s
+      hold_answers: false
       addresses: {db1: 10.2.0.5}
       port: 3307
       socket: /run/mysqld/orders.sock

@@ -54,6 +54,7 @@ type Host struct {
 	o     *Options
 	work  *sql.DB // for what changes something
 	watch *sql.DB // for Look, and to end what was given up
+	meter meter
 	beat  *sql.DB // for heartbeats
 
 	mu        sync.Mutex
@@ -94,6 +95,9 @@ func New(kind Kind, o *Options) (*Host, error) {
 	if h.beat, err = h.pool(1); err != nil {
 		return nil, err
 	}
+	if h.meter.pool, err = h.pool(1); err != nil {
+		return nil, err
+	}
 	return h, nil
 }
 
@@ -101,6 +105,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 func (h *Host) Disconnect() {
 	h.work.Close()
 	h.watch.Close()
+	h.meter.pool.Close()
 	h.beat.Close()
 }
 

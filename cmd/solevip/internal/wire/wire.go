@@ -50,6 +50,7 @@ type Wiring struct {
 	endings  []ending
 	lacks    []string // what the daemon does without
 	agents   *agents
+	vip      *vip.Kernel    // nil on an arbiter
 	source   *reload.Source // nil: of whoever only looks
 	counters *metrics.Counters
 	metrics  net.Listener // nil: no metrics are served
@@ -245,7 +246,7 @@ func (w *Wiring) kernel() (daemon.Kernel, error) {
 	if name == "" {
 		name = "default"
 	}
-	k, err := vip.Open(vip.Options{Name: name, Addresses: addresses, Links: links, Routes: routes, Rules: rules, Balanced: w.balanced(), Clock: daemon.Clock, Slew: daemon.Slew, Log: w.log.With("component", "vip")})
+	k, err := vip.Open(vip.Options{Name: name, Addresses: addresses, Links: links, Routes: routes, Rules: rules, Balanced: w.balanced(), Ports: w.heldPorts(), Clock: daemon.Clock, Slew: daemon.Slew, Log: w.log.With("component", "vip")})
 	if err != nil {
 		err = fmt.Errorf("kernel: %w", err)
 		if errors.Is(err, fs.ErrPermission) {
@@ -254,6 +255,7 @@ func (w *Wiring) kernel() (daemon.Kernel, error) {
 		return nil, err
 	}
 	w.undo.OnStop("kernel", k.Close)
+	w.vip = k
 	return kernel{k}, nil
 }
 

@@ -1,0 +1,259 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/internal/hold"
+)
+
+// Meter is a [Server] that says cheaply whether commits wait for the partner.
+type Meter interface {
+	// Progress is called several times a second on an open server, beside any step, and never
+	// beside itself.
+	Progress(ctx context.Context) (Progress, error)
+}
+
+// Progress is how far the partner has confirmed the writer's commits.
+type Progress struct {
+	// Waits says that the wait for a replica is switched on.
+	Waits bool
+	// Waiting says that the partner owes an answer. A wait for a lock or for the local disk doesn't
+	// count.
+	Waiting bool
+	// Client says that a commit waits for that answer, or was cut short without it, and isn't
+	// solevip's own. It may be left false until a wait has lasted from one call to the next.
+	Client bool
+	// The partner has all commits up to this call once Confirmed has reached this Written. The unit
+	// is the server's own.
+	Written, Confirmed uint64
+}
+
+// Guard holds back the server's answers to the clients of a group's addresses. A hold outlasts
+// this process.
+type Guard interface {
+	// Hold lets no answer pass from now on.
+	Hold() error
+	// Release lets answers pass, also those that were held back.
+	Release() error
+	// Discard destroys the clients' connections with their held answers, and only then ends the
+	// hold. Without a hold it does nothing.
+	Discard() error
+	// Holds reports whether answers are held back.
+	Holds() bool
+}
+
+const (
+	// progressWithin is how long a poll may take before its connection is given up.
+	progressWithin = 2 * time.Second
+	// quickRetries is how many polls fail before they pause: a server may log each refused login.
+	quickRetries = 3
+)
+
+// holder polls an open server, and has the guard do what package hold decides. Its methods do
+// nothing on nil.
+type holder struct {
+	meter  Meter
+	guard  Guard
+	ledger func() hold.Ledger
+	clock  func() time.Duration
+	log    *slog.Logger
+	wake   chan struct{}
+	held   atomic.Bool // as the guard has it
+
+	turn    chan struct{} // guards the rest, and is kept while the guard is called
+	open    bool          // from begin until end: also while the server is being closed
+	term    uint64        // counts begin and end, so that a poll from before either is ignored
+	machine hold.Machine
+	since   time.Duration // when the hold began
+	failed  string        // the guard's last error; it is logged once
+}
+
+// newHolder is nil unless the options have a guard, and a server that is a [Meter].
+func newHolder(o Options, ledger func() hold.Ledger) *holder {
+	meter, can := o.Server.(Meter)
+	if !can || o.Guard == nil {
+		return nil
+	}
+	return &holder{
+		meter: meter, guard: o.Guard, ledger: ledger, clock: o.Clock, log: o.Log.With("group", o.Group),
+		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+	}
+}
+
+// ledgerForHold is what the ledger says, as far as it may end a hold.
+func (k *Keeper) ledgerForHold() hold.Ledger {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch g := k.standing; {
+	case g.Data.IsDetached():
+		return hold.Detached
+	case g.Data.Writer == g.Self && g.Epoch != 0 && g.Data.Epoch == g.Epoch && g.Data.Partner == "":
+		return hold.Alone
+	}
+	return hold.Paired
+}
+
+func (h *holder) lock() (unlock func()) {
+	h.turn <- struct{}{}
+	return func() { <-h.turn }
+}
+
+// holds reports whether answers are held back.
+func (h *holder) holds() bool { return h != nil && h.held.Load() }
+
+// begin starts to watch a server that is open. A hold that is in place goes on.
+func (h *holder) begin() {
+	if h == nil {
+		return
+	}
+	defer h.lock()()
+	if h.open {
+		return
+	}
+	h.open, h.machine = true, hold.Machine{}
+	h.term++
+	select {
+	case h.wake <- struct{}{}:
+	default:
+	}
+}
+
+// end discards what is held. The server must be closed: otherwise a client could connect again,
+// and repeat its write.
+func (h *holder) end() {
+	if h == nil {
+		return
+	}
+	defer h.lock()()
+	h.open = false
+	h.term++
+	if h.guard.Holds() {
+		if err := h.guard.Discard(); err != nil {
+			h.log.Error("held answers can't be discarded, so they stay held back", "error", err)
+			return
+		}
+		h.log.Warn("held answers are discarded, and the connections of their clients destroyed")
+	}
+	h.held.Store(false)
+}
+
+// run polls while the server is open, until ctx ends. A hold stays in place then.
+func (h *holder) run(ctx context.Context) {
+	if h == nil {
+		return
+	}
+	for {
+		select {
+		case <-h.wake:
+			h.watch(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// watch polls until the term is over. Decisions don't wait for a server that is slow to answer.
+func (h *holder) watch(ctx context.Context) {
+	term := h.adopt()
+	tick := time.NewTicker(hold.Every)
+	defer tick.Stop()
+	var polls sync.WaitGroup
+	defer polls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan *hold.Sample, 1)
+	failures := 0 // in a row
+	for asking, goesOn := false, true; goesOn; {
+		select {
+		case <-ctx.Done():
+			return
+		case s := <-answers:
+			asking, goesOn = false, h.step(term, s)
+			if failures++; s != nil {
+				failures = 0
+			}
+		case <-tick.C:
+			if asking {
+				goesOn = h.step(term, nil)
+				continue
+			}
+			asking = true
+			pause := failures >= quickRetries
+			polls.Go(func() { answers <- h.poll(ctx, pause) })
+		}
+	}
+}
+
+// adopt takes over a hold that an earlier process left, and returns the term.
+func (h *holder) adopt() (term uint64) {
+	now := h.clock()
+	defer h.lock()()
+	if h.open && h.guard.Holds() {
+		h.machine, h.since = hold.Inherited(), now
+		h.held.Store(true)
+		h.log.Warn("answers to clients are still held back")
+	}
+	return h.term
+}
+
+// poll is nil if the server gave no answer.
+func (h *holder) poll(ctx context.Context, pause bool) *hold.Sample {
+	if pause {
+		select {
+		case <-time.After(lookEvery):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	if h.ledger() == hold.Detached {
+		return nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, progressWithin, errors.New("no answer in time"))
+	defer cancel()
+	p, err := h.meter.Progress(ctx)
+	if err != nil {
+		return nil // the keeper's look reports a server that doesn't answer
+	}
+	return (*hold.Sample)(&p)
+}
+
+// step decides, and has the guard follow. It reports whether the term goes on.
+func (h *holder) step(term uint64, s *hold.Sample) bool {
+	now, ledger := h.clock(), h.ledger()
+	defer h.lock()()
+	if !h.open || h.term != term {
+		return false
+	}
+	switch err := h.apply(now, h.machine.Step(now, ledger, s)); {
+	case err == nil:
+		h.failed = ""
+	case err.Error() != h.failed:
+		h.failed = err.Error()
+		h.log.Error("the guard can't hold or release answers to clients; retrying", "error", err)
+	}
+	return true
+}
+
+func (h *holder) apply(now time.Duration, v hold.Verdict) error {
+	switch held := h.held.Load(); {
+	case v == hold.Held && !held:
+		h.since = now
+		if err := h.guard.Hold(); err != nil {
+			h.held.Store(h.guard.Holds())
+			return err
+		}
+		h.log.Warn("answers to clients are held back", "reason", v.String())
+	case v != hold.Held && held:
+		if err := h.guard.Release(); err != nil {
+			return err
+		}
+		h.log.Info("answers to clients are released", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
+	}
+	h.held.Store(v == hold.Held)
+	return nil
+}

@@ -1,0 +1,181 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// heldServer is a server with a meter, and its guard.
+type heldServer struct {
+	*server
+	own      sync.Mutex
+	progress Progress
+	hangs    bool
+	polls    int
+	held     bool
+	refuses  error // the guard does
+}
+
+func (s *heldServer) set(change func()) {
+	s.own.Lock()
+	defer s.own.Unlock()
+	change()
+}
+
+func (s *heldServer) Progress(ctx context.Context) (p Progress, _ error) {
+	var hangs bool
+	if s.set(func() { p, hangs = s.progress, s.hangs; s.polls++ }); hangs {
+		<-ctx.Done()
+	}
+	return p, ctx.Err()
+}
+
+func (s *heldServer) guard(what string, held bool) (err error) {
+	s.add("guard: %s", what)
+	s.set(func() {
+		if err = s.refuses; err == nil {
+			s.held = held
+		}
+	})
+	return err
+}
+
+func (s *heldServer) Hold() error    { return s.guard("hold", true) }
+func (s *heldServer) Release() error { return s.guard("release", false) }
+func (s *heldServer) Discard() error { return s.guard("discard", false) }
+
+func (s *heldServer) Holds() (held bool) {
+	s.set(func() { held = s.held })
+	return held
+}
+
+// holdStory is a writer with a partner, of which only the holder runs.
+type holdStory struct {
+	*testing.T
+	*heldServer
+	k *Keeper
+}
+
+var stuckCommit = Progress{Waits: true, Waiting: true, Client: true, Written: 2, Confirmed: 1}
+
+func playHold(t *testing.T, inherited bool, play func(s holdStory)) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now().Add(-time.Second)
+		server := &heldServer{server: &server{tape: &tape{}, state: State{Up: true, Writable: true}, fails: map[string]error{}}, held: inherited}
+		server.progress = Progress{Waits: true, Written: 2, Confirmed: 1}
+		k := NewKeeper(Options{Server: server, Guard: server, Clock: func() time.Duration { return time.Since(start) }, Log: slog.New(slog.DiscardHandler)})
+		s := holdStory{t, server, k}
+		s.partnerIs("b")
+		k.Inherit(1)
+		go k.holder.run(t.Context())
+		play(s)
+	})
+}
+
+func (s holdStory) partnerIs(node string) {
+	s.k.Tell(Standing{Self: "a", Epoch: 1, Data: arbiter.Data{Writer: "a", Epoch: 1, Partner: node}})
+}
+
+func (s holdStory) reports(p Progress) { s.set(func() { s.progress = p }) }
+
+func (s holdStory) within(d time.Duration, want ...string) {
+	s.Helper()
+	time.Sleep(d)
+	synctest.Wait()
+	if diff := cmp.Diff(want, s.take()); diff != "" {
+		s.Errorf("(-want +got):\n%s", diff)
+	}
+	if got := s.k.Report().AnswersHeld; got != s.Holds() {
+		s.Errorf("the report says that answers are held: %v", got)
+	}
+}
+
+func (s holdStory) getsStuck() {
+	s.Helper()
+	s.reports(stuckCommit)
+	s.within(400*time.Millisecond, "guard: hold")
+}
+
+func TestAnswersAreHeldUntilThePartnerConfirms(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		s.within(time.Minute)
+		s.getsStuck()
+		s.reports(Progress{Waits: true, Written: 2, Confirmed: 1}) // the wait was cancelled
+		s.within(time.Hour)
+		s.reports(Progress{Waits: true, Written: 2, Confirmed: 2})
+		s.within(200*time.Millisecond, "guard: release")
+	})
+}
+
+func TestAnswersAreHeldUntilTheLedgerAgreed(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		s.getsStuck()
+		s.reports(Progress{}) // somebody switched the wait off
+		s.within(time.Minute)
+		s.partnerIs("")
+		s.within(200*time.Millisecond, "guard: release")
+	})
+}
+
+func TestAPollThatHangsDelaysNoHold(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		s.reports(stuckCommit)
+		s.within(130 * time.Millisecond)
+		s.set(func() { s.hangs = true })
+		s.within(300*time.Millisecond, "guard: hold")
+	})
+}
+
+func TestAHoldOfAnEarlierProcessGoesOn(t *testing.T) {
+	playHold(t, true, func(s holdStory) {
+		s.within(time.Minute)
+		s.reports(Progress{Waits: true, Written: 2, Confirmed: 2})
+		s.within(200*time.Millisecond, "guard: release")
+	})
+}
+
+func TestAGuardThatFailsIsAskedAgain(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		s.set(func() { s.refuses = errors.New("no buffer space") })
+		s.getsStuck()
+		s.set(func() { s.refuses = nil })
+		s.within(125*time.Millisecond, "guard: hold")
+	})
+}
+
+func TestADemotionDiscardsHeldAnswersOnceTheServerIsClosed(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		s.getsStuck()
+		s.fails["close"], s.fails["kill"] = errors.New("hangs"), errors.New("hangs")
+		if s.k.Demote(s.Context(), time.Second, false) == nil {
+			s.Fatal("the demotion succeeded")
+		}
+		s.take()
+		if s.within(time.Minute); !s.Holds() {
+			s.Error("the hold ended while the server may be open")
+		}
+
+		clear(s.fails)
+		if err := s.k.Demote(s.Context(), time.Second, false); err != nil {
+			s.Fatal(err)
+		}
+		if done := s.take(); len(done) < 2 || done[len(done)-1] != "guard: discard" {
+			s.Errorf("the discard is not the last step: %q", done)
+		}
+		s.within(time.Second)
+		s.set(func() { s.polls = 0 })
+		s.within(time.Minute)
+		if s.polls > 0 {
+			s.Errorf("a closed server was polled %d times", s.polls)
+		}
+	})
+}

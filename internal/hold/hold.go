@@ -1,0 +1,135 @@
+// Package hold decides when a writer's answers to its clients are held back. A client's time-out
+// can turn a commit that waits for the partner into a success. No such answer may leave the node
+// while the partner may take over without that commit.
+//
+// The package is pure. It doesn't ask the server, and it doesn't touch the guard.
+package hold
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// Every is how often the server is asked.
+	Every = 125 * time.Millisecond
+	// silence is how long a commit waits for a partner that confirms nothing. It is a little less
+	// than two polls, so that jitter doesn't make it three.
+	silence = 230 * time.Millisecond
+	// longest is how long a commit waits for a partner that is behind, but makes progress. With
+	// one poll before and one after, the hold still begins before a time-out of a second ends.
+	longest = 600 * time.Millisecond
+	// mostMarks bounds the memory of a wait that never ends.
+	mostMarks = 32
+)
+
+// Sample is one answer of the server. The fields are explained at database.Progress.
+type Sample struct {
+	Waits              bool
+	Waiting            bool
+	Client             bool
+	Written, Confirmed uint64
+}
+
+// Ledger is what the ledger says of this node's server.
+type Ledger int
+
+// What the ledger can say.
+const (
+	Paired   Ledger = iota // another node may take over, or that isn't known
+	Alone                  // this node writes, and no other may take over
+	Detached               // nothing fails over
+)
+
+// Verdict says whether answers pass, and why.
+type Verdict int
+
+// The verdicts. Only Held holds answers back.
+const (
+	Confirmed Verdict = iota
+	NoPartner
+	Held
+)
+
+func (v Verdict) String() string {
+	return [...]string{"the partner has confirmed everything", "the writer has no partner", "commits wait for the partner"}[v]
+}
+
+// mark is a commit that was seen waiting. It stays until the partner has confirmed it, also when
+// its wait has ended: a cancelled wait leaves no other trace.
+type mark struct {
+	at     time.Duration
+	upTo   uint64
+	client bool
+}
+
+// Machine remembers what the partner still owes. The zero value owes nothing.
+type Machine struct {
+	marks     []mark // oldest first
+	confirmed uint64
+	progress  time.Duration // when confirmed last grew
+	held      bool
+	overdue   bool          // at the last step
+	recovered time.Duration // the first step after the last overdue one
+	unmarked  bool          // answers are held for commits that no mark covers yet
+}
+
+// Inherited is a machine for answers that an earlier process held back. Nobody knows what they
+// wait for, so the partner must confirm everything that is written by the first sample.
+func Inherited() Machine { return Machine{held: true, overdue: true, unmarked: true} }
+
+// Step takes the server's newest answer, or nil while it gives none.
+func (m *Machine) Step(now time.Duration, ledger Ledger, s *Sample) Verdict {
+	// The ledger's word alone isn't enough: a server that waits may be pairing, and this node may
+	// not have heard yet that the ledger agreed.
+	if ledger == Detached || ledger == Alone && s != nil && !s.Waits {
+		*m = Machine{}
+		return NoPartner
+	}
+	if s != nil {
+		m.note(now, *s)
+	}
+	if m.overdue {
+		m.recovered = now
+	}
+	switch m.overdue = m.unmarked || m.isOverdue(now); {
+	case m.overdue:
+		m.held = true
+	case s != nil && m.caughtUp():
+		m.held = false
+	}
+	if m.held {
+		return Held
+	}
+	return Confirmed
+}
+
+func (m *Machine) note(now time.Duration, s Sample) {
+	if s.Confirmed > m.confirmed {
+		m.progress = now
+	}
+	m.confirmed = s.Confirmed
+	switch next := (mark{now, s.Written, s.Client || m.unmarked}); {
+	case !s.Waiting && !m.unmarked:
+	case len(m.marks) < mostMarks:
+		m.marks = append(m.marks, next)
+	default:
+		last := &m.marks[mostMarks-1]
+		last.upTo, last.client = max(last.upTo, next.upTo), last.client || next.client
+	}
+	m.unmarked = false
+	m.marks = slices.DeleteFunc(m.marks, func(k mark) bool { return k.upTo <= s.Confirmed })
+}
+
+// isOverdue reports whether a client's commit has waited too long. A heartbeat that waits stops
+// no reads by itself, but it shows since when the partner is silent.
+func (m *Machine) isOverdue(now time.Duration) bool {
+	i := slices.IndexFunc(m.marks, func(k mark) bool { return k.client })
+	return i >= 0 && (now-max(m.marks[0].at, m.progress) >= silence || now-m.marks[i].at >= longest)
+}
+
+// caughtUp reports whether the partner has everything written so far. Clients that bypass the
+// address may never pause: then it must have everything from well after it recovered.
+func (m *Machine) caughtUp() bool {
+	return len(m.marks) == 0 || m.marks[0].at >= m.recovered+silence
+}

@@ -1,0 +1,70 @@
+package hold
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/golden"
+)
+
+// TestScenarios plays lines of the form "TIME WORD... => VERDICT". A line that begins with "==="
+// starts a new machine.
+func TestScenarios(t *testing.T) {
+	golden.Scenarios(t, "testdata/*.txt", func(t *testing.T, text string) string {
+		var out strings.Builder
+		var m Machine
+		for line := range strings.Lines(text) {
+			words := strings.Fields(line)
+			switch {
+			case len(words) == 0 || words[0] == "#":
+			case words[0] == "===" && slices.Contains(words, "(inherited)"):
+				m = Inherited()
+			case words[0] == "===":
+				m = Machine{}
+			default:
+				step, _, _ := strings.Cut(strings.TrimSpace(line), " =>")
+				line = fmt.Sprintf("%s => %s\n", step, play(t, &m, strings.Fields(step)))
+			}
+			out.WriteString(line)
+		}
+		return out.String()
+	})
+}
+
+func play(t *testing.T, m *Machine, words []string) string {
+	now, err := time.ParseDuration(words[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	has := func(word string) bool { return slices.Contains(words, word) }
+	s := &Sample{Waits: !has("wait-off"), Waiting: has("client") || has("heartbeat"), Client: has("client")}
+	if words[1] == "no-answer" {
+		s = nil
+	} else if _, err := fmt.Sscanf(words[1], "%d/%d", &s.Confirmed, &s.Written); err != nil {
+		t.Fatalf("%v: %v", words, err)
+	}
+	ledger := Paired
+	if has("alone") {
+		ledger = Alone
+	} else if has("detached") {
+		ledger = Detached
+	}
+	return map[Verdict]string{Held: "HELD", Confirmed: "pass", NoPartner: "pass, no partner"}[m.Step(now, ledger, s)]
+}
+
+func TestAnEndlessWaitNeedsBoundedMemory(t *testing.T) {
+	var m Machine
+	const polls = 1000
+	for i := range uint64(polls) {
+		m.Step(time.Duration(i)*Every, Paired, &Sample{Waits: true, Waiting: true, Client: true, Written: i + 1})
+	}
+	if len(m.marks) > mostMarks {
+		t.Errorf("%d marks", len(m.marks))
+	}
+	if v := m.Step(polls*Every, Paired, &Sample{Waits: true, Written: polls, Confirmed: polls - 1}); v != Held {
+		t.Errorf("the last commit is unconfirmed, and the verdict is: %v", v)
+	}
+}
