@@ -59,6 +59,9 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 		}
 	}
 	if !applies {
+		if err := f.takesEverything(); err != nil {
+			return err
+		}
 		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
 			return err
 		}

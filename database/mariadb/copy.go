@@ -41,6 +41,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
+	s.copied()
 	out := &local.Framed{To: to}
 	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], mysqlbase.SizeOf(row["datadir"])}); err != nil {
 		return err

@@ -39,6 +39,9 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if f.follows(writer) {
 		return c.resume(ctx, f, partner)
 	}
+	if err := f.takesEverything(); err != nil {
+		return err
+	}
 	there, err := s.remote(ctx, c, writer)
 	if err != nil {
 		return err

@@ -74,6 +74,3 @@ func (s *Server) HasReceived(ctx context.Context, at string) (bool, error) {
 	received, err := parsePosition(r["gtid_io_pos"])
 	return received.reaches(want), err
 }
-
-// Mend implements [database.Prover].
-func (s *Server) Mend(context.Context) error { return nil }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -27,11 +27,9 @@ type facts struct {
 	counts  map[string]string // global status
 	threads []map[string]string
 	replica replica
+	others  []replica // connections with a name; solevip makes none
 	process process
 }
-
-// replica is what the server says about its source; nil without one.
-type replica map[string]string
 
 // Look implements [database.Server].
 func (s *Server) Look(ctx context.Context) database.State {
@@ -40,6 +38,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if s.host.Gone() {
 		return down(errors.New("it doesn't run"))
 	}
+	log := s.knownLog()
 	f, err := s.ask(ctx)
 	if err != nil && ctx.Err() == nil {
 		f, err = s.ask(ctx) // a connection that was idle may have been ended
@@ -48,12 +47,18 @@ func (s *Server) Look(ctx context.Context) database.State {
 		return down(err)
 	}
 	f = s.fill(f, err == nil)
+	if err == nil {
+		log, err = s.watchLog(ctx, f, log)
+	} else if log.process != f.process {
+		log = binlog{}
+	}
 	s.tend(f)
 	state := s.state(f)
 	if err != nil {
-		state.Problems = append(state.Problems, database.Problem{Text: "part of the state isn't known: " + err.Error()})
+		state.Unsure = "part of the state isn't known: " + err.Error()
+		state.Problems = append(state.Problems, database.Problem{Text: state.Unsure})
 	}
-	state.Problems = slices.Concat(state.Problems, s.problems(f), s.unitProblems(), s.exchange().Kept())
+	state.Problems = slices.Concat(state.Problems, log.problems(f), s.problems(f), s.unitProblems(), s.exchange().Kept())
 	return state
 }
 
@@ -65,13 +70,20 @@ func (s *Server) fill(f facts, whole bool) facts {
 	if whole {
 		s.last = f
 	} else if s.last.process == f.process {
-		f.counts, f.threads, f.replica = s.last.counts, s.last.threads, s.last.replica
+		if f.counts == nil {
+			f.counts = maps.Clone(s.last.counts)
+			delete(f.counts, "rpl_semi_sync_master_status") // it may be from before the wait was switched on
+		}
+		if f.threads == nil {
+			f.threads = s.last.threads
+		}
+		f.replica, f.others = s.last.replica, s.last.others
 	}
 	return f
 }
 
 func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MariaDB doesn't answer: " + err.Error(), Breaks: true}}}
+	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MariaDB doesn't answer: " + err.Error(), Warns: true}}}
 }
 
 // ask reads the facts in the order of their weight: a statement of somebody else may block the last
@@ -92,20 +104,49 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 		'log_slave_updates', 'sync_binlog', 'sync_relay_log', 'innodb_flush_log_at_trx_commit', 'expire_logs_days', 'binlog_expire_logs_seconds',
 		'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
 		'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
-		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode')`); err != nil {
+		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id') OR variable_name LIKE 'replicate\_%'`); err != nil {
 		f.set = nil
 		return f, err
 	}
 	if f.counts, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
-		WHERE variable_name LIKE 'Rpl\_semi\_sync%'`); err != nil {
+		WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name = 'Slave_skipped_errors'`); err != nil {
+		f.counts = nil
 		return f, err
 	}
-	if f.threads, err = c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time_ms, query_id FROM information_schema.processlist
-		WHERE id <> CONNECTION_ID()`); err != nil {
+	if f.threads, err = c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time_ms, query_id, LEFT(info, 80) AS info
+		FROM information_schema.processlist WHERE id <> CONNECTION_ID()`); err != nil {
 		return f, err
 	}
-	f.replica, err = c.replica(ctx)
+	sources, err := c.Rows(ctx, "SHOW ALL SLAVES STATUS")
+	for _, r := range sources {
+		if r["connection_name"] == "" {
+			f.replica = r
+		} else {
+			f.others = append(f.others, r)
+		}
+	}
 	return f, err
+}
+
+// open reports whether clients can write.
+func (f facts) open() bool { return f.set["read_only"] == "OFF" }
+
+// count is the value of a status variable.
+func (f facts) count(name string) int {
+	n, _ := strconv.Atoi(f.counts[name])
+	return n
+}
+
+// ownLast is the log's last transaction in the domain in which this server writes.
+func (f facts) ownLast() position {
+	logged, _ := parsePosition(f.set["gtid_binlog_pos"])
+	return slices.DeleteFunc(logged, func(g gtid) bool { return fmt.Sprint(g.domain) != f.set["gtid_domain_id"] })
+}
+
+// lasts reports whether a session's statement has taken longer than a commit should.
+func lasts(thread map[string]string) bool {
+	ms, _ := strconv.ParseFloat(thread["time_ms"], 64)
+	return ms > float64(stuckAfter.Milliseconds())
 }
 
 func (c *session) replica(ctx context.Context) (replica, error) {
@@ -266,15 +307,4 @@ func (s *Server) relayIndex(f facts) string {
 		return index
 	}
 	return filepath.Join(cmp.Or(f.set["datadir"], s.o.Data), index)
-}
-
-func (r replica) source() netip.AddrPort {
-	return mysqlbase.Source(r["master_host"], r["master_port"])
-}
-
-// left reports whether something was received and isn't applied.
-func (r replica) left(applied string) bool {
-	received, err1 := parsePosition(r["gtid_io_pos"])
-	done, err2 := parsePosition(applied)
-	return err1 != nil || err2 != nil || !done.reaches(received)
 }

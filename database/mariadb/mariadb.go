@@ -42,6 +42,7 @@ type Server struct {
 	partner *database.Peer // the one that Pair proved
 	last    facts          // that Look was told as a whole
 	tending tending
+	binlog  binlog
 	slips   slips
 	answers netip.Addr // the replica that acknowledges, of several
 }

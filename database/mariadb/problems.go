@@ -6,100 +6,117 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// weight is what a wrong setting means for the partnership.
+type weight int
+
+const (
+	notes weight = iota
+	warns
+	breaks
+	breaksReplica // on the writer it warns
 )
 
 // rule is what a setting must be.
 type rule struct {
 	name, want string
 	why        string // after "SETTING is VALUE: "
-	breaks     bool
+	weight     weight
 	file       bool // it can't be changed while the server runs
+	mends      bool // solevip sets it back
 }
 
 var rules = []rule{
-	{"log_bin", "ON", "nothing can be replicated", true, true},
-	{"log_slave_updates", "ON", "a replica that takes over couldn't say what it has", true, true},
-	{"gtid_strict_mode", "ON", "a replica would take what doesn't follow from its data", true, false},
-	{"sync_binlog", "1", "a power cut loses acknowledged writes", true, false},
-	{"innodb_flush_log_at_trx_commit", "1", "a power cut loses acknowledged writes", true, false},
-	{"innodb_doublewrite", "ON", "a power cut can ruin the data", true, true},
-	{"slave_skip_errors", "OFF", "a replica leaves out what it can't apply", true, true},
-	{"slave_exec_mode", "STRICT", "a replica leaves out what it can't apply", true, false},
-	{"sync_relay_log", "1", "after a power cut of both machines the partner may lack what it acknowledged", false, false},
+	{name: "log_slave_updates", want: "ON", why: "a replica that takes over couldn't say what it has", weight: breaksReplica, file: true},
+	{name: "gtid_strict_mode", want: "ON", why: "a replica would take what doesn't follow from its data", weight: breaks, mends: true},
+	{name: "sync_binlog", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, mends: true},
+	{name: "innodb_flush_log_at_trx_commit", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, mends: true},
+	{name: "innodb_doublewrite", want: "ON", why: "a power cut can ruin the data", weight: warns, file: true},
+	{name: "slave_skip_errors", want: "OFF", why: "a replica leaves out what it can't apply", weight: breaksReplica, file: true},
+	{name: "slave_exec_mode", want: "STRICT", why: "a replica leaves out what it can't apply", weight: breaks, mends: true},
+	{name: "sync_relay_log", want: "1", why: "after a power cut of both machines the partner may lack what it acknowledged"},
 }
 
-// waiting are the rules for a server whose commits wait.
+// waiting are the rules for a server whose commits wait. To switch the wait on sets them.
 var waiting = []rule{
-	{"rpl_semi_sync_master_wait_point", "AFTER_SYNC", "others see writes that a crash may take back", true, false},
-	{"rpl_semi_sync_master_wait_no_slave", "ON", "commits stop waiting when the replica leaves", true, false},
+	{name: "rpl_semi_sync_master_timeout", want: mysqlbase.WaitForever, why: "then commits end without a replica", weight: breaks},
+	{name: "rpl_semi_sync_master_wait_point", want: "AFTER_SYNC", why: "others see writes that a crash may take back", weight: breaks},
+	{name: "rpl_semi_sync_master_wait_no_slave", want: "ON", why: "commits stop waiting when the replica leaves", weight: breaks},
 }
 
-// waits reports whether commits wait for a replica as long as it takes. With a time-out they are
-// acknowledged without one.
+func (r rule) statement() string { return "SET GLOBAL " + r.name + " = " + r.want }
+
+func (r rule) brokenBy(f facts) bool {
+	got, known := f.set[r.name]
+	return known && !strings.EqualFold(got, r.want)
+}
+
+func (r rule) problem(f facts) database.Problem {
+	got, remedy := f.set[r.name], r.statement()+", and the same in the server's file"
+	if r.want == mysqlbase.WaitForever {
+		got += " ms"
+	}
+	if r.file {
+		remedy = fmt.Sprintf("write %s = %s into the server's file and restart it", r.name, r.want)
+	}
+	p := database.Problem{Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.mends}
+	p.Breaks = r.weight == breaks || r.weight == breaksReplica && f.replica != nil
+	p.Warns = r.weight != notes && !p.Breaks
+	return p
+}
+
+func (f facts) brokenRules() []rule {
+	check := slices.Clone(rules)
+	if f.set["rpl_semi_sync_master_enabled"] == "ON" {
+		check = append(check, waiting...)
+	}
+	return slices.DeleteFunc(check, func(r rule) bool { return !r.brokenBy(f) })
+}
+
+// waits reports whether commits wait for a replica exactly as [session.wait] set it.
 func (f facts) waits() bool {
-	ms, _ := strconv.ParseInt(f.set["rpl_semi_sync_master_timeout"], 10, 64)
-	return f.set["rpl_semi_sync_master_enabled"] == "ON" && f.set["rpl_semi_sync_master_wait_no_slave"] == "ON" &&
-		time.Duration(ms)*time.Millisecond >= mysqlbase.LeastWait && f.counts["rpl_semi_sync_master_status"] != "OFF"
+	return f.set["rpl_semi_sync_master_enabled"] == "ON" && !f.timedOut() && !slices.ContainsFunc(waiting, func(r rule) bool { return r.brokenBy(f) })
+}
+
+// timedOut reports whether the server has given the wait up by itself.
+func (f facts) timedOut() bool {
+	return f.set["rpl_semi_sync_master_enabled"] == "ON" && f.counts["rpl_semi_sync_master_status"] == "OFF"
 }
 
 func (s *Server) problems(f facts) []database.Problem {
 	var out []database.Problem
-	add := func(breaks bool, remedy, text string, args ...any) {
-		out = append(out, database.Problem{Text: fmt.Sprintf(text, args...), Remedy: remedy, Breaks: breaks})
+	add := func(remedy, text string) {
+		out = append(out, database.Problem{Text: text, Remedy: remedy, Breaks: true})
 	}
-	check := rules
-	if f.set["rpl_semi_sync_master_enabled"] == "ON" {
-		check = append(check[:len(check):len(check)], waiting...)
-		if ms, _ := strconv.ParseInt(f.set["rpl_semi_sync_master_timeout"], 10, 64); time.Duration(ms)*time.Millisecond < mysqlbase.LeastWait {
-			add(true, "SET GLOBAL rpl_semi_sync_master_timeout = "+mysqlbase.WaitForever, "rpl_semi_sync_master_timeout is %d ms: then commits end without a replica", ms)
-		}
-		if f.counts["rpl_semi_sync_master_status"] == "OFF" {
-			add(true, "", "semi-synchronous replication is on and doesn't wait: a time-out ended it")
-		}
+	for _, r := range f.brokenRules() {
+		out = append(out, r.problem(f))
 	}
-	for _, r := range check {
-		if got, known := f.set[r.name]; known && !strings.EqualFold(got, r.want) {
-			remedy := fmt.Sprintf("SET GLOBAL %s = %s, and the same in the server's file", r.name, r.want)
-			if r.file {
-				remedy = fmt.Sprintf("write %s = %s into the server's file and restart it", r.name, r.want)
-			}
-			add(r.breaks, remedy, "%s is %s: %s", r.name, got, r.why)
-		}
+	if f.timedOut() {
+		add("", "semi-synchronous replication is on and doesn't wait: a time-out ended it")
 	}
 	if f.set["wsrep_on"] == "ON" {
-		add(true, "remove wsrep_on from the server's file", "this is a Galera cluster, which has its own way to replicate; solevip can't manage it")
+		add("remove wsrep_on from the server's file", "this is a Galera cluster, which has its own way to replicate; solevip can't manage it")
 	}
 	if f.inEngineLog() {
-		add(true, "remove binlog_storage_engine from the server's file", "the binary log is kept inside InnoDB, where commits can't wait before others see them")
+		add("remove binlog_storage_engine from the server's file", "the binary log is kept inside InnoDB, where commits can't wait before others see them")
 	}
 	if n, _ := strconv.Atoi(f.counts["rpl_semi_sync_master_clients"]); n > 1 {
-		add(true, "on all replicas but the partner: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
-			"%d replicas acknowledge commits, so that nobody knows which of them has the last one", n)
+		add("on all replicas but the partner: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
+			fmt.Sprintf("%d replicas acknowledge commits, so that nobody knows which of them has the last one", n))
 	}
 	out = append(out, s.host.Storage(f.set)...)
 	out = append(out, s.installationProblems(f)...)
-	out = append(out, f.replica.problems(f.set)...)
+	out = append(out, f.replicaProblems()...)
 	return append(out, s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.surveyNow)...)
 }
 
 // inEngineLog reports the binary log of 12.3 that InnoDB keeps.
 func (f facts) inEngineLog() bool {
 	return f.set["binlog_storage_engine"] != "" && !strings.EqualFold(f.set["binlog_storage_engine"], "none")
-}
-
-func (r replica) problems(set map[string]string) []database.Problem {
-	out := mysqlbase.ReplicaProblems(r, "SLAVE")
-	if delay := r["sql_delay"]; delay != "" && delay != "0" {
-		out = append(out, database.Problem{Text: "the replica applies everything " + delay + " s late, and can't take over sooner", Remedy: "STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE"})
-	}
-	if r != nil && set["rpl_semi_sync_master_enabled"] == "ON" {
-		out = append(out, database.Problem{Text: "this replica waits for a replica of its own, and applies nothing", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true})
-	}
-	return out
 }
 
 func (s *Server) surveyNow(ctx context.Context) ([]database.Problem, error) {
@@ -118,11 +135,7 @@ func (s *Server) surveyNow(ctx context.Context) ([]database.Problem, error) {
 		return nil, err
 	}
 	asleep, err := c.Asleep(ctx)
-	if err != nil {
-		return nil, err
-	}
-	left, err := c.LeftOut(ctx, "SHOW MASTER STATUS")
-	return slices.Concat(tables, users, asleep, left), err
+	return slices.Concat(tables, users, asleep), err
 }
 
 // powerful finds accounts over the network that write to a server though it is closed.

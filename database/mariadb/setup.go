@@ -60,6 +60,9 @@ func (s *Server) Setup(ctx context.Context, p Plan) ([]database.Step, error) {
 	if err := f.usable(); err != nil {
 		return nil, err
 	}
+	if err := c.leavesNothingOut(ctx, f); err != nil {
+		return nil, err
+	}
 	more, err := c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables
 		WHERE variable_name IN ('bind_address', 'relay_log', 'log_bin_basename')`)
 	if err != nil {
@@ -156,6 +159,25 @@ func (f facts) usable() error {
 		return fmt.Errorf("MariaDB %s is too old; 10.6 or later is needed", f.set["version"])
 	}
 	return nil
+}
+
+// leavesNothingOut refuses a server that filters what it logs or applies. Each member may become
+// the writer or the partner.
+func (c *session) leavesNothingOut(ctx context.Context, f facts) error {
+	if err := f.takesEverything(); err != nil {
+		return err
+	}
+	if skipped := f.set["slave_skip_errors"]; skipped != "OFF" {
+		return fmt.Errorf("as a replica this server would leave out writes (slave_skip_errors is %s); remove that from the server's file and restart it", skipped)
+	}
+	if lasts(f.firstWaiting()) { // the log may be locked; the daemon reports its filters
+		return nil
+	}
+	filters, err := c.LeftOut(ctx, logStatus)
+	if len(filters) > 0 {
+		return fmt.Errorf("%s; %s", filters[0].Text, filters[0].Remedy)
+	}
+	return err
 }
 
 // unitSteps write the drop-in. Where a Control starts the server, its options are that program's.

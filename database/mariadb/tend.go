@@ -89,9 +89,7 @@ func (s *Server) noteEvents(ctx context.Context) error {
 
 // stuck reports whether a commit waits for long although a replica is there that acknowledges.
 func (f facts) stuck() bool {
-	first := f.firstWaiting()
-	ms, _ := strconv.ParseFloat(first["time_ms"], 64)
-	return first != nil && ms > float64(stuckAfter.Milliseconds()) && f.answered()
+	return lasts(f.firstWaiting()) && f.answered()
 }
 
 // slips counts the commits whose wait somebody ended: KILL QUERY, which some clients send at

@@ -30,7 +30,7 @@ func (h *Host) Storage(set map[string]string) (out []database.Problem) {
 		})
 	}
 	if room, part, err := local.Free(h.o.Data); err == nil && part < leastFree {
-		out = append(out, database.Problem{Text: fmt.Sprintf("the disk of %s is nearly full: %d MB left", h.o.Data, room>>20)})
+		out = append(out, database.Problem{Text: fmt.Sprintf("the disk of %s is nearly full: %d MB left", h.o.Data, room>>20), Warns: true})
 	}
 	return out
 }
@@ -60,7 +60,7 @@ func ReplicaProblems(r map[string]string, word string) []database.Problem {
 	}
 	for _, name := range filters {
 		if r[name] != "" {
-			out = append(out, database.Problem{Text: "the replica doesn't take everything: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true})
+			out = append(out, database.Problem{Text: "the replica doesn't take everything: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's file, then solevip db rebuild", Breaks: true, Gap: true})
 		}
 	}
 	return out
@@ -69,16 +69,23 @@ func ReplicaProblems(r map[string]string, word string) []database.Problem {
 // LeftOut finds databases whose changes aren't logged, in the answer to a statement.
 func (c *Session) LeftOut(ctx context.Context, status string) ([]database.Problem, error) {
 	log, err := c.Row(ctx, status)
-	var out []database.Problem
-	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
-		if log[name] != "" {
-			out = append(out, database.Problem{Text: "the log doesn't have everything: " + name + " is " + log[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true})
-		}
-	}
-	return out, err
+	return LogFilters(log, false), err
 }
 
-// OtherEngines finds tables that aren't InnoDB.
+// LogFilters finds databases whose changes aren't logged, in the status of the log. On the writer
+// that is a gap.
+func LogFilters(status map[string]string, writer bool) []database.Problem {
+	var out []database.Problem
+	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
+		if status[name] != "" {
+			out = append(out, database.Problem{Text: "the log doesn't have everything: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true, Gap: writer})
+		}
+	}
+	return out
+}
+
+// OtherEngines finds tables that aren't InnoDB. A crash can damage them, but the partner has their
+// writes like any others.
 func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) {
 	rows, err := c.Rows(ctx, `SELECT CONCAT(table_schema, '.', table_name) AS name, engine FROM information_schema.tables
 		WHERE table_type = 'BASE TABLE' AND engine NOT IN ('InnoDB', 'MEMORY', 'BLACKHOLE')
@@ -93,7 +100,7 @@ func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) 
 	return []database.Problem{{
 		Text:   "tables that aren't InnoDB can lose acknowledged writes: " + Few(names),
 		Remedy: "ALTER TABLE " + rows[0]["name"] + " ENGINE = InnoDB",
-		Breaks: true,
+		Warns:  true,
 	}}, nil
 }
 

@@ -84,7 +84,7 @@ func (u Unit) Missing(path string) []database.Problem {
 	return []database.Problem{{
 		Text:   u.Name + " lacks solevip's drop-in, so the server may start writable",
 		Remedy: "solevip db init on this node writes " + path,
-		Breaks: true,
+		Warns:  true,
 	}}
 }
 

@@ -100,7 +100,7 @@ func TestOnlyAtBootIsAStartWithoutARoleSkipped(t *testing.T) {
 func TestADropInOfAnOlderReleaseIsReported(t *testing.T) {
 	u, text := newUnit(t)
 	path := filepath.Join(t.TempDir(), "solevip.conf")
-	if got := u.Missing(path); len(got) != 1 || !got[0].Breaks {
+	if got := u.Missing(path); len(got) != 1 || !got[0].Warns {
 		t.Errorf("without a drop-in: %v", got)
 	}
 	for content, problems := range map[string]int{text: 0, "[Service]\nExecStartPre=+/usr/sbin/solevip db role orders\n": 1} {

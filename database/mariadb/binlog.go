@@ -1,0 +1,102 @@
+package mariadb
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// logStatus has no row once the server has switched its log off. It needs the log's lock, which
+// commits keep while they queue behind one that waits, and no KILL ends a wait for that lock.
+const logStatus = "SHOW MASTER STATUS /* solevip */"
+
+// binlog is what was seen of the binary log in one life of the server's process.
+type binlog struct {
+	process process
+	status  map[string]string // the last row of logStatus; its filters change only with a restart
+	off     bool              // the server never switches it on again
+	written position          // the open server's last transaction in its own domain
+	reset   bool              // that has vanished from the log, and no copy was sent since
+}
+
+// knownLog returns what was seen of the log so far.
+func (s *Server) knownLog() binlog {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.binlog
+}
+
+// watchLog finds out whether the log is still written, and still has what it had before the facts
+// were read.
+func (s *Server) watchLog(ctx context.Context, f facts, before binlog) (binlog, error) {
+	if before.process != f.process {
+		before = binlog{}
+	}
+	status, off, err := s.askLog(ctx, f, before)
+	state, _ := parsePosition(f.set["gtid_binlog_state"])
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := &s.binlog
+	if b.process != f.process {
+		*b = binlog{process: f.process}
+	}
+	if b.off = b.off || off; status != nil {
+		b.status = status
+	}
+	b.reset = f.replica == nil && (b.reset || len(before.written.beyond(state)) > 0)
+	if b.written = nil; f.open() {
+		b.written = f.ownLast()
+	}
+	return *b, err
+}
+
+// askLog leaves the server alone while a commit waits: only one that was logged does.
+func (s *Server) askLog(ctx context.Context, f facts, before binlog) (status map[string]string, off bool, err error) {
+	switch first := f.firstWaiting(); {
+	case before.off || first != nil && (before.status != nil || lasts(first)):
+		return nil, false, nil
+	case slices.ContainsFunc(f.threads, func(t map[string]string) bool { return t["info"] == logStatus && lasts(t) }):
+		return nil, false, errors.New("the binary log is blocked; its disk may be full, or hang")
+	}
+	c, err := s.host.Watch(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	defer c.Close()
+	status, err = c.Row(ctx, logStatus)
+	return status, status == nil && err == nil, err
+}
+
+// copied notes that a new copy begins: that will have what the log has lost.
+func (s *Server) copied() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.binlog.reset = false
+}
+
+// problems are gaps on the writer only. A replica's data are whole without its log.
+func (b binlog) problems(f facts) []database.Problem {
+	out := mysqlbase.LogFilters(b.status, f.open())
+	if b.off {
+		p := database.Problem{
+			Text:   "the server has switched its binary log off after an error: nothing is replicated, and no commit waits",
+			Remedy: "remove the cause that its error log names, and restart it",
+			Breaks: true, Gap: f.replica == nil,
+		}
+		if f.set["log_bin"] != "ON" {
+			p.Text, p.Remedy, p.Gap = "log_bin is OFF: nothing can be replicated", "write log_bin = ON into the server's file and restart it", f.open()
+		}
+		out = append(out, p)
+	}
+	if b.reset {
+		out = append(out, database.Problem{
+			Text:   "the binary log was reset: it uses its GTIDs again, so a replica would leave out new writes",
+			Remedy: "solevip db rebuild on each other member",
+			Breaks: true, Gap: true,
+		})
+	}
+	return out
+}

@@ -1,0 +1,106 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// problem is the one that says something, in the next look.
+func (n *node) problem(says string) database.Problem {
+	n.t.Helper()
+	state := n.look()
+	i := slices.IndexFunc(state.Problems, func(p database.Problem) bool { return strings.Contains(p.Text, says) })
+	if i < 0 {
+		n.t.Fatalf("no problem of %s says %q: %s", n.name, says, text(state))
+	}
+	return state.Problems[i]
+}
+
+func (n *node) awaitSound() {
+	n.t.Helper()
+	n.await("it has no problem", func() bool { state := n.look(); return text(state)+state.Unsure == "" })
+}
+
+// TestWhatAReplicaLeavesOut: each way to leave out writes, or to apply none, shows in the next look.
+// What solevip mends keeps the relay log.
+func TestWhatAReplicaLeavesOut(t *testing.T) {
+	a, b := newPair(t)
+	const stop, start = "STOP SLAVE SQL_THREAD; ", "; START SLAVE SQL_THREAD"
+	gap, breaks := database.Problem{Breaks: true, Gap: true}, database.Problem{Breaks: true}
+	mendable := database.Problem{Breaks: true, Mendable: true}
+	for _, row := range []struct {
+		change, says, undo string
+		want               database.Problem
+	}{
+		{stop + "SET GLOBAL replicate_wild_ignore_table = 'shop.%'" + start, "replicate_wild_ignore_table is shop.%", stop + "SET GLOBAL replicate_wild_ignore_table = ''" + start, gap},
+		{"STOP SLAVE; SET GLOBAL replicate_events_marked_for_skip = FILTER_ON_SLAVE", "marked_for_skip", "SET GLOBAL replicate_events_marked_for_skip = REPLICATE; START SLAVE", gap},
+		{stop + "SET GLOBAL sql_slave_skip_counter = 1", "sql_slave_skip_counter is 1", "SET GLOBAL sql_slave_skip_counter = 0" + start, gap},
+		{"STOP SLAVE; CHANGE MASTER TO IGNORE_DOMAIN_IDS = (7)", "ignore_domain_ids is 7", "CHANGE MASTER TO IGNORE_DOMAIN_IDS = (); START SLAVE", gap},
+		{"STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 60", "60 s late", "CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", breaks},
+		{"CHANGE MASTER 'other' TO MASTER_HOST = '127.0.0.1', MASTER_PORT = " + b.get("SELECT @@port") + "; START SLAVE 'other' SQL_THREAD", "also follows", "STOP SLAVE 'other'; RESET SLAVE 'other' ALL", breaks},
+		{stop + "START SLAVE SQL_THREAD UNTIL MASTER_LOG_FILE = 'binlog.000009', MASTER_LOG_POS = 4", "UNTIL", "", mendable},
+		{"STOP SLAVE SQL_THREAD", "applier was stopped", "", database.Problem{Mendable: true}},
+		{"SET GLOBAL slave_exec_mode = IDEMPOTENT, sync_binlog = 0", "IDEMPOTENT", "", mendable},
+		{"SET GLOBAL rpl_semi_sync_master_enabled = ON", "a replica of its own", "", mendable},
+	} {
+		life := b.look().Life
+		b.do(strings.Split(row.change, "; ")...)
+		got := b.problem(row.says)
+		if got.Text, got.Remedy = "", ""; got != row.want {
+			t.Errorf("%s: %+v", row.change, got)
+		}
+		if !row.want.Mendable {
+			b.do(strings.Split(row.undo, "; ")...)
+		} else if must(t, b.Mend(b.ctx())); b.look().Life != life {
+			t.Errorf("%s: the relay log is gone", row.change)
+		}
+		b.awaitSound()
+	}
+
+	a.do("SET GLOBAL replicate_do_db = 'shop'")
+	if p := a.problem("replicate_do_db is shop"); p.Breaks || !p.Warns {
+		t.Errorf("a filter on the writer: %+v", p)
+	}
+	if _, err := a.Setup(a.ctx(), Plan{}); err == nil || !strings.Contains(err.Error(), "replicate_do_db is shop") {
+		t.Errorf("setup with a filter: %v", err)
+	}
+	if err := a.Follow(a.ctx(), b.peer, true); err == nil || !strings.Contains(err.Error(), "replicate_do_db is shop") {
+		t.Errorf("follows with a filter: %v", err)
+	}
+}
+
+// TestWhatALogLeavesOut: a filter, a reset, and a log that the server switches off are gaps.
+func TestWhatALogLeavesOut(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a", 1, "--binlog-ignore-db=scratch")
+	must(t, a.Start(a.ctx(), database.Writer))
+	if _, err := a.Setup(a.ctx(), Plan{}); err == nil || !strings.Contains(err.Error(), "binlog_ignore_db is scratch") {
+		t.Errorf("setup with a filter: %v", err)
+	}
+	must(t, a.Open(a.ctx(), false))
+	a.do("USE shop", "INSERT INTO orders VALUES (1, 'a')")
+	isGap := func(says string) {
+		t.Helper()
+		if p := a.problem(says); !p.Breaks || !p.Gap {
+			t.Errorf("%+v", p)
+		}
+	}
+	isGap("binlog_ignore_db is scratch")
+	a.do("RESET MASTER")
+	isGap("was reset")
+	isGap("was reset")
+
+	must(t, os.Mkdir(a.o.Data+"/binlog.~rec~", 0o700)) // the server needs that name for each new log
+	a.client("root").Exec("FLUSH BINARY LOGS")
+	isGap("switched its binary log off")
+	if _, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Number: 1}); !errors.Is(err, database.ErrNotLogged) {
+		t.Errorf("a heartbeat without a log: %v", err)
+	}
+}

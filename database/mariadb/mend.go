@@ -1,0 +1,40 @@
+package mariadb
+
+import (
+	"context"
+	"errors"
+)
+
+// Mend implements [database.Prover]. It never stops both threads of a replica.
+func (s *Server) Mend(ctx context.Context) error {
+	c, err := s.session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	f, err := c.facts(ctx)
+	if err != nil {
+		return err
+	}
+	for _, r := range f.brokenRules() {
+		if r.mends {
+			err = errors.Join(err, c.Exec(ctx, r.statement()))
+		}
+	}
+	if f.waitsAsReplica() {
+		err = errors.Join(err, c.wait(ctx, false))
+	}
+	return errors.Join(err, c.mendApplier(ctx, f))
+}
+
+func (c *session) mendApplier(ctx context.Context, f facts) error {
+	switch r := f.replica; {
+	case !r.receives() || len(f.filters()) > 0:
+		return nil
+	case r.paused():
+		return c.Exec(ctx, "START SLAVE SQL_THREAD")
+	case r.limited():
+		return c.Do(ctx, "STOP SLAVE SQL_THREAD", "START SLAVE SQL_THREAD")
+	}
+	return nil
+}
