@@ -5,11 +5,15 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"io"
+	"regexp"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // The layout of a binary log, version 4 (binlog_event.h and control_events.h in MySQL's source).
-// Only the headers of events and their GTIDs are read.
+// Only the headers of events, their GTIDs, and the beginnings of statements and table names are read.
 const (
 	logMagic   = "\xfebin" // an encrypted log has another one
 	headerSize = 19        // time 4, type 1, server_id 4, size 4, next position 4, flags 2
@@ -18,11 +22,16 @@ const (
 
 	beginEvent     = 0 // our own name for the statement BEGIN
 	queryEvent     = 2
+	stopEvent      = 3
 	rotateEvent    = 4
 	formatEvent    = 15
 	xidEvent       = 16 // the commit of an InnoDB transaction
+	tableEvent     = 19 // names the table of the rows that follow
+	commentEvent   = 29 // the statement of those rows
+	updateEvent    = 31
 	gtidEvent      = 33
 	anonymousEvent = 34
+	previousEvent  = 35 // the GTIDs of all earlier logs
 	prepareEvent   = 38 // XA PREPARE
 	payloadEvent   = 40 // a compressed InnoDB transaction, with its commit
 	taggedEvent    = 42
@@ -37,7 +46,8 @@ type tail struct {
 
 // findTail finds the transactions of one server after its number last, at the end of a log that
 // a crash left open. It finds none unless all of them are InnoDB transactions: other changes
-// would stay in the data when their GTID is gone, and nobody would notice.
+// would stay in the data when their GTID is gone, and nobody would notice. The tail begins with
+// the first one that isn't harmless: a heartbeat stays, because InnoDB may have committed it.
 func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 	r := bufio.NewReaderSize(log, 1<<16)
 	first, err := r.Peek(len(logMagic) + headerSize)
@@ -49,6 +59,7 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 	}
 	r.Discard(len(logMagic))
 	var t tail
+	var current int64 // where the transaction under way begins, if it is one after last
 	var previous byte // the type of the last whole event
 	for at := int64(len(logMagic)); ; {
 		e, err := readEvent(r)
@@ -60,16 +71,19 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 			}
 			return t, nil
 		}
-		if e.kind == gtidEvent || e.kind == anonymousEvent || e.kind == taggedEvent {
+		if e.begins() {
 			extra := e.kind == gtidEvent && e.uuid == uuid && e.number > last
 			committed := previous == xidEvent || previous == payloadEvent
 			if t.from != 0 && !(extra && committed) {
 				return tail{}, nil
 			}
-			t.head = cmp.Or(t.head, at)
+			t.head, current = cmp.Or(t.head, at), 0
 			if extra {
-				t.from, t.transactions = cmp.Or(t.from, at), t.transactions+1
+				current = at
 			}
+		}
+		if current != 0 && (t.from != 0 || !e.harmless) {
+			t.from, t.transactions, current = cmp.Or(t.from, current), t.transactions+1, 0
 		}
 		at, previous = at+e.size, e.kind
 	}
@@ -80,7 +94,20 @@ type event struct {
 	size   int64
 	uuid   [16]byte // of a gtidEvent
 	number uint64
+	server uint32 // the server_id of the server that committed it first
+	// harmless says that it changes no client's data, and that later transactions apply with or without it.
+	harmless bool
 }
+
+// begins reports whether it is the first event of a transaction.
+func (e event) begins() bool {
+	return e.kind == gtidEvent || e.kind == anonymousEvent || e.kind == taggedEvent
+}
+
+// origin is the UUID of a gtidEvent as text.
+func (e event) origin() string { return uuidText(e.uuid) }
+
+func (e event) gtid() string { return fmt.Sprintf("%s:%d", e.origin(), e.number) }
 
 // readEvent returns io.EOF at the end of the log, and for a torn event.
 func readEvent(r *bufio.Reader) (e event, err error) {
@@ -95,11 +122,12 @@ func readEvent(r *bufio.Reader) (e event, err error) {
 	if e.kind == gtidEvent && err == nil {
 		e.uuid, e.number = [16]byte(b[headerSize+1:]), binary.LittleEndian.Uint64(b[headerSize+17:])
 	}
-	if e.kind == queryEvent && e.size < 1024 {
-		if whole, _ := r.Peek(int(e.size)); isBegin(whole) {
-			e.kind = beginEvent
-		}
+	e.server = binary.LittleEndian.Uint32(b[5:])
+	start, _ := r.Peek(int(min(e.size, 2048)))
+	if e.kind == queryEvent && e.size < 1024 && isBegin(start) {
+		e.kind = beginEvent
 	}
+	e.harmless = isHarmless(e.kind, start)
 	if _, err = r.Discard(int(e.size)); e.size < headerSize {
 		err = io.EOF
 	}
@@ -117,4 +145,35 @@ func unlessEOF(err error) error {
 func isBegin(event []byte) bool {
 	begin := []byte("\x00BEGIN")
 	return bytes.HasSuffix(event, begin) || bytes.HasSuffix(event[:max(0, len(event)-4)], begin)
+}
+
+// harmlessStatement matches the statements that change no client's data. COMMIT ends an empty
+// transaction.
+var harmlessStatement = regexp.MustCompile(`^(?i:\s*(FLUSH|ANALYZE|OPTIMIZE)\s|COMMIT)|^` + regexp.QuoteMeta(mysqlbase.HeartbeatWrite))
+
+// heartbeatTable is how a tableEvent names that table, after 8 bytes of number and flags.
+const heartbeatTable = "\x07solevip\x00\x09heartbeat\x00"
+
+// isHarmless judges an event by its first bytes. The row of the very first heartbeat isn't harmless:
+// another writer would insert it again.
+func isHarmless(kind byte, start []byte) bool {
+	body := start[min(len(start), headerSize):]
+	switch kind {
+	case beginEvent, gtidEvent, xidEvent, commentEvent, updateEvent, rotateEvent, stopEvent, formatEvent, previousEvent:
+		return true
+	case tableEvent:
+		return len(body) > 8 && bytes.HasPrefix(body[8:], []byte(heartbeatTable))
+	case queryEvent:
+		return harmlessStatement.Match(statement(body))
+	}
+	return false
+}
+
+// statement is the text in a query event's body. Before it come 13 bytes with the lengths of the
+// schema's name and of the session's variables, then those two, and a terminator.
+func statement(body []byte) []byte {
+	if len(body) < 13 {
+		return nil
+	}
+	return body[min(len(body), 13+int(binary.LittleEndian.Uint16(body[11:]))+int(body[8])+1):]
 }

@@ -12,7 +12,8 @@ const testEvent = headerSize + gtidSize
 
 // binlog makes an open log with an event for each letter. A digit is a GTID of server 1.
 func binlog(events string) []byte {
-	kinds := map[rune]byte{'F': formatEvent, 'b': queryEvent, 'q': queryEvent, 'r': 30, 'x': xidEvent, 'z': payloadEvent, 'p': prepareEvent, 't': taggedEvent}
+	kinds := map[rune]byte{'F': formatEvent, 'b': queryEvent, 'q': queryEvent, 'r': 30, 'x': xidEvent, 'z': payloadEvent, 'p': prepareEvent, 't': taggedEvent,
+		'h': tableEvent, 'u': updateEvent}
 	log := []byte(logMagic)
 	for _, letter := range "F" + events {
 		e := make([]byte, testEvent)
@@ -22,6 +23,10 @@ func binlog(events string) []byte {
 		}
 		if letter == 'b' {
 			copy(e[testEvent-9:], "BEGIN")
+		}
+		if letter == 'h' {
+			e = append(e[:headerSize+8], heartbeatTable...)
+			e[9] = byte(len(e))
 		}
 		log = append(log, e...)
 	}
@@ -36,6 +41,9 @@ func TestFindTail(t *testing.T) {
 		{"compressed", "2z", "3z4z"},
 		{"torn by the crash", "2brx", "3brx4br"},
 		{"torn after BEGIN", "2brx", "3brx4b"},
+		{"only heartbeats", "2brx3bhux4bhux", ""},
+		{"a heartbeat before a client's rows", "2brx3bhux", "4brx5bhux"},
+		{"the very first heartbeat", "2brx", "3bhrx"},
 		{"DDL last", "2brx3brx4q", ""},
 		{"MyISAM first", "2brx3brq4brx", ""},
 		{"MyISAM last", "2brx3brq", ""},
@@ -85,4 +93,18 @@ func TestLastOf(t *testing.T) {
 			t.Errorf("%q: %d, want %d", set, got, want)
 		}
 	}
+}
+
+// Whatever is read as a set has its own first GTID.
+func FuzzParseSet(f *testing.F) {
+	f.Add("38453231-0103-11f2-957c-02fc00000001:1-4:99,\n3928515c-0103-11f2-8cee-02fc00000001:7")
+	f.Fuzz(func(t *testing.T, text string) {
+		set, _ := parseSet(text)
+		for gtid := range set.all() {
+			if one, ok := parseSet(gtid); !ok || one.size() != 1 || !set.has(one[0].uuid, one[0].first) {
+				t.Fatal(gtid, one)
+			}
+			break
+		}
+	})
 }

@@ -11,8 +11,11 @@ import (
 
 var errWaits = errors.New("commits wait for a replica, and none answers")
 
-// Close implements [database.Server]. A server on which a commit waits in vain must be killed:
-// super_read_only waits for the commit, and KILL only disconnects its client.
+// heartbeatGrace is how long a server that closes waits for the partner's answer to a heartbeat.
+const heartbeatGrace = 100 * time.Millisecond
+
+// Close implements [database.Server]. A server on which a client's commit waits in vain must be
+// killed: super_read_only waits for the commit, and KILL only disconnects its client.
 func (s *Server) Close(ctx context.Context, patient bool) error {
 	if s.host.Gone() {
 		return nil
@@ -27,13 +30,17 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 			s.closed = f.process
 			s.mu.Unlock()
 		}
+		f, err := s.clearHeartbeat(ctx, c, heartbeatGrace)
+		if err != nil {
+			return err
+		}
 		if f.stranded() {
 			return errWaits
 		}
 		var commits progress
 		commits.stuck(time.Now(), f)
 		cutOff := func() error {
-			f, err := s.facts(ctx, c)
+			f, err := s.clearHeartbeat(ctx, c, heartbeatGrace)
 			if err != nil {
 				return err
 			}
@@ -56,7 +63,7 @@ func (s *Server) disconnect(ctx context.Context, c session, f facts) error {
 		case t["user"] == "system user" || t["user"] == mysqlbase.Account || s.host.Owns(t["id"], f.process):
 		case t["command"] == "Daemon" || t["command"] == "Killed" || strings.HasPrefix(t["command"], "Binlog Dump"):
 		default:
-			if err := c.Exec(ctx, "KILL "+t["id"]); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
+			if err := c.kill(ctx, t["id"]); err != nil {
 				return err
 			}
 		}

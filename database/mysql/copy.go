@@ -26,10 +26,13 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	}
 	defer s.sending.Unlock()
 	return s.with(ctx, func(c session, _ facts) error {
-		if err := cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c)); err != nil {
+		var dir string
+		err := s.withoutHeartbeats(ctx, func() (err error) {
+			if err = cmp.Or(c.clonable(ctx), s.awaitCommits(ctx, c)); err == nil {
+				dir, err = s.clone(ctx, c)
+			}
 			return err
-		}
-		dir, err := s.clone(ctx, c)
+		})
 		if err != nil {
 			return err
 		}

@@ -22,11 +22,15 @@ type facts struct {
 	set      map[string]string // global variables
 	counts   map[string]string // global status
 	threads  []map[string]string
-	replica  map[string]string // the status of the default channel; nil without a source
-	channels []string          // the names of all other channels
+	replica  map[string]string   // the status of the default channel; nil without a source
+	channels []map[string]string // that of all other channels
 	// unpersisted is the answer of [session.closedAtStart], in Look and Setup.
 	unpersisted []string
-	answering   []netip.Addr // only in Look
+	filters     []string          // see [session.filters]; in Look and Setup
+	log         map[string]string // the answer to [facts.logStatus]; likewise
+	logKnown    bool              // that was answered in this life of the server
+	oldestLog   string            // see [Server.oldestLog]; only in Look
+	attendance                    // likewise
 }
 
 // dictionary is the file that lives as long as the data: the server never makes it anew.
@@ -37,7 +41,7 @@ const errNoVariable = 1193
 
 // The variables that are read: the server's own, and those of each plugin.
 var (
-	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_mode enforce_gtid_consistency
+	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_purged gtid_mode enforce_gtid_consistency
 		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
 		replica_skip_errors replica_exec_mode replica_net_timeout binlog_expire_logs_seconds binlog_error_action event_scheduler offline_mode`)
 	pluginVariables = selectVariables(pluginNames)
@@ -93,8 +97,11 @@ func (c session) activity(ctx context.Context, f facts) (_ facts, err error) {
 	return f, err
 }
 
+// filterChanges counts the statements CHANGE REPLICATION FILTER.
+const filterChanges = "com_change_repl_filter"
+
 func (c session) counts(ctx context.Context) (map[string]string, error) {
-	rows, err := c.Rows(ctx, `SHOW GLOBAL STATUS WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Com_reset', 'Com_change_replication_source')`)
+	rows, err := c.Rows(ctx, `SHOW GLOBAL STATUS WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Com_reset', 'Com_change_replication_source', 'Com_change_repl_filter')`)
 	out := map[string]string{}
 	for _, r := range rows {
 		out[strings.ToLower(r["variable_name"])] = r["value"]
@@ -102,17 +109,36 @@ func (c session) counts(ctx context.Context) (map[string]string, error) {
 	return out, err
 }
 
-// replica returns the status of the default channel, and the names of the others.
-func (c session) replica(ctx context.Context) (status map[string]string, others []string, err error) {
+// replica returns the status of the default channel, and that of the others.
+func (c session) replica(ctx context.Context) (status map[string]string, others []map[string]string, err error) {
 	rows, err := c.Rows(ctx, "SHOW REPLICA STATUS")
 	for _, r := range rows {
-		if name := r["channel_name"]; name != "" {
-			others = append(others, name)
+		if r["channel_name"] != "" {
+			others = append(others, r)
 		} else {
 			status = r
 		}
 	}
 	return status, others, err
+}
+
+// filters lists, as "NAME is RULE", the filters of the default channel, and the global ones that
+// apply to each new channel.
+func (c session) filters(ctx context.Context) (out []string, err error) {
+	rows, err := c.Rows(ctx, `SELECT filter_name, filter_rule FROM performance_schema.replication_applier_global_filters WHERE filter_rule <> ''
+		UNION SELECT filter_name, filter_rule FROM performance_schema.replication_applier_filters WHERE filter_rule <> '' AND channel_name = ''`)
+	for _, r := range rows {
+		out = append(out, strings.ToLower(r["filter_name"])+" is "+r["filter_rule"])
+	}
+	return out, err
+}
+
+// isReplica reports whether the server is closed, and has a source.
+func (f facts) isReplica() bool { return f.replica != nil && f.on("read_only") }
+
+// byOurAccount reports whether replication is set up as [Server.Follow] does it.
+func (f facts) byOurAccount() bool {
+	return f.replica["auto_position"] == "1" && f.replica["source_user"] == mysqlbase.Account
 }
 
 func (f facts) on(variable string) bool { return f.set[variable] == "1" }
@@ -122,13 +148,13 @@ func (f facts) count(name string) int {
 	return n
 }
 
-// acknowledgers is the number of connections, dead ones too, that acknowledge commits.
-func (f facts) acknowledgers() int { return f.count("rpl_semi_sync_source_clients") }
+// connected is the number of connections, dead ones too, that acknowledge commits.
+func (f facts) connected() int { return f.count("rpl_semi_sync_source_clients") }
 
-// waits reports whether commits wait for a replica as long as it takes.
+// waits reports whether commits wait exactly as [Server.wait] has set it.
 func (f facts) waits() bool {
-	return f.on("rpl_semi_sync_source_enabled") && f.on("rpl_semi_sync_source_wait_no_replica") && !f.timesOut() &&
-		f.counts["rpl_semi_sync_source_status"] != "OFF"
+	return f.on("rpl_semi_sync_source_enabled") && f.counts["rpl_semi_sync_source_status"] != "OFF" &&
+		!slices.ContainsFunc(waitRules, func(r rule) bool { return !r.holds(f) })
 }
 
 func (f facts) timesOut() bool {
@@ -164,7 +190,7 @@ func (f facts) dumps() (out []string) {
 }
 
 // stranded reports whether commits wait, and no replica is connected that could release them.
-func (f facts) stranded() bool { return f.waiting() > 0 && f.acknowledgers() == 0 }
+func (f facts) stranded() bool { return f.waiting() > 0 && f.connected() == 0 }
 
 // life changes with all that can delete the relay log: a restart (with relay_log_recovery), RESET
 // REPLICA, and CHANGE REPLICATION SOURCE. Stopping and starting replication keeps the log.

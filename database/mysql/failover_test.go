@@ -205,7 +205,8 @@ func TestProblems(t *testing.T) {
 	}{
 		{a, "rpl_semi_sync_source_timeout", "1000", false},
 		{a, "rpl_semi_sync_source_wait_no_replica", "OFF", false},
-		{a, "rpl_semi_sync_source_wait_point", "AFTER_COMMIT", true},
+		{a, "rpl_semi_sync_source_wait_point", "AFTER_COMMIT", false},
+		{a, "rpl_semi_sync_source_wait_for_replica_count", "2", false},
 		{a, "sync_binlog", "0", true},
 		{a, "innodb_flush_log_at_trx_commit", "2", true},
 		{a, "binlog_error_action", "IGNORE_ERROR", true},

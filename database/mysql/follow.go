@@ -54,31 +54,29 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 // Otherwise it is set up from scratch: a crash may have damaged the relay log.
 func (f facts) follows(writer database.Peer) bool {
 	r := f.replica
-	return f.source() == writer.Address && r["auto_position"] == "1" && r["source_user"] == mysqlbase.Account &&
-		(r["replica_io_running"] != "No" || r["replica_sql_running"] != "No")
+	return f.source() == writer.Address && f.byOurAccount() && (r["replica_io_running"] != "No" || r["replica_sql_running"] != "No")
 }
 
 // compare fails unless this server's data are an earlier state of the writer's, from which the
-// writer's logs lead to the present.
+// writer's logs lead to the present. Transactions that change no client's data don't count.
 func (s *Server) compare(ctx context.Context, c, there session, f facts) error {
 	source, err1 := there.Row(ctx, selectVariables("server_id server_uuid gtid_purged"))
-	own, err2 := c.executed(ctx) // before the writer's, as both may grow
-	theirs, err3 := there.logged(ctx)
-	extra, err4 := c.lacking(ctx, own, theirs)
+	is, err2 := s.differ(ctx, c, there, f)
+	own, err3 := c.executed(ctx)
 	var received string
 	if f.replica["replica_io_running"] == "Yes" {
 		received = f.replica["retrieved_gtid_set"]
 	}
-	purged, err5 := c.lacking(ctx, source["gtid_purged"], own, received)
-	switch err := cmp.Or(err1, err2, err3, err4, err5); {
+	purged, err4 := c.lacking(ctx, source["gtid_purged"], own, received)
+	switch err := cmp.Or(err1, err2, err3, err4); {
 	case err != nil:
 		return err
 	case source["server_id"] == f.set["server_id"]:
 		return fmt.Errorf("the writer and this server have the same server_id, %s: give each its own with SET PERSIST", source["server_id"])
 	case source["server_uuid"] == f.set["server_uuid"]:
 		return errors.New("the writer and this server have the same server_uuid: a new copy is needed: solevip db rebuild")
-	case extra != "":
-		return &database.Extra{Positions: extra, Detail: s.describe(ctx, c, extra)}
+	case is.extra != "" && !is.harmless:
+		return &database.Extra{Positions: is.extra, Detail: s.describe(ctx, c, is.extra)}
 	case purged != "":
 		return errors.New(needsCopy)
 	}
@@ -89,7 +87,9 @@ func (s *Server) compare(ctx context.Context, c, there session, f facts) error {
 func (s *Server) repoint(ctx context.Context, c, there session, f facts, writer database.Peer) error {
 	password, err1 := c.Password(ctx)
 	cipher, err2 := there.Row(ctx, "SHOW SESSION STATUS LIKE 'Ssl_cipher'")
-	if err := cmp.Or(err1, err2); err != nil {
+	filters, err3 := c.filters(ctx)
+	f.filters = filters
+	if err := cmp.Or(err1, err2, err3, f.takesEverything()); err != nil {
 		return err
 	}
 	if f.replica != nil {

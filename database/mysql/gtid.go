@@ -1,8 +1,13 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
+	"encoding/hex"
+	"fmt"
+	"iter"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -43,10 +48,8 @@ func position(set, uuid string) string {
 	if len(set) <= longestPosition {
 		return set
 	}
-	for part := range strings.SplitSeq(set, ",") {
-		if strings.HasPrefix(part, uuid+":") && len(part) <= longestPosition {
-			return part
-		}
+	if part := partOf(set, uuid); len(part) <= longestPosition {
+		return part
 	}
 	return ""
 }
@@ -71,4 +74,71 @@ func lastOf(set, uuid string) (last uint64) {
 		}
 	}
 	return last
+}
+
+// partOf is what a set has of one server, or "".
+func partOf(set, uuid string) string {
+	for part := range strings.SplitSeq(set, ",") {
+		if part = strings.TrimSpace(part); strings.HasPrefix(part, uuid+":") {
+			return part
+		}
+	}
+	return ""
+}
+
+func uuidText(u [16]byte) string {
+	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+}
+
+// interval is some GTIDs of one server.
+type interval struct {
+	uuid        [16]byte
+	first, last uint64
+}
+
+type gtidSet []interval
+
+// parseSet reads a set without tags.
+func parseSet(text string) (set gtidSet, ok bool) {
+	for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '\n' }) {
+		name, intervals, _ := strings.Cut(part, ":")
+		uuid, err := hex.DecodeString(strings.ReplaceAll(name, "-", ""))
+		if err != nil || len(uuid) != 16 {
+			return nil, false
+		}
+		for numbers := range strings.SplitSeq(intervals, ":") {
+			from, to, _ := strings.Cut(numbers, "-")
+			first, err1 := strconv.ParseUint(from, 10, 63)
+			last, err2 := strconv.ParseUint(cmp.Or(to, from), 10, 63)
+			if err1 != nil || err2 != nil || first > last {
+				return nil, false
+			}
+			set = append(set, interval{[16]byte(uuid), first, last})
+		}
+	}
+	return set, true
+}
+
+func (s gtidSet) has(uuid [16]byte, number uint64) bool {
+	return slices.ContainsFunc(s, func(i interval) bool { return i.uuid == uuid && i.first <= number && number <= i.last })
+}
+
+func (s gtidSet) size() (n uint64) {
+	for _, i := range s {
+		n += i.last - i.first + 1
+	}
+	return n
+}
+
+// all yields each GTID as text.
+func (s gtidSet) all() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, i := range s {
+			for n := i.first; n <= i.last; n++ {
+				if !yield(fmt.Sprintf("%s:%d", uuidText(i.uuid), n)) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -3,16 +3,13 @@ package mysql
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
 
 // Expect implements [database.Prover].
-func (s *Server) Expect(e database.Expected) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.expected = e
-}
+func (s *Server) Expect(e database.Expected) { s.roll.expect(e) }
 
 // CommitHeartbeat implements [database.Prover]. The position is the newest GTID of this server
 // after the commit. A replica receives them in order, so with that one it has the heartbeat.
@@ -23,8 +20,13 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (str
 	}
 	defer conn.Close()
 	c := session{conn}
+	began := time.Now()
 	before, err := c.commits(ctx)
 	if err != nil {
+		return "", err
+	}
+	// A compressed heartbeat couldn't be told from a client's write in the log.
+	if err := c.Exec(ctx, "SET SESSION binlog_transaction_compression = OFF"); err != nil {
 		return "", err
 	}
 	if err := c.WriteHeartbeat(ctx, h); err != nil {
@@ -36,10 +38,32 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (str
 		return "", err
 	case after.newest() == before.newest():
 		return "", database.ErrNotLogged
-	case before.waits() && (!after.waits() || after.slips() != before.slips()):
+	case !before.waits():
+		return after.newest(), nil
+	case !after.waits() || after.slips() != before.slips():
 		return "", database.ErrUnconfirmed
 	}
+	if err := s.confirm(ctx, c, began); err != nil {
+		return "", err
+	}
 	return after.newest(), nil
+}
+
+// confirm makes sure that the partner has a heartbeat that was acknowledged, and so all before it.
+// Where a stranger may have answered, the partner is asked.
+func (s *Server) confirm(ctx context.Context, c session, began time.Time) error {
+	acks, err := c.acknowledgers(ctx)
+	if err != nil {
+		return err
+	}
+	if who := s.roll.call(acks, s.roll.entitled()); len(who.strangers) > 0 || len(acks) == 0 || s.doubt.raisedSince(began) {
+		began = time.Now()
+		if err := s.askAll(ctx); err != nil {
+			return fmt.Errorf("%w: %w", database.ErrUnconfirmed, err)
+		}
+	}
+	s.doubt.settle(began)
+	return nil
 }
 
 // commits reads the facts that say what is committed, and whether it waited.
@@ -79,6 +103,3 @@ func (s *Server) HasReceived(ctx context.Context, position string) (bool, error)
 		(SELECT received_transaction_set FROM performance_schema.replication_connection_status WHERE channel_name = '')))`, position)
 	return has == "1" && position != "", err
 }
-
-// Mend implements [database.Prover].
-func (s *Server) Mend(context.Context) error { return nil }

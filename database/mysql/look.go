@@ -1,9 +1,9 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -15,6 +15,8 @@ import (
 const (
 	lookTime    = 900 * time.Millisecond
 	stuckAfter  = 500 * time.Millisecond
+	logTime     = 200 * time.Millisecond
+	askEvery    = 2 * time.Second
 	eventsEvery = 10 * time.Second
 )
 
@@ -25,40 +27,74 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if s.host.Gone() {
 		return down(errors.New("it doesn't run"))
 	}
+	s.mu.Lock()
+	was := s.last // before the server is asked: looks may overtake each other
+	s.mu.Unlock()
 	f, err := s.variables(ctx)
 	if err != nil {
 		return down(err)
 	}
-	whole, err := s.watch(ctx, f)
+	whole, err := s.watch(ctx, was, f)
 	if err != nil {
 		return s.blocked(f, err)
 	}
 	s.mu.Lock()
-	if !slices.Equal(s.last.dumps(), whole.dumps()) {
-		s.nudges.Expire()
-	}
 	s.last = whole
 	stuck := s.progress.stuck(time.Now(), whole)
 	s.mu.Unlock()
 	state := whole.state()
 	if !stuck { // the connection of a replica whose machine lost its power stays for minutes
 		state.Answering = whole.answering
-	} else if len(whole.answering) > 0 {
-		s.nudges.Found(s.o.Log, time.Minute, s.nudge)
 	}
-	if state.Writable && (!state.Waits || len(state.Answering) > 0) {
-		s.events.Found(s.o.Log, eventsEvery, s.noteEvents)
+	if state.Writable {
+		s.tendWriter(was, whole, stuck)
 	}
-	state.Problems = append(s.problems(whole), s.host.UnitProblems()...)
-	state.Problems = append(state.Problems, s.exchange().Kept()...)
+	doubt, unconfirmed := s.weigh(was, whole)
+	uncompared, errant := s.errant(whole)
+	state.Unsure = cmp.Or(doubt, uncompared)
+	state.Problems = slices.Concat(s.gaps.problems(whole), s.problems(whole), unconfirmed, errant, s.lastStranger(), s.host.UnitProblems(), s.exchange().Kept())
 	return state
+}
+
+// tendWriter starts the background work that an open server needs now.
+func (s *Server) tendWriter(was, f facts, stuck bool) {
+	if !slices.Equal(was.dumps(), f.dumps()) {
+		s.unsticking.Expire()
+		s.asking.Expire()
+	}
+	if f.unchecked {
+		s.asking.Found(s.o.Log, askEvery, func(ctx context.Context) ([]database.Problem, error) { return nil, s.askAll(ctx) })
+	}
+	switch {
+	case stuck:
+		s.unsticking.Found(s.o.Log, askEvery, s.unstick)
+	case !f.waits() || len(f.answering) > 0: // only then a write of ours can end
+		s.events.Found(s.o.Log, eventsEvery, s.noteEvents)
+		if f.mayBeOffered() {
+			s.accepting.Found(s.o.Log, stuckAfter, s.acceptOffers)
+		}
+	}
+}
+
+// weigh notes why commits may have ended without the partner, and reports that until it is settled.
+func (s *Server) weigh(was, f facts) (unsure string, problems []database.Problem) {
+	switch now := time.Now(); {
+	case !f.waits() || f.on("read_only"):
+		s.doubt.settle(now) // Pair proves everything anew
+	case len(f.strangers) > 0:
+		s.doubt.raise(now, f.strangers[0].String()+" acknowledged commits")
+	case was.process == f.process && was.waits() && was.slips() != f.slips():
+		s.doubt.raise(now, "commits ended while the wait was switched off")
+	}
+	return s.doubt.report(time.Now())
 }
 
 func down(err error) database.State {
 	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MySQL doesn't answer: " + err.Error(), Warns: true}}}
 }
 
-func (s *Server) watch(ctx context.Context, f facts) (facts, error) {
+// watch adds all other facts to the variables, and notes what was left out since an earlier look.
+func (s *Server) watch(ctx context.Context, was, f facts) (facts, error) {
 	conn, err := s.host.Watch(ctx)
 	if err != nil {
 		return f, err
@@ -71,10 +107,29 @@ func (s *Server) watch(ctx context.Context, f facts) (facts, error) {
 	if f.unpersisted, err = c.closedAtStart(ctx); err != nil {
 		return f, err
 	}
-	if f.acknowledgers() > 0 {
-		f.answering, err = c.answering(ctx)
+	if f.filters, err = c.filters(ctx); err != nil {
+		return f, err
 	}
-	return f, err
+	if f.connected() > 0 {
+		acks, err := c.acknowledgers(ctx)
+		if err != nil {
+			return f, err
+		}
+		f.attendance = s.roll.call(acks, s.roll.entitled())
+	}
+	f.oldestLog = s.oldestLog(f)
+	gap, err := c.gapBetween(ctx, was, f)
+	if err != nil {
+		return f, err
+	}
+	brief, cancel := mysqlbase.Soon(ctx, logTime)
+	defer cancel()
+	f.log, err = s.keptForLog.query(brief, f.logStatus())
+	if f.logKnown = err == nil; !f.logKnown && was.process == f.process { // the heartbeat shows a log that is off, too
+		f.log, f.logKnown = was.log, was.logKnown
+	}
+	s.gaps.note(f, cmp.Or(gap, s.skipped(f)))
+	return f, nil
 }
 
 // blocked is the state of a server that only answers on the kept connection. No replica counts as
@@ -133,22 +188,6 @@ func (p *progress) stuck(now time.Time, f facts) bool {
 		return now.Sub(p.since) >= stuckAfter
 	}
 	return false
-}
-
-// answering lists the replicas that acknowledge, by the variables that they set in their sessions.
-// The server's own count is too high after a link was cut: a dead connection stays for a while.
-func (c session) answering(ctx context.Context) (out []netip.Addr, err error) {
-	rows, err := c.Rows(ctx, `SELECT MAX(COALESCE(names.ip, processlist_host)) AS ip FROM performance_schema.threads
-		JOIN performance_schema.user_variables_by_thread acks USING (thread_id)
-		LEFT JOIN performance_schema.user_variables_by_thread id ON id.thread_id = acks.thread_id AND id.variable_name = 'replica_uuid'
-		LEFT JOIN performance_schema.host_cache names ON names.host = processlist_host
-		WHERE acks.variable_name IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave') AND processlist_command LIKE 'Binlog Dump%'
-		GROUP BY COALESCE(id.variable_value, acks.thread_id)`)
-	for _, r := range rows {
-		at, _ := netip.ParseAddr(r["ip"]) // one without a known address still counts
-		out = append(out, at)
-	}
-	return out, err
 }
 
 func (s *Server) noteEvents(ctx context.Context) ([]database.Problem, error) {

@@ -11,12 +11,15 @@
 //     cuts the log before a former writer starts.
 //   - A replica follows a source without complaint when it has transactions that the source lacks.
 //     So it never starts to replicate by itself, and [Server.Follow] compares GTIDs first.
+//   - Any replica that asks for it may acknowledge commits. So [Server.Mend] sends away all but the
+//     partner, which is known by what its server says at its configured address.
 package mysql
 
 import (
 	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -28,19 +31,33 @@ type Options = mysqlbase.Options
 
 // Server is the MySQL server on this machine.
 type Server struct {
-	o       *Options
-	host    *mysqlbase.Host
-	kept    *kept
-	tables  mysqlbase.Survey
-	events  mysqlbase.Survey // records which scheduled events the writer runs
-	nudges  mysqlbase.Survey // see [Server.nudge]
-	sending sync.Mutex       // one copy at a time
+	o    *Options
+	host *mysqlbase.Host
+	kept *kept
+	// keptForLog reads the end of the binary log. That hangs while the log is locked, and then it
+	// holds up one connection, not one for each look.
+	keptForLog *kept
+	sending    sync.Mutex // one copy at a time
 
-	mu       sync.Mutex
-	closed   local.Process // that Close found open, for Reopen
-	last     facts         // of the last Look that got all answers
-	progress progress
-	expected database.Expected
+	// Work that Look starts in the background.
+	tables     mysqlbase.Survey
+	events     mysqlbase.Survey // records which scheduled events the writer runs
+	unsticking mysqlbase.Survey // see [Server.unstick]
+	asking     mysqlbase.Survey // see [Server.askAll]
+	comparing  mysqlbase.Survey // see [Server.recompare]
+	accepting  mysqlbase.Survey // see [Server.acceptOffers]
+
+	roll  roll
+	doubt doubt
+	gaps  gaps
+
+	mu          sync.Mutex
+	closed      local.Process // that Close found open, for Reopen
+	last        facts         // of the last Look that got all answers
+	progress    progress
+	compared    comparison
+	dismissed   acknowledger // the last stranger
+	dismissedAt time.Time
 }
 
 var (
@@ -56,15 +73,16 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Server{o: &o, host: host, kept: newKept(host)}, nil
+	return &Server{o: &o, host: host, kept: newKept(host), keptForLog: newKept(host)}, nil
 }
 
 // Stop closes the connections. The server runs on.
 func (s *Server) Stop() {
-	s.tables.End()
-	s.events.End()
-	s.nudges.End()
+	for _, work := range []*mysqlbase.Survey{&s.tables, &s.events, &s.unsticking, &s.asking, &s.comparing, &s.accepting} {
+		work.End()
+	}
 	s.kept.close()
+	s.keptForLog.close()
 	s.host.Disconnect()
 }
 
@@ -96,4 +114,12 @@ func (s *Server) remote(ctx context.Context, c session, peer database.Peer) (ses
 func (c session) value(ctx context.Context, expression string, args ...any) (string, error) {
 	row, err := c.Row(ctx, "SELECT "+expression+" AS value", args...)
 	return row["value"], err
+}
+
+// kill disconnects a session, unless it is gone.
+func (c session) kill(ctx context.Context, id string) error {
+	if err := c.Exec(ctx, "KILL "+id); err != nil && !mysqlbase.Is(err, mysqlbase.ErrNoSuchThread) {
+		return err
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +22,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 			return err
 		}
 		defer there.Close()
-		if err := s.pair(ctx, c, there, f.set["server_uuid"]); err != nil {
+		if err := s.pair(ctx, c, there, f, partner); err != nil {
 			return fmt.Errorf("partner %s: %w", partner.Node, err)
 		}
 		s.events.Expire() // the partner is to know them at once
@@ -31,9 +30,9 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	})
 }
 
-func (s *Server) pair(ctx context.Context, c, there session, uuid string) error {
+func (s *Server) pair(ctx context.Context, c, there session, f facts, partner database.Peer) error {
 	err := mysqlbase.Until(ctx, func() (bool, error) {
-		if done, err := c.acknowledgesAlone(ctx, there, uuid); err != nil {
+		if done, err := s.acknowledgesAlone(ctx, c, there, f, partner); err != nil {
 			return done, err
 		}
 		began := time.Now()
@@ -54,36 +53,41 @@ func (s *Server) pair(ctx context.Context, c, there session, uuid string) error 
 	if err := s.mark(ctx); err != nil {
 		return fmt.Errorf("write that proves it complete: %w", err)
 	}
-	if err := c.awaitReceived(ctx, there); err != nil {
-		return err
-	}
-	_, err = c.acknowledgesAlone(ctx, there, uuid)
-	return err
+	return mysqlbase.Until(ctx, func() (bool, error) {
+		if done, err := s.acknowledgesAlone(ctx, c, there, f, partner); err != nil {
+			return done, err
+		}
+		began := time.Now()
+		err := c.awaitReceived(ctx, there)
+		if err == nil {
+			s.doubt.settle(began)
+		}
+		return true, err
+	})
 }
 
 // acknowledgesAlone fails unless the partner receives from this server, and no other replica
-// acknowledges. It returns false with an error that may pass.
-func (c session) acknowledgesAlone(ctx context.Context, there session, uuid string) (bool, error) {
-	r, _, err1 := there.replica(ctx)
-	theirs, err2 := there.counts(ctx)
-	all, err3 := c.answering(ctx)
-	if err := cmp.Or(err1, err2, err3); err != nil {
+// acknowledges. It sends those away, and returns false with an error that may pass.
+func (s *Server) acknowledgesAlone(ctx context.Context, c, there session, f facts, partner database.Peer) (bool, error) {
+	if err := s.identify(ctx, c, there, partner); err != nil {
+		return !errors.Is(err, errNotReceiving) && !errors.Is(err, errNotAcknowledging), err
+	}
+	acks, err := c.acknowledgers(ctx)
+	strangers := s.roll.call(acks, []database.Peer{partner}).strangers
+	if err != nil || len(strangers) == 0 {
 		return true, err
 	}
-	switch n := len(all); {
-	case r["replica_io_running"] != "Yes" || r["source_uuid"] != uuid:
-		return false, fmt.Errorf("it doesn't receive from this server: %s", cmp.Or(r["last_io_error"], "not connected"))
-	case theirs["rpl_semi_sync_replica_status"] != "ON":
-		return false, errors.New("it doesn't acknowledge: semi-synchronous replication is off there")
-	case n != 1:
-		return false, fmt.Errorf("%d replicas acknowledge commits, and only the partner may: switch rpl_semi_sync_replica_enabled off on all others", n)
+	if len(s.roll.entitled()) > 0 {
+		if err := s.dismiss(ctx, c, f, strangers); err != nil {
+			return true, err
+		}
 	}
-	return true, nil
+	return false, fmt.Errorf("%s acknowledges commits, and only the partner may: switch rpl_semi_sync_replica_enabled off there", strangers[0])
 }
 
-// awaitReceived returns when a replica has received all that is committed here now.
+// awaitReceived returns when a replica has received all that is logged here now.
 func (c session) awaitReceived(ctx context.Context, there session) error {
-	written, err := c.executed(ctx)
+	written, err := c.logged(ctx)
 	if err != nil {
 		return err
 	}
@@ -113,23 +117,24 @@ func (s *Server) mark(ctx context.Context) error {
 	return c.Exec(ctx, "COMMIT")
 }
 
-// nudge releases commits whose acknowledgement was lost with a connection. The partner doesn't
-// repeat it when it reconnects, but its answer to one more write counts for all before.
-func (s *Server) nudge(ctx context.Context) ([]database.Problem, error) {
-	ctx, cancel := mysqlbase.Soon(ctx, 5*time.Second)
-	defer cancel()
-	return nil, s.mark(ctx)
-}
-
 // wait makes commits wait for a replica as long as it takes, or not at all. Switching it off
 // acknowledges those that wait. Both go over the kept connection, so neither overtakes the other.
 func (s *Server) wait(ctx context.Context, on bool) error {
-	statement := "SET GLOBAL rpl_semi_sync_source_enabled = OFF"
-	if on {
-		statement = "SET GLOBAL rpl_semi_sync_source_timeout = " + mysqlbase.WaitForever + `, GLOBAL rpl_semi_sync_source_wait_point = AFTER_SYNC,
-			GLOBAL rpl_semi_sync_source_wait_no_replica = ON, GLOBAL rpl_semi_sync_source_wait_for_replica_count = 1, GLOBAL rpl_semi_sync_source_enabled = ON`
+	if !on {
+		_, err := s.kept.query(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = OFF")
+		return err
 	}
-	_, err := s.kept.query(ctx, statement)
+	statement := "SET"
+	for _, r := range waitRules {
+		statement += " GLOBAL " + r.name + " = " + r.want + ","
+	}
+	if _, err := s.kept.query(ctx, statement+" GLOBAL rpl_semi_sync_source_enabled = ON"); err != nil {
+		return err
+	}
+	status, err := s.kept.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
+	if status["value"] == "OFF" { // after a time-out, only a change of this variable has commits wait again
+		_, err = s.kept.query(ctx, "SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF, GLOBAL rpl_semi_sync_source_wait_no_replica = ON")
+	}
 	return err
 }
 

@@ -12,44 +12,134 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
+// harm is what a problem means for a take-over.
+type harm int
+
+const (
+	noted  harm = iota
+	warns       // it needs a human, or Mend; a take-over would still lose nothing
+	breaks      // a take-over could lose a write, or fail
+	gap         // and writes may be missing already
+)
+
+func (h harm) problem(text, remedy string) database.Problem {
+	return database.Problem{Text: text, Remedy: remedy, Warns: h == warns, Breaks: h >= breaks, Gap: h == gap}
+}
+
+// either is the first harm if a condition holds, and otherwise the second.
+func either(holds bool, then, otherwise harm) harm {
+	if holds {
+		return then
+	}
+	return otherwise
+}
+
 // rule is what a setting must be.
 type rule struct {
 	name, want string
 	why        string // after "SETTING is VALUE: "
-	breaks     bool
-	file       bool // it can't be changed while the server runs
+	// replica is the harm on a server that has a source, open that on one that accepts writes. On any
+	// other server it is a warning at most.
+	open, replica harm
+	file          bool // it can't be changed while the server runs
 }
 
 var rules = []rule{
-	{"log_bin", "1", "nothing can be replicated", true, true},
-	{"log_replica_updates", "1", "the former writer can't follow a replica that took over", true, true},
-	{"innodb_doublewrite", "ON", "a power cut can ruin the data", true, true},
-	{"replica_skip_errors", "OFF", "a replica leaves out what it can't apply", true, true},
-	{"sync_binlog", "1", "a power cut loses acknowledged writes", true, false},
-	{"innodb_flush_log_at_trx_commit", "1", "a power cut loses acknowledged writes", true, false},
-	{"binlog_error_action", "ABORT_SERVER", "commits go on without replication when the log can't be written", true, false},
-	{"replica_exec_mode", "STRICT", "a replica leaves out what it can't apply", true, false},
-	{"rpl_semi_sync_source_wait_point", "AFTER_SYNC", "others see writes that a crash may take back", true, false},
-	{"rpl_semi_sync_source_wait_no_replica", "1", "commits stop waiting when the replica leaves", true, false},
-	{"sync_relay_log", "1", "after a power cut of both machines the partner may lack what it acknowledged", false, false},
+	{"log_bin", "1", "nothing can be replicated", gap, breaks, true},
+	{"log_replica_updates", "1", "a server that is behind can't follow this one after a take-over", warns, warns, true},
+	{"innodb_doublewrite", "ON", "a power cut can ruin the data", warns, warns, true},
+	skipErrors,
+	{"sync_binlog", "1", "a power cut loses acknowledged writes", warns, warns, false},
+	{"innodb_flush_log_at_trx_commit", "1", "a power cut loses acknowledged writes", warns, warns, false},
+	{"binlog_error_action", "ABORT_SERVER", "commits go on without replication when the log can't be written", warns, warns, false},
+	{"replica_exec_mode", "STRICT", "a replica leaves out what it can't apply", warns, gap, false},
+	{"sync_relay_log", "1", "after a power cut of both machines the partner may lack what it acknowledged", noted, noted, false},
 }
+
+var skipErrors = rule{"replica_skip_errors", "OFF", "a replica leaves out what it can't apply", warns, gap, true}
+
+// waitRules are how [Server.wait] has commits wait. They don't matter while the wait is off.
+var waitRules = []rule{
+	{name: "rpl_semi_sync_source_timeout", want: mysqlbase.WaitForever, why: "then commits end without a replica"},
+	{name: "rpl_semi_sync_source_wait_point", want: "AFTER_SYNC", why: "others see writes that a crash may take back"},
+	{name: "rpl_semi_sync_source_wait_no_replica", want: "1", why: "commits stop waiting when the replica leaves"},
+	{name: "rpl_semi_sync_source_wait_for_replica_count", want: "1", why: "the partner's answer ends no commit"},
+}
+
+func (r rule) holds(f facts) bool {
+	got, known := f.set[r.name]
+	return !known || strings.EqualFold(got, r.want)
+}
+
+func (r rule) text(f facts) string { return fmt.Sprintf("%s is %s: %s", r.name, f.set[r.name], r.why) }
 
 // check returns the problem of a setting that breaks the rule.
 func (r rule) check(f facts) (database.Problem, bool) {
-	got, known := f.set[r.name]
-	p := database.Problem{Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: "SET PERSIST " + r.name + " = " + r.want, Breaks: r.breaks}
+	h := either(f.isReplica(), r.replica, either(f.on("read_only"), min(r.open, warns), r.open))
 	if r.file {
-		p.Remedy = "remove the option that changes " + r.name + " from the server's file, and restart it"
+		return h.problem(r.text(f), removeOption(r.name)), !r.holds(f)
 	}
-	return p, known && !strings.EqualFold(got, r.want)
+	p := h.problem(r.text(f), "SET PERSIST "+r.name+" = "+r.want)
+	p.Mendable = h > noted
+	return p, !r.holds(f)
+}
+
+func removeOption(name string) string {
+	return "remove the option that changes " + name + " from the server's file, and restart it"
+}
+
+const removeFilter = "remove the filter from the server's file, and restart it"
+
+// takesEverything refuses a server that would leave transactions out as a replica.
+func (f facts) takesEverything() error {
+	if len(f.filters) > 0 {
+		return fmt.Errorf("as a replica this server would not take everything: %s; %s", f.filters[0], removeFilter)
+	}
+	if p, broken := skipErrors.check(f); broken {
+		return fmt.Errorf("%s; %s", p.Text, p.Remedy)
+	}
+	return nil
 }
 
 func (s *Server) problems(f facts) []database.Problem {
-	out := slices.Concat(f.problems(), s.host.Storage(f.set), mysqlbase.ReplicaProblems(f.replica, "REPLICA"),
-		s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.survey))
-	out = append(out, missingPrograms()...)
+	out := slices.Concat(f.logProblems(), f.problems(), s.replicaProblems(f), s.host.Storage(f.set),
+		s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.survey), missingPrograms())
 	if s.o.Control == "" {
-		out = append(out, unitProblems(s.o.Unit, s.host.DropInFile())...)
+		for _, p := range unitProblems(s.o.Unit, s.host.DropInFile()) { // only the writer's stop acknowledges
+			out = append(out, either(f.on("read_only"), warns, breaks).problem(p.Text, p.Remedy))
+		}
+	}
+	return out
+}
+
+// logProblems finds a log that was switched off after an error, or leaves databases out.
+func (f facts) logProblems() (out []database.Problem) {
+	h := either(f.on("read_only"), breaks, gap)
+	if f.logKnown && f.log == nil && f.on("log_bin") {
+		out = append(out, h.problem("the server has switched its binary log off after an error", "correct what its error log names, and restart it"))
+	}
+	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
+		if f.log[name] != "" {
+			out = append(out, h.problem("the log doesn't have everything: "+name+" is "+f.log[name], removeOption(name)))
+		}
+	}
+	return out
+}
+
+// finding is a row in a table of problems.
+type finding struct {
+	is           bool
+	harm         harm
+	mendable     bool
+	text, remedy string
+}
+
+func problemsOf(findings []finding) (out []database.Problem) {
+	for _, row := range findings {
+		if p := row.harm.problem(row.text, row.remedy); row.is {
+			p.Mendable = row.mendable
+			out = append(out, p)
+		}
 	}
 	return out
 }
@@ -60,40 +150,61 @@ func (f facts) problems() (out []database.Problem) {
 			out = append(out, p)
 		}
 	}
-	enabled, delay := f.on("rpl_semi_sync_source_enabled"), f.replica["sql_delay"]
-	for _, row := range []struct {
-		is, breaks   bool
-		text, remedy string
-	}{
-		{f.set["gtid_mode"] != "ON" || f.set["rpl_semi_sync_source_enabled"] == "", true,
-			"GTIDs or the plugins for semi-synchronous replication are off", "solevip db init"},
-		{len(f.unpersisted) > 0, true,
-			"after a restart the server would accept writes, or replicate unchecked", strings.Join(f.unpersisted, "; ")},
-		{enabled && f.timesOut(), true,
-			"rpl_semi_sync_source_timeout is " + f.set["rpl_semi_sync_source_timeout"] + " ms: then commits end without a replica",
-			"SET GLOBAL rpl_semi_sync_source_timeout = " + mysqlbase.WaitForever},
-		{len(f.answering) > 1, true,
-			"several replicas acknowledge commits, so nobody knows which of them has the last one",
-			"on all replicas but the partner: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
-		{enabled && f.replica != nil, true,
-			"this replica waits for a replica of its own, and applies nothing", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
-		{len(f.channels) > 0, true,
-			"other replication channels write to this server even when it is closed: " + mysqlbase.Few(f.channels),
-			"STOP REPLICA FOR CHANNEL ...; RESET REPLICA ALL FOR CHANNEL ..."},
-		{f.replica != nil && !f.on("super_read_only"), false,
-			"super_read_only is off: administrators can write to this replica", "SET GLOBAL super_read_only = ON"},
-		{f.on("offline_mode"), false,
-			"offline_mode is on: clients and replicas can't connect", "SET GLOBAL offline_mode = OFF"},
-		{delay != "" && delay != "0", false,
-			"the replica applies everything " + delay + " s late, and can't take over sooner",
-			"STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
-		{f.accountsWait(), true, "a change of accounts waits for the partner, which isn't connected", blockedLogins},
-	} {
-		if row.is {
-			out = append(out, database.Problem{Text: row.text, Remedy: row.remedy, Breaks: row.breaks})
+	for _, r := range waitRules { // [database.State.Waits] is false then, which ends the partnership
+		if f.on("rpl_semi_sync_source_enabled") && !r.holds(f) {
+			out = append(out, warns.problem(r.text(f), "SET GLOBAL "+r.name+" = "+r.want))
 		}
 	}
-	return out
+	channels, running := f.otherChannels()
+	return append(out, problemsOf([]finding{
+		{f.set["gtid_mode"] != "ON" || f.set["rpl_semi_sync_source_enabled"] == "", breaks, false,
+			"GTIDs or the plugins for semi-synchronous replication are off", "solevip db init"},
+		{len(f.unpersisted) > 0, warns, false,
+			"after a restart the server would accept writes, or replicate unchecked", strings.Join(f.unpersisted, "; ")},
+		{f.waits() && len(f.strangers) > 0, noted, true, "a replica that is not known as the partner acknowledges commits", ""},
+		{len(f.answering) > 1, warns, false,
+			"several replicas acknowledge commits, so nobody knows which of them has the last one",
+			"on all replicas but the partner: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
+		{len(channels) > 0, either(running && f.isReplica(), breaks, warns), false,
+			"other replication channels write to this server even when it is closed: " + mysqlbase.Few(channels),
+			"STOP REPLICA FOR CHANNEL ...; RESET REPLICA ALL FOR CHANNEL ..."},
+		{len(f.filters) > 0 && !f.isReplica(), warns, false,
+			"as a replica this server would not take everything: " + mysqlbase.Few(f.filters), removeFilter},
+		// A writer that stops has it on, and its partner must take over.
+		{f.on("offline_mode"), either(f.isReplica(), breaks, warns), false,
+			"offline_mode is on: clients and replicas can't connect", "SET GLOBAL offline_mode = OFF"},
+		{f.accountsWait(), warns, false, "a change of accounts waits for the partner, which isn't connected", blockedLogins},
+	})...)
+}
+
+// otherChannels names all but the default channel, and reports whether one of them applies.
+func (f facts) otherChannels() (names []string, running bool) {
+	for _, r := range f.channels {
+		names, running = append(names, r["channel_name"]), running || r["replica_sql_running"] != "No"
+	}
+	return names, running
+}
+
+func (s *Server) replicaProblems(f facts) []database.Problem {
+	if !f.isReplica() {
+		return nil
+	}
+	_, member := s.roll.member(f.source())
+	delay := f.replica["sql_delay"]
+	return append(mysqlbase.ReplicaProblems(f.replica, "REPLICA"), problemsOf([]finding{
+		{!f.byOurAccount(), breaks, member,
+			"replication was set up by hand: it doesn't use the account " + mysqlbase.Account + " and SOURCE_AUTO_POSITION", "solevip db init"},
+		// A delay may be meant to save data from a mistake, so only a human removes it.
+		{delay != "0", breaks, false,
+			"SOURCE_DELAY is " + delay + " s: the replica can't take over sooner",
+			"STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
+		{f.on("rpl_semi_sync_source_enabled"), warns, true,
+			"this replica waits for a replica of its own, and applies nothing", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
+		{f.applierPauses(), noted, true, "the applier was stopped, or is to stop (UNTIL)", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},
+		{f.displaced(), warns, true, "a copy of this server has connected to the writer with its server_uuid", "remove auto.cnf from the copy, and restart that"},
+		{!f.on("super_read_only"), noted, false,
+			"super_read_only is off: administrators can write to this replica", "SET GLOBAL super_read_only = ON"},
+	})...)
 }
 
 var changesAccounts = regexp.MustCompile(`(?i)^\s*(GRANT|REVOKE|SET PASSWORD|(CREATE|ALTER|DROP|RENAME) (USER|ROLE))\b`)
@@ -104,16 +215,11 @@ func (f facts) accountsWait() bool {
 
 // survey finds the problems that take long to find where there are many tables.
 func (s *Server) survey(ctx context.Context) (out []database.Problem, err error) {
-	err = s.with(ctx, func(c session, f facts) error {
-		status := "SHOW BINARY LOG STATUS"
-		if f.before(8, 2) {
-			status = "SHOW MASTER STATUS"
-		}
+	err = s.with(ctx, func(c session, _ facts) error {
 		tables, err1 := c.OtherEngines(ctx)
 		asleep, err2 := c.Asleep(ctx)
-		left, err3 := c.LeftOut(ctx, status)
-		out = slices.Concat(tables, asleep, left)
-		return cmp.Or(err1, err2, err3)
+		out = slices.Concat(tables, asleep)
+		return cmp.Or(err1, err2)
 	})
 	return out, err
 }

@@ -56,9 +56,11 @@ func (c session) installation(ctx context.Context, f facts) (installation, error
 	more, err1 := c.Row(ctx, selectVariables("bind_address persisted_globals_load performance_schema"))
 	plugins, err2 := c.Pairs(ctx, "SELECT plugin_name AS name, plugin_status AS value FROM information_schema.plugins")
 	unpersisted, err3 := c.closedAtStart(ctx)
+	filters, err4 := c.filters(ctx)
+	log, err5 := c.Row(ctx, f.logStatus())
 	maps.Copy(f.set, more)
-	f.unpersisted = unpersisted
-	return installation{f, plugins}, cmp.Or(err1, err2, err3)
+	f.unpersisted, f.filters, f.log, f.logKnown = unpersisted, filters, log, true
+	return installation{f, plugins}, cmp.Or(err1, err2, err3, err4, err5)
 }
 
 // usable refuses what can't keep the promise.
@@ -80,7 +82,10 @@ func (in installation) usable() error {
 			return fmt.Errorf("%s; %s", p.Text, p.Remedy)
 		}
 	}
-	return nil
+	if found := in.logProblems(); len(found) > 0 {
+		return fmt.Errorf("%s; %s", found[0].Text, found[0].Remedy)
+	}
+	return in.takesEverything()
 }
 
 func (in installation) missingPlugins() (statements []string) {

@@ -1,0 +1,146 @@
+package mysql
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+)
+
+// Some gaps leave no setting behind. They show only as a difference between two looks.
+
+const (
+	// gapShown is how long such a gap is reported. The keeper remembers it until the ledger knows.
+	gapShown = 3 * time.Second
+	// scanPerLook is how many bytes of a replica's log one look reads.
+	scanPerLook = 32 << 20
+)
+
+// gaps remembers the last such gap, and how far a replica's own log was read.
+type gaps struct {
+	mu   sync.Mutex
+	text string
+	copy string // that has it
+	at   time.Time
+
+	scanning sync.Mutex // guards the rest
+	scanned  string     // the copy whose log is read; "" while the server is no replica
+	log      string     // its path
+	offset   int64
+}
+
+func (g *gaps) note(f facts, text string) {
+	if text == "" {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.text, g.copy, g.at = text, f.copy, time.Now()
+}
+
+func (g *gaps) problems(f facts) []database.Problem {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.copy != f.copy || time.Since(g.at) > gapShown {
+		return nil
+	}
+	return []database.Problem{{Text: g.text, Remedy: "solevip db rebuild on each replica that is affected", Breaks: true, Gap: true}}
+}
+
+// gapBetween says what was left out between two looks, or "". The earlier one must have ended
+// before the later one began.
+func (c session) gapBetween(ctx context.Context, was, is facts) (string, error) {
+	if was.process != is.process || was.set == nil {
+		return "", nil
+	}
+	row, err := c.Row(ctx, "SELECT GTID_SUBSET(?, ?) AS kept, GTID_SUBSET(?, ?) AS logged",
+		was.set["gtid_executed"], is.set["gtid_executed"], is.set["gtid_purged"], was.set["gtid_executed"])
+	switch replica := was.isReplica() && is.isReplica(); {
+	case err != nil:
+		return "", err
+	case row["kept"] != "1":
+		return "the binary log and its GTIDs were reset, so replicas may skip transactions", nil
+	case replica && row["logged"] != "1" && is.on("log_replica_updates") && is.oldestLog != "" && is.oldestLog == was.oldestLog:
+		return "transactions were marked as applied without being logged: gtid_purged has grown", nil
+	case replica && is.counts[filterChanges] != was.counts[filterChanges] && len(was.filters)+len(is.filters) == 0:
+		return "CHANGE REPLICATION FILTER was run, so the replica may have left transactions out", nil
+	}
+	return "", nil
+}
+
+// oldestLog identifies the first file of the binary log. It changes when logs are purged.
+func (s *Server) oldestLog(f facts) string {
+	if logs, _ := s.logs(f.set["log_bin_index"]); len(logs) > 0 {
+		return local.CopyID(logs[0])
+	}
+	return ""
+}
+
+// skipped reads on in a replica's own log, and reports a transaction that was skipped by hand. An
+// applied one keeps the server_id of its origin; its empty stand-in has this server's.
+func (s *Server) skipped(f facts) string {
+	g := &s.gaps
+	if !g.scanning.TryLock() {
+		return ""
+	}
+	defer g.scanning.Unlock()
+	logs, _ := s.logs(f.set["log_bin_index"])
+	i := slices.Index(logs, g.log)
+	switch {
+	case !f.isReplica() || len(logs) == 0:
+		g.scanned = ""
+		return ""
+	case g.scanned != f.copy || i < 0:
+		if end, err := endOf(f.log); err == nil {
+			g.scanned, g.log, g.offset = f.copy, filepath.Join(filepath.Dir(logs[0]), end.file), int64(end.offset)
+		}
+		return ""
+	}
+	id, _ := strconv.ParseUint(f.set["server_id"], 10, 32)
+	var found string
+	for _, log := range logs[i:] {
+		if log != g.log {
+			g.log, g.offset = log, int64(len(logMagic))
+		}
+		limit := g.offset + scanPerLook
+		err := readLog(log, g.offset, func(e event) bool {
+			if e.kind == gtidEvent && e.server == uint32(id) && e.origin() != f.set["server_uuid"] {
+				found = "the writer's transaction " + e.gtid() + " was skipped by hand"
+			}
+			g.offset += e.size
+			return g.offset < limit
+		})
+		if err != nil || g.offset >= limit {
+			break
+		}
+	}
+	return found
+}
+
+// readLog passes the whole events after an offset to a function, until that returns false. An
+// encrypted log seems to have none.
+func readLog(path string, offset int64, next func(event) bool) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	magic := make([]byte, len(logMagic))
+	if _, err := file.ReadAt(magic, 0); err != nil || string(magic) != logMagic {
+		return unlessEOF(err)
+	}
+	for r := bufio.NewReaderSize(io.NewSectionReader(file, offset, math.MaxInt64-offset), 1<<16); ; {
+		if e, err := readEvent(r); err != nil || !next(e) {
+			return unlessEOF(err)
+		}
+	}
+}

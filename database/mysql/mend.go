@@ -1,0 +1,57 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"strings"
+)
+
+// Mend implements [database.Prover]. Strangers come first: they may acknowledge commits meanwhile.
+func (s *Server) Mend(ctx context.Context) error {
+	return s.with(ctx, func(c session, f facts) error {
+		acks, err := c.acknowledgers(ctx)
+		if err == nil && f.waits() && len(s.roll.call(acks, s.roll.entitled()).strangers) > 0 {
+			err = s.mendStrangers(ctx, c, f)
+		}
+		for _, r := range rules {
+			if p, broken := r.check(f); broken && p.Mendable {
+				err = errors.Join(err, c.Exec(ctx, p.Remedy))
+			}
+		}
+		if f.isReplica() {
+			err = errors.Join(err, s.mendReplica(ctx, c, f))
+		}
+		return err
+	})
+}
+
+func (s *Server) mendReplica(ctx context.Context, c session, f facts) error {
+	if writer, member := s.roll.member(f.source()); member && !f.byOurAccount() {
+		return s.Follow(ctx, writer, f.on("rpl_semi_sync_replica_enabled"))
+	}
+	var statements []string
+	if f.on("rpl_semi_sync_source_enabled") { // only the applier waits: the server is closed
+		statements = append(statements, "SET GLOBAL rpl_semi_sync_source_enabled = OFF")
+	}
+	if f.displaced() {
+		statements = append(statements, "START REPLICA IO_THREAD FOR CHANNEL ''")
+	}
+	if f.applierPauses() {
+		statements = append(statements, "STOP REPLICA SQL_THREAD FOR CHANNEL ''", "START REPLICA SQL_THREAD FOR CHANNEL ''")
+	}
+	return c.Do(ctx, statements...)
+}
+
+// displaced reports whether the source ended the receiver because a copy connected with its UUID.
+// The error's number is the same as for a log that was purged. Connecting again ends the copy's.
+func (f facts) displaced() bool {
+	r := f.replica
+	return r["replica_io_running"] == "No" && r["replica_sql_running"] == "Yes" && strings.Contains(r["last_io_error"], "same server_uuid")
+}
+
+// applierPauses reports whether somebody stopped the applier, or told it where to stop. A replica
+// on which the receiver stands too is left to [Server.Follow], which compares it first.
+func (f facts) applierPauses() bool {
+	r := f.replica
+	return r["replica_io_running"] != "No" && r["last_sql_error"] == "" && (r["replica_sql_running"] == "No" || r["until_condition"] != "None")
+}

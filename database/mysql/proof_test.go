@@ -1,0 +1,261 @@
+//go:build linux
+
+package mysql
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+// expect tells the writer and its partner of each other.
+func (n *node) expect(partner *node, l *link) {
+	n.Expect(database.Expected{Partner: partner.peer, Members: []database.Peer{partner.peer}})
+	partner.Expect(database.Expected{Members: []database.Peer{l.peer}})
+}
+
+// beat commits a heartbeat in the background, and delivers how it ended.
+func (n *node) beat() <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		_, err := n.CommitHeartbeat(n.ctx, database.Heartbeat{Data: "shop", Number: 1})
+		ended <- err
+	}()
+	return ended
+}
+
+// problem is the first one with some words in the very next look.
+func (n *node) problem(words string) database.Problem {
+	n.t.Helper()
+	all := n.look().Problems
+	i := slices.IndexFunc(all, func(p database.Problem) bool { return strings.Contains(p.Text, words) })
+	if i < 0 {
+		n.t.Fatalf("%s has no problem with %q: %+v", n.peer.Node, words, all)
+	}
+	return all[i]
+}
+
+// well reports whether nothing stands in the way of a take-over, or is left to mend.
+func (n *node) well() bool {
+	s := n.look()
+	return s.Unsure == "" && !slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Breaks || p.Mendable })
+}
+
+func (n *node) uuidText() string { return n.get("SELECT @@server_uuid") }
+
+func (n *node) hasAllOf(other *node) bool {
+	return n.get("SELECT GTID_SUBSET('"+other.get("SELECT @@gtid_executed")+"', @@gtid_executed)") == "1"
+}
+
+// What an administrator does to a pair shows in the next look, with the harm that it can do.
+func TestFaultsShowAtOnce(t *testing.T) {
+	a, b, l := newPair(t, "")
+	a.expect(b, l)
+	position, err := a.CommitHeartbeat(a.ctx, database.Heartbeat{Data: "shop", Number: 7})
+	must(t, err)
+	has, err1 := b.HasReceived(b.ctx, position)
+	more, err2 := b.HasReceived(b.ctx, position+"0")
+	if must(t, errors.Join(err1, err2)); !has || more || a.look().Copy == b.look().Copy {
+		t.Fatalf("received %s: %v, and a later one: %v; %+v", position, has, more, b.look())
+	}
+	b.await("it has applied the heartbeat", func() bool { h, _ := b.LastHeartbeat(b.ctx); return h.Number == 7 })
+
+	const stop, start = "STOP REPLICA SQL_THREAD; ", "; START REPLICA"
+	a.do("CREATE USER byhand IDENTIFIED BY 'x'", "GRANT REPLICATION SLAVE ON *.* TO byhand")
+	for _, row := range []struct {
+		on          *node
+		does, says  string
+		breaks, gap bool
+		undo        string // "" where Mend does it
+	}{
+		{a, "SET GLOBAL sync_binlog = 0", "sync_binlog", false, false, ""},
+		{a, "SET GLOBAL binlog_error_action = IGNORE_ERROR", "binlog_error_action", false, false, ""},
+		{b, "SET GLOBAL replica_exec_mode = IDEMPOTENT", "replica_exec_mode", true, true, ""},
+		{b, "STOP REPLICA SQL_THREAD", "applier", false, false, ""},
+		{b, stop + "START REPLICA SQL_THREAD UNTIL SQL_BEFORE_GTIDS = '" + position + "0'", "UNTIL", false, false, ""},
+		{b, "STOP REPLICA; CHANGE REPLICATION SOURCE TO SOURCE_USER = 'byhand', SOURCE_PASSWORD = 'x'" + start, "by hand", true, false, ""},
+		{b, stop + "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 60" + start, "SOURCE_DELAY", true, false, stop + "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0" + start},
+		{b, "SET GLOBAL offline_mode = ON", "offline_mode", true, false, "SET GLOBAL offline_mode = OFF"},
+		{b, stop + "CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB = (shop) FOR CHANNEL ''" + start, "replicate_ignore_db", true, true,
+			stop + "CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB = ()" + start},
+		{b, stop + "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (x); CHANGE REPLICATION FILTER REPLICATE_DO_DB = ()" + start, "FILTER", true, true, "DO 1"},
+		{b, "SET gtid_next = '" + position + "00'; BEGIN; COMMIT; SET gtid_next = AUTOMATIC", "skipped by hand", true, true, "DO 1"},
+		{b, "SET GLOBAL gtid_purged = '+" + position + "000'", "gtid_purged", true, true, "DO 1"},
+	} {
+		row.on.do(strings.Split(row.does, "; ")...)
+		if p := row.on.problem(row.says); p.Breaks != row.breaks || p.Gap != row.gap || p.Mendable != (row.undo == "") {
+			t.Errorf("%s: %+v", row.does, p)
+		}
+		if row.undo == "" {
+			must(t, row.on.Mend(row.on.ctx))
+		} else {
+			row.on.do(strings.Split(row.undo, "; ")...)
+		}
+		row.on.gaps = gaps{} // it would be shown for some seconds more
+		if !row.on.well() {
+			t.Fatalf("after %s: %+v", row.does, row.on.look())
+		}
+	}
+
+	t.Log("a wait that was off between two looks leaves a doubt until the next heartbeat")
+	a.look()
+	a.do("SET GLOBAL rpl_semi_sync_source_enabled = OFF", "SET GLOBAL rpl_semi_sync_source_enabled = ON")
+	if s := a.look(); !s.Waits || s.Unsure == "" {
+		t.Errorf("%+v", s)
+	}
+	if must(t, <-a.beat()); !a.well() {
+		t.Errorf("%+v", a.look())
+	}
+
+	t.Log("a write on the partner is found")
+	b.do("SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders VALUES (1, '')", "SET GLOBAL super_read_only = ON")
+	if b.well() {
+		t.Error("it is well")
+	}
+	b.await("it breaks the promise", func() bool { return b.look().Unsure == "" })
+	if p := b.problem("writer lacks"); !p.Breaks {
+		t.Errorf("%+v", p)
+	}
+
+	t.Log("a wait that timed out can be switched on again without the partner")
+	b.do("STOP REPLICA", "CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = ('shop.%')")
+	a.do("SET GLOBAL rpl_semi_sync_source_timeout = 1")
+	must(t, <-a.order(2))
+	if must(t, a.Open(a.ctx, true)); !a.look().Waits {
+		t.Errorf("%+v", a.look())
+	}
+	must(t, a.Unpair(a.ctx))
+
+	t.Log("a filter is refused by the setup")
+	_, err = b.Setup(b.ctx, database.Plan{})
+	fails(t, err, "replicate_wild_ignore_table")
+
+	t.Log("the writer's log is reset, and then switched off")
+	a.do(map[bool]string{true: "RESET MASTER", false: "RESET BINARY LOGS AND GTIDS"}[a.last.before(8, 2)])
+	if p := a.problem("were reset"); !p.Gap {
+		t.Errorf("%+v", p)
+	}
+	must(t, os.Mkdir(a.o.Data+"/binlog.~rec~", 0o700)) // a rotation needs that file
+	a.do("SET GLOBAL binlog_error_action = IGNORE_ERROR")
+	<-a.send("root", "FLUSH BINARY LOGS")
+	if p, err := a.problem("binary log off"), <-a.beat(); !p.Gap || !errors.Is(err, database.ErrNotLogged) {
+		t.Errorf("%+v, %v", p, err)
+	}
+}
+
+// A copy of the partner, with its UUID and its account, neither stands in for it nor keeps it away.
+func TestStrangers(t *testing.T) {
+	a, b, l := newPair(t, "")
+	a.expect(b, l)
+	stranger := newServer(t, "")
+	join := func(acknowledges bool) { must(t, stranger.Follow(stranger.ctx, a.peer, acknowledges)) }
+	stopped := func() bool {
+		return stranger.get("SELECT service_state FROM performance_schema.replication_connection_status") == "OFF"
+	}
+
+	t.Log("a further replica changes nothing")
+	join(false)
+	if must(t, <-a.beat()); !a.well() || len(a.look().Answering) != 1 {
+		t.Errorf("%+v", a.look())
+	}
+
+	t.Log("its answer to a heartbeat doesn't count")
+	b.do("STOP REPLICA IO_THREAD")
+	join(true)
+	a.await("it is seen", func() bool { return a.look().Unsure != "" })
+	if err := <-a.beat(); !errors.Is(err, database.ErrUnconfirmed) {
+		t.Errorf("heartbeat: %v", err)
+	}
+
+	t.Log("it is sent away for good, and the doubt stays until the partner is back")
+	must(t, a.Mend(a.ctx))
+	stranger.await("it has stopped", stopped)
+	if !a.problem("was disconnected").Warns || a.look().Unsure == "" {
+		t.Errorf("%+v", a.look())
+	}
+	if _, overdue := a.doubt.report(time.Now().Add(doubtLimit)); len(overdue) != 1 || !overdue[0].Breaks {
+		t.Errorf("a doubt that lasts: %+v", overdue)
+	}
+	must(t, b.Follow(b.ctx, l.peer, true))
+	if must(t, <-a.beat()); !a.well() {
+		t.Errorf("%+v", a.look())
+	}
+
+	t.Log("the partner takes its place back from a copy with its UUID")
+	must(t, a.replace(a.ctx, a.last, b.uuidText()))
+	b.await("it was displaced", func() bool { return !b.look().Connected })
+	if p := b.problem("copy of this server"); !p.Mendable || slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Breaks }) {
+		t.Errorf("%+v", b.look())
+	}
+	must(t, b.Mend(b.ctx))
+	must(t, <-a.order(1))
+}
+
+// The partner is away, and only solevip's heartbeat waits for it.
+func TestIdleWriter(t *testing.T) {
+	a, b, l := newPair(t, "")
+	a.expect(b, l)
+	must(t, <-a.beat())
+	b.do("STOP REPLICA IO_THREAD")
+
+	t.Log("a backup gets its lock, and a copy is made")
+	beat := a.beat()
+	a.awaitWaiting(1)
+	lock := a.send("root", "FLUSH LOCAL TABLES WITH READ LOCK")
+	a.await("the backup has its lock", func() bool { a.look(); return len(lock) > 0 })
+	if must(t, <-lock); <-beat == nil {
+		t.Error("a heartbeat counts that the partner lacks")
+	}
+	a.beat()
+	a.awaitWaiting(1)
+	must(t, a.Send(a.ctx, io.Discard))
+
+	t.Log("a client's commit is never released with it")
+	a.beat()
+	a.awaitWaiting(1)
+	before := a.last
+	order := a.order(1)
+	a.await("the client's commit is logged", func() bool { return strings.Count(a.get("SELECT @@global.gtid_owned"), "#") == 2 })
+	if err := a.with(a.ctx, func(c session, _ facts) error { return a.releaseHeartbeat(a.ctx, c, before) }); !errors.Is(err, errWaits) {
+		t.Errorf("release: %v", err)
+	}
+	must(t, b.Follow(b.ctx, l.peer, true))
+	must(t, <-order)
+
+	t.Log("the writer closes without being killed, though the partner's connection stays")
+	l.from.Store(0)
+	a.beat()
+	a.awaitWaiting(1)
+	process := a.host.Find()
+	long, cancel := context.WithTimeout(a.ctx, patience)
+	defer cancel()
+	if must(t, a.Close(long, false)); !process.Runs() || a.look().Writable {
+		t.Fatal("it was killed, or is open")
+	}
+
+	t.Log("after a power cut it follows, and nothing is kept or extra")
+	fork := b.takeOver()
+	must(t, a.Kill(a.ctx))
+	must(t, a.Trim(a.ctx, fork))
+	a.start()
+	if b.hasAllOf(a) {
+		t.Fatal("the heartbeat is gone")
+	}
+	b.expect(a, b.pairWith(a))
+	must(t, <-b.beat())
+	if kept, _ := filepath.Glob(a.extraFile("*")); kept != nil {
+		t.Errorf("kept: %v", kept)
+	}
+
+	t.Log("the new writer takes its GTID over, and that of a backup's FLUSH")
+	a.do("FLUSH PRIVILEGES")
+	b.await("it has all GTIDs", func() bool { b.look(); return a.well() && b.hasAllOf(a) })
+}
