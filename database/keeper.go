@@ -360,14 +360,14 @@ func (k *Keeper) start(ctx context.Context) error {
 
 // done notes how a step ended.
 func (k *Keeper) done(what step, err error, log *slog.Logger) {
-	stopped := k.stopped().Ordered
+	stopped, now := k.stopped().Ordered, k.o.Clock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	extra, _ := errors.AsType[*Extra](err)
 	if what == follow {
 		k.report.Extra = extra
 	}
-	k.memory.ended(k.o.Clock(), what, err != nil)
+	k.memory.ended(now, what, err != nil)
 	if what.isChore() { // its problem stays in the status
 		if err != nil && !errors.Is(err, context.Canceled) {
 			log.Warn("database step failed", "step", what.String(), "error", err)
@@ -519,10 +519,11 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 	if err := k.open(ctx, epoch); err != nil {
 		return err
 	}
+	now := k.o.Clock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.serves = epoch
-	k.memory.ended(k.o.Clock(), reopen, false)
+	k.memory.ended(now, reopen, false)
 	return nil
 }
 
@@ -670,6 +671,7 @@ const endLimit = 5 * time.Minute
 
 // Fault says why this node should not have the group, or "".
 func (k *Keeper) Fault() string {
+	now := k.o.Clock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r, serves := k.report, k.serves != 0
@@ -689,7 +691,7 @@ func (k *Keeper) Fault() string {
 		return "its database server was stopped"
 	case r.Up || !serves && k.standing.undecided():
 		return ""
-	case serves && (!paired || !partner.Alive || k.o.Clock()-k.memory.down < limit):
+	case serves && (!paired || !partner.Alive || now-k.memory.down < limit):
 		return ""
 	}
 	return "its database server is down"
