@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
 )
 
 // Data is the database behind a group: a server on each node, clients that write to them, and what those were told.
@@ -18,18 +19,23 @@ type Data struct {
 	slow         time.Duration // until this true instant their network is slow
 	written      int
 	acknowledged []int
+	heartbeats   map[int]database.Heartbeat // the writes that are heartbeats
+	copies       int                        // how many were made
+	record       arbiter.Group              // as the ledger has it
 }
 
 // clients is how many write at a time. One of them doesn't care for the group's address.
 const clients = 4
 
 func newData(w *World, group string) *Data {
-	d := &Data{w: w, group: group}
+	d := &Data{w: w, group: group, heartbeats: map[int]database.Heartbeat{}}
 	for _, n := range w.nodes {
-		d.servers = append(d.servers, &Server{n: n, data: d})
+		d.servers = append(d.servers, &Server{n: n, data: d, disk: disk{copy: d.newCopy()}})
 	}
 	w.ledger.record.Version = 2
 	w.ledger.record.Groups = map[string]arbiter.Group{group: {Addresses: "10.0.1.1", Data: arbiter.Data{Writer: w.nodes[0].name, Serial: 1, Entrusted: "ann: it was filled"}}}
+	d.record = w.ledger.record.Groups[group]
+	w.after(time.Second, d.watch)
 	for i := range clients {
 		w.after(time.Second, func() { d.client(i) })
 	}
@@ -133,6 +139,8 @@ func (d *Data) unwell(holder *Node, known arbiter.Data) string {
 		return fmt.Sprintf("%s has %s up, and its database accepts no writes", holder.name, d.group)
 	case s.waits && len(s.commits) > 0 && len(s.replicas()) == 0:
 		return fmt.Sprintf("%d commits in %s wait for nobody", len(s.commits), d.group)
+	case known.Partner != "" && !s.says(known.Partner).MayTakeOver:
+		return fmt.Sprintf("%s doesn't say that %s may take over: %s", holder.name, known.Partner, s.says(known.Partner).Why)
 	}
 	return ""
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -29,7 +29,7 @@ const port = 3306
 func (d *statements) call(ctx context.Context, what string, do func(done func(error))) error {
 	var came error
 	lost := d.p.wait(ctx, "database", d.s.data.group+" "+what, func(answer func()) {
-		if what != "look" && what != "unpair" {
+		if what != "look" && what != "unpair" && !strings.Contains(what, "heartbeat") {
 			d.s.n.w.audit.leftAlone(d.s, what)
 		}
 		if what == "complete" {
@@ -104,7 +104,7 @@ func (d *statements) Look(ctx context.Context) (state database.State) {
 
 func (s *Server) state() database.State {
 	out := database.State{
-		Up: true, Writable: s.writable, Life: s.life(), Position: fmt.Sprint(len(s.log)), Waits: s.waits, Waiting: len(s.commits), Acknowledges: s.acknowledges,
+		Up: true, Writable: s.writable, Life: s.life(), Copy: s.copy, Position: fmt.Sprint(len(s.log)), Waits: s.waits, Waiting: len(s.commits), Acknowledges: s.acknowledges,
 	}
 	if s.source != nil {
 		out.Source = netip.AddrPortFrom(s.source.n.address, port)
@@ -173,8 +173,7 @@ func (d *statements) Complete(ctx context.Context) (state database.State, err er
 		s.source, s.acknowledges = nil, false
 		if len(s.received) > 0 {
 			if s.n.w.now >= max(s.stuck, s.hangs) {
-				s.log = append(s.log, s.received...)
-				s.received, s.ended = nil, len(s.log)
+				s.applyAll()
 			}
 			return false, nil
 		}
@@ -252,6 +251,3 @@ func (d *statements) Follow(ctx context.Context, writer database.Peer, partner b
 		return nil
 	})
 }
-
-func (d *statements) Send(context.Context, io.Writer) error    { return errors.ErrUnsupported }
-func (d *statements) Replace(context.Context, io.Reader) error { return errors.ErrUnsupported }

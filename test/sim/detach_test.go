@@ -50,8 +50,8 @@ func (s *Server) detach() {
 
 // openAlone makes an ordinary server writable.
 func (s *Server) openAlone() {
-	s.log = append(s.log, s.received...)
-	s.received, s.source, s.writable = nil, nil, true
+	s.applyAll()
+	s.source, s.writable = nil, true
 	s.unwait()
 	s.data.opened(s)
 }

@@ -119,6 +119,9 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.suffices(c, before, after)
 	a.intends(c, before, after)
 	a.detached(c, after)
+	for _, d := range a.w.data {
+		d.agreed(c, after.Groups[d.group])
+	}
 	if b, renews := renewal(c); renews {
 		a.granted[b] = max(a.granted[b], sent+from.file.ttl)
 	}

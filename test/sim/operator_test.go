@@ -67,6 +67,9 @@ func (w *World) confirmDead() {
 // whose boot was declared dead, and sees to what a former daemon left.
 func (w *World) tend() {
 	w.confirmFormerBoots()
+	for _, d := range w.data {
+		d.tend()
+	}
 	for _, n := range w.nodes {
 		in, patient := w.ledger.record.Nodes[n.name], !w.calm && w.chance(60)
 		switch p := w.anyone(n); {

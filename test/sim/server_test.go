@@ -20,11 +20,11 @@ type Server struct {
 	lives  int
 	starts int
 
+	disk
 	writable bool
 	waits    bool      // commits end when a replica has them
-	log      []int     // committed, on disk
-	ended    int       // how many of them are known not to be this server's alone; a replica that starts drops the rest
 	commits  []*commit // that wait for a replica
+	expected database.Expected
 
 	source       *Server
 	acknowledges bool
@@ -37,6 +37,8 @@ type Server struct {
 	ordinary   bool     // it was detached
 	startsOpen bool     // as the writer
 	operated   *Process // that an operator's command waits for
+
+	sight
 }
 
 // commit is a write that a client waits for.
@@ -197,7 +199,7 @@ func (s *Server) fetch() {
 	if !s.connected() || !source.works() {
 		return
 	}
-	sent, life := slices.Clone(source.log), source.lives
+	sent, life := source.log, source.lives
 	w.after(s.data.wire(), func() {
 		if !s.connected() || s.session != session || s.lives != lives {
 			return
@@ -223,9 +225,13 @@ func (s *Server) apply(session, lives int) {
 	case w.now < max(s.stuck, s.hangs):
 		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, lives) })
 	default:
-		s.log = append(s.log, s.received...)
-		s.received, s.ended = nil, len(s.log)
+		s.applyAll()
 	}
+}
+
+func (s *Server) applyAll() {
+	s.log = append(s.log, s.received...)
+	s.received, s.ended = nil, len(s.log)
 }
 
 // wire is how long a message takes between two servers.

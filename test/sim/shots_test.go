@@ -16,6 +16,8 @@ type intent struct {
 	began      time.Duration
 	ended      time.Duration // when the ledger closed it; 0 while it is open
 	fired      map[*Process]int
+	boots      int // of the target, at the last command
+	repeats    int
 }
 
 // intends notes a right to shoot that was agreed, or that ended.
@@ -91,6 +93,12 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	if s.Group != "" {
 		a.entitled(p, s, target)
 	}
+	if !it.former.IsZero() && it.fired[p] > 0 && target.boots > it.boots && it.repeats < 2 {
+		it.repeats++ // something else switched the machine on between the readings: see [fence.Cut]
+		it.fired[p]--
+		a.cycled[it.former]--
+	}
+	it.boots = target.boots
 	if it.fired[p]++; it.fired[p] > 1 {
 		a.w.fail("G3", "%v shoots %v again, on one intent", by, s.Boot)
 	}

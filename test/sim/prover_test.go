@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/solevip/solevip/database"
+)
+
+// The statements by which a server is a [database.Prover]. A heartbeat is a write like any other.
+
+var errClosed = errors.New("the server accepts no writes")
+
+func (d *statements) Expect(e database.Expected) { d.p.tell("expect", func() { d.s.expected = e }) }
+
+func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
+	s, at := d.s, 0
+	err := d.call(ctx, "commit heartbeat", func(done func(error)) {
+		d.when(func() error { return ctx.Err() }, func(err error) {
+			if err != nil || !s.writable {
+				done(errors.Join(errClosed, err))
+				return
+			}
+			s.data.written++
+			s.data.heartbeats[s.data.written], at = h, len(s.log)+1
+			s.append(s.data.written, func(ok bool) {
+				if !ok {
+					err = errDown
+				}
+				done(err)
+			})
+		})
+	})
+	if err != nil { // its session ends, and its row stays in the log
+		d.p.tell("gives up", func() { s.commits = slices.DeleteFunc(s.commits, func(c *commit) bool { return c.at == at }) })
+		return "", err
+	}
+	return strconv.Itoa(at), nil
+}
+
+func (d *statements) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
+	var row database.Heartbeat
+	err := d.now(ctx, "read heartbeat", func() error {
+		for _, id := range slices.Backward(d.s.log[:d.s.ended]) {
+			if row = d.s.data.heartbeats[id]; row.Number != 0 {
+				break
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return database.Heartbeat{}, err
+	}
+	return row, nil
+}
+
+func (d *statements) HasReceived(ctx context.Context, position string) (bool, error) {
+	at, err := strconv.Atoi(position)
+	if err != nil {
+		return false, err
+	}
+	has := false
+	err = d.now(ctx, "find heartbeat", func() error { has = len(d.s.log)+len(d.s.received) >= at; return nil })
+	return err == nil && has, err
+}
+
+func (d *statements) Mend(ctx context.Context) error {
+	return d.now(ctx, "mend", func() error { return nil })
+}

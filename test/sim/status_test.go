@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+)
+
+// sight is what the judgement and the operator have seen of a server.
+type sight struct {
+	status *api.Database // as its node's daemon gave it last; nil without one
+	asked  *Process      // that has not given the next one yet
+}
+
+// watchEvery is no divisor of a heartbeat's second, so that a status falls into each part of it.
+const watchEvery = 700 * time.Millisecond
+
+// watch asks every daemon for its status, again and again.
+func (d *Data) watch() {
+	d.w.after(watchEvery, d.watch)
+	for _, s := range d.servers {
+		p := s.n.process
+		if p == nil || s.asked == p {
+			s.status = nil
+			continue
+		}
+		s.asked = p
+		p.request(func(ctx context.Context) error {
+			status, err := p.Status(ctx)
+			p.tell("status", func() {
+				s.asked, s.status = nil, nil
+				for _, g := range status.Groups {
+					if plain(g.Name) == d.group && g.Database != nil {
+						s.status = g.Database
+					}
+				}
+			})
+			return err
+		})
+	}
+}
+
+// says is what the status of the server's node says of a node's server.
+func (s *Server) says(node string) api.DatabaseNode {
+	if s.status != nil {
+		if i := slices.IndexFunc(s.status.Nodes, func(n api.DatabaseNode) bool { return n.Node == node }); i >= 0 {
+			return s.status.Nodes[i]
+		}
+	}
+	return api.DatabaseNode{Why: "it gives no status"}
+}
+
+// named is the server of a node; nil for no node's name.
+func (d *Data) named(node string) *Server {
+	if i := slices.IndexFunc(d.servers, func(s *Server) bool { return s.n.name == node }); i >= 0 {
+		return d.servers[i]
+	}
+	return nil
+}
+
+// agreed notes how the ledger has the group after a command.
+func (d *Data) agreed(_ arbiter.Command, after arbiter.Group) { d.record = after }
