@@ -121,6 +121,7 @@ type DatabaseProblem struct {
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"`
 	Breaks bool   `json:"breaks,omitempty"` // the promise can't be kept while it lasts
+	Kept   bool   `json:"kept,omitempty"`   // it names what solevip removed from the server, and kept
 }
 
 // DatabaseNodes is a [Node] that answers what operators ask of databases.

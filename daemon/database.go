@@ -232,7 +232,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 		r.Problems = slices.Concat(r.Problems, drift())
 	}
 	for _, p := range r.Problems {
-		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Text: p.Text, Remedy: p.Remedy, Breaks: p.Breaks})
+		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Text: p.Text, Remedy: p.Remedy, Breaks: p.Breaks, Kept: p.Kept})
 	}
 	if r.Extra != nil {
 		s.Server.Extra = cmp.Or(r.Extra.Detail, r.Extra.Positions)

@@ -126,6 +126,8 @@ type Problem struct {
 	Warns bool
 	// Mendable says that [Prover.Mend] corrects it.
 	Mendable bool
+	// Kept says that it names what solevip removed from the server, and kept beside the data.
+	Kept bool
 }
 
 // Extra is what this server has committed and the writer lacks.

@@ -128,10 +128,10 @@ func (g Standing) expected() Expected {
 			e.Members = append(e.Members, m.Peer)
 		}
 	}
-	switch partner, _ := g.member(g.Data.Partner); {
-	case g.Data.Writer == g.Self:
+	if partner, _ := g.member(g.Data.Partner); g.Data.Writer == g.Self {
 		e.Partner = partner.Peer
-	case g.Data.Clean:
+	}
+	if g.Data.Clean {
 		e.Fork = g.Data.Position
 	}
 	return e

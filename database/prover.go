@@ -47,8 +47,8 @@ type Expected struct {
 	Partner Peer
 	// Members are the servers of all other members.
 	Members []Peer
-	// Fork is set on the other members if the writer took over as a partner: the [State.Position]
-	// at which it did. What they have from the former writer beyond that was never acknowledged.
+	// Fork is set if the writer took over as a partner: the [State.Position] at which it did. The
+	// partner confirmed nothing that others have from the former writer beyond that.
 	Fork string
 }
 

@@ -16,6 +16,13 @@ func TestDBStatusSaysWhatBlocksTheGroup(t *testing.T) {
 	}
 }
 
+func TestDBExtraNamesWhatWasKept(t *testing.T) {
+	found := extraOf(&api.DatabaseServer{Problems: []api.DatabaseProblem{{Text: "data-extra-1", Kept: true}, {Text: "the disk is full"}}})
+	if !strings.Contains(found["kept"], "data-extra-1") || found["extra"] != "" {
+		t.Errorf("%q", found)
+	}
+}
+
 func TestOnlyAReplicaIsSafeToStopWithoutTheFile(t *testing.T) {
 	for name, row := range map[string]struct {
 		holder, writer         string

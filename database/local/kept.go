@@ -23,6 +23,9 @@ const (
 	keptShown    = 4 // paths in a problem
 )
 
+// NotArchived ends the name of kept log files that a former writer could not archive.
+const NotArchived = "-not-archived"
+
 // KeptPath is the place beside the data for something that is removed from them.
 func KeptPath(data, name string) string { return filepath.Clean(data) + besideInfix + name }
 
@@ -43,6 +46,7 @@ func (e Exchange) Kept() []database.Problem {
 	return []database.Problem{{
 		Text:   "solevip kept what the writer may lack: " + strings.Join(names, ", "),
 		Remedy: "look whether any of it is needed, enter that at the writer, then delete it",
+		Kept:   true,
 	}}
 }
 
@@ -55,6 +59,8 @@ func describeKept(path string) string {
 		return "old data that a new copy replaced"
 	case filepath.Ext(path) == ".binlog":
 		return "removed transactions, as a binary log"
+	case strings.HasSuffix(path, NotArchived):
+		return "log files that the archive lacks; the writer has their commits"
 	}
 	return "transactions of this server"
 }

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/database/local"
 )
 
 const (
@@ -147,5 +149,5 @@ func (l logs) keepUnarchived(ctx context.Context, names []string) (string, error
 	for _, name := range names {
 		files = append(files, l.copyOf(l.s.walFile(name)))
 	}
-	return l.s.keep(ctx, names[len(names)-1]+"-not-archived", files)
+	return l.s.keep(ctx, names[len(names)-1]+local.NotArchived, files)
 }

@@ -23,7 +23,7 @@ func (l logs) mayDiscard(ctx context.Context, t *tail, f facts) error {
 		return errors.New("the server was started again after the two logs parted, perhaps without solevip, and wrote")
 	case f.note.With != "":
 		return l.waitedForWriter(ctx, t, f)
-	case l.s.expected().Fork == t.from.String(): // a standby doesn't know whom its source waited for; the ledger does
+	case l.tookOverAt(ctx, t.from): // a standby doesn't know whom its source waited for
 		return nil
 	}
 	return errors.New("nothing shows that these commits waited for the present writer; if they didn't wait, clients rely on them")

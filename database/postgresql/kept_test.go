@@ -85,7 +85,6 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	if _, is := errors.AsType[*database.Extra](third.Follow(third.ctx(), b.peer, false)); !is {
 		t.Fatal("the third member doesn't wait for a person")
 	}
-	third.Expect(database.Expected{Fork: fork})
 
 	t.Log("while nothing can be written beside the data, nothing is removed")
 	must(t, os.Mkdir(a.partlyKept(), 0o700))
@@ -97,8 +96,11 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 		}
 	}
 
+	t.Log("the third member returns when the former writer is the partner, and the ledger has forgotten the fork")
+	b.Expect(database.Expected{Fork: fork})
+	must(t, errors.Join(a.Follow(a.ctx(), b.peer, true), b.Pair(b.ctx(), a.peer)))
+	third.rejoin(b)
 	for _, n := range []*node{a, third} {
-		n.rejoin(b)
 		rows := n.keptText("rows.txt")
 		for _, want := range []string{"3 transactions", "postgres.public.notes (early)", "(1001,a)", "(1100,a)", "public.orders, deleted at ctid (0,"} {
 			if !strings.Contains(rows, want) {
@@ -191,6 +193,10 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 			}
 			must(a.t, a.Kill(a.ctx()))
 			must(a.t, a.Start(a.ctx(), database.Replica))
+			// That release also erased the note when it began to follow. The ledger's word is enough.
+			h, err := b.history(timelineOf(b.switchLog()))
+			must(a.t, errors.Join(err, a.writeNote(note{Life: a.note().Life, Born: a.note().Born})))
+			a.Expect(database.Expected{Fork: h[len(h)-1].begin.String()})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -51,6 +51,7 @@ func (s *Server) waitFor(ctx context.Context, c *session, who string) error {
 // has: with that it has all that was committed before. That the server calls it synchronous proves
 // nothing.
 func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
+	s.recordFork()
 	c, err := s.session(ctx)
 	if err != nil {
 		return err
