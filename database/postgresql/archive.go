@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -99,11 +100,9 @@ func (l logs) finishArchiving(ctx context.Context) error {
 	}
 	brief, cancel := context.WithTimeout(ctx, archiveTime)
 	defer cancel()
-	for ; len(owed) > 0 && l.archive(brief, set["command"], owed[0]); owed = owed[1:] {
-		if err := l.s.markArchived(owed[0]); err != nil {
-			return err
-		}
-	}
+	owed = slices.DeleteFunc(owed, func(name string) bool {
+		return brief.Err() == nil && l.archive(brief, set["command"], name) && l.s.markArchived(name) == nil
+	})
 	if len(owed) == 0 {
 		return nil
 	}
