@@ -14,6 +14,15 @@ type Copies interface {
 	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
 }
 
+// copyOf is how a group's keeper gets a copy by itself, or nil.
+func (d *Daemon) copyOf(group string) func(context.Context, string) (io.ReadCloser, error) {
+	copies := d.o.Copies
+	if copies == nil {
+		return nil
+	}
+	return func(ctx context.Context, node string) (io.ReadCloser, error) { return copies.Get(ctx, node, group) }
+}
+
 // Rebuild replaces this node's copy of a group's data by one of the writer's.
 func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
 	type plan struct {

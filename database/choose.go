@@ -51,11 +51,12 @@ const (
 	distrust      // a copy may have missed writes
 	enrol         // the ledger lacks the id of this node's copy
 	mend          // what the server can correct by itself
+	renew         // it has what the former writer never acknowledged
 	complain      // nothing can be done; the reason is for people
 )
 
 func (s step) String() string {
-	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "unpair", "distrust", "enrol", "mend", "nothing"}[s]
+	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "unpair", "distrust", "enrol", "mend", "renew", "nothing"}[s]
 }
 
 // memory is what the choice remembers from one look to the next. Instants are of the caller's clock; 0
@@ -68,6 +69,9 @@ type memory struct {
 	last   step          // that one
 	failed int           // how often it failed in a row
 	chores time.Duration // until when no chore is done
+
+	takeOver takeOver
+	renewals renewals
 }
 
 // isChore reports whether a step can wait for all others, and holds none of them up when it fails.
@@ -83,6 +87,9 @@ func (m *memory) ended(now time.Duration, what step, failed bool) {
 			m.chores = now + chorePause
 		}
 		return
+	}
+	if what == renew && failed {
+		m.renewals.failed(now)
 	}
 	m.tried, m.last = now, what
 	if m.failed++; !failed {
@@ -109,6 +116,7 @@ func since(was *time.Duration, now time.Duration, is bool) time.Duration {
 func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, serves bool) (step, string) {
 	s := r.State
 	since(&m.down, now, !s.Up)
+	m.takeOver.note(g)
 	switch {
 	case g.Data.Writer == "":
 		return nothing, "nobody said yet which node has the data: solevip db init " + o.Group
@@ -137,7 +145,11 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case g.Data.Writer == g.Self:
 		return nothing, "closed; this node wrote last"
 	}
-	return m.replicate(now, g, s)
+	what, why := m.replicate(now, g, s)
+	if what == follow && m.last == follow && g.mayRenew(r) && g.Data.Writer == m.takeOver.writer && now >= m.renewals.next {
+		return renew, "it takes a new copy, because it applied commits of the former writer that were never acknowledged"
+	}
+	return what, why
 }
 
 // pauses reports whether what failed is left alone for a while.

@@ -134,6 +134,9 @@ type Problem struct {
 type Extra struct {
 	Positions string // in the words of the server
 	Detail    string
+	// Unacknowledged says that the former writer sent them all, and that its partner never confirmed one.
+	// The keeper sets it for a [Renewer].
+	Unacknowledged bool
 }
 
 func (e *Extra) Error() string {

@@ -31,6 +31,8 @@ type Options struct {
 	// Agree has the ledger agree to a command. An error means that it was refused, or that nobody
 	// knows.
 	Agree func(context.Context, arbiter.Command) error
+	// Copy gets a copy of another node's data, for a [Renewer]. It may be nil.
+	Copy func(ctx context.Context, node string) (io.ReadCloser, error)
 	// Clock reads the node's clock.
 	Clock func() time.Duration
 	// Changed is called when [Keeper.Report] has news. It must not block.
@@ -186,6 +188,8 @@ func (k *Keeper) Run(ctx context.Context) {
 			within := stepWithin
 			if what.isChore() {
 				within = chorePause
+			} else if what == renew {
+				within = renewWithin
 			}
 			ctx, stop := context.WithTimeout(ctx, within)
 			k.mu.Lock()
@@ -334,7 +338,10 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	case follow:
 		writer, _ := g.member(g.Data.Writer)
 		log.Info("following the writer", "writer", writer.Node)
-		err = k.o.Server.Follow(ctx, writer.Peer, g.isPartner(k.Report().Copy))
+		err = k.follow(ctx, g, writer.Peer)
+	case renew:
+		log.Warn("taking a new copy", "writer", g.Data.Writer)
+		err = k.renew(ctx, g)
 	}
 	k.done(what, err, log)
 }
@@ -628,6 +635,12 @@ func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	if err := k.o.Server.Replace(ctx, from); err != nil {
 		return err
 	}
+	k.trustNewCopy(ctx, g)
+	return nil
+}
+
+// trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
+func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) {
 	k.mu.Lock()
 	k.report.Extra, k.report.Failed, k.memory, k.missed = nil, "", memory{}, ""
 	k.report.Copy, k.report.made = "", made{is: true, seen: g.Data.Distrusts}
@@ -637,7 +650,6 @@ func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	if err := k.enrol(ctx); err != nil { // it is tried again, unless it was refused
 		k.o.Log.Warn("the new copy is not trusted yet", "group", k.o.Group, "error", err)
 	}
-	return nil
 }
 
 // take has the step under way end, and waits for the turn to change the server.

@@ -82,7 +82,11 @@ func (s *Server) exchange() local.Exchange {
 
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
-	return s.host.Replace(ctx, s, s.exchange(), func(dir string) error {
+	return s.replaceData(ctx, from, s.host.IsEmpty)
+}
+
+func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(context.Context) bool) error {
+	return s.host.Replace(ctx, s, s.exchange(), needless, func(dir string) error {
 		h, err := s.receive(ctx, dir, &local.Unframed{From: from})
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/proc"
 )
@@ -58,15 +59,22 @@ func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, er
 	if err != nil {
 		return nil, err
 	}
+	base, err := c.Row(ctx, "SELECT @@log_bin_basename AS path")
+	if err != nil {
+		return nil, err
+	}
 	var out []logged
 	for i := len(files) - 1; i >= 0; i-- {
 		name := files[i]["log_name"]
-		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s LIMIT %d", mysqlbase.Quote(name), extraEvents))
+		from := firstExtra(filepath.Join(filepath.Dir(base["path"]), name), theirs)
+		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s FROM %d LIMIT %d", mysqlbase.Quote(name), from, extraEvents))
 		if err != nil {
 			return nil, err
 		}
 		if part := extraOf(events, theirs); part.from != "" {
-			part.file = name
+			if part.file = name; len(events) == extraEvents { // more may follow
+				part.to = files[i]["file_size"]
+			}
 			out = append([]logged{part}, out...)
 		}
 		begins, err := c.Row(ctx, "SELECT BINLOG_GTID_POS(?, 4) AS at", name)
@@ -81,6 +89,17 @@ func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, er
 		return nil, errors.New("the log doesn't reach back to them")
 	}
 	return out, nil
+}
+
+// firstExtra is where a log's first extra transaction begins. If the file doesn't say, it is the
+// log's beginning, and the server reads it from there.
+func firstExtra(path string, theirs position) (offset int64) {
+	_, _ = logfile.Read(path, func(_ logfile.Log, t logfile.Transaction) {
+		if offset == 0 && !theirs.has(gtidOf(t)) {
+			offset = t.Offset
+		}
+	})
+	return max(offset, 4)
 }
 
 // extraOf finds the transactions that a log with the other state lacks. The server notes the

@@ -110,13 +110,17 @@ func (s *Server) exchange() local.Exchange {
 
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
+	return s.replaceData(ctx, from, s.host.IsEmpty)
+}
+
+func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(context.Context) bool) error {
 	brief, cancel := mysqlbase.Soon(ctx, 10*time.Second)
 	defer cancel()
 	if f, err := s.variables(brief); err == nil {
 		s.noteIndex(f)
 	}
 	defer s.tables.Expire()
-	return s.host.Replace(ctx, s, s.exchange(), func(dir string) error {
+	return s.host.Replace(ctx, s, s.exchange(), needless, func(dir string) error {
 		if err := unpack(from, dir); err != nil {
 			return fmt.Errorf("receive the copy: %w", err)
 		}

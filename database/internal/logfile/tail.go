@@ -56,6 +56,33 @@ func Keep(data string, log Log, t Tail) (path string, err error) {
 	return path, Save(file, log.head, t.first.Offset, path)
 }
 
+// KeepFrom saves one transaction and all that follows it, in a server's logs with these paths.
+func KeepFrom(data string, paths []string, isFirst func(Transaction) bool) error {
+	if len(paths) == 0 {
+		return errors.New("the binary log doesn't reach back to them")
+	}
+	earlier, newest := paths[:len(paths)-1], paths[len(paths)-1]
+	var whole, tail Tail
+	log, err := Read(newest, func(_ Log, next Transaction) {
+		if whole.Add(next); tail != (Tail{}) || isFirst(next) {
+			tail.Add(next)
+		}
+	})
+	switch {
+	case err != nil:
+		return err
+	case log.Encrypted:
+		return errors.New("the binary log is encrypted")
+	case tail == Tail{}:
+		if err := KeepFrom(data, earlier, isFirst); err != nil {
+			return err
+		}
+		tail = whole
+	}
+	_, err = Keep(data, log, tail)
+	return err
+}
+
 // Save writes a log's head and its end to a file, and returns once the disk has it. The daemon and
 // the server's unit may both be here, so a file that is there only gives way to a longer one.
 func Save(log io.ReaderAt, head, from int64, path string) error {

@@ -1,6 +1,7 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +11,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/local"
 )
 
 // Replace does the work of [database.Server.Replace]. Receive creates a directory with the new data.
-func (h *Host) Replace(ctx context.Context, server database.Server, swap local.Exchange, receive func(dir string) error) error {
+// The old data are kept, unless needless then reports that they have no commit which would be lost.
+func (h *Host) Replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive func(dir string) error) error {
 	if h.Find() != (local.Process{}) {
 		if state := server.Look(ctx); state.Writable {
 			return errors.New("this server takes writes; its data aren't replaced")
@@ -34,7 +37,7 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 	}
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
-	if !h.isEmpty(ctx) {
+	if !needless(ctx) {
 		if err := swap.KeepOld(); err != nil {
 			return errors.Join(err, swap.Discard())
 		}
@@ -63,13 +66,42 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 	return nil
 }
 
-// isEmpty reports whether the server says that it has no database of users. Positions would prove
+// IsEmpty reports whether the server says that it has no database of users. Positions would prove
 // less: no position shows a write that bypassed the binary log.
-func (h *Host) isEmpty(ctx context.Context) bool {
+func (h *Host) IsEmpty(ctx context.Context) bool {
 	ctx, cancel := Soon(ctx, 10*time.Second)
 	defer cancel()
 	contents, err := h.Contents(ctx)
 	return err == nil && len(contents) == 0
+}
+
+// KeepTail stops replication with a statement, and saves the binary log from one transaction on. It
+// reports whether the disk has all of that.
+func (h *Host) KeepTail(ctx context.Context, stop string, isFirst func(logfile.Transaction) bool) bool {
+	err := h.keepTail(ctx, stop, isFirst)
+	if err != nil {
+		h.o.Log.Warn("the unacknowledged transactions were not saved, so all old data are kept", "err", err)
+	}
+	return err == nil
+}
+
+func (h *Host) keepTail(ctx context.Context, stop string, isFirst func(logfile.Transaction) bool) error {
+	ctx, cancel := Soon(ctx, time.Minute)
+	defer cancel()
+	c, err := h.Session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	row, err := c.Row(ctx, "SELECT @@log_bin_index AS path")
+	if err := cmp.Or(err, c.Exec(ctx, stop)); err != nil {
+		return err
+	}
+	paths, err := logfile.Index(row["path"], h.o.Data)
+	if err != nil {
+		return err
+	}
+	return logfile.KeepFrom(h.o.Data, paths, isFirst)
 }
 
 // Room fails unless the disk of a directory has room for a copy of so many bytes.

@@ -1,0 +1,54 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"bytes"
+	"errors"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// TestRenew: a third member applied commits that the next writer never got. They are kept, and the
+// rest of its old data is not.
+func TestRenew(t *testing.T) {
+	if _, err := exec.LookPath("mariadb-backup"); err != nil {
+		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
+	}
+	a, b := newServers(t)
+	third := newNode(t, "c", 3)
+	must(t, third.Start(third.ctx(), database.Replica))
+	must(t, third.Follow(third.ctx(), a.peer, false))
+	a.do("BEGIN NOT ATOMIC START TRANSACTION; FOR i IN 1..6000 DO INSERT INTO shop.orders VALUES (i, 'both'); END FOR; COMMIT; END") // a long log
+	b.await("it has them", func() bool { return b.get("SELECT COUNT(*) FROM shop.orders") == "6000" })
+	state, err := b.Complete(b.ctx())
+	must(t, err)
+	must(t, b.Open(b.ctx(), false))
+	for _, row := range []string{"7001, 'first'", "7002, 'second'"} {
+		a.do("INSERT INTO shop.orders VALUES (" + row + ")")
+		third.await("it has the row", func() bool { return third.get("SELECT @@gtid_binlog_pos") == a.get("SELECT @@gtid_binlog_pos") })
+		third.do("FLUSH BINARY LOGS")
+	}
+	must(t, a.Kill(a.ctx()))
+	extra, _ := errors.AsType[*database.Extra](third.Follow(third.ctx(), b.peer, false))
+	if extra == nil || !strings.Contains(extra.Detail, "'first'") || !third.IsTail(*extra, state.Position) {
+		t.Fatalf("after %s: %v", state.Position, extra)
+	}
+	if third.IsTail(database.Extra{Positions: extra.Positions + ",0-3-9"}, state.Position) {
+		t.Error("a write of its own counts as the former writer's")
+	}
+
+	var stream bytes.Buffer
+	must(t, b.Send(b.ctx(), &stream))
+	must(t, third.Renew(third.ctx(), &stream, *extra, state.Position))
+	must(t, third.Follow(third.ctx(), b.peer, false))
+	if kept := third.takeKept(); !strings.Contains(kept, "'first'") || !strings.Contains(kept, "'second'") || strings.Contains(kept, "'both'") {
+		t.Errorf("kept: %.2000s", kept)
+	}
+	if status := text(third.look()); strings.Contains(status, "old data") {
+		t.Error(status)
+	}
+}

@@ -1,0 +1,47 @@
+//go:build linux
+
+package mysql
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// A third member applied a commit that the next writer never got. That is kept, and the rest of its
+// old data is not.
+func TestRenew(t *testing.T) {
+	a, b, l := newPair(t, "")
+	third := newServer(t, "")
+	must(t, third.Follow(third.ctx, a.peer, false))
+	must(t, <-a.order(111111))
+	l.from.Store(0)
+	a.order(424242)
+	third.await("it has the commit", func() bool { return third.orders() == "111111,424242" })
+	must(t, a.Kill(a.ctx))
+	fork := b.takeOver()
+	extra, _ := errors.AsType[*database.Extra](third.Follow(third.ctx, b.peer, false))
+	if extra == nil || !third.IsTail(*extra, fork) || a.IsTail(*extra, fork) {
+		t.Fatalf("after %s: %v", fork, extra)
+	}
+
+	var stream bytes.Buffer
+	must(t, b.Send(b.ctx, &stream))
+	must(t, third.Renew(third.ctx, &stream, *extra, fork))
+	must(t, third.Follow(third.ctx, b.peer, false))
+	third.has("111111")
+	saved, _ := filepath.Glob(third.extraFile("*.binlog"))
+	out, err := exec.Command("mysqlbinlog", append([]string{"--no-defaults", "--verbose"}, saved...)...).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "@1=424242") || strings.Contains(string(out), "@1=111111") {
+		t.Errorf("kept in %v: %v\n%s", saved, err, out)
+	}
+	if status := fmt.Sprint(third.look().Problems); !strings.Contains(status, ".binlog") || strings.Contains(status, "old data") {
+		t.Error(status)
+	}
+}

@@ -1,0 +1,101 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// ahead is a third member's server that has applied more than the writer.
+type ahead struct {
+	*server
+	isTail bool
+}
+
+func (s ahead) IsTail(_ Extra, fork string) bool { return s.isTail && fork == "7" }
+
+func (s ahead) Renew(ctx context.Context, from io.Reader, _ Extra, _ string) error {
+	if _, err := io.ReadAll(from); err != nil {
+		return err
+	}
+	return s.do(ctx, "renew", func(*State) { delete(s.fails, "follow") })
+}
+
+var former = Member{Peer: Peer{"db3", netip.MustParseAddrPort("10.0.0.7:3306")}}
+
+// thirdMember runs the keeper of db1 after db2 took over from db3. A copy takes a minute.
+func thirdMember(t *testing.T, change func(*Standing, *ahead)) (*Keeper, *ahead, Standing) {
+	s := &ahead{&server{tape: &tape{}, state: State{Up: true, Life: "life1", Copy: "c1", Source: former.Address}, fails: map[string]error{"follow": &Extra{}}}, true}
+	g := Standing{Self: "db1", Holds: true, Members: []Member{one, two, former}, Data: arbiter.Data{Writer: "db2", Epoch: 4, Former: "db3", Clean: true, Position: "7"}}
+	change(&g, s)
+	began := time.Now()
+	k := NewKeeper(Options{
+		Server: s, Clock: func() time.Duration { return time.Since(began) + time.Hour },
+		Copy: func(ctx context.Context, _ string) (io.ReadCloser, error) {
+			select {
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			case <-time.After(time.Minute):
+				return io.NopCloser(strings.NewReader("copy")), nil
+			}
+		},
+	})
+	k.Tell(g)
+	done := make(chan struct{})
+	go func() { defer close(done); k.Run(t.Context()) }()
+	t.Cleanup(func() { <-done })
+	return k, s, g
+}
+
+func (s ahead) copiesWithin(d time.Duration) int {
+	time.Sleep(d)
+	return len(slices.DeleteFunc(s.take(), func(line string) bool { return line != "server: renew" }))
+}
+
+func TestAThirdMemberTakesACopyByItself(t *testing.T) {
+	for name, row := range map[string]struct {
+		change func(*Standing, *ahead)
+		copies int
+	}{
+		"its tail was never acknowledged":       {func(*Standing, *ahead) {}, 1},
+		"somebody accepted a loss":              {func(g *Standing, _ *ahead) { g.Data.Clean = false }, 0},
+		"it has other transactions":             {func(_ *Standing, s *ahead) { s.isTail = false }, 0},
+		"it followed another server":            {func(_ *Standing, s *ahead) { s.state.Source = netip.AddrPort{} }, 0},
+		"it is the ledger's partner":            {func(g *Standing, _ *ahead) { g.Data.Partner = "db1" }, 0},
+		"its copy isn't trusted":                {func(g *Standing, _ *ahead) { g.Data.Copies = "db2=c2" }, 0},
+		"maintenance is on":                     {func(g *Standing, _ *ahead) { g.Aside = true }, 0},
+		"copies fail, and are tried less often": {func(_ *Standing, s *ahead) { s.fails["renew"] = errors.New("no room") }, 8},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, s, _ := thirdMember(t, row.change)
+			if got := s.copiesWithin(40 * time.Minute); got != row.copies {
+				t.Errorf("%s: %d copies, want %d", name, got, row.copies)
+			}
+		})
+	}
+}
+
+func TestMaintenanceEndsACopyThatNobodyAskedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, s, g := thirdMember(t, func(*Standing, *ahead) {})
+		time.Sleep(30 * time.Second)
+		g.Aside, g.Data.Former, g.Data.Clean = true, "", false // the former writer is back, too
+		k.Tell(g)
+		if s.copiesWithin(time.Hour) != 0 {
+			t.Error("the data were replaced during the maintenance")
+		}
+		g.Aside = false
+		k.Tell(g)
+		if s.copiesWithin(2*time.Minute) != 1 {
+			t.Error("no copy after the maintenance")
+		}
+	})
+}
