@@ -87,7 +87,7 @@ func (c *session) clients(ctx context.Context) ([]string, error) {
 	var out []string
 	for _, t := range f.threads {
 		switch {
-		case t["user"] == "system user" || t["user"] == "event_scheduler" || t["user"] == mysqlbase.Account:
+		case t["user"] == "system user" || t["user"] == "event_scheduler" || isOwnAccount(t["user"]):
 		case strings.HasPrefix(t["command"], "Binlog Dump") || t["command"] == "Daemon" || c.s.host.Owns(t["id"], f.process):
 		default:
 			out = append(out, t["id"])

@@ -42,6 +42,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	s.copied()
+	s.admitMembers(ctx)
 	out := &local.Framed{To: to}
 	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], mysqlbase.SizeOf(row["datadir"])}); err != nil {
 		return err

@@ -51,6 +51,9 @@ func (c *session) endSemiSync(ctx context.Context) error {
 	if err := c.wait(ctx, false); err != nil {
 		return err
 	}
+	if err := c.s.liftBars(ctx, true); err != nil {
+		return err
+	}
 	off := []string{"SET GLOBAL rpl_semi_sync_slave_enabled = OFF"}
 	if f.replica != nil && f.replica["slave_sql_running"] == "Yes" {
 		// A receiver says whether it acknowledges when it connects.

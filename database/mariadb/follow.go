@@ -42,7 +42,10 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if err := f.takesEverything(); err != nil {
 		return err
 	}
-	there, err := s.remote(ctx, c, writer)
+	if err := s.liftBars(ctx, true); err != nil {
+		return err
+	}
+	there, user, err := s.logIn(ctx, c, writer)
 	if err != nil {
 		return err
 	}
@@ -57,11 +60,14 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if err := s.compare(ctx, c, source["state"]); err != nil {
 		return err
 	}
-	return c.follow(ctx, f, writer, partner, source["tls"] == "YES")
+	return c.follow(ctx, f, writer, user, partner, source["tls"] == "YES")
 }
 
 // follows reports whether the settings are right already.
 func (f facts) follows(writer database.Peer) bool {
+	if f.replica["master_user"] == memberAccount && f.replica["last_io_errno"] == "1045" { // it may come from another address now
+		return false
+	}
 	return f.replica != nil && f.replica.source() == writer.Address && f.replica["using_gtid"] == "Slave_Pos" && f.set["rpl_semi_sync_master_enabled"] == "OFF"
 }
 
@@ -114,7 +120,7 @@ func (s *Server) compare(ctx context.Context, c *session, state string) error {
 
 // follow has the server begin where its data end. Its receiver says whether it acknowledges when it
 // connects, so that is set before.
-func (c *session) follow(ctx context.Context, f facts, writer database.Peer, partner, tls bool) error {
+func (c *session) follow(ctx context.Context, f facts, writer database.Peer, user string, partner, tls bool) error {
 	password, err := c.Password(ctx)
 	if err != nil {
 		return err
@@ -135,7 +141,7 @@ func (c *session) follow(ctx context.Context, f facts, writer database.Peer, par
 	}
 	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USER = %s, MASTER_PASSWORD = %s, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,
-		mysqlbase.Quote(writer.Address.Addr().String()), writer.Address.Port(), mysqlbase.Quote(mysqlbase.Account), mysqlbase.Quote(password), strconv.Itoa(map[bool]int{true: 1}[tls]))
+		mysqlbase.Quote(writer.Address.Addr().String()), writer.Address.Port(), mysqlbase.Quote(user), mysqlbase.Quote(password), strconv.Itoa(map[bool]int{true: 1}[tls]))
 	if err := c.Do(ctx, change, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(partner), "START SLAVE"); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ var _ database.Prover = (*Server)(nil)
 func (s *Server) Expect(e database.Expected) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e.Partner != (database.Peer{}) {
+	if s.expected = e; e.Partner != (database.Peer{}) {
 		s.partner = &e.Partner
 	}
 }
@@ -38,16 +38,24 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (str
 		return "", err
 	case after["own"] == before["own"]:
 		return "", database.ErrNotLogged
-	case before["waits"] == "1" && (after["waits"] != "1" || after["slips"] != before["slips"]):
+	case before["waits"] == "1" && (after["waits"] != "1" || after["slips"] != before["slips"] || s.strangerAnswers(after["clients"])):
 		return "", database.ErrUnconfirmed
 	}
 	return after["own"], nil
 }
 
-// commits reads this session's last transaction in the log, whether commits wait, and how many
-// commits of all sessions have ended without an answer.
+// strangerAnswers reports whether an answer may have been another replica's than the partner's.
+func (s *Server) strangerAnswers(clients string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return clients != "0" && clients != "1" || s.doubt.strangers != s.doubt.confirmed
+}
+
+// commits reads this session's last transaction in the log, whether commits wait, how many
+// replicas acknowledge, and how many commits of all sessions have ended without an answer.
 func (c *session) commits(ctx context.Context) (map[string]string, error) {
 	return c.Row(ctx, `SELECT @@last_gtid AS own, @@global.rpl_semi_sync_master_enabled + 0 AS waits,
+		(SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_master_clients') AS clients,
 		(SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_master_no_tx') AS slips`)
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -52,7 +51,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	} else if log.process != f.process {
 		log = binlog{}
 	}
-	s.tend(f)
+	s.tend(ctx, f)
 	state := s.state(f)
 	if err != nil {
 		state.Unsure = "part of the state isn't known: " + err.Error()
@@ -168,18 +167,7 @@ func (s *Server) state(f facts) database.State {
 	if out.Waits {
 		out.Waiting = len(f.committing())
 	}
-	if !f.stuck() { // the connection of a replica whose machine lost its power stays for minutes
-		out.Answering = s.answering(f)
-		s.mu.Lock()
-		if out.Waits && s.slipped(f) && !f.answered() {
-			out.Waits = false
-			out.Problems = append(out.Problems, database.Problem{
-				Text:   "a commit was acknowledged that the partner lacks: somebody ended its wait with KILL QUERY, or Ctrl-C in a client",
-				Breaks: true,
-			})
-		}
-		s.mu.Unlock()
-	}
+	s.addAnswers(&out, f)
 	if f.replica != nil {
 		out.Source = f.replica.source()
 		out.Connected = f.replica["slave_io_running"] == "Yes"
@@ -190,6 +178,27 @@ func (s *Server) state(f facts) database.State {
 		}
 	}
 	return out
+}
+
+// addAnswers says who acknowledges, and what the partner may lack all the same.
+func (s *Server) addAnswers(out *database.State, f facts) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out.Answering, out.Unsure = s.answering(f), s.unconfirmed(f)
+	s.doubtOf(f).answers = f.count("rpl_semi_sync_master_get_ack")
+	if out.Unsure == "" && out.Waits && len(s.members()) > 0 && !s.roll.explains(f) {
+		out.Unsure = "it isn't known yet which replica acknowledges"
+	}
+	if n := len(out.Answering); n > 1 {
+		out.Problems = append(out.Problems, database.Problem{
+			Text:   fmt.Sprintf("%d replicas acknowledge commits, so that nobody knows which of them has the last one", n),
+			Remedy: "on all replicas but the partner: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
+			Breaks: true,
+		})
+	}
+	for _, b := range s.bars {
+		out.Problems = append(out.Problems, b.problem())
+	}
 }
 
 // position is the end of the log, or what was received by a server whose log is empty.
@@ -223,51 +232,6 @@ func (f facts) firstWaiting() map[string]string {
 	}
 	return nil
 }
-
-// dumps are the connections of replicas.
-func (f facts) dumps() []netip.Addr {
-	var out []netip.Addr
-	for _, t := range f.threads {
-		if !strings.HasPrefix(t["command"], "Binlog Dump") {
-			continue
-		}
-		host := t["host"]
-		if at, err := netip.ParseAddrPort(host); err == nil {
-			out = append(out, at.Addr().Unmap())
-		} else if i := strings.LastIndexByte(host, ':'); i >= 0 { // the server writes IPv6 without brackets
-			at, _ := netip.ParseAddr(host[:i])
-			out = append(out, at.Unmap())
-		}
-	}
-	return out
-}
-
-// answering are the replicas that acknowledge. The server only counts them: where others are
-// connected, too, they are asked ([Server.findAnswering]).
-func (s *Server) answering(f facts) []netip.Addr {
-	dumps := f.dumps()
-	if !f.answered() || !f.mixed() {
-		return dumps[:min(f.clients(), len(dumps))]
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !slices.Contains(dumps, s.answers) {
-		return nil
-	}
-	return []netip.Addr{s.answers}
-}
-
-// clients are the replicas that acknowledge.
-func (f facts) clients() int {
-	n, _ := strconv.Atoi(f.counts["rpl_semi_sync_master_clients"])
-	return n
-}
-
-// answered reports whether there are any.
-func (f facts) answered() bool { return f.clients() > 0 }
-
-// mixed reports whether there are others beside them.
-func (f facts) mixed() bool { return f.clients() < len(f.dumps()) }
 
 // life changes with the server's process, and with the relay log: when the server throws that away,
 // it makes a new index file. A log that only goes on in the next file keeps its index.

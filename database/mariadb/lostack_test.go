@@ -41,7 +41,7 @@ func TestLostAnswers(t *testing.T) {
 }
 
 // TestWaitThatSomebodyEnds: KILL QUERY acknowledges a commit that only the writer has. Then the
-// wait counts as off, so that the partner isn't taken for complete, until it has the commit.
+// state is unsure, so that the partner isn't taken for complete, until it has the commit.
 func TestWaitThatSomebodyEnds(t *testing.T) {
 	a, b := newPair(t)
 	b.do("STOP SLAVE IO_THREAD")
@@ -56,13 +56,13 @@ func TestWaitThatSomebodyEnds(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Fatalf("not acknowledged after all: %v", err)
 	}
-	if state := a.look(); state.Waits || !strings.Contains(text(state), "KILL QUERY") {
+	if state := a.look(); !state.Waits || !strings.Contains(state.Unsure, "KILL QUERY") {
 		t.Errorf("%+v", state)
 	}
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	a.await("the partner has it", func() bool {
 		state := a.look()
-		return state.Waits && len(state.Problems) == 0 && !a.isSlipped()
+		return state.Waits && state.Unsure == "" && len(state.Problems) == 0 && !a.isSlipped()
 	})
 }
 

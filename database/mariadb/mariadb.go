@@ -10,14 +10,13 @@
 //     with that what it acknowledged and hasn't applied. So never both are stopped before all is applied, and
 //     [database.State.Life] changes with the relay log.
 //   - KILL of a commit that waits for the replica ends the wait, and the row stays, on this server alone.
-//     KILL QUERY even has it acknowledged. So a server on which commits wait is closed by kill -9.
+//     KILL QUERY even has it acknowledged. So a server on which a client's commit waits is closed by kill -9.
 //   - A client that hangs up leaves its statement behind in the server. So each statement that is given up
 //     is ended over a second connection.
 package mariadb
 
 import (
 	"cmp"
-	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -37,14 +36,19 @@ type Server struct {
 
 	trimmed atomic.Bool // Trim has seen the log since the last start
 
-	mu      sync.Mutex
-	closed  closing        // what Close did, for Reopen
-	partner *database.Peer // the one that Pair proved
-	last    facts          // that Look was told as a whole
-	tending tending
-	binlog  binlog
-	slips   slips
-	answers netip.Addr // the replica that acknowledges, of several
+	calling sync.Mutex // one call of the roll at a time, and no bar is lifted meanwhile
+
+	mu       sync.Mutex
+	closed   closing // what Close did, for Reopen
+	expected database.Expected
+	partner  *database.Peer // the one that Pair proved, or that the ledger named last
+	last     facts          // that Look was told as a whole
+	tending  tending
+	binlog   binlog
+	doubt    doubt
+	roll     roll
+	logins   map[string]login // with which each member was last seen to acknowledge
+	bars     []bar
 }
 
 var _ database.Server = (*Server)(nil)
@@ -57,7 +61,7 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Server{o: &o, host: host}, nil
+	return &Server{o: &o, host: host, logins: map[string]login{}}, nil
 }
 
 // Stop closes the connections. The server runs on.

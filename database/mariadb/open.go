@@ -21,6 +21,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if err := f.mayOpen(); err != nil {
 		return err
 	}
+	s.admitMembers(ctx)
 	// Before the wait is on, because to enable an event is a write; and before clients write, so
 	// that none runs late.
 	events, err := c.EnableEvents(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -25,7 +26,19 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		return err
 	}
 	defer there.Close()
-	if err := mysqlbase.Until(ctx, func() (bool, error) { return c.answersAlone(ctx, there, partner) }); err != nil {
+	s.mu.Lock()
+	members := append(slices.DeleteFunc(s.members(), func(p database.Peer) bool { return p == partner }), partner)
+	s.mu.Unlock()
+	err = mysqlbase.Until(ctx, func() (bool, error) {
+		alone, err := c.answersAlone(ctx, there, partner)
+		if err == nil || errors.Is(err, errOthersAnswer) {
+			if failed := s.callRoll(ctx, members, true); failed != nil {
+				return false, errors.Join(err, failed)
+			}
+		}
+		return alone, err
+	})
+	if err != nil {
 		return err
 	}
 	if err := c.near(ctx, there, partner); err != nil {
@@ -38,6 +51,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err != nil {
 		return err
 	}
+	confirmed := s.doubtSoFar(f)
 	marker, err := s.mark(ctx, func() error {
 		_, err := c.releaseFirst(ctx, there, partner)
 		return err
@@ -45,21 +59,16 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err != nil {
 		return err
 	}
-	err = mysqlbase.Until(ctx, func() (bool, error) {
-		r, err := there.replica(ctx)
-		received, _ := parsePosition(r["gtid_io_pos"])
-		return received.reaches(marker) || err != nil, err
-	})
-	if err != nil {
+	if err := there.awaitReceived(ctx, marker); err != nil {
 		return fmt.Errorf("partner %s hasn't received our write: %w", partner.Node, err)
 	}
 	if _, err := c.answersAlone(ctx, there, partner); err != nil {
 		return err
 	}
-	s.caughtUp(f)
+	confirmed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.partner, s.answers = &partner, partner.Address.Addr().Unmap()
+	s.partner = &partner
 	s.tending.noted = time.Time{} // the partner is to know at once
 	return nil
 }
@@ -104,6 +113,8 @@ func (c *session) wait(ctx context.Context, on bool) error {
 		"SET GLOBAL rpl_semi_sync_master_wait_no_slave = ON", "SET GLOBAL rpl_semi_sync_master_enabled = ON")
 }
 
+var errOthersAnswer = errors.New("switch rpl_semi_sync_slave_enabled off on the others")
+
 // answersAlone reports whether the partner is connected to this server, and is the only one that
 // acknowledges.
 func (c *session) answersAlone(ctx context.Context, there *session, partner database.Peer) (bool, error) {
@@ -129,7 +140,7 @@ func (c *session) answersAlone(ctx context.Context, there *session, partner data
 	case n == 0:
 		return false, fmt.Errorf("partner %s isn't connected yet", partner.Node)
 	case n > 1:
-		return false, fmt.Errorf("%d replicas acknowledge commits, and only partner %s may: switch rpl_semi_sync_slave_enabled off on the others", n, partner.Node)
+		return false, fmt.Errorf("%d replicas acknowledge commits, and only partner %s may: %w", n, partner.Node, errOthersAnswer)
 	}
 	return true, nil
 }

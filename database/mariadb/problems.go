@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
@@ -103,10 +102,6 @@ func (s *Server) problems(f facts) []database.Problem {
 	}
 	if f.inEngineLog() {
 		add("remove binlog_storage_engine from the server's file", "the binary log is kept inside InnoDB, where commits can't wait before others see them")
-	}
-	if n, _ := strconv.Atoi(f.counts["rpl_semi_sync_master_clients"]); n > 1 {
-		add("on all replicas but the partner: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
-			fmt.Sprintf("%d replicas acknowledge commits, so that nobody knows which of them has the last one", n))
 	}
 	out = append(out, s.host.Storage(f.set)...)
 	out = append(out, s.installationProblems(f)...)

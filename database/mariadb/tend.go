@@ -3,9 +3,7 @@ package mariadb
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -15,58 +13,119 @@ import (
 
 const (
 	tendTime   = 5 * time.Second
+	tendWait   = 200 * time.Millisecond // how long a look waits for the jobs that it begins
 	notesEvery = 10 * time.Second
 	stuckAfter = 500 * time.Millisecond
 )
 
+// job is one kind of work for an open server. One that hangs holds no other kind up.
+type job int
+
+const (
+	callingRoll job = iota
+	liftingBars
+	confirming
+	releasing
+	noting
+	jobs
+)
+
 // tending is what an open server needs beside what else goes on. Look notices it.
 type tending struct {
-	barred bool // none begins: we write past read_only, and that after a partner took over would be extra
-	busy   bool
-	noted  time.Time          // when the events were, last
-	end    context.CancelFunc // of what goes on
+	barred bool                     // none begins: we write past read_only, and that after a partner took over would be extra
+	noted  time.Time                // when the events were, last
+	end    [jobs]context.CancelFunc // of those that go on
 	done   sync.WaitGroup
 }
 
-// tend begins what is due.
-func (s *Server) tend(f facts) {
+// tend begins what is due, and waits a moment for it: most often this look can tell the result.
+func (s *Server) tend(ctx context.Context, f facts) {
+	ctx, cancel := context.WithTimeout(ctx, tendWait)
+	defer cancel()
+	for _, done := range s.beginDue(f) {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (s *Server) beginDue(f facts) (awaited []chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.set["read_only"] != "OFF" || f.replica != nil || s.tending.barred || s.tending.busy {
-		return
+	if !f.open() || f.replica != nil || s.tending.barred {
+		return nil
 	}
-	var do func(context.Context) error
-	switch {
-	case s.partner != nil && (f.stuck() || s.slipped(f) && f.answered()):
-		partner := *s.partner
-		do = func(ctx context.Context) error { return s.releaseReceived(ctx, partner) }
-	case f.answered() && f.mixed() && !slices.Contains(f.dumps(), s.answers):
-		do = func(ctx context.Context) error { return s.findAnswering(ctx, f.dumps()) }
-	case time.Since(s.tending.noted) > notesEvery:
+	begin := func(kind job, do func(context.Context) error) {
+		if s.tending.end[kind] == nil {
+			awaited = append(awaited, s.begin(kind, do))
+		}
+	}
+	switch members := s.members(); {
+	case !s.roll.explains(f) && len(members) > 0:
+		if f.waits() && f.clients() > len(members) {
+			s.doubtOf(f).strangers++ // it may be gone before the roll is called
+		}
+		begin(callingRoll, func(ctx context.Context) error { return s.callRoll(ctx, members, f.waits()) })
+	case s.tending.end[callingRoll] == nil:
+		s.roll.strangers, s.roll.ousting = nil, ousting{}
+	}
+	if !f.answered() && slices.ContainsFunc(s.bars, func(b bar) bool { return b.shared }) {
+		begin(liftingBars, func(ctx context.Context) error { return s.liftBars(ctx, false) })
+	}
+	partner, known := s.awaitedPartner(f)
+	if known && s.unconfirmed(f) != "" && s.roll.explains(f) {
+		begin(confirming, func(ctx context.Context) error { return s.confirm(ctx, f, partner) })
+	}
+	if known && f.stuck() && s.tending.end[releasing] == nil {
+		s.begin(releasing, func(ctx context.Context) error { return s.releaseReceived(ctx, partner) })
+	}
+	if time.Since(s.tending.noted) > notesEvery && s.tending.end[noting] == nil {
 		s.tending.noted = time.Now()
-		do = s.noteEvents
-	default:
-		return
+		s.begin(noting, s.noteEvents)
 	}
+	return awaited
+}
+
+// awaitedPartner is the member for which commits wait. It is called with the lock.
+func (s *Server) awaitedPartner(f facts) (database.Peer, bool) {
+	switch answer := s.roll.verified(f); {
+	case s.expected.Partner != (database.Peer{}):
+		return s.expected.Partner, true
+	case len(answer) == 1:
+		return answer[0].Peer, true
+	case s.partner != nil:
+		return *s.partner, true
+	}
+	return database.Peer{}, false
+}
+
+// begin starts a job. It is called with the lock.
+func (s *Server) begin(kind job, do func(context.Context) error) chan struct{} {
 	ctx, cancel := context.WithTimeout(context.Background(), tendTime)
-	s.tending.busy, s.tending.end = true, cancel
+	done := make(chan struct{})
+	s.tending.end[kind] = cancel
 	s.tending.done.Go(func() {
+		defer close(done)
 		defer cancel()
 		if err := do(ctx); err != nil {
 			s.o.Log.Debug("the open server needs something that failed", "err", err)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.tending.busy = false
+		s.tending.end[kind] = nil
 	})
+	return done
 }
 
 // barTending ends what goes on, and lets nothing begin.
 func (s *Server) barTending() {
 	s.mu.Lock()
 	s.tending.barred = true
-	if s.tending.end != nil {
-		s.tending.end()
+	for _, end := range s.tending.end {
+		if end != nil {
+			end()
+		}
 	}
 	s.mu.Unlock()
 	s.tending.done.Wait()
@@ -84,70 +143,12 @@ func (s *Server) noteEvents(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	return c.NoteEvents(ctx)
+	return errors.Join((&session{c, s}).loadBars(ctx), c.NoteEvents(ctx))
 }
 
 // stuck reports whether a commit waits for long although a replica is there that acknowledges.
 func (f facts) stuck() bool {
 	return lasts(f.firstWaiting()) && f.answered()
-}
-
-// slips counts the commits whose wait somebody ended: KILL QUERY, which some clients send at
-// Ctrl-C, has them acknowledged although no replica has them.
-type slips struct {
-	process process
-	known   int // that the partner has received since
-}
-
-func (f facts) slips() int {
-	n, _ := strconv.Atoi(f.counts["rpl_semi_sync_master_no_tx"])
-	return n
-}
-
-// slipped reports whether the partner may lack such a commit. It is called with the lock.
-func (s *Server) slipped(f facts) bool {
-	return s.slips.process == f.process && f.slips() > s.slips.known
-}
-
-// caughtUp notes that the partner has all commits that had slipped when these facts were read.
-func (s *Server) caughtUp(f facts) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.slips = slips{f.process, f.slips()}
-}
-
-// findAnswering asks replicas which of them acknowledges. Their servers listen on the same port as
-// this one.
-func (s *Server) findAnswering(ctx context.Context, replicas []netip.Addr) error {
-	c, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	slices.SortFunc(replicas, netip.Addr.Compare)
-	for _, at := range slices.Compact(replicas) {
-		brief, cancel := mysqlbase.Soon(ctx, time.Second)
-		answers, one := s.acknowledges(brief, c, at)
-		cancel()
-		if answers {
-			s.mu.Lock()
-			s.answers = at
-			s.mu.Unlock()
-			return nil
-		}
-		err = errors.Join(err, one)
-	}
-	return err
-}
-
-func (s *Server) acknowledges(ctx context.Context, c *session, at netip.Addr) (bool, error) {
-	there, err := s.remote(ctx, c, database.Peer{Node: at.String(), Address: netip.AddrPortFrom(at, s.o.Port)})
-	if err != nil {
-		return false, err
-	}
-	defer there.Close()
-	row, err := there.Row(ctx, "SELECT variable_value AS status FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status'")
-	return row["status"] == "ON", err
 }
 
 // releaseReceived lets a commit end that the partner has received and whose acknowledgement was
@@ -158,21 +159,21 @@ func (s *Server) acknowledges(ctx context.Context, c *session, at netip.Addr) (b
 // commits gets into the log meanwhile. If the replica had received that, too, before the link was
 // cut, nothing is left to send, and all writers hang for ever (10.11).
 func (s *Server) releaseReceived(ctx context.Context, partner database.Peer) error {
+	_, there, err := s.dial(ctx, partner)
+	if err != nil {
+		return err
+	}
+	defer there.Close()
 	c, err := s.session(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	there, err := s.remote(ctx, c, partner)
-	if err != nil {
-		return err
-	}
-	defer there.Close()
 	return mysqlbase.Until(ctx, func() (bool, error) { return c.releaseFirst(ctx, there, partner) })
 }
 
 // releaseFirst ends the wait at the head, if the partner has its transaction, and reports whether
-// nobody waits any more. KILL acknowledges the commit. It names the statement and not the session,
+// nobody waits for long any more. KILL acknowledges the commit. It names the statement and not the session,
 // which may have gone on to its next commit.
 func (c *session) releaseFirst(ctx context.Context, there *session, partner database.Peer) (done bool, err error) {
 	f, err := c.facts(ctx)
@@ -199,8 +200,7 @@ func (c *session) releaseFirst(ctx context.Context, there *session, partner data
 		return false, err
 	}
 	first := f.firstWaiting()
-	if first == nil {
-		c.s.caughtUp(f)
+	if !lasts(first) {
 		return true, nil
 	}
 	if err := c.Exec(ctx, "KILL QUERY ID "+first["query_id"]); err != nil && !mysqlbase.Is(err, errNoSuchQuery) {

@@ -34,7 +34,7 @@ var schema = []string{
 func (c *Session) Password(ctx context.Context) (string, error) {
 	var out string
 	err := c.QueryRowContext(ctx, "SELECT password FROM solevip.account WHERE name = ?", Account).Scan(&out)
-	if errors.Is(err, sql.ErrNoRows) || missing(err) {
+	if errors.Is(err, sql.ErrNoRows) || Missing(err) {
 		return "", database.ErrNotSetUp
 	}
 	return out, c.ended(ctx, "read the password for replication", err)
@@ -71,8 +71,13 @@ func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer) (*Ses
 	if err != nil {
 		return nil, err
 	}
+	return h.RemoteAs(ctx, Account, password, peer)
+}
+
+// RemoteAs is a connection to another node's server, with any account.
+func (h *Host) RemoteAs(ctx context.Context, user, password string, peer database.Peer) (*Session, error) {
 	config := mysql.NewConfig()
-	config.User, config.Passwd, config.Net, config.Addr = Account, password, "tcp", peer.Address.String()
+	config.User, config.Passwd, config.Net, config.Addr = user, password, "tcp", peer.Address.String()
 	config.TLSConfig = "preferred" // the password isn't sent in the clear without it, either
 	db, err := h.open(config, 1)
 	if err != nil {

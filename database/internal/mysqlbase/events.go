@@ -22,7 +22,7 @@ func (e event) String() string { return name(e.place) + "." + name(e.name) }
 // noted are the events that ran on the writer.
 func (c *Session) noted(ctx context.Context) ([]event, error) {
 	rows, err := c.Rows(ctx, "SELECT place, name FROM solevip.event ORDER BY place, name")
-	if missing(err) {
+	if Missing(err) {
 		return nil, nil
 	}
 	var out []event

@@ -35,7 +35,7 @@ func (h *Host) Heartbeats(ctx context.Context) (*Session, error) { return h.take
 // whether the commit was logged and confirmed.
 func (c *Session) WriteHeartbeat(ctx context.Context, h database.Heartbeat) error {
 	err := c.writeHeartbeat(ctx, h)
-	if !missing(err) {
+	if !Missing(err) {
 		return err
 	}
 	if err := c.Do(ctx, createSchema, createHeartbeat); err != nil {
@@ -84,7 +84,7 @@ func (h *Host) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
 	}
 	defer c.Close()
 	row, err := c.Row(ctx, "SELECT data, number FROM "+HeartbeatTable+" WHERE id = 1")
-	if missing(err) {
+	if Missing(err) {
 		return database.Heartbeat{}, nil
 	} else if row == nil {
 		return database.Heartbeat{}, err
@@ -96,5 +96,5 @@ func (h *Host) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
 	return database.Heartbeat{Data: row["data"], Number: number}, nil
 }
 
-// missing reports whether a statement failed because its table or its schema doesn't exist.
-func missing(err error) bool { return Is(err, errNoTable) || Is(err, errNoSchema) }
+// Missing reports whether a statement failed because its table or its schema doesn't exist.
+func Missing(err error) bool { return Is(err, errNoTable) || Is(err, errNoSchema) }

@@ -65,6 +65,7 @@ type Session struct {
 	pool   *sql.DB // closed with it, if it has one of its own
 	brief  bool    // it is Look's, which has no time
 	began  bool    // a transaction
+	spent  bool    // its writes aren't logged, so nobody else may get it
 }
 
 // begin starts a transaction. Close rolls it back unless it was committed.
@@ -73,10 +74,16 @@ func (c *Session) begin(ctx context.Context) error {
 	return c.Exec(ctx, "START TRANSACTION")
 }
 
+// Unlogged keeps the session's writes out of the binary log. They wait for no replica.
+func (c *Session) Unlogged(ctx context.Context) error {
+	c.spent = true
+	return c.Exec(ctx, "SET SESSION sql_log_bin = 0")
+}
+
 // Close gives the connection back. One that began a transaction is not used again: if that were
 // still open, the server would refuse to change read_only over it.
 func (c *Session) Close() {
-	if c.began {
+	if c.began || c.spent {
 		c.Raw(func(any) error { return driver.ErrBadConn })
 	}
 	c.Conn.Close()
@@ -235,6 +242,12 @@ func (c *Session) Pairs(ctx context.Context, query string, args ...any) (map[str
 func Is(err error, number uint16) bool {
 	var e *mysql.MySQLError
 	return errors.As(err, &e) && e.Number == number
+}
+
+// Refused reports whether an error is any of the server's, and so none of the network's.
+func Refused(err error) bool {
+	_, is := errors.AsType[*mysql.MySQLError](err)
+	return is
 }
 
 // Quote makes a string literal.
