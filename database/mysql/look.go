@@ -82,7 +82,7 @@ func (s *Server) weigh(was, f facts) (unsure string, problems []database.Problem
 	case !f.waits() || f.on("read_only"):
 		s.doubt.settle(now) // Pair proves everything anew
 	case len(f.strangers) > 0:
-		s.doubt.raise(now, f.strangers[0].String()+" acknowledged commits")
+		s.doubt.blame(now, f.strangers[0])
 	case was.process == f.process && was.waits() && was.slips() != f.slips():
 		s.doubt.raise(now, "commits ended while the wait was switched off")
 	}

@@ -47,9 +47,10 @@ type Server struct {
 	comparing  mysqlbase.Survey // see [Server.recompare]
 	accepting  mysqlbase.Survey // see [Server.acceptOffers]
 
-	roll  roll
-	doubt doubt
-	gaps  gaps
+	roll    roll
+	doubt   doubt
+	gaps    gaps
+	metered metered
 
 	mu          sync.Mutex
 	closed      local.Process // that Close found open, for Reopen

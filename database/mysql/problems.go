@@ -114,16 +114,11 @@ func (s *Server) problems(f facts) []database.Problem {
 
 // logProblems finds a log that was switched off after an error, or leaves databases out.
 func (f facts) logProblems() (out []database.Problem) {
-	h := either(f.on("read_only"), breaks, gap)
 	if f.logKnown && f.log == nil && f.on("log_bin") {
-		out = append(out, h.problem("the server has switched its binary log off after an error", "correct what its error log names, and restart it"))
+		out = append(out, either(f.on("read_only"), breaks, gap).problem(
+			"the server has switched its binary log off after an error", "correct what its error log names, and restart it"))
 	}
-	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
-		if f.log[name] != "" {
-			out = append(out, h.problem("the log doesn't have everything: "+name+" is "+f.log[name], removeOption(name)))
-		}
-	}
-	return out
+	return append(out, mysqlbase.LogFilters(f.log, !f.on("read_only"))...)
 }
 
 // finding is a row in a table of problems.

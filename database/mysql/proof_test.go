@@ -167,10 +167,17 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("%+v", a.look())
 	}
 
-	t.Log("its answer to a heartbeat doesn't count")
+	t.Log("its answer confirms no heartbeat, and lets no held answer pass")
 	b.do("STOP REPLICA IO_THREAD")
+	a.order(1)
+	a.awaitWaiting(1)
+	var silent database.Progress
+	a.await("the meter shows the wait", func() bool { silent, _ = a.Progress(a.ctx); return silent.Client })
 	join(true)
-	a.await("it is seen", func() bool { return a.look().Unsure != "" })
+	must(t, <-a.order(2))
+	if p, err := a.Progress(a.ctx); err != nil || p.Confirmed != silent.Confirmed || a.look().Unsure == "" {
+		t.Errorf("after %+v: %+v, %v; %+v", silent, p, err, a.look())
+	}
 	if err := <-a.beat(); !errors.Is(err, database.ErrUnconfirmed) {
 		t.Errorf("heartbeat: %v", err)
 	}
@@ -185,8 +192,10 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("a doubt that lasts: %+v", overdue)
 	}
 	must(t, b.Follow(b.ctx, l.peer, true))
-	if must(t, <-a.beat()); !a.well() {
-		t.Errorf("%+v", a.look())
+	a.await("the partner has confirmed everything", func() bool { return <-a.beat() == nil && a.well() })
+
+	if p, err := a.Progress(a.ctx); err != nil || p.Confirmed < silent.Written {
+		t.Errorf("after %+v: %+v, %v", silent, p, err)
 	}
 
 	t.Log("the partner takes its place back from a copy with its UUID")
@@ -196,7 +205,7 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("%+v", b.look())
 	}
 	must(t, b.Mend(b.ctx))
-	must(t, <-a.order(1))
+	must(t, <-a.order(3))
 }
 
 // The partner is away, and only solevip's heartbeat waits for it.

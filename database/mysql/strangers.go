@@ -18,8 +18,11 @@ const (
 	askTime = time.Second
 	// dismissTime is how long a stranger may go on acknowledging while members are asked.
 	dismissTime = 400 * time.Millisecond
-	// doubtLimit is how long commits may have ended without the partner, until that breaks the promise.
-	doubtLimit = 3 * time.Second
+	// leaveTime is how long the server may list a connection that it has ended.
+	leaveTime = 2 * time.Second
+	// doubtLimit is how long commits may have ended without the partner, until that breaks the
+	// promise. A partner that a copy has displaced needs half of it to come back.
+	doubtLimit = 4 * time.Second
 	// dismissedFor is how long the status names a stranger that was sent away.
 	dismissedFor = 10 * time.Minute
 )
@@ -108,13 +111,19 @@ func (s *Server) askAll(ctx context.Context) error {
 // the server says that another one has connected with its UUID.
 func (s *Server) dismiss(ctx context.Context, c session, f facts, strangers []acknowledger) error {
 	for _, a := range strangers {
+		s.mu.Lock()
+		leaving := a == s.dismissed && time.Since(s.dismissedAt) < leaveTime
+		s.mu.Unlock()
+		if leaving { // the partner may be connecting with that UUID just now
+			continue
+		}
 		s.o.Log.Warn("disconnecting a replica that acknowledges commits in the partner's place", "host", a.host, "uuid", a.uuid)
 		if a.uuid == "" || s.replace(ctx, f, a.uuid) != nil {
 			if err := c.kill(ctx, a.session); err != nil {
 				return err
 			}
 		}
-		s.doubt.raise(time.Now(), a.String()+" acknowledged commits")
+		s.doubt.blame(time.Now(), a)
 		s.mu.Lock()
 		s.dismissed, s.dismissedAt = a, time.Now()
 		s.mu.Unlock()
@@ -171,6 +180,16 @@ func (d *doubt) raise(now time.Time, why string) {
 		d.first = now
 	}
 	d.why, d.last = why, now
+}
+
+func (d *doubt) blame(now time.Time, stranger acknowledger) {
+	d.raise(now, stranger.String()+" acknowledged commits")
+}
+
+func (d *doubt) lasts() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.why != ""
 }
 
 // settle notes that the partner has all that was committed before an instant.
