@@ -35,6 +35,15 @@ func (c *session) password(ctx context.Context) (string, error) {
 	return r["password"], err
 }
 
+func (s *Server) password(ctx context.Context) (string, error) {
+	c, err := s.session(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	return c.password(ctx)
+}
+
 // createAccount makes the schema and the account, with a password of its own, unless they are
 // there.
 func (c *session) createAccount(ctx context.Context) error {

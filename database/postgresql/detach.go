@@ -87,8 +87,7 @@ func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
 
 // resetSettings ends the wait. The note goes first, as in [Server.Unpair].
 func (c *session) resetSettings(ctx context.Context) error {
-	n := c.s.note()
-	if err := c.s.writeNote(note{Life: n.Life, Born: n.Born}); err != nil {
+	if err := c.s.writeNote(c.s.note().unpaired()); err != nil {
 		return err
 	}
 	names, err := c.ownSettings(ctx)

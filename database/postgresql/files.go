@@ -18,7 +18,6 @@ const (
 	controlFile  = "global/pg_control"
 	pidFile      = "postmaster.pid"
 	noteFile     = "solevip.json"
-	passwordFile = "solevip.pass" // for replication; the server works in this directory
 )
 
 func (s *Server) file(name string) string { return filepath.Join(s.o.Data, name) }

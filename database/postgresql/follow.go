@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/solevip/solevip/database"
 )
@@ -14,11 +15,6 @@ import (
 func conninfo(writer database.Peer, name string) string {
 	return fmt.Sprintf("host=%s port=%d user=%s passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
 		writer.Address.Addr(), writer.Address.Port(), account, passwordFile, name)
-}
-
-// writePassword puts the password where the standby's own process finds it.
-func (s *Server) writePassword(password string) error {
-	return s.write(passwordFile, "*:*:*:*:"+password+"\n")
 }
 
 // Follow implements [database.Server].
@@ -64,24 +60,36 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err != nil {
 		return err
 	}
-	// What the note said about our own partner was for the time until now.
-	n := s.note()
-	if err := s.writeNote(note{Life: n.Life, Born: n.Born}); err != nil {
-		return err
-	}
-	who := replicaName + n.Life
-	if partner {
-		who = partnerName + n.Life
-	}
-	if err := s.writePassword(password); err != nil {
-		return err
-	}
-	slot, err := s.slotAt(ctx, c, writer)
+	there, err := login(ctx, password, writer)
 	if err != nil {
 		return err
 	}
-	err = c.reload(ctx, "ALTER SYSTEM SET primary_slot_name = "+quote(slot), "ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(writer, who)),
-		"ALTER SYSTEM SET synchronous_standby_names = ''")
+	defer there.drop()
+	if err := s.chooseName(ctx, c, there); err != nil {
+		return err
+	}
+	n := s.note()
+	who := replicaName + n.Life
+	if partner {
+		who = partnerName + n.Life + n.Alias
+	}
+	path, err := s.placePassword(ctx, c, password)
+	if err != nil {
+		return err
+	}
+	source := strings.Replace(conninfo(writer, who), passwordFile, path, 1)
+	f, err := c.facts(ctx)
+	if err != nil {
+		return err
+	}
+	slot, err := c.slotAt(ctx, there, f)
+	if err != nil {
+		return err
+	}
+	if f.set["primary_slot_name"] != slot || f.set["primary_conninfo"] != source || f.set["synchronous_standby_names"] != "" {
+		err = c.reload(ctx, "ALTER SYSTEM SET primary_slot_name = "+quote(slot), "ALTER SYSTEM SET primary_conninfo = "+quote(source),
+			"ALTER SYSTEM SET synchronous_standby_names = ''")
+	}
 	if err != nil {
 		return err
 	}
@@ -92,7 +100,8 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		case err != nil:
 			return true, err
 		case f.row["paused"] == "t":
-			return false, c.do(ctx, "SELECT pg_wal_replay_resume()")
+			err := c.resume(ctx, f)
+			return err != nil, err
 		case f.receiver["status"] != "streaming" || words(f.receiver["conninfo"])["application_name"] != who:
 			return false, errors.New("the standby isn't connected; the server's log says why")
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,12 +72,16 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (pos
 
 func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
 	before, err := c.row(ctx, `SELECT pg_is_in_recovery() AS standby, obj_description(to_regclass('`+heartbeatRow+`'), 'pg_class') AS data,
-		current_setting('synchronous_standby_names') <> '' AND current_setting('synchronous_commit') IN ('on', 'remote_apply') AS waits`)
+		current_setting('synchronous_standby_names') AS names, current_setting('synchronous_commit') AS level`)
 	if err != nil {
 		return "", err
 	}
 	if before["standby"] == "t" {
 		return "", errors.New("the server is closed")
+	}
+	insists := slices.Contains(insisting, before["level"])
+	if !insists {
+		defer c.drop() // it would keep a role's setting after that is gone
 	}
 	var statements []string
 	if before["data"] != h.Data || h.Data == "" {
@@ -91,7 +96,7 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 		return "", err
 	}
 	place := all[len(all)-1][0]
-	if before["waits"] == "t" {
+	if insists && before["names"] != "" {
 		if err := c.confirmed(ctx, place["at"]); err != nil {
 			return "", err
 		}
@@ -140,9 +145,4 @@ func (s *Server) HasReceived(ctx context.Context, position string) (has bool, er
 		return err
 	})
 	return has, err
-}
-
-// Mend implements [database.Prover].
-func (s *Server) Mend(ctx context.Context) error {
-	return errors.Join(s.with((*session).insist)(ctx), s.with((*session).resumeArchive)(ctx))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,33 +18,43 @@ const lookTime = 900 * time.Millisecond
 
 // facts are what the server says about itself.
 type facts struct {
-	row            // of its own state
-	set      row   // settings
-	receiver row   // of a standby; nil where none runs
-	replicas []row // that are connected
-	activity row   // of its processes
-	source   row   // the words of primary_conninfo
-	note     note
+	row             // of its own state
+	set       row   // settings
+	receiver  row   // of a standby; nil where none runs
+	replicas  []row // that are connected
+	idleSlots []row
+	activity  row // of its processes
+	source    row // the words of primary_conninfo
+	note      note
 }
 
+// inConflict is true of a startup process that waits for a query to end.
+const inConflict = "(wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin'))"
+
+// question reads synchronous_commit from the files where our own role or database hides the server's.
 const question = `SELECT pg_is_in_recovery() AS standby, pg_last_wal_receive_lsn() AS received,
 	CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS at,
 	CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS paused,
 	EXTRACT(EPOCH FROM clock_timestamp() - pg_last_xact_replay_timestamp()) AS behind;
-SELECT name, setting FROM pg_settings WHERE name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',
+SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'database', 'user', 'database user')
+	THEN coalesce((SELECT lower(f.setting) FROM pg_file_settings AS f WHERE lower(f.name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1), 'on')
+	ELSE setting END AS setting
+	FROM pg_settings WHERE name LIKE 'recovery_target%' OR name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',
 	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
-	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'port', 'restore_command');
+	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command');
 SELECT status, conninfo FROM pg_stat_wal_receiver;
-SELECT application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication;
-SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup FROM pg_stat_activity`
+SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
+SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
+	bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
+SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
 
 func (c *session) facts(ctx context.Context) (f facts, err error) {
 	all, err := c.all(ctx, question)
 	if err != nil {
 		return f, err
 	}
-	f.row, f.set, f.replicas, f.activity = all[0][0], row{}, all[3], all[4][0]
+	f.row, f.set, f.replicas, f.activity, f.idleSlots = all[0][0], row{}, all[3], all[4][0], all[5]
 	for _, r := range all[1] {
 		f.set[r["name"]] = r["setting"]
 	}
@@ -93,7 +104,21 @@ func (s *Server) look(ctx context.Context) database.State {
 		return down(err)
 	}
 	state := f.state()
-	state.Problems = append(s.problems(ctx, c, f), s.unitProblems()...)
+	state.Problems, err = s.problems(ctx, c, f)
+	if f.standby() {
+		state.Acknowledges = state.Acknowledges && !s.outdated(ctx, f)
+	} else {
+		a := s.whoAnswers(ctx, f)
+		state.Answering, state.Unsure = a.addresses(), s.unsure(a, f.note.Doubt)
+		state.Problems = append(state.Problems, a.problems()...)
+		for _, slot := range f.leftSlots(a) {
+			state.Problems = append(state.Problems, database.Problem{Text: "the partner's former slot " + slot + " keeps the log for nobody", Mendable: true})
+		}
+	}
+	if err != nil {
+		state.Unsure = "PostgreSQL's settings could not be read: " + err.Error()
+	}
+	state.Problems = append(state.Problems, s.unitProblems()...)
 	state.Problems = append(state.Problems, s.exchange().Kept()...)
 	state.Problems = append(state.Problems, s.archivePaused(f)...)
 	return state
@@ -108,18 +133,17 @@ func (f facts) standby() bool { return f.row["standby"] == "t" }
 func (f facts) state() database.State {
 	out := database.State{
 		Up: true, Writable: !f.standby(), Life: f.note.Life, Position: f.row["at"], Lag: -1,
-		Waits: f.set["synchronous_standby_names"] != "" && f.insists(), Version: f.set["server_version"],
+		Waits: f.awaited() != nil && f.insists(), Version: f.set["server_version"],
 	}
 	if !f.standby() {
 		out.Waiting, _ = strconv.Atoi(f.activity["waiting"])
-		out.Answering = f.answering()
 		return out
 	}
 	out.Waits = false // a standby's commits are the writer's
 	out.Source = f.follows()
 	out.Connected = f.receiver["status"] == "streaming"
-	out.Applying = f.row["paused"] == "f"
-	out.Acknowledges = strings.HasPrefix(f.source["application_name"], partnerName)
+	_, stands := f.obstacle()
+	out.Applying, out.Acknowledges = !stands, f.acknowledges()
 	if seconds, err := strconv.ParseFloat(f.row["behind"], 64); err == nil && out.Connected {
 		out.Lag = time.Duration(seconds * float64(time.Second))
 	}
@@ -130,19 +154,7 @@ func (f facts) state() database.State {
 }
 
 // insists reports whether commits wait for the partner's disk, unless their session says otherwise.
-func (f facts) insists() bool {
-	return f.set["synchronous_commit"] == "on" || f.set["synchronous_commit"] == "remote_apply"
-}
-
-// answering are the standbys that are connected as a partner.
-func (f facts) answering() (out []netip.Addr) {
-	for _, r := range f.replicas {
-		if at, err := netip.ParseAddr(r["address"]); err == nil && strings.HasPrefix(r["name"], partnerName) && r["state"] == "streaming" {
-			out = append(out, at.Unmap())
-		}
-	}
-	return out
-}
+func (f facts) insists() bool { return slices.Contains(insisting, f.set["synchronous_commit"]) }
 
 func (f facts) follows() netip.AddrPort {
 	addr, err := netip.ParseAddr(f.source["host"])

@@ -22,6 +22,16 @@ type note struct {
 	// or some didn't.
 	With  string `json:",omitempty"`
 	Since lsn    `json:",omitempty"`
+	// Doubt is the place up to which a stranger may have acknowledged commits.
+	Doubt lsn `json:",omitempty"`
+	// Alias ends the name under which this standby connects: see [partnerName].
+	Alias string `json:",omitempty"`
+}
+
+// unpaired is the note of a server whose commits may end without a partner.
+func (n note) unpaired() note {
+	n.With, n.Since, n.Doubt = "", 0, 0
+	return n
 }
 
 // note reads it. Data without one that is theirs live from when they were made.
@@ -46,7 +56,10 @@ func (s *Server) writeNote(n note) error {
 
 // beginLife says that these data aren't what they were.
 func (s *Server) beginLife() error {
-	return s.writeNote(note{Life: rand.Text(), Born: s.note().Born})
+	if err := s.writeNote(note{Life: rand.Text(), Born: s.note().Born}); err != nil {
+		return err
+	}
+	return os.RemoveAll(s.file(exposedPasswordFile))
 }
 
 // lsn is a place in the log, counted in bytes.

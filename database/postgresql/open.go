@@ -9,9 +9,6 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// nobody is whom commits wait for until there is a partner, on a server that must not go on alone.
-const nobody = "solevip_nobody"
-
 // Complete implements [database.Server].
 func (s *Server) Complete(ctx context.Context) (database.State, error) {
 	f, err := s.asStandby(ctx)
@@ -24,7 +21,7 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 	}
 	defer c.Close()
 	if f.set["primary_conninfo"] != "" {
-		if err := c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = ''"); err != nil {
+		if err := c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = ''", "ALTER SYSTEM SET primary_slot_name = ''"); err != nil {
 			return database.State{}, err
 		}
 	}
@@ -43,14 +40,14 @@ func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, e
 			return true, nil
 		}
 		if f.row["paused"] == "t" {
-			err = c.do(ctx, "SELECT pg_wal_replay_resume()")
+			err = c.resume(ctx, f)
 		}
 		if delay := f.set["recovery_min_apply_delay"]; err == nil && delay != "0" {
 			err = c.reload(ctx, "ALTER SYSTEM SET recovery_min_apply_delay = 0")
 		}
 		if err == nil {
 			err = c.do(ctx, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()
-				AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND (wait_event LIKE 'RecoveryConflict%' OR wait_event_type = 'Lock'))`)
+				AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND `+inConflict+`)`)
 		}
 		return err != nil, errors.Join(err, fmt.Errorf("the standby still applies what it has, and is at %s of %s", f.row["at"], f.row["received"]))
 	})
@@ -72,17 +69,26 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if f.standby() && (f.receiver != nil || !f.settled()) {
 		return fmt.Errorf("the standby still receives, or has applied %s of %s", f.row["at"], f.row["received"])
 	}
-	if err := s.writeNote(note{Life: f.note.Life, Born: f.note.Born}); err != nil {
+	if err := s.writeNote(f.note.unpaired()); err != nil {
 		return err
 	}
-	who := ""
-	if wait {
-		who = nobody
+	var names []string
+	switch {
+	case wait && !f.standby() && f.awaited() != nil: // the partner goes on answering
+		names = f.awaited()
+	case wait:
+		names = []string{nobody}
 	}
 	if err := c.do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
 		return err
 	}
-	if err := s.waitFor(ctx, c, who); err != nil || !f.standby() {
+	if err := c.waitFor(ctx, names...); err != nil {
+		return err
+	}
+	if wait {
+		err = c.insist(ctx)
+	}
+	if err != nil || !f.standby() {
 		return err
 	}
 	if _, err := c.reserve(ctx, awaySlot); err != nil {

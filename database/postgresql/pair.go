@@ -1,7 +1,9 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -9,37 +11,31 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-// The names under which standbys connect; what follows is their life. Commits wait for one partner
-// in one life.
-const (
-	partnerName = "solevip_partner_"
-	replicaName = "solevip_replica_"
-)
-
 // nearTime is how far behind a partner may be when commits begin to wait for it: that is how long
 // they do, once.
 const nearTime = time.Second
 
-// waitFor has commits wait for a standby, or with "" for none: then those that wait now end,
-// acknowledged.
-func (s *Server) waitFor(ctx context.Context, c *session, who string) error {
-	value := ""
-	if who != "" {
-		value = name(who)
-	}
-	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_standby_names = "+quote(value)); err != nil || who == "" {
+// await changes the names for which commits wait. With none, those that wait now end, acknowledged.
+func (c *session) await(ctx context.Context, names ...string) error {
+	value := waitSetting(names)
+	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_standby_names = "+quote(value)); err != nil {
 		return err
 	}
-	err := until(ctx, func() (bool, error) {
-		fresh, err := s.connect(ctx, "postgres")
-		if err != nil {
+	return until(ctx, func() (bool, error) {
+		r, err := c.row(ctx, "SELECT current_setting('synchronous_standby_names') AS now")
+		if err != nil || r["now"] == value {
 			return true, err
 		}
-		defer fresh.drop()
-		r, err := fresh.row(ctx, "SELECT current_setting('synchronous_standby_names') AS now")
-		return err != nil || r["now"] == value, err
+		if err := c.checkFiles(ctx); err != nil {
+			return true, fmt.Errorf("the server ignores changed settings: %w", err)
+		}
+		return false, fmt.Errorf("synchronous_standby_names is still %s", quote(r["now"]))
 	})
-	if err != nil {
+}
+
+// waitFor is [session.await] for commits that may have waited for nobody so far.
+func (c *session) waitFor(ctx context.Context, names ...string) error {
+	if err := c.await(ctx, names...); err != nil || len(names) == 0 {
 		return err
 	}
 	// What sessions see isn't in force yet: one process tells all others whether to wait, and it
@@ -57,7 +53,12 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		return err
 	}
 	defer c.Close()
-	who, err := s.nameOf(ctx, c, partner)
+	there, err := s.remote(ctx, c, partner)
+	if err != nil {
+		return err
+	}
+	defer there.drop()
+	who, err := c.nameOf(ctx, there, partner)
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,12 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := c.insist(ctx); err != nil {
 		return err
 	}
-	if err := s.waitFor(ctx, c, who); err != nil {
+	if n := s.note(); n.With != "" && n.With != lifeOf(who) {
+		if err := s.writeNote(n.unpaired()); err != nil {
+			return err
+		}
+	}
+	if err := c.waitFor(ctx, who); err != nil {
 		return err
 	}
 	// In a connection of its own: given up, the write goes on waiting in the server.
@@ -86,26 +92,37 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := until(ctx, func() (bool, error) { return c.has(ctx, who, since) }); err != nil {
 		return err
 	}
+	r, err := there.reception(ctx) // a copy of the partner may have taken its place meanwhile
+	if err != nil {
+		return err
+	}
+	if r.has < since {
+		return fmt.Errorf("another standby answers under the name of %s, which has received %v of %v", partner.Node, r.has, since)
+	}
 	s.dropIdleSlots(ctx, c)
-	n := s.note()
-	n.With, n.Since = strings.TrimPrefix(who, partnerName), since
+	n := s.note().unpaired()
+	n.With, n.Since = lifeOf(who), since
 	return s.writeNote(n)
 }
 
 // insist mends a setting by which commits don't wait. A statement that runs still has the old one,
 // so it returns when those have ended.
 func (c *session) insist(ctx context.Context) error {
-	if f, err := c.facts(ctx); err != nil || f.insists() {
+	f, err := c.facts(ctx)
+	if err != nil || f.insists() {
 		return err
 	}
-	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_commit = on"); err != nil {
+	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_commit = on"); err != nil || f.standby() {
 		return err
 	}
 	return until(ctx, func() (bool, error) {
-		r, err := c.row(ctx, `SELECT count(*) AS n, current_setting('synchronous_commit') AS now FROM pg_stat_activity
-			WHERE backend_type = 'client backend' AND state = 'active' AND wait_event IS DISTINCT FROM 'SyncRep'
-			AND pid <> pg_backend_pid() AND query_start < pg_conf_load_time() + interval '1 second'`)
-		if err != nil || r["n"] == "0" && r["now"] == "on" {
+		if f, err := c.facts(ctx); err != nil || !f.insists() {
+			err = cmp.Or(err, c.checkFiles(ctx))
+			return err != nil, cmp.Or(err, errors.New("synchronous_commit isn't on yet"))
+		}
+		r, err := c.row(ctx, `SELECT count(*) AS n FROM pg_stat_activity WHERE backend_type = 'client backend' AND state = 'active'
+			AND wait_event IS DISTINCT FROM 'SyncRep' AND pid <> pg_backend_pid() AND query_start < pg_conf_load_time() + interval '1 second'`)
+		if err != nil || r["n"] == "0" {
 			return true, err
 		}
 		return false, fmt.Errorf("%s statements began before synchronous_commit was on", r["n"])
@@ -114,18 +131,13 @@ func (c *session) insist(ctx context.Context) error {
 
 // nameOf asks the partner under which name it is connected, which must be a partner's, and this
 // server for it.
-func (s *Server) nameOf(ctx context.Context, c *session, partner database.Peer) (who string, err error) {
-	there, err := s.remote(ctx, c, partner)
-	if err != nil {
-		return "", err
-	}
-	defer there.drop()
+func (c *session) nameOf(ctx context.Context, there *session, partner database.Peer) (who string, err error) {
 	err = until(ctx, func() (bool, error) {
-		r, err := there.row(ctx, "SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming'")
+		r, err := there.reception(ctx)
 		if err != nil {
 			return true, err
 		}
-		if who = words(r["conninfo"])["application_name"]; !strings.HasPrefix(who, partnerName) {
+		if who = r.name; !strings.HasPrefix(who, partnerName) {
 			return false, fmt.Errorf("partner %s doesn't receive, or isn't connected as the partner", partner.Node)
 		}
 		return c.has(ctx, who, 0)
@@ -184,10 +196,8 @@ func (s *Server) Unpair(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	n := s.note()
-	n.With, n.Since = "", 0
-	if err := s.writeNote(n); err != nil {
+	if err := s.writeNote(s.note().unpaired()); err != nil {
 		return err
 	}
-	return s.waitFor(ctx, c, "")
+	return c.await(ctx)
 }

@@ -16,6 +16,8 @@
 //     a new copy.
 //   - What a standby acknowledged is on its disk, so its life lasts as long as its data, and not
 //     only as long as its process.
+//   - The server knows its partner only by a name, which any standby may give itself. So the partner's
+//     password is kept out of its copies, and each connection is checked with the members' servers.
 //   - A commit whose wait is cancelled is acknowledged, with a warning. No setting prevents that.
 package postgresql
 
@@ -62,6 +64,7 @@ type Server struct {
 	// Each keeps one connection. With that of a look they fit into the three that a full server
 	// reserves for its own user.
 	idle, quiet chan *session
+	upstream    chan *session // keeps a partner's connection to the writer
 
 	meter meter
 
@@ -73,6 +76,11 @@ type Server struct {
 	expect     database.Expected
 	survey     survey
 	configFile string // the main file of settings, as the server last named it
+
+	census     inquiry[census]
+	nameCheck  inquiry[nameCheck]
+	exemptions exemptions
+	dispelled  atomic.Uint64 // the [note.Doubt] that the partner has confirmed
 
 	lowering atomic.Bool // see [Server.lowerLimits]
 }
@@ -95,7 +103,7 @@ func New(o Options) (*Server, error) {
 	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
 		return nil, errors.New("socket and data directory of PostgreSQL: write absolute paths")
 	}
-	s := &Server{o: o, idle: make(chan *session, 1), quiet: make(chan *session, 1)}
+	s := &Server{o: o, idle: make(chan *session, 1), quiet: make(chan *session, 1), upstream: make(chan *session, 1)}
 	var err error
 	if s.uid, _, err = local.Owner(o.Data); err != nil {
 		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
@@ -117,16 +125,9 @@ func (s *Server) Stop() {
 	s.end()
 	s.tending.Wait()
 	s.meter.close()
-	for {
-		select {
-		case c := <-s.idle:
-			c.drop()
-		case c := <-s.quiet:
-			c.drop()
-		default:
-			return
-		}
-	}
+	drain(s.idle)
+	drain(s.quiet)
+	drain(s.upstream)
 }
 
 // Environment implements what a server's unit is told before it starts: nothing, as each start is

@@ -22,20 +22,31 @@ const (
 
 // rule is what a setting must be.
 type rule struct {
-	name    string
-	fine    []string
-	want    string
-	why     string // after "SETTING is VALUE: "
-	breaks  bool
-	restart bool // it can't be changed while the server runs
+	name     string
+	fine     []string
+	want     string
+	why      string // after "SETTING is VALUE: "
+	effect   effect
+	mendable bool
+	restart  bool // it can't be changed while the server runs
 }
 
+// effect is what a wrong setting means for the promise.
+type effect int
+
+const (
+	noted effect = iota
+	warns
+	breaks
+	breaksWriter // a standby's value matters only when it opens
+)
+
 var rules = []rule{
-	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can ruin the data", breaks: true},
-	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can ruin the data, and a former writer can't come back without a new copy", breaks: true},
-	{name: "synchronous_commit", fine: []string{"on", "remote_apply"}, want: "on", why: "commits don't wait until the partner has them on its disk", breaks: true},
-	{name: "wal_level", fine: []string{"replica", "logical"}, want: "replica", why: "nothing can be replicated", breaks: true, restart: true},
-	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a closed server doesn't answer", breaks: true, restart: true},
+	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can ruin the data", effect: breaks},
+	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can ruin the data, and a former writer can't come back without a new copy", effect: warns},
+	{name: "synchronous_commit", fine: insisting, want: "on", why: "commits don't wait until the partner has them on its disk", effect: breaksWriter, mendable: true},
+	{name: "wal_level", fine: []string{"replica", "logical"}, want: "replica", why: "nothing can be replicated", effect: breaks, restart: true},
+	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a closed server doesn't answer", effect: warns, restart: true},
 	{name: "restart_after_crash", fine: []string{"off"}, want: "off",
 		why: "when one of its processes crashes, the server opens again by itself, and shows commits that the partner may lack"},
 }
@@ -47,34 +58,41 @@ func (r rule) remedy() string {
 	return fmt.Sprintf("ALTER SYSTEM SET %s = %s; SELECT pg_reload_conf()", r.name, r.want)
 }
 
-func (s *Server) problems(ctx context.Context, c *session, f facts) []database.Problem {
+// problems are those of this server by itself. With an error some are missing.
+func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.Problem, error) {
 	var out []database.Problem
-	add := func(breaks bool, remedy, text string, args ...any) {
-		out = append(out, database.Problem{Text: fmt.Sprintf(text, args...), Remedy: remedy, Breaks: breaks})
+	add := func(remedy, text string, args ...any) {
+		out = append(out, database.Problem{Text: fmt.Sprintf(text, args...), Remedy: remedy})
 	}
 	for _, r := range rules {
 		if got, known := f.set[r.name]; known && !slices.Contains(r.fine, got) {
-			add(r.breaks, r.remedy(), "%s is %s: %s", r.name, got, r.why)
+			out = append(out, database.Problem{
+				Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: r.remedy(),
+				Breaks: r.effect == breaks || r.effect == breaksWriter && !f.standby(), Warns: r.effect != noted, Mendable: r.mendable,
+			})
 		}
 	}
 	if !f.rewindable() {
-		add(false, "ALTER SYSTEM SET wal_log_hints = on, and restart the server", "wal_log_hints is off, and so are checksums: a former writer can't come back without a new copy")
+		add("ALTER SYSTEM SET wal_log_hints = on, and restart the server", "wal_log_hints is off, and so are checksums: a former writer can't come back without a new copy")
 	}
 	if mb, _ := strconv.Atoi(f.set["wal_keep_size"]); mb < leastLog {
-		add(false, fmt.Sprintf("ALTER SYSTEM SET wal_keep_size = '%dMB'; SELECT pg_reload_conf()", keepLog),
+		add(fmt.Sprintf("ALTER SYSTEM SET wal_keep_size = '%dMB'; SELECT pg_reload_conf()", keepLog),
 			"wal_keep_size is %d MB: a standby that is away for a moment needs a new copy", mb)
 	}
-	if len(f.answering()) > 1 {
-		add(true, "", "%d standbys are connected as the partner", len(f.answering()))
-	}
-	if f.row["paused"] == "t" {
-		add(false, "SELECT pg_wal_replay_resume()", "the standby receives, and doesn't apply what it receives")
+	if f.standby() {
+		out = append(out, f.standbyProblems()...)
+	} else if names := f.set["synchronous_standby_names"]; names != "" && f.awaited() == nil {
+		out = append(out, database.Problem{
+			Text:   "synchronous_standby_names is " + quote(names) + ", and solevip didn't set that",
+			Remedy: "ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf()", Warns: true,
+		})
 	}
 	if room, part, err := local.Free(s.o.Data); err == nil && part < leastFree {
-		add(false, "", "the disk of %s is nearly full: %d MB left", s.o.Data, room>>20)
+		add("", "the disk of %s is nearly full: %d MB left", s.o.Data, room>>20)
 	}
-	out = append(out, s.missingPrograms()...)
-	return append(out, s.surveyed(ctx, c, f)...)
+	exempt, err1 := s.exemptProblems(ctx, c, f)
+	mistakes, err2 := c.fileProblems(ctx, f)
+	return slices.Concat(out, exempt, mistakes, s.missingPrograms(), s.surveyed(ctx, c, f)), cmp.Or(err1, err2)
 }
 
 // rewindable reports whether pg_rewind can find the pages that changed.
@@ -105,25 +123,16 @@ func (s *Server) surveyed(ctx context.Context, c *session, f facts) []database.P
 	return found
 }
 
-// survey finds who doesn't wait for the partner, whatever the server's setting says, and slots that
-// can fill the disk.
+// survey finds slots that can fill the disk.
 func (c *session) survey(ctx context.Context, f facts) ([]database.Problem, error) {
-	all, err := c.all(ctx, `SELECT concat_ws(' in ', 'role ' || quote_ident(rolname), 'database ' || quote_ident(datname)) AS who,
-		'ALTER ' || CASE WHEN setrole = 0 AND setdatabase = 0 THEN 'ROLE ALL' WHEN rolname IS NULL THEN 'DATABASE ' || quote_ident(datname) ELSE 'ROLE ' || quote_ident(rolname) || coalesce(' IN DATABASE ' || quote_ident(datname), '') END
-			|| ' RESET synchronous_commit' AS remedy
-		FROM pg_db_role_setting LEFT JOIN pg_roles AS r ON r.oid = setrole LEFT JOIN pg_database AS d ON d.oid = setdatabase
-		WHERE EXISTS (SELECT FROM unnest(setconfig) AS one WHERE one ~* '^synchronous_commit=(off|local|remote_write|false|no|0)$') ORDER BY 1;
-		SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1`)
+	slots, err := c.rows(ctx, "SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1")
 	if err != nil {
 		return nil, err
 	}
 	var out []database.Problem
-	for _, r := range all[0] {
-		out = append(out, database.Problem{Text: "commits of " + cmp.Or(r["who"], "all roles") + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: true})
-	}
-	if len(all[1]) > 0 && f.set["max_slot_wal_keep_size"] == "-1" {
+	if len(slots) > 0 && f.set["max_slot_wal_keep_size"] == "-1" {
 		var names []string
-		for _, r := range all[1] {
+		for _, r := range slots {
 			names = append(names, r["name"])
 		}
 		out = append(out, database.Problem{

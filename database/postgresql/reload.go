@@ -3,6 +3,8 @@ package postgresql
 import (
 	"context"
 	"fmt"
+
+	"github.com/solevip/solevip/database"
 )
 
 // reload runs statements, and has the server read its files again. When it returns, each session's
@@ -25,7 +27,8 @@ func (c *session) reload(ctx context.Context, statements ...string) error {
 // name is, nothing is applied. A bad value has the same error as a good one that waits for a
 // restart; the first statement makes this session flag those.
 const mistakesQuestion = `SELECT count(*) FROM pg_file_settings;
-SELECT coalesce(sourcefile, current_setting('config_file')) || coalesce(', line ' || nullif(sourceline, 0), '') AS place, error
+SELECT coalesce(sourcefile, current_setting('config_file')) || coalesce(', line ' || nullif(sourceline, 0), '') AS place, error,
+	NOT EXISTS (SELECT FROM pg_file_settings WHERE applied) AS blocks
 	FROM pg_file_settings AS f WHERE error IS NOT NULL AND (NOT EXISTS (SELECT FROM pg_file_settings WHERE applied)
 		OR lower(f.name) IN (SELECT lower(name) FROM pg_settings WHERE NOT pending_restart)) ORDER BY seqno`
 
@@ -38,4 +41,26 @@ func (c *session) checkFiles(ctx context.Context) error {
 	}
 	first := all[1][0]
 	return fmt.Errorf("%s: %s; correct that first, PostgreSQL would not start with it", first["place"], first["error"])
+}
+
+// fileProblems name the first mistake in the files. A standby that ignores reloads can't stop
+// receiving, so it can't take over. A writer's partner can, and is needed all the more.
+func (c *session) fileProblems(ctx context.Context, f facts) ([]database.Problem, error) {
+	if r, err := c.row(ctx, "SELECT error FROM pg_file_settings WHERE error IS NOT NULL"); err != nil || r == nil {
+		return nil, err // the usual case reads the files only once
+	}
+	all, err := c.all(ctx, mistakesQuestion)
+	if err != nil || len(all[1]) == 0 {
+		return nil, err
+	}
+	first := all[1][0]
+	p := database.Problem{Text: first["place"] + ": " + first["error"] + "; the server would not start again", Remedy: "correct that line", Warns: true}
+	switch {
+	case first["blocks"] != "t":
+	case f.standby():
+		p.Text, p.Breaks = p.Text+", and can neither follow nor open", true
+	default:
+		p.Text += ", and can't go on alone or take a new partner"
+	}
+	return []database.Problem{p}, nil
 }

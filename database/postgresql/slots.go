@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -22,18 +21,52 @@ const (
 // slotOf is the slot of a standby in one life.
 func slotOf(life string) string { return slotPrefix + strings.ToLower(life) }
 
-// slotAt makes this standby's slot on the writer, and returns its name; "" where it gets none.
-func (s *Server) slotAt(ctx context.Context, c *session, writer database.Peer) (string, error) {
-	there, err := s.remote(ctx, c, writer)
+// slotAt makes this standby's slot on the writer, and returns its name; "" where it gets none. A
+// slot serves one connection, so a standby leaves its own to a copy that has taken it.
+func (c *session) slotAt(ctx context.Context, there *session, f facts) (string, error) {
+	own := slotOf(f.note.Life + f.note.Alias)
+	slot := own
+	if now := f.set["primary_slot_name"]; strings.HasPrefix(now, own) {
+		slot = now
+	}
+	used, err := there.row(ctx, "SELECT 1 AS used FROM pg_replication_slots WHERE active AND slot_name = "+quote(slot))
 	if err != nil {
 		return "", err
 	}
-	defer there.drop()
-	slot := slotOf(s.note().Life)
+	if receives, err := c.receives(ctx); err != nil {
+		return "", err
+	} else if used != nil && (!receives || slot != f.set["primary_slot_name"]) {
+		slot = own + newAlias()
+	}
 	if has, err := there.reserve(ctx, slot); !has {
 		return "", err
 	}
 	return slot, nil
+}
+
+// leftSlots are the idle slots that the partner had before its present one.
+func (f facts) leftSlots(a answers) (out []string) {
+	if len(a.awaited) != 1 {
+		return nil
+	}
+	if _, arrived := a.under(a.awaited[0]); !arrived { // it may be about to use one
+		return nil
+	}
+	for _, r := range f.idleSlots {
+		if strings.HasPrefix(r["name"], slotOf(lifeOf(a.awaited[0]))) {
+			out = append(out, r["name"])
+		}
+	}
+	return out
+}
+
+func (c *session) dropSlots(ctx context.Context, names []string) error {
+	for _, slot := range names {
+		if err := c.do(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND slot_name = "+quote(slot)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // slotLimit is how many MB of log slots may keep: at most a quarter of the room on the log's disk.

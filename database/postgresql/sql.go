@@ -63,6 +63,14 @@ func (c *session) keepIn(pool chan *session) {
 	c.drop()
 }
 
+func drain(pool chan *session) {
+	select {
+	case c := <-pool:
+		c.drop()
+	default:
+	}
+}
+
 func (c *session) drop() {
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
@@ -126,6 +134,10 @@ func (s *Server) remote(ctx context.Context, c *session, peer database.Peer) (*s
 	if err != nil {
 		return nil, err
 	}
+	return login(ctx, password, peer)
+}
+
+func login(ctx context.Context, password string, peer database.Peer) (*session, error) {
 	// The password isn't sent, with TLS or without.
 	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", peer.Address.Addr(), peer.Address.Port(), account))
 	if err != nil {

@@ -1,0 +1,221 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+)
+
+// backup makes a node of a pg_basebackup of this one. It isn't started.
+func (n *node) backup(name string) *node {
+	n.t.Helper()
+	x := newNode(n.t, name)
+	settings, err := os.ReadFile(x.file("postgresql.conf"))
+	must(n.t, err)
+	must(n.t, os.RemoveAll(x.o.Data))
+	must(n.t, os.Mkdir(x.o.Data, 0o700))
+	must(n.t, local.ChownLike(x.o.Data, n.o.Data))
+	_, err = n.output(n.ctx(), "pg_basebackup", "-D", x.o.Data, "-h", n.o.Socket, "-p", n.get("current_setting('port')"), "--checkpoint=fast", "--no-sync")
+	must(n.t, err)
+	must(n.t, x.write("postgresql.conf", string(settings)))
+	return x
+}
+
+// sees waits for a look that is so.
+func (n *node) sees(what string, is func(database.State) bool) (s database.State) {
+	n.t.Helper()
+	n.await(what, func() bool { s = n.Look(n.ctx()); return s.Up && is(s) })
+	return s
+}
+
+// named is the problem with these words; its text is "" if there is none.
+func named(s database.State, words string) database.Problem {
+	if i := slices.IndexFunc(s.Problems, func(p database.Problem) bool { return strings.Contains(p.Text, words) }); i >= 0 {
+		return s.Problems[i]
+	}
+	return database.Problem{}
+}
+
+// settles does what the two keepers do, until the partner answers and nothing is left to mend.
+func settles(a, b *node) {
+	a.t.Helper()
+	a.sees("the partner answers", func(s database.State) bool {
+		if p := b.Look(b.ctx()); p.Up && (!p.Acknowledges || !p.Connected) {
+			must(a.t, b.Follow(b.ctx(), a.peer, true))
+			return false
+		}
+		if slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Mendable }) {
+			must(a.t, a.Mend(a.ctx()))
+			return false
+		}
+		if !s.Waits {
+			a.t.Fatalf("commits don't wait: %s", text(s))
+		}
+		return len(s.Answering) == 1 && s.Unsure == "" && a.awaited() == b.ownName()
+	})
+}
+
+func (n *node) awaited() string {
+	return strings.Trim(n.get("current_setting('synchronous_standby_names')"), `"`)
+}
+func (n *node) ownName() string {
+	return words(n.get("current_setting('primary_conninfo')"))["application_name"]
+}
+
+func (n *node) streams() {
+	n.t.Helper()
+	n.sees("it streams", func(s database.State) bool { return s.Connected })
+}
+
+// TestACopyOfThePartner: all run at one address, so only the partner's own word tells them apart.
+func TestACopyOfThePartner(t *testing.T) {
+	a, b := newPair(t)
+	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+	life := b.note().Life
+	settles(a, b)
+
+	t.Log("neither a backup nor a snapshot can log in")
+	x := b.backup("x")
+	source := words(b.get("current_setting('primary_conninfo')"))
+	finds := func() bool { _, err := os.Stat(x.o.Data + "/" + source["passfile"]); return err == nil }
+	if _, err := os.Stat(x.file(omitted)); err == nil || finds() {
+		t.Error("a backup has the way to the password")
+	}
+	must(t, os.CopyFS(x.file(omitted), os.DirFS(b.file(omitted))))
+	if finds() {
+		t.Error("a snapshot has the password")
+	}
+
+	t.Log("with the password it takes the place of a partner that is down, until the next look")
+	password, err := a.password(a.ctx())
+	must(t, err)
+	must(t, b.stop(b.ctx()))
+	must(t, x.writePassword(password))
+	must(t, x.configure(setting{"primary_conninfo", conninfo(a.peer, source["application_name"])}))
+	must(t, x.Start(x.ctx(), database.Replica))
+	s := a.sees("the copy is found", func(s database.State) bool { return named(s, "under the partner's name").Breaks })
+	if len(s.Answering) > 0 || s.Unsure == "" {
+		t.Errorf("with a copy in the partner's place: %+v", s)
+	}
+	must(t, a.Mend(a.ctx()))
+	orders := a.shop(2)
+	s = a.sees("commits wait", func(s database.State) bool { return s.Waiting == 2 })
+	if orders.count() > 0 || !s.Waits || s.Unsure == "" {
+		t.Errorf("%d orders are acknowledged: %+v", orders.count(), s)
+	}
+	must(t, b.Start(b.ctx(), database.Replica))
+	settles(a, b)
+	orders.more(10)
+
+	t.Log("a standby beside the partner, under its new name, drives it nowhere")
+	x.do("ALTER SYSTEM SET primary_slot_name = ''", "ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
+	s = a.sees("the copy is found", func(s database.State) bool { return named(s, "under the partner's name").Mendable })
+	if named(s, "under the partner's name").Breaks || len(s.Answering) != 1 || s.Unsure == "" {
+		t.Errorf("with a copy beside the partner: %+v", s)
+	}
+	settles(a, b)
+	if b.note().Life != life || a.slots() != b.get("current_setting('primary_slot_name')") {
+		t.Errorf("the partner's life was %s and is %s; the slots are %s", life, b.note().Life, a.slots())
+	}
+
+	t.Log("a standby that takes only its slot doesn't keep it out")
+	slot := a.slots()
+	must(t, b.stop(b.ctx()))
+	x.do("ALTER SYSTEM SET primary_slot_name = "+quote(slot), "SELECT pg_reload_conf()")
+	a.await("the slot is taken", func() bool {
+		return a.get("SELECT count(*) FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid") == "1"
+	})
+	must(t, b.Start(b.ctx(), database.Replica))
+	settles(a, b)
+	orders.more(10)
+
+	t.Log("nor does a namesake keep a writer that is alone from pairing")
+	must(t, a.Unpair(a.ctx()))
+	a.Expect(database.Expected{Members: []database.Peer{b.peer}})
+	x.do("ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
+	b.sees("the partner notices", func(s database.State) bool { return !s.Acknowledges })
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+	orders.more(10)
+	must(t, a.Kill(a.ctx()))
+	b.takeOver()
+	b.has(orders)
+}
+
+// TestABackupOfAnEarlierReleasesPartner has the password, the name and the slot. The partner gets
+// others without leaving the pair.
+func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
+	a, b := newPair(t)
+	life, old := b.note().Life, b.ownName()
+	password, err := a.password(a.ctx())
+	must(t, err)
+	must(t, b.write(exposedPasswordFile, passwordLine(password)))
+	source := strings.Replace(conninfo(a.peer, old), passwordFile, exposedPasswordFile, 1)
+	b.do("ALTER SYSTEM SET primary_conninfo = "+quote(source), "SELECT pg_reload_conf()")
+	b.await("it connects as it used to", func() bool {
+		return b.get("SELECT conninfo LIKE '%passfile=solevip.pass%' FROM pg_stat_wal_receiver WHERE status = 'streaming'") == "true"
+	})
+	x := b.backup("x")
+	orders := a.shop(2)
+
+	t.Log("while the writer's daemon is the old one, the name stays")
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	if b.get("current_setting('primary_conninfo')") != source {
+		t.Fatal("the partner has changed its connection by itself")
+	}
+	t.Log("while the partner's daemon is the old one, its name counts")
+	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
+	a.sees("the name should change", func(s database.State) bool { return named(s, "older backups").Mendable })
+	must(t, a.Mend(a.ctx()))
+	orders.more(10)
+	a.sees("nothing else is to do", func(s database.State) bool {
+		return s.Waits && len(s.Answering) == 1 && s.Unsure == "" && named(s, "older backups").Text == ""
+	})
+
+	settles(a, b)
+	if b.note().Life != life || b.ownName() == old || b.exposed() {
+		t.Fatalf("the partner is %s in the life %s", b.ownName(), b.note().Life)
+	}
+	must(t, b.stop(b.ctx()))
+	must(t, x.configure(setting{"primary_slot_name", ""})) // its slot is gone
+	must(t, x.Start(x.ctx(), database.Replica))
+	x.streams()
+	s := a.sees("the backup is named", func(s database.State) bool { return named(s, "commits don't wait for it").Text != "" })
+	if len(s.Answering) > 0 || s.Waiting != 2 {
+		t.Errorf("with only the backup: %+v", s)
+	}
+	must(t, b.Start(b.ctx(), database.Replica)) // it needs no daemon to come back
+	orders.more(10)
+}
+
+func TestWhoseAConnectionIs(t *testing.T) {
+	own, other := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.1.0.2")
+	partner := database.Peer{Node: "b", Address: netip.AddrPortFrom(own, 5432)}
+	e := database.Expected{Partner: partner, Members: []database.Peer{partner}}
+	const who = partnerName + "L"
+	for _, row := range []struct {
+		name  string
+		from  netip.Addr
+		heard reception
+		is    bool
+	}{
+		{"the partner from another of its addresses", other, reception{known: true, name: who, has: 7}, true},
+		{"a partner that can't be asked", own, reception{}, true},
+		{"a copy on the machine of a partner that is down", own, reception{known: true}, false},
+		{"a copy while the partner's machine is off", other, reception{}, false},
+		{"a copy while the partner hasn't noticed that it is cut off", other, reception{known: true, name: who, has: 6}, false},
+	} {
+		all := []sender{{id: "1", name: who, from: row.from, streaming: true, has: 7}}
+		a := census{}.next(all, e.Members, []reception{row.heard}).sort(all, []string{who}, e)
+		if slices.Equal(a.addresses(), []netip.Addr{own}) != row.is || (len(a.impostors) == 0) != row.is {
+			t.Errorf("%s: %+v", row.name, a)
+		}
+	}
+}

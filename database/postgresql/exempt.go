@@ -1,0 +1,97 @@
+package postgresql
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/solevip/solevip/database"
+)
+
+// insisting are the spellings of synchronous_commit by which a commit waits for the partner's disk.
+var insisting = []string{"on", "remote_apply", "true", "yes", "1"}
+
+const exemptQuestion = `SELECT clock_timestamp() AS now;
+SELECT setrole, setdatabase, concat_ws(' in ', 'role ' || quote_ident(rolname), 'database ' || quote_ident(datname)) AS who,
+	'ALTER ' || CASE WHEN setrole = 0 AND setdatabase = 0 THEN 'ROLE ALL' WHEN rolname IS NULL THEN 'DATABASE ' || quote_ident(datname) ELSE 'ROLE ' || quote_ident(rolname) || coalesce(' IN DATABASE ' || quote_ident(datname), '') END
+		|| ' RESET synchronous_commit' AS remedy, lower(split_part(one, '=', 2)) AS value
+	FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS one LEFT JOIN pg_roles AS r ON r.oid = setrole LEFT JOIN pg_database AS d ON d.oid = setdatabase
+	WHERE one ~* '^synchronous_commit=' ORDER BY who`
+
+// exemption is a role's or a database's setting by which its commits don't wait. A session takes it
+// when it begins, and keeps it after the setting is gone.
+type exemption struct {
+	role, database string // their numbers; 0 stands for all
+	who            string
+}
+
+// period is when an exemption was in force, at most, by the server's clock. It has no end yet while
+// to is "".
+type period struct{ from, to string }
+
+// exemptions remember the settings that sessions may still have.
+type exemptions struct {
+	mu     sync.Mutex
+	looked string // when they were read last
+	all    map[exemption]period
+}
+
+// update notes which are in force now, and returns the others.
+func (e *exemptions) update(now string, set []exemption) map[exemption]period {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	former := map[exemption]period{}
+	for one, p := range e.all {
+		if !slices.Contains(set, one) {
+			former[one] = period{p.from, cmp.Or(p.to, now)}
+		}
+	}
+	all := maps.Clone(former)
+	for _, one := range set {
+		all[one] = period{from: cmp.Or(e.all[one].from, e.looked, "-infinity")}
+	}
+	e.all, e.looked = all, now
+	return former
+}
+
+func (e *exemptions) forget(one exemption) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.all, one)
+}
+
+// exemptProblems name those whose commits don't wait for the partner, whatever the server's setting says.
+func (s *Server) exemptProblems(ctx context.Context, c *session, f facts) (out []database.Problem, err error) {
+	all, err := c.all(ctx, exemptQuestion)
+	if err != nil {
+		return nil, err
+	}
+	var set []exemption
+	for _, r := range all[1] {
+		if !slices.Contains(insisting, r["value"]) {
+			who := cmp.Or(r["who"], "all roles")
+			set = append(set, exemption{r["setrole"], r["setdatabase"], who})
+			out = append(out, database.Problem{Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.standby(), Warns: true})
+		}
+	}
+	for one, p := range s.exemptions.update(all[0][0]["now"], set) {
+		sessions := fmt.Sprintf(`FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name NOT IN ('solevip', '%s') AND usename <> '%s'`+
+			` AND %s IN (0, usesysid) AND %s IN (0, datid) AND backend_start BETWEEN '%s' AND '%s'`, heartbeatSession, account, one.role, one.database, p.from, p.to)
+		r, err := c.row(ctx, "SELECT count(*) AS n, string_agg(pid::text, ',') AS pids "+sessions)
+		switch {
+		case err != nil:
+			return out, err
+		case r["n"] == "0":
+			s.exemptions.forget(one)
+		default:
+			out = append(out, database.Problem{
+				Text:   fmt.Sprintf("%s sessions of %s still have its former synchronous_commit, and don't wait for the partner", r["n"], one.who),
+				Remedy: "SELECT pg_terminate_backend(unnest('{" + r["pids"] + "}'::int[]))", Breaks: !f.standby(), Warns: true,
+			})
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,106 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+// change runs statements, and returns the very next look that is whole.
+func (n *node) change(statements ...string) database.State {
+	n.t.Helper()
+	must(n.t, n.with(func(c *session, ctx context.Context) error { return c.reload(ctx, statements...) })(n.ctx()))
+	return n.sees("it answers", func(s database.State) bool { return s.Unsure == "" })
+}
+
+// TestTheNextLookShowsIt: each way in which commits stop waiting for the partner alone.
+func TestTheNextLookShowsIt(t *testing.T) {
+	a, b := newPair(t)
+	own := a.get("current_setting('synchronous_standby_names')")
+	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", name(partnerName + "OTHER")} {
+		if a.change("ALTER SYSTEM SET synchronous_standby_names = " + quote(names)).Waits {
+			t.Errorf("%q counts as the wait for the partner", names)
+		}
+	}
+	if !a.change("ALTER SYSTEM SET synchronous_standby_names = " + quote(own)).Waits {
+		t.Error("the wait for the partner doesn't count")
+	}
+
+	t.Log("a setting of solevip's own role hides nothing")
+	s := a.change("ALTER ROLE CURRENT_USER SET synchronous_commit = on", "ALTER SYSTEM SET synchronous_commit = off")
+	if p := named(s, "synchronous_commit is off"); s.Waits || !p.Breaks || !p.Mendable {
+		t.Errorf("%+v", s)
+	}
+	must(t, a.Open(a.ctx(), true))
+	if s := a.change(); !s.Waits || a.awaited() != b.ownName() {
+		t.Errorf("the wait for the partner isn't on again: %+v", s)
+	}
+
+	t.Log("a session keeps its role's setting")
+	if s := a.change("ALTER ROLE app SET synchronous_commit = off"); !named(s, "role app").Breaks {
+		t.Errorf("%+v", s)
+	}
+	client, err := a.client(a.ctx())
+	must(t, err)
+	defer client.Close(a.ctx())
+	p := named(a.change("ALTER ROLE app RESET synchronous_commit"), "1 sessions of role app")
+	if !p.Breaks {
+		t.Fatalf("the session isn't named: %+v", p)
+	}
+	a.do(p.Remedy)
+	a.sees("it has ended", func(s database.State) bool { return named(s, "role app").Text == "" })
+
+	t.Log("a mistake in a file stops every reload")
+	for _, n := range []*node{a, b} {
+		good, err := os.ReadFile(n.file("postgresql.conf"))
+		must(t, err)
+		must(t, n.write("postgresql.conf", "wrok_mem = 4MB\n"+string(good)))
+		if p := named(n.change(), "postgresql.conf, line 1"); !p.Warns || p.Breaks != (n == b) {
+			t.Errorf("on %s: %+v", n.name, p)
+		}
+	}
+	if err := a.Unpair(a.ctx()); err == nil || !strings.Contains(err.Error(), "line 1") {
+		t.Errorf("the wait goes on, and ending it says %v", err)
+	}
+}
+
+// TestAStandbyThatDoesNotApply says so.
+func TestAStandbyThatDoesNotApply(t *testing.T) {
+	a, b := newPair(t, "max_standby_streaming_delay = -1")
+	stands := func(words string) {
+		t.Helper()
+		b.sees(words, func(s database.State) bool { return !s.Applying && named(s, words).Text != "" })
+	}
+	b.change("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
+	stands("recovery_min_apply_delay")
+	b.change("ALTER SYSTEM RESET recovery_min_apply_delay")
+
+	reader, err := b.client(b.ctx())
+	must(t, err)
+	_, err = reader.Exec(b.ctx(), "BEGIN; SELECT FROM orders").ReadAll()
+	must(t, err)
+	a.do("TRUNCATE public.orders")
+	stands("a query is in its way")
+	must(t, reader.Close(b.ctx()))
+	b.sees("it applies again", func(s database.State) bool { return s.Applying })
+
+	must(t, b.stop(b.ctx()))
+	must(t, b.configure(setting{"recovery_target_name", "here"}))
+	must(t, b.Start(b.ctx(), database.Replica))
+	if s := b.change(); !named(s, "recovery_target_name is set").Breaks {
+		t.Errorf("%+v", s)
+	}
+	a.do("SELECT pg_create_restore_point('here')", "INSERT INTO public.orders VALUES (1, 'later')")
+	stands("has reached its recovery_target_name")
+	brief, cancel := context.WithTimeout(b.ctx(), 10*time.Second)
+	defer cancel()
+	if err := b.Follow(brief, a.peer, true); err == nil || b.change().Writable {
+		t.Errorf("ending the pause would open it without its last writes; it follows with %v", err)
+	}
+}
