@@ -102,41 +102,20 @@ func (v *view) standing(g *group) database.Standing {
 	return s
 }
 
-// reports says whether a node's last beat is fresh enough to prove something.
+// reports says whether a node's last beat is fresh enough to prove something. The beat in the first
+// record that this process saw may be of any age.
 func (v *view) reports(node string) bool {
-	p, known := v.pulses[node]
-	return known && !p.Node.Fenced && v.now-p.At <= proof.Fresh
+	p := v.pulses[node]
+	return p.At > p.Began && !p.Node.Fenced && v.now-p.At <= proof.Fresh
 }
 
-// sideOf is a member's server by its last beat.
-func (v *view) sideOf(g *group, node string) proof.Side {
-	name := g.nameIn(v.record)
-	told, _ := v.record.Nodes[node].Server(name)
-	return proof.SideOf(node, told, v.record.Groups[name].Data, v.reports(node))
-}
-
-// verdict says whether a node may take a group's database. The ledger says who is entitled. While
-// the writer serves, that also needs fresh proof.
-func (v *view) verdict(g *group, node string) proof.Verdict {
-	name := g.nameIn(v.record)
-	in, side := v.record.Groups[name], v.sideOf(g, node)
-	writer := v.sideOf(g, in.Data.Writer)
-	serves := in.Writes() && v.now < v.silentAt(writer.Node) && (writer.Open || !writer.Reports)
-	switch err := v.record.MayWrite(name, node, side.Life); {
-	case side.Lacks != "":
-		return proof.Verdict{Level: proof.Broken, Why: side.Lacks}
-	case err != nil && side.Life != "" && !side.Trusted && in.Data.Writer != "" && !in.Data.IsDetached():
-		return proof.Verdict{Level: proof.Broken, Why: proof.Untrusted(node)}
-	case err != nil && in.Data.Writer != "" && !in.Data.IsDetached() && proof.Fault(writer, side) != "":
-		return proof.Verdict{Level: proof.Broken, Why: proof.Fault(writer, side)}
-	case err != nil:
-		return proof.Verdict{Level: proof.Broken, Why: err.Error()}
-	case node == writer.Node:
-		return proof.Verdict{Level: proof.Proved}
-	case !serves:
-		return proof.Entitled(side)
+// proofOf is what this node knows for a verdict on a group's servers.
+func (v *view) proofOf(g *group) proof.Known {
+	return proof.Known{
+		Record: v.record, Group: g.nameIn(v.record), Fresh: v.reports,
+		Alive:    func(node string) bool { return v.now < v.silentAt(node) },
+		Obstacle: func(writer, node string) string { return v.noFailover(g, writer, node) },
 	}
-	return proof.Judge(proof.Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: v.noFailover(g, writer.Node, node)})
 }
 
 // noFailover says why a group could not move from a silent writer to a node, whatever their data, or "".
@@ -206,7 +185,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		n := v.record.Nodes[name]
 		told, _ := n.Server(g.nameIn(v.record))
-		side, verdict := v.sideOf(g, name), v.verdict(g, name)
+		side, verdict := v.proofOf(g).Side(name), v.proofOf(g).Verdict(name)
 		node := api.DatabaseNode{
 			Node: name, Up: told.Life != "" || told.Note == hasExtra || told.Note == ordinary, Detached: in.Data.IsOrdinary(name),
 			MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: told.Note,
@@ -267,7 +246,7 @@ func (v *view) databaseWarnings(g *group, r database.Report) []string {
 	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != v.o.Node:
 		return []string{fmt.Sprintf("%s has no copy of the data yet; on %[1]s, run solevip db init %s", v.o.Node, g.o.Name)}
 	}
-	self := v.sideOf(g, v.o.Node)
+	self := v.proofOf(g).Side(v.o.Node)
 	if self.Lacks != "" {
 		out = append(out, fmt.Sprintf("%s, so its server stays closed; bring the newest data back, or name the node with the best: "+
 			"solevip db accept-loss %s --to NODE --reason TEXT", self.Lacks, g.o.Name))

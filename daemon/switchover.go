@@ -112,21 +112,12 @@ func (v *view) whyUnfit(g *group, node string) string {
 	return v.record.Nodes[node].WhyUnfit(g.o.Name)
 }
 
-// forMove is the verdict on a node's data for a planned move. During an upgrade a member may report
-// nothing, and a writer that is being stopped commits no heartbeat; then the ledger's word is all
-// that there is.
+// forMove is the verdict on a node's data for a planned move.
 func (v *view) forMove(g *group, node string) proof.Verdict {
-	data := v.record.Groups[g.nameIn(v.record)].Data
-	if g.o.Database == nil && !data.Known() {
+	if g.o.Database == nil && !v.record.Groups[g.nameIn(v.record)].Data.Known() {
 		return proof.Verdict{Level: proof.Proved}
 	}
-	verdict := v.verdict(g, node)
-	older := func(node string) bool { return v.record.Nodes[node].Knows < arbiter.Version }
-	stops := v.record.NewestHeartbeat(g.nameIn(v.record)).Last
-	if verdict.Level == proof.Unproved && (older(node) || older(data.Writer) || stops) {
-		return proof.Verdict{Level: proof.Complete}
-	}
-	return verdict
+	return v.proofOf(g).ForMove(node)
 }
 
 // proofTime is how long a switchover waits for the proof that the partner is complete. A busy

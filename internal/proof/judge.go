@@ -3,8 +3,6 @@ package proof
 import (
 	"fmt"
 	"time"
-
-	"github.com/solevip/solevip/arbiter"
 )
 
 const (
@@ -37,12 +35,6 @@ type Side struct {
 	Life string
 	// Trusted says that the ledger trusts its copy of the data.
 	Trusted bool
-}
-
-// SideOf is a node's server by what its last beat told.
-func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Side {
-	facts, reports := Parse(told.Facts)
-	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: data.Trusts(node, told.Copy)}
 }
 
 // Pair is a writer, and the replica that is its partner or could be.
@@ -111,8 +103,8 @@ func Judge(p Pair) Verdict {
 // on no write is on the writer alone. So may one whose release reports nothing, during an upgrade.
 func WhyNotPair(p Pair) string {
 	switch r := p.Partner; {
-	case Fault(p.Writer, p.Partner) != "":
-		return Fault(p.Writer, p.Partner)
+	case fault(p.Writer, p.Partner) != "":
+		return fault(p.Writer, p.Partner)
 	case !r.Reports:
 		return ""
 	case !r.seen():
@@ -121,23 +113,14 @@ func WhyNotPair(p Pair) string {
 	return p.unlinked()
 }
 
-// Entitled is the verdict on the ledger's partner once the writer is gone. Nothing can be proved any
-// more: what the ledger says stands, unless the partner knows better.
-func Entitled(r Side) Verdict {
-	if r.seen() && r.Breaks != "" {
-		return Verdict{Broken, r.Node + ": " + r.Breaks}
-	}
-	return Verdict{Level: Proved}
-}
-
 // seen reports whether the facts are fresh ones of a server that answers.
 func (s Side) seen() bool { return s.Reports && s.Fresh && s.Up }
 
 // current reports whether the facts are also from after the ledger's last change.
 func (p Pair) current(s Side) bool { return s.seen() && s.Serial == p.Serial }
 
-// Fault is what is wrong with a writer or a replica, paired or not; or "".
-func Fault(w, r Side) string {
+// fault is what is wrong with a writer or a replica, paired or not; or "".
+func fault(w, r Side) string {
 	switch {
 	case w.seen() && w.Breaks != "":
 		return w.Node + ": " + w.Breaks
@@ -157,8 +140,8 @@ func Untrusted(node string) string {
 // breach is positive knowledge that a take-over could lose a write.
 func (p Pair) breach() string {
 	switch w, r := p.Writer, p.Partner; {
-	case Fault(p.Writer, p.Partner) != "":
-		return Fault(p.Writer, p.Partner)
+	case fault(p.Writer, p.Partner) != "":
+		return fault(p.Writer, p.Partner)
 	case !p.current(w) || !w.Open:
 		return ""
 	case !w.Waits:

@@ -115,17 +115,6 @@ func TestNothingIsProvedWithoutFacts(t *testing.T) {
 	}
 }
 
-func TestThePartnerOfADeadWriterStaysEntitled(t *testing.T) {
-	partner := well().Partner
-	partner.Receiving, partner.Advancing = false, false
-	if v := Entitled(partner); v.Level != Proved {
-		t.Errorf("%+v", v)
-	}
-	if partner.Breaks = "it can't apply"; Entitled(partner).Level != Broken {
-		t.Error("it knows that it can't apply, and is entitled")
-	}
-}
-
 // A fact that isn't in the gist reaches other nodes up to a second late.
 func TestEveryFactButTheNumbersIsNews(t *testing.T) {
 	base := Facts{Applied: 1}

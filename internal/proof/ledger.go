@@ -1,0 +1,65 @@
+package proof
+
+import "github.com/solevip/solevip/arbiter"
+
+// Known is what one node knows of a database: the ledger's record, and who was heard when.
+type Known struct {
+	Record arbiter.Record
+	Group  string
+	// Fresh reports whether a node was seen to beat within [Fresh], and Alive whether its lease runs.
+	Fresh, Alive func(node string) bool
+	// Obstacle says why the cluster could not move the group from a silent writer to a node, or "".
+	Obstacle func(writer, node string) string
+}
+
+// SideOf is a node's server by what its last beat told.
+func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Side {
+	facts, reports := Parse(told.Facts)
+	trusted := data.Trusts(node, told.Copy)
+	if told.Copy == "" && !trusted && data.CopyOf(node) != "" { // that ends no partnership, and proves none
+		trusted, facts.Unsure = true, "the id of its copy isn't known"
+	}
+	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: trusted}
+}
+
+// Side is a member's server.
+func (k Known) Side(node string) Side {
+	told, _ := k.Record.Nodes[node].Server(k.Group)
+	return SideOf(node, told, k.Record.Groups[k.Group].Data, k.Fresh(node))
+}
+
+// Verdict says whether a node may take the database. The ledger says who is entitled. While the
+// writer serves, the partner also needs fresh proof. Once it is gone nothing can be proved any more,
+// and the ledger's word stands unless the partner knows better.
+func (k Known) Verdict(node string) Verdict {
+	in := k.Record.Groups[k.Group]
+	side, writer := k.Side(node), k.Side(in.Data.Writer)
+	managed := in.Data.Writer != "" && !in.Data.IsDetached()
+	serves := in.Writes() && k.Alive(writer.Node) && (writer.Open || !writer.Reports)
+	switch err := k.Record.MayWrite(k.Group, node, side.Life); {
+	case managed && side.Lacks != "":
+		return Verdict{Broken, side.Lacks}
+	case managed && err != nil && fault(writer, side) != "": // that says more than the ledger
+		return Verdict{Broken, fault(writer, side)}
+	case err != nil:
+		return Verdict{Broken, err.Error()}
+	case node == writer.Node:
+		return Verdict{Level: Proved}
+	case serves:
+		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(writer.Node, node)})
+	case side.seen() && side.Breaks != "":
+		return Verdict{Broken, node + ": " + side.Breaks}
+	}
+	return Verdict{Level: Proved}
+}
+
+// ForMove is the verdict for a planned move. A member of an older release reports nothing, and a
+// writer that is being stopped commits no heartbeat. Then the ledger's word is all that there is.
+func (k Known) ForMove(node string) Verdict {
+	verdict := k.Verdict(node)
+	older := func(node string) bool { return k.Record.Nodes[node].Knows < arbiter.Version }
+	if verdict.Level == Unproved && (older(node) || older(k.Record.Groups[k.Group].Data.Writer) || k.Record.NewestHeartbeat(k.Group).Last) {
+		return Verdict{Level: Complete}
+	}
+	return verdict
+}

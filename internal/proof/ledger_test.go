@@ -1,0 +1,78 @@
+package proof
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// cluster is a pair that is well, as the ledger has it.
+type cluster struct {
+	Pair
+	group   arbiter.Group
+	knows   int  // the partner's release
+	dead    bool // the writer
+	stopped bool // the writer's server, in order
+}
+
+func (c cluster) known() Known {
+	r := arbiter.Record{Version: 2, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": c.group}}
+	for _, s := range []Side{c.Writer, c.Partner} {
+		told, knows := arbiter.Served{Life: s.Life, Copy: s.Node}, c.knows
+		if s.Reports {
+			told.Facts = s.Facts.String()
+		}
+		if s.Node == c.Writer.Node {
+			told.Committed, knows = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}, arbiter.Version
+		}
+		r.Nodes[s.Node] = arbiter.Node{Knows: knows, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
+	}
+	alive := func(node string) bool { return !c.dead || node != c.Writer.Node }
+	return Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(_, _ string) string { return c.Obstacle }}
+}
+
+func TestTheLedgerAndTheProofTogether(t *testing.T) {
+	alone := func(c *cluster) { c.group.Data.Partner, c.group.Data.Life = "", "" }
+	for name, row := range map[string]struct {
+		change        func(*cluster)
+		level, toMove Level
+		why           string
+	}{
+		"all is well":             {func(*cluster) {}, Proved, Proved, ""},
+		"the writer is alone":     {alone, Broken, Broken, "db2 may lack writes"},
+		"it is alone for a cause": {func(c *cluster) { alone(c); c.Writer.Breaks = "no log" }, Broken, Broken, "db1: no log"},
+		"the copy isn't trusted":  {func(c *cluster) { alone(c); c.group.Data.Copies = "db1=db1" }, Broken, Broken, "needs a new copy"},
+		"the partner is behind":   {func(c *cluster) { c.Partner.Applied = 60 }, Unproved, Unproved, "40 s behind"},
+		"maintenance is on":       {func(c *cluster) { c.Obstacle = "maintenance" }, Complete, Complete, "maintenance"},
+		"the partner has restarted right after the pairing": {
+			func(c *cluster) { c.Partner.Life = "other" }, Broken, Broken, "has restarted",
+		},
+		"the partner of a dead writer stays entitled": {
+			func(c *cluster) { c.dead, c.Partner.Receiving, c.Partner.Advancing = true, false, false }, Proved, Proved, "",
+		},
+		"so does that of a server which is down": {func(c *cluster) { c.Writer.Facts = Facts{} }, Proved, Proved, ""},
+		"unless it knows that it can't apply": {
+			func(c *cluster) { c.dead, c.Partner.Breaks = true, "it can't apply" }, Broken, Broken, "can't apply",
+		},
+		"or lacks a heartbeat": {func(c *cluster) { c.dead, c.Partner.Lacks = true, "it lacks 3 s" }, Broken, Broken, "lacks 3 s"},
+		"a partner of an older release gets a planned move": {
+			func(c *cluster) { c.knows, c.Partner.Reports = 2, false }, Unproved, Complete, "older release",
+		},
+		"so does that of a writer which is being stopped": {
+			func(c *cluster) { c.stopped, c.Writer.Beating = true, false }, Unproved, Complete, "no heartbeat",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			data := arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "life", Serial: 7, Copies: "db1=db1 db2=db2"}
+			c := cluster{Pair: well(), knows: arbiter.Version, group: arbiter.Group{Epoch: 1, Holder: arbiter.Boot{Node: "db1"}, Data: data}}
+			row.change(&c)
+			if v := c.known().Verdict("db2"); v.Level != row.level || !strings.Contains(v.Why, row.why) {
+				t.Errorf("%v: %q, want %v: %q", v.Level, v.Why, row.level, row.why)
+			}
+			if v := c.known().ForMove("db2"); v.Level != row.toMove {
+				t.Errorf("for a planned move it is %v, want %v", v.Level, row.toMove)
+			}
+		})
+	}
+}
