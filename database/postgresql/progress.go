@@ -52,13 +52,20 @@ func (m *meter) keep(ctx context.Context, c *session) bool {
 	if r, err := c.row(ctx, roomQuestion); err != nil || r["room"] != "t" {
 		return false
 	}
+	if c.do(ctx, "PREPARE progress AS "+progressQuestion) != nil { // to plan it costs more than to run it
+		return false
+	}
 	m.c = c
 	c.do(ctx, "SET log_statement = none; SET log_duration = off; SET log_min_duration_statement = -1") // if it fails, the polls are logged
 	return true
 }
 
 func (m *meter) poll(ctx context.Context, c *session) (database.Progress, error) {
-	r, err := c.row(ctx, progressQuestion)
+	question := progressQuestion
+	if c == m.c {
+		question = "EXECUTE progress"
+	}
+	r, err := c.row(ctx, question)
 	if err != nil {
 		return database.Progress{}, err
 	}
