@@ -16,6 +16,7 @@ type Kernel struct {
 	n      *Node
 	up     map[string]*address // by the group's plain name
 	broken time.Duration       // until this true instant, calls fail
+	held   held
 }
 
 // address is a group's addresses, up under a permit.

@@ -50,6 +50,7 @@ type Plan struct {
 	Databases    bool                                                          // there is one behind the first group
 	Never        bool                                                          // a database never goes on with one copy
 	NoMarker     bool                                                          // a server has a partner as soon as it waits for one
+	TimeOuts     bool                                                          // the guard holds answers back, for clients with time-outs
 	Stops        bool                                                          // operators stop database servers
 	Detaches     bool                                                          // operators detach databases, and attach them again
 	Virtual      bool                                                          // nothing tells a machine from others, so its new boot proves nothing

@@ -164,6 +164,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 	}
 	if s := w.serverOf(n, name); s != nil {
 		g.Database = &daemon.Database{Server: &statements{p, s}, AloneAfter: 2 * time.Second, Never: w.plan.Never, CloseWithin: time.Second}
+		if w.plan.TimeOuts {
+			holdAnswers(g.Database)
+		}
 		for _, m := range w.nodes[:w.plan.Members] {
 			g.Database.Peers = append(g.Database.Peers, database.Peer{Node: m.name, Address: netip.AddrPortFrom(m.address, port)})
 		}

@@ -259,6 +259,15 @@ var databaseMistakes = []mistake{
 	{name: "a server stops waiting before the ledger says that it is alone", in: under(fenced, withDatabases), play: cutOffAlone, edits: []edit{{
 		"database/keeper.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
 	}}},
+	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
+		"internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",
+	}}},
+	{name: "a demotion releases held answers before it destroys them", in: under(fenced, withDatabases, timeOuts), play: stopsWhileHeld, edits: []edit{{
+		"database/hold.go", "\t\tif err := h.guard.Discard();", "if planted {\n _ = h.guard.Release()\n}\n\t\tif err := h.guard.Discard();",
+	}}},
+	{name: "a new process forgets why answers are held", in: under(fenced, withDatabases, timeOuts), play: crashesWhileHeld, edits: []edit{{
+		"database/hold.go", "\t\th.held.Store(true)\n", "\t\th.held.Store(true)\nif planted {\n h.machine = hold.Machine{}\n}\n",
+	}}},
 	{name: "a database opens before everything is applied", in: under(fenced, withDatabases), edits: []edit{{
 		"database/keeper.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
 	}}},

@@ -1,0 +1,180 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/database"
+)
+
+// Clients with time-outs: after a second the server turns their waiting commit into a success. G7
+// holds for them as long as the writer's daemon runs when the wait begins, so they appear in
+// stories only, and in no storm.
+
+const queryTimeOut = time.Second
+
+func timeOuts(p *Plan) { p.TimeOuts = true }
+
+// held is the part of a kernel that holds answers back.
+type held struct {
+	on      bool
+	answers []heldAnswer
+}
+
+// heldAnswer is a success that waits in its socket.
+type heldAnswer struct {
+	id    int
+	epoch uint64 // of the address; its sockets are destroyed before it comes up for another one
+}
+
+// holding is a daemon's way to the meter of its server, and to the guard of its kernel.
+type holding struct{ *statements }
+
+// holdAnswers gives a database a meter and a guard.
+func holdAnswers(d *daemon.Database) {
+	h := holding{d.Server.(*statements)}
+	d.Server, d.Guard = h, h
+}
+
+func (h holding) Progress(ctx context.Context) (database.Progress, error) {
+	var p database.Progress
+	s := h.s
+	// Not by [statements.now]: a poll may come at any time, also while a server is left alone.
+	err := h.p.wait(ctx, "database", s.data.group+" progress", func(answer func()) {
+		if !s.works() {
+			return
+		}
+		p = database.Progress{Waits: s.waits, Waiting: len(s.commits) > 0, Written: uint64(len(s.log))}
+		p.Client = slices.ContainsFunc(s.commits, func(c *commit) bool { return s.data.heartbeats[s.log[c.at-1]].Number == 0 })
+		if s.waits {
+			p.Confirmed = uint64(s.ended)
+		}
+		answer()
+	})
+	if err != nil {
+		return database.Progress{}, err
+	}
+	return p, nil
+}
+
+func (h holding) guard(what string, do func(*held)) error {
+	return (&netlink{h.p}).call(what, func(k *Kernel) { do(&k.held) })
+}
+
+func (h holding) Hold() error    { return h.guard("hold", func(k *held) { k.on = true }) }
+func (h holding) Discard() error { return h.guard("discard", func(k *held) { *k = held{} }) }
+
+func (h holding) Holds() (on bool) {
+	return h.guard("holds", func(k *held) { on = k.on }) == nil && on
+}
+
+func (h holding) Release() error {
+	return h.guard("release", func(k *held) {
+		answers := k.answers
+		*k = held{}
+		for _, a := range answers {
+			h.s.send(a)
+		}
+	})
+}
+
+// send passes a success to its client, unless the guard is in the way.
+func (s *Server) send(a heldAnswer) {
+	k, d := s.n.kernel, s.data
+	switch up := k.up[d.group]; {
+	case up == nil || up.epoch != a.epoch:
+	case k.held.on:
+		k.held.answers = append(k.held.answers, a)
+	default:
+		d.acknowledged = append(d.acknowledged, a.id)
+		for _, open := range d.servers {
+			if open.up && open.writable {
+				d.opened(open)
+			}
+		}
+	}
+}
+
+// hastyClient writes through the address, and begins its next write without waiting for an answer.
+func (d *Data) hastyClient() {
+	w := d.w
+	w.after(w.between(200*time.Millisecond, 700*time.Millisecond), d.hastyClient)
+	s := d.reached(1)
+	if s == nil {
+		return
+	}
+	d.written++
+	a, waiting := heldAnswer{d.written, s.n.kernel.up[d.group].epoch}, len(s.commits)
+	s.write(a.id, func(ok bool) {
+		if ok {
+			s.send(a)
+		}
+	})
+	if len(s.commits) == waiting {
+		return
+	}
+	own := s.commits[waiting]
+	w.after(queryTimeOut, func() {
+		if i := slices.Index(s.commits, own); i >= 0 && s.works() {
+			s.note("the time-out of write %d ends its wait", a.id)
+			s.commits = slices.Delete(s.commits, i, i+1)
+			own.answer(true)
+		}
+	})
+}
+
+// timedOut cuts a writer with hasty clients off from its partner and the ledger. It returns when
+// the first time-out has struck.
+func (w *World) timedOut() (writer *Node, known bool) {
+	if writer, known = w.paired(); !known {
+		return nil, false
+	}
+	w.data[0].hastyClient()
+	w.runTo(w.now + w.upTo(time.Second))
+	w.data[0].part(20 * time.Second)
+	w.runTo(w.now + 600*time.Millisecond)
+	w.cut(writer, 0, 20*time.Second)
+	w.runTo(w.now + w.between(700*time.Millisecond, time.Second))
+	return writer, true
+}
+
+// afterTimeOuts is a story in which something befalls such a writer, before its partner takes over.
+func afterTimeOuts(befall func(*Node)) func(*World) {
+	return func(w *World) {
+		if writer, ok := w.timedOut(); ok {
+			befall(writer)
+			w.runTo(w.now + 12*time.Second)
+			w.dies(writer)
+		}
+	}
+}
+
+var (
+	leaseEndsWhileHeld = afterTimeOuts(func(*Node) {})
+	stopsWhileHeld     = afterTimeOuts((*Node).stop)
+	crashesWhileHeld   = afterTimeOuts(func(n *Node) {
+		n.kill("daemon killed")
+		n.w.after(200*time.Millisecond, n.start)
+	})
+)
+
+// aloneWhileHeld is a writer that loses only its partner. Its clients get their answers in the end.
+func aloneWhileHeld(w *World) {
+	writer, ok := w.paired()
+	if !ok {
+		return
+	}
+	w.data[0].hastyClient()
+	w.data[0].part(8 * time.Second)
+	w.runTo(w.now + 1900*time.Millisecond)
+	if !writer.kernel.held.on {
+		w.fail("story", "%s holds no answers back", writer.name)
+	}
+	w.runTo(w.now + 15*time.Second)
+	if writer.kernel.held.on {
+		w.fail("story", "%s still holds answers back", writer.name)
+	}
+	w.dies(writer)
+}
