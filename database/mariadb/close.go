@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
@@ -49,9 +51,17 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 			return err
 		}
 	}
+	if err := c.endHeartbeat(ctx, f); err != nil {
+		return err
+	}
 	if f.set["read_only"] == "OFF" {
 		if err := c.readOnly(ctx, patient); err != nil {
 			return err
+		}
+	}
+	if patient && f.waits() {
+		if _, off, _ := s.askLog(ctx, f, binlog{}); off { // the last look may have been too early
+			return errors.New("the server has switched its binary log off, so the partner lacks its last writes")
 		}
 	}
 	// Administrators write past read_only, so all sessions go. Those that come later can't write,
@@ -68,6 +78,42 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		return !patient || !errors.Is(err, errWaits), err
 	})
 }
+
+// endHeartbeat ends the wait of a heartbeat that nobody answers: it has no client to mislead. That
+// would acknowledge its whole group of commits, so it is left alone while anybody else may commit.
+func (c *session) endHeartbeat(ctx context.Context, f facts) error {
+	began := time.Now()
+	return mysqlbase.Until(ctx, func() (done bool, err error) {
+		beat := f.firstWaiting()
+		switch {
+		case beat["info"] != mysqlbase.HeartbeatCommit || beat["user"] != c.s.o.User:
+			return true, nil
+		case slices.ContainsFunc(f.threads, func(t map[string]string) bool { return t["id"] != beat["id"] && mayCommit(t) }):
+			done = time.Since(began) > stuckAfter
+		case !f.answered() || lasts(beat):
+			if err := c.Exec(ctx, "KILL QUERY ID "+beat["query_id"]); err != nil && !mysqlbase.Is(err, errNoSuchQuery) {
+				return true, err
+			}
+		}
+		f, err = c.facts(ctx)
+		return done || err != nil, err
+	})
+}
+
+// mayCommit reports whether a session may be in a group of commits. The server shows no such state
+// for all of them, so only those are left out that certainly aren't.
+func mayCommit(thread map[string]string) bool {
+	switch command := thread["command"]; {
+	case command == "Sleep" || command == "Daemon" || command == "Slave_IO" || strings.HasPrefix(command, "Binlog Dump"):
+		return false
+	case thread["user"] == "unauthenticated user" || strings.HasSuffix(thread["state"], " lock"):
+		return false
+	}
+	return thread["state"] == "Commit" || !reads.MatchString(thread["info"])
+}
+
+// reads matches queries. One that calls a function which writes commits in the state "Commit".
+var reads = regexp.MustCompile(`(?i)^\s*(SELECT|SHOW)\b`)
 
 // readOnly has the server refuse writes. That waits for the statements that write, so after the
 // first attempt their sessions are ended, unless it is patient.

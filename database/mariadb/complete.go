@@ -62,7 +62,7 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 		if err := f.takesEverything(); err != nil {
 			return err
 		}
-		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
+		if err := c.startApplier(ctx, f); err != nil {
 			return err
 		}
 	}

@@ -107,8 +107,8 @@ func firstExtra(path string, theirs position) (offset int64) {
 func extraOf(events []map[string]string, theirs position) (out logged) {
 	extra := false
 	for _, e := range events {
-		if e["event_type"] == "Gtid" {
-			if extra = !knownTo(theirs, e["info"]); extra && out.from == "" {
+		if g, is := gtidIn(e); is {
+			if extra = !theirs.has(g); extra && out.from == "" {
 				out.from = e["pos"]
 			}
 		}
@@ -121,14 +121,6 @@ func extraOf(events []map[string]string, theirs position) (out logged) {
 		}
 	}
 	return out
-}
-
-// knownTo reads what is shown of a Gtid event, such as "BEGIN GTID 0-1-9 cid=4".
-func knownTo(state position, info string) bool {
-	_, after, _ := strings.Cut(info, "GTID ")
-	id, _, _ := strings.Cut(after, " ")
-	at, err := parsePosition(id)
-	return err == nil && len(at) == 1 && state.has(at[0])
 }
 
 // saveExtra writes them as SQL, once.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/solevip/solevip/database"
@@ -57,10 +58,20 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if source["id"] == f.set["server_id"] {
 		return fmt.Errorf("%s and this server have the same server_id, %s: give each its own", writer.Node, source["id"])
 	}
-	if err := s.compare(ctx, c, source["state"]); err != nil {
+	from, err := s.compare(ctx, c, source["state"])
+	if err != nil {
 		return err
 	}
-	return c.follow(ctx, f, writer, user, partner, source["tls"] == "YES")
+	if err := c.beginAt(ctx, from); err != nil {
+		return err
+	}
+	if err := c.follow(ctx, writer, user, partner, source["tls"] == "YES"); err != nil || from == nil {
+		return err
+	}
+	if f, err = c.nextApplied(ctx, from.String()); err != nil || !s.mayStepOver(f) {
+		return err
+	}
+	return c.stepOver(ctx, f)
 }
 
 // follows reports whether the settings are right already.
@@ -76,7 +87,7 @@ func (f facts) follows(writer database.Peer) bool {
 // stays.
 func (c *session) resume(ctx context.Context, f facts, partner bool) error {
 	if f.replica["slave_sql_running"] != "Yes" {
-		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
+		if err := c.startApplier(ctx, f); err != nil {
 			return err
 		}
 	}
@@ -95,49 +106,71 @@ func (c *session) resume(ctx context.Context, f facts, partner bool) error {
 	return c.receives(ctx)
 }
 
-// compare fails with an [*database.Extra] where this server's log has what the writer's lacks.
-func (s *Server) compare(ctx context.Context, c *session, state string) error {
-	theirs, err := parsePosition(state)
-	if err != nil {
-		return err
+// startApplier leaves it to the applier to say what is wrong with a log that isn't harmless.
+func (c *session) startApplier(ctx context.Context, f facts) error {
+	if c.s.mayStepOver(f) {
+		if err := c.stepOver(ctx, f); !errors.Is(err, errHarmful) {
+			return err
+		}
 	}
-	own, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@global.gtid_slave_pos AS applied")
-	if err != nil {
-		return err
-	}
-	logged, err1 := parsePosition(own["state"])
-	applied, err2 := parsePosition(own["applied"])
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	// What was applied is in the log as well, except on a new copy, whose log is empty.
-	extra := append(logged, applied...).beyond(theirs).unique()
-	if len(extra) == 0 {
-		return nil
-	}
-	return s.extra(ctx, c, extra, theirs)
+	return c.Exec(ctx, "START SLAVE SQL_THREAD")
 }
 
-// follow has the server begin where its data end. Its receiver says whether it acknowledges when it
-// connects, so that is set before.
-func (c *session) follow(ctx context.Context, f facts, writer database.Peer, user string, partner, tls bool) error {
-	password, err := c.Password(ctx)
+// compare fails with an [*database.Extra] where this server's log has what the writer's lacks. If all
+// of that is harmless, it returns where the log ends without it.
+func (s *Server) compare(ctx context.Context, c *session, state string) (from position, err error) {
+	own, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@global.gtid_binlog_pos AS last, @@global.gtid_slave_pos AS applied")
 	if err != nil {
-		return err
+		return nil, err
 	}
+	theirs, err1 := parsePosition(state)
+	logged, err2 := parsePosition(own["state"])
+	last, err3 := parsePosition(own["last"])
+	applied, err4 := parsePosition(own["applied"])
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
+		return nil, err
+	}
+	passed := s.passed(last)
+	logged = slices.DeleteFunc(logged, func(g gtid) bool { return slices.Contains(passed, g) })
+	// What was applied is in the log as well, except on a new copy, whose log is empty.
+	all := append(logged, applied...)
+	extra := all.beyond(theirs).unique()
+	if len(extra) == 0 {
+		return nil, nil
+	}
+	isExtra := func(g gtid) bool { return !theirs.has(g) && !passed.has(g) }
+	end, err := c.harmlessTail(ctx, extra, isExtra)
+	if from = slices.DeleteFunc(append(all, end...), func(g gtid) bool { return !theirs.has(g) }).last(); err != nil || len(from) == 0 {
+		return nil, s.extra(ctx, c, extra, theirs)
+	}
+	return from, s.notePassed(extra)
+}
+
+// beginAt stops the replica, and has it begin at a position; without one, where its data end.
+func (c *session) beginAt(ctx context.Context, from position) error {
 	// Nobody waits any more: the server is closed, and its sessions have ended.
 	if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE", "SET GLOBAL rpl_semi_sync_master_enabled = OFF"); err != nil {
 		return err
 	}
-	now, err := c.Row(ctx, "SELECT @@global.gtid_binlog_pos AS logged, @@global.gtid_slave_pos AS applied")
-	if err != nil {
+	set := func(at position) error {
+		return c.Exec(ctx, "SET GLOBAL gtid_slave_pos = "+mysqlbase.Quote(at.String()))
+	}
+	if from != nil {
+		return c.leniently(ctx, func() error { return set(from) })
+	}
+	f, err := c.facts(ctx)
+	if err != nil || f.position().String() == f.set["gtid_slave_pos"] {
 		return err
 	}
-	f.set["gtid_binlog_pos"], f.set["gtid_slave_pos"] = now["logged"], now["applied"]
-	if at := f.position().String(); at != now["applied"] {
-		if err := c.Exec(ctx, "SET GLOBAL gtid_slave_pos = "+mysqlbase.Quote(at)); err != nil {
-			return err
-		}
+	return set(f.position())
+}
+
+// follow starts a replica that is stopped. Its receiver says whether it acknowledges when it
+// connects, so that is set before.
+func (c *session) follow(ctx context.Context, writer database.Peer, user string, partner, tls bool) error {
+	password, err := c.Password(ctx)
+	if err != nil {
+		return err
 	}
 	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USER = %s, MASTER_PASSWORD = %s, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,

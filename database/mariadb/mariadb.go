@@ -49,6 +49,7 @@ type Server struct {
 	roll     roll
 	logins   map[string]login // with which each member was last seen to acknowledge
 	bars     []bar
+	harmful  string // the log's state when the applier could not be let past its end
 }
 
 var _ database.Server = (*Server)(nil)

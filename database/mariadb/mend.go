@@ -31,6 +31,8 @@ func (c *session) mendApplier(ctx context.Context, f facts) error {
 	switch r := f.replica; {
 	case !r.receives() || len(f.filters()) > 0:
 		return nil
+	case c.s.mayStepOver(f):
+		return c.stepOver(ctx, f)
 	case r.paused():
 		return c.Exec(ctx, "START SLAVE SQL_THREAD")
 	case r.limited():

@@ -105,7 +105,7 @@ func (s *Server) problems(f facts) []database.Problem {
 	}
 	out = append(out, s.host.Storage(f.set)...)
 	out = append(out, s.installationProblems(f)...)
-	out = append(out, f.replicaProblems()...)
+	out = append(out, s.replicaProblems(f)...)
 	return append(out, s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.surveyNow)...)
 }
 

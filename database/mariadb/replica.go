@@ -59,12 +59,15 @@ func (f facts) takesEverything() error {
 }
 
 // replicaProblems finds what would make a take-over fail, or lose writes.
-func (f facts) replicaProblems() []database.Problem {
+func (s *Server) replicaProblems(f facts) []database.Problem {
 	r := f.replica
 	if r == nil {
 		return f.writerProblems()
 	}
 	out := mysqlbase.ReplicaProblems(r, "SLAVE")
+	if r["last_sql_error"] != "" { // that problem comes first
+		out[0].Mendable = s.mayStepOver(f)
+	}
 	add := func(is bool, p database.Problem) {
 		if is {
 			out = append(out, p)

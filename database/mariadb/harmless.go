@@ -1,0 +1,200 @@
+package mariadb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/durable"
+)
+
+// A transaction that the writer lacks is harmless if it changed no data: a heartbeat that nobody
+// confirmed, or ANALYZE TABLE on a replica. It has still taken the GTID number of the writer's next
+// transaction, and strict mode stops the applier there. The applier is let past that one place, and
+// the log stays as it is.
+
+const (
+	errOutOfOrder = "1950"
+	stepTime      = 2 * time.Second
+	eventsAtOnce  = 1000
+	// passedNote is a file in the data directory with the last harmless transaction of each server that
+	// the applier went past. The log's state names them for ever, also when their file is gone.
+	passedNote = "solevip.passed"
+)
+
+var errHarmful = errors.New("the server's log has transactions that the writer lacks, and they may have changed data")
+
+// maintenance matches statements that change no data. ANALYZE UPDATE does, and so may a comment
+// that the server executes.
+var maintenance = regexp.MustCompile("(?is)^(use `[^`]*`; )?(\\s|/\\*[^!M*][^*]*\\*/)*((ANALYZE|OPTIMIZE)\\s+TABLES?|FLUSH)\\b")
+
+// isHarmless judges one event, as SHOW BINLOG EVENTS shows it. The writer's next heartbeat can
+// overwrite a row that was updated, but not one that was inserted.
+func isHarmless(kind, info string) bool {
+	switch kind {
+	case "Query":
+		return maintenance.MatchString(info) || strings.HasPrefix(info, mysqlbase.HeartbeatWrite)
+	case "Table_map":
+		return strings.HasSuffix(info, " ("+mysqlbase.HeartbeatTable+")")
+	case "Gtid", "Annotate_rows", "Update_rows", "Update_rows_v1", "Xid", "Rotate", "Stop", "Binlog_checkpoint":
+		return true
+	}
+	return false
+}
+
+// harmlessTail fails with errHarmful unless the log has all of some transactions, and each extra
+// one since the first is harmless. It returns where the log ends without them.
+func (c *session) harmlessTail(ctx context.Context, which position, isExtra func(gtid) bool) (end position, err error) {
+	files, err1 := c.Rows(ctx, "SHOW BINARY LOGS")
+	base, err2 := c.Row(ctx, "SELECT @@log_bin_basename AS path")
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, err
+	}
+	for _, file := range slices.Backward(files) {
+		name := file["log_name"]
+		seen, err := c.harmlessIn(ctx, filepath.Join(filepath.Dir(base["path"]), name), isExtra)
+		if err != nil {
+			return nil, err
+		}
+		row, err := c.Row(ctx, "SELECT BINLOG_GTID_POS(?, 4) AS at", name)
+		if err != nil {
+			return nil, err
+		}
+		begins, _ := parsePosition(row["at"])
+		which = slices.DeleteFunc(slices.Clone(which), func(g gtid) bool { return slices.Contains(seen, g) })
+		end = slices.DeleteFunc(slices.Concat(end, seen, begins), isExtra).last()
+		if len(which) == 0 && !slices.ContainsFunc(begins, isExtra) {
+			return end, nil
+		}
+	}
+	return nil, errHarmful
+}
+
+// harmlessIn judges the extra transactions of one file. It returns the last of each domain and
+// server, of the extra ones and of the others.
+func (c *session) harmlessIn(ctx context.Context, path string, isExtra func(gtid) bool) (position, error) {
+	var extra, others position
+	note := func(g gtid) {
+		to := &others
+		if isExtra(g) {
+			to = &extra
+		}
+		*to = append(slices.DeleteFunc(*to, func(o gtid) bool { return o.domain == g.domain && o.server == g.server }), g)
+	}
+	from := ""
+	log, err := logfile.Read(path, func(_ logfile.Log, t logfile.Transaction) {
+		if note(gtidOf(t)); from == "" && len(extra) > 0 {
+			from = fmt.Sprint(t.Offset)
+		}
+	})
+	if err != nil || log.Encrypted { // only the server can read it
+		from = "4"
+	}
+	for inExtra := false; from != ""; {
+		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s FROM %s LIMIT %d", mysqlbase.Quote(filepath.Base(path)), from, eventsAtOnce))
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range events {
+			if g, is := gtidIn(e); is {
+				note(g)
+				inExtra = isExtra(g)
+			}
+			if inExtra && !isHarmless(e["event_type"], e["info"]) {
+				return nil, errHarmful
+			}
+		}
+		if from = ""; len(events) == eventsAtOnce {
+			from = events[len(events)-1]["end_log_pos"]
+		}
+	}
+	return append(extra, others...), nil
+}
+
+// gtidIn reads a Gtid event, which is shown like "BEGIN GTID 0-1-9 cid=4".
+func gtidIn(event map[string]string) (gtid, bool) {
+	_, after, _ := strings.Cut(event["info"], "GTID ")
+	id, _, _ := strings.Cut(after, " ")
+	if at, _ := parsePosition(id); event["event_type"] == "Gtid" && len(at) == 1 {
+		return at[0], true
+	}
+	return gtid{}, false
+}
+
+// passed are the harmless transactions that the applier went past, except those with which the log ends.
+func (s *Server) passed(end position) position {
+	text, _ := os.ReadFile(filepath.Join(s.o.Data, passedNote))
+	all, _ := parsePosition(string(text))
+	return slices.DeleteFunc(all, func(g gtid) bool { return slices.Contains(end, g) })
+}
+
+func (s *Server) notePassed(which position) error {
+	return durable.WriteFile(filepath.Join(s.o.Data, passedNote), []byte(append(s.passed(nil), which...).newest().String()))
+}
+
+// mayStepOver reports whether strict mode has stopped the applier, for a reason that may be harmless.
+func (s *Server) mayStepOver(f facts) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return f.replica.receives() && !f.replica.applies() && f.replica["last_sql_errno"] == errOutOfOrder && s.harmful != f.set["gtid_binlog_state"]
+}
+
+// stepOver lets an applier that strict mode has stopped go past harmless transactions.
+func (c *session) stepOver(ctx context.Context, f facts) error {
+	logged, err1 := parsePosition(f.set["gtid_binlog_pos"])
+	applied, err2 := parsePosition(f.set["gtid_slave_pos"])
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	isExtra := func(g gtid) bool { return !applied.reaches(position{g}) }
+	which := slices.DeleteFunc(logged, func(g gtid) bool { return !isExtra(g) })
+	err := errHarmful
+	if len(which) > 0 {
+		_, err = c.harmlessTail(ctx, which, isExtra)
+	}
+	if errors.Is(err, errHarmful) {
+		c.s.mu.Lock()
+		c.s.harmful = f.set["gtid_binlog_state"]
+		c.s.mu.Unlock()
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.s.notePassed(which); err != nil {
+		return err
+	}
+	c.s.o.Log.Info("the applier goes past transactions of this server that changed no data", "last", which.String())
+	return c.leniently(ctx, func() error {
+		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
+			return err
+		}
+		_, err := c.nextApplied(ctx, f.set["gtid_slave_pos"])
+		return err
+	})
+}
+
+// nextApplied returns when the applier has gone on from a position, has stopped, or takes long.
+func (c *session) nextApplied(ctx context.Context, from string) (f facts, err error) {
+	until := time.Now().Add(stepTime)
+	err = mysqlbase.Until(ctx, func() (bool, error) {
+		f, err = c.facts(ctx)
+		return err != nil || f.set["gtid_slave_pos"] != from || !f.replica.applies() || time.Now().After(until), err
+	})
+	return f, err
+}
+
+// leniently does something without strict mode. If that stays off, a look finds it, and Mend sets it.
+func (c *session) leniently(ctx context.Context, do func() error) error {
+	if err := c.Exec(ctx, "SET GLOBAL gtid_strict_mode = OFF"); err != nil {
+		return err
+	}
+	return errors.Join(do(), c.Exec(ctx, "SET GLOBAL gtid_strict_mode = ON"))
+}
