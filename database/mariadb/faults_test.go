@@ -51,6 +51,8 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 		{"SET GLOBAL rpl_semi_sync_master_enabled = ON", "a replica of its own", "", mendable},
 	} {
 		life := b.look().Life
+		a.beat(0)
+		b.awaitHeartbeat(0)
 		b.do(strings.Split(row.change, "; ")...)
 		got := b.problem(row.says)
 		if got.Text, got.Remedy = "", ""; got != row.want {
@@ -62,6 +64,20 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 			t.Errorf("%s: the relay log is gone", row.change)
 		}
 		b.awaitSound()
+	}
+
+	t.Log("a skip that no look sees is found in the replica's log")
+	a.beat(1)
+	b.awaitHeartbeat(1)
+	b.awaitSound()
+	b.do("STOP SLAVE SQL_THREAD")
+	a.do("INSERT INTO shop.orders VALUES (1, 'skipped')")
+	a.beat(2)
+	b.do("SET GLOBAL sql_slave_skip_counter = 1", "START SLAVE SQL_THREAD")
+	b.awaitHeartbeat(2)
+	b.await("its log was searched", func() bool { return b.look().Unsure == "" })
+	if p := b.problem("has skipped"); !p.Breaks || !p.Gap {
+		t.Errorf("after a skip: %+v", p)
 	}
 
 	a.do("SET GLOBAL replicate_do_db = 'shop'")

@@ -56,6 +56,8 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if err != nil {
 		state.Unsure = "part of the state isn't known: " + err.Error()
 		state.Problems = append(state.Problems, database.Problem{Text: state.Unsure})
+	} else {
+		s.watchApplier(ctx, &state, f, log)
 	}
 	state.Problems = slices.Concat(state.Problems, log.problems(f), s.problems(f), s.unitProblems(), s.exchange().Kept())
 	return state
@@ -243,12 +245,7 @@ func (s *Server) life(f facts) string {
 		if log == "" || err != nil {
 			// This file system has no times of birth. A log survives as long as one of the threads,
 			// so one that is as old has it.
-			log = "?"
-			for _, t := range f.threads {
-				if t["command"] == "Slave_SQL" {
-					log = t["id"]
-				}
-			}
+			log = cmp.Or(f.applierThread(), "?")
 		}
 		fmt.Fprint(h, " ", log)
 	}

@@ -45,6 +45,7 @@ type Server struct {
 	last     facts          // that Look was told as a whole
 	tending  tending
 	binlog   binlog
+	applier  applier
 	doubt    doubt
 	roll     roll
 	logins   map[string]login // with which each member was last seen to acknowledge

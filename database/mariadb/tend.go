@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -27,6 +26,7 @@ const (
 	confirming
 	releasing
 	noting
+	searching // of a replica; see [Server.watchApplier]
 	jobs
 )
 
@@ -35,7 +35,7 @@ type tending struct {
 	barred bool                     // none begins: we write past read_only, and that after a partner took over would be extra
 	noted  time.Time                // when the events were, last
 	end    [jobs]context.CancelFunc // of those that go on
-	done   sync.WaitGroup
+	done   [jobs]chan struct{}      // closed when the last one of each kind has ended
 }
 
 // tend begins what is due, and waits a moment for it: most often this look can tell the result.
@@ -104,8 +104,8 @@ func (s *Server) awaitedPartner(f facts) (database.Peer, bool) {
 func (s *Server) begin(kind job, do func(context.Context) error) chan struct{} {
 	ctx, cancel := context.WithTimeout(context.Background(), tendTime)
 	done := make(chan struct{})
-	s.tending.end[kind] = cancel
-	s.tending.done.Go(func() {
+	s.tending.end[kind], s.tending.done[kind] = cancel, done
+	go func() {
 		defer close(done)
 		defer cancel()
 		if err := do(ctx); err != nil {
@@ -114,7 +114,7 @@ func (s *Server) begin(kind job, do func(context.Context) error) chan struct{} {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.tending.end[kind] = nil
-	})
+	}()
 	return done
 }
 
@@ -127,8 +127,13 @@ func (s *Server) barTending() {
 			end()
 		}
 	}
+	all := s.tending.done
 	s.mu.Unlock()
-	s.tending.done.Wait()
+	for _, done := range all {
+		if done != nil {
+			<-done
+		}
+	}
 }
 
 func (s *Server) allowTending() {
