@@ -62,7 +62,7 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	if err := l.giveUp(ctx, t); err != nil {
 		return err
 	}
-	return s.rewind(ctx, c, there, writer)
+	return l.rewind(ctx, writer)
 }
 
 // giveUp keeps the commits of a tail that is about to be removed.

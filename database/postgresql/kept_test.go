@@ -118,23 +118,25 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 }
 
 // TestHeartbeatsAreNotMissed: an idle writer went on alone, was restarted, and was given up. Nothing
-// proves anything about its tail, and no client has anything in it.
+// proves anything about its tail, and no client has anything in it. The other server never heard of
+// its new timeline, and takes the same number.
 func TestHeartbeatsAreNotMissed(t *testing.T) {
 	a, b := newPair(t)
 	a.do("DROP SEQUENCE IF EXISTS "+heartbeatRow, "INSERT INTO public.orders VALUES (1, 'a')")
 	b.leave()
 	must(t, a.Unpair(a.ctx()))
-	for i := range uint64(3) {
-		if i > 0 {
-			must(t, a.Kill(a.ctx()))
-			a.open()
-		}
-		_, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop", Number: i + 1})
+	idle := func(number uint64) {
+		_, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop", Number: number})
 		must(t, err)
 		a.do("ANALYZE public.orders", "SELECT pg_switch_wal()", "CHECKPOINT")
 	}
-	must(t, a.Close(a.ctx(), false))
+	idle(1)
+	must(t, a.Kill(a.ctx()))
+	a.open()
+	idle(2)
+	must(t, a.Kill(a.ctx()))
 	b.takeOver()
+	b.do("INSERT INTO public.orders VALUES (2, 'b')")
 	must(t, a.Start(a.ctx(), database.Replica))
 	a.rejoin(b)
 	if kept := a.keptFolders(); len(kept) > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
 )
@@ -24,6 +25,8 @@ var own = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 
 var errRuined = errors.New("its data were being taken back to the writer's, and that broke off: they need a new copy: solevip db rebuild")
 
+var errNotRewound = errors.New("its data can't be taken back to the writer's, so they need a new copy: solevip db rebuild")
+
 // aside is a folder beside the data that is there while they are being rewound. It keeps what is
 // this server's own.
 func (s *Server) aside() string { return strings.TrimSuffix(s.o.Data, "/") + "-solevip-rewind" }
@@ -36,7 +39,8 @@ func (s *Server) ruined() bool {
 
 // rewind takes the data back to where their log and the writer's parted, and starts the server with
 // them.
-func (s *Server) rewind(ctx context.Context, c, there *session, writer database.Peer) error {
+func (l logs) rewind(ctx context.Context, writer database.Peer) error {
+	s, c, there := l.s, l.here, l.there
 	if err := s.exchange().MoveKeptOut(); err != nil { // pg_rewind deletes what the writer lacks
 		return err
 	}
@@ -56,6 +60,9 @@ func (s *Server) rewind(ctx context.Context, c, there *session, writer database.
 	if err != nil {
 		return err
 	}
+	if _, err := s.Settings(ctx); err != nil { // it notes where the settings are, which the data won't say afterwards
+		s.o.Log.Debug("settings not read before the rewind", "err", err)
+	}
 	options, err := c.archiveOptions(ctx)
 	if err != nil {
 		return err
@@ -73,8 +80,8 @@ func (s *Server) rewind(ctx context.Context, c, there *session, writer database.
 	command.Env = append(command.Env, "PGPASSWORD="+password)
 	try := command
 	try.Args = append([]string{"--dry-run"}, command.Args...)
-	if err := rewound(ctx, try, password); err != nil { // nothing has changed
-		return errors.Join(fmt.Errorf("its data can't be taken back to the writer's, so they need a new copy: solevip db rebuild: %w", err), s.Start(ctx, database.Writer))
+	if err := l.rehearse(ctx, try, password); err != nil { // the data are as they were
+		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), s.Start(ctx, database.Writer))
 	}
 	if err := s.putAside(); err != nil {
 		return errors.Join(err, s.bringBack(), s.Start(ctx, database.Writer))
@@ -84,6 +91,9 @@ func (s *Server) rewind(ctx context.Context, c, there *session, writer database.
 	if err := rewound(long, command, password); err != nil {
 		return fmt.Errorf("%w: %w", errRuined, err)
 	}
+	if c, err := s.control(long); err == nil && !c.restoring { // it saw no difference, and changed nothing
+		return errors.Join(errNotRewound, s.bringBack(), s.Start(ctx, database.Writer))
+	}
 	// The writer archives its files itself. A second attempt from here would fail for good.
 	if err := errors.Join(s.write(standbyFile, ""), s.beginLife(), s.markArchived(s.readyFiles()...)); err != nil {
 		return err
@@ -92,15 +102,57 @@ func (s *Server) rewind(ctx context.Context, c, there *session, writer database.
 		return err
 	}
 	// Pages came while the writer went on. Until the server has the log of that time, it answers
-	// nobody. An idle writer sends the last of that only with its next commit.
-	if err := there.do(ctx, "SET synchronous_commit = local", "SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
-		s.o.Log.Debug("no commit on the writer after the rewind", "err", err)
-	}
+	// nobody.
 	source = conninfo(writer, replicaName+s.note().Life)
 	if err := errors.Join(s.writePassword(password), s.configure(setting{"primary_conninfo", source}, setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""})); err != nil {
 		return err
 	}
+	// An idle writer sends the last of that only with its next commit.
+	if err := there.do(ctx, "SET synchronous_commit = local", "SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
+		s.o.Log.Debug("no commit on the writer after the rewind", "err", err)
+	}
 	return s.Start(ctx, database.Replica)
+}
+
+// rehearse makes sure that pg_rewind can do its work on the stopped server. That program goes by the
+// timeline of the last checkpoint. It does nothing if the writer's has the same number, and before
+// version 16 it misreads a server that has left that timeline. A new timeline mends both.
+func (l logs) rehearse(ctx context.Context, dryRun proc.Command, password string) error {
+	ctx, cancel := withoutDeadline(ctx)
+	defer cancel()
+	c, err := l.s.control(ctx)
+	if err != nil {
+		return err
+	}
+	own, theirs := l.own.at(endless), l.theirs.at(endless)
+	for misread := c.checkpoint.timeline != own; misread || own == theirs; misread = false {
+		if own, err = l.s.beginTimeline(ctx, own); err != nil {
+			return err
+		}
+	}
+	return rewound(ctx, dryRun, password)
+}
+
+// beginTimeline ends a stopped standby's recovery in single-user mode, which no client can reach.
+// The archive learns nothing of that timeline.
+func (s *Server) beginTimeline(ctx context.Context, from timeline) (timeline, error) {
+	const recoveryFile = "recovery.signal" // standby.signal outranks it, so a crash leaves a standby
+	if err := errors.Join(s.guardStart(ctx), s.writeGuard(false), s.write(recoveryFile, ""), os.RemoveAll(s.file(standbyFile))); err != nil {
+		return 0, err
+	}
+	args := append([]string{"--single"}, s.whereSettingsAre()...)
+	for _, set := range []string{"restore_command=" + noArchive, "recovery_end_command=", "recovery_min_apply_delay=0", "archive_mode=off", "hot_standby=off"} {
+		args = append(args, "-c", set)
+	}
+	_, err := s.output(ctx, "postgres", append(args, "postgres")...)
+	if err := errors.Join(err, s.write(standbyFile, ""), os.RemoveAll(s.file(recoveryFile))); err != nil {
+		return 0, err
+	}
+	c, err := s.control(ctx)
+	if err == nil && c.timeline() <= from {
+		err = fmt.Errorf("the server stays on timeline %d", from)
+	}
+	return c.timeline(), err
 }
 
 // archiveOptions let pg_rewind fetch the files of this server's log that only the archive still has.
@@ -162,12 +214,22 @@ func copyFiles(from, to string) error {
 		for _, file := range files {
 			text, err := os.ReadFile(file)
 			if err == nil {
-				err = os.WriteFile(filepath.Join(to, filepath.Base(file)), text, 0o600)
+				err = writeSynced(filepath.Join(to, filepath.Base(file)), text)
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	return durable.SyncDir(to)
+}
+
+// writeSynced writes a file in place, so that a link stays one.
+func writeSynced(path string, text []byte) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(text)
+	return errors.Join(err, file.Sync(), file.Close())
 }
