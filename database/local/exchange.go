@@ -27,6 +27,9 @@ type Exchange struct {
 	// Linked is a folder that may be a link to another disk, or its mount point. Then that stays, and
 	// what is behind it is exchanged there: first of all, and it comes back whenever the other data do.
 	Linked string
+	// Hidden begins the name of a folder in the data directory that the server ignores. By default
+	// that is a dot.
+	Hidden string
 }
 
 // Fresh is where the new data wait.
@@ -225,7 +228,8 @@ func (e Exchange) deleteOld() error {
 
 // stays reports whether an entry of the data directory is neither moved nor deleted.
 func (e Exchange) stays(entry fs.DirEntry) bool {
-	return strings.HasPrefix(entry.Name(), ".solevip-") || entry.Name() == "lost+found" || entry.Name() == e.Linked && e.mounted()
+	return strings.HasPrefix(entry.Name(), ".solevip-") || strings.HasPrefix(entry.Name(), e.insidePrefix()) ||
+		entry.Name() == "lost+found" || entry.Name() == e.Linked && e.mounted()
 }
 
 // move moves all entries, the vital one first or last.

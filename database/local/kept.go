@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,9 +19,8 @@ import (
 // All that a rewind, a cut or a new copy removes is kept beside the data, as DATA-extra-NAME.
 // solevip never deletes it. Old data that can't leave their disk stay in the data directory.
 const (
-	besideInfix  = "-extra-"
-	insidePrefix = ".solevip-extra-"
-	keptShown    = 4 // paths in a problem
+	besideInfix = "-extra-"
+	keptShown   = 4 // paths in a problem
 )
 
 // NotArchived ends the name of kept log files that a former writer could not archive.
@@ -84,7 +84,13 @@ func (e Exchange) keptPaths() (paths []string) {
 	return paths
 }
 
-func (e Exchange) keptInside() []string { return withPrefix(e.Data, insidePrefix) }
+func (e Exchange) insidePrefix() string { return cmp.Or(e.Hidden, ".") + "solevip" + besideInfix }
+
+func (e Exchange) keptInside() []string { return withPrefix(e.Data, e.insidePrefix()) }
+
+func (e Exchange) nameOf(inside string) string {
+	return strings.TrimPrefix(filepath.Base(inside), e.insidePrefix())
+}
 
 // besides are the data directory and, if that is a link, its target.
 func (e Exchange) besides() []string {
@@ -134,7 +140,7 @@ func (e Exchange) retire() error {
 		disks = append(disks, there)
 	}
 	for _, disk := range disks {
-		kept := filepath.Join(disk.Data, insidePrefix+filepath.Base(string(name)))
+		kept := filepath.Join(disk.Data, disk.insidePrefix()+filepath.Base(string(name)))
 		if err := renameDurably(disk.old(), kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -158,7 +164,7 @@ func (e Exchange) moveOut(move func(from, to string) error) error {
 		if err := e.gather(kept, move); err != nil {
 			return err
 		}
-		name := strings.TrimPrefix(filepath.Base(kept), insidePrefix)
+		name := e.nameOf(kept)
 		var err error
 		for _, place := range e.besides() {
 			if err = renameDurably(kept, KeptPath(place, name)); err == nil {
@@ -185,7 +191,7 @@ func (e Exchange) gather(kept string, move func(from, to string) error) error {
 	if !linked {
 		return nil
 	}
-	folder, part := filepath.Join(kept, e.Linked), filepath.Join(there.Data, filepath.Base(kept))
+	folder, part := filepath.Join(kept, e.Linked), filepath.Join(there.Data, there.insidePrefix()+e.nameOf(kept))
 	if _, err := os.Readlink(folder); err == nil {
 		if err := os.Remove(folder); err != nil {
 			return err

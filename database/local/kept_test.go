@@ -38,7 +38,7 @@ func TestOldDataAreKept(t *testing.T) {
 	}
 	retired := func(e Exchange) string {
 		name, _ := os.ReadFile(e.order())
-		return filepath.Join(e.Data, insidePrefix+string(name))
+		return filepath.Join(e.Data, e.insidePrefix()+string(name))
 	}
 	for layout, disks := range map[string]struct {
 		data, log func(*testing.T, string, string)

@@ -77,8 +77,10 @@ func optionValue(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
 }
 
+// exchange hides old data behind #sql. The server takes any other folder for a database, and a dot in
+// its name makes mariadb-dump --all-databases fail.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "mysql", Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: s.o.Data, Vital: "mysql", Hidden: "#sql-", Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].

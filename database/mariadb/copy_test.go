@@ -107,6 +107,10 @@ func TestCopy(t *testing.T) {
 	if len(kept) != 1 || !strings.Contains(text(b.look()), kept[0]) {
 		t.Fatalf("kept: %v; the status says: %s", kept, text(b.look()))
 	}
+	must(t, os.Mkdir(data+"/"+b.exchange().Hidden+"solevip-extra-1", 0o700)) // as in a mount point
+	if name := b.get("SHOW DATABASES LIKE '%extra%'"); name != "" {
+		t.Errorf("old data inside the data directory are the database %s", name)
+	}
 	must(t, b.Kill(b.ctx()))
 	must(t, errors.Join(os.RemoveAll(data), os.Rename(kept[0], data)))
 	must(t, b.Start(b.ctx(), database.Writer))

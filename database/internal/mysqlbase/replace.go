@@ -120,7 +120,7 @@ func SizeOf(dir string) uint64 {
 		dir = real
 	}
 	filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && e.IsDir() && strings.HasPrefix(e.Name(), ".solevip-") {
+		if err == nil && e.IsDir() && path != dir && (strings.HasPrefix(e.Name(), ".") || strings.HasPrefix(e.Name(), "#sql-")) {
 			return fs.SkipDir
 		}
 		if err != nil || e.IsDir() {
