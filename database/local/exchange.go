@@ -30,6 +30,8 @@ type Exchange struct {
 	// Hidden begins the name of a folder in the data directory that the server ignores. By default
 	// that is a dot.
 	Hidden string
+	// Index is the file that lists the server's binary logs, if it has one: see [Exchange.KeepLogs].
+	Index string
 }
 
 // Fresh is where the new data wait.

@@ -20,6 +20,7 @@ import (
 // solevip never deletes it. Old data that can't leave their disk stay in the data directory.
 const (
 	besideInfix = "-extra-"
+	logsSuffix  = "-binlogs"
 	keptShown   = 4 // paths in a problem
 )
 
@@ -57,6 +58,8 @@ func describeKept(path string) string {
 	switch {
 	case oldData.MatchString(path):
 		return "old data that a new copy replaced"
+	case strings.HasSuffix(path, logsSuffix):
+		return "binary logs of the old data"
 	case filepath.Ext(path) == ".binlog":
 		return "removed transactions, as a binary log"
 	case strings.HasSuffix(path, NotArchived):
@@ -67,7 +70,11 @@ func describeKept(path string) string {
 
 // keptPaths lists what was kept, oldest first.
 func (e Exchange) keptPaths() (paths []string) {
-	for _, place := range e.besides() {
+	places := e.besides()
+	if e.Index != "" {
+		places = append(places, e.Index)
+	}
+	for _, place := range places {
 		paths = append(paths, withPrefix(filepath.Dir(place), filepath.Base(place)+besideInfix)...)
 	}
 	paths = append(paths, e.keptInside()...)
@@ -125,6 +132,33 @@ func (e Exchange) KeepOld() error {
 		name += "b"
 	}
 	return durable.WriteFile(e.order(), []byte(name))
+}
+
+// KeepLogs keeps the binary logs outside the data directory, which the server deletes when it has
+// new data. Where the old data are damaged, only they have its commits. They get a second name in a
+// folder beside their index, which takes no time. It is called after [Exchange.KeepOld], while the
+// server is down, and returns that folder.
+func (e Exchange) KeepLogs(logs []string) (folder string, err error) {
+	logs = slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
+		_, err := os.Stat(path)
+		return err != nil || !e.outside(path)
+	})
+	name, err := os.ReadFile(e.order())
+	if err != nil || len(logs) == 0 {
+		return "", err
+	}
+	folder = KeptPath(e.Index, filepath.Base(string(name))+logsSuffix)
+	if err := os.Mkdir(folder, 0o700); err != nil {
+		return "", err
+	}
+	for _, path := range logs {
+		if to := filepath.Join(folder, filepath.Base(path)); os.Link(path, to) != nil {
+			if err := copyFile(path, to); err != nil { // the index is on another disk
+				return "", errors.Join(err, os.RemoveAll(folder))
+			}
+		}
+	}
+	return folder, errors.Join(durable.SyncDir(folder), durable.SyncDir(filepath.Dir(folder)))
 }
 
 // retire carries out the order of KeepOld. From then on the old data can't come back.

@@ -80,7 +80,7 @@ func optionValue(text string) string {
 // exchange hides old data behind #sql. The server takes any other folder for a database, and a dot in
 // its name makes mariadb-dump --all-databases fail.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "mysql", Hidden: "#sql-", Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: s.o.Data, Vital: "mysql", Hidden: "#sql-", Index: s.index(), Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].
@@ -89,6 +89,12 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 }
 
 func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(context.Context) bool) error {
+	brief, cancel := mysqlbase.Soon(ctx, 10*time.Second)
+	defer cancel()
+	if c, err := s.session(brief); err == nil {
+		s.noteIndex(brief, c)
+		c.Close()
+	}
 	return s.host.Replace(ctx, s, s.exchange(), needless, func(dir string) error {
 		h, err := s.receive(ctx, dir, &local.Unframed{From: from})
 		if err != nil {

@@ -51,7 +51,8 @@ func TestCopy(t *testing.T) {
 		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
 	}
 	t.Parallel()
-	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
+	logs := t.TempDir()
+	a, b := newNode(t, "a", 1), newNode(t, "b", 2, "--log-bin="+logs+"/bin")
 	must(t, a.Start(a.ctx(), database.Writer))
 	must(t, a.Open(a.ctx(), false))
 	orders := a.shop(3)
@@ -99,6 +100,11 @@ func TestCopy(t *testing.T) {
 	}
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
+
+	old, _ := filepath.Glob(logs + "/*-extra-*/bin.*")
+	if out, err := exec.Command("mariadb-binlog", append([]string{"--no-defaults"}, old...)...).Output(); !strings.Contains(string(out), "(1000000, 'old')") {
+		t.Errorf("the old logs %v lack the old row: %v", old, err)
+	}
 
 	t.Log("a server starts with the old data that were kept")
 	data, err := filepath.EvalSymlinks(b.o.Data)

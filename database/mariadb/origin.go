@@ -70,7 +70,8 @@ func (s *Server) settle(ctx context.Context, c *session) error {
 	if err := json.Unmarshal(text, &o); err != nil {
 		return err
 	}
-	if err := c.Do(ctx, "SET GLOBAL gtid_slave_pos = ''", "RESET MASTER", "SET GLOBAL gtid_binlog_state = "+mysqlbase.Quote(o.State),
+	// Logs outside the data directory are still those of the old data, and contradict any position.
+	if err := c.Do(ctx, "RESET MASTER", "SET GLOBAL gtid_slave_pos = ''", "SET GLOBAL gtid_binlog_state = "+mysqlbase.Quote(o.State),
 		"SET GLOBAL gtid_slave_pos = "+mysqlbase.Quote(o.At)); err != nil {
 		return err
 	}

@@ -104,21 +104,24 @@ const indexNote = "solevip.logs"
 
 func (s *Server) noteIndex(ctx context.Context, c *session) {
 	row, err := c.Row(ctx, "SELECT @@log_bin_index AS path")
-	note := filepath.Join(s.o.Data, indexNote)
-	if was, _ := os.ReadFile(note); err != nil || string(was) == row["path"] {
+	if err != nil || s.index() == row["path"] {
 		return
 	}
-	if err := durable.WriteFile(note, []byte(row["path"])); err != nil {
+	if err := durable.WriteFile(filepath.Join(s.o.Data, indexNote), []byte(row["path"])); err != nil {
 		s.o.Log.Warn("the place of the binary log was not recorded; transactions that a crash cuts from it may not be saved", "err", err)
 	}
+}
+
+func (s *Server) index() string {
+	noted, _ := os.ReadFile(filepath.Join(s.o.Data, indexNote))
+	return string(noted)
 }
 
 // indexes is the index that was noted, or else all in the data directory. Those of relay logs do no
 // harm: their transactions are another server's.
 func (s *Server) indexes() (paths []string) {
-	noted, _ := os.ReadFile(filepath.Join(s.o.Data, indexNote))
-	if _, err := os.Stat(string(noted)); err == nil {
-		return []string{string(noted)}
+	if _, err := os.Stat(s.index()); err == nil {
+		return []string{s.index()}
 	}
 	entries, _ := os.ReadDir(s.o.Data)
 	for _, e := range entries {

@@ -105,7 +105,7 @@ func (s *Server) cloneTo(ctx context.Context, c session, dir string) error {
 // exchange keeps the persisted settings, with server_id and super_read_only. It doesn't keep
 // auto.cnf: with a new UUID, the GTIDs of discarded transactions are never used again.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "mysql.ibd", Own: []string{"mysqld-auto.cnf", indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: s.o.Data, Vital: "mysql.ibd", Index: s.index(), Own: []string{"mysqld-auto.cnf", indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].

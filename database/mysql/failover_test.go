@@ -260,6 +260,9 @@ func TestRebuild(t *testing.T) {
 	if b.look().Writable {
 		t.Error("the copy takes writes")
 	}
+	if kept, _ := filepath.Glob(b.dir + "/logs/*-extra-*/bin.000001"); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), filepath.Dir(kept[0])) {
+		t.Errorf("the old logs are in %v; the status says: %v", kept, b.look().Problems)
+	}
 	if kept, _ := filepath.Glob(b.extraFile("*/shop/orders.ibd")); len(kept) != 1 || !strings.Contains(fmt.Sprint(b.look().Problems), "old data") {
 		t.Errorf("the old data are in %v; the status says: %v", kept, b.look().Problems)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -37,11 +38,7 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 	}
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
-	if !needless(ctx) {
-		if err := swap.KeepOld(); err != nil {
-			return errors.Join(err, swap.Discard())
-		}
-	}
+	keep := !needless(ctx)
 	if h.Find() != (local.Process{}) {
 		if err := h.Stop(ctx); err != nil {
 			return errors.Join(err, swap.Discard())
@@ -50,8 +47,15 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 	if err := h.Unit().ForgetStop(); err != nil { // the order for a copy starts a stopped server
 		return errors.Join(err, swap.Discard())
 	}
+	var logs string
+	if keep {
+		var err error
+		if logs, err = keepOld(swap); err != nil {
+			return errors.Join(fmt.Errorf("keep the old data: %w", err), swap.Discard())
+		}
+	}
 	if err := swap.Do(); err != nil {
-		return errors.Join(err, swap.Undo())
+		return errors.Join(err, swap.Undo(), os.RemoveAll(logs))
 	}
 	if err := server.Start(ctx, database.Replica); err != nil {
 		// The time may be up, and the old data must come back all the same.
@@ -64,6 +68,18 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 		return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), back)
 	}
 	return nil
+}
+
+// keepOld has an exchange keep the old data, and returns the folder with their logs, if any.
+func keepOld(swap local.Exchange) (string, error) {
+	logs, err := logfile.Index(swap.Index, swap.Data)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	if err := swap.KeepOld(); err != nil {
+		return "", err
+	}
+	return swap.KeepLogs(logs)
 }
 
 // IsEmpty reports whether the server says that it has no database of users. Positions would prove
