@@ -48,6 +48,7 @@ const (
 	pair          // the server first, then the ledger
 	follow        // the writer
 	unpair        // the database is detached: the ledger has no partner any more
+	rewait        // with alone_after: never, commits wait even without a partner
 	distrust      // a copy may have missed writes
 	enrol         // the ledger lacks the id of this node's copy
 	mend          // what the server can correct by itself
@@ -56,7 +57,7 @@ const (
 )
 
 func (s step) String() string {
-	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "unpair", "distrust", "enrol", "mend", "renew", "nothing"}[s]
+	return [...]string{"nothing", "start", "close", "reopen", "go-alone", "pair", "follow", "unpair", "wait", "distrust", "enrol", "mend", "renew", "nothing"}[s]
 }
 
 // memory is what the choice remembers from one look to the next. Instants are of the caller's clock; 0
@@ -203,6 +204,8 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 		return goAlone, fmt.Sprintf("%s has not answered for %v", g.Data.Partner, lonely.Round(100*time.Millisecond))
 	case verdict.Level == proof.Silent || m.pauses(now):
 		return nothing, verdict.Why
+	case !paired && !r.Waits && o.Never && (m.last != rewait || unfit != ""): // a pairing sets the wait, too
+		return rewait, "alone_after is never, and its commits don't wait"
 	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
 		return pair, candidate.Node + " is there"
 	case !paired && r.Waits && !o.Never:

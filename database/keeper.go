@@ -320,6 +320,11 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		if err = k.stillTheData(ctx, g); err == nil {
 			err = k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch})
 		}
+	case rewait:
+		log.Warn("having commits wait again")
+		if err = k.stillTheData(ctx, g); err == nil {
+			err = k.o.Server.Open(ctx, true)
+		}
 	case distrust:
 		log.Warn("writes may have been left out, so a new copy is needed")
 		err = k.distrust(ctx, g)
@@ -394,18 +399,15 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 
 // goAlone has the writer go on without a partner. From the moment at which the ledger says so, nobody
 // else may take the group; before that, no commit may end alone.
-// With alone_after: never its commits go on waiting, or wait again.
+// With alone_after: never its commits go on waiting.
 func (k *Keeper) goAlone(ctx context.Context, c arbiter.Alone) error {
 	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: c.Epoch, Gap: c.Gap}); err != nil {
 		return err
 	}
-	switch s := k.Report(); {
-	case !k.o.Never:
-		return k.o.Server.Unpair(ctx)
-	case s.Writable && !s.Waits:
-		return k.o.Server.Open(ctx, true)
+	if k.o.Never {
+		return nil
 	}
-	return nil
+	return k.o.Server.Unpair(ctx)
 }
 
 // distrust tells the ledger which copies may have missed writes.

@@ -315,3 +315,11 @@ func TestAnApplierThatStandsIsReported(t *testing.T) {
 		}
 	})
 }
+
+func TestWithNeverAloneCommitsWaitWithoutAPartner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, s := serving, open
+		g.Data.Partner, g.Data.Life, s.Waits, s.Answering = "", "", false, nil
+		want(t, newProving(t, 0, s, g).after(time.Minute), "server: open wait=true")
+	})
+}
