@@ -48,6 +48,9 @@ func TestSetup(t *testing.T) {
 	for i, n := range []*node{a, b} {
 		must(t, n.Start(n.ctx(), database.Writer))
 		n.do("SET GLOBAL read_only = OFF", "SET sql_log_bin = 0", "DROP DATABASE solevip", "DROP USER solevip_replica@'%'")
+		if n == b { // or its old data would be kept, and named
+			n.do("DROP DATABASE shop")
+		}
 		plan := Plan{Group: "orders", Data: n == a, ID: uint32(10 + i)}
 		steps, err := n.Setup(n.ctx(), plan)
 		must(t, err)
