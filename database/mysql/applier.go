@@ -77,3 +77,23 @@ func (c session) applierError(ctx context.Context, r map[string]string) string {
 	worker, _ := c.value(ctx, "(SELECT MAX(last_error_message) FROM performance_schema.replication_applier_status_by_worker WHERE channel_name = '')")
 	return cmp.Or(worker, r["last_sql_error"], "its applier was stopped")
 }
+
+// failure is why the applier stopped, and at which transaction.
+type failure struct{ text, gtid string }
+
+// failure also returns an earlier one while its transaction isn't applied: each new attempt clears
+// the error for a moment.
+func (c session) failure(ctx context.Context, earlier failure, r map[string]string) (failure, error) {
+	if r["last_sql_error"] != "" {
+		worker, err := c.Row(ctx, `SELECT last_error_message, applying_transaction FROM performance_schema.replication_applier_status_by_worker
+			WHERE channel_name = '' AND last_error_number <> 0 ORDER BY last_error_timestamp LIMIT 1`)
+		return failure{cmp.Or(worker["last_error_message"], r["last_sql_error"]), worker["applying_transaction"]}, err
+	}
+	if _, named := parseSet(earlier.gtid); !named || earlier.gtid == "" || r == nil {
+		return failure{}, nil
+	}
+	if left, err := c.lacking(ctx, earlier.gtid, r["executed_gtid_set"]); left == "" {
+		return failure{}, err
+	}
+	return earlier, nil
+}

@@ -117,6 +117,15 @@ func (s *Server) watch(ctx context.Context, was, f facts) (facts, error) {
 		}
 		f.attendance = s.roll.call(acks, s.roll.entitled())
 	}
+	if was.process != f.process {
+		was.failure = failure{}
+	}
+	if f.failure, err = c.failure(ctx, was.failure, f.replica); err != nil {
+		return f, err
+	}
+	if f.failure.text != "" {
+		f.replica["last_sql_error"] = f.failure.text
+	}
 	f.oldestLog = s.oldestLog(f)
 	gap, err := c.gapBetween(ctx, was, f)
 	if err != nil {

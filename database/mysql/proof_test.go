@@ -115,6 +115,21 @@ func TestFaultsShowAtOnce(t *testing.T) {
 		t.Errorf("%+v", a.look())
 	}
 
+	t.Log("an applier's error stays while it is tried again")
+	b.do("SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (5, '')", "SET sql_log_bin = 1")
+	must(t, <-a.order(5))
+	b.await("it stands", func() bool { return !b.look().Applying })
+	b.problem("Duplicate entry")
+	must(t, b.with(b.ctx, func(c session, _ facts) error {
+		must(t, c.Exec(b.ctx, "LOCK TABLES shop.orders WRITE"))
+		b.do("START REPLICA")
+		if p := b.problem("Duplicate entry"); !p.Breaks {
+			t.Errorf("%+v", p)
+		}
+		return c.Do(b.ctx, "SET sql_log_bin = 0", "DELETE FROM shop.orders", "SET sql_log_bin = 1", "UNLOCK TABLES")
+	}))
+	b.await("it goes on", b.well)
+
 	t.Log("a write on the partner is found")
 	b.do("SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders VALUES (1, '')", "SET GLOBAL super_read_only = ON")
 	if b.well() {
