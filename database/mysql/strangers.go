@@ -67,6 +67,11 @@ func (s *Server) identify(ctx context.Context, c, there session, member database
 		}
 	}
 	s.roll.learn(member, acks[i].identity)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.dismissed.identity == acks[i].identity { // it was no stranger, but slow to answer
+		s.dismissedAt = time.Time{}
+	}
 	return nil
 }
 
