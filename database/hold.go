@@ -157,35 +157,42 @@ func (h *holder) run(ctx context.Context) {
 	}
 }
 
-// watch polls until the term is over. Decisions don't wait for a server that is slow to answer.
+// watch polls until the term is over. While the server is slow to answer, a second goroutine
+// decides without it. That one sleeps otherwise: to wake it would cost more than the poll.
 func (h *holder) watch(ctx context.Context) {
 	term := h.adopt()
-	tick := time.NewTicker(hold.Every)
+	tick, late := time.NewTicker(hold.Every), time.NewTicker(hold.Every)
 	defer tick.Stop()
-	var polls sync.WaitGroup
-	defer polls.Wait()
+	late.Stop()
+	var deputy sync.WaitGroup
+	defer deputy.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan *hold.Sample, 1)
-	failures := 0 // in a row
-	for asking, goesOn := false, true; goesOn; {
-		select {
-		case <-ctx.Done():
-			return
-		case s := <-answers:
-			asking, goesOn = false, h.step(term, s)
-			if failures++; s != nil {
-				failures = 0
-			}
-		case <-tick.C:
-			if asking {
-				goesOn = h.step(term, nil)
-				continue
-			}
-			asking = true
-			pause := failures >= quickRetries
-			polls.Go(func() { answers <- h.poll(ctx, pause) })
+	deputy.Go(func() {
+		for ticks(ctx, late.C) && h.step(term, nil) {
 		}
+		cancel()
+	})
+	for failures := 0; ticks(ctx, tick.C); {
+		late.Reset(hold.Every)
+		s := h.poll(ctx, failures >= quickRetries)
+		late.Stop()
+		if failures++; s != nil {
+			failures = 0
+		}
+		if ctx.Err() != nil || !h.step(term, s) {
+			return
+		}
+	}
+}
+
+// ticks waits for the next tick, and reports false once ctx has ended.
+func ticks(ctx context.Context, tick <-chan time.Time) bool {
+	select {
+	case <-tick:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -203,14 +210,7 @@ func (h *holder) adopt() (term uint64) {
 
 // poll is nil if the server gave no answer.
 func (h *holder) poll(ctx context.Context, pause bool) *hold.Sample {
-	if pause {
-		select {
-		case <-time.After(lookEvery):
-		case <-ctx.Done():
-			return nil
-		}
-	}
-	if h.ledger() == hold.Detached {
+	if pause && !ticks(ctx, time.After(lookEvery)) || h.ledger() == hold.Detached {
 		return nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, progressWithin, errors.New("no answer in time"))

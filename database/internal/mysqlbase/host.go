@@ -95,7 +95,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 	if h.beat, err = h.pool(1); err != nil {
 		return nil, err
 	}
-	if h.meter.pool, err = h.pool(1); err != nil {
+	if err = h.openMeter(); err != nil {
 		return nil, err
 	}
 	return h, nil
