@@ -129,7 +129,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 		return shut, "it accepts writes, and this node doesn't hold the group"
 	case s.Up && s.Writable && r.own.Lacks != "":
 		return shut, r.own.Lacks
-	case r.missed != "" && g.KnowsCopies && g.mustDistrust() && (serves || g.Data.Writer != g.Self) && !m.repeats(now, distrust):
+	case r.missed != "" && (serves || g.Data.Writer != g.Self) && !m.repeats(now, distrust):
 		return distrust, r.missed
 	case r.Stop.Ordered && !(s.Up && s.Writable): // a writer that hands over still needs its partner kept
 		return nothing, r.Stop.String()

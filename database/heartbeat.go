@@ -19,6 +19,7 @@ type beating struct {
 	life       string            // of the server that committed it
 	unanswered bool              // since then a commit has waited for the partner in vain
 	failed     error             // of the newest attempt
+	unlogged   time.Duration     // when one last failed with [ErrNotLogged]
 
 	began  time.Duration      // of the one under way; 0 without one
 	cancel context.CancelFunc // of that
@@ -66,7 +67,8 @@ func (k *Keeper) beatOnce(ctx context.Context, server Prover) {
 	defer close(done)
 	k.mu.Lock()
 	g, s := k.standing, k.report.State
-	inVain := s.Waits && len(s.Answering) == 0 // it would only be one more commit that waits
+	// It would only be one more commit that waits. One that reaches no log doesn't, and shows the gap.
+	inVain := s.Waits && len(s.Answering) == 0 && !errors.Is(k.beating.failed, ErrNotLogged)
 	due := k.writes() && s.Writable && !stopped && !inVain && k.lacking.why == ""
 	if due {
 		k.beating.began, k.beating.cancel, k.beating.done = now, cancel, done
@@ -153,7 +155,8 @@ func (k *Keeper) beaten(h arbiter.Heartbeat, position, life string, err error) {
 	case errors.Is(err, ErrUnconfirmed):
 		b.unanswered = true
 	case errors.Is(err, ErrNotLogged):
-		k.missed = "its commits are missing from its log"
+		b.unlogged = now
+		k.miss("its commits are missing from its log")
 		k.again()
 	}
 	k.mu.Unlock()

@@ -55,7 +55,7 @@ type Report struct {
 
 	made   made
 	own    proof.Facts // only while a step is chosen
-	missed string      // likewise
+	missed string      // likewise, and only while the ledger must be told
 }
 
 // Keeper looks after the server behind one group: it opens and closes it when the group moves, and in
@@ -87,6 +87,7 @@ type Keeper struct {
 	beating  beating
 	reading  reading
 	missed   string // why writes may have been left out, until the ledger knows
+	missedAt uint64 // [arbiter.Data.Distrusts] when that was first seen
 	lacking  lacking
 	gist     string // of the facts that were announced last
 }
@@ -257,7 +258,7 @@ func (k *Keeper) look(ctx context.Context) State {
 func (k *Keeper) noteProof(now time.Duration, s State, read reading) {
 	k.copyID = cmp.Or(s.Copy, k.copyID)
 	k.reading.update(now, read)
-	k.noteGap(s)
+	k.noteGap(now, s)
 	if k.lacking.outdated(s, k.standing.Data.Serial) {
 		k.lacking = lacking{}
 	}
@@ -286,7 +287,9 @@ func (k *Keeper) next() (step, string) {
 	defer k.mu.Unlock()
 	serves := k.serves != 0 && k.serves == k.standing.Epoch
 	r := k.report
-	r.own, r.missed = k.facts(now), k.missed
+	if r.own = k.facts(now); k.standing.KnowsCopies && k.standing.mustDistrust(k.missedAt) {
+		r.missed = k.missed
+	}
 	what, why := k.memory.choose(now, &k.o, k.standing, r, serves)
 	if why != "" {
 		k.report.Doing = why

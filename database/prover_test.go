@@ -214,6 +214,35 @@ func TestAfterAGapInTheLogNoReplicaIsTrusted(t *testing.T) {
 	})
 }
 
+// No replica is trusted then, but one may be getting its copy.
+func TestEachGapInTheLogMakesACopyStaleThatIsBeingMade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.after(time.Second)
+		for gaps := range uint64(2) {
+			b.problem(Problem{Text: "its log is off", Breaks: true, Gap: true})
+			b.after(10 * time.Second)
+			b.problem()
+			b.after(10 * time.Second)
+			if d := b.data(); d.Distrusts != gaps+1 || b.told().Gap {
+				t.Errorf("after gap %d: %+v, %+v", gaps+1, d, b.told())
+			}
+		}
+	})
+}
+
+func TestAGapThatOnlyHeartbeatsShowLastsWhileNobodyAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 0, open, serving)
+		b.prover.set(func() { b.prover.commit = func(context.Context) error { return ErrNotLogged } })
+		b.after(2 * time.Second)
+		b.prover.set(func() { b.prover.state.Answering = nil })
+		if b.after(time.Minute); !b.told().Gap {
+			t.Error("a copy may begin while the log is off")
+		}
+	})
+}
+
 func TestAPartnerWithAFilterNeedsANewCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, replica, follows)

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // made is a copy that solevip has made, until the ledger trusts it.
@@ -65,25 +67,36 @@ func (k *Keeper) enrol(ctx context.Context) error {
 }
 
 // mustDistrust reports whether the ledger trusts a copy that may have missed writes: the others if
-// this node writes, and otherwise its own.
-func (g Standing) mustDistrust() bool {
+// this node writes, and otherwise its own. It would also trust a copy that is being made, unless
+// [arbiter.Data.Distrusts] has grown since the gap was seen.
+func (g Standing) mustDistrust(seen uint64) bool {
 	if g.Data.Writer == g.Self {
-		return g.Data.TrustsReplica()
+		return g.Data.TrustsReplica() || g.Data.Distrusts == seen
 	}
 	return g.Data.CopyOf(g.Self) != ""
 }
 
 // noteGap remembers that writes were left out, until the ledger knows: the cause may be gone by then.
-// It is called with the lock.
-func (k *Keeper) noteGap(s State) {
+// A writer also remembers it while it lasts, so that no copy begins. It is called with the lock.
+func (k *Keeper) noteGap(now time.Duration, s State) {
 	g := k.standing
 	why := s.problem(func(p Problem) bool { return p.Gap })
-	switch writer := g.Data.Writer == g.Self; {
-	case g.Data.Writer == "" || g.Data.IsDetached() || g.KnowsCopies && !g.mustDistrust():
+	writer := g.Data.Writer == g.Self
+	lasts := writer && s.Writable && (why != "" || k.beating.unlogged != 0 && now-k.beating.unlogged <= proof.Fresh)
+	switch {
+	case g.Data.Writer == "" || g.Data.IsDetached() || g.KnowsCopies && !lasts && !g.mustDistrust(k.missedAt):
 		k.missed = ""
 	case why != "" && s.Writable == writer: // a closed writer has committed nothing
-		k.missed = why
+		k.miss(why)
 	}
+}
+
+// miss notes why writes may have been left out. It is called with the lock.
+func (k *Keeper) miss(why string) {
+	if k.missed == "" {
+		k.missedAt = k.standing.Data.Distrusts
+	}
+	k.missed = why
 }
 
 // Vouch has the ledger trust the copy that this node has, on an operator's word.
