@@ -131,3 +131,19 @@ func FuzzServers(f *testing.F) {
 		}
 	})
 }
+
+// A node that hears nothing from the ledger goes on beating, and its reports don't arrive.
+func TestABeatThatQuotesAnOldOneRenewsNoReport(t *testing.T) {
+	boot := Boot{Node: "db1", Kernel: "k", Incarnation: "i"}
+	r := Record{Version: Version, Nodes: map[string]Node{"db1": {Boot: boot, Beat: 1}}}
+	for _, beat := range []struct {
+		seen  uint64
+		stale bool
+	}{{1, false}, {1, true}, {3, false}} {
+		var err error
+		r, err = Apply(r, Beat{Boot: boot, Seen: beat.seen, Servers: Servers(map[string]Served{"db": {Life: "a1"}})})
+		if n := r.Nodes["db1"]; err != nil || n.ServersStale != beat.stale {
+			t.Errorf("after a beat that quotes %d: %+v, %v", beat.seen, n, err)
+		}
+	}
+}

@@ -19,7 +19,7 @@ func Routine(was, is arbiter.Record) bool {
 		if arbiter.SameLives(a.Servers, b.Servers) {
 			a.Servers = b.Servers
 		}
-		a.Beat, a.Down = b.Beat, b.Down
+		a.Beat, a.Down, a.ServersStale = b.Beat, b.Down, b.ServersStale
 		return a == b
 	})
 	was.Index, was.Nodes, was.Groups = is.Index, is.Nodes, is.Groups

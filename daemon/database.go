@@ -106,7 +106,7 @@ func (v *view) standing(g *group) database.Standing {
 // record that this process saw may be of any age.
 func (v *view) reports(node string) bool {
 	p := v.pulses[node]
-	return p.At > p.Began && !p.Node.Fenced && v.now-p.At <= proof.Fresh
+	return p.At > p.Began && !p.Node.Fenced && !p.Node.ServersStale && v.now-p.At <= proof.Fresh
 }
 
 // proofOf is what this node knows for a verdict on a group's servers.
@@ -126,6 +126,8 @@ func (v *view) noFailover(g *group, writer, node string) string {
 		return standbyOf(v.record, node)
 	case unfit != "":
 		return node + ": " + unfit
+	case v.record.Nodes[node].Barred:
+		return fmt.Sprintf("%s was fenced, and takes nothing until: solevip fence unfence %[1]s", node)
 	case v.record.Maintenance.On:
 		return "maintenance is on"
 	case len(v.health.Voters) > 0 && 2*len(left) <= len(v.health.Voters):

@@ -13,6 +13,7 @@ type cluster struct {
 	group   arbiter.Group
 	knows   int  // the partner's release
 	dead    bool // the writer
+	cutOff  bool // the judging node
 	stopped bool // the writer's server, in order
 }
 
@@ -28,7 +29,7 @@ func (c cluster) known() Known {
 		}
 		r.Nodes[s.Node] = arbiter.Node{Knows: knows, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
 	}
-	alive := func(node string) bool { return !c.dead || node != c.Writer.Node }
+	alive := func(node string) bool { return !c.cutOff && (!c.dead || node != c.Writer.Node) }
 	return Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(_, _ string) string { return c.Obstacle }}
 }
 
@@ -55,7 +56,8 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		"unless it knows that it can't apply": {
 			func(c *cluster) { c.dead, c.Partner.Breaks = true, "it can't apply" }, Broken, Broken, "can't apply",
 		},
-		"or lacks a heartbeat": {func(c *cluster) { c.dead, c.Partner.Lacks = true, "it lacks 3 s" }, Broken, Broken, "lacks 3 s"},
+		"or lacks a heartbeat":                   {func(c *cluster) { c.dead, c.Partner.Lacks = true, "it lacks 3 s" }, Broken, Broken, "lacks 3 s"},
+		"a node that is cut off entitles nobody": {func(c *cluster) { c.cutOff = true }, Unproved, Unproved, "no fresh report"},
 		"a partner of an older release gets a planned move": {
 			func(c *cluster) { c.knows, c.Partner.Reports = 2, false }, Unproved, Complete, "older release",
 		},
