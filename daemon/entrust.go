@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
 )
 
 // Entrust records an operator's word that a node has the data that count. A silent writer is proved
@@ -58,6 +59,19 @@ func (v *view) entrust(req api.EntrustRequest) (arbiter.Entrust, error) {
 			What: fmt.Sprintf("the ledger knows already who has the data of %s: %s wrote last", req.Group, in.Data.Writer),
 			Hint: "see solevip db status; to begin with another node's data: solevip db accept-loss " + req.Group,
 		}
+	case req.First && v.awaitsCopy(g, req.To):
+		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%s has not reported its database server yet", req.To), Hint: "see solevip db status, and try again"}
 	}
 	return arbiter.Entrust{Node: v.o.Node, Group: name, Epoch: in.Epoch, To: req.To, Operator: req.Operator, Reason: req.Reason}, nil
+}
+
+// awaitsCopy reports whether the ledger has yet to hear which copy a node's server has. It would
+// take that for a server without ids, and trust every replica.
+func (v *view) awaitsCopy(g *group, node string) bool {
+	if g.o.Database == nil || node == "" || !v.record.KnowsCopies() {
+		return false
+	}
+	_, proves := g.o.Database.Server.(database.Prover)
+	told, _ := v.record.Nodes[node].Server(g.nameIn(v.record))
+	return proves && told.Life == "" && told.Copy == ""
 }
