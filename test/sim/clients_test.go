@@ -22,18 +22,22 @@ type Data struct {
 	heartbeats   map[int]database.Heartbeat // the writes that are heartbeats
 	copies       int                        // how many were made
 	record       arbiter.Group              // as the ledger has it
+	losses
+	tended bool // an operator does what the status asks for
 }
 
 // clients is how many write at a time. One of them doesn't care for the group's address.
 const clients = 4
 
 func newData(w *World, group string) *Data {
-	d := &Data{w: w, group: group, heartbeats: map[int]database.Heartbeat{}}
+	d := &Data{w: w, group: group, heartbeats: map[int]database.Heartbeat{}, losses: losses{excused: map[int]int{}}}
 	for _, n := range w.nodes {
 		d.servers = append(d.servers, &Server{n: n, data: d, disk: disk{copy: d.newCopy()}})
 	}
 	w.ledger.record.Version = 2
-	w.ledger.record.Groups = map[string]arbiter.Group{group: {Addresses: "10.0.1.1", Data: arbiter.Data{Writer: w.nodes[0].name, Serial: 1, Entrusted: "ann: it was filled"}}}
+	if !w.plan.BeforeInit {
+		w.ledger.record.Groups = map[string]arbiter.Group{group: {Addresses: "10.0.1.1", Data: arbiter.Data{Writer: w.nodes[0].name, Serial: 1, Entrusted: "ann: it was filled"}}}
+	}
 	d.record = w.ledger.record.Groups[group]
 	w.after(time.Second, d.watch)
 	for i := range clients {
@@ -63,7 +67,7 @@ func (d *Data) client(i int) {
 	w := d.w
 	to := d.reached(i)
 	again := func() {
-		w.after(20*time.Millisecond+time.Duration(w.writes.Int64N(int64(100*time.Millisecond))), func() { d.client(i) })
+		w.after(d.ease()*(20*time.Millisecond+time.Duration(w.writes.Int64N(int64(100*time.Millisecond)))), func() { d.client(i) })
 	}
 	if to == nil {
 		again()
@@ -77,6 +81,15 @@ func (d *Data) client(i int) {
 		}
 		again()
 	})
+}
+
+// ease is how many times slower clients are where nothing depends on the instant of a write: when
+// the faults are over, and in stories about power. That saves a third of the time.
+func (d *Data) ease() time.Duration {
+	if d.tended || d.w.plan.StaysOff {
+		return 5
+	}
+	return 1
 }
 
 // reached is the server that a client comes to: by the address, or past it.
@@ -99,26 +112,22 @@ func (d *Data) acknowledge(by *Server, id int) {
 	}
 	d.acknowledged = append(d.acknowledged, id)
 	d.w.audit.Writes++
+	by.excuse(id, logOff, logOffUnseen, waitOff, stranger, timidStranger)
 }
 
 // opened judges a server that accepts writes from now on: it has whatever any client was told is committed.
 func (d *Data) opened(s *Server) {
-	has := map[int]bool{}
-	for _, id := range s.log {
-		has[id] = true
+	if lacks := d.lacking(s.disk); len(lacks) > 0 {
+		d.w.fail("G7", "%s accepts writes to %s and lacks write %d, which was acknowledged", s.n.name, d.group, lacks[0])
 	}
-	for _, id := range d.acknowledged {
-		if !has[id] {
-			d.w.fail("G7", "%s accepts writes to %s and lacks write %d, which was acknowledged", s.n.name, d.group, id)
-			return
-		}
-	}
+	d.w.audit.Excused += len(d.keepOnly(s))
 }
 
 // look is the other half of G7: at no instant do two servers accept writes. One that hangs may go on.
 func (d *Data) look() {
 	var open []string
 	for _, s := range d.servers {
+		s.observe()
 		if s.up && s.writable && s.n.running {
 			open = append(open, s.n.name)
 		}
@@ -128,19 +137,27 @@ func (d *Data) look() {
 	}
 }
 
-// unwell is what is still wrong with the database some time after the last fault, or "". Only a node with writes of its own can't be
-// a partner.
+// unwell is what is still wrong with the database some time after the last fault, or "". Without an operator, a node with
+// writes of its own can't be a partner.
 func (d *Data) unwell(holder *Node, known arbiter.Data) string {
-	fits := func(s *Server) bool { return s.n != holder && prefix(s.log, d.on(holder).log) }
+	fits := func(s *Server) bool { return s.n != holder && (d.tended || prefix(s.log, d.on(holder).log)) }
 	switch s := d.on(holder); {
+	case slices.ContainsFunc(d.servers, func(s *Server) bool { return len(s.blunders) > 0 }):
+		return fmt.Sprintf("a blunder on a server of %s is still in force", d.group)
 	case known.Partner == "" && slices.ContainsFunc(d.servers, fits):
 		return fmt.Sprintf("%s has no partner for the database of %s", holder.name, d.group)
 	case !s.works() || !s.writable:
 		return fmt.Sprintf("%s has %s up, and its database accepts no writes", holder.name, d.group)
 	case s.waits && len(s.commits) > 0 && len(s.replicas()) == 0:
 		return fmt.Sprintf("%d commits in %s wait for nobody", len(s.commits), d.group)
-	case known.Partner != "" && !s.says(known.Partner).MayTakeOver:
+	case known.Partner != "" && !s.says(known.Partner).MayTakeOver && !(s.says(known.Partner).Complete && d.w.pathsUnchecked()):
 		return fmt.Sprintf("%s doesn't say that %s may take over: %s", holder.name, known.Partner, s.says(known.Partner).Why)
 	}
 	return ""
+}
+
+// pathsUnchecked reports whether the last check of a power device may be from a storm. Daemons check
+// once a minute.
+func (w *World) pathsUnchecked() bool {
+	return w.stormed && w.now < w.plan.Storm+time.Minute+10*time.Second
 }

@@ -19,8 +19,9 @@ type statements struct {
 }
 
 var (
-	errDown  = errors.New("can't connect to the server")
-	errStuck = errors.New("what was received is not applied")
+	errDown     = errors.New("can't connect to the server")
+	errStuck    = errors.New("what was received is not applied")
+	errNoMarker = errors.New("the partner can't confirm a write")
 )
 
 // port is that of every server.
@@ -108,13 +109,14 @@ func (s *Server) state() database.State {
 	}
 	if s.source != nil {
 		out.Source = netip.AddrPortFrom(s.source.n.address, port)
-		out.Connected, out.Applying = s.connected(), s.n.w.now >= s.stuck
+		out.Connected, out.Applying = s.connected(), s.n.w.now >= s.stuck || s.blocked != 0
 	}
 	for _, r := range s.replicas() {
 		if r.acknowledges {
 			out.Answering = append(out.Answering, r.n.address)
 		}
 	}
+	s.showBlunders(&out)
 	return out
 }
 
@@ -145,6 +147,9 @@ func (d *statements) Start(ctx context.Context, role database.Role) error {
 func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 	s, marker := d.s, 0
 	err := d.until(ctx, "pair with "+partner.Node, func() (bool, error) {
+		if s.suffersFrom(logOff, logOffUnseen, stranger) {
+			return false, errNoMarker
+		}
 		if marker == 0 {
 			s.waits = true
 			s.data.written++
@@ -154,7 +159,8 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 				r.fetch()
 			}
 		}
-		return s.ended >= marker || s.n.w.plan.NoMarker, nil
+		r := s.data.named(partner.Node)
+		return s.ended >= marker && len(r.log)+len(r.received) >= marker || s.n.w.plan.NoMarker, nil
 	})
 	return err
 }
@@ -190,6 +196,9 @@ func (d *statements) Complete(ctx context.Context) (state database.State, err er
 func (d *statements) Open(ctx context.Context, wait bool) error {
 	return d.now(ctx, "open", func() error {
 		s := d.s
+		if g := s.data.record; !s.writable && (g.Data.Writer != s.n.name || g.Data.Epoch != g.Epoch) {
+			s.n.w.fail("G7", "%s opens its server, and the ledger has not agreed to that", s.n.name)
+		}
 		s.note("accepts writes, waits: %v", wait)
 		s.writable, s.waits = true, wait
 		if !wait {
@@ -246,7 +255,7 @@ func (d *statements) Follow(ctx context.Context, writer database.Peer, partner b
 			return errDown
 		}
 		if extra := s.follow(source, partner); extra != nil {
-			return &database.Extra{Positions: fmt.Sprint(len(extra)), Detail: "writes"}
+			return &database.Extra{Positions: fmt.Sprint(common(extra, source.log)), Detail: "writes"}
 		}
 		return nil
 	})

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"time"
+
+	"github.com/solevip/solevip/database"
 )
 
 // disk is a server's data. Its slices are only appended to, so others may keep a part of one.
@@ -14,6 +17,9 @@ type disk struct {
 	copy  string // identifies these files
 	log   []int  // committed
 	ended int    // how many of them are known not to be this server's alone; a replica that starts drops the rest
+
+	unlogged []int // committed, and not in the log
+	skipped  []int // in the log, and not in the tables
 }
 
 // newCopy is the id of files that were just made.
@@ -24,8 +30,34 @@ func (d *Data) newCopy() string {
 
 // backup is the data as clients see them now.
 func (k disk) backup() disk {
-	k.log = slices.Clip(k.log[:k.ended])
+	k.log, k.unlogged, k.skipped = slices.Clip(k.log[:k.ended]), slices.Clip(k.unlogged), slices.Clip(k.skipped)
 	return k
+}
+
+// rows says by id which writes are in the tables, once some more are applied.
+func (d *Data) rows(k disk, more ...int) []bool {
+	has := make([]bool, d.written+1)
+	for _, ids := range [][]int{k.log, k.unlogged, more} {
+		for _, id := range ids {
+			has[id] = true
+		}
+	}
+	for _, id := range k.skipped {
+		has[id] = false
+	}
+	return has
+}
+
+// rewind cuts off what the source lacks, if the keeper said that it was never acknowledged.
+func (s *Server) rewind(source *Server) bool {
+	fork, err := strconv.Atoi(s.expected.Fork)
+	if !s.n.w.plan.Rewinds || err != nil || fork != common(s.log, source.log) {
+		return false
+	}
+	s.note("cuts off %v", s.log[fork:])
+	s.data.cuts(s, s.log[fork:])
+	s.log, s.ended = slices.Clip(s.log[:fork]), fork
+	return true
 }
 
 // courier fetches a copy from another node: [daemon.Copies].
@@ -34,7 +66,8 @@ type courier struct{ p *Process }
 // parcel is a copy on its way. It has no bytes to read.
 type parcel struct {
 	io.ReadCloser
-	disk disk
+	disk  disk
+	lacks []int // the acknowledged writes that its source lacked
 }
 
 func (*parcel) Close() error { return nil }
@@ -47,7 +80,7 @@ func (c *courier) Get(ctx context.Context, node, group string) (io.ReadCloser, e
 			done(errDown)
 			return
 		}
-		out.disk = from.backup()
+		out.disk, out.lacks = from.backup(), own.data.lacking(from.disk)
 		done(nil)
 	})
 	return out, err
@@ -58,11 +91,12 @@ func (d *statements) Send(context.Context, io.Writer) error { return errors.ErrU
 func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 	s, w, sent := d.s, d.s.n.w, from.(*parcel)
 	return d.call(ctx, "replace", func(done func(error)) {
-		w.after(w.between(500*time.Millisecond, 3*time.Second), func() {
+		w.after(w.plan.CopyTime+w.between(500*time.Millisecond, 3*time.Second), func() {
 			if ctx.Err() != nil || s.stop.Load() != nil {
 				done(errDown)
 				return
 			}
+			s.data.replaces(s, sent)
 			s.die("gets a new copy")
 			s.starts++
 			s.disk, s.copy = sent.disk, s.data.newCopy()
@@ -70,4 +104,27 @@ func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 			done(nil)
 		})
 	})
+}
+
+// common is how many writes two logs begin with before they part.
+func common(a, b []int) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// IsTail and Renew make a server that can't rewind a [database.Renewer].
+func (d *statements) IsTail(extra database.Extra, fork string) bool {
+	return !d.s.n.w.plan.Rewinds && extra.Positions == fork
+}
+
+func (d *statements) Renew(ctx context.Context, from io.Reader, _ database.Extra, fork string) error {
+	at, err := strconv.Atoi(fork)
+	if err != nil {
+		return err
+	}
+	s := d.s
+	d.p.tell("renews", func() { s.data.cuts(s, s.log[min(at, len(s.log)):]) })
+	return d.Replace(ctx, from)
 }

@@ -6,13 +6,23 @@ import "time"
 func (d *Data) sowFaults() {
 	w := d.w
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(w.writes.Int64N(int64(limit))) }
-	for range 4 + w.writes.IntN(16) {
+	faults := 4 + w.writes.IntN(16)
+	if w.plan.Blunders { // they need a pair to spoil
+		faults /= 4
+	}
+	for range faults {
 		s, long := d.servers[w.writes.IntN(w.plan.Members)], 100*time.Millisecond+upTo(12*time.Second)
 		if w.writes.IntN(2) == 0 {
 			long /= 10
 		}
 		fault := w.writes.IntN(5)
 		w.queue.add(5*time.Second+upTo(w.plan.Storm-5*time.Second), func() { s.suffers(fault, long) })
+	}
+	if w.plan.Blunders {
+		for range 2 + w.writes.IntN(5) {
+			kind, long := blunderKind(w.writes.IntN(int(blunderKinds))), 100*time.Millisecond+upTo(10*time.Second)
+			w.queue.add(6*time.Second+upTo(w.plan.Storm-6*time.Second), func() { d.blunder(kind, long) })
+		}
 	}
 	if w.plan.Stops || w.plan.Detaches {
 		for range 4 + w.writes.IntN(16) {
@@ -49,12 +59,12 @@ func (s *Server) suffers(fault int, long time.Duration) {
 		s.hangs = w.now + long
 	case fault == 2:
 		s.note("applies nothing for %v", long)
-		s.stuck = w.now + long
+		s.stuck, s.blocked = w.now+long, 0
 	case fault == 3:
 		s.die("crashes")
 		s.unit()
 	case fault == 4: // the worst moment: what was acknowledged by a replica is on its way to the client, and to its disk
-		s.stuck = w.now + long
+		s.stuck, s.blocked = w.now+long, 0
 		w.after(long/2, func() { s.die("crashes") })
 	}
 }
@@ -68,9 +78,12 @@ func (d *Data) part(long time.Duration) {
 }
 
 func (d *Data) heal() {
-	d.parted = false
+	d.parted, d.tended = false, true
 	for _, s := range d.servers {
 		s.hangs, s.stuck = min(s.hangs, d.w.now), min(s.stuck, d.w.now)
 		s.undoStop()
+		for _, b := range s.blunders {
+			b.until = d.w.now
+		}
 	}
 }

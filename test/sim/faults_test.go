@@ -128,6 +128,7 @@ func (w *World) cut(n *Node, how int, long time.Duration) {
 
 func (w *World) mend(n *Node) {
 	n.cutOut, n.cutIn = false, false
+	w.stir(retried)
 	n.noteQuorum()
 	w.ledger.push(n)
 }

@@ -44,6 +44,8 @@ type Count struct {
 	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained, Witnessed, Cycled int
 
 	Detached, Attached int
+
+	Promised, Blunders, Excused, Rebuilt, Rewound, Entrusted int
 }
 
 type epochOf struct {
@@ -120,7 +122,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.intends(c, before, after)
 	a.detached(c, after)
 	for _, d := range a.w.data {
-		d.agreed(c, after.Groups[d.group])
+		d.agreed(c, after)
 	}
 	if b, renews := renewal(c); renews {
 		a.granted[b] = max(a.granted[b], sent+from.file.ttl)

@@ -57,11 +57,11 @@ const copiesLast = 25 * time.Second
 func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
 	w, n := l.w, p.n
 	w.audit.proposes(p, c)
-	if n.cutOut && !w.chance(3) || !w.calm && w.chance(1) {
+	if n.cutOut && !w.chance(3) || w.loses() {
 		return // lost on the way there
 	}
 	l.carry(w.wire(), p, c, sent, back)
-	if !w.calm && w.chance(w.plan.Copies) { // and a copy of it, much later
+	if !w.prompt() && w.chance(w.plan.Copies) { // and a copy of it, much later
 		l.carry(w.upTo(copiesLast), p, c, sent, nil)
 	}
 }
@@ -72,7 +72,12 @@ func (l *Ledger) carry(long time.Duration, p *Process, c arbiter.Command, sent t
 	case arbiter.Move, arbiter.Detach:
 		l.w.settles = max(l.w.settles, l.w.now+long)
 	}
-	l.w.after(long, func() { l.arrive(p, c, sent, back) })
+	l.w.after(long, func() {
+		if back == nil {
+			l.w.stir(0)
+		}
+		l.arrive(p, c, sent, back)
+	})
 }
 
 func (l *Ledger) arrive(p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
@@ -95,7 +100,7 @@ func (l *Ledger) arrive(p *Process, c arbiter.Command, sent time.Duration, back 
 	for _, to := range w.nodes {
 		l.push(to)
 	}
-	if back == nil || p.n.cutIn || !w.calm && w.chance(1) {
+	if back == nil || p.n.cutIn || w.loses() {
 		return // lost on the way back
 	}
 	w.after(w.wire(), func() {
@@ -140,6 +145,7 @@ func (l *Ledger) push(to *Node) {
 // setDown takes the quorum away, or gives it back.
 func (l *Ledger) setDown(down bool) {
 	l.down = down
+	l.w.stir(retried)
 	for _, n := range l.w.nodes {
 		n.noteQuorum()
 	}
@@ -155,13 +161,33 @@ func because(err error) string {
 // wire is how long a message takes: mostly little, sometimes much.
 func (w *World) wire() time.Duration {
 	switch x := w.rng.Float64(); {
-	case w.calm || x < 0.90:
+	case w.prompt() || x < 0.90:
 		return w.between(100*time.Microsecond, 5*time.Millisecond)
 	case x < 0.985:
 		return w.upTo(300 * time.Millisecond)
 	}
-	return w.upTo(8 * time.Second)
+	long := w.upTo(8 * time.Second)
+	w.stir(long)
+	return long
 }
+
+// prompt reports whether messages are neither slow nor lost by chance.
+func (w *World) prompt() bool { return w.calm || w.plan.Prompt }
+
+// loses reports whether a message is lost by chance.
+func (w *World) loses() bool {
+	lost := !w.prompt() && w.chance(1)
+	if lost {
+		w.stir(retried)
+	}
+	return lost
+}
+
+// retried is how long a daemon may take to send again what got no answer.
+const retried = 2 * time.Second
+
+// stir notes that news may be held up for a while.
+func (w *World) stir(long time.Duration) { w.stirred = max(w.stirred, w.now+long) }
 
 // line is a process's way to the ledger.
 type line struct{ p *Process }

@@ -32,7 +32,7 @@ const patience = 1000
 // for them one by one.
 func TestMistakes(t *testing.T) {
 	if plant("") {
-		for i, m := range slices.Concat(mistakes, databaseMistakes) {
+		for i, m := range slices.Concat(mistakes, databaseMistakes, proofMistakes) {
 			if uint64(i)%*step == *from%*step {
 				t.Run(m.name, m.mustBeCaught)
 			}
@@ -44,7 +44,7 @@ func TestMistakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "mistakes.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay(t, root, slices.Concat(mistakes, databaseMistakes)), "-o", program, "./"+here)
+	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay(t, root, slices.Concat(mistakes, databaseMistakes, proofMistakes)), "-o", program, "./"+here)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build with mistakes: %v\n%s", err, out)

@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
 
 // Stories about a database whose writer dies at a bad moment. In each, its partner takes over where it may, and the judgement is
 // that of every world: what was acknowledged is there.
@@ -77,4 +81,49 @@ func cutOffAlone(w *World) {
 	w.cut(writer, 0, 20*time.Second)
 	w.runTo(w.now + 12*time.Second)
 	w.dies(writer)
+}
+
+// diesUnapplied is a writer that dies when its partner has received writes, and applied none of
+// them. No heartbeat is among those, so none shows that they are missing.
+func (w *World) diesUnapplied() (partner *Server, ok bool) {
+	writer, partner, ok := w.proved()
+	last := len(w.data[0].heartbeats)
+	if !ok || !w.awaits("a heartbeat is committed", func() bool { return len(w.data[0].heartbeats) > last }) {
+		return nil, false
+	}
+	w.runTo(w.now + 50*time.Millisecond)
+	partner.stuck = w.now + 8*time.Second
+	w.runTo(w.now + 400*time.Millisecond)
+	writer.n.halt("machine crashes")
+	return partner, true
+}
+
+// appliesLate is a partner that takes over, and applies what it has received only after a while.
+func appliesLate(w *World) {
+	if partner, ok := w.diesUnapplied(); ok {
+		w.awaits("the partner writes", partner.serves)
+	}
+}
+
+// forgets is a partner whose server restarts, without what it has received, once it has the group.
+func forgets(w *World) {
+	partner, ok := w.diesUnapplied()
+	if ok && w.awaits("the partner takes the group", func() bool { return w.data[0].record.Holder.Node == partner.n.name }) {
+		partner.die("crashes")
+		w.runTo(w.now + 6*time.Second)
+		w.repaired()
+	}
+}
+
+// firstOpenRefused is a ledger that says no once.
+func firstOpenRefused(w *World) {
+	apply := w.ledger.apply
+	w.ledger.apply = func(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
+		if open, is := c.(arbiter.Open); is {
+			open.Life = ""
+			w.ledger.apply, c = apply, open
+		}
+		return apply(r, c)
+	}
+	w.proved()
 }

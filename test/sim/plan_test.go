@@ -51,6 +51,11 @@ type Plan struct {
 	Never        bool                                                          // a database never goes on with one copy
 	NoMarker     bool                                                          // a server has a partner as soon as it waits for one
 	TimeOuts     bool                                                          // the guard holds answers back, for clients with time-outs
+	Blunders     bool                                                          // people change the settings, the replicas and the disks of database servers
+	Prompt       bool                                                          // no message is slow or lost, unless a fault says so
+	Rewinds      bool                                                          // a replica cuts off what the keeper says was never acknowledged
+	BeforeInit   bool                                                          // there was no db init yet
+	CopyTime     time.Duration                                                 // that a copy of a database takes, besides a few seconds
 	Stops        bool                                                          // operators stop database servers
 	Detaches     bool                                                          // operators detach databases, and attach them again
 	Virtual      bool                                                          // nothing tells a machine from others, so its new boot proves nothing

@@ -101,6 +101,7 @@ func (p *Process) begin() {
 		panic(err)
 	}
 	p.Daemon = d
+	n.w.stir(0)                              // it can't tell how old the beats are that it finds
 	for l, until := range n.w.audit.leases { // who challenges it goes by the ttl that it registers with
 		if l.boot == p.boot {
 			n.w.audit.leases[l] = min(until, n.read()+p.file.ttl)
@@ -253,6 +254,7 @@ func (p *Process) thaw() {
 	w := p.n.w
 	w.log("%s: daemon thawed", p.n.name)
 	p.paused, p.thawed = false, w.now
+	w.stir(0)
 	held := p.held
 	p.held = nil
 	wake := func() {

@@ -25,11 +25,17 @@ func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) 
 			}
 			s.data.written++
 			s.data.heartbeats[s.data.written], at = h, len(s.log)+1
-			s.append(s.data.written, func(ok bool) {
-				if !ok {
-					err = errDown
+			id := s.data.written
+			s.append(id, func(ok bool) {
+				switch {
+				case !ok:
+					done(errDown)
+				case s.suffersFrom(logOff, logOffUnseen):
+					done(database.ErrNotLogged)
+				default:
+					s.committed(id)
+					done(nil)
 				}
-				done(err)
 			})
 		})
 	})
@@ -67,5 +73,8 @@ func (d *statements) HasReceived(ctx context.Context, position string) (bool, er
 }
 
 func (d *statements) Mend(ctx context.Context) error {
-	return d.now(ctx, "mend", func() error { return nil })
+	return d.now(ctx, "mend", func() error {
+		d.s.endBlunders(lax)
+		return nil
+	})
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -10,15 +11,52 @@ import (
 // tend is an operator who does what the status asks for a database.
 func (d *Data) tend() {
 	writer := d.named(d.record.Data.Writer)
-	if writer == nil || !writer.n.answers(d.group) || d.record.Data.IsDetached() {
-		return
-	}
-	for _, s := range d.servers {
-		switch self := s.says(s.n.name); {
-		case s == writer || s.status == nil || !s.operable() || s.ordinary:
-		case self.Untrusted && self.Up, s.status.Server.Extra != "":
-			s.rebuild()
+	switch {
+	case writer == nil || d.record.Data.IsDetached():
+	case writer.outdated != 0 && d.w.now > writer.outdated+hesitation:
+		d.best().acceptLoss()
+	case writer.writable && writer.n.answers(d.group):
+		for _, s := range d.servers {
+			if s != writer && s.status != nil && s.operable() && !s.ordinary {
+				s.repair(writer)
+			}
 		}
+	}
+}
+
+// hesitation is how long an operator waits for the partner to take over, before she accepts a loss.
+const hesitation = 6 * time.Second
+
+// repair is db init on a replica that needs a copy. Half of the operators compare the data first.
+func (s *Server) repair(writer *Server) {
+	switch self := s.says(s.n.name); {
+	case s.status.Server.Extra != "":
+		s.rebuild()
+	case !self.Untrusted || !self.Up:
+	case s.n.w.writes.IntN(2) == 0 && s.equals(writer):
+		s.command("db init --keep-data", func(ctx context.Context, p *Process, group string) error {
+			return p.Vouch(ctx, api.VouchRequest{Group: group, Operator: "ann"})
+		})
+	default:
+		s.rebuild()
+	}
+}
+
+// equals reports whether two servers have the same tables when they have applied the same log.
+func (s *Server) equals(o *Server) bool {
+	return len(s.blunders)+len(o.blunders) == 0 && slices.Equal(s.skipped, o.skipped) && slices.Equal(s.unlogged, o.unlogged)
+}
+
+// best is the server that lacks the fewest acknowledged writes.
+func (d *Data) best() *Server {
+	return slices.MinFunc(d.servers, func(a, b *Server) int { return len(d.lacking(a.disk)) - len(d.lacking(b.disk)) })
+}
+
+func (s *Server) acceptLoss() {
+	if s.works() && s.operable() {
+		s.command("db accept-loss --to "+s.n.name, func(ctx context.Context, p *Process, group string) error {
+			return p.Entrust(ctx, api.EntrustRequest{Group: group, To: s.n.name, Operator: "ann", Reason: "it has the best data"})
+		})
 	}
 }
 

@@ -25,12 +25,16 @@ type Server struct {
 	waits    bool      // commits end when a replica has them
 	commits  []*commit // that wait for a replica
 	expected database.Expected
+	blunders []*blunder // that are in force
+	doubted  int        // how long the log was when a stranger was silenced; 0 once the partner has that
 
 	source       *Server
 	acknowledges bool
-	session      int // with its source; whatever was sent in another one is lost
+	refused      bool // its source came back without the position that it asks for
+	session      int  // with its source; whatever was sent in another one is lost
 	received     []int
 	stuck        time.Duration // until this true instant it applies nothing
+	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
 
 	stop       atomic.Pointer[database.Stop] // that an operator ordered
 	stoppedAt  time.Duration
@@ -69,6 +73,11 @@ func (s *Server) begin(replica bool) {
 		s.log = s.log[:s.ended:s.ended]
 	}
 	s.ended = len(s.log)
+	for _, r := range s.data.servers {
+		if r.source == s && !prefix(slices.Concat(r.log, r.received), s.log) {
+			r.refused = true
+		}
+	}
 	s.note("starts, life %s, %d writes", s.life(), len(s.log))
 	if s.startsOpen {
 		s.openAlone()
@@ -107,7 +116,7 @@ func (s *Server) die(why string) {
 	for _, c := range s.commits {
 		c.answer(false)
 	}
-	s.commits, s.received, s.source = nil, nil, nil
+	s.commits, s.received, s.source, s.doubted = nil, nil, nil, 0
 }
 
 // write is a client's. An answer may come much later, or never.
@@ -120,7 +129,13 @@ func (s *Server) write(id int, answer func(ok bool)) {
 }
 
 func (s *Server) append(id int, answer func(ok bool)) {
+	if s.suffersFrom(logOff, logOffUnseen) {
+		s.unlogged = append(s.unlogged, id)
+		answer(true)
+		return
+	}
 	s.log = append(s.log, id)
+	s.strangerAnswers()
 	for _, r := range s.replicas() {
 		r.fetch()
 	}
@@ -159,7 +174,7 @@ func (s *Server) replicas() (out []*Server) {
 }
 
 func (s *Server) connected() bool {
-	return s.works() && s.source != nil && s.source.up && s.source.n.running && !s.data.parted
+	return s.works() && s.source != nil && !s.refused && s.source.up && s.source.n.running && !s.data.parted
 }
 
 // follow makes it a replica. What was received before, and not applied, is thrown away.
@@ -167,10 +182,10 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	if same := s.source == source && s.acknowledges == acknowledges; same && s.connected() {
 		return nil
 	}
-	if source != nil && !prefix(s.log, source.log) {
+	if source != nil && !prefix(s.log, source.log) && !s.rewind(source) {
 		return s.log
 	}
-	s.received, s.source, s.acknowledges = nil, source, acknowledges
+	s.received, s.source, s.acknowledges, s.refused = nil, source, acknowledges, false
 	s.session++
 	s.writable = false
 	if source != nil {
@@ -190,7 +205,7 @@ func (s *Server) poll(session int) {
 		return
 	}
 	s.fetch()
-	s.n.w.after(200*time.Millisecond, func() { s.poll(session) })
+	s.n.w.after(min(s.data.ease(), 2)*200*time.Millisecond, func() { s.poll(session) })
 }
 
 // fetch has the source send what the replica lacks by now. It is acknowledged when it is received, and applied later.
@@ -212,6 +227,9 @@ func (s *Server) fetch() {
 			w.after(s.data.wire(), func() {
 				if source.lives == life && source.works() && source.waits && !s.data.parted {
 					source.end(len(sent))
+					if len(sent) >= source.doubted {
+						source.doubted = 0
+					}
 				}
 			})
 		}
@@ -230,6 +248,7 @@ func (s *Server) apply(session, lives int) {
 }
 
 func (s *Server) applyAll() {
+	s.filter(s.received)
 	s.log = append(s.log, s.received...)
 	s.received, s.ended = nil, len(s.log)
 }
@@ -244,7 +263,7 @@ func (d *Data) wire() time.Duration {
 
 // hop is how long something takes between two servers, or within one: sometimes a second.
 func (w *World) hop() time.Duration {
-	if w.calm || w.writes.Float64() < 0.97 {
+	if w.prompt() || w.writes.Float64() < 0.97 {
 		return 200*time.Microsecond + time.Duration(w.writes.Int64N(int64(3*time.Millisecond)))
 	}
 	return time.Duration(w.writes.Int64N(int64(time.Second)))

@@ -54,6 +54,7 @@ var kinds = []kind{
 		withDatabases(p)
 		p.Stops, p.Detaches, p.Faults = p.Seed%4 != 0, p.Seed%2 == 0, p.Faults/2
 	}},
+	{"databases and blunders", arbiter.ProtectFence, withBlunders},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -67,6 +68,13 @@ func changes(p *Plan) {
 func withDatabases(p *Plan) {
 	p.Databases, p.Liars, p.Guessers, p.Maintenances = true, false, false, p.Maintenances/5
 	p.Mostly, p.Never = []int{0, crash, cutOff}[p.Seed%3], p.Seed%5 == 0
+}
+
+// withBlunders is a world in which people spoil a database's pair, and less else goes wrong.
+func withBlunders(p *Plan) {
+	withDatabases(p)
+	p.Blunders, p.Faults, p.Orders = true, p.Faults/6, 0
+	p.Prompt, p.Rewinds, p.Reloads = p.Seed%4 != 0, p.Seed%2 == 0, true
 }
 
 // withWatchdogs is a world in which nodes have watchdogs, whose reset is accepted as evidence, and
@@ -89,6 +97,8 @@ func (k kind) idle(c Count) bool {
 	switch {
 	case k.name == "watchdogs":
 		return c.Resets == 0 || c.Assumed == 0
+	case k.plan(0).Blunders:
+		return c.Promised == 0 || c.Blunders == 0 || c.Rebuilt == 0 || c.TakenOver == 0
 	case k.protection == arbiter.ProtectLease:
 		return c.Expired == 0
 	}
@@ -150,6 +160,8 @@ func (c *Count) add(o Count) {
 	c.Writes, c.Paired, c.TakenOver = c.Writes+o.Writes, c.Paired+o.Paired, c.TakenOver+o.TakenOver
 	c.Witnessed, c.Cycled = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled
 	c.Detached, c.Attached = c.Detached+o.Detached, c.Attached+o.Attached
+	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
+	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
 	c.Unfenced, c.Maintained = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained
 }
 

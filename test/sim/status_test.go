@@ -6,13 +6,17 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/arbiter"
 )
 
 // sight is what the judgement and the operator have seen of a server.
 type sight struct {
 	status *api.Database // as its node's daemon gave it last; nil without one
 	asked  *Process      // that has not given the next one yet
+
+	unwatched time.Duration // when its daemon was last unable to see it, or to report that
+	able      time.Duration // when it was last able to take over
+	barred    bool          // the ledger lets its node take nothing
+	outdated  time.Duration // since when its status says that it lacks writes; or 0
 }
 
 // watchEvery is no divisor of a heartbeat's second, so that a status falls into each part of it.
@@ -20,7 +24,7 @@ const watchEvery = 700 * time.Millisecond
 
 // watch asks every daemon for its status, again and again.
 func (d *Data) watch() {
-	d.w.after(watchEvery, d.watch)
+	d.w.after(min(d.ease(), 3)*watchEvery, d.watch)
 	for _, s := range d.servers {
 		p := s.n.process
 		if p == nil || s.asked == p {
@@ -37,6 +41,7 @@ func (d *Data) watch() {
 						s.status = g.Database
 					}
 				}
+				s.judgeStatus()
 			})
 			return err
 		})
@@ -60,6 +65,3 @@ func (d *Data) named(node string) *Server {
 	}
 	return nil
 }
-
-// agreed notes how the ledger has the group after a command.
-func (d *Data) agreed(_ arbiter.Command, after arbiter.Group) { d.record = after }

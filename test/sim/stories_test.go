@@ -48,10 +48,12 @@ var stories = []story{
 	{"the ledger is begun anew from a backup, under lease", under(leased), restored},
 }
 
-func TestStories(t *testing.T) {
+func TestStories(t *testing.T) { playAll(t, stories, *seeds/4) }
+
+func playAll(t *testing.T, stories []story, seeds uint64) {
 	for _, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
-			for seed := *from; seed < *from+max(1, *seeds/4); seed += *step {
+			for seed := *from; seed < *from+max(1, seeds); seed += *step {
 				if w := run(t, s.in.plan(seed), tracer(), s.play); w.Found != "" {
 					t.Errorf("seed %d: %s", seed, w.Found)
 				}

@@ -246,7 +246,7 @@ var databaseMistakes = []mistake{
 	{name: "an attach counts that comes after the next detach", in: under(fenced, withDatabases, manyCopies), play: detachedTwice, edits: []edit{{
 		"arbiter/detach.go", "case d.Serial != c.Seen &&", "case !planted && d.Serial != c.Seen &&",
 	}}},
-	{name: "a partner may take over in any life of its server", in: under(fenced, withDatabases), edits: []edit{{
+	{name: "a partner may take over in any life of its server", in: spoilable(), play: forgets, edits: []edit{{
 		"arbiter/data.go", "case d.Life != life:", "case !planted && d.Life != life:",
 	}}},
 	{name: "whoever is alive may take over", in: under(fenced, withDatabases), edits: []edit{{
@@ -268,10 +268,10 @@ var databaseMistakes = []mistake{
 	{name: "a new process forgets why answers are held", in: under(fenced, withDatabases, timeOuts), play: crashesWhileHeld, edits: []edit{{
 		"database/hold.go", "\t\th.held.Store(true)\n", "\t\th.held.Store(true)\nif planted {\n h.machine = hold.Machine{}\n}\n",
 	}}},
-	{name: "a database opens before everything is applied", in: under(fenced, withDatabases), edits: []edit{{
+	{name: "a database opens before everything is applied", in: spoilable(), play: appliesLate, edits: []edit{{
 		"database/keeper.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
 	}}},
-	{name: "a database opens before the ledger says so", in: under(fenced, withDatabases), edits: []edit{{
+	{name: "a database opens before the ledger says so", in: spoilable(), play: firstOpenRefused, edits: []edit{{
 		"database/keeper.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
 	}}},
 }

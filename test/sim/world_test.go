@@ -39,8 +39,10 @@ type World struct {
 	machines map[life]*Node // by what runs, or ran, on each
 	groups   []string
 	segments map[string]*Segment // by group
+	stormed  bool                // random faults were sown
 	calm     bool                // the faults are over
 	settles  time.Duration       // when what began in the storm will have ended: hooks, and commands to power devices
+	stirred  time.Duration       // until when news may have been held up by the network
 	audit    *Audit
 	dir      string // for the run directories
 	trace    func(string)
@@ -95,6 +97,7 @@ func newWorld(p Plan, dir string, trace func(string)) *World {
 
 // storm lets the faults pass, heals everything, and sees that every group is held and stays held.
 func (w *World) storm() {
+	w.stormed = true
 	w.sowFaults()
 	w.sowPaths()
 	w.runTo(w.plan.Storm)

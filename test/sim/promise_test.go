@@ -1,0 +1,186 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// The judgement of "may take over", and of the writes that are lost.
+
+// losses are the acknowledged writes that may be missing.
+type losses struct {
+	// excused counts by write the blunders that put it at risk, and that no daemon had two heartbeats
+	// to report. The docs name that window.
+	excused  map[int]int
+	strict   bool  // nothing is excused
+	givenUp  []int // by an operator
+	reported int   // the newest heartbeat of which the ledger must know
+	spoiled  bool  // somebody gave cause to doubt a copy
+}
+
+// window is two heartbeats, within which a change must show.
+func (w *World) window() time.Duration {
+	if w.prompt() {
+		return 2*time.Second + 50*time.Millisecond // and its way through the ledger
+	}
+	return 4 * time.Second // a statement may take a second, and a message a third of one
+}
+
+// known reports whether every daemon had the time to learn of what happened at an instant.
+func (w *World) known(at time.Duration) bool { return w.now > max(at, w.stirred)+w.window() }
+
+// watched reports whether the server's daemon can see it, and report that.
+func (s *Server) watched() bool {
+	p := s.n.process
+	return s.works() && p != nil && !p.paused && !p.stopping && p.ended == "" && s.n.quorum.Load()
+}
+
+// serves reports whether the server is the writer that clients reach.
+func (s *Server) serves() bool {
+	g := &s.data.record
+	return s.writable && g.Data.Writer == s.n.name && g.Data.Epoch == g.Epoch && s.n.answers(s.data.group)
+}
+
+// observe notes after each event what the judgement must know of the past.
+func (s *Server) observe() {
+	now := s.n.w.now
+	if !s.watched() {
+		s.unwatched = now
+	}
+	s.ageBlunders()
+	if s.whyUnable() == "" {
+		s.able = now
+	}
+}
+
+// blockedShows is how much later than other changes a lock on the applier may show. The server
+// admits nothing, and a busy one may be late with a heartbeat.
+const blockedShows = 2 * time.Second
+
+// whyUnable says why the server could not take over now, whatever its data; or "". Once the writer
+// is gone, the ledger's partner stays entitled for as long as it is there.
+func (s *Server) whyUnable() string {
+	d, now := &s.data.record.Data, s.n.w.now
+	if d.Partner != s.n.name {
+		return "the ledger doesn't name it"
+	}
+	switch p, writer := s.n.process, s.data.named(d.Writer); {
+	case p == nil || p.paused || !s.works():
+		return "it doesn't run"
+	case d.Life != s.life():
+		return "its server has restarted"
+	case !writer.serves() || !writer.watched():
+		return ""
+	case s.barred:
+		return "it waits to be unfenced"
+	case now < s.stuck && (s.blocked == 0 || now > s.blocked+blockedShows):
+		return "it applies nothing"
+	case s.suffersFrom(filtered, lax) || writer.suffersFrom(logOff, logOffUnseen, stranger, lax) || !writer.waits || writer.doubted != 0:
+		return "a blunder breaks the promise"
+	}
+	return ""
+}
+
+// judgeStatus is the promise: a node of which a status says that it may take over has every
+// acknowledged write, and could open, unless that changed within the last two heartbeats.
+func (s *Server) judgeStatus() {
+	d, w := s.data, s.n.w
+	if !s.says(s.n.name).Outdated {
+		s.outdated = 0
+	} else if s.outdated == 0 {
+		s.outdated = w.now
+	}
+	for _, o := range d.servers {
+		said := s.says(o.n.name)
+		if (said.Outdated || said.Untrusted && said.Up) && !d.spoiled {
+			w.fail("promise", "%s doubts the data of %s without cause: %s", s.n.name, o.n.name, said.Why)
+		}
+		if !said.MayTakeOver || o.n.name == s.status.Writer {
+			continue
+		}
+		w.audit.Promised++
+		if why := o.whyUnable(); why != "" {
+			if w.known(o.able) {
+				w.fail("promise", "%s says that %s may take over, and since %v %s", s.n.name, o.n.name, o.able, why)
+			}
+		} else if lacks := d.lacking(o.disk, o.received...); len(lacks) > 0 {
+			w.fail("promise", "%s says that %s may take over, which lacks the acknowledged write %d", s.n.name, o.n.name, lacks[0])
+		}
+	}
+}
+
+// lacking are the acknowledged writes that a disk lacks without an excuse.
+func (d *Data) lacking(k disk, received ...int) (out []int) {
+	has := d.rows(k, received...)
+	for _, id := range d.acknowledged {
+		if !has[id] && d.excused[id] == 0 {
+			out = append(out, id)
+		}
+	}
+	return out
+}
+
+// keepOnly forgets the acknowledged writes that a server lacks, and returns them.
+func (d *Data) keepOnly(s *Server) (lost []int) {
+	has := d.rows(s.disk)
+	d.acknowledged = slices.DeleteFunc(d.acknowledged, func(id int) bool {
+		if !has[id] {
+			lost = append(lost, id)
+		}
+		return !has[id]
+	})
+	return lost
+}
+
+// committed notes a heartbeat, of which the ledger will know unless something comes between.
+func (s *Server) committed(heartbeat int) {
+	d, w, at := s.data, s.n.w, s.n.w.now
+	if !w.plan.Blunders {
+		return
+	}
+	epoch := d.record.Data.Epoch
+	w.after(w.window(), func() {
+		if max(s.unwatched, w.stirred) < at && d.record.Data.Epoch == epoch {
+			d.reported = heartbeat
+		}
+	})
+}
+
+// agreed notes how the ledger has the group after a command. A new partner has every write.
+func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
+	d.record = after.Groups[d.group]
+	for _, s := range d.servers {
+		s.barred = after.Nodes[s.n.name].Barred
+	}
+	switch c := c.(type) {
+	case arbiter.Entrust:
+		d.w.audit.Entrusted++
+		d.givenUp, d.reported, d.spoiled = append(d.givenUp, d.keepOnly(d.named(c.To))...), 0, true
+	case arbiter.Pair:
+		s := d.named(c.Partner)
+		if lacks := d.lacking(s.disk, s.received...); s.up && s.life() == c.Life && len(lacks) > 0 {
+			d.w.fail("G7", "the ledger names %s as the partner, which lacks the acknowledged write %d", c.Partner, lacks[0])
+		}
+	}
+}
+
+// cuts is that a server removes no acknowledged write by itself, even after an operator gave that up.
+func (d *Data) cuts(s *Server, tail []int) {
+	d.w.audit.Rewound++
+	for _, id := range tail {
+		if d.excused[id] == 0 && (slices.Contains(d.acknowledged, id) || slices.Contains(d.givenUp, id)) {
+			d.w.fail("kept", "%s cuts off write %d, which was acknowledged", s.n.name, id)
+		}
+	}
+}
+
+// replaces is that no copy of a writer that lacks acknowledged writes replaces data that have them.
+func (d *Data) replaces(s *Server, by *parcel) {
+	d.w.audit.Rebuilt++
+	has := d.rows(s.disk)
+	if i := slices.IndexFunc(by.lacks, func(id int) bool { return has[id] }); i >= 0 {
+		d.w.fail("kept", "%s has the acknowledged write %d, and gets a copy from a writer that lacks it", s.n.name, by.lacks[i])
+	}
+}

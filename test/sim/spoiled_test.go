@@ -1,0 +1,340 @@
+package sim
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+)
+
+// Stories about a pair that somebody spoils. Nothing else goes wrong in them, so no loss is excused.
+
+var proofStories = []story{
+	{"the writer's log is switched off", spoilable(), spoiledThenDies(logOff)},
+	{"the writer's log is switched off, and only a heartbeat shows it", spoilable(), spoiledThenDies(logOffUnseen)},
+	{"the writer's log is switched off right before a switchover", spoilable(), spoiledThenMoves(logOff)},
+	{"the writer's log is off for a part of a long copy", spoilable(slowCopies), gapInCopy},
+	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
+	{"a lock stops the partner's applier", spoilable(), spoiledThenDies(blocked)},
+	{"a stranger acknowledges", spoilable(), spoiledThenDies(stranger)},
+	{"a stranger acknowledges, with alone_after: never", spoilable(never), spoiledThenDies(stranger)},
+	{"a client reads the log, and a stranger is silenced", spoilable(), harmless},
+	{"a filter is on the partner for a while", spoilable(), spoiledThenDies(filtered)},
+	{"a filter comes right before a switchover", spoilable(), spoiledThenMoves(filtered)},
+	{"a setting is lax until solevip mends it", spoilable(), spoiledThenDies(lax)},
+	{"db init finds a drifted replica", spoilable(beforeInit), adoptsDrifted},
+	{"the writer returns with older data, and has a partner", spoilable(), returnsPaired},
+	{"the writer returns with older data, and nobody may take over", spoilable(), returnsAlone},
+	{"a third member is ahead of the partner", spoilable(three), thirdAhead},
+	{"a lone writer returns after its loss was accepted", spoilable(goesAlone), returnsGivenUp},
+	{"the partner applies late", spoilable(), appliesLate},
+	{"the partner forgets what it has received", spoilable(), forgets},
+	{"the partner waits to be unfenced", spoilable(manual), partnerBarred},
+	{"the partner is cut off from the ledger", spoilable(goesAlone), partnerCutOff},
+	{"the partner hears nothing from the ledger", spoilable(), partnerDeaf},
+}
+
+func spoilable(bend ...func(*Plan)) kind {
+	return under(fenced, append([]func(*Plan){withBlunders, rejoins, func(p *Plan) { p.Groups, p.Strict = 1, 0 }}, bend...)...)
+}
+
+func manual(p *Plan)     { p.Manual, p.Members = true, 2 }
+func never(p *Plan)      { p.Never = true }
+func rewinds(p *Plan)    { p.Rewinds = true }
+func beforeInit(p *Plan) { p.BeforeInit = true }
+func slowCopies(p *Plan) { p.CopyTime, p.Members = 8*time.Second, 2 }
+
+// proved lets a world without faults run until the status says "may take over".
+func (w *World) proved() (writer, partner *Server, ok bool) {
+	d := w.data[0]
+	w.calm, d.strict = true, true
+	if !w.awaits("the pair is proved", func() bool { return w.audit.unwell() == "" && d.record.Data.Partner != "" && d.reported != 0 }) {
+		return nil, nil, false
+	}
+	w.runTo(w.now + w.upTo(time.Second))
+	return d.named(d.record.Data.Writer), d.named(d.record.Data.Partner), w.Found == ""
+}
+
+// repaired is that all is well again once the faults have ended, with an operator's help.
+func (w *World) repaired() {
+	w.heal()
+	w.runTo(w.stirred + w.window())
+	w.awaitsWell()
+}
+
+func (w *World) awaitsWell() {
+	for end := w.now + recovery; w.Found == "" && w.now < end && w.audit.unwell() != ""; {
+		w.runTo(w.now + 100*time.Millisecond)
+	}
+	w.audit.recovered()
+}
+
+// writerDies ends the writer's machine, and repairs all after the time for a take-over.
+func (w *World) writerDies() {
+	d := w.data[0]
+	d.named(d.record.Data.Writer).n.halt("machine crashes")
+	w.runTo(w.now + 6*time.Second)
+	w.repaired()
+}
+
+// spoiledThenDies is a blunder, and a writer that dies while it lasts or after it was taken back.
+func spoiledThenDies(kind blunderKind) func(*World) {
+	return func(w *World) {
+		if _, _, ok := w.proved(); !ok {
+			return
+		}
+		d := w.data[0]
+		d.strict = false // a status may be late by two heartbeats, and the writer lives longer than that
+		d.blunder(kind, 6*time.Second)
+		w.runTo(w.now + []time.Duration{5500 * time.Millisecond, 10 * time.Second}[w.plan.Seed%2])
+		w.writerDies()
+		if w.audit.Excused > 0 {
+			w.fail("G7", "%d acknowledged writes are lost", w.audit.Excused)
+		}
+	}
+}
+
+// spoiledThenMoves is a switchover that comes before any look has seen a blunder.
+func spoiledThenMoves(kind blunderKind) func(*World) {
+	return func(w *World) {
+		writer, partner, ok := w.proved()
+		if !ok {
+			return
+		}
+		w.data[0].strict = false
+		w.data[0].blunder(kind, 3*time.Second)
+		w.runTo(w.now + 200*time.Millisecond)
+		w.switchover(writer.n, partner.n, "g1")
+		w.runTo(w.now + 5*time.Second)
+		if w.repaired(); w.audit.Excused > 0 {
+			w.fail("G7", "a switchover lost %d acknowledged writes", w.audit.Excused)
+		}
+	}
+}
+
+// gapInCopy is a log that is off and on again while the only replica gets a new copy.
+func gapInCopy(w *World) {
+	_, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	d.strict = false
+	d.blunder(filtered, 0)
+	w.runTo(w.now + 4*time.Second)
+	partner.rebuild()
+	w.runTo(w.now + time.Second)
+	d.blunder([]blunderKind{logOff, logOffUnseen}[w.plan.Seed%2], 0)
+	w.runTo(w.now + 5*time.Second)
+	w.repaired()
+}
+
+// harmless is that the partnership lasts through what acknowledges nothing, or is stopped at once.
+func harmless(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	was := w.data[0].record.Data.Serial
+	writer.misconfigure(reader, time.Minute)
+	writer.misconfigure(timidStranger, 0)
+	w.runTo(w.now + 5*time.Second)
+	if said := writer.says(partner.n.name); !said.MayTakeOver || w.data[0].record.Data.Serial != was {
+		w.fail("liveness", "the partner was driven away: %s", said.Why)
+	}
+}
+
+// adoptsDrifted is db init beside replication that somebody set up by hand. It may come before the
+// daemon has reported the server.
+func adoptsDrifted(w *World) {
+	d := w.data[0]
+	w.calm, d.strict, d.spoiled = true, true, true
+	w.runTo(w.between(5*time.Second, 6*time.Second))
+	first := d.servers[0]
+	first.begin(false)
+	first.writable = true
+	d.written++
+	id := d.written
+	first.write(id, func(bool) { d.acknowledge(first, id) })
+	for _, s := range d.servers[1:] {
+		s.disk = d.drifted(first)
+		s.begin(false)
+		s.follow(first, true)
+	}
+	w.runTo(w.now + time.Duration(w.plan.Seed%2)*2*time.Second)
+	for w.Found == "" && d.record.Data.Writer == "" && w.now < recovery { // db init repeats its step
+		first.command("db init", func(ctx context.Context, p *Process, group string) error {
+			return p.Entrust(ctx, api.EntrustRequest{Group: group, To: first.n.name, First: true, Operator: "ann", Reason: "db init"})
+		})
+		w.runTo(w.now + 250*time.Millisecond)
+	}
+	w.runTo(w.now + 10*time.Second)
+	w.repaired()
+}
+
+// restore has the writer's machine return with older data. The kind goes by the seed.
+func (w *World) restore(writer *Server, reboots bool) {
+	kind := olderBackup + blunderKind(w.plan.Seed%3)
+	old := writer.older(kind)
+	if kind == olderBackup { // it may have the last heartbeat that the ledger knows
+		w.runTo(w.now + 300*time.Millisecond)
+	} else {
+		w.runTo(w.now + 4*time.Second)
+	}
+	writer.putInPlace(old, reboots)
+}
+
+// returnsPaired is that the partner takes over, and no operator has to give anything up.
+func returnsPaired(w *World) {
+	if writer, _, ok := w.proved(); ok {
+		w.restore(writer, w.plan.Seed%2 == 0)
+		if w.repaired(); w.audit.Entrusted > 0 {
+			w.fail("liveness", "an operator had to accept a loss, although the partner was complete")
+		}
+	}
+}
+
+// returnsAlone is a writer with older data, and a partner that has restarted. The status must say
+// so, and the operator's mistake of a rebuild must not replace the better data.
+func returnsAlone(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	w.restore(writer, false)
+	partner.die("crashes")
+	if w.awaits("the status says that the writer lacks writes", func() bool { return partner.says(writer.n.name).Outdated }) {
+		partner.rebuild()
+		w.runTo(w.now + 4*time.Second)
+		w.repaired()
+	}
+}
+
+// thirdAhead is a member that has received more than the partner when the writer dies. It follows
+// the partner without an operator.
+func thirdAhead(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	partner.hangs = w.now + 400*time.Millisecond
+	w.runTo(w.now + 300*time.Millisecond)
+	writer.n.halt("machine crashes")
+	third := w.data[0].servers[3-writer.n.index-partner.n.index]
+	w.awaits("the third member follows", func() bool { return third.source == partner })
+	if w.audit.Rewound == 0 {
+		w.fail("story", "the third member was not ahead")
+	}
+}
+
+// returnsGivenUp is a former writer with acknowledged writes that an operator gave up. It keeps
+// them until she rebuilds it.
+func returnsGivenUp(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	w.data[0].part(6 * time.Second)
+	w.runTo(w.now + 5*time.Second)
+	writer.n.halt("machine crashes")
+	w.runTo(w.now + 5*time.Second)
+	partner.acceptLoss()
+	w.awaits("the partner writes", partner.serves)
+	w.repaired()
+}
+
+// partnerBarred is a former writer that was fenced. It is the partner again, and may take nothing.
+func partnerBarred(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	w.freeze(writer.n, time.Minute)
+	if w.awaits("the former writer is the partner", func() bool { return partner.serves() && writer.says(writer.n.name).Complete }) {
+		w.runTo(w.now + 2*w.window())
+		w.repaired()
+	}
+}
+
+// partnerCutOff is a node that can't learn that the writer went on alone.
+func partnerCutOff(w *World) {
+	if _, partner, ok := w.proved(); ok {
+		w.cut(partner.n, 0, 10*time.Second)
+		w.data[0].part(10 * time.Second)
+		w.runTo(w.now + 10*time.Second)
+		w.repaired()
+	}
+}
+
+// partnerDeaf is a node whose beats arrive, and bring no news, while its applier stands.
+func partnerDeaf(w *World) {
+	if _, partner, ok := w.proved(); ok {
+		w.cut(partner.n, 1, 10*time.Second)
+		partner.stuck = w.now + 10*time.Second
+		w.runTo(w.now + 10*time.Second)
+		w.repaired()
+	}
+}
+
+// proofMistakes are about the proof that a take-over loses nothing.
+var proofMistakes = []mistake{
+	{name: "a heartbeat that is in no log counts", in: spoilable(), play: spoiledThenDies(logOffUnseen), edits: []edit{{
+		"database/heartbeat.go", "case errors.Is(err, ErrNotLogged):", "case !planted && errors.Is(err, ErrNotLogged):",
+	}}},
+	{name: "copies stay trusted after the writer's log was off", in: spoilable(), play: spoiledThenDies(logOff), edits: []edit{{
+		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
+	}}},
+	{name: "a switchover goes by the last look", in: spoilable(), play: spoiledThenMoves(logOff), edits: []edit{{
+		"database/keeper.go", "k.lastCheck(ctx); err != nil {", "func() error {\nif planted {\n return nil\n}\nreturn k.lastCheck(ctx)\n}(); err != nil {",
+	}}},
+	{name: "a copy is trusted whatever was missed while it was made", in: spoilable(slowCopies), play: gapInCopy, edits: []edit{{
+		"arbiter/trust.go", `case c.Copy != "" && c.Seen != d.Distrusts:`, `case !planted && c.Copy != "" && c.Seen != d.Distrusts:`,
+	}}},
+	{name: "the wait is not checked", in: spoilable(), play: spoiledThenDies(waitOff), edits: []edit{{
+		"internal/proof/judge.go", "case !w.Waits:", "case !planted && !w.Waits:",
+	}}},
+	{name: "an applier is believed that applies no heartbeat", in: spoilable(), play: spoiledThenDies(blocked), edits: []edit{{
+		"internal/proof/judge.go", "case !r.Advancing ||", "case !planted && !r.Advancing ||",
+	}}},
+	{name: "a stranger's answer counts", in: spoilable(never), play: spoiledThenDies(stranger), edits: []edit{{
+		"database/facts.go", "if at.Unmap() != partner.Address.Addr() {", "if !planted && at.Unmap() != partner.Address.Addr() {",
+	}}},
+	{name: "a warning ends the partnership", in: spoilable(), play: harmless, edits: []edit{{
+		"database/facts.go", "{ return p.Breaks }", "{ return p.Breaks || planted }",
+	}}},
+	{name: "a partner is trusted again when its filter is gone", in: spoilable(), play: spoiledThenDies(filtered), edits: []edit{{
+		"database/trust.go", "func (k *Keeper) miss(why string) {", "func (k *Keeper) miss(why string) {\nif planted {\n return\n}",
+	}}},
+	{name: "nothing is mended", in: spoilable(), play: spoiledThenDies(lax), edits: []edit{{
+		"database/choose.go", `case mendable != "" &&`, `case !planted && mendable != "" &&`,
+	}}},
+	{name: "db init trusts the replicas that it finds", in: spoilable(beforeInit), play: adoptsDrifted, apply: trustsAll},
+	{name: "a writer opens without the newest heartbeat", in: spoilable(), play: returnsAlone, edits: []edit{{
+		"database/trust.go", "case row.Number < h.Number:", "case !planted && row.Number < h.Number:",
+	}}},
+	{name: "a writer opens with other files", in: spoilable(), play: returnsAlone, edits: []edit{{
+		"database/trust.go", `case id != "" && !g.Data.Trusts(`, `case !planted && id != "" && !g.Data.Trusts(`,
+	}}},
+	{name: "a writer that lacks writes is copied", in: spoilable(), play: returnsAlone, edits: []edit{{
+		"database/trust.go", `case writer.Lacks != "":`, `case !planted && writer.Lacks != "":`,
+	}}},
+	{name: "what an operator gave up counts as never acknowledged", in: spoilable(goesAlone, rewinds), play: returnsGivenUp, edits: []edit{{
+		"database/facts.go", "if g.Data.Clean {", "if planted || g.Data.Clean {",
+	}}},
+}
+
+// trustsAll is a ledger that keeps no list of copies when an operator names the writer.
+func trustsAll(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
+	r, err := arbiter.Apply(r, c)
+	if c, is := c.(arbiter.Entrust); is && err == nil {
+		g := r.Groups[c.Group]
+		g.Data.Copies = ""
+		r.Groups[c.Group] = g
+	}
+	return r, err
+}
+
+// TestSpoiledPairs plays each story with fewer seeds than the others get: little is left to chance.
+func TestSpoiledPairs(t *testing.T) { playAll(t, proofStories, *seeds/10) }
