@@ -78,7 +78,7 @@ fencing:
 groups:
   {{.Group}}:
     protection: {{.Lab.Protection}}
-    priority: {db1: 200, db2: 100}
+    priority: {db1: 200, db2: 100{{if $.Lab.Third}}, db3: 50{{end}}}
     instances:
       - {interface: {{.Link}}, vrid: {{.VRID}}, addresses: [{{.VIP}}/24], advert_interval: {{.Lab.Advert}}{{with .Lab.Instance}}, {{.}}{{end}}}
 {{- if .Lab.IPv6}}
@@ -93,7 +93,7 @@ groups:
 {{- range .Extras}}
   {{.Name}}:
     protection: {{$.Lab.Protection}}
-    priority: {db1: 200, db2: 100}
+    priority: {db1: 200, db2: 100{{if $.Lab.Third}}, db3: 50{{end}}}
     instances:
       - {interface: {{.Link}}, vrid: {{.VRID}}, addresses: [{{.Joined}}], advert_interval: {{$.Lab.Advert}}}
 {{- end}}

@@ -50,6 +50,7 @@ type Options struct {
 	ThenOn     bool          `json:"then_on"`    // fenced machines get their power back
 	Etcd       []string      `json:"etcd"`       // client URLs of an etcd that keeps the ledger; the embedded Raft unless given
 	Remote     bool          `json:"remote"`     // arb, arb2 and arb3 are a cluster of their own, and keep the ledger of db1 and db2
+	Third      bool          `json:"third"`      // db3 is a member, too, with the lowest priority; only with solevip
 	Rejoin     string        `json:"rejoin"`     // what becomes of a fenced machine that is back: solevip's default unless given
 	Hook       string        `json:"hook"`       // the path of a promote and demote hook; none unless given
 	IPv6       bool          `json:"ipv6"`       // a second virtual router, with VIPLocal and VIP6; the judge looks at IPv4 alone
@@ -270,7 +271,7 @@ func (l *Lab) startBMCs(ctx context.Context) error {
 	if err := os.WriteFile(l.path("bmc.pass"), []byte(bmcPassword+"\n"), 0o600); err != nil {
 		return err
 	}
-	for _, n := range Nodes {
+	for _, n := range l.Machines() {
 		if !n.Member {
 			continue
 		}

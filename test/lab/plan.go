@@ -53,6 +53,9 @@ var Nodes = []Node{
 	{Name: "arb", Addr: netip.MustParseAddr("10.77.0.13")},
 }
 
+// thirdMember is one more member, in a lab that asks for it.
+var thirdMember = Node{Name: "db3", Member: true, Addr: netip.MustParseAddr("10.77.0.16"), BMC: netip.MustParseAddr("10.77.1.16"), Priority: 50}
+
 // furtherArbiters are, with arb, the arbiters of a lab whose ledger is remote.
 var furtherArbiters = []Node{
 	{Name: "arb2", Addr: netip.MustParseAddr("10.77.0.14")},
@@ -68,14 +71,18 @@ var RealServers = []Node{
 
 // Machines are those of a lab.
 func (o Options) Machines() []Node {
-	if o.Remote {
-		return slices.Concat(Nodes, furtherArbiters)
+	all := slices.Clone(Nodes)
+	if o.Third {
+		all = append(all, thirdMember)
 	}
-	return Nodes
+	if o.Remote {
+		all = append(all, furtherArbiters...)
+	}
+	return all
 }
 
 // largest is a lab that has all that any has.
-var largest = Options{Remote: true, RealServers: true}
+var largest = Options{Third: true, Remote: true, RealServers: true}
 
 // NodeNamed finds a machine.
 func NodeNamed(name string) (Node, bool) { return largest.machine(name) }

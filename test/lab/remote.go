@@ -17,7 +17,7 @@ import (
 // if any do.
 func (o Options) clusters() (nodes, arbiters []Node) {
 	if !o.Remote {
-		return Nodes, nil
+		return o.Machines(), nil
 	}
 	for _, n := range o.Machines() {
 		if n.Member {
