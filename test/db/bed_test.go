@@ -24,8 +24,11 @@ const (
 	patience = 90 * time.Second
 	// private is the directory that each machine has for itself.
 	private = "/srv"
+	// third is the member that some beds have beside the pair.
+	third = "db3"
 )
 
+// members are the pair. A bed may have a third one.
 var members = []string{"db1", "db2"}
 
 // bed is a cluster with a database server on each member, its clients, and its judges.
@@ -34,8 +37,11 @@ type bed struct {
 	engine engine
 	by     manager
 	answer time.Duration // how long clients wait for an answer
+	never  bool          // commits wait for a partner as long as it takes
 	*lab.Lab
-	judge *lab.Observer
+	// servers are the members of this bed.
+	servers []string
+	judge   *lab.Observer
 	*load
 	from time.Time // of the fault that is judged
 	note string    // what the table says beside the figures
@@ -62,6 +68,20 @@ type options struct {
 	answer time.Duration // how long clients wait for an answer: 5 s unless given
 	// postgresql or mysql is the kind of server, rather than mariadb.
 	postgresql, mysql bool
+	third             bool // db3 is a member, too
+	names             bool // the servers know all machines by name, and show names for addresses
+	archive           bool // PostgreSQL archives its log, and restores from the archive
+}
+
+// engine is the kind of server, with the settings that the options and a manager ask for.
+func (o options) engine(by manager) engine {
+	switch {
+	case o.postgresql:
+		return postgreSQL{more: by.settings(postgreSQL{}) + postgreSQL{}.optional(o)}
+	case o.mysql:
+		return mySQL{mariaDB{more: by.settings(mySQL{}) + mySQL{}.optional(o)}}
+	}
+	return mariaDB{more: by.settings(mariaDB{}) + mariaDB{}.optional(o)}
 }
 
 // seed keeps the data of a new server, which every bed begins with.
@@ -88,14 +108,9 @@ func room() (string, error) {
 
 func newBed(t *testing.T, by manager, o options) *bed {
 	t.Helper()
-	var e engine = mariaDB{more: by.settings(mariaDB{})}
-	if o.postgresql {
-		e = postgreSQL{more: by.settings(postgreSQL{})}
-	}
-	if o.mysql {
-		e = mySQL{}
-	}
-	lo := lab.Options{Program: lab.Solevip, TTL: ttl, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"}}
+	e := o.engine(by)
+	lo := lab.Options{Program: lab.Solevip, TTL: ttl, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"},
+		Binary: solevip, Third: o.third, RealServers: true}
 	by.options(&lo, e, o)
 	for _, err := range []error{lab.Available(lo.Program), e.missing()} {
 		if err != nil {
@@ -115,17 +130,21 @@ func newBed(t *testing.T, by manager, o options) *bed {
 	if seed.err != nil {
 		t.Fatal(seed.err)
 	}
-	lo.Name, lo.Dir, lo.Binary, lo.Switch = "d"+unique(), dir+"/lab", solevip, []string{solevipLab}
-	b := &bed{t: t, engine: e, by: by, answer: max(o.answer, 5*time.Second), from: now()}
+	lo.Name, lo.Dir, lo.Switch = "d"+unique(), dir+"/lab", []string{solevipLab}
+	b := &bed{t: t, engine: e, by: by, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
 	if b.Lab, err = lab.Create(t.Context(), lo); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(b.close)
 	b.must(os.Chmod(dir, 0o755))
-	for _, node := range members {
-		n, _ := lab.NodeNamed(node)
-		b.must(os.CopyFS(b.file(node, "data"), os.DirFS(seed.dir)))
-		b.must(e.furnish(b.Own(node, private), n))
+	for _, n := range b.Machines() {
+		if n.Member {
+			b.servers = append(b.servers, n.Name)
+			b.install(n.Name)
+		}
+	}
+	if o.names {
+		b.nameMachines()
 	}
 	b.must(by.prepare(b))
 	b.judge, err = b.Observe(context.Background(), 20*time.Millisecond)
@@ -138,6 +157,14 @@ func newBed(t *testing.T, by manager, o options) *bed {
 	b.more(500)
 	b.from = now()
 	return b
+}
+
+// install gives a machine a new server.
+func (b *bed) install(node string) {
+	b.t.Helper()
+	n, _ := lab.NodeNamed(node)
+	b.must(os.CopyFS(b.file(node, "data"), os.DirFS(seeds[b.engine.port()].dir)))
+	b.must(b.engine.furnish(b.Own(node, private), n))
 }
 
 // close ends everything. Whatever failed, the story is told.
@@ -237,7 +264,7 @@ func (b *bed) up(nodes ...string) error {
 func (b *bed) writer() (node string) {
 	b.t.Helper()
 	b.await("a server takes writes", func() bool {
-		for _, n := range members {
+		for _, n := range b.servers {
 			if closed, err := b.do(n, b.engine.say(closed)...); err == nil && closed == "0" {
 				node = n
 			}
@@ -358,7 +385,13 @@ func (b *bed) story() {
 	if b.load != nil {
 		b.t.Logf("errors that clients got:\n%v", b.load.errors())
 	}
-	for _, node := range members {
+	for _, node := range b.servers {
+		if b.Program == lab.Solevip && b.Powered(node) {
+			ctx, cancel := context.WithTimeout(context.Background(), ttl) // the test's own has ended
+			out, _ := b.Ask(ctx, node, "", "db", "status")
+			cancel()
+			b.t.Logf("db status on %s:\n%s", node, out)
+		}
 		log, _ := os.ReadFile(b.file(node, b.engine.logFile()))
 		b.t.Logf("the end of the server's log on %s:\n%s", node, log[max(0, len(log)-2000):])
 	}

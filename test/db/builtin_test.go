@@ -27,32 +27,52 @@ func (builtIn) prepare(*bed) error { return nil }
 
 // pair does what docs/databases.md has a reader do with a server that is in use and an empty one.
 func (builtIn) pair(b *bed) error {
-	filled, empty := members[0], members[1]
-	for _, node := range members {
+	if err := b.startServers(); err != nil {
+		return err
+	}
+	return b.initAll()
+}
+
+// startServers starts them by hand, and puts the first one to use.
+func (b *bed) startServers() error {
+	for _, node := range b.servers {
 		if _, err := b.RunOn(b.t.Context(), node, private+"/server", "start"); err != nil {
 			return err
 		}
 	}
-	if err := b.up(members...); err != nil {
+	if err := b.up(b.servers...); err != nil {
 		return err
 	}
-	if _, err := b.do(filled, append(b.engine.say(accounts), b.engine.say(openByHand)...)...); err != nil {
+	_, err := b.do(members[0], append(b.engine.say(accounts), b.engine.say(openByHand)...)...)
+	return err
+}
+
+// initAll runs db init on each member in turn.
+func (b *bed) initAll() error {
+	if err := b.initFirst(); err != nil {
 		return err
 	}
+	for _, empty := range b.servers[1:] {
+		if err := b.command(empty, "db", "init", group, "--yes"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// initFirst runs db init on the member that has the data, and waits for the address.
+func (b *bed) initFirst() error {
+	filled := members[0]
 	if err := b.gathered(filled); err != nil {
 		return err
 	}
 	if err := b.command(filled, "db", "init", group, "--yes"); err != nil {
 		return err
 	}
-	err := b.awaited("the address is up", func() bool {
+	return b.awaited("the address is up", func() bool {
 		s, err := b.Status(b.t.Context(), filled)
 		return err == nil && lab.GroupOf(s).Held
 	})
-	if err != nil {
-		return err
-	}
-	return b.command(empty, "db", "init", group, "--yes")
 }
 
 // gathered waits until all nodes are in the ledger.
@@ -68,7 +88,7 @@ func (b *bed) gathered(node string) error {
 func (builtIn) paired(b *bed) error {
 	var last *api.Database
 	err := b.awaited("the partner may take over", func() bool {
-		for _, node := range members {
+		for _, node := range b.servers {
 			s, err := b.Status(b.t.Context(), node)
 			if err != nil {
 				return false
@@ -86,7 +106,7 @@ func (builtIn) paired(b *bed) error {
 		return true
 	})
 	if err != nil {
-		err = fmt.Errorf("%w; last: %+v", err, last)
+		err = fmt.Errorf("%w; last: %v", err, (*standing)(last))
 	}
 	return err
 }

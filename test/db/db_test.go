@@ -17,6 +17,7 @@ var (
 
 // TestScenarios plays them.
 func TestScenarios(t *testing.T) {
+	t.Parallel()
 	for _, s := range scenarios {
 		if !s.short && !*all {
 			continue
@@ -47,12 +48,16 @@ func (b *bed) play(s scenario) verdict {
 	writer = b.flows("in the end")
 	v := b.judged(writer)
 	if *all {
+		next := lab.Other(writer)
+		if b.Third && b.standing(writer).Partner == third {
+			next = third
+		}
 		b.must(b.PowerOff(writer))
-		if s.o.alone == "never" {
+		if b.never {
 			time.Sleep(2 * ttl)
 			b.must(b.PowerOn(writer))
 		}
-		writer = lab.Other(writer)
+		writer = next
 		b.takenBy(writer)
 	}
 	b.load.end()
@@ -66,6 +71,7 @@ func (b *bed) play(s scenario) verdict {
 // TestKeepalived shows that the judge finds what is lost: the usual script promotes whatever it
 // finds, and a master that is isolated stays one.
 func TestKeepalived(t *testing.T) {
+	t.Parallel()
 	rivals := []scenario{
 		{name: "01 writer's power cut", befall: func(b *bed, writer, partner string) {
 			b.must(b.PowerOff(writer))

@@ -34,7 +34,7 @@ const (
 // says so to the asking of the last, with none between that says otherwise.
 func open(all []sight, by source) []lab.Span {
 	var out []lab.Span
-	for _, node := range members {
+	for _, node := range slices.Concat(members, []string{third}) {
 		seen := slices.DeleteFunc(slices.Clone(all), func(s sight) bool { return s.server != node || s.source != by })
 		slices.SortStableFunc(seen, func(a, b sight) int { return a.from.Compare(b.from) })
 		span := lab.Span{Node: node}

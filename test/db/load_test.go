@@ -36,6 +36,7 @@ type load struct {
 	last    atomic.Int64 // numbers clients
 	mu      sync.Mutex
 	acks    []ack
+	doubts  []int64             // rows whose write was sent, and got no answer
 	read    map[int64]time.Time // when a row was read first
 	sights  []sight
 	refused map[string]int // errors that clients got, by their text
@@ -73,7 +74,7 @@ func (b *bed) shop() {
 	for range visitors {
 		l.start(ctx, b, client{each: true, dial: 200 * time.Millisecond, answer: time.Second}, lab.VIP.String())
 	}
-	for _, node := range members {
+	for _, node := range b.servers {
 		n, _ := lab.NodeNamed(node)
 		for range strays {
 			l.start(ctx, b, client{past: true, server: node, dial: time.Second, answer: b.answer}, n.Addr.String())
@@ -143,6 +144,11 @@ func (l *load) write(ctx context.Context, b *bed, c client, conn *sql.Conn, id *
 		l.see(sight{server: c.server, source: byWrites, open: err == nil, from: sent, to: got})
 	}
 	if err != nil {
+		if !b.engine.refuses(err) {
+			l.mu.Lock()
+			l.doubts = append(l.doubts, *id)
+			l.mu.Unlock()
+		}
 		return err
 	}
 	l.mu.Lock()
@@ -218,6 +224,13 @@ func (l *load) acked() []ack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.acks)
+}
+
+// unanswered are the rows whose clients never learnt whether they were committed.
+func (l *load) unanswered() []int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.doubts)
 }
 
 // since counts acknowledged writes through the virtual address that were begun after a moment.

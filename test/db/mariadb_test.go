@@ -11,6 +11,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/go-sql-driver/mysql"
@@ -23,9 +26,9 @@ import (
 type mariaDB struct{ more string }
 
 func (mariaDB) missing() error {
-	for _, tool := range []string{"mariadbd", "mariadb", "mariadb-install-db", "mariadb-backup"} {
+	for _, tool := range []string{"mariadbd", "mariadb", "mariadb-install-db", "mariadb-backup", "mariadb-binlog"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return fmt.Errorf("needs %s (Debian packages mariadb-server-core, mariadb-client-core, mariadb-backup): %w", tool, err)
+			return fmt.Errorf("needs %s (Debian packages mariadb-server-core, mariadb-client, mariadb-backup): %w", tool, err)
 		}
 	}
 	return nil
@@ -66,6 +69,7 @@ shift
 case $stage in
 start)
 	! runs || exit 0
+	[ ! -e /srv/hosts ] || mount --bind /srv/hosts /etc/hosts
 	setsid mariadbd --defaults-file=/srv/my.cnf "$@" </dev/null >>/srv/mysqld.log 2>&1 &
 	;;
 boot) # what comes after it in a boot finds a server that answers
@@ -93,6 +97,34 @@ innodb_flush_log_at_trx_commit = 1
 rpl_semi_sync_master_wait_point = AFTER_SYNC
 rpl_semi_sync_master_timeout = 31536000000
 slave_net_timeout = 10`
+}
+
+func (mariaDB) optional(o options) string {
+	if o.names {
+		return "\nskip_name_resolve = OFF"
+	}
+	return ""
+}
+
+func (mariaDB) readLog(b *bed, writer, dir string) []string {
+	return []string{"mariadb-binlog", "--no-defaults", "--read-from-remote-server", "--host=" + lab.VIP.String(), "--user=reader", "--raw", "--stop-never",
+		"--stop-never-slave-server-id=" + b.newServerID(), "--result-file=" + dir + "/", b.newestBinaryLog(writer)}
+}
+
+// newServerID is one that no other reader of the log has.
+func (b *bed) newServerID() string { return strconv.Itoa(1000 + int(beds.Add(1))) }
+
+// newestBinaryLog is the name of the file that a server writes to.
+func (b *bed) newestBinaryLog(node string) string {
+	b.t.Helper()
+	index, err := os.ReadFile(b.file(node, "data", "binlog.index"))
+	b.must(err)
+	return filepath.Base(slices.Max(strings.Fields(string(index))))
+}
+
+func (mariaDB) followAndAnswer(b *bed, _ string) []string {
+	return []string{"STOP SLAVE", "SET GLOBAL server_id = " + b.newServerID(), "SET GLOBAL rpl_semi_sync_slave_enabled = ON",
+		"CHANGE MASTER TO master_host = '" + lab.VIP.String() + "', master_user = 'reader', master_password = ''", "START SLAVE"}
 }
 
 func (mariaDB) mapping() string {
@@ -125,6 +157,7 @@ func (mariaDB) say(what phrase) []string {
 	return map[phrase][]string{
 		accounts: {
 			"CREATE USER app@'%'", "GRANT SELECT, INSERT, UPDATE ON shop.* TO app@'%'", "CREATE DATABASE shop",
+			"CREATE USER reader@'%'", "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader@'%'",
 			// Without a unique key, a row that is applied twice is there twice.
 			"CREATE TABLE shop.orders (id BIGINT NOT NULL, KEY (id)) ENGINE=InnoDB",
 			"CREATE TABLE shop.odd (id INT PRIMARY KEY) ENGINE=InnoDB",
@@ -149,6 +182,18 @@ func (mariaDB) say(what phrase) []string {
 		slowWrite:    {"UPDATE shop.odd SET id = id + SLEEP(60)"},
 		secretWrite:  {"INSERT INTO shop.odd VALUES (77)"},
 		purgeLogs:    {"FLUSH BINARY LOGS", "PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY"},
+
+		copyByHand:    {"CHANGE MASTER TO master_host = '" + lab.Nodes[0].Addr.String() + "', master_user = 'reader', master_use_gtid = slave_pos", "START SLAVE"},
+		resumeCopy:    {"STOP SLAVE", "SET GLOBAL rpl_semi_sync_slave_enabled = ON", "START SLAVE"},
+		stopAnswering: {"STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = OFF", "START SLAVE IO_THREAD"},
+		delayApplier:  {"STOP SLAVE", "CHANGE MASTER TO master_delay = 3600", "START SLAVE"},
+		blockApplier:  {"FLUSH TABLES WITH READ LOCK", "DO SLEEP(60)"},
+		filterOn:      {"STOP SLAVE SQL_THREAD", "SET GLOBAL replicate_wild_ignore_table = 'shop.ord%'", "START SLAVE SQL_THREAD"},
+		filterOff:     {"STOP SLAVE SQL_THREAD", "SET GLOBAL replicate_wild_ignore_table = ''", "START SLAVE SQL_THREAD"},
+		syncOff:       {"SET GLOBAL sync_binlog = 0"},
+		syncOn:        {"SET GLOBAL sync_binlog = 1"},
+		synced:        {"SELECT @@global.sync_binlog"},
+		rotateLog:     {"FLUSH LOCAL BINARY LOGS"},
 	}[what]
 }
 

@@ -5,6 +5,7 @@ package db_test
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +24,7 @@ var shortMySQL = []string{"04", "13", "21", "25"}
 
 // TestMySQL plays the scenarios with it.
 func TestMySQL(t *testing.T) {
+	t.Parallel()
 	for _, s := range scenarios {
 		if !*all && !slices.Contains(shortMySQL, s.name[:2]) {
 			continue
@@ -114,6 +116,7 @@ case $stage in
 start)
 	! runs || exit 0
 	rm -f /srv/mysqld.sock.lock
+	[ ! -e /srv/hosts ] || mount --bind /srv/hosts /etc/hosts
 	setsid %s/mysqld --defaults-file=/srv/my.cnf "$@" </dev/null >>/srv/mysqld.log 2>&1 &
 	;;
 stop)
@@ -126,7 +129,7 @@ esac
 
 func (m mySQL) furnish(dir string, n lab.Node) error {
 	return errors.Join(
-		os.WriteFile(filepath.Join(dir, "my.cnf"), fmt.Appendf(nil, mySQLSettings, m.port(), n.Name, n.Priority, mysqld.Small), 0o644),
+		os.WriteFile(filepath.Join(dir, "my.cnf"), fmt.Appendf(nil, mySQLSettings, m.port(), n.Name, n.Priority, mysqld.Small+m.more), 0o644),
 		os.WriteFile(filepath.Join(dir, "server"), fmt.Appendf(nil, mySQLControl, m.programs()), 0o755))
 }
 
@@ -138,8 +141,39 @@ func (m mySQL) mapping() string {
 	return "kind: mysql, socket: /srv/mysqld.sock, data: /srv/data, port: " + m.port()
 }
 
+func (m mySQL) readLog(b *bed, writer, dir string) []string {
+	return []string{m.programs() + "/mysqlbinlog", "--no-defaults", "--read-from-remote-server", "--host=" + lab.VIP.String(), "--port=" + m.port(), "--user=reader",
+		"--raw", "--stop-never", "--connection-server-id=" + b.newServerID(), "--result-file=" + dir + "/", b.newestBinaryLog(writer)}
+}
+
+func (m mySQL) followAndAnswer(b *bed, _ string) []string {
+	return slices.Concat([]string{"STOP REPLICA", "SET GLOBAL server_id = " + b.newServerID(), "SET GLOBAL rpl_semi_sync_replica_enabled = ON"}, m.copyFrom(lab.VIP))
+}
+
+func (m mySQL) copyFrom(source netip.Addr) []string {
+	return []string{fmt.Sprintf("CHANGE REPLICATION SOURCE TO source_host = '%s', source_port = %s, source_user = 'reader', source_password = '', source_auto_position = 1",
+		source, m.port()), "START REPLICA"}
+}
+
 func (m mySQL) say(what phrase) []string {
-	words := strings.NewReplacer("SLAVE", "REPLICA", "master", "source")
+	filter := func(tables string) []string {
+		return []string{"STOP REPLICA SQL_THREAD", "CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = (" + tables + ")", "START REPLICA SQL_THREAD"}
+	}
+	switch what {
+	case accounts:
+		return m.mariaDB.say(what)
+	case copyByHand:
+		return m.copyFrom(lab.Nodes[0].Addr)
+	case delayApplier:
+		return []string{"STOP REPLICA SQL_THREAD", "CHANGE REPLICATION SOURCE TO source_delay = 3600", "START REPLICA SQL_THREAD"}
+	case filterOn:
+		return filter("'shop.ord%'")
+	case filterOff:
+		return filter("")
+	case tolerateLogErrors:
+		return []string{"SET GLOBAL binlog_error_action = IGNORE_ERROR"}
+	}
+	words := strings.NewReplacer("SLAVE", "REPLICA", "master", "source", "slave", "replica")
 	said := m.mariaDB.say(what)
 	for i := range said {
 		said[i] = words.Replace(said[i])

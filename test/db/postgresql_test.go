@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,6 +25,7 @@ import (
 
 // TestPostgreSQL plays the scenarios with it.
 func TestPostgreSQL(t *testing.T) {
+	t.Parallel()
 	for _, s := range scenarios {
 		if !s.short && !*all {
 			continue
@@ -48,6 +50,8 @@ func tablespaceOnTheWriterAlone(b *bed, writer, partner string) {
 	makeRoom(writer)
 	_, err := b.do(writer, "CREATE TABLESPACE odd LOCATION '"+private+"/space'", "DROP TABLESPACE odd")
 	b.must(err)
+	b.saysNo(writer, partner, "although it can't apply")
+	b.noSwitchover(writer, partner, "to a partner that can't apply")
 	b.more(300)
 	b.must(b.PowerOff(writer))
 	b.refuses(partner, writer)
@@ -112,6 +116,7 @@ start)
 	else
 		rm -f /srv/data/standby.signal
 	fi
+	[ ! -e /srv/hosts ] || mount --bind /srv/hosts /etc/hosts
 	cd /
 	setsid setpriv --reuid=%[1]s --regid=%[1]s --init-groups %[2]s/postgres -D /srv/data "$@" </dev/null >>/srv/server.log 2>&1 &
 	;;
@@ -126,7 +131,7 @@ func (p postgreSQL) furnish(dir string, n lab.Node) error {
 	const script = `install -d -o "$1" -g "$1" "$0/run" && chown -R "$1:$1" "$0/data" && chmod -R go= "$0/data"`
 	err := errors.Join(
 		os.WriteFile(filepath.Join(dir, "data/postgresql.conf"), fmt.Appendf(nil, postgreSQLSettings, n.Name, p.more), 0o600),
-		os.WriteFile(filepath.Join(dir, "data/pg_hba.conf"), []byte("local all,replication all trust\nhost all all all trust\n"), 0o600),
+		os.WriteFile(filepath.Join(dir, "data/pg_hba.conf"), []byte("local all,replication all trust\nhost all all all trust\nhost replication reader all trust\n"), 0o600),
 		os.WriteFile(filepath.Join(dir, "server"), fmt.Appendf(nil, postgreSQLControl, postgres.Owner(), p.programs()), 0o755))
 	out, failed := exec.Command("sh", "-c", script, dir, postgres.Owner()).CombinedOutput()
 	if failed != nil {
@@ -137,6 +142,42 @@ func (p postgreSQL) furnish(dir string, n lab.Node) error {
 
 func (postgreSQL) promise() string {
 	return "wal_log_hints = on\nrestart_after_crash = off\nwal_keep_size = 64MB\nwal_receiver_timeout = 10s\nwal_retrieve_retry_interval = 500ms"
+}
+
+// optional has the archive in a directory that a scenario links to one that the machines share.
+func (postgreSQL) optional(o options) (settings string) {
+	if o.names {
+		settings += "\nlog_hostname = on"
+	}
+	if o.archive {
+		settings += `
+archive_mode = on
+archive_command = 'test -f /srv/archive/%f || { cp %p /srv/archive/%f.part && mv /srv/archive/%f.part /srv/archive/%f; }'
+restore_command = 'cp /srv/archive/%f %p 2>/dev/null'`
+	}
+	return settings
+}
+
+func (p postgreSQL) readLog(_ *bed, _, dir string) []string {
+	return []string{p.programs() + "/pg_receivewal", "--host=" + lab.VIP.String(), "--username=reader", "--synchronous", "--no-loop", "--directory=" + dir}
+}
+
+// followAndAnswer takes the name that the writer waits for, as a standby does whose settings were
+// copied from the partner's.
+func (p postgreSQL) followAndAnswer(b *bed, writer string) []string {
+	b.t.Helper()
+	var name string
+	b.await("the writer waits for a standby", func() bool {
+		var err error
+		name, err = b.do(writer, "SELECT application_name FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')")
+		return err == nil
+	})
+	return p.copyFrom(lab.VIP, name)
+}
+
+func (postgreSQL) copyFrom(source netip.Addr, name string) []string {
+	return []string{fmt.Sprintf("ALTER SYSTEM SET primary_conninfo = 'host=%s user=reader application_name=%s'", source, name),
+		"ALTER SYSTEM SET primary_slot_name = ''", "SELECT pg_reload_conf()"}
 }
 
 func (postgreSQL) mapping() string {
@@ -166,10 +207,10 @@ func (postgreSQL) open(user string, dial dialer) *sql.DB {
 	return stdlib.OpenDB(*c)
 }
 
-func (postgreSQL) say(what phrase) []string {
+func (p postgreSQL) say(what phrase) []string {
 	return map[phrase][]string{
 		accounts: {
-			"SELECT pg_promote()", "CREATE ROLE app LOGIN", "CREATE SCHEMA shop", "GRANT USAGE ON SCHEMA shop TO app",
+			"SELECT pg_promote()", "CREATE ROLE app LOGIN", "CREATE ROLE reader LOGIN REPLICATION", "CREATE SCHEMA shop", "GRANT USAGE ON SCHEMA shop TO app",
 			// Without a unique key, a row that is applied twice is there twice.
 			"CREATE TABLE shop.orders (id bigint NOT NULL)", "CREATE INDEX ON shop.orders (id)", "CREATE TABLE shop.odd (id int PRIMARY KEY)",
 			"GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA shop TO app",
@@ -190,6 +231,17 @@ func (postgreSQL) say(what phrase) []string {
 		secretWrite: {"INSERT INTO shop.odd VALUES (77)"},
 		purgeLogs: {"ALTER SYSTEM SET wal_keep_size = 0", "ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()", "SELECT pg_switch_wal()", "CHECKPOINT",
 			"SELECT pg_switch_wal()", "CHECKPOINT"},
+
+		copyByHand:      p.copyFrom(lab.Nodes[0].Addr, "by_hand"),
+		stopAnswering:   {"ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()"},
+		delayApplier:    {"ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "SELECT pg_reload_conf()"},
+		blockApplier:    {"ALTER SYSTEM SET max_standby_streaming_delay = -1", "SELECT pg_reload_conf()", "BEGIN", "LOCK shop.odd IN ACCESS SHARE MODE", "SELECT pg_sleep(60)"},
+		meetBlock:       {"BEGIN", "LOCK shop.odd", "COMMIT"},
+		syncOff:         {"ALTER SYSTEM SET fsync = off", "SELECT pg_reload_conf()"},
+		syncOn:          {"ALTER SYSTEM SET fsync = on", "SELECT pg_reload_conf()"},
+		synced:          {"SELECT current_setting('fsync')::bool::int"},
+		clientsDontWait: {"ALTER ROLE app SET synchronous_commit = local"},
+		rotateLog:       {"SELECT pg_walfile_name(pg_switch_wal())"},
 	}[what]
 }
 

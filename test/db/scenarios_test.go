@@ -19,13 +19,15 @@ type scenario struct {
 	name string
 	o    options
 	// short ones are in make test, the others in make test-db only.
-	short bool
-	// befall returns when writes flow again, or can't before machines have power and cables again.
-	// What else is required, it checks. The writer and the partner are those of the beginning.
-	befall func(b *bed, writer, partner string)
+	short  bool
+	befall befall
 	// accepted says that a person accepted a loss.
 	accepted bool
 }
+
+// befall returns when writes flow again, or can't before machines have power and cables again. What
+// else is required, it checks. The writer and the partner are those of the beginning.
+type befall func(b *bed, writer, partner string)
 
 // The order is that of docs/databases.md.
 var scenarios = []scenario{
@@ -87,11 +89,19 @@ var scenarios = []scenario{
 		b.must(b.PowerOn(writer))
 		b.tells(writer, "rebuild")
 		b.mustAsk(writer, "db", "extra", group)
-		b.mustAsk(writer, "db", "rebuild", group)
+		b.rebuildKeepsLostWrites(writer, partner)
 	}},
 	{name: "09 partner behind, writer's power cut", befall: func(b *bed, writer, partner string) {
 		b.fallBehind(partner)
 		b.must(b.PowerOff(writer))
+		b.takenBy(partner)
+	}},
+	{name: "09 partner behind a lock, writer's power cut", befall: func(b *bed, writer, partner string) {
+		release := b.begin(partner, blockApplier) // solevip starts a stopped applier again, and leaves a lock alone
+		b.say(writer, meetBlock)
+		b.more(1000)
+		b.must(b.PowerOff(writer))
+		release()
 		b.takenBy(partner)
 	}},
 	{name: "10 partner behind, and its server restarts before it is promoted", befall: func(b *bed, writer, partner string) {
@@ -109,6 +119,9 @@ var scenarios = []scenario{
 	{name: "12 partner can't apply, writer's power cut", befall: func(b *bed, writer, partner string) {
 		b.say(partner, spoilReplica)
 		b.say(writer, spoilWriter)
+		b.saysNo(writer, partner, "although it can't apply")
+		b.unpaired(writer, "while it can't apply")
+		b.noSwitchover(writer, partner, "to a partner that can't apply")
 		b.more(300)
 		b.must(b.PowerOff(writer))
 		b.refuses(partner, "uplicate")
@@ -223,15 +236,7 @@ var scenarios = []scenario{
 			b.whole()
 		}
 	}},
-	{name: "25 old writer returns with commits that nobody acknowledged", o: options{alone: "20s"}, befall: func(b *bed, writer, partner string) {
-		b.must(b.Cut(lab.Between(writer, partner)...))
-		time.Sleep(time.Second)
-		b.still(time.Second, "with the partner cut off")
-		b.must(b.PowerOff(writer))
-		b.must(b.Heal())
-		b.takenBy(partner)
-		b.must(b.PowerOn(writer))
-	}},
+	{name: "25 old writer returns with commits that nobody acknowledged", o: options{alone: "20s"}, befall: oldWriterHasTail},
 	{name: "26 old writer returns with a write by an administrator", befall: func(b *bed, writer, partner string) {
 		b.must(b.PowerOff(writer))
 		b.takenBy(partner)
@@ -299,10 +304,10 @@ var scenarios = []scenario{
 		b.flows("with both back")
 		b.await("both have power", func() bool { return b.Powered(writer) && b.Powered(partner) })
 	}},
-	{name: "30 somebody switches the wait off", befall: func(b *bed, writer, partner string) {
+	{name: "30 somebody switches the wait off", o: options{alone: "10m"}, befall: func(b *bed, writer, partner string) {
 		b.meddle(writer, partner, waitOff)
 	}},
-	{name: "30 somebody has commits wait for a second only", befall: func(b *bed, writer, partner string) {
+	{name: "30 somebody has commits wait for a second only", o: options{alone: "10m"}, befall: func(b *bed, writer, partner string) {
 		b.meddle(writer, partner, waitBriefly)
 	}},
 }

@@ -54,7 +54,7 @@ func (b *bed) waited(until time.Time) bool {
 }
 
 // signalServer sends a signal to a machine's database server alone: to its first process, and with
-// SIGSTOP to those that it started, too, as a server that hangs does so as a whole.
+// SIGSTOP and SIGCONT to those that it started, too, as a server hangs as a whole.
 func (b *bed) signalServer(node string, sig syscall.Signal) {
 	b.t.Helper()
 	text, err := os.ReadFile(b.file(node, b.engine.pidFile()))
@@ -62,7 +62,7 @@ func (b *bed) signalServer(node string, sig syscall.Signal) {
 	pid, err := strconv.Atoi(strings.Fields(string(text))[0])
 	b.must(err)
 	b.must(syscall.Kill(pid, sig))
-	if sig != syscall.SIGSTOP {
+	if sig != syscall.SIGSTOP && sig != syscall.SIGCONT {
 		return
 	}
 	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
@@ -78,7 +78,7 @@ func (b *bed) signalServer(node string, sig syscall.Signal) {
 // MySQL's unit runs first; the other servers need none.
 func (b *bed) stopServer(node string) {
 	b.t.Helper()
-	_, err := b.RunOn(b.t.Context(), node, private+"/server", "stop", solevip, "db", "leave", group, "--stopping", "--run-dir", b.RunDir(node))
+	_, err := b.RunOn(b.t.Context(), node, private+"/server", "stop", b.Binary, "db", "leave", group, "--stopping", "--run-dir", b.RunDir(node))
 	b.must(err)
 }
 
@@ -131,7 +131,7 @@ func (b *bed) refuses(node, why string) {
 func (b *bed) ask(node string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(b.t.Context(), patience, fmt.Errorf("%v took more than %v", args, patience))
 	defer cancel()
-	return b.RunOn(ctx, node, slices.Concat([]string{solevip}, args, []string{"--run-dir", b.RunDir(node)})...)
+	return b.RunOn(ctx, node, slices.Concat([]string{b.Binary}, args, []string{"--run-dir", b.RunDir(node)})...)
 }
 
 // command is one whose output is for the log.
@@ -178,11 +178,18 @@ func (b *bed) sameEpoch(node string, before uint64) {
 	}
 }
 
+// switchover moves the group as planned. On a busy machine the partner's proof may lapse for a
+// moment, so a refusal is followed by another attempt. A move that began must succeed.
 func (b *bed) switchover(to string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeoutCause(b.t.Context(), patience, fmt.Errorf("a switchover took more than %v", patience))
 	defer cancel()
-	b.must(b.Switchover(ctx, to))
+	err := b.Switchover(ctx, to)
+	for ; err != nil && strings.Contains(err.Error(), to+" can't take "+group); err = b.Switchover(ctx, to) {
+		b.t.Logf("refused: %v", err)
+		b.must(b.by.paired(b))
+	}
+	b.must(err)
 }
 
 // begin says something that takes long, and returns how to end it.
@@ -225,19 +232,14 @@ func (b *bed) writeSecretly(node string) {
 }
 
 // meddle changes a setting that the promise stands on, and cuts the partner off at once. The
-// operator hears of it, and the partner, which lacks writes afterwards, doesn't take over.
+// partnership ends, and the partner, which lacks writes afterwards, doesn't take over.
 func (b *bed) meddle(writer, partner string, what phrase) {
 	b.t.Helper()
-	log, err := os.ReadFile(b.Log(writer))
-	b.must(err)
 	b.say(writer, what)
 	b.must(b.Cut(lab.Between(writer, partner)...))
 	began := now()
-	b.await("the log tells of it", func() bool {
-		news, err := os.ReadFile(b.Log(writer))
-		return err == nil && strings.Contains(string(news[len(log):]), "replica")
-	})
-	b.t.Logf("told after %v", now().Sub(began).Round(time.Millisecond))
+	b.unpaired(writer, "when commits may end without it")
+	b.t.Logf("alone after %v", now().Sub(began).Round(time.Millisecond))
 	time.Sleep(3 * time.Second)
 	b.must(b.PowerOff(writer))
 	b.must(b.Heal())
@@ -294,4 +296,12 @@ func (b *bed) opensAlone(writer string) {
 		b.mustAsk(writer, "fence", "confirm", writer, "--reason", "it runs nowhere else", "--yes-i-mean", writer)
 	}
 	b.flows("with the last writer back")
+}
+
+// isComplete ends the test unless the server that takes writes has every acknowledged one.
+func (b *bed) isComplete(writer string) {
+	b.t.Helper()
+	if v := b.judged(writer); v.lost > 0 {
+		b.t.Fatalf("%s lacks %d of %d acknowledged writes", writer, v.lost, v.acked)
+	}
 }

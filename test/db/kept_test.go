@@ -1,0 +1,122 @@
+//go:build linux
+
+package db_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/postgres"
+)
+
+// keptRows waits until db status on a node names files beside its data, and returns which of some
+// rows are in them: as a number in a text, or as a log or a table stores it.
+func (b *bed) keptRows(node string, ids []int64) (found []int64) {
+	b.t.Helper()
+	var named []string
+	b.await("db status on "+node+" names what was kept beside the data", func() bool {
+		out, _ := b.ask(node, "db", "status", "-o", "json")
+		beside, _ := filepath.Glob(b.file(node, "data-*"))
+		named = slices.DeleteFunc(beside, func(path string) bool { return !strings.Contains(out, private+"/"+filepath.Base(path)) })
+		return len(named) > 0
+	})
+	missing := slices.Clone(ids)
+	for _, root := range named {
+		b.must(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+			if err != nil || !d.Type().IsRegular() {
+				return err
+			}
+			text, err := os.ReadFile(path)
+			missing = slices.DeleteFunc(missing, func(id int64) bool {
+				return bytes.Contains(text, strconv.AppendInt(nil, id, 10)) || bytes.Contains(text, binary.LittleEndian.AppendUint64(nil, uint64(id)))
+			})
+			return err
+		}))
+	}
+	return slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return slices.Contains(missing, id) })
+}
+
+// tailIsKept checks a server that had commits which the writer lacks, and follows now. It has none of
+// them any more, and they are in files beside its data.
+func (b *bed) tailIsKept(node, writer string) {
+	b.t.Helper()
+	b.hasAll(node)
+	there := b.rows(node)
+	have := b.rows(writer)
+	for id := range there {
+		if have[id] == 0 {
+			b.t.Fatalf("%s follows with row %d, which %s lacks", node, id, writer)
+		}
+	}
+	removed := slices.DeleteFunc(b.unanswered(), func(id int64) bool { return have[id] > 0 })
+	if len(b.keptRows(node, removed)) == 0 {
+		b.t.Errorf("none of the %d unanswered writes is in the files that %s kept", len(removed), node)
+	}
+}
+
+// diesWithTail leaves the writer without power, and with commits that the partner lacks.
+func (b *bed) diesWithTail(writer, partner string) {
+	b.t.Helper()
+	b.must(b.Cut(lab.Between(writer, partner)...))
+	time.Sleep(time.Second)
+	b.still(time.Second, "with the partner cut off")
+	b.must(b.PowerOff(writer))
+	b.must(b.Heal())
+	b.takenBy(partner)
+}
+
+func oldWriterHasTail(b *bed, writer, partner string) {
+	b.diesWithTail(writer, partner)
+	b.whole()
+	b.tailIsKept(writer, partner)
+}
+
+// oldWriterMeetsArchive has the former writer return when the archive has a file of the new timeline.
+func oldWriterMeetsArchive(b *bed, writer, partner string) {
+	archive := filepath.Join(b.Dir, "archive")
+	b.must(exec.Command("install", "-d", "-o", postgres.Owner(), archive).Run())
+	for _, node := range b.servers {
+		b.must(os.Symlink(archive, b.file(node, "archive")))
+	}
+	b.diesWithTail(writer, partner)
+	file := b.say(partner, rotateLog)
+	b.await(file+" is archived", func() bool { _, err := os.Stat(filepath.Join(archive, file)); return err == nil })
+	b.whole()
+	b.tailIsKept(writer, partner)
+}
+
+// thirdHasTail has commits reach the third member and not the partner. It becomes the next partner
+// without a person.
+func thirdHasTail(b *bed, writer, partner string) {
+	b.hasAll(third)
+	b.diesWithTail(writer, partner)
+	b.await(third+" is the partner", func() bool { return b.standing(partner).Partner == third })
+	b.tailIsKept(third, partner)
+}
+
+// rebuildKeepsLostWrites replaces the data of a former writer that has acknowledged writes which a
+// person gave up. Each of them is still beside the data.
+func (b *bed) rebuildKeepsLostWrites(former, writer string) {
+	b.t.Helper()
+	var lost []int64
+	for _, a := range b.rows(writer).lost(b.ackedBy(former)) {
+		lost = append(lost, a.id)
+	}
+	b.mustAsk(former, "db", "rebuild", group)
+	if kept := b.keptRows(former, lost); len(lost) == 0 || len(kept) < len(lost) {
+		b.t.Errorf("%s kept %d of the %d acknowledged writes that only it had", former, len(kept), len(lost))
+	}
+}
+
+func (b *bed) ackedBy(node string) []ack {
+	return slices.DeleteFunc(b.acked(), func(a ack) bool { return a.server != node })
+}

@@ -1,0 +1,103 @@
+//go:build linux
+
+package db_test
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/lab"
+)
+
+// kinds is a set of kinds of server.
+type kinds int
+
+const (
+	onMariaDB kinds = 1 << iota
+	onMySQL
+	onPostgreSQL
+
+	withBinaryLog = onMariaDB | onMySQL
+	onAll         = withBinaryLog | onPostgreSQL
+)
+
+var eachKind = []kinds{onMariaDB, onMySQL, onPostgreSQL}
+
+// with is a scenario as one kind of server plays it.
+func (s scenario) with(kind kinds) scenario {
+	s.name += map[kinds]string{onMariaDB: " (MariaDB)", onMySQL: " (MySQL)", onPostgreSQL: " (PostgreSQL)"}[kind]
+	s.o.mysql, s.o.postgresql = kind == onMySQL, kind == onPostgreSQL
+	return s
+}
+
+// playOn plays a scenario with some kinds of server in make test-db, and with the short ones in make
+// test.
+func playOn(t *testing.T, long, short kinds, by manager, s scenario) {
+	played := short
+	if *all {
+		played |= long
+	}
+	for _, kind := range eachKind {
+		if played&kind == 0 {
+			continue
+		}
+		s := s.with(kind)
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			newBed(t, by, s.o).mustKeep(s)
+		})
+	}
+}
+
+// inTurn plays several faults on one bed, which is made whole and judged between them.
+func inTurn(faults ...befall) befall {
+	return func(b *bed, writer, partner string) {
+		for i, fault := range faults {
+			if i > 0 {
+				b.whole()
+				writer = b.flows("between two faults")
+				partner = lab.Other(writer)
+				b.isComplete(writer)
+			}
+			fault(b, writer, partner)
+		}
+	}
+}
+
+// patient is long enough for a scenario to cut the writer's power before that goes on alone.
+const patient = "20s"
+
+// TestProof plays the situations in which "may take over" needs fresh proof. To spare CI's time,
+// make test plays a few of them in turn on one bed for each kind of server.
+func TestProof(t *testing.T) {
+	t.Parallel()
+	backup, answering := neverStandsIn((*bed).startBackup), neverStandsIn((*bed).startAnswering)
+	for _, tt := range []struct {
+		name        string
+		long, short kinds
+		o           options
+		befall      befall
+	}{
+		{"40 writer's log is switched off", withBinaryLog, 0, options{}, logIsSwitchedOff},
+		{"41 partner's applier is stopped", onAll, 0, options{}, applierIsStopped},
+		{"41 partner's applier waits for a lock", onAll, 0, options{}, applierIsBlocked},
+		{"42 a backup of the partner is started", onAll, 0, options{alone: patient}, backup},
+		{"42 a backup of the partner is started, never alone", onAll, 0, options{alone: "never"}, backup},
+		{"43 a stranger acknowledges", onAll, 0, options{alone: patient}, answering},
+		{"43 a stranger acknowledges, never alone", onAll, 0, options{alone: "never"}, answering},
+		{"44 readers of the log, and host names", onAll, 0, options{names: true}, readersChangeNothing},
+		{"45 a filter on the partner", withBinaryLog, 0, options{}, filterOnPartner},
+		{"45 a filter on the partner, never alone", withBinaryLog, 0, options{alone: "never"}, filterWhileNeverAlone},
+		{"46 commits aren't synced", onAll, 0, options{}, syncIsSwitchedOff},
+		{"47 writer returns with an older backup", onAll, 0, options{}, returnsWithBackup},
+		{"47 writer returns with an empty disk", onAll, 0, options{}, returnsEmpty},
+		{"48 old writer returns to an archive", onPostgreSQL, 0, options{alone: patient, archive: true}, oldWriterMeetsArchive},
+		{"49 third member has commits that nobody acknowledged", onAll, 0, options{alone: patient, third: true}, thirdHasTail},
+
+		{"50 readers, no log, an older backup", 0, onMariaDB, options{names: true}, inTurn(readersChangeNothing, logIsSwitchedOff, returnsWithBackup)},
+		{"50 a stopped applier, a filter", 0, onMySQL, options{}, inTurn(applierIsStopped, filterOnPartner)},
+		{"50 an archive, a started backup", 0, onPostgreSQL, options{alone: patient, archive: true}, inTurn(oldWriterMeetsArchive, backup)},
+	} {
+		playOn(t, tt.long, tt.short, builtIn{}, scenario{name: tt.name, o: tt.o, befall: tt.befall})
+	}
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "47 lone writer returns with an older backup", accepted: true, befall: loneWriterReturnsWithBackup})
+}

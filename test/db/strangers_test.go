@@ -1,0 +1,171 @@
+//go:build linux
+
+package db_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/solevip/solevip/test/lab"
+)
+
+// Machines that are no members. Each has room for one server.
+var backupHost, replicaHost, toolHost = lab.RealServers[0].Name, lab.RealServers[1].Name, lab.RealServers[2].Name
+
+// nameMachines writes the hosts file that the members' servers start with.
+func (b *bed) nameMachines() {
+	b.t.Helper()
+	hosts := "127.0.0.1 localhost\n10.77.0.100 client\n"
+	for _, n := range slices.Concat(b.Machines(), lab.RealServers) {
+		hosts += fmt.Sprintf("%s %s.shop.test\n", n.Addr, n.Name)
+	}
+	for _, node := range b.servers {
+		b.must(os.WriteFile(b.file(node, "hosts"), []byte(hosts), 0o644))
+	}
+}
+
+// snapshot copies all of a machine's own files as of one instant, as a volume manager does.
+func (b *bed) snapshot(node, to string) {
+	b.t.Helper()
+	b.must(os.MkdirAll(filepath.Dir(to), 0o755))
+	b.signalServer(node, syscall.SIGSTOP)
+	defer b.signalServer(node, syscall.SIGCONT)
+	b.await("a snapshot of "+node, func() bool { // the daemon may rename a file meanwhile
+		return os.RemoveAll(to) == nil && exec.Command("cp", "-a", b.file(node), to).Run() == nil
+	})
+	// These name the processes of the original, which all machines of a lab can see.
+	for _, name := range []string{b.engine.pidFile(), b.engine.socket(), b.engine.socket() + ".lock"} {
+		b.must(os.RemoveAll(filepath.Join(to, name)))
+	}
+}
+
+// startCopy starts the server of a machine that got a snapshot, and returns how to end it.
+func (b *bed) startCopy(host string, statements []string) (end func()) {
+	b.t.Helper()
+	_, err := b.RunOn(b.t.Context(), host, private+"/server", "start")
+	b.must(err)
+	b.must(b.up(host))
+	b.insist(host, statements)
+	return func() { b.signalServer(host, syscall.SIGKILL) }
+}
+
+// startBackup starts a backup of the partner on another machine, with the partner's accounts and ids.
+func (b *bed) startBackup(_, partner string) (end func()) {
+	b.t.Helper()
+	b.snapshot(partner, b.file(backupHost))
+	return b.startCopy(backupHost, b.engine.say(resumeCopy))
+}
+
+// startAnswering starts a further replica that acknowledges commits, though it is no member.
+func (b *bed) startAnswering(writer, partner string) (end func()) {
+	b.t.Helper()
+	follow := b.engine.followAndAnswer(b, writer)
+	b.snapshot(partner, b.file(replicaHost))
+	b.must(os.RemoveAll(b.file(replicaHost, "data", "auto.cnf"))) // MySQL's UUID
+	return b.startCopy(replicaHost, follow)
+}
+
+// logReader is a backup tool that reads the writer's log.
+type logReader struct {
+	b    *bed
+	host string
+	dir  string
+	end  func()
+}
+
+// startReader returns when the tool receives.
+func (b *bed) startReader(host, writer string) logReader {
+	b.t.Helper()
+	b.must(os.MkdirAll(b.file(host), 0o755))
+	dir, err := os.MkdirTemp(b.Dir, "reader")
+	b.must(err)
+	ctx, cancel := context.WithCancel(b.t.Context())
+	tool := b.On(ctx, host, b.engine.readLog(b, writer, dir)...)
+	tool.Stderr = b.t.Output()
+	b.must(tool.Start())
+	done := make(chan struct{})
+	go func() { defer close(done); _ = tool.Wait() }() // it only ends by a fault, or by the test
+	r := logReader{b: b, host: host, dir: dir, end: func() { cancel(); <-done }}
+	b.t.Cleanup(r.end)
+	r.receives()
+	return r
+}
+
+// receives waits until the tool writes to a file.
+func (r logReader) receives() {
+	r.b.t.Helper()
+	from := time.Now()
+	r.b.await("the reader on "+r.host+" receives the log", func() bool {
+		files, _ := os.ReadDir(r.dir)
+		return slices.ContainsFunc(files, func(f os.DirEntry) bool {
+			info, err := f.Info()
+			return err == nil && info.ModTime().After(from)
+		})
+	})
+}
+
+// readersChangeNothing attaches backup tools, one of them on the partner's own machine. The partner
+// stays, and becomes it again after its replication was restarted.
+func readersChangeNothing(b *bed, writer, partner string) {
+	readers := []logReader{b.startReader(toolHost, writer), b.startReader(toolHost, writer), b.startReader(partner, writer)}
+	b.keepsPartner(writer, partner, b.often(2, 8), "with readers of the log")
+	b.insist(partner, b.engine.say(bounceCopy))
+	b.keepsPairing(writer)
+	for _, r := range readers {
+		r.receives()
+		r.end()
+	}
+}
+
+// keepsPairing waits until a status that is newer than the last change says that the partner may
+// take over.
+func (b *bed) keepsPairing(writer string) {
+	b.t.Helper()
+	b.heartbeats(writer, 2)
+	b.must(b.by.paired(b))
+}
+
+// neverStandsIn has a stranger offer acknowledgements, also while the partner's server restarts.
+// The partner is not driven away. Commits wait when it is cut off, so it has them all afterwards.
+func neverStandsIn(start func(b *bed, writer, partner string) (end func())) befall {
+	return func(b *bed, writer, partner string) {
+		defer start(b, writer, partner)()
+		b.keepsPairing(writer)
+		b.stopServer(partner) // solevip starts it again
+		b.must(b.up(partner))
+		b.keepsPairing(writer)
+		b.keepsPartner(writer, partner, b.often(1, 8), "beside a stranger")
+		b.must(b.Cut(lab.Between(writer, partner)...))
+		time.Sleep(time.Second) // what was acknowledged before the cut arrives
+		b.still(time.Duration(b.often(2, 8))*time.Second, "by a stranger, with the partner cut off")
+		b.failsOver(writer, partner)
+	}
+}
+
+// failsOver cuts the writer's power, and waits until the partner takes writes. With alone_after:
+// never it does so only when the former writer is back, and follows.
+func (b *bed) failsOver(writer, partner string) {
+	b.t.Helper()
+	b.must(b.PowerOff(writer))
+	b.must(b.Heal())
+	b.opens(partner)
+	if b.never {
+		b.must(b.PowerOn(writer))
+	}
+	b.takenBy(partner)
+}
+
+// opens waits until a server is open to clients.
+func (b *bed) opens(node string) {
+	b.t.Helper()
+	b.await(node+" opens", func() bool {
+		is, err := b.do(node, b.engine.say(closed)...)
+		return err == nil && is == "0"
+	})
+}
