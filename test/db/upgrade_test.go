@@ -1,0 +1,84 @@
+//go:build linux
+
+package db_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/solevip/solevip/test/lab"
+)
+
+// released is the commit that users run, as in test/api/check.sh.
+const released = "f0a0e30"
+
+// releasedProgram builds solevip of that commit.
+var releasedProgram = sync.OnceValues(func() (string, error) {
+	const script = `mkdir "$0" && git -C ../.. archive -o "$0.tar" "$1" && cd "$0" && tar -xf "$0.tar" && CGO_ENABLED=0 go build -buildvcs=false -o solevip ./cmd/solevip`
+	dir := filepath.Join(workshop, released)
+	if out, err := exec.Command("sh", "-c", script, dir, released).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s: %w: %s", released, err, out)
+	}
+	return filepath.Join(dir, "solevip"), nil
+})
+
+// fromRelease is solevip as released, until a scenario installs the one under test.
+type fromRelease struct{ builtIn }
+
+func (r fromRelease) options(lo *lab.Options, e engine, o options) {
+	r.builtIn.options(lo, e, o)
+	lo.Binary = filepath.Join(workshop, "installed"+unique())
+}
+
+func (fromRelease) prepare(b *bed) error {
+	program, err := releasedProgram()
+	if err != nil {
+		return err
+	}
+	return os.Symlink(program, b.Binary)
+}
+
+// upgrade installs the program under test, and reloads one daemon after the other. Nothing moves, and
+// the pair stays one while its nodes run different releases.
+func (b *bed) upgrade(writer, partner string, order ...string) {
+	b.t.Helper()
+	epoch := b.epoch(writer)
+	b.must(os.Symlink(solevip, b.Binary+".new"))
+	b.must(os.Rename(b.Binary+".new", b.Binary))
+	for _, node := range order {
+		b.mustAsk(node, "reload")
+		b.await(node+" has a quorum", func() bool { s, err := b.Status(b.t.Context(), node); return err == nil && s.Quorum })
+		b.stays(writer, "after the upgrade of "+node)
+		for range b.often(1, 8) { // in make test-db, longer than alone_after
+			b.more(500)
+			if d := b.standing(node); d.Partner != partner {
+				b.t.Fatalf("%s is not the partner after the upgrade of %s: %+v", partner, node, d)
+			}
+		}
+	}
+	b.await("the partner has a heartbeat", func() bool { return b.lastHeartbeat(partner) > 0 })
+	b.keepsPairing(writer)
+	b.sameEpoch(writer, epoch)
+	b.isComplete(writer)
+}
+
+// TestUpgrade begins with a pair that the released program set up, and never runs db init again.
+// After the failover the former writer becomes the partner, without a new copy.
+func TestUpgrade(t *testing.T) {
+	if exec.Command("git", "cat-file", "-e", released+"^{commit}").Run() != nil {
+		t.Skipf("needs commit %s; run git fetch --unshallow", released)
+	}
+	t.Parallel()
+	playOn(t, onAll, onMariaDB, fromRelease{}, scenario{name: "upgrade by reload, the writer last", befall: func(b *bed, writer, partner string) {
+		b.upgrade(writer, partner, "arb", partner, writer)
+		b.failsOver(writer, partner)
+	}})
+	playOn(t, onAll, 0, fromRelease{}, scenario{name: "upgrade by reload, the writer first", befall: func(b *bed, writer, partner string) {
+		b.upgrade(writer, partner, writer, partner, "arb")
+		b.failsOver(writer, partner)
+	}})
+}
