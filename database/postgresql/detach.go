@@ -90,6 +90,9 @@ func (c *session) resetSettings(ctx context.Context) error {
 	if err := c.s.writeNote(c.s.note().unpaired()); err != nil {
 		return err
 	}
+	if err := c.resumeArchive(ctx); err != nil {
+		return err
+	}
 	names, err := c.ownSettings(ctx)
 	if err != nil {
 		return err

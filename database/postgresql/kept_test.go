@@ -212,6 +212,9 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 			must(t, a.Kill(a.ctx()))
 			must(t, os.Remove(archive+"/full"))
 			b.takeOver()
+			if !b.readsArchive() {
+				t.Error("the new writer's restore_command is lost")
+			}
 			b.do("INSERT INTO public.orders SELECT i, 'b' FROM generate_series(3, 2000) AS i")
 			b.awaitFile(archive + "/" + b.switchLog())
 
@@ -248,6 +251,8 @@ func TestWhatOnlyTheArchiveHas(t *testing.T) {
 	must(t, os.WriteFile(archive+"/full", nil, 0o644))
 	owed := a.switchLog()
 	a.do("INSERT INTO public.orders VALUES (1, 'both')")
+	// A server whose restore_command takes longer than its pause between two rounds never rests.
+	b.do("ALTER SYSTEM SET restore_command = 'sleep 0.3; false'", "SELECT pg_reload_conf()")
 	b.leave()
 	a.unconfirmed("SELECT pg_logical_emit_message(true, 'solevip', 'only here')", "CHECKPOINT")
 	must(t, a.Kill(a.ctx()))

@@ -25,6 +25,9 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 			return database.State{}, err
 		}
 	}
+	if err := c.pauseArchive(ctx); err != nil { // a slow restore_command never rests; Open brings it back
+		return database.State{}, err
+	}
 	f, err = c.settle(ctx, func(f facts) bool { return f.receiver == nil })
 	return f.state(), err
 }
@@ -62,7 +65,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		return err
 	}
 	defer c.Close()
-	f, err := c.facts(ctx)
+	f, err := c.factsAtRest(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,6 +81,9 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		names = f.awaited()
 	case wait:
 		names = []string{nobody}
+	}
+	if err := c.resumeArchive(ctx); err != nil { // the archive knows which timelines are taken
+		return err
 	}
 	if err := c.do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -15,9 +16,9 @@ import (
 // server that starts with an archive goes to the newest timeline there. If its own log went another
 // way, it doesn't start, or applies foreign records, or drops commits that only it has.
 //
-// The line is in the settings file only while the server reads that, so the next reload brings the
-// operator's command back, and no backup gets the line. It is recognised by its value, because
-// ALTER SYSTEM drops comments.
+// The line is in the settings file only during a start, a comparison or a take-over, so that no
+// backup of a working server gets it. It is recognised by its value, because ALTER SYSTEM drops
+// comments.
 const noArchive = "exit 1 # solevip: not compared with the writer yet"
 
 // guardStart keeps the next start away from the archive, and from timelines that the data can't be
@@ -68,25 +69,26 @@ func (s *Server) writeGuard(on bool) error {
 	return s.write(settingsFile, out.String())
 }
 
-// pauseArchive keeps a running server away from the archive, so that its log stays as it is.
+// pauseArchive keeps a running server away from the archive, so that its log stays as it is. The line
+// stays until [session.resumeArchive]: each process reads the file for itself, when it gets to it.
 func (c *session) pauseArchive(ctx context.Context) error {
 	r, err := c.row(ctx, "SELECT current_setting('restore_command') AS now")
-	if err != nil || r["now"] == "" || r["now"] == noArchive || !c.s.reloadsRestoreCommand() {
+	if err != nil || r["now"] == "" || !c.s.reloadsRestoreCommand() {
 		return err
 	}
 	if err := c.s.writeGuard(true); err != nil {
 		return err
 	}
-	return errors.Join(c.reload(ctx), c.s.writeGuard(false))
+	return c.reload(ctx)
 }
 
 // resumeArchive brings the operator's restore_command back.
 func (c *session) resumeArchive(ctx context.Context) error {
-	r, err := c.row(ctx, "SELECT current_setting('restore_command') AS now")
-	if err != nil || r["now"] != noArchive {
+	if err := c.s.writeGuard(false); err != nil {
 		return err
 	}
-	if err := c.s.writeGuard(false); err != nil {
+	r, err := c.row(ctx, "SELECT current_setting('restore_command') AS now")
+	if err != nil || r["now"] != noArchive {
 		return err
 	}
 	return c.reload(ctx)
@@ -98,7 +100,7 @@ func (s *Server) archivePaused(f facts) []database.Problem {
 	if f.set["restore_command"] != noArchive || !s.reloadsRestoreCommand() || f.standby() && f.receiver["status"] != "streaming" {
 		return nil
 	}
-	return []database.Problem{{Text: "restore_command is still off since the server's start; solevip switches it on again", Mendable: true}}
+	return []database.Problem{{Text: "restore_command is still off; solevip switches it on again", Mendable: true}}
 }
 
 // restoreCommand is the operator's, whether it is in force or not.
@@ -126,4 +128,15 @@ func (s *Server) fetch(ctx context.Context, c *session, name string) (path strin
 		return "", errNotArchived
 	}
 	return path, nil
+}
+
+// factsAtRest asks again while a standby with an archive is between two rests: it runs
+// restore_command about twice a second, also when it has applied everything.
+func (c *session) factsAtRest(ctx context.Context) (f facts, err error) {
+	since := time.Now()
+	err = until(ctx, func() (bool, error) {
+		f, err = c.facts(ctx)
+		return err != nil || !f.standby() || f.set["restore_command"] == "" || f.settled() || time.Since(since) > 3*time.Second, err
+	})
+	return f, err
 }
