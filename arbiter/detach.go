@@ -90,6 +90,10 @@ func (c Detach) apply(r Record) (Record, error) {
 	if err != nil {
 		return r, err
 	}
+	if g.Data.IsDetached() && !data.IsDetached() {
+		told, _ := r.Nodes[c.Node].Server(c.Group)
+		data = data.asAttached(g, told.Copy)
+	}
 	g.Data = data
 	return r.withGroup(c.Group, g), nil
 }
@@ -122,4 +126,18 @@ func (c Detach) attached(g Group) (Data, error) {
 	d.DetachedBy = ""
 	d.Serial++
 	return d, nil
+}
+
+// asAttached returns the data with the writer's copy as the one that counts, whatever it is by now.
+// An operator may have upgraded, moved or restored it, and other copies then have another history.
+func (d Data) asAttached(g Group, id string) Data {
+	d.Heartbeat, d.GivenUp = Heartbeat{}, g.Epoch
+	if !g.Holder.IsZero() { // it goes on in this epoch
+		d.GivenUp--
+	}
+	if id != "" && !d.Trusts(d.Writer, id) {
+		d.Copies = d.Writer + "=" + id
+		d.Distrusts++
+	}
+	return d
 }
