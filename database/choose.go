@@ -255,7 +255,7 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 	switch {
 	case !known:
 		return complain, g.Data.Writer + " wrote last, and isn't in this node's file"
-	case !g.Holds || !writer.Alive:
+	case !g.Holds || !writer.Alive || g.side(writer.Node).Lacks != "":
 		return nothing, "waiting for " + writer.Node + ", which wrote last"
 	case !follows:
 		return follow, "it doesn't follow " + writer.Node

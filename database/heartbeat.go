@@ -16,7 +16,7 @@ type beating struct {
 	committed  arbiter.Heartbeat // the newest that ended in order
 	position   string            // its place in the log
 	at         time.Duration     // when it ended
-	life       string            // of the server that committed it
+	life       string            // of the server that committed it; "" once that was down
 	unanswered bool              // since then a commit has waited for the partner in vain
 	failed     error             // of the newest attempt
 	unlogged   time.Duration     // when one last failed with [ErrNotLogged]
@@ -28,6 +28,9 @@ type beating struct {
 
 // fresh reports whether a heartbeat was committed a moment ago.
 func (b *beating) fresh(now time.Duration) bool { return b.at != 0 && now-b.at <= proof.Fresh }
+
+// sameServer reports whether a server is the one that committed the newest heartbeat, and has run since.
+func (b *beating) sameServer(s State) bool { return b.life != "" && b.life == s.Life }
 
 // underWay is how long the heartbeat under way has taken.
 func (b *beating) underWay(now time.Duration) time.Duration {
@@ -69,12 +72,16 @@ func (k *Keeper) beatOnce(ctx context.Context, server Prover) {
 	g, s := k.standing, k.report.State
 	// It would only be one more commit that waits. One that reaches no log doesn't, and shows the gap.
 	inVain := s.Waits && len(s.Answering) == 0 && !errors.Is(k.beating.failed, ErrNotLogged)
-	due := k.writes() && s.Writable && !stopped && !inVain && k.lacking.why == ""
+	open := k.writes() && s.Writable && !stopped && k.lacking.why == ""
+	due, unchecked := open && !inVain, open && !k.beating.sameServer(s)
 	if due {
 		k.beating.began, k.beating.cancel, k.beating.done = now, cancel, done
 	}
 	k.mu.Unlock()
 	if !due {
+		if unchecked { // no partner answers a server with older data
+			k.checkData(ctx, g)
+		}
 		return
 	}
 	var position string
@@ -104,18 +111,18 @@ func (k *Keeper) wakeHeartbeat() {
 // administrator may load a dump, or drop the table. If the server has restarted as well, older data
 // were put in its place, and somebody opened them.
 func (k *Keeper) nextHeartbeat(ctx context.Context, server Prover, g Standing) (Heartbeat, error) {
+	k.mu.Lock()
+	b := k.beating // before the row: a heartbeat may end meanwhile
+	k.mu.Unlock()
 	row, err := server.LastHeartbeat(ctx)
 	if err != nil {
 		return row, err
 	}
-	k.mu.Lock()
-	own, life := k.beating.committed, k.beating.life
-	k.mu.Unlock()
-	if own.Epoch == g.Epoch {
-		g.Heartbeat = own
+	if b.committed.Epoch == g.Epoch {
+		g.Heartbeat = b.committed
 	}
 	if why := g.lacksHeartbeat(row); why != "" {
-		if s := k.look(ctx); !s.Up || s.Life != life {
+		if s := k.look(ctx); !s.Up || !b.sameServer(s) {
 			return row, k.refuse(s, why)
 		}
 		row = Heartbeat{g.Heartbeat.Data, g.Heartbeat.Number}
@@ -123,15 +130,22 @@ func (k *Keeper) nextHeartbeat(ctx context.Context, server Prover, g Standing) (
 	return Heartbeat{Data: cmp.Or(row.Data, rand.Text()), Number: row.Number + 1}, nil
 }
 
-// stillTheData refuses to drop the partner of a server that somebody has started open with older
-// data. Such a server waits for nobody. A row that can't be read holds nothing up.
-func (k *Keeper) stillTheData(ctx context.Context, g Standing) error {
-	if k.prover == nil || k.Report().Waits {
-		return nil
-	}
+// checkData notes what an open server's data lack. A row that can't be read holds nothing up.
+func (k *Keeper) checkData(ctx context.Context, g Standing) {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	_, _ = k.nextHeartbeat(ctx, k.prover, g) // it notes what the data lack
+	_, _ = k.nextHeartbeat(ctx, k.prover, g)
+}
+
+// stillTheData refuses to drop the partner of a server that somebody has started open with older data.
+func (k *Keeper) stillTheData(ctx context.Context, g Standing) error {
+	k.mu.Lock()
+	known := k.report.Waits && k.beating.sameServer(k.report.State)
+	k.mu.Unlock()
+	if k.prover == nil || known {
+		return nil
+	}
+	k.checkData(ctx, g)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.lacking.why == "" {

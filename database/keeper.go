@@ -268,6 +268,12 @@ func (k *Keeper) noteProof(now time.Duration, s State, read reading) {
 	case k.prover != nil && s.Waiting > 0 && b.underWay(now) > proof.Fresh-proof.Every:
 		b.unanswered = true
 	}
+	if !s.Up && k.memory.down != 0 { // not one missed look; a snapshot brings the same life back
+		k.beating.life = ""
+	}
+	if k.standing.Data.IsDetached() { // the data are the operator's matter now
+		k.beating.committed = arbiter.Heartbeat{}
+	}
 	if k.report.Stop.Ordered && k.standing.Data.Writer == k.standing.Self {
 		k.beating.committed.Last = true
 	}
@@ -634,7 +640,7 @@ func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
 		return fmt.Errorf("%s has the authoritative data, so it cannot be rebuilt", g.Self)
 	}
-	if err := g.whyNoCopy(); err != nil {
+	if err := k.awaitCopyable(ctx); err != nil {
 		return err
 	}
 	if err := k.o.Server.Replace(ctx, from); err != nil {

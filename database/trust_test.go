@@ -1,0 +1,92 @@
+package database
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// A backup of a paired writer has the wait among its settings. A snapshot has its life and copy, too.
+func TestOlderDataThatWaitAreClosedAndKeepThePartner(t *testing.T) {
+	for name, row := range map[string]struct {
+		alone      time.Duration
+		life, copy string
+	}{
+		"a backup":                  {5 * time.Second, "new", "c9"},
+		"a backup, and never alone": {0, "new", "c9"},
+		"a snapshot":                {5 * time.Second, open.Life, "c1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, row.alone, open, serving)
+				b.after(1100 * time.Millisecond)
+				b.prover.set(func() { b.prover.state, b.prover.fails["start"] = State{}, errors.New("not yet") })
+				b.after(3 * time.Second)
+				b.prover.set(func() {
+					b.prover.row, b.prover.state = Heartbeat{"D", 20}, State{Up: true, Writable: true, Waits: true, Life: row.life, Copy: row.copy}
+				})
+				did := b.after(time.Minute)
+				if b.Report().Writable || b.Fault() == "" || b.data().Partner != "db2" {
+					t.Errorf("open: %v, fault %q, partner %q, after %q", b.Report().Writable, b.Fault(), b.data().Partner, did)
+				}
+			})
+		})
+	}
+}
+
+// reportOfWriter has db1, which is a replica, hear facts of db2.
+func (b *proving) reportOfWriter(f proof.Facts) {
+	writer := two
+	writer.Told, writer.Fresh = arbiter.Served{Copy: "c2", Facts: f.String()}, true
+	b.Tell(Standing{Self: "db1", Data: b.data(), Holds: true, Members: []Member{one, writer}, KnowsCopies: true})
+}
+
+func TestNobodyFollowsAWriterThatLacksWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, replica, follows)
+		b.after(time.Second)
+		b.reportOfWriter(proof.Facts{Up: true, Lacks: "the data on db2 lack the writes of about 30 s"})
+		b.prover.set(func() { b.prover.state.Connected = false })
+		want(t, b.after(time.Minute))
+	})
+}
+
+func TestACopyWaitsForWordThatTheGapIsOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, replica, follows)
+		b.reportOfWriter(proof.Facts{Up: true, Open: true, Gap: true, Breaks: "the log was reset"})
+		if err := b.Rebuild(t.Context(), nil); err == nil {
+			t.Error("a copy was made while the gap lasts")
+		}
+		time.AfterFunc(proof.Every, func() { b.reportOfWriter(proof.Facts{Up: true, Open: true}) })
+		if err := b.Rebuild(t.Context(), nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.after(1100 * time.Millisecond)
+		if err := b.agree(t.Context(), arbiter.Detach{Node: "db1", Group: "orders", Epoch: 3, Operator: "ann"}); err != nil {
+			t.Fatal(err)
+		}
+		b.after(2 * time.Second)
+		b.prover.set(func() {
+			b.prover.row, b.prover.state = Heartbeat{}, State{Up: true, Writable: true, Life: "new", Copy: "c9"}
+		})
+		b.after(2 * time.Second)
+		b.newest = b.Served("").Committed
+		if err := b.agree(t.Context(), arbiter.Detach{Node: "db1", Group: "orders", Epoch: 3, Operator: "ann", Undo: true, Seen: b.data().Serial}); err != nil {
+			t.Fatal(err)
+		}
+		if did := b.after(time.Minute); !b.Report().Writable || !b.told().Beating {
+			t.Errorf("fault %q, after %q", b.Fault(), did)
+		}
+	})
+}
