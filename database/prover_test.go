@@ -72,6 +72,9 @@ func newProving(t *testing.T, alone time.Duration, s State, g Standing) *proving
 	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
 	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
 	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: Heartbeat{"D", 50}}
+	if !s.Up { // it stays down until the test says what comes up
+		b.prover.fails["start"] = errors.New("not yet")
+	}
 	b.record = arbiter.Record{
 		Version: arbiter.Version,
 		Nodes: map[string]arbiter.Node{
@@ -298,7 +301,6 @@ func TestAWriterIsItsData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, time.Minute, State{}, serving)
-				b.prover.set(func() { b.prover.fails["start"] = errors.New("not yet") })
 				b.after(time.Millisecond)
 				b.newest.Last = row.stopped
 				b.tell()
