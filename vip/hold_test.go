@@ -141,7 +141,6 @@ func TestHeldAnswersNeverLeak(t *testing.T) {
 		"a successor holds nothing back":     func(s *stage, k *Kernel) *Kernel { return successor(s, k, []string{"db"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			s := newStage(t)
 			k := s.kernel(withPort)
 			s.bind(k, "db", time.Minute)
