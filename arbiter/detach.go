@@ -129,13 +129,14 @@ func (c Detach) attached(g Group) (Data, error) {
 }
 
 // asAttached returns the data with the writer's copy as the one that counts, whatever it is by now.
-// An operator may have upgraded, moved or restored it, and other copies then have another history.
+// An operator may have upgraded, moved or restored it. No other copy stays trusted: nobody has
+// watched what the replicas left out.
 func (d Data) asAttached(g Group, id string) Data {
 	d.Heartbeat, d.GivenUp = Heartbeat{}, g.Epoch
 	if !g.Holder.IsZero() { // it goes on in this epoch
 		d.GivenUp--
 	}
-	if id != "" && !d.Trusts(d.Writer, id) {
+	if id != "" {
 		d.Copies = d.Writer + "=" + id
 		d.Distrusts++
 	}

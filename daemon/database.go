@@ -86,7 +86,7 @@ func (d *Daemon) tendDatabase(now time.Duration, g *group) {
 // standing is how a group with a database stands.
 func (v *view) standing(g *group) database.Standing {
 	in := v.record.Groups[g.nameIn(v.record)]
-	s := database.Standing{Self: v.o.Node, Data: in.Data, Aside: v.record.Maintenance.On}
+	s := database.Standing{Self: v.o.Node, Group: g.nameIn(v.record), Data: in.Data, Aside: v.record.Maintenance.On}
 	s.KnowsCopies, s.Heartbeat = v.record.KnowsCopies(), v.record.NewestHeartbeat(g.nameIn(v.record))
 	if in.Holder == v.o.Boot {
 		s.Epoch = in.Epoch

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -54,7 +55,9 @@ func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Reb
 		return api.RebuildAnswer{}, failed(err)
 	}
 	defer stream.Close()
-	if err := p.keeper.Rebuild(ctx, stream); err != nil {
+	if err := p.keeper.Rebuild(ctx, stream); errors.Is(err, database.ErrCopyNotTrusted) {
+		return api.RebuildAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip db status, and run the command again"}
+	} else if err != nil {
 		return api.RebuildAnswer{}, failed(err)
 	}
 	return api.RebuildAnswer{From: p.from}, nil

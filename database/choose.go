@@ -13,6 +13,7 @@ import (
 // Standing is how a group stands, as this node knows it from the ledger.
 type Standing struct {
 	Self  string // this node
+	Group string // its name in the ledger, which may differ from the file's while it is renamed
 	Epoch uint64
 	Data  arbiter.Data
 	// Holds says that the writer has the addresses up, as far as is known.

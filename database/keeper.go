@@ -326,9 +326,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
 		log.Warn("going on without a partner")
-		if err = k.stillTheData(ctx, g); err == nil {
-			err = k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch})
-		}
+		err = k.goAlone(ctx, g, false)
 	case rewait:
 		log.Warn("having commits wait again")
 		if err = k.stillTheData(ctx, g); err == nil {
@@ -409,8 +407,12 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 // goAlone has the writer go on without a partner. From the moment at which the ledger says so, nobody
 // else may take the group; before that, no commit may end alone.
 // With alone_after: never its commits go on waiting.
-func (k *Keeper) goAlone(ctx context.Context, c arbiter.Alone) error {
-	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: c.Epoch, Gap: c.Gap}); err != nil {
+// With gap, no other copy is trusted any more.
+func (k *Keeper) goAlone(ctx context.Context, g Standing, gap bool) error {
+	if err := k.stillTheData(ctx, g); err != nil {
+		return err
+	}
+	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap}); err != nil {
 		return err
 	}
 	if k.o.Never {
@@ -422,7 +424,7 @@ func (k *Keeper) goAlone(ctx context.Context, c arbiter.Alone) error {
 // distrust tells the ledger which copies may have missed writes.
 func (k *Keeper) distrust(ctx context.Context, g Standing) error {
 	if g.Data.Writer == g.Self {
-		return k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch, Gap: true})
+		return k.goAlone(ctx, g, true)
 	}
 	return k.o.Agree(ctx, k.trust(g, "", 0))
 }
@@ -446,7 +448,7 @@ func (k *Keeper) pair(ctx context.Context, g Standing, partner Member) error {
 	if err == nil || k.o.Never {
 		return err
 	}
-	return errors.Join(err, k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch})) // whatever the ledger says by now
+	return errors.Join(err, k.goAlone(ctx, g, false)) // whatever the ledger says by now
 }
 
 // open makes the server the writer of an epoch: it has everything that it acknowledged, the ledger says
@@ -618,7 +620,7 @@ func (k *Keeper) lastCheck(ctx context.Context) error {
 	if !writes || g.Data.Partner == "" || verdict.Level != proof.Broken {
 		return nil
 	}
-	err := k.goAlone(ctx, arbiter.Alone{Epoch: g.Epoch, Gap: own.Gap && g.KnowsCopies})
+	err := k.goAlone(ctx, g, own.Gap && g.KnowsCopies)
 	if err == nil && k.stopped().Ordered {
 		return nil
 	}
@@ -646,21 +648,27 @@ func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
 	if err := k.o.Server.Replace(ctx, from); err != nil {
 		return err
 	}
-	k.trustNewCopy(ctx, g)
-	return nil
+	return k.trustNewCopy(ctx, g)
 }
 
+// ErrCopyNotTrusted says that a new copy is in place, and that the ledger refused to trust it.
+var ErrCopyNotTrusted = errors.New("the new copy is in place, but is not trusted")
+
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
-func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) {
+func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) error {
 	k.mu.Lock()
 	k.report.Extra, k.report.Failed, k.memory, k.missed = nil, "", memory{}, ""
 	k.report.Copy, k.report.made = "", made{is: true, seen: g.Data.Distrusts}
 	k.reported = k.looks.Load() // a look that has begun may be of the old data
 	k.mu.Unlock()
 	k.look(ctx)
-	if err := k.enrol(ctx); err != nil { // it is tried again, unless it was refused
+	switch err := k.enrol(ctx); {
+	case arbiter.RefusedAs(err) != "":
+		return fmt.Errorf("%w: %w", ErrCopyNotTrusted, err)
+	case err != nil: // it is tried again
 		k.o.Log.Warn("the new copy is not trusted yet", "group", k.o.Group, "error", err)
 	}
+	return nil
 }
 
 // take has the step under way end, and waits for the turn to change the server.

@@ -94,8 +94,7 @@ func (k *Keeper) renew(ctx context.Context, g Standing) error {
 	if err := k.o.Server.(Renewer).Renew(ctx, stream, *r.Extra, fork); err != nil {
 		return err
 	}
-	k.trustNewCopy(ctx, g)
-	return nil
+	return k.trustNewCopy(ctx, g)
 }
 
 // whileRenewable returns when a copy that is under way must be given up.

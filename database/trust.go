@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ func (k *Keeper) trust(g Standing, id string, seen uint64) arbiter.Trust {
 	for _, m := range g.Members {
 		members = append(members, m.Node)
 	}
-	return arbiter.Trust{Node: g.Self, Group: k.o.Group, Copy: id, Seen: seen, Members: strings.Join(members, " ")}
+	return arbiter.Trust{Node: g.Self, Group: cmp.Or(g.Group, k.o.Group), Copy: id, Seen: seen, Members: strings.Join(members, " ")}
 }
 
 // unlisted reports whether this node's copy is to be trusted, and the ledger lacks its id.

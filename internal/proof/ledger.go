@@ -35,7 +35,7 @@ func (k Known) Verdict(node string) Verdict {
 	in := k.Record.Groups[k.Group]
 	side, writer := k.Side(node), k.Side(in.Data.Writer)
 	managed := in.Data.Writer != "" && !in.Data.IsDetached()
-	serves := in.Writes() && k.Alive(writer.Node) && (writer.Open || !writer.Reports)
+	serves := in.Writes() && k.Alive(writer.Node) && (writer.Open || !writer.Up) // a server that misses a look may still take writes
 	switch err := k.Record.MayWrite(k.Group, node, side.Life); {
 	case managed && side.Lacks != "":
 		return Verdict{Broken, side.Lacks}
@@ -55,12 +55,15 @@ func (k Known) Verdict(node string) Verdict {
 	return Verdict{Level: Proved}
 }
 
-// ForMove is the verdict for a planned move. A member of an older release reports nothing, and a
-// writer that is being stopped commits no heartbeat. Then the ledger's word is all that there is.
+// ForMove is the verdict for a planned move. A member of an older release reports nothing. A writer
+// that is being stopped, or doesn't answer, commits no heartbeat. Then the ledger's word is all that
+// there is.
 func (k Known) ForMove(node string) Verdict {
 	verdict := k.Verdict(node)
 	older := func(node string) bool { return k.Record.Nodes[node].Knows < arbiter.Version }
-	if verdict.Level == Unproved && (older(node) || older(k.Record.Groups[k.Group].Data.Writer) || k.Record.NewestHeartbeat(k.Group).Last) {
+	writer := k.Side(k.Record.Groups[k.Group].Data.Writer)
+	ending := writer.Reports && !writer.Up || k.Record.NewestHeartbeat(k.Group).Last
+	if verdict.Level == Unproved && (older(node) || older(writer.Node) || ending) {
 		return Verdict{Level: Complete}
 	}
 	return verdict

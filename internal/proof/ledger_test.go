@@ -52,7 +52,8 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		"the partner of a dead writer stays entitled": {
 			func(c *cluster) { c.dead, c.Partner.Receiving, c.Partner.Advancing = true, false, false }, Proved, Proved, "",
 		},
-		"so does that of a server which is down": {func(c *cluster) { c.Writer.Facts = Facts{} }, Proved, Proved, ""},
+		"so does that of a server which is closed":   {func(c *cluster) { c.Writer.Open = false }, Proved, Proved, ""},
+		"a writer that misses a look proves nothing": {func(c *cluster) { c.Writer.Facts = Facts{} }, Unproved, Complete, "db1 doesn't answer"},
 		"unless it knows that it can't apply": {
 			func(c *cluster) { c.dead, c.Partner.Breaks = true, "it can't apply" }, Broken, Broken, "can't apply",
 		},
