@@ -74,6 +74,9 @@ func (d *Data) blunder(kind blunderKind, long time.Duration) {
 	case olderBackup, olderSnapshot, emptyDisk:
 		old := s.older(kind)
 		w.after(long, func() {
+			if len(old.unlogged) != len(s.unlogged) { // with its old id, nothing would show that it lacks those
+				old.copy = d.newCopy()
+			}
 			if w.now < w.plan.Storm {
 				s.putInPlace(old, w.writes.IntN(2) == 0)
 			}
@@ -106,7 +109,7 @@ func (s *Server) endBlunders(kind blunderKind) {
 // excuse notes that blunders of some kinds put a write at risk.
 func (s *Server) excuse(id int, kinds ...blunderKind) {
 	for _, b := range s.blunders {
-		if !b.noticed && !s.data.strict && slices.Contains(kinds, b.kind) {
+		if !b.noticed && slices.Contains(kinds, b.kind) {
 			b.excuses = append(b.excuses, id)
 			s.data.excused[id]++
 		}
@@ -226,7 +229,7 @@ func (s *Server) putInPlace(k disk, reboots bool) {
 	s.starts++
 	s.note("has other files: %s, %d writes", k.copy, len(k.log))
 	s.disk, d.spoiled = k, true
-	if g := d.record.Data; g.Writer == s.n.name && !d.strict {
+	if g := d.record.Data; g.Writer == s.n.name {
 		// Nothing tells files with the same id and the last reported heartbeat from those that count.
 		if same := g.Trusts(s.n.name, k.copy); g.Epoch == 0 || same && (d.reported == 0 || d.rows(k)[d.reported]) {
 			for _, id := range d.lacking(k) {

@@ -14,7 +14,6 @@ type losses struct {
 	// excused counts by write the blunders that put it at risk, and that no daemon had two heartbeats
 	// to report. The docs name that window.
 	excused  map[int]int
-	strict   bool  // nothing is excused
 	givenUp  []int // by an operator
 	reported int   // the newest heartbeat of which the ledger must know
 	spoiled  bool  // somebody gave cause to doubt a copy

@@ -113,6 +113,9 @@ func (s *Server) die(why string) {
 	}
 	s.note("%s; %d commits waited, %d writes were received and not applied", why, len(s.commits), len(s.received))
 	s.up, s.writable, s.waits = false, false, false
+	if s.blocked != 0 { // a lock ends with its session
+		s.stuck, s.blocked = 0, 0
+	}
 	for _, c := range s.commits {
 		c.answer(false)
 	}

@@ -137,12 +137,14 @@ func TestGuarantees(t *testing.T) {
 // TestRareHistories plays those that once broke a guarantee, far beyond the usual seeds.
 func TestRareHistories(t *testing.T) {
 	rare := map[string][]uint64{
-		"fence":               {3757, 7674},
-		"watchdogs":           {6422},
-		"renames under fence": {10529, 1516, 19030},
-		"databases":           {10398, 15318, 17634},
-		"changes under fence": {2124, 4321, 4560, 6390, 9804, 12048},
-		"changes under lease": {6562, 17146},
+		"fence":                  {3757, 7674},
+		"watchdogs":              {6422},
+		"renames under fence":    {10529, 1516, 19030},
+		"databases":              {10398, 15318, 17634},
+		"virtual databases":      {31},
+		"databases and blunders": {35, 89},
+		"changes under fence":    {2124, 4321, 4560, 6390, 9804, 12048},
+		"changes under lease":    {6562, 17146},
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {

@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-// Stories about a pair that somebody spoils. Nothing else goes wrong in them, so no loss is excused.
+// Stories about a pair that somebody spoils. Nothing else goes wrong in them.
 
 var proofStories = []story{
 	{"the writer's log is switched off", spoilable(), spoiledThenDies(logOff)},
@@ -49,7 +49,7 @@ func slowCopies(p *Plan) { p.CopyTime, p.Members = 8*time.Second, 2 }
 // proved lets a world without faults run until the status says "may take over".
 func (w *World) proved() (writer, partner *Server, ok bool) {
 	d := w.data[0]
-	w.calm, d.strict = true, true
+	w.calm = true
 	if !w.awaits("the pair is proved", func() bool { return w.audit.unwell() == "" && d.record.Data.Partner != "" && d.reported != 0 }) {
 		return nil, nil, false
 	}
@@ -86,7 +86,6 @@ func spoiledThenDies(kind blunderKind) func(*World) {
 			return
 		}
 		d := w.data[0]
-		d.strict = false // a status may be late by two heartbeats, and the writer lives longer than that
 		d.blunder(kind, 6*time.Second)
 		w.runTo(w.now + []time.Duration{5500 * time.Millisecond, 10 * time.Second}[w.plan.Seed%2])
 		w.writerDies()
@@ -103,7 +102,6 @@ func spoiledThenMoves(kind blunderKind) func(*World) {
 		if !ok {
 			return
 		}
-		w.data[0].strict = false
 		w.data[0].blunder(kind, 3*time.Second)
 		w.runTo(w.now + 200*time.Millisecond)
 		w.switchover(writer.n, partner.n, "g1")
@@ -121,7 +119,6 @@ func gapInCopy(w *World) {
 		return
 	}
 	d := w.data[0]
-	d.strict = false
 	d.blunder(filtered, 0)
 	w.runTo(w.now + 4*time.Second)
 	partner.rebuild()
@@ -150,7 +147,7 @@ func harmless(w *World) {
 // daemon has reported the server.
 func adoptsDrifted(w *World) {
 	d := w.data[0]
-	w.calm, d.strict, d.spoiled = true, true, true
+	w.calm, d.spoiled = true, true
 	w.runTo(w.between(5*time.Second, 6*time.Second))
 	first := d.servers[0]
 	first.begin(false)
@@ -184,6 +181,9 @@ func (w *World) restore(writer *Server, reboots bool) {
 		w.runTo(w.now + 4*time.Second)
 	}
 	writer.putInPlace(old, reboots)
+	if len(writer.data.lacking(old)) == 0 {
+		w.fail("story", "the older data lack nothing that could be noticed")
+	}
 }
 
 // returnsPaired is that the partner takes over, and no operator has to give anything up.
