@@ -157,6 +157,8 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 	case arbiter.Entrust:
 		d.w.audit.Entrusted++
 		d.givenUp, d.reported, d.spoiled = append(d.givenUp, d.keepOnly(d.named(c.To))...), 0, true
+	case arbiter.Detach: // anybody may write to an ordinary replica
+		d.spoiled = true
 	case arbiter.Pair:
 		s := d.named(c.Partner)
 		if lacks := d.lacking(s.disk, s.received...); s.up && s.life() == c.Life && len(lacks) > 0 {
