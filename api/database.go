@@ -26,6 +26,9 @@ type Database struct {
 	DetachedBy string `json:"detached_by,omitempty"`
 	// Restored says that Writer is "" because the ledger comes from a backup.
 	Restored bool `json:"restored,omitempty"`
+	// NoFailover says why no node could take over if the writer died now, whatever the partner has:
+	// there would be no quorum, or maintenance is on.
+	NoFailover string `json:"no_failover,omitempty"`
 	// Unread says that Writer is "" because the node has not reached the ledger since it started.
 	Unread bool `json:"unread,omitempty"`
 }
@@ -56,6 +59,8 @@ func (g Group) Data() string {
 		return fmt.Sprintf("%s writes; %s has every acknowledged write, but can't take over now: %s", d.Writer, d.Partner, d.node(d.Partner).Why)
 	case !g.Paired():
 		return fmt.Sprintf("%s writes; %s can't take over now: %s", d.Writer, d.Partner, d.node(d.Partner).Why)
+	case d.NoFailover != "":
+		return fmt.Sprintf("%s writes; %s has every acknowledged write, but no failover is possible now: %s", d.Writer, d.Partner, d.NoFailover)
 	}
 	return fmt.Sprintf("%s writes; %s has every acknowledged write, and may take over", d.Writer, d.Partner)
 }
@@ -86,7 +91,7 @@ type DatabaseNode struct {
 	// Detached says that db detach ran on the node, and db init did not since.
 	Detached bool `json:"detached,omitempty"`
 	// Complete says that it is proved to have every acknowledged write, so a switchover may go there.
-	// MayTakeOver needs more, such as a quorum and a fence device for the writer.
+	// MayTakeOver needs more, such as good checks, and a fence path to the writer.
 	Complete bool `json:"complete,omitempty"`
 	// Untrusted says that it is no partner before it has a new copy, or an operator's word for this one.
 	Untrusted bool `json:"untrusted,omitempty"`

@@ -26,3 +26,21 @@ func TestAPartnerIsNamedOnlyWhileItMayTakeOver(t *testing.T) {
 		}
 	}
 }
+
+func TestThePartnersLineSaysWhatIsProved(t *testing.T) {
+	for want, row := range map[string]struct {
+		partner    DatabaseNode
+		noFailover string
+	}{
+		"db2 has every acknowledged write, and may take over":                          {partner: DatabaseNode{MayTakeOver: true, Complete: true}},
+		"db2 has every acknowledged write, but no failover is possible now: no quorum": {DatabaseNode{MayTakeOver: true, Complete: true}, "no quorum"},
+		"db2 has every acknowledged write, but can't take over now: on standby":        {partner: DatabaseNode{Complete: true, Why: "on standby"}},
+		"db2 can't take over now: 40 s behind":                                         {partner: DatabaseNode{Why: "40 s behind"}},
+	} {
+		row.partner.Node, row.partner.Up = "db2", true
+		d := &Database{Writer: "db1", Partner: "db2", NoFailover: row.noFailover, Nodes: []DatabaseNode{{Node: "db1", Up: true}, row.partner}}
+		if got := (Group{Held: true, Holder: "db1", Database: d}).Data(); got != "db1 writes; "+want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

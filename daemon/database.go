@@ -114,13 +114,12 @@ func (v *view) proofOf(g *group) proof.Known {
 	return proof.Known{
 		Record: v.record, Group: g.nameIn(v.record), Fresh: v.reports,
 		Alive:    func(node string) bool { return v.now < v.silentAt(node) },
-		Obstacle: func(writer, node string) string { return v.noFailover(g, writer, node) },
+		Obstacle: func(node string) string { return v.takesNothing(g, node) },
 	}
 }
 
-// noFailover says why a group could not move from a silent writer to a node, whatever their data, or "".
-func (v *view) noFailover(g *group, writer, node string) string {
-	left := slices.DeleteFunc(slices.Clone(v.health.Voters), func(voter string) bool { return voter == writer || v.now >= v.silentAt(voter) })
+// takesNothing says why a node would not take a group, whatever its data, or "".
+func (v *view) takesNothing(g *group, node string) string {
 	switch unfit := v.record.Nodes[node].WhyUnfit(g.o.Name); {
 	case standbyOf(v.record, node) != "":
 		return standbyOf(v.record, node)
@@ -128,6 +127,14 @@ func (v *view) noFailover(g *group, writer, node string) string {
 		return node + ": " + unfit
 	case v.record.Nodes[node].Barred:
 		return fmt.Sprintf("%s was fenced, and takes nothing until: solevip fence unfence %[1]s", node)
+	}
+	return ""
+}
+
+// noFailover says why no node could take a group from its silent writer, or "".
+func (v *view) noFailover(writer string) string {
+	left := slices.DeleteFunc(slices.Clone(v.health.Voters), func(voter string) bool { return voter == writer || v.now >= v.silentAt(voter) })
+	switch {
 	case v.record.Maintenance.On:
 		return "maintenance is on"
 	case len(v.health.Voters) > 0 && 2*len(left) <= len(v.health.Voters):
@@ -183,6 +190,9 @@ func (v *view) databaseStatus(g *group) *api.Database {
 		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(v.o.Node),
 		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
 		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: v.unread(in.Data),
+	}
+	if in.Writes() && in.Data.Partner != "" && v.now < v.silentAt(in.Data.Writer) {
+		s.NoFailover = v.noFailover(in.Data.Writer)
 	}
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		n := v.record.Nodes[name]

@@ -15,7 +15,7 @@ func databases(s api.Status) []database {
 			continue
 		}
 		is := no
-		if g.Paired() {
+		if g.Paired() && g.Database.NoFailover == "" {
 			is = yes
 		}
 		out = append(out, database{g, is})

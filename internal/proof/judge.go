@@ -43,7 +43,7 @@ type Pair struct {
 	// Serial and Life are those of the ledger's record.
 	Serial uint64
 	Life   string
-	// Obstacle is why the cluster could not move the group from a silent writer, whatever the data.
+	// Obstacle is why the partner would not take the group, whatever its data, as the ledger shows.
 	Obstacle string
 }
 

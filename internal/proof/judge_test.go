@@ -58,7 +58,7 @@ var scenarios = []struct {
 	{"the partner is far behind", func(p *Pair) { p.Partner.Applied = 60 }, Unproved, "40 s behind", true},
 	{"the partner has another database's heartbeat", func(p *Pair) { p.Partner.Data = "E" }, Unproved, "no heartbeat of db1", true},
 
-	{"the arbiter is away", func(p *Pair) { p.Obstacle = "no quorum" }, Complete, "no quorum", true},
+	{"the partner fails a check", func(p *Pair) { p.Obstacle = "a bad check" }, Complete, "a bad check", true},
 	{"the partner can't fence the writer", func(p *Pair) { p.Partner.Obstacle = "no fence path" }, Complete, "no fence path", true},
 }
 

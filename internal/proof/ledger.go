@@ -8,8 +8,8 @@ type Known struct {
 	Group  string
 	// Fresh reports whether a node was seen to beat within [Fresh], and Alive whether its lease runs.
 	Fresh, Alive func(node string) bool
-	// Obstacle says why the cluster could not move the group from a silent writer to a node, or "".
-	Obstacle func(writer, node string) string
+	// Obstacle says why a node would not take the group, whatever its data, or "".
+	Obstacle func(node string) string
 }
 
 // SideOf is a node's server by what its last beat told.
@@ -46,7 +46,7 @@ func (k Known) Verdict(node string) Verdict {
 	case node == writer.Node:
 		return Verdict{Level: Proved}
 	case serves:
-		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(writer.Node, node)})
+		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
 	case !side.Fresh: // it is gone as well; or this node is cut off, and its record is old
 		return Verdict{Unproved, "there is no fresh report from " + node}
 	case side.seen() && side.Breaks != "":

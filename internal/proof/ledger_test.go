@@ -30,7 +30,7 @@ func (c cluster) known() Known {
 		r.Nodes[s.Node] = arbiter.Node{Knows: knows, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
 	}
 	alive := func(node string) bool { return !c.cutOff && (!c.dead || node != c.Writer.Node) }
-	return Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(_, _ string) string { return c.Obstacle }}
+	return Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return c.Obstacle }}
 }
 
 func TestTheLedgerAndTheProofTogether(t *testing.T) {
@@ -45,7 +45,7 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		"it is alone for a cause": {func(c *cluster) { alone(c); c.Writer.Breaks = "no log" }, Broken, Broken, "db1: no log"},
 		"the copy isn't trusted":  {func(c *cluster) { alone(c); c.group.Data.Copies = "db1=db1" }, Broken, Broken, "needs a new copy"},
 		"the partner is behind":   {func(c *cluster) { c.Partner.Applied = 60 }, Unproved, Unproved, "40 s behind"},
-		"maintenance is on":       {func(c *cluster) { c.Obstacle = "maintenance" }, Complete, Complete, "maintenance"},
+		"it is on standby":        {func(c *cluster) { c.Obstacle = "standby" }, Complete, Complete, "standby"},
 		"the partner has restarted right after the pairing": {
 			func(c *cluster) { c.Partner.Life = "other" }, Broken, Broken, "has restarted",
 		},
