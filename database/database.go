@@ -105,8 +105,9 @@ type State struct {
 	// Answering are the replicas whose acknowledgement ends a commit, by address. A member that was
 	// proved to connect from another address is listed with that of its [Peer].
 	Answering []netip.Addr
-	// Unsure says why commits may have ended that the partner lacks, until it has confirmed them; or
-	// which part of the state could not be read. The partner stays, and isn't shown as able to take over.
+	// Unsure says why commits may have ended that the partner lacks, until it has confirmed them; which
+	// lock the applier waits for; or which part of the state could not be read.
+	// The partner stays, and isn't shown as able to take over.
 	Unsure   string
 	Version  string
 	Problems []Problem

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -58,6 +59,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 		state.Problems = append(state.Problems, database.Problem{Text: state.Unsure})
 	} else {
 		s.watchApplier(ctx, &state, f, log)
+		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
 	}
 	state.Problems = slices.Concat(state.Problems, log.problems(f), s.problems(f), s.unitProblems(), s.exchange().Kept())
 	return state

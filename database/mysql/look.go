@@ -51,7 +51,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	}
 	doubt, unconfirmed := s.weigh(was, whole)
 	uncompared, errant := s.errant(whole)
-	state.Unsure = cmp.Or(doubt, uncompared)
+	state.Unsure = cmp.Or(doubt, uncompared, mysqlbase.BlockedApplier(whole.threads))
 	state.Problems = slices.Concat(s.gaps.problems(whole), s.problems(whole), unconfirmed, errant, s.lastStranger(), s.host.UnitProblems(), s.exchange().Kept())
 	return state
 }
