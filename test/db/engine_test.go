@@ -93,4 +93,5 @@ const (
 	clientsDontWait                 // the clients' account is set not to wait for the partner
 	tolerateLogErrors               // the server goes on when it can't write its log
 	rotateLog                       // the log goes on in a new file
+	heartbeatNumber                 // of the newest one that the server has
 )

@@ -242,6 +242,7 @@ func (p postgreSQL) say(what phrase) []string {
 		synced:          {"SELECT current_setting('fsync')::bool::int"},
 		clientsDontWait: {"ALTER ROLE app SET synchronous_commit = local"},
 		rotateLog:       {"SELECT pg_walfile_name(pg_switch_wal())"},
+		heartbeatNumber: {"SELECT last_value FROM solevip.heartbeat"},
 	}[what]
 }
 

@@ -37,7 +37,7 @@ func mayTakeOver(d standing, node string) bool {
 
 // lastHeartbeat is the number that a server has, or 0.
 func (b *bed) lastHeartbeat(node string) int {
-	out, _ := b.do(node, "SELECT number FROM solevip.heartbeat")
+	out, _ := b.do(node, b.engine.say(heartbeatNumber)...)
 	n, _ := strconv.Atoi(out)
 	return n
 }
