@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -154,6 +155,12 @@ func (k *Keeper) Report() Report {
 	r := k.report
 	if g := k.standing; g.Data.Writer != g.Self && g.side(g.Data.Writer).Lacks != "" { // nothing may advise a new copy
 		r.Failed, r.Extra, r.Doing = "", nil, "keep these data: "+g.Data.Writer+" may lack writes that they have"
+		r.Problems = slices.Clone(r.Problems)
+		for i, p := range r.Problems {
+			if p.Breaks {
+				r.Problems[i].Remedy = ""
+			}
+		}
 	}
 	r.AnswersHeld = k.holder.holds()
 	r.Serves, r.NotSetUp = k.serves != 0, r.NotSetUp && r.Failed != ""
