@@ -3,14 +3,12 @@
 package db_test
 
 import (
-	"bytes"
 	"encoding/binary"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -29,20 +27,43 @@ func (b *bed) keptRows(node string, ids []int64) (found []int64) {
 		named = slices.DeleteFunc(beside, func(path string) bool { return !strings.Contains(out, private+"/"+filepath.Base(path)) })
 		return len(named) > 0
 	})
-	missing := slices.Clone(ids)
+	seen := map[int64]bool{}
+	for _, id := range ids {
+		seen[id] = false
+	}
 	for _, root := range named {
 		b.must(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() {
 				return err
 			}
 			text, err := os.ReadFile(path)
-			missing = slices.DeleteFunc(missing, func(id int64) bool {
-				return bytes.Contains(text, strconv.AppendInt(nil, id, 10)) || bytes.Contains(text, binary.LittleEndian.AppendUint64(nil, uint64(id)))
-			})
+			markRows(seen, text)
 			return err
 		}))
 	}
-	return slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return slices.Contains(missing, id) })
+	return slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return !seen[id] })
+}
+
+// markRows sets those of the wanted ids that are in a file. An id has its client's number, which is
+// below 256, in the fifth byte.
+func markRows(wanted map[int64]bool, text []byte) {
+	mark := func(id int64) {
+		if _, is := wanted[id]; is {
+			wanted[id] = true
+		}
+	}
+	var decimal int64
+	for i, c := range text {
+		if '0' <= c && c <= '9' {
+			decimal = decimal*10 + int64(c-'0')
+		} else if decimal != 0 {
+			mark(decimal)
+			decimal = 0
+		}
+		if i+8 <= len(text) && text[i+4] != 0 && text[i+7] == 0 {
+			mark(int64(binary.LittleEndian.Uint64(text[i:])))
+		}
+	}
 }
 
 // tailIsKept checks a server that had commits which the writer lacks, and follows now. It has none of
