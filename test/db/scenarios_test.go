@@ -216,9 +216,9 @@ var scenarios = []scenario{
 				writer, partner = partner, writer
 			} else {
 				b.t.Logf("refused: %v", err)
-				b.stays(writer, "after a switchover that was refused")
 			}
-			busy()
+			busy() // a backup's lock stops all writes while it lasts
+			b.stays(writer, "after the switchover")
 			b.whole()
 		}
 	}},
