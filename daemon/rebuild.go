@@ -50,12 +50,8 @@ func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Reb
 	failed := func(err error) error {
 		return &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: "the old data is unchanged; fix the cause and run the command again"}
 	}
-	stream, err := q.o.Copies.Get(ctx, p.from, req.Group)
-	if err != nil {
-		return api.RebuildAnswer{}, failed(err)
-	}
-	defer stream.Close()
-	if err := p.keeper.Rebuild(ctx, stream); errors.Is(err, database.ErrCopyNotTrusted) {
+	get := func() (io.ReadCloser, error) { return q.o.Copies.Get(ctx, p.from, req.Group) }
+	if err := p.keeper.RebuildFrom(ctx, get); errors.Is(err, database.ErrCopyNotTrusted) {
 		return api.RebuildAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip db status, and run the command again"}
 	} else if err != nil {
 		return api.RebuildAnswer{}, failed(err)

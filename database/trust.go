@@ -138,26 +138,6 @@ func (g Standing) whyNoCopy() error {
 	return nil
 }
 
-// awaitCopyable is [Standing.whyNoCopy] with time for the writer's next report. A gap may end with
-// the copy that has just begun, as that of a log which was reset does.
-func (k *Keeper) awaitCopyable(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookEvery+lookWithin+proof.Fresh)
-	defer cancel()
-	for {
-		k.mu.Lock()
-		g := k.standing
-		k.mu.Unlock()
-		err := g.whyNoCopy()
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		select {
-		case <-time.After(lookEvery / 10):
-		case <-ctx.Done():
-		}
-	}
-}
-
 // lacksHeartbeat says how a server's row falls short of the newest committed heartbeat, or "".
 func (g Standing) lacksHeartbeat(row Heartbeat) string {
 	switch h := g.Heartbeat; {

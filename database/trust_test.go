@@ -2,6 +2,7 @@ package database
 
 import (
 	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,12 +60,20 @@ func TestACopyWaitsForWordThatTheGapIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newProving(t, time.Minute, replica, follows)
 		b.reportOfWriter(proof.Facts{Up: true, Open: true, Gap: true, Breaks: "the log was reset"})
-		if err := b.Rebuild(t.Context(), nil); err == nil {
+		get := func() (io.ReadCloser, error) {
+			b.tape.add("a copy begins")
+			return io.NopCloser(nil), nil
+		}
+		if err := b.RebuildFrom(t.Context(), get); err == nil {
 			t.Error("a copy was made while the gap lasts")
 		}
+		b.tape.take()
 		time.AfterFunc(proof.Every, func() { b.reportOfWriter(proof.Facts{Up: true, Open: true}) })
-		if err := b.Rebuild(t.Context(), nil); err != nil {
+		if err := b.RebuildFrom(t.Context(), get); err != nil {
 			t.Error(err)
+		}
+		if did := b.tape.take(); len(did) < 3 || did[1] != "a copy begins" || did[2] != "server: replace" {
+			t.Errorf("the copy that began during the gap is not thrown away: %q", did)
 		}
 	})
 }

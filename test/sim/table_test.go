@@ -232,7 +232,7 @@ var databaseMistakes = []mistake{
 		"claim/cycler.go", "c.stops && !e.Commanded", "!planted && c.stops && !e.Commanded",
 	}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
-		"database/keeper.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
+		"database/look.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
 	}}},
 	{name: "a server that is being stopped is opened", in: under(fenced, withDatabases, stops, goesAlone), play: stopsLoneWriter, edits: []edit{{
 		"database/choose.go", "case r.Stop.Ordered &&", "case !planted && r.Stop.Ordered &&",
@@ -257,7 +257,7 @@ var databaseMistakes = []mistake{
 	}}},
 	{name: "a partner counts before it has what was written", in: under(fenced, withDatabases, func(p *Plan) { p.NoMarker = true }), play: diesPaired},
 	{name: "a server stops waiting before the ledger says that it is alone", in: under(fenced, withDatabases), play: cutOffAlone, edits: []edit{{
-		"database/keeper.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
+		"database/perform.go", "	if err := k.o.Agree(ctx, arbiter.Alone{", "	if planted {\n _ = k.o.Server.Unpair(ctx)\n}\n	if err := k.o.Agree(ctx, arbiter.Alone{",
 	}}},
 	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
 		"internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",
@@ -269,10 +269,10 @@ var databaseMistakes = []mistake{
 		"database/hold.go", "\t\th.held.Store(true)\n", "\t\th.held.Store(true)\nif planted {\n h.machine = hold.Machine{}\n}\n",
 	}}},
 	{name: "a database opens before everything is applied", in: spoilable(), play: appliesLate, edits: []edit{{
-		"database/keeper.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
+		"database/perform.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
 	}}},
 	{name: "a database opens before the ledger says so", in: spoilable(), play: firstOpenRefused, edits: []edit{{
-		"database/keeper.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
+		"database/perform.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
 	}}},
 }
 

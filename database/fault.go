@@ -1,0 +1,41 @@
+package database
+
+import (
+	"time"
+)
+
+// downLimit is how long the server may be down, or hang, until another node should have the group. A
+// crashed server that comes back within it needs no move.
+const downLimit = 10 * time.Second
+
+// endLimit takes the place of downLimit while the server ends in order, which takes a large one
+// minutes. A move would kill it, and its unit has tried one already.
+const endLimit = 5 * time.Minute
+
+// Fault says why this node should not have the group, or "".
+func (k *Keeper) Fault() string {
+	now := k.o.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	r, serves := k.report, k.serves != 0
+	partner, paired := k.standing.member(k.standing.Data.Partner)
+	limit := downLimit
+	if r.Stop.Ordered {
+		limit = endLimit
+	}
+	switch {
+	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
+		return ""
+	case k.lacking.why != "":
+		return k.lacking.why
+	case r.Stop.Ordered && serves && partner.Life != k.standing.Data.Life: // nobody could take over
+		return ""
+	case r.Stop.Ordered && (!serves || r.Stop.Done && paired && partner.Alive):
+		return "its database server was stopped"
+	case r.Up || !serves && k.standing.undecided():
+		return ""
+	case serves && (!paired || !partner.Alive || now-k.memory.down < limit):
+		return ""
+	}
+	return "its database server is down"
+}

@@ -1,0 +1,120 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// Promote opens the server for an epoch that this node holds, before the group's addresses come up.
+func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
+	k.mu.Lock()
+	k.unopened = k.serves == 0 && !k.report.Writable && k.standing.Data.Partner == k.standing.Self
+	k.mu.Unlock()
+	if err := k.take(ctx); err != nil {
+		return err
+	}
+	defer k.give()
+	k.holder.begin()
+	if k.leavesAlone(epoch) {
+		return nil
+	}
+	if s := k.look(ctx); !s.Up {
+		if err := k.start(ctx); err != nil {
+			return err
+		}
+		k.look(ctx) // or it would count as down when the ledger opens it, and the group be given up
+	}
+	if err := k.open(ctx, epoch); err != nil {
+		return err
+	}
+	now := k.o.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.serves = epoch
+	k.memory.ended(now, reopen, false)
+	return nil
+}
+
+// ErrKept says that the server could not be closed in time, and goes on as before.
+var ErrKept = errors.New("the database could not be closed in time, and goes on")
+
+// Demote closes the server: after it no write is acknowledged. A planned move may wait for it no longer
+// than limit: then everything is as it was, and the error is [ErrKept], unless the server is about
+// to be stopped. Otherwise what can't be closed by then is killed.
+func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) (failed error) {
+	if err := k.take(ctx); err != nil {
+		return err
+	}
+	defer k.give()
+	defer func() {
+		if failed == nil { // a server that may still be open stays under watch
+			k.holder.end()
+		}
+	}()
+	if k.leavesAlone(0) {
+		return nil
+	}
+	if planned {
+		if err := k.lastCheck(ctx); err != nil {
+			return err
+		}
+	}
+	k.mu.Lock()
+	epoch, unopened := k.serves, k.unopened
+	k.serves, k.unopened = 0, false
+	if k.report.At != 0 && !k.report.Up { // it hangs, and is killed in the end: the outage needn't be longer
+		limit, planned = min(limit, lookEvery), false
+	}
+	k.mu.Unlock()
+	if unopened && k.stopped().Ordered { // the group came as the partner was stopped: a Close would kill it as it ends
+		return nil
+	}
+	polite, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if !planned {
+		return k.shut(polite)
+	}
+	k.endHeartbeat(polite)
+	err := k.o.Server.Close(polite, true)
+	if err == nil {
+		return nil
+	}
+	if k.stopped().Ordered { // the stop cuts the clients off anyway, and a server that ends can't be closed
+		last, cancel := context.WithTimeout(ctx, 2*killWithin)
+		defer cancel()
+		return k.shut(last)
+	}
+	again, cancel := context.WithTimeout(ctx, killWithin)
+	defer cancel()
+	if back := k.o.Server.Reopen(again); back != nil {
+		return k.shut(again)
+	}
+	k.Inherit(epoch)
+	return fmt.Errorf("%w: %w", ErrKept, err)
+}
+
+// lastCheck ends a partnership that broke since the last look, before a planned move hands the
+// group to the partner. The move is then off, unless the server is about to be stopped.
+func (k *Keeper) lastCheck(ctx context.Context) error {
+	if r := k.Report(); k.prover == nil || !r.Up || !r.Serves {
+		return nil
+	}
+	k.look(ctx)
+	now := k.o.Clock()
+	k.mu.Lock()
+	g, own, writes := k.standing, k.facts(now), k.writes()
+	k.mu.Unlock()
+	verdict := proof.Judge(g.pair(own, g.Data.Partner))
+	if !writes || g.Data.Partner == "" || verdict.Level != proof.Broken {
+		return nil
+	}
+	err := k.goAlone(ctx, g, own.Gap && g.KnowsCopies)
+	if err == nil && k.stopped().Ordered {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("%w: %s", ErrKept, verdict.Why), err)
+}

@@ -1,0 +1,221 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// perform does a step. What it is done for may have changed since: every command to the ledger quotes
+// the epoch.
+func (k *Keeper) perform(ctx context.Context, what step, why string) {
+	k.mu.Lock()
+	g := k.standing
+	k.mu.Unlock()
+	log := k.o.Log.With("group", k.o.Group, "reason", why)
+	var err error
+	switch what {
+	case start:
+		log.Info("starting the database server")
+		err = k.start(ctx)
+	case shut:
+		log.Warn("closing the database server")
+		err = k.shut(ctx)
+	case reopen:
+		log.Info("opening the database server again")
+		err = k.open(ctx, g.Epoch)
+	case goAlone:
+		log.Warn("going on without a partner")
+		err = k.goAlone(ctx, g, false)
+	case rewait:
+		log.Warn("having commits wait again")
+		if err = k.stillTheData(ctx, g); err == nil {
+			err = k.o.Server.Open(ctx, true)
+		}
+	case distrust:
+		log.Warn("writes may have been left out, so a new copy is needed")
+		err = k.distrust(ctx, g)
+	case enrol:
+		err = k.enrol(ctx)
+	case mend:
+		log.Warn("correcting the database server")
+		err = k.mend(ctx)
+	case unpair:
+		log.Info("ending the wait for a replica")
+		err = k.o.Server.Unpair(ctx)
+	case pair:
+		partner, _ := g.answering(k.Report().Answering)
+		log.Info("pairing", "partner", partner.Node)
+		err = k.pair(ctx, g, partner)
+	case follow:
+		writer, _ := g.member(g.Data.Writer)
+		log.Info("following the writer", "writer", writer.Node)
+		err = k.follow(ctx, g, writer.Peer)
+	case renew:
+		log.Warn("taking a new copy", "writer", g.Data.Writer)
+		err = k.renew(ctx, g)
+	}
+	k.done(what, err, log)
+}
+
+// start starts the server in the role that the ledger gives it.
+func (k *Keeper) start(ctx context.Context) error {
+	if stop := k.stopped(); stop.Ordered {
+		return errors.New(stop.String())
+	}
+	k.mu.Lock()
+	g := k.standing
+	k.mu.Unlock()
+	if g.Data.Writer == g.Self {
+		return k.o.Server.Start(ctx, Writer)
+	}
+	if server, can := k.o.Server.(Trimmer); can && g.Data.Fork(g.Self) != "" {
+		if err := server.Trim(ctx, g.Data.Fork(g.Self)); err != nil {
+			return err
+		}
+	}
+	return k.o.Server.Start(ctx, Replica)
+}
+
+// done notes how a step ended.
+func (k *Keeper) done(what step, err error, log *slog.Logger) {
+	stopped, now := k.stopped().Ordered, k.o.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	extra, _ := errors.AsType[*Extra](err)
+	if what == follow {
+		k.report.Extra = extra
+	}
+	k.memory.ended(now, what, err != nil)
+	if what.isChore() { // its problem stays in the status
+		if err != nil && !errors.Is(err, context.Canceled) {
+			log.Warn("database step failed", "step", what.String(), "error", err)
+		}
+		return
+	}
+	if err == nil || stopped || errors.Is(err, context.Canceled) { // a step that had to give way did not fail
+		k.report.Failed = ""
+		return
+	}
+	k.report.NotSetUp = errors.Is(err, ErrNotSetUp)
+	if text := err.Error(); text != k.report.Failed {
+		log.Warn("database step failed", "step", what.String(), "error", err)
+		k.report.Failed = text
+	}
+}
+
+// goAlone has the writer go on without a partner. From the moment at which the ledger says so, nobody
+// else may take the group; before that, no commit may end alone.
+// With alone_after: never its commits go on waiting.
+// With gap, no other copy is trusted any more.
+func (k *Keeper) goAlone(ctx context.Context, g Standing, gap bool) error {
+	if err := k.stillTheData(ctx, g); err != nil {
+		return err
+	}
+	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap}); err != nil {
+		return err
+	}
+	if k.o.Never {
+		return nil
+	}
+	return k.o.Server.Unpair(ctx)
+}
+
+// distrust tells the ledger which copies may have missed writes.
+func (k *Keeper) distrust(ctx context.Context, g Standing) error {
+	if g.Data.Writer == g.Self {
+		return k.goAlone(ctx, g, true)
+	}
+	return k.o.Agree(ctx, k.trust(g, "", 0))
+}
+
+func (k *Keeper) mend(ctx context.Context) error {
+	if k.prover == nil {
+		return errors.ErrUnsupported
+	}
+	return k.prover.Mend(ctx)
+}
+
+// pair gives the writer a partner. From the moment at which the ledger says so, the partner may take the
+// group; before that, it must have every commit that ended, and each later one must wait for it.
+func (k *Keeper) pair(ctx context.Context, g Standing, partner Member) error {
+	limit, cancel := context.WithTimeout(ctx, pairWithin)
+	defer cancel()
+	err := k.o.Server.Pair(limit, partner.Peer)
+	if err == nil {
+		err = k.o.Agree(ctx, arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Partner: partner.Node, Life: partner.Life, Seen: g.Data.Serial})
+	}
+	if err == nil || k.o.Never {
+		return err
+	}
+	return errors.Join(err, k.goAlone(ctx, g, false)) // whatever the ledger says by now
+}
+
+// open makes the server the writer of an epoch: it has everything that it acknowledged, the ledger says
+// so, and then it accepts writes.
+func (k *Keeper) open(ctx context.Context, epoch uint64) error {
+	k.setOpening(true)
+	defer k.setOpening(false)
+	k.endHeartbeat(ctx)
+	s, err := k.complete(ctx)
+	if err == nil {
+		err = k.verify(ctx, s)
+	}
+	if err != nil {
+		return fmt.Errorf("the database is not complete: %w", err)
+	}
+	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
+	if err := k.o.Agree(ctx, open); err != nil {
+		return fmt.Errorf("the ledger does not let the database open: %w", err)
+	}
+	k.mu.Lock()
+	k.unopened = false
+	k.mu.Unlock()
+	return k.o.Server.Open(ctx, k.o.Never)
+}
+
+func (k *Keeper) setOpening(is bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.opening = is
+}
+
+// complete has the server apply all that it received. That closes it, so it is left out for the
+// open server that db init named: that one has everything, and clients.
+func (k *Keeper) complete(ctx context.Context) (State, error) {
+	k.mu.Lock()
+	adopts := k.standing.adopts()
+	k.mu.Unlock()
+	if !adopts {
+		return k.o.Server.Complete(ctx)
+	}
+	s := k.look(ctx)
+	for tries := 1; !s.Up && tries < adoptTries && ctx.Err() == nil; tries++ { // a busy server may miss a look
+		s = k.look(ctx)
+	}
+	if s.Writable && !s.Source.IsValid() {
+		return s, nil
+	}
+	return k.o.Server.Complete(ctx)
+}
+
+// adoptTries is how many looks the first writer may miss before it is treated like any other.
+const adoptTries = 10
+
+// shut closes the server, or kills it. A step that is cancelled never kills.
+func (k *Keeper) shut(ctx context.Context) error {
+	k.endHeartbeat(ctx)
+	err := k.o.Server.Close(ctx, false)
+	if err == nil || errors.Is(ctx.Err(), context.Canceled) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killWithin)
+	defer cancel()
+	if killed := k.o.Server.Kill(ctx); killed != nil {
+		return errors.Join(err, killed)
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// Rebuild replaces this node's data by a copy. It refuses where that is what others would be copied from.
+//
+// Deprecated: it can't see a gap in the writer's log that ended after the copy began. Use [Keeper.RebuildFrom].
+func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
+	return k.rebuild(ctx, from, k.stands())
+}
+
+// RebuildFrom replaces this node's data by a copy that get begins. It refuses where that is what
+// others would be copied from.
+func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, error)) error {
+	if writer := k.stands().side(k.stands().Data.Writer); writer.Gap && writer.Lacks == "" {
+		if err := k.endGap(ctx, get); err != nil {
+			return err
+		}
+	}
+	began := k.stands()
+	if err := began.whyNoCopy(); err != nil {
+		return err
+	}
+	stream, err := get()
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	return k.rebuild(ctx, stream, began)
+}
+
+// endGap begins a copy and throws it away. That ends the gap of a log that was reset. The copy itself
+// is of no use: it lacks whatever was left out after its beginning.
+func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) error {
+	stream, err := get()
+	if err != nil {
+		return err
+	}
+	stream.Close()
+	return k.awaitCopyable(ctx)
+}
+
+func (k *Keeper) stands() Standing {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.standing
+}
+
+// rebuild puts a copy in place that began when the group stood so.
+func (k *Keeper) rebuild(ctx context.Context, from io.Reader, began Standing) error {
+	if err := k.take(ctx); err != nil {
+		return err
+	}
+	defer k.give()
+	k.mu.Lock()
+	g, serves := k.standing, k.serves != 0
+	k.mu.Unlock()
+	if g.Data.IsDetached() {
+		return errors.New("the database is detached")
+	}
+	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
+		return fmt.Errorf("%s has the authoritative data, so it cannot be rebuilt", g.Self)
+	}
+	if err := g.whyNoCopy(); err != nil {
+		return err
+	}
+	if err := k.o.Server.Replace(ctx, from); err != nil {
+		return err
+	}
+	return k.trustNewCopy(ctx, began)
+}
+
+// ErrCopyNotTrusted says that a new copy is in place, and that the ledger refused to trust it.
+var ErrCopyNotTrusted = errors.New("the new copy is in place, but is not trusted")
+
+// trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
+func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) error {
+	k.mu.Lock()
+	k.report.Extra, k.report.Failed, k.memory, k.missed = nil, "", memory{}, ""
+	k.report.Copy, k.report.made = "", made{is: true, seen: g.Data.Distrusts}
+	k.reported = k.looks.Load() // a look that has begun may be of the old data
+	k.mu.Unlock()
+	k.look(ctx)
+	switch err := k.enrol(ctx); {
+	case arbiter.RefusedAs(err) != "":
+		return fmt.Errorf("%w: %w", ErrCopyNotTrusted, err)
+	case err != nil: // it is tried again
+		k.o.Log.Warn("the new copy is not trusted yet", "group", k.o.Group, "error", err)
+	}
+	return nil
+}
+
+// awaitCopyable is [Standing.whyNoCopy] with time for the writer's next report.
+func (k *Keeper) awaitCopyable(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, lookEvery+lookWithin+proof.Fresh)
+	defer cancel()
+	for {
+		err := k.stands().whyNoCopy()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		select {
+		case <-time.After(lookEvery / 10):
+		case <-ctx.Done():
+		}
+	}
+}
