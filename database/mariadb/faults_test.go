@@ -4,6 +4,7 @@ package mariadb
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -78,6 +79,21 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 	b.await("its log was searched", func() bool { return b.look().Unsure == "" })
 	if p := b.problem("has skipped"); !p.Breaks || !p.Gap {
 		t.Errorf("after a skip: %+v", p)
+	}
+
+	t.Log("so is what a filter left out that a crash has erased; a crash alone is no gap")
+	for n, filter := range []string{"", "shop.%"} {
+		b.do("STOP SLAVE SQL_THREAD", "SET GLOBAL replicate_wild_ignore_table = '"+filter+"'", "START SLAVE SQL_THREAD")
+		a.do(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, 'filtered')", 2+n))
+		a.beat(uint64(3 + n))
+		b.await("the heartbeat is applied", func() bool { return b.get("SELECT @@gtid_slave_pos") == a.get("SELECT @@gtid_binlog_pos") })
+		must(t, b.Kill(b.ctx()))
+		must(t, b.Start(b.ctx(), database.Replica))
+		b.await("its log was searched", func() bool { s := b.look(); return s.Unsure == "" && s.Applying })
+		if gap := slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Gap }); gap != (filter != "") {
+			t.Errorf("with the filter %q: %+v", filter, b.look().Problems)
+		}
+		b.do("STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = ON", "START SLAVE IO_THREAD")
 	}
 
 	a.do("SET GLOBAL replicate_do_db = 'shop'")

@@ -12,9 +12,9 @@ import (
 
 // An administrator can skip a transaction between two looks, with sql_slave_skip_counter or a filter.
 // Each way needs a restart of the applier, and leaves a hole in the replica's own log. So that is
-// searched after each restart.
+// searched after each restart, also of the whole server: that forgets a filter.
 
-// applier is what was seen of a replica's applier, with one source and in one life of the process.
+// applier is what was seen of a replica's applier, with one source.
 type applier struct {
 	process  process
 	source   netip.AddrPort
@@ -55,11 +55,15 @@ func (s *Server) noteApplier(f facts, log binlog) (search chan struct{}) {
 	defer s.mu.Unlock()
 	a := &s.applier
 	logsAll := f.replica != nil && f.set["log_slave_updates"] == "ON" && len(log.problems(f)) == 0
-	if a.process != f.process || a.source != f.replica.source() || !logsAll {
+	if a.source != f.replica.source() || !logsAll {
 		*a = applier{process: f.process, source: f.replica.source(), thread: thread, at: at}
 		return nil
 	}
-	if thread != a.thread || thread == "" && !slices.Equal(at, a.at) {
+	restarted := a.process != f.process
+	if restarted {
+		a.process, a.skipped = f.process, false // the keeper has noted that
+	}
+	if restarted || thread != a.thread || thread == "" && !slices.Equal(at, a.at) {
 		if a.searched == a.restarts {
 			a.from = a.at
 		}

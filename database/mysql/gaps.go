@@ -36,6 +36,7 @@ type gaps struct {
 	scanned  string     // the copy whose log is read; "" while the server is no replica
 	log      string     // its path
 	offset   int64
+	process  local.Process // that ran when it was last read
 }
 
 func (g *gaps) note(f facts, text string) {
@@ -87,6 +88,9 @@ func (s *Server) oldestLog(f facts) string {
 
 // skipped reads on in a replica's own log, and reports a transaction that was skipped by hand. An
 // applied one keeps the server_id of its origin; its empty stand-in has this server's.
+//
+// A restart forgets a filter that was set since the last look. What a filter leaves out is logged
+// as an empty transaction, so the rest of a former process's log must have none.
 func (s *Server) skipped(f facts) string {
 	g := &s.gaps
 	if !g.scanning.TryLock() {
@@ -94,7 +98,8 @@ func (s *Server) skipped(f facts) string {
 	}
 	defer g.scanning.Unlock()
 	logs, _ := s.logs(f.set["log_bin_index"])
-	i := slices.Index(logs, g.log)
+	i, restarted := slices.Index(logs, g.log), g.process != f.process
+	g.process = f.process
 	switch {
 	case !f.isReplica() || len(logs) == 0:
 		g.scanned = ""
@@ -112,7 +117,15 @@ func (s *Server) skipped(f facts) string {
 			g.log, g.offset = log, int64(len(logMagic))
 		}
 		limit := g.offset + scanPerLook
+		var first, previous event // of the transaction, and of the log
 		err := readLog(log, g.offset, func(e event) bool {
+			if e.begins() {
+				first = e
+			}
+			empty := previous.kind == beginEvent && previous.size > 0 && e.kind == queryEvent && e.harmless
+			if previous = e; restarted && empty && first.kind == gtidEvent && first.origin() != f.set["server_uuid"] {
+				found = "the writer's transaction " + first.gtid() + " was left out before the server restarted, as by a filter"
+			}
 			if e.kind == gtidEvent && e.server == uint32(id) && e.origin() != f.set["server_uuid"] {
 				found = "the writer's transaction " + e.gtid() + " was skipped by hand"
 			}

@@ -130,6 +130,19 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	}))
 	b.await("it goes on", b.well)
 
+	t.Log("what a filter left out is found after a crash has erased the filter")
+	b.do(strings.Split(stop+"CHANGE REPLICATION FILTER REPLICATE_WILD_IGNORE_TABLE = ('shop.%')"+start, "; ")...)
+	must(t, <-a.order(6))
+	b.await("it is passed", func() bool { return b.hasAllOf(a) })
+	must(t, b.Kill(b.ctx))
+	must(t, b.Start(b.ctx, database.Replica))
+	if p := b.problem("as by a filter"); !p.Gap {
+		t.Errorf("%+v", p)
+	}
+	b.gaps = gaps{}
+	b.do("START REPLICA")
+	b.await("it goes on", b.well)
+
 	t.Log("a write on the partner is found")
 	b.do("SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders VALUES (1, '')", "SET GLOBAL super_read_only = ON")
 	if b.well() {
