@@ -230,7 +230,7 @@ func (p postgreSQL) say(what phrase) []string {
 		slowWrite:   {"BEGIN", "INSERT INTO shop.odd VALUES (2)", "SELECT pg_sleep(60)"},
 		secretWrite: {"INSERT INTO shop.odd VALUES (77)"},
 		purgeLogs: {"ALTER SYSTEM SET wal_keep_size = 0", "ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()", "SELECT pg_switch_wal()", "CHECKPOINT",
-			"SELECT pg_switch_wal()", "CHECKPOINT"},
+			"SELECT pg_sleep(1)", "SELECT pg_switch_wal()", "CHECKPOINT"}, // the checkpointer reads the settings a little later
 
 		copyByHand:      p.copyFrom(lab.Nodes[0].Addr, "by_hand"),
 		stopAnswering:   {"ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()"},
