@@ -71,7 +71,7 @@ func (k *Keeper) beatOnce(ctx context.Context, server Prover) {
 	k.mu.Lock()
 	g, s := k.standing, k.report.State
 	// It would only be one more commit that waits. One that reaches no log doesn't, and shows the gap.
-	inVain := s.Waits && len(s.Answering) == 0 && !errors.Is(k.beating.failed, ErrNotLogged)
+	inVain := (s.Waits || k.o.Never) && len(s.Answering) == 0 && !errors.Is(k.beating.failed, ErrNotLogged)
 	open := k.writes() && s.Writable && !stopped && k.lacking.why == ""
 	due, unchecked := open && !inVain, open && !k.beating.sameServer(s)
 	if due {

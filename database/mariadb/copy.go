@@ -61,7 +61,11 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		args = []string{"--defaults-file=" + file}
 	}
 	args = append(args, "--backup", "--stream=mbstream", "--user="+s.o.User, "--socket="+s.o.Socket, "--datadir="+row["datadir"], "--target-dir="+filepath.Join(dir, "target"))
-	r, err := proc.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out})
+	var r proc.Result
+	err = meanwhile(time.Second, func() error { s.freeBackup(ctx); return nil }, func() (err error) {
+		r, err = proc.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out})
+		return err
+	})
 	switch {
 	case out.Err != nil:
 		return fmt.Errorf("send the copy: %w", out.Err)

@@ -156,3 +156,26 @@ func TestCopyWithFilesElsewhere(t *testing.T) {
 		t.Errorf("the tables from another disk have %q, with the links %v", got, links)
 	}
 }
+
+// With alone_after: never, commits wait before there is a partner.
+func TestACopyDoesNotWaitForAHeartbeat(t *testing.T) {
+	if _, err := exec.LookPath("mariadb-backup"); err != nil {
+		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
+	}
+	t.Parallel()
+	a := newNode(t, "a", 1)
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	a.beat(1)
+	must(t, a.Open(a.ctx(), true))
+	ended := make(chan error, 1)
+	go func() {
+		_, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Data: "shop", Number: 2})
+		ended <- err
+	}()
+	a.await("the heartbeat waits", func() bool { return a.look().Waiting > 0 })
+	must(t, a.Send(a.ctx(), io.Discard))
+	if err := <-ended; !errors.Is(err, database.ErrUnconfirmed) {
+		t.Errorf("the heartbeat ended with %v", err)
+	}
+}

@@ -3,8 +3,11 @@ package mariadb
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 var _ database.Prover = (*Server)(nil)
@@ -57,6 +60,28 @@ func (c *session) commits(ctx context.Context) (map[string]string, error) {
 	return c.Row(ctx, `SELECT @@last_gtid AS own, @@global.rpl_semi_sync_master_enabled + 0 AS waits,
 		(SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_master_clients') AS clients,
 		(SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_master_no_tx') AS slips`)
+}
+
+// hopelessAfter is how long a heartbeat has waited when a copy no longer waits for it.
+const hopelessAfter = 2 * time.Second
+
+// freeBackup ends the wait of a heartbeat that nobody answers. A backup's lock waits for every
+// commit, so with alone_after: never the copy that would bring a partner could not end.
+func (s *Server) freeBackup(ctx context.Context) {
+	ctx, cancel := mysqlbase.Soon(ctx, tendTime)
+	defer cancel()
+	c, err := s.session(ctx)
+	if err != nil {
+		return // it is tried again
+	}
+	defer c.Close()
+	f, err := c.facts(ctx)
+	if ms, _ := strconv.ParseFloat(f.firstWaiting()["time_ms"], 64); err == nil && ms > float64(hopelessAfter.Milliseconds()) {
+		err = c.endHeartbeat(ctx, f)
+	}
+	if err != nil {
+		s.o.Log.Debug("a waiting heartbeat was not ended", "err", err)
+	}
 }
 
 // LastHeartbeat implements [database.Prover].
