@@ -26,6 +26,7 @@ type facts struct {
 	activity  row // of its processes
 	source    row // the words of primary_conninfo
 	note      note
+	torn      bool // see [torn.endsTorn]
 }
 
 // inConflict is true of a startup process that waits for a query to end.
@@ -62,6 +63,7 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 		f.receiver = all[2][0]
 	}
 	f.source, f.note = words(f.set["primary_conninfo"]), c.s.note()
+	f.torn = c.s.torn.endsTorn(time.Now(), f)
 	return f, nil
 }
 
@@ -179,7 +181,7 @@ func (f facts) applied() bool {
 // settled reports whether a standby has applied all that it has: it waits for more.
 func (f facts) settled() bool {
 	startup := f.activity["startup"]
-	return f.applied() && (startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval")
+	return f.torn || f.applied() && (startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval")
 }
 
 // words splits a connection string as we write it, in which no value has spaces.

@@ -120,3 +120,28 @@ func TestOpenThatWaits(t *testing.T) {
 	must(t, a.Pair(a.ctx(), b.peer))
 	orders.more(10)
 }
+
+// TestALogThatEndsInsideARecord: the writer flushes whole pages of a long record, and dies before
+// the rest. The partner can never apply all that it has received, and opens all the same.
+func TestALogThatEndsInsideARecord(t *testing.T) {
+	a, b := newPair(t)
+	orders := a.shop(1)
+	orders.more(5)
+	orders.stop()
+	c, err := a.session(a.ctx())
+	must(t, err)
+	defer c.drop()
+	must(t, c.do(a.ctx(), "BEGIN")) // the end of a transaction would have the rest flushed
+	a.await("the partner has part of a record", func() bool {
+		must(t, c.do(a.ctx(), "SELECT pg_logical_emit_message(false, 'test', repeat('x', 100000))"))
+		time.Sleep(300 * time.Millisecond) // the WAL writer's turn
+		return b.get("SELECT (pg_last_wal_receive_lsn() - '0/0') % 8192 = 0 AND pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()") == "true"
+	})
+	must(t, a.Kill(a.ctx()))
+	ctx, cancel := context.WithTimeout(b.ctx(), time.Minute)
+	defer cancel()
+	_, err = b.Complete(ctx)
+	must(t, err)
+	must(t, b.Open(ctx, false))
+	b.has(orders)
+}

@@ -82,6 +82,7 @@ type Server struct {
 	exemptions exemptions
 	dispelled  atomic.Uint64 // the [note.Doubt] that the partner has confirmed
 
+	torn     torn
 	lowering atomic.Bool // see [Server.lowerLimits]
 }
 
