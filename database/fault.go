@@ -1,8 +1,6 @@
 package database
 
-import (
-	"time"
-)
+import "time"
 
 // downLimit is how long the server may be down, or hang, until another node should have the group. A
 // crashed server that comes back within it needs no move.
