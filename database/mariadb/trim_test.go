@@ -36,7 +36,8 @@ func (n *node) takeKept() string {
 // outside its data.
 func TestWhatACrashCutsIsKept(t *testing.T) {
 	t.Parallel()
-	a := newNode(t, "a", 1, "--log-bin="+t.TempDir()+"/bin", "--max-binlog-size=4096")
+	logs := t.TempDir()
+	a := newNode(t, "a", 1, "--log-bin="+logs+"/bin", "--max-binlog-size=4096")
 	must(t, a.Start(a.ctx(), database.Writer))
 	for round, row := range []struct {
 		name, format string
@@ -58,9 +59,8 @@ func TestWhatACrashCutsIsKept(t *testing.T) {
 		}
 		must(t, a.Open(a.ctx(), true))
 		for i, who := range row.waiting {
-			before := a.get("SELECT @@gtid_binlog_pos")
 			go a.client("app").Exec(fmt.Sprintf("INSERT INTO shop.orders VALUES (%d, %s)", 100+i, who))
-			a.await("it waits", func() bool { return a.get("SELECT @@gtid_binlog_pos") != before })
+			a.await("its commit is in the log's file", func() bool { return isLogged(logs, strings.Fields(who)[0]) })
 		}
 		must(t, a.Kill(a.ctx()))
 		if row.forked {
@@ -80,4 +80,16 @@ func TestWhatACrashCutsIsKept(t *testing.T) {
 			t.Fatalf("%s: %s rows weren't cut", row.name, n)
 		}
 	}
+}
+
+// isLogged reports whether a log in a directory has a statement's text. The server counts a
+// transaction's GTID before it has written that.
+func isLogged(dir, text string) bool {
+	paths, _ := filepath.Glob(dir + "/bin.0*")
+	for _, path := range paths {
+		if log, _ := os.ReadFile(path); strings.Contains(string(log), text) {
+			return true
+		}
+	}
+	return false
 }
