@@ -121,10 +121,17 @@ func (n *Node) firstHello(ctx context.Context) (map[string]introduction, map[str
 	return n.helloAll(ctx)
 }
 
-// helloAll asks every other node who it is. Both maps are by node name.
+// helloAll is hello within a heartbeat, and notes whom this node reaches.
 func (n *Node) helloAll(ctx context.Context) (map[string]introduction, map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, n.timing.Heartbeat)
 	defer cancel()
+	peers, errs := n.hello(ctx)
+	n.reach.note(peers)
+	return peers, errs
+}
+
+// hello asks every other node who it is. Both maps are by node name.
+func (n *Node) hello(ctx context.Context) (map[string]introduction, map[string]error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	peers, errs := map[string]introduction{}, map[string]error{}
@@ -142,7 +149,6 @@ func (n *Node) helloAll(ctx context.Context) (map[string]introduction, map[strin
 		})
 	}
 	wg.Wait()
-	n.reach.note(peers)
 	return peers, errs
 }
 

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/raftnode/internal/reply"
 )
 
 // reach is which nodes answered when this one asked around last. An answer needs both directions of
@@ -64,7 +66,7 @@ func (n *Node) bridge(ctx context.Context, r *raft.Raft) bool {
 	for _, name := range names {
 		i, err := n.fit(ctx, r, name)
 		more := slices.DeleteFunc(slices.Clone(cut), func(away string) bool { return !slices.Contains(i.Reaches, away) })
-		if err != nil || len(more) == 0 || len(n.beyond(i)) > 0 || n.answers(ctx, more) {
+		if err != nil || len(more) == 0 || len(n.beyond(i)) > 0 || n.answers(ctx, more) || !n.stillReaches(ctx, name, more) {
 			continue
 		}
 		err = n.TransferLeadership(ctx, name)
@@ -79,6 +81,28 @@ func (n *Node) answers(ctx context.Context, names []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, n.timing.Heartbeat/2)
 	defer cancel()
 	return !slices.ContainsFunc(names, func(name string) bool {
-		return n.links[name].Call(ctx, wire.AskHello, nil, nil) != nil
+		l, known := n.links[name]
+		return !known || l.Call(ctx, wire.AskHello, nil, nil) != nil
 	})
+}
+
+// askReach has a node say whether the nodes that are named answer it now.
+const askReach = "reach"
+
+// stillReaches has a peer try those nodes: what it says of them is up to two paces old, and a node that
+// is being reloaded answers nobody. An older release can't try, and is believed.
+func (n *Node) stillReaches(ctx context.Context, peer string, names []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, n.timing.Heartbeat/2)
+	defer cancel()
+	var all bool
+	err := n.links[peer].Call(ctx, askReach, names, &all)
+	return all || wire.Refused(err)
+}
+
+func (n *Node) reachFor(ctx context.Context, body json.RawMessage) (bool, error) {
+	var names []string
+	if err := json.Unmarshal(body, &names); err != nil {
+		return false, reply.Denied("%v", err)
+	}
+	return n.answers(ctx, names), nil
 }

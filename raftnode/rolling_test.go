@@ -1,0 +1,127 @@
+package raftnode
+
+import (
+	"context"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// lease is what a holder's daemon knows of its renewals.
+type lease struct {
+	mu   sync.Mutex
+	sent time.Time     // the last beat that was agreed
+	most time.Duration // that was ever used up
+}
+
+// used is how much of the lease is used up now, and was at most.
+func (l *lease) used() (now, most time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now = time.Since(l.sent)
+	return now, max(now, l.most)
+}
+
+// renew beats until the node closes.
+func (l *lease) renew(ctx context.Context, n *Node) {
+	for ctx.Err() == nil && n.ended() == nil {
+		sent := time.Now()
+		if _, err := n.Propose(ctx, arbiter.Beat{Boot: boot(n.opt.Self)}); err != nil {
+			time.Sleep(time.Millisecond)
+			continue
+		}
+		l.mu.Lock()
+		l.sent, l.most = sent, max(l.most, time.Since(l.sent))
+		l.mu.Unlock()
+		time.Sleep(time.Until(sent.Add(n.opt.TTL / 4)))
+	}
+}
+
+// A script reloads the next daemon as soon as the last one answers. That one may not follow a leader
+// yet, and a leader may be about to hand over.
+func TestRollingReloadsCostNoLease(t *testing.T) {
+	for seed := range uint64(30) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { reloadAtRandom(t, rand.New(rand.NewPCG(seed, 0))) })
+		})
+	}
+}
+
+func reloadAtRandom(t *testing.T, rng *rand.Rand) {
+	upTo := func(d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
+	c, disks := held(t)
+	defer c.stopAll()
+	ctx, cancel := context.WithCancel(t.Context())
+	var beats sync.WaitGroup
+	defer beats.Wait()
+	defer cancel()
+	l := &lease{sent: time.Now()}
+	renew := func() {
+		n, began := c.nodes["a"], time.Now()
+		beats.Go(func() { l.renew(ctx, n) })
+		c.until("a renewal", time.Minute, func() bool { now, _ := l.used(); return now <= time.Since(began) })
+	}
+	renew()
+	write := upTo(20 * time.Millisecond)
+	for _, d := range disks {
+		d.slowDown(write)
+	}
+	for range 12 {
+		name := c.peers[rng.IntN(len(c.peers))].Name
+		time.Sleep(upTo(100 * time.Millisecond))
+		t.Log(time.Now().Format("05.000"), "reload", name)
+		c.nodes[name].StepDown(ctx)
+		c.until("a fresh lease", time.Minute, func() bool { now, _ := l.used(); return name != "a" || now < c.ttl/4 })
+		c.stop(name)
+		time.Sleep(upTo(200 * time.Millisecond))
+		c.start(name)
+		disks[name].slowDown(write)
+		if name == "a" {
+			renew()
+		}
+	}
+	time.Sleep(2 * c.ttl)
+	if _, most := l.used(); most > c.ttl*3/4 {
+		t.Errorf("%v of a lease of %v were used up, with writes of %v", most, c.ttl, write)
+	}
+}
+
+// What the other follower knows of the one that ended is older than what the leader knows.
+func TestAFollowerThatEndsMovesNoLeadership(t *testing.T) {
+	for pause := time.Duration(0); pause < 400*time.Millisecond; pause += 50 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			c, _ := held(t)
+			defer c.stopAll()
+			time.Sleep(c.ttl + pause)
+			term := c.nodes["arb"].currentRaft().CurrentTerm()
+			c.stop("a")
+			c.nodes["arb"].helloAll(t.Context())
+			time.Sleep(c.ttl)
+			if now := c.nodes["arb"].currentRaft().CurrentTerm(); now != term {
+				t.Errorf("%s leads in term %d, after the arbiter in %d", c.leader(), now, term)
+			}
+		})
+	}
+}
+
+func TestANodeDoesNotWaitForTheDeadBeforeItEnds(t *testing.T) {
+	for _, dead := range [][]string{{"b"}, {"b", "arb"}} {
+		synctest.Test(t, func(t *testing.T) {
+			c, _ := held(t)
+			defer c.stopAll()
+			for _, name := range dead {
+				c.isolate(name)
+			}
+			began := time.Now()
+			c.nodes["a"].StepDown(t.Context())
+			if took := time.Since(began); took > c.timing().Heartbeat {
+				t.Errorf("without %v it took %v", dead, took)
+			}
+		})
+	}
+}
