@@ -135,6 +135,11 @@ received() {
 			refuse "the receiver is not connected: ${why:-no answer}"
 		fi
 		;;
+	*" Preparing "*)
+		# It has logged in, and not asked for the log yet.
+		[ $waited -gt "$patience" ] || return 1
+		refuse "the receiver is not connected: ${why:-no answer}"
+		;;
 	*) refuse "the receiver is not connected: ${why:-it was stopped}" ;;
 	esac
 }

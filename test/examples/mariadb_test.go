@@ -330,6 +330,7 @@ func (p *pair) must(_ string, err error) {
 // link is a way to a port that can be cut. While its gate is locked, nothing comes back.
 type link struct {
 	gate     sync.Mutex
+	delay    atomic.Int64 // of each answer, in nanoseconds
 	to       int
 	mu       sync.Mutex
 	at       int
@@ -366,7 +367,7 @@ func (l *link) mend() error {
 			l.conns = append(l.conns, in, out)
 			l.mu.Unlock()
 			go func() { io.Copy(out, in); out.Close(); in.Close() }()
-			go func() { io.Copy(gated{in, &l.gate}, out); out.Close(); in.Close() }()
+			go func() { io.Copy(gated{in, l}, out); out.Close(); in.Close() }()
 		}
 	}()
 	return nil
@@ -374,12 +375,13 @@ func (l *link) mend() error {
 
 type gated struct {
 	io.Writer
-	gate *sync.Mutex
+	link *link
 }
 
 func (g gated) Write(b []byte) (int, error) {
-	g.gate.Lock()
-	defer g.gate.Unlock()
+	time.Sleep(time.Duration(g.link.delay.Load()))
+	g.link.gate.Lock()
+	defer g.link.gate.Unlock()
 	return g.Writer.Write(b)
 }
 
@@ -491,6 +493,7 @@ func (p *pair) story(semisyncOff ...string) {
 	p.must(p.call("b", "demote"))
 	p.must(p.promote("a", "released"))
 	p.late()
+	p.stillConnecting()
 	p.withoutItsPrimary()
 	p.must(p.call("a", "demote"))
 	p.must(p.promote("a", "released")) // the other one held the group meanwhile, and its attempt failed
@@ -534,6 +537,23 @@ func (p *pair) order(name string) string {
 	p.t.Helper()
 	p.do(name, "INSERT INTO shop.orders SELECT MAX(id) + 1 FROM shop.orders")
 	return p.ask(name, "SELECT MAX(id) FROM shop.orders")
+}
+
+// stillConnecting: a switchover soon after the last one finds the receiver between its login and the first event.
+func (p *pair) stillConnecting() {
+	p.t.Helper()
+	p.do("b", "STOP REPLICA IO_THREAD")
+	order := p.order("a")
+	p.must(p.call("a", "demote"))
+	p.nodes["a"].link.delay.Store(int64(50 * time.Millisecond))
+	p.do("b", "START REPLICA IO_THREAD")
+	p.must(p.promote("b", "released"))
+	p.nodes["a"].link.delay.Store(0)
+	if got := p.ask("b", "SELECT MAX(id) FROM shop.orders"); got != order {
+		p.t.Errorf("the last order is %s, not %s", got, order)
+	}
+	p.must(p.call("b", "demote"))
+	p.must(p.promote("a", "released"))
 }
 
 // late: at a switchover the replica waits for what is still on its way.
