@@ -125,3 +125,22 @@ func TestANodeDoesNotWaitForTheDeadBeforeItEnds(t *testing.T) {
 		})
 	}
 }
+
+func TestALeaderStepsDownThoughAVoterDoesNotFollow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c", "d", "e")
+		defer c.stopAll()
+		c.startAll()
+		leader, stuck := c.leader(), c.follower()
+		c.propose(arbiter.Register{Boot: boot(leader)})
+		time.Sleep(c.ttl)
+		if err := c.nodes[stuck].haltRaft(); err != nil { // it answers, and says that nobody leads
+			t.Fatal(err)
+		}
+		began := time.Now()
+		c.nodes[leader].StepDown(t.Context())
+		if s, took := c.nodes[leader].Status(), time.Since(began); s.State == Leader || took > c.timing().Heartbeat {
+			t.Errorf("%s leads after %v", s.Leader, took)
+		}
+	})
+}
