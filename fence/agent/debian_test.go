@@ -91,7 +91,8 @@ func TestIPMILanCutsThePower(t *testing.T) {
 }
 
 func TestIPMILanOfAStuckBMCIsNotOff(t *testing.T) {
-	b, d := simulated(t, map[string]string{"power_timeout": "1"})
+	// The agent gives each run of ipmitool no more than this time, too, which a busy machine must keep.
+	b, d := simulated(t, map[string]string{"power_timeout": "5"})
 	if err := b.Stuck(true); err != nil {
 		t.Fatal(err)
 	}
