@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -101,6 +102,12 @@ func sentinel(t *testing.T, l link, unicast, group *listener) {
 	for _, c := range []*listener{unicast, group} {
 		if got := c.next(t); got.Advert.VRID != 255 {
 			t.Fatalf("let pass: %+v", got)
+		}
+	}
+	// The last packet is a stray one to the unicast Conn, and is counted before it is handed on.
+	for began := time.Now(); len(unicast.stray) == 0; time.Sleep(time.Millisecond) {
+		if time.Since(began) > patience {
+			t.Fatalf("the multicast was not heard of; %+v\n%s", unicast.Stats(), unicast.log)
 		}
 	}
 }
