@@ -51,6 +51,9 @@ var extraClients = []change{
 
 var settingChanges = []change{
 	{"a lock in the applier's way", onPostgreSQL, false, func(b *bed, writer, partner string) {
+		// A standby whose applier waits can't take the new name that a stranger has cost it, and the next commit would wait.
+		b.heartbeats(writer, 2)
+		b.await(partner+" may take over", func() bool { return mayTakeOver(b.standing(writer), partner) })
 		b.t.Cleanup(b.begin(partner, blockApplier))
 		b.say(writer, meetBlock)
 	}},
