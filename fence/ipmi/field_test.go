@@ -30,6 +30,7 @@ func openSession(datagram []byte) (algorithm byte, ok bool) {
 
 // Some BMCs drop a proposal that they don't understand.
 func TestSuiteThatIsLeftUnansweredIsPassedOver(t *testing.T) {
+	t.Parallel()
 	var ignored atomic.Int32
 	b := simulated(t)
 	address := relay(t, b.Addr(), func(toBMC bool, datagram []byte) bool {
@@ -40,7 +41,7 @@ func TestSuiteThatIsLeftUnansweredIsPassedOver(t *testing.T) {
 		}
 		return false
 	})
-	d := device(t, Options{Address: address})
+	d := device(t, Options{Address: address, Timeout: lossy})
 	power(t, d, fence.PowerOn)
 	if ignored.Load() != Sends {
 		t.Fatalf("the proposal was sent %d times, want %d", ignored.Load(), Sends)
@@ -53,13 +54,14 @@ func TestSuiteThatIsLeftUnansweredIsPassedOver(t *testing.T) {
 
 // When all of the time went into a suite that was left unanswered, the next call begins with the other one.
 func TestSuiteThatTookAllTheTimeIsNotTheFirstAgain(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	address := relay(t, b.Addr(), func(toBMC bool, datagram []byte) bool {
 		algorithm, is := openSession(datagram)
 		return toBMC && is && algorithm == byte(types.AuthAlg_HMAC_SHA256)
 	})
 	d := device(t, Options{Address: address, Timeout: time.Minute})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), lossy)
 	defer cancel()
 	if _, err := d.Status(ctx, shot); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("got %v", err)
@@ -70,7 +72,7 @@ func TestSuiteThatTookAllTheTimeIsNotTheFirstAgain(t *testing.T) {
 func TestBMCThatAnswersNoLoginIsUnreachable(t *testing.T) {
 	b := simulated(t)
 	address := relay(t, b.Addr(), func(_ bool, datagram []byte) bool { _, is := openSession(datagram); return is })
-	if _, err := device(t, Options{Address: address}).Status(t.Context(), shot); !errors.Is(err, ErrUnreachable) {
+	if _, err := device(t, Options{Address: address, Timeout: mute}).Status(t.Context(), shot); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -114,6 +116,7 @@ func TestFullBMCIsAskedAgain(t *testing.T) {
 
 // A BMC makes room for somebody else, or restarts: what is sent in the old session gets no answer.
 func TestDroppedSessionIsOpenedAgain(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	var dropped atomic.Bool
 	address := relay(t, b.Addr(), func(toBMC bool, datagram []byte) bool {
@@ -123,7 +126,7 @@ func TestDroppedSessionIsOpenedAgain(t *testing.T) {
 		const rmcpPlus = 6 // what precedes a session isn't
 		return toBMC && datagram[4] == rmcpPlus && dropped.Load()
 	})
-	d := device(t, Options{Address: address, Ciphers: []int{3}})
+	d := device(t, Options{Address: address, Ciphers: []int{3}, Timeout: lossy})
 	asked := 0
 	s := shot.WithGuard(func() error { // asked once the session is open
 		asked++

@@ -18,6 +18,14 @@ var shot = fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}
 
 const password = "s3cret-of-the-bmc"
 
+// How long a datagram's answer is waited for. The simulator runs shell scripts before it answers, which takes seconds
+// beside a busy disk.
+const (
+	answered = 20 * time.Second       // every one comes, so the wait costs nothing
+	lossy    = 2 * time.Second        // some are lost on purpose; such tests run side by side
+	mute     = 200 * time.Millisecond // none comes
+)
+
 // simulated starts an ipmi_sim with a host that is switched on. It knows suite 3, but not 17.
 func simulated(t *testing.T) *bmc.BMC { return simulate(t, bmc.Options{}) }
 
@@ -51,7 +59,7 @@ func device(t *testing.T, o Options) *Device {
 		o.Password = password
 	}
 	if o.Timeout == 0 {
-		o.Timeout = 200 * time.Millisecond
+		o.Timeout = answered
 	}
 	d, err := New(o)
 	if err != nil {
@@ -67,16 +75,19 @@ func power(t *testing.T, d *Device, want fence.PowerState) {
 	}
 }
 
-// run fences with the whole chain on short budgets.
-func run(t *testing.T, d fence.Device) fence.Result {
-	t.Helper()
-	p, err := fence.NewPlan([]fence.Level{{d}}, fence.Budgets{
-		Total: 6 * time.Second, Proof: 2 * time.Second, Call: 2 * time.Second,
-		Poll: 20 * time.Millisecond, Confirm: 50 * time.Millisecond,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+// plan is the whole chain for one device, which has the time of proof to go off.
+func plan(d fence.Device, proof time.Duration) *fence.Plan {
+	return must(fence.NewPlan([]fence.Level{{d}}, fence.Budgets{
+		Proof: proof, Call: answered, Poll: 20 * time.Millisecond, Confirm: 50 * time.Millisecond,
+	}))
+}
+
+func run(t *testing.T, d fence.Device) fence.Result { return runPlan(t, plan(d, answered)) }
+
+// runStuck fences a machine that stays on, and so uses up the time of proof.
+func runStuck(t *testing.T, d fence.Device) fence.Result { return runPlan(t, plan(d, Sends*lossy)) }
+
+func runPlan(t *testing.T, p *fence.Plan) fence.Result {
 	return fence.Run(t.Context(), p, shot, func() error { return nil }, slog.New(slog.DiscardHandler))
 }
 
@@ -119,10 +130,7 @@ func TestChainProvesOff(t *testing.T) {
 
 func TestPowerIsGivenBack(t *testing.T) {
 	b := simulated(t)
-	p, err := fence.NewPlan([]fence.Level{{device(t, Options{Address: b.Addr()})}}, fence.Budgets{Poll: 20 * time.Millisecond, Confirm: 50 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := plan(device(t, Options{Address: b.Addr()}), answered)
 	log, may := slog.New(slog.DiscardHandler), func() error { return nil }
 	r := fence.Run(t.Context(), p, shot, may, log)
 	if on := fence.Revive(t.Context(), p, shot, r.Method, may, log); !on.On || r.Outcome != fence.Off {
@@ -135,11 +143,12 @@ func TestPowerIsGivenBack(t *testing.T) {
 }
 
 func TestStuckBMCIsNotOff(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	if err := b.Stuck(true); err != nil {
 		t.Fatal(err)
 	}
-	if r := run(t, device(t, Options{Address: b.Addr()})); r.Outcome != fence.NotOff {
+	if r := runStuck(t, device(t, Options{Address: b.Addr()})); r.Outcome != fence.NotOff {
 		t.Errorf("got %+v", r)
 	}
 }
@@ -169,7 +178,7 @@ func TestSlowBMCIsAwaited(t *testing.T) {
 
 func TestDeadBMCIsUnreachable(t *testing.T) {
 	b := simulated(t)
-	d := device(t, Options{Address: b.Addr()})
+	d := device(t, Options{Address: b.Addr(), Timeout: mute})
 	if err := b.Freeze(); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +186,7 @@ func TestDeadBMCIsUnreachable(t *testing.T) {
 	if err := d.Off(t.Context(), shot); !errors.Is(err, ErrUnreachable) || !strings.HasSuffix(err.Error(), "no answer from the BMC at "+b.Addr()) {
 		t.Errorf("off: %v", err)
 	}
-	if took, want := time.Since(began), (retries+1)*200*time.Millisecond; took < want/2 || took > want+2*time.Second {
+	if took, want := time.Since(began), Sends*mute; took < want/2 || took > want+2*time.Second {
 		t.Errorf("took %v, want about %v", took, want)
 	}
 	if r := run(t, d); r.Outcome != fence.Unknown || !errors.Is(r.Err, ErrUnreachable) {
@@ -216,7 +225,7 @@ func TestDeadBMCDoesNotOutlastTheContext(t *testing.T) {
 // A session that is open when the BMC dies must not be waited for, nor closed twice.
 func TestBMCThatDiesInASession(t *testing.T) {
 	b := simulated(t)
-	d := device(t, Options{Address: b.Addr()})
+	d := device(t, Options{Address: b.Addr(), Timeout: mute})
 	before := runtime.NumGoroutine()
 	s := fence.Shot{}.WithGuard(func() error { return b.Freeze() }) // asked once the session is open
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/test/bmc"
@@ -60,8 +59,9 @@ func losing(t *testing.T, b *bmc.BMC) string {
 }
 
 func TestOrderWhoseAnswerIsLostIsNotGivenTwice(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
-	d := device(t, Options{Address: losing(t, b), Ciphers: []int{3}, Timeout: time.Second})
+	d := device(t, Options{Address: losing(t, b), Ciphers: []int{3}, Timeout: lossy})
 	if err := d.Off(t.Context(), shot); err != nil {
 		t.Errorf("off: %v", err)
 	}
@@ -73,11 +73,12 @@ func TestOrderWhoseAnswerIsLostIsNotGivenTwice(t *testing.T) {
 // The answer is lost, the power is still on, and the right to shoot is gone: a command that was to
 // be repeated isn't.
 func TestOrderIsNotRepeatedWithoutTheRight(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	if err := b.Stuck(true); err != nil {
 		t.Fatal(err)
 	}
-	d := device(t, Options{Address: losing(t, b), Ciphers: []int{3}, Timeout: time.Second})
+	d := device(t, Options{Address: losing(t, b), Ciphers: []int{3}, Timeout: lossy})
 	s := shot.WithGuard(func() error {
 		if len(must(b.Commands())) > 0 {
 			return errors.New("epoch 43 is another's")

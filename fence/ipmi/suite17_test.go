@@ -103,9 +103,10 @@ func TestIPv6(t *testing.T) {
 
 // A stuck BMC of the other implementation: it accepts, and the power stays.
 func TestStuckBMCWithSuite17(t *testing.T) {
+	t.Parallel()
 	address, chassis := inProcess(t, "127.0.0.1:0", types.CipherSuiteID17)
 	chassis.SetPowerHook = func(bool) error { return nil }
-	if r := run(t, device(t, Options{Address: address})); r.Outcome != fence.NotOff {
+	if r := runStuck(t, device(t, Options{Address: address})); r.Outcome != fence.NotOff {
 		t.Errorf("got %+v", r)
 	}
 }
