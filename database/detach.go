@@ -65,7 +65,10 @@ func (k *Keeper) AwaitDetached(ctx context.Context) error {
 // group, or if it was started by hand since.
 func OpenStep(s Server) Step {
 	return Step{Text: "make the server writable", Do: func(ctx context.Context) error {
-		if s.Look(ctx).Writable { // the keeper opened it since the plan was made; Complete would close it
+		switch state := AwaitAnswer(ctx, s); {
+		case !state.Up:
+			return errors.New("the server doesn't answer")
+		case state.Writable: // the keeper opened it since the plan was made; Complete would close it
 			return nil
 		}
 		if _, err := s.Complete(ctx); err != nil {

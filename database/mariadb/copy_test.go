@@ -9,7 +9,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -74,6 +76,12 @@ func TestCopy(t *testing.T) {
 	}
 	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "takes writes") {
 		t.Errorf("the writer's data are replaced: %v", err)
+	}
+	server := a.host.Find().ID
+	a.signal(syscall.SIGSTOP)
+	time.AfterFunc(2*lookTime, func() { syscall.Kill(server, syscall.SIGCONT) })
+	if err := a.Replace(a.ctx(), strings.NewReader("")); err == nil || !strings.Contains(err.Error(), "takes writes") {
+		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}
 
 	must(t, a.copyTo(b, 0))

@@ -75,8 +75,7 @@ func (n *node) restartsAs(writable bool) {
 	n.t.Helper()
 	must(n.t, n.Kill(n.ctx()))
 	must(n.t, mysqlbase.Run(n.ctx(), n.o.Control, "start"))
-	n.await("it starts", func() bool { return n.Look(n.ctx()).Up })
-	if s := n.Look(n.ctx()); s.Writable != writable || s.Waits {
+	if s := n.look(); s.Writable != writable || s.Waits {
 		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
 	}
 }

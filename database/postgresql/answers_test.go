@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
@@ -32,6 +33,17 @@ func (n *node) backup(name string) *node {
 func (n *node) sees(what string, is func(database.State) bool) (s database.State) {
 	n.t.Helper()
 	n.await(what, func() bool { s = n.Look(n.ctx()); return s.Up && is(s) })
+	return s
+}
+
+// look waits for a whole look: on a busy machine some run out of time.
+func (n *node) look() (s database.State) {
+	n.t.Helper()
+	n.await("it says how it stands", func() bool {
+		began := time.Now()
+		s = n.Look(n.ctx())
+		return s.Up && time.Since(began) < lookTime
+	})
 	return s
 }
 

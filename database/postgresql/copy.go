@@ -77,10 +77,8 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 	swap := s.exchange()
-	if s.runs() {
-		if state := s.Look(ctx); state.Writable {
-			return errors.New("this server takes writes; its data aren't replaced")
-		}
+	if s.runs() && database.AwaitAnswer(ctx, s).Writable {
+		return errors.New("this server takes writes; its data aren't replaced")
 	}
 	if err := swap.Begin(); err != nil {
 		return err

@@ -69,9 +69,13 @@ func TestCopy(t *testing.T) {
 	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "takes writes") {
 		t.Errorf("the writer's data are replaced: %v", err)
 	}
-	life := b.Look(b.ctx()).Life
+	a.holdUp(2 * lookTime)
+	if err := a.Replace(a.ctx(), strings.NewReader("")); err == nil || !strings.Contains(err.Error(), "takes writes") {
+		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
+	}
+	life := b.look().Life
 	must(t, a.copyTo(b, 0))
-	if state := b.Look(b.ctx()); !state.Up || state.Writable || state.Life == life {
+	if state := b.look(); !state.Up || state.Writable || state.Life == life {
 		t.Errorf("%+v", state)
 	}
 	orders.more(100)
@@ -93,8 +97,8 @@ func TestCopy(t *testing.T) {
 
 	t.Log("a server starts with the old data that were kept")
 	kept, _ := filepath.Glob(b.o.Data + "-extra-*")
-	if len(kept) != 1 || !strings.Contains(text(b.Look(b.ctx())), kept[0]) {
-		t.Fatalf("kept: %v; the status says: %s", kept, text(b.Look(b.ctx())))
+	if len(kept) != 1 || !strings.Contains(text(b.look()), kept[0]) {
+		t.Fatalf("kept: %v; the status says: %s", kept, text(b.look()))
 	}
 	must(t, b.Kill(b.ctx()))
 	must(t, errors.Join(os.RemoveAll(b.o.Data), os.Rename(kept[0], b.o.Data)))

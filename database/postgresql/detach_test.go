@@ -14,7 +14,7 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 	a.detach(true)
 	a.do("CREATE TABLE public.later ()") // no standby receives now
 	b.detach(false)
-	if b.Look(b.ctx()).Acknowledges {
+	if b.look().Acknowledges {
 		t.Error("the standby still connects as the partner")
 	}
 	a.restartsAs(true)
@@ -65,8 +65,7 @@ func (n *node) restartsAs(writable bool) {
 	n.t.Helper()
 	must(n.t, n.Kill(n.ctx()))
 	must(n.t, run(n.ctx(), n.o.Control, "start"))
-	n.await("it starts", func() bool { return n.Look(n.ctx()).Up })
-	if s := n.Look(n.ctx()); s.Writable != writable || s.Waits {
+	if s := n.look(); s.Writable != writable || s.Waits {
 		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
 	}
 }

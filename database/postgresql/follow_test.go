@@ -21,7 +21,7 @@ func lonely(t *testing.T) (a, b *node, there int, waiting *customers) {
 	before.more(10)
 	before.stop()
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-	a.await("the partner is gone", func() bool { return len(a.Look(a.ctx()).Answering) == 0 })
+	a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
 	there, err := strconv.Atoi(a.get("SELECT count(*) FROM public.orders"))
 	must(t, err)
 	waiting = a.shop(4)
@@ -105,7 +105,7 @@ func TestExtra(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			a, b := newPair(t)
 			b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-			a.await("the partner is gone", func() bool { return len(a.Look(a.ctx()).Answering) == 0 })
+			a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
 			row.do(a)
 			b.takeOver()
 			b.do("INSERT INTO public.orders VALUES (5000000, 'b')")

@@ -57,7 +57,7 @@ func TestHeartbeat(t *testing.T) {
 	}
 
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
-	a.await("the partner is gone", func() bool { return len(a.Look(a.ctx()).Answering) == 0 })
+	a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })
 	ended := a.beatInVain(a.ctx(), 2)
 	a.do("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
 	if err := <-ended; !errors.Is(err, database.ErrUnconfirmed) {
@@ -79,7 +79,7 @@ func TestHeartbeat(t *testing.T) {
 	must(t, a.Mend(a.ctx()))
 
 	ended = a.beatInVain(a.ctx(), 5)
-	copyID := a.Look(a.ctx()).Copy
+	copyID := a.look().Copy
 	must(t, a.Close(a.ctx(), true))
 	if err := <-ended; err == nil {
 		t.Error("a heartbeat is confirmed by the stop")
@@ -93,7 +93,7 @@ func TestHeartbeat(t *testing.T) {
 	}
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	a.await("it has the new writer's heartbeat", func() bool { return a.received(at) && a.lastBeat() == beat(6) })
-	if now := a.Look(a.ctx()).Copy; now != copyID || now == "" || now == b.Look(b.ctx()).Copy {
+	if now := a.look().Copy; now != copyID || now == "" || now == b.look().Copy {
 		t.Errorf("the copy was %q, and is %q after a rewind", copyID, now)
 	}
 }

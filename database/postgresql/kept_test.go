@@ -77,7 +77,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	a.unconfirmed("INSERT INTO public.orders SELECT i, 'a' FROM generate_series(1001, 1100) AS i", "DELETE FROM public.orders WHERE id = 1")
 	third.await("it is ahead of the partner", func() bool { return third.get("SELECT min(id) FROM public.orders") == "1001" })
 	must(t, a.Kill(a.ctx()))
-	fork := b.Look(b.ctx()).Position
+	fork := b.look().Position
 	b.takeOver()
 	must(t, a.Start(a.ctx(), database.Replica))
 
@@ -111,7 +111,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 		if wal, _ := filepath.Glob(folder + "/0000*"); len(wal) < 4 || !strings.Contains(n.keptText("records.txt"), "COMMIT") {
 			t.Errorf("%s has kept only %q", n.name, wal)
 		}
-		if problems := fmt.Sprint(n.Look(n.ctx()).Problems); !strings.Contains(problems, folder) {
+		if problems := fmt.Sprint(n.look().Problems); !strings.Contains(problems, folder) {
 			t.Errorf("the status of %s doesn't name %s: %s", n.name, folder, problems)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // it takes over. It has them, and its life goes on.
 func TestOnlyItsLogHasIt(t *testing.T) {
 	a, b := newPair(t)
-	life := b.Look(b.ctx()).Life
+	life := b.look().Life
 	b.do("SELECT pg_wal_replay_pause()")
 	a.do("SELECT pg_logical_emit_message(true, 'test', '')") // version 13 pauses at the next record
 	b.await("nothing is applied", func() bool {
@@ -69,7 +69,7 @@ func TestPairIsInForce(t *testing.T) {
 	}
 	must(t, checkpointer.Signal(syscall.SIGCONT))
 	must(t, a.Pair(a.ctx(), b.peer))
-	if state := a.Look(a.ctx()); !state.Waits || len(state.Answering) != 1 || a.note().With != b.note().Life {
+	if state := a.look(); !state.Waits || len(state.Answering) != 1 || a.note().With != b.note().Life {
 		t.Errorf("%+v", state)
 	}
 	a.do("ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()")
@@ -96,7 +96,7 @@ func TestFailedOpen(t *testing.T) {
 		t.Error("it may open at any moment")
 	}
 	must(t, a.Start(a.ctx(), database.Writer))
-	if a.Look(a.ctx()).Writable {
+	if a.look().Writable {
 		t.Error("it opened by itself")
 	}
 }

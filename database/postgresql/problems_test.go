@@ -47,7 +47,7 @@ func TestProblems(t *testing.T) {
 			a.mu.Lock()
 			a.survey.at = time.Time{} // it is looked for every few seconds
 			a.mu.Unlock()
-			for _, p := range a.Look(a.ctx()).Problems {
+			for _, p := range a.look().Problems {
 				if strings.Contains(p.Text, row.want) {
 					remedy = p.Remedy
 					return true

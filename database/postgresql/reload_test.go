@@ -78,9 +78,12 @@ func TestAMistakeInAFileIsNamedFirst(t *testing.T) {
 }
 
 // delaySignals holds up the process that passes a reload on to all others, as a busy machine does.
-func (n *node) delaySignals() {
+func (n *node) delaySignals() { n.holdUp(200 * time.Millisecond) }
+
+// holdUp stops the server's first process for a while.
+func (n *node) holdUp(d time.Duration) {
 	n.t.Helper()
 	first := n.postmaster()
 	must(n.t, first.Signal(syscall.SIGSTOP))
-	time.AfterFunc(200*time.Millisecond, func() { first.Signal(syscall.SIGCONT) })
+	time.AfterFunc(d, func() { first.Signal(syscall.SIGCONT) })
 }

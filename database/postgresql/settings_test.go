@@ -102,7 +102,7 @@ func TestALimitIsLoweredByASwitchover(t *testing.T) {
 	a.do("INSERT INTO public.orders VALUES (1)")
 	must(t, a.Close(a.ctx(), true))
 	b.takeOver()
-	if got := b.setting("max_connections"); got.Value != "50" || got.Pending || !b.Look(b.ctx()).Writable {
+	if got := b.setting("max_connections"); got.Value != "50" || got.Pending || !b.look().Writable {
 		t.Fatalf("the new writer: %+v", got)
 	}
 	must(t, a.Start(a.ctx(), database.Replica))

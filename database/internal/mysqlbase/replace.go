@@ -19,10 +19,8 @@ import (
 // Replace does the work of [database.Server.Replace]. Receive creates a directory with the new data.
 // The old data are kept, unless needless then reports that they have no commit which would be lost.
 func (h *Host) Replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive func(dir string) error) error {
-	if h.Find() != (local.Process{}) {
-		if state := server.Look(ctx); state.Writable {
-			return errors.New("this server takes writes; its data aren't replaced")
-		}
+	if h.Find() != (local.Process{}) && database.AwaitAnswer(ctx, server).Writable {
+		return errors.New("this server takes writes; its data aren't replaced")
 	}
 	if err := h.FitsCopy(ctx); err != nil {
 		return err
