@@ -34,6 +34,7 @@ type load struct {
 	stop    context.CancelFunc
 	done    sync.WaitGroup
 	last    atomic.Int64 // numbers clients
+	eased   atomic.Bool  // clients write a tenth as often
 	mu      sync.Mutex
 	acks    []ack
 	doubts  []int64             // rows whose write was sent, and got no answer
@@ -128,6 +129,9 @@ func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 			return err
 		}
 		time.Sleep(pause)
+		if l.eased.Load() {
+			time.Sleep(9 * pause)
+		}
 	}
 	return nil
 }

@@ -139,6 +139,7 @@ var scenarios = []scenario{
 			b.must(b.Heal())
 			b.stays(writer, "after a link was cut")
 		}
+		b.catchesUp(writer, partner)
 		b.sameEpoch(writer, epoch)
 	}},
 	{name: "15 a third of the packets between both lost", befall: func(b *bed, writer, partner string) {

@@ -265,6 +265,22 @@ func (b *bed) whole() {
 	b.must(b.by.paired(b))
 }
 
+// catchesUp waits until the partner has applied what the writer wrote alone, as long as it gets on. The
+// clients ease off meanwhile: on two cores MySQL applies hardly faster than they write.
+func (b *bed) catchesUp(writer, partner string) {
+	b.t.Helper()
+	b.load.eased.Store(true)
+	defer b.load.eased.Store(false)
+	for has := 0; has < b.lastHeartbeat(writer)-2; {
+		b.await(partner+" applies a newer heartbeat", func() bool {
+			time.Sleep(time.Second)
+			was := has
+			has = max(has, b.lastHeartbeat(partner))
+			return has > was
+		})
+	}
+}
+
 // often is how often something is done, in make test and in make test-db.
 func (b *bed) often(short, long int) int {
 	if *all {
