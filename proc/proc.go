@@ -27,10 +27,11 @@ const (
 	OutputLimit = 64 << 10
 	// outputGrace is how long a process that the program left behind may keep its output open.
 	outputGrace = 100 * time.Millisecond
-	// killGrace bounds the wait for a killed program: one that is stuck in the kernel, say on a
-	// dead NFS server, dies only when it comes out, but then without another instruction.
-	killGrace = time.Second
 )
+
+// killGrace bounds the wait for a killed program: one that is stuck in the kernel, say on a
+// dead NFS server, dies only when it comes out, but then without another instruction.
+var killGrace = time.Second
 
 // Command is a program to run.
 type Command struct {
@@ -104,6 +105,7 @@ type run struct {
 	ended  chan struct{} // closed last; what follows is then final
 	err    error         // from starting or waiting
 	output capped
+	pipes  []*outputPipe
 }
 
 // run starts the program and waits for its end, on a thread of its own: the kernel kills the
@@ -119,17 +121,10 @@ func (r *run) run(c Command) {
 	if c.Stdin != nil {
 		cmd.Stdin = bytes.NewReader(c.Stdin)
 	}
-	cmd.Stdout, cmd.Stderr = &r.output, &r.output
-	if c.Stdout != nil {
-		cmd.Stdout = c.Stdout
-	}
-	cmd.WaitDelay = outputGrace
-	if c.KeepChildren {
-		var finish func()
-		if finish, r.err = r.lastingOutput(cmd); r.err != nil {
-			return
-		}
-		defer finish()
+	cmd.WaitDelay = outputGrace // for standard input
+	defer r.finishOutput(c.KeepChildren)
+	if r.err = r.connectOutput(cmd, c.Stdout); r.err != nil {
+		return
 	}
 	if r.err = ownGroup(cmd, c.User); r.err != nil {
 		return
@@ -147,38 +142,41 @@ func (r *run) run(c Command) {
 		r.err = cmd.Wait()
 	}
 	if errors.Is(r.err, exec.ErrWaitDelay) {
-		r.err = nil // it ended well; what it left behind keeps the output open
+		r.err = nil // it ended well; what it left behind keeps the input open
 	}
 }
 
-// lastingOutput gives the program an output that what it leaves behind may go on writing to: a service that nobody listens to any more
-// would be killed by its next line (SIGPIPE). Once the program has ended and the grace is over, cat reads the rest: it outlives this
-// process, as the service does.
-func (r *run) lastingOutput(cmd *exec.Cmd) (finish func(), err error) {
-	from, to, err := os.Pipe()
+// connectOutput leads the program's output to r.output, or its standard output to stdout.
+func (r *run) connectOutput(cmd *exec.Cmd, stdout io.Writer) (err error) {
+	if cmd.Stderr, err = r.fileFor(&r.output); err != nil {
+		return err
+	}
+	cmd.Stdout = cmd.Stderr
+	if stdout != nil {
+		cmd.Stdout, err = r.fileFor(stdout)
+	}
+	return err
+}
+
+// fileFor returns a file through which a program writes to w.
+func (r *run) fileFor(w io.Writer) (*os.File, error) {
+	if f, ok := w.(*os.File); ok {
+		return f, nil
+	}
+	p, err := newOutputPipe(w)
 	if err != nil {
 		return nil, err
 	}
-	cmd.Stdout, cmd.Stderr = to, to
-	read := make(chan error, 1)
-	go func() {
-		_, err := io.Copy(&r.output, from)
-		read <- err
-	}()
-	return func() {
-		defer from.Close()
-		to.Close() // there is no end of it before
-		from.SetReadDeadline(time.Now().Add(outputGrace))
-		if err := <-read; !errors.Is(err, os.ErrDeadlineExceeded) {
-			return
+	r.pipes = append(r.pipes, p)
+	return p.to, nil
+}
+
+func (r *run) finishOutput(keep bool) {
+	for _, p := range r.pipes {
+		if err := p.finish(keep); r.err == nil {
+			r.err = err
 		}
-		cat := exec.Command("cat")
-		cat.Stdin = from
-		detach(cat)
-		if ordinarily(cat.Start) == nil {
-			go cat.Wait()
-		}
-	}, nil
+	}
 }
 
 func (r *run) started(pid int) {

@@ -1,0 +1,85 @@
+package proc
+
+import (
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"time"
+)
+
+// outputPipe carries a program's output to a writer. The pipes of os/exec won't do: its WaitDelay
+// also drops what the program wrote before it ended, if the writer or this process is slow.
+type outputPipe struct {
+	from, to *os.File
+	open     bool       // another process may still write; final once copied has its value
+	copied   chan error // gets one value
+}
+
+func newOutputPipe(w io.Writer) (*outputPipe, error) {
+	from, to, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	p := &outputPipe{from: from, to: to, copied: make(chan error, 1)}
+	go func() {
+		err := p.copyTo(w)
+		if err != nil {
+			from.Close() // or the program would wait for a reader
+		}
+		p.copied <- err
+	}()
+	return p, nil
+}
+
+// copyTo copies until the pipe's end, or until its deadline and then what the pipe holds.
+func (p *outputPipe) copyTo(w io.Writer) error {
+	buf := make([]byte, 32<<10)
+	for {
+		n, err := p.from.Read(buf)
+		switch {
+		case err == io.EOF:
+			return nil
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			p.open = true
+			return p.copyRest(w)
+		case err != nil:
+			return err
+		}
+		if _, err := w.Write(buf[:n]); err != nil {
+			return err
+		}
+	}
+}
+
+// copyRest takes only what is there now, because a process that was left behind may write for ever.
+func (p *outputPipe) copyRest(w io.Writer) error {
+	n, err := unreadBytes(p.from)
+	if err != nil {
+		return err
+	}
+	if err := p.from.SetReadDeadline(time.Time{}); err != nil {
+		return err
+	}
+	_, err = io.CopyN(w, p.from, int64(n))
+	return err
+}
+
+// finish is called when the program has ended, and returns when the writer has all of its output.
+// With keep, cat reads what comes later: a service that the program started would be killed by its
+// next line (SIGPIPE). Like the service, cat outlives this process.
+func (p *outputPipe) finish(keep bool) error {
+	defer p.from.Close()
+	p.to.Close() // the pipe has no end before
+	p.from.SetReadDeadline(time.Now().Add(outputGrace))
+	err := <-p.copied
+	if keep && p.open {
+		cat := exec.Command("cat")
+		cat.Stdin = p.from
+		detach(cat)
+		if ordinarily(cat.Start) == nil {
+			go cat.Wait()
+		}
+	}
+	return err
+}
