@@ -25,9 +25,23 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 		Run(context.Background(), Command{Path: os.Getenv("SOLEVIP_TEST_PROGRAM"), Args: []string{os.Getenv("SOLEVIP_TEST_PIDS")}, Env: Env(), KeepChildren: true})
+		os.WriteFile(dir+".ended", []byte("ended"), 0o600)
 		time.Sleep(time.Hour)
 	}
 	os.Exit(m.Run())
+}
+
+// awaitText waits until a file that matches the pattern is not empty.
+func awaitText(t *testing.T, pattern string) {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if files, _ := filepath.Glob(pattern); len(files) > 0 {
+			if text, _ := os.ReadFile(files[0]); len(text) > 0 {
+				return
+			}
+		}
+	}
+	t.Errorf("nothing was written to %s", pattern)
 }
 
 // TestLeftoversOfADeadDaemonAreEnded: a promotion that a killed daemon had begun must not go on after the next one demoted. What a hook
@@ -47,10 +61,10 @@ func TestLeftoversOfADeadDaemonAreEnded(t *testing.T) {
 				t.Fatal(err)
 			}
 			all := awaitPids(t, pids, 2)
-			for deadline := time.Now().Add(10 * time.Second); !row.gone && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-				if left, _ := os.ReadDir(notes); len(left) == 0 {
-					break
-				}
+			if row.gone {
+				awaitText(t, filepath.Join(notes, "*")) // the program may be faster than its note
+			} else {
+				awaitText(t, notes+".ended")
 			}
 			daemon.Process.Kill()
 			daemon.Wait()

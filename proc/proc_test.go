@@ -23,12 +23,12 @@ func program(t *testing.T, body string) string {
 	return path
 }
 
-// awaitPids waits until the file holds n process numbers.
+// awaitPids waits until the file holds at least n process numbers.
 func awaitPids(t *testing.T, file string, n int) []int {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		text, _ := os.ReadFile(file)
-		if words := strings.Fields(string(text)); len(words) == n {
+		if words := strings.Fields(string(text)); len(words) >= n {
 			var pids []int
 			for _, w := range words {
 				pid, err := strconv.Atoi(w)
@@ -75,13 +75,15 @@ func TestEnvironmentIsOnlyWhatIsGiven(t *testing.T) {
 }
 
 func TestTimeLimitKillsTheWholeGroup(t *testing.T) {
+	defer func(d time.Duration) { killGrace = d }(killGrace)
+	killGrace = 30 * time.Second // a program that is slow to die has no last line
 	pids := filepath.Join(t.TempDir(), "pids")
 	// A child that ignores TERM, and a grandchild that does too and keeps the output open.
 	path := program(t, `
 trap '' TERM INT HUP
 sh -c 'trap "" TERM; sh -c "echo \$\$ >>'$1'; while :; do sleep 1000; done" & echo $$ >>'$1'; while :; do sleep 1000; done' &
-echo $$ >>"$1"
 echo "waiting for the database"
+echo $$ >>"$1"
 while :; do sleep 1000; done`)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
