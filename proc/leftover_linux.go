@@ -73,7 +73,7 @@ func killTree(group int, session string) int {
 	killed := map[int]bool{}
 	for {
 		before := len(killed)
-		for _, pid := range tree(group, session) {
+		for _, pid := range tree(processes(), group, session) {
 			killed[pid] = true
 			_ = unix.Kill(pid, unix.SIGKILL)
 		}
@@ -83,12 +83,16 @@ func killTree(group int, session string) int {
 	}
 }
 
-// tree lists a group's processes, and all that descend from them.
-func tree(group int, session string) (found []int) {
-	children := map[int][]int{}
-	for _, p := range processes() {
+// tree lists a group's processes, and all that descend from them. Parents come first: a shell that
+// saw its child die would go on to its next command.
+func tree(all []process, group int, session string) (found []int) {
+	children, member := map[int][]int{}, map[int]bool{}
+	for _, p := range all {
 		children[p.parent] = append(children[p.parent], p.pid)
-		if p.group == group && (session == "" || sessionName(p.session) == session) {
+		member[p.pid] = p.group == group && (session == "" || sessionName(p.session) == session)
+	}
+	for _, p := range all {
+		if member[p.pid] && !member[p.parent] {
 			found = append(found, p.pid)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -170,4 +171,18 @@ func TestTimeLimitReachesThoseWhoLeftTheGroup(t *testing.T) {
 		t.Error("it ended well")
 	}
 	gone(t, awaitPids(t, pids, 1)[0])
+}
+
+// A shell that outlives its child by a moment runs its next command, or ends as if all went well.
+func TestParentsAreKilledBeforeTheirChildren(t *testing.T) {
+	all := []process{ // as /proc sorts them, after the numbers have wrapped around
+		{pid: 300, parent: 32767, group: 32766},
+		{pid: 301, parent: 300, group: 301},
+		{pid: 302, parent: 1, group: 302},
+		{pid: 32766, parent: 1, group: 32766},
+		{pid: 32767, parent: 32766, group: 32766},
+	}
+	if got, want := tree(all, 32766, ""), []int{32766, 32767, 300, 301}; !slices.Equal(got, want) {
+		t.Errorf("order %v, want %v", got, want)
+	}
 }
