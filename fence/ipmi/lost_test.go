@@ -92,3 +92,28 @@ func TestOrderIsNotRepeatedWithoutTheRight(t *testing.T) {
 		t.Errorf("the BMC was told %q", told)
 	}
 }
+
+// A busy BMC answers a datagram only after it was sent again, and so answers twice.
+func TestLateAnswerDoesNotSpoilTheLogin(t *testing.T) {
+	t.Parallel()
+	for late, name := range []string{"capabilities", "open session", "RAKP 1"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b, sent := simulated(t), 0
+			address := relay(t, b.Addr(), func(toBMC bool, _ []byte) bool {
+				if !toBMC {
+					return false
+				}
+				var err error
+				switch sent++; sent - 1 {
+				case late:
+					err = b.Freeze()
+				case late + 1:
+					err = b.Thaw()
+				}
+				return err != nil
+			})
+			power(t, device(t, Options{Address: address, Ciphers: []int{3}, Timeout: lossy}), fence.PowerOn)
+		})
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -170,7 +171,37 @@ func end(ctx context.Context, c *client.Client, conn *socket) {
 type socket struct {
 	net.Conn
 	mu          sync.Mutex
-	interrupted bool // no read waits
+	interrupted bool         // no read waits
+	asked       atomic.Int32 // the loginStep of the last datagram that was sent
+}
+
+// loginStep is the payload type of a message that opens a session, and 0 for any other datagram. The
+// types rise in the order in which they are exchanged (IPMI 2.0 §13.27.3).
+func loginStep(datagram []byte) int32 {
+	const rmcpPlus, openSessionRequest, rakp4 = 6, 0x10, 0x15
+	if len(datagram) < 6 || datagram[4] != rmcpPlus {
+		return 0
+	}
+	if step := int32(datagram[5] & 0x3f); step >= openSessionRequest && step <= rakp4 {
+		return step
+	}
+	return 0
+}
+
+func (s *socket) Write(datagram []byte) (int, error) {
+	s.asked.Store(loginStep(datagram))
+	return s.Conn.Write(datagram)
+}
+
+// Read skips answers to earlier steps of the login. A slow BMC answers twice what was sent twice, and
+// the library would take the second answer for that to its next step.
+func (s *socket) Read(datagram []byte) (int, error) {
+	for {
+		n, err := s.Conn.Read(datagram)
+		if err != nil || loginStep(datagram[:n]) >= s.asked.Load() {
+			return n, err
+		}
+	}
 }
 
 // Dial is how the library takes it.
