@@ -92,6 +92,9 @@ func (m *Mail) Deliver(ctx context.Context, events []notify.Event, missed int) e
 	ctx, cancel := context.WithTimeoutCause(ctx, m.o.Timeout, fmt.Errorf("time limit of %v: %w", m.o.Timeout, context.DeadlineExceeded))
 	defer cancel()
 	err = m.send(ctx, msg)
+	if deadline, _ := ctx.Deadline(); !time.Now().Before(deadline) {
+		<-ctx.Done() // the connection may notice the time limit first
+	}
 	switch {
 	case err == nil || msg.IsDelivered():
 		return nil

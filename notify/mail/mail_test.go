@@ -124,7 +124,7 @@ func TestServerThatIsDownIsTriedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-	o := Options{Server: l.Addr().String(), Encryption: StartTLS, From: "a@b.example", To: "c@d.example", Timeout: time.Second}
+	o := Options{Server: l.Addr().String(), Encryption: StartTLS, From: "a@b.example", To: "c@d.example", Timeout: time.Minute}
 	if err := deliver(t, o); err == nil || errors.Is(err, notify.ErrRefused) || !strings.Contains(err.Error(), "connection refused") {
 		t.Errorf("got %v", err)
 	}
@@ -143,6 +143,29 @@ func TestEndOfTheDaemonEndsTheSession(t *testing.T) {
 	began := time.Now()
 	if err := m.Deliver(ctx, []notify.Event{event}, 0); err == nil || !strings.Contains(err.Error(), "the daemon ends") || time.Since(began) > 5*time.Second {
 		t.Errorf("after %v: %v", time.Since(began), err)
+	}
+}
+
+// lateContext has passed its deadline, and ends a moment later, as any context does on a busy machine.
+type lateContext struct{ context.Context }
+
+func (lateContext) Deadline() (time.Time, bool) { return time.Now().Add(-time.Second), true }
+
+// The same trouble must read the same, whether the connection or the context notices it first.
+func TestTimeLimitThatTheConnectionNoticesFirst(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	m, err := New(Options{Server: l.Addr().String(), Encryption: None, From: "a@b.example", To: "c@d.example", Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if err := m.Deliver(lateContext{ctx}, []notify.Event{event}, 0); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v", err)
 	}
 }
 
