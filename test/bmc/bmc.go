@@ -149,6 +149,8 @@ func (o Options) resolved() (Options, netip.AddrPort, error) {
 // freePort picks a port that nobody has. ipmi_sim sets SO_REUSEADDR, so a taken one would
 // not even be an error; awaitSocket looks again afterwards.
 func freePort(host netip.Addr) (netip.AddrPort, error) {
+	syscall.ForkLock.RLock() // a child that inherits the socket would keep the port for a moment
+	defer syscall.ForkLock.RUnlock()
 	c, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(host, 0)))
 	if err != nil {
 		return netip.AddrPort{}, err
@@ -183,6 +185,8 @@ func (b *BMC) write(o Options, addr netip.AddrPort) error {
 		{"addr", []byte(addr.String()), 0o600},
 		{"program", []byte(shellQuote(program)), 0o600},
 	}
+	syscall.ForkLock.RLock() // a child that inherits an open script would keep it busy (ETXTBSY)
+	defer syscall.ForkLock.RUnlock()
 	for _, f := range files {
 		if err := os.WriteFile(b.path(f.name), f.text, f.mode); err != nil {
 			return err

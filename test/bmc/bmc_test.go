@@ -8,14 +8,22 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// ipmitool asks a controller with the implementation that operators use.
+// ipmitool asks a controller with the implementation that operators use. It waits long, because the
+// controller runs shell scripts before it answers.
 func ipmitool(t *testing.T, netns, addr string, args ...string) (string, error) {
+	t.Helper()
+	return ipmitoolWithin(t, 20, netns, addr, args...)
+}
+
+// ipmitoolWithin waits so many seconds for each answer.
+func ipmitoolWithin(t *testing.T, seconds int, netns, addr string, args ...string) (string, error) {
 	t.Helper()
 	if _, err := exec.LookPath("ipmitool"); err != nil {
 		t.Skip("needs ipmitool: ", err)
@@ -24,7 +32,7 @@ func ipmitool(t *testing.T, netns, addr string, args ...string) (string, error) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	argv := append([]string{"ipmitool", "-I", "lanplus", "-C", "3", "-N", "1", "-R", "1", "-H", host, "-p", port, "-U", "fence", "-E", "chassis", "power"}, args...)
+	argv := append([]string{"ipmitool", "-I", "lanplus", "-C", "3", "-N", strconv.Itoa(seconds), "-R", "1", "-H", host, "-p", port, "-U", "fence", "-E", "chassis", "power"}, args...)
 	if netns != "" {
 		argv = append([]string{"ip", "netns", "exec", netns}, argv...)
 	}
@@ -109,23 +117,29 @@ func TestFaultsAreSeenFromOutside(t *testing.T) {
 	power(t, b, "on")
 
 	check(t, b.Freeze())
-	if err := command(t, b, "status"); err == nil {
+	if _, err := ipmitoolWithin(t, 1, "", b.Addr(), "status"); err == nil {
 		t.Error("a frozen controller answered")
 	}
 	check(t, b.Thaw())
 
-	check(t, b.Slow(3*time.Second))
-	if err := command(t, b, "off"); err != nil {
-		t.Error(err)
-	}
+	check(t, b.Slow(time.Hour))
+	check(t, command(t, b, "off"))
 	power(t, b, "on")
-	for deadline := time.Now().Add(10 * time.Second); ; {
+
+	const delay = time.Second
+	check(t, b.Slow(delay))
+	began := time.Now()
+	check(t, command(t, b, "off"))
+	for deadline := time.Now().Add(time.Minute); ; {
 		if got, _ := ipmitool(t, "", b.Addr(), "status"); strings.HasSuffix(got, "off") {
 			break
 		}
 		if time.Now().After(deadline) {
 			t.Fatal("a slow controller never obeyed")
 		}
+	}
+	if took := time.Since(began); took < delay {
+		t.Errorf("a slow controller obeyed after %v", took)
 	}
 }
 

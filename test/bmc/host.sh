@@ -4,8 +4,10 @@
 # Cutting its power kills every process of the session.
 home=$(dirname "$0")
 
+# pgrep reads all of /proc, which is slow on a busy machine, so the session's first group is asked first.
 running() {
-	pid=$(cat "$home/pid.host" 2>/dev/null) && [ -n "$pid" ] && pgrep -s "$pid" >/dev/null
+	read -r pid 2>/dev/null <"$home/pid.host" || return 1
+	kill -0 "-$pid" 2>/dev/null || pgrep -s "$pid" >/dev/null
 }
 
 case "$2 $3 $4" in
