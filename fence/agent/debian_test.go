@@ -51,6 +51,7 @@ func simulated(t testing.TB, values map[string]string) (*bmc.BMC, *Device) {
 		Values:  map[string]string{"ip": host, "ipport": port, "username": "fence", "lanplus": "1", "cipher": "3", "power_wait": "0"},
 		Secrets: map[string]string{"password": password},
 	}
+	o.Values["ipmitool_timeout"] = "15" // seconds, after which it sends a command again; the simulator runs scripts before it answers
 	for name, value := range values {
 		o.Values[name] = value
 	}

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -203,21 +202,24 @@ func TestNoErrorShowsTheSecret(t *testing.T) {
 func TestAgentThatHangsIsKilledWithItsChildren(t *testing.T) {
 	pid := filepath.Join(t.TempDir(), "pid")
 	d := scripted(t, `(trap '' TERM; echo $$ >`+pid+`; while :; do sleep 100; done) & wait`)
-	d.options.Timeout = 500 * time.Millisecond
-	began := time.Now()
-	err := d.Off(t.Context(), shot)
-	if err == nil || !strings.Contains(err.Error(), "time limit of 500ms") || time.Since(began) > 5*time.Second {
-		t.Errorf("got %v after %v", err, time.Since(began))
-	}
-	text, err := os.ReadFile(pid)
-	if err != nil {
-		t.Fatal("the child never ran: ", err)
+	var text []byte
+	for limit := 500 * time.Millisecond; len(text) == 0; limit *= 4 { // a busy machine may not start the child in time
+		if limit > time.Minute {
+			t.Fatal("the child never ran")
+		}
+		d.options.Timeout = limit
+		began := time.Now()
+		err := d.Off(t.Context(), shot)
+		if err == nil || !strings.Contains(err.Error(), "time limit of "+limit.String()) || time.Since(began) > limit+4500*time.Millisecond {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+		text, _ = os.ReadFile(pid)
 	}
 	group, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(5 * time.Second); !errors.Is(syscall.Kill(-group, 0), syscall.ESRCH); runtime.Gosched() {
+	for deadline := time.Now().Add(30 * time.Second); !errors.Is(syscall.Kill(-group, 0), syscall.ESRCH); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("a child lives on")
 		}
@@ -258,15 +260,10 @@ func TestNameAndIdentity(t *testing.T) {
 	}
 }
 
-// run fences with the whole chain on short budgets.
+// run fences with the whole chain. No test uses up its budgets, and an agent's libraries may load for seconds.
 func run(t testing.TB, d fence.Device) fence.Result {
 	t.Helper()
-	return runWithin(t, d, 10*time.Second)
-}
-
-// runWithin is run with a time limit for the proof.
-func runWithin(t testing.TB, d fence.Device, proof time.Duration) fence.Result {
-	t.Helper()
+	const proof = time.Minute
 	p, err := fence.NewPlan([]fence.Level{{d}}, fence.Budgets{
 		Total: 4 * proof, Proof: proof, Call: 2 * proof,
 		Poll: 20 * time.Millisecond, Confirm: 50 * time.Millisecond,

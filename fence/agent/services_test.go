@@ -17,7 +17,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/fence"
@@ -287,7 +286,7 @@ func TestCloudsStopAMachine(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				return runWithin(t, d, time.Minute) // their libraries load for seconds
+				return run(t, d)
 			}
 
 			g.state = g.running

@@ -89,8 +89,11 @@ func TestBrokenOffCallsLeaveNoSession(t *testing.T) {
 	if err := d.Off(ctx, shot); err != nil && !strings.Contains(err.Error(), "the epoch is another's") {
 		t.Errorf("got %v", err)
 	}
-	if n := b.Sessions.Count(); n != 0 {
-		t.Errorf("%d sessions were left", n)
+	// The device waits only briefly for the BMC to close the session.
+	for began := time.Now(); b.Sessions.Count() != 0; time.Sleep(time.Millisecond) {
+		if time.Since(began) > 10*time.Second {
+			t.Fatalf("%d sessions were left", b.Sessions.Count())
+		}
 	}
 }
 

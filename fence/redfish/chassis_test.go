@@ -124,7 +124,12 @@ func TestChainAwaitsTheChassis(t *testing.T) {
 				}
 				return `{"PowerState": "Off"}`
 			})
-			r := run(t, device(t, m, Options{}))
+			var r fence.Result
+			if d := device(t, m, Options{}); never {
+				r = runWithin(t, d, stuckProof)
+			} else {
+				r = run(t, d)
+			}
 			switch {
 			case never && (r.Outcome != fence.NotOff || !strings.Contains(r.Detail, "system 1 says Off, and its chassis chassis says On")):
 				t.Errorf("got %+v", r)

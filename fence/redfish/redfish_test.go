@@ -125,7 +125,7 @@ func TestChainAwaitsASlowMachine(t *testing.T) {
 func TestMachineThatNeverGoesIsNotOff(t *testing.T) {
 	m := alone(t)
 	m.Change("1", func(one *machine) { one.Lag = time.Hour })
-	if r := run(t, device(t, m, Options{})); r.Outcome != fence.NotOff {
+	if r := runWithin(t, device(t, m, Options{}), stuckProof); r.Outcome != fence.NotOff {
 		t.Errorf("got %+v", r)
 	}
 }

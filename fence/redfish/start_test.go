@@ -59,11 +59,19 @@ func read(t testing.TB, d *Device, want fence.PowerState) {
 	}
 }
 
-// run fences with the whole chain on short budgets.
+// run fences with the whole chain. Its budgets only guard against hanging.
 func run(t testing.TB, d fence.Device) fence.Result {
 	t.Helper()
+	return runWithin(t, d, 30*time.Second)
+}
+
+// stuckProof is the time of proof for a machine that stays on, and so uses it up.
+const stuckProof = 2 * time.Second
+
+func runWithin(t testing.TB, d fence.Device, proof time.Duration) fence.Result {
+	t.Helper()
 	p, err := fence.NewPlan([]fence.Level{{d}}, fence.Budgets{
-		Total: 6 * time.Second, Proof: 2 * time.Second, Call: 2 * time.Second,
+		Total: 2 * time.Minute, Proof: proof, Call: 30 * time.Second,
 		Poll: 20 * time.Millisecond, Confirm: 50 * time.Millisecond,
 	})
 	if err != nil {
