@@ -6,8 +6,10 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -288,22 +290,35 @@ func TestFrozenDaemonHangs(t *testing.T) {
 	}
 }
 
+// inMemory answers without a socket, so that a test can use virtual time.
+type inMemory struct{ http.Handler }
+
+func (h inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	return w.Result(), nil
+}
+
 // TestLongRequestsAreWaitedFor has a planned move take several times as long as a status may.
 func TestLongRequestsAreWaitedFor(t *testing.T) {
-	n := &node{}
-	slow := http.NewServeMux()
-	slow.Handle("/v1/status", api.Handler(n))
-	slow.HandleFunc("/v1/switchover", func(w http.ResponseWriter, r *http.Request) {
-		for range 3 {
-			<-time.After(250 * time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		n := &node{}
+		slow := http.NewServeMux()
+		slow.Handle("/v1/status", api.Handler(n))
+		slow.HandleFunc("/v1/switchover", func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(750 * time.Millisecond)
+			api.Handler(n).ServeHTTP(w, r)
+		})
+		c := api.NewClient(t.TempDir())
+		c.SetTransport(inMemory{slow})
+		c.SetPatience(200 * time.Millisecond)
+		if _, err := c.Switchover(t.Context(), api.SwitchoverRequest{Group: "mysql"}); err != nil {
+			t.Error(err)
 		}
-		api.Handler(n).ServeHTTP(w, r)
 	})
-	c := api.NewClient(serve(t, slow))
-	c.SetPatience(200 * time.Millisecond)
-	if _, err := c.Switchover(t.Context(), api.SwitchoverRequest{Group: "mysql"}); errors.Is(err, api.ErrNoDaemon) {
-		t.Error(err)
-	}
 }
 
 func TestBadRequestsAreRefused(t *testing.T) {

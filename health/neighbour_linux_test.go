@@ -63,7 +63,7 @@ func TestNeighbourAnswers(t *testing.T) {
 				}
 				if err == nil {
 					limit := 10 * time.Second
-					if r.says != "" {
+					if strings.HasSuffix(r.name, "nobody") { // only these use up their time
 						limit = 500 * time.Millisecond
 					}
 					ctx, cancel := context.WithTimeout(t.Context(), limit)

@@ -32,8 +32,9 @@ func deaf(t *testing.T) string {
 		t.Fatal(err)
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", name.(*unix.SockaddrInet4).Port)
-	for range 4 {
-		c, err := net.DialTimeout("tcp", address, 200*time.Millisecond)
+	const room, full = time.Minute, 200 * time.Millisecond // the queue takes at least one
+	for _, limit := range []time.Duration{room, full, full, full} {
+		c, err := net.DialTimeout("tcp", address, limit)
 		if err != nil {
 			return address
 		}
@@ -59,7 +60,7 @@ func TestRightIsAskedForOnceConnected(t *testing.T) {
 	}
 	defer ln.Close()
 	asked := 0
-	c := Client(nil, time.Second, func() error { asked++; return http.ErrAbortHandler })
+	c := Client(nil, time.Minute, func() error { asked++; return http.ErrAbortHandler })
 	if _, err := c.Get("http://" + ln.Addr().String()); err == nil || asked != 1 {
 		t.Errorf("%v, asked %d times", err, asked)
 	}

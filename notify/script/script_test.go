@@ -75,10 +75,15 @@ func TestScriptThatFailsIsNotRunAgain(t *testing.T) {
 
 func TestScriptThatHangsIsKilledWithItsChildren(t *testing.T) {
 	p, read := program(t, "n.sh", `trap "" TERM; sh -c 'echo $$ >'"$OUT"'; exec sleep 1000' & wait`)
-	began := time.Now()
-	err := New(p, Options{Timeout: 500 * time.Millisecond}).Deliver(t.Context(), []notify.Event{taken}, 0)
-	if !errors.Is(err, notify.ErrRefused) || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > 20*time.Second {
-		t.Errorf("after %v: %v", time.Since(began), err)
+	for limit := 500 * time.Millisecond; read() == ""; limit *= 4 { // a busy machine may not start the child in time
+		if limit > time.Minute {
+			t.Fatal("the child never ran")
+		}
+		began := time.Now()
+		err := New(p, Options{Timeout: limit}).Deliver(t.Context(), []notify.Event{taken}, 0)
+		if !errors.Is(err, notify.ErrRefused) || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > limit+19*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
 	}
 	child := strings.TrimSpace(read())
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {

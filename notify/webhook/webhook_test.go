@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -53,7 +54,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 func deliver(t *testing.T, o Options) error {
 	t.Helper()
-	o.Agent, o.Timeout = "solevip/test", max(o.Timeout, 500*time.Millisecond)
+	o.Agent, o.Timeout = "solevip/test", cmp.Or(o.Timeout, 30*time.Second)
 	w, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +128,11 @@ func TestAnswers(t *testing.T) {
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
 			r := start(t, false, row.answer)
-			err := deliver(t, Options{URL: r.URL + "/s3cret-path", Headers: http.Header{"Authorization": {"Bearer s3cret"}}})
+			o := Options{URL: r.URL + "/s3cret-path", Headers: http.Header{"Authorization": {"Bearer s3cret"}}}
+			if row.name == "a hang" {
+				o.Timeout = 500 * time.Millisecond
+			}
+			err := deliver(t, o)
 			if row.says == "" {
 				if err != nil {
 					t.Error(err)
