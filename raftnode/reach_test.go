@@ -1,6 +1,9 @@
 package raftnode
 
 import (
+	"bytes"
+	"context"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,6 +61,49 @@ func TestASlowLeaderStaysWhereTheOthersReachFewer(t *testing.T) {
 		c.keeps()
 		if l := c.leader(); l != "arb" {
 			t.Errorf("%s leads, which doesn't reach all", l)
+		}
+	})
+}
+
+// toOlderRelease renames the request, so that the peer answers as a release that doesn't know it.
+type toOlderRelease struct{ net.Conn }
+
+func (c toOlderRelease) Write(b []byte) (int, error) {
+	return c.Conn.Write(bytes.ReplaceAll(b, []byte(`"`+askReach+`"`), bytes.ToUpper([]byte(`"`+askReach+`"`))))
+}
+
+// Without that trust, leadership could not leave a node that reaches fewer during an upgrade.
+func TestOnlyAnOlderReleaseIsBelievedWithoutTrying(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "old", "away")
+		defer c.stopAll()
+		c.tuneup = func(o *Options) {
+			dial := o.Dial
+			o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+				conn, err := dial(ctx, address)
+				if err == nil && address == "old:7420" {
+					conn = toOlderRelease{conn}
+				}
+				return conn, err
+			}
+		}
+		c.start("a", "b", "old")
+		for _, row := range []struct {
+			name, peer, target string
+			want               bool
+		}{
+			{"a peer that gets an answer", "b", "old", true},
+			{"a peer that gets no answer", "b", "away", false},
+			{"a peer of an older release", "old", "away", true},
+			{"a peer that is down", "away", "b", false},
+		} {
+			if got := c.nodes["a"].stillReaches(t.Context(), row.peer, []string{row.target}); got != row.want {
+				t.Errorf("%s: %v, want %v", row.name, got, row.want)
+			}
+		}
+		c.net.Cut("old", "a")
+		if c.nodes["a"].stillReaches(t.Context(), "old", []string{"b"}) {
+			t.Error("an older release whose answer is lost is believed")
 		}
 	})
 }
