@@ -2,13 +2,15 @@ package daemon
 
 import (
 	"errors"
+	"fmt"
+	"os"
 	"testing"
 	"time"
 )
 
 // A daemon with other directories has other locks, and the same name.
 func TestANameKeepsASecondDaemonOut(t *testing.T) {
-	name := "solevip/test/" + t.Name()
+	name := fmt.Sprintf("solevip/test/%d/%s", os.Getpid(), t.Name()) // the whole network namespace shares it
 	release, err := Alone(name)
 	if err != nil {
 		t.Fatal(err)
