@@ -42,6 +42,7 @@ type Options struct {
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 
 	disk  func(storage) storage // puts a disk that can be made sick under the watchdog
+	stall time.Duration         // the least Timing.Stall, for tests on a real disk that others keep busy
 	knows int                   // the newest version of the ledger that this node is to know; 0: all that the program does
 }
 
@@ -97,6 +98,7 @@ func (o *Options) timing() (Timing, error) {
 	if len(o.Peers) > 1 { // a node that is alone would only wait longer to elect itself
 		t = t.Stretched(o.Heartbeat)
 	}
+	t.Stall = max(t.Stall, o.stall)
 	if o.arbitersOnly() {
 		t.Lease = t.Heartbeat // an election costs the arbiters of thousands more than a pause does
 	} else if t.Heartbeat == t.Pace {

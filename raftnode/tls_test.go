@@ -56,7 +56,7 @@ func onLoopback(t testing.TB, secure bool, names ...string) *cluster {
 		c.tls = issue(t, names...)
 	}
 	c.tuneup = func(o *Options) {
-		o.Dial, o.Listener = nil, listeners[o.Self]
+		o.Dial, o.Listener, o.stall = nil, listeners[o.Self], time.Minute
 		delete(listeners, o.Self) // a restart listens anew, at the same address
 	}
 	t.Cleanup(c.stopAll)
@@ -67,7 +67,8 @@ func TestAClusterOverMutualTLS(t *testing.T) {
 	c := onLoopback(t, true, "a", "b", "c")
 	c.startAll()
 	c.propose(arbiter.Register{Boot: boot("a")})
-	leader, other := c.leader(), c.follower()
+	leader := c.leader()
+	other := other(c, leader) // in real time, the leader may be another one at the next look
 	c.propose(arbiter.Register{Boot: boot(other)})
 	c.stop(leader)
 	r := c.propose(arbiter.Beat{Boot: boot(other)})
