@@ -26,6 +26,8 @@ import (
 // copy back.
 func (c *cluster) copyDisk(name string) (putBack func()) {
 	c.t.Helper()
+	// The others may have agreed without it so far, and an empty log would not know the voters.
+	c.until(name+" votes", 10*time.Second, func() bool { return c.nodes[name].Status().Admitted })
 	c.stop(name)
 	at, kept := filepath.Join(c.dir, name), filepath.Join(c.t.TempDir(), name)
 	if err := os.CopyFS(kept, os.DirFS(at)); err != nil {
