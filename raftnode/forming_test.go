@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -95,6 +96,42 @@ func TestFormingResumesAfterAPowerCut(t *testing.T) {
 		c.startAll()
 		c.propose(arbiter.Register{Boot: boot("b")})
 	})
+}
+
+// A Raft that outlived Close would go on with a store that is closed.
+func TestCloseStopsARaftThatIsJustStarting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		defer c.stopAll()
+		hang := make(chan struct{})
+		c.tuneup = func(o *Options) { o.disk = func(s storage) storage { return &sickDisk{storage: s, hang: hang} } }
+		c.start("a")
+		n := c.nodes["a"]
+		synctest.Wait() // Raft saves its term before the node knows of it
+		time.AfterFunc(time.Millisecond, func() { close(hang) })
+		c.stop("a")
+		if state := n.currentRaft().State(); state != raft.Shutdown {
+			t.Errorf("after Close, Raft is a %v", state)
+		}
+	})
+}
+
+// A peer joins the ledger that an introduction names. Without an id it would not notice the disk of
+// another cluster, and would pass the empty id on to every disk that it admits.
+func TestAnIntroductionWithServersNamesTheLedger(t *testing.T) {
+	c := onLoopback(t, false, "a", "b") // in real time: synctest can't wait for a mutex
+	c.start("a")
+	n := c.nodes["a"]
+	n.reach.mu.Lock() // holds the introduction up halfway
+	told := make(chan introduction)
+	go func() { told <- n.introduce() }()
+	time.Sleep(50 * time.Millisecond) // if that is too short, the test proves less and still passes
+	n.setLedger("0123456789abcdef")
+	err := n.startRaft([]string{string(n.store.id()), "b/disk"})
+	n.reach.mu.Unlock()
+	if i := <-told; err != nil || len(i.Servers) > 0 && i.Ledger == "" {
+		t.Errorf("%+v, %v", i, err)
+	}
 }
 
 func TestFilesThatDifferFormNoLedger(t *testing.T) {
