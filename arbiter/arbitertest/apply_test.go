@@ -3,9 +3,9 @@ package arbitertest
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -23,6 +23,7 @@ type plain struct {
 	staleRefusals bool // a refusal is judged by a record that may be old
 	lost          bool // a command may be acknowledged and forgotten
 	past          []arbiter.Record
+	accepted      int
 }
 
 func (p *plain) Propose(_ context.Context, c arbiter.Command) (arbiter.Record, error) {
@@ -34,8 +35,10 @@ func (p *plain) Propose(_ context.Context, c arbiter.Command) (arbiter.Record, e
 		}
 	}
 	next, err := arbiter.Apply(p.record, c)
-	if p.lost && err == nil && rand.IntN(20) == 0 {
-		return next, nil
+	if p.lost && err == nil {
+		if p.accepted++; p.accepted%20 == 0 {
+			return next, nil
+		}
 	}
 	next.Index = p.record.Index + 1
 	p.past, p.record = append(p.past, p.record), next
@@ -93,7 +96,7 @@ func openPlain(_ *testing.T, nodes ...string) map[string]Ledger {
 	return out
 }
 
-func TestApplyItselfPasses(t *testing.T) { Run(t, Real, openPlain) }
+func TestApplyItselfPasses(t *testing.T) { Run(t, synctest.Test, openPlain) }
 
 // verdict runs a load on a flawed ledger and judges it.
 func verdict(t *testing.T, p *plain) porcupine.CheckResult {
@@ -124,10 +127,11 @@ func TestTheJudgeSeesWhatCannotHaveHappened(t *testing.T) {
 		"acknowledged and forgotten":  {&plain{lost: true}, porcupine.Illegal},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if got := verdict(t, c.ledger); got != c.want {
-				t.Errorf("judged %s, want %s", got, c.want)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				if got := verdict(t, c.ledger); got != c.want {
+					t.Errorf("judged %s, want %s", got, c.want)
+				}
+			})
 		})
 	}
 }

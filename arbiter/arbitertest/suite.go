@@ -278,12 +278,14 @@ func watches(t *testing.T, ledgers map[string]Ledger) {
 			t.Fatal("not every watcher learned of the last beat")
 		}
 	}
+	// A node serves its watchers one by one. A new watch begins only when it has served them all.
+	for name, l := range ledgers {
+		if r := <-l.Watch(ctx); r.Nodes["a"].Beat != beats+1 {
+			t.Errorf("a late watcher at %s gets beat %d, want %d", name, r.Nodes["a"].Beat, beats+1)
+		}
+	}
 	if r := <-slow; r.Nodes["a"].Beat != beats+1 {
 		t.Errorf("a slow reader gets beat %d first, want the newest, %d", r.Nodes["a"].Beat, beats+1)
-	}
-	late := ledgers["c"].Watch(ctx)
-	if r := <-late; r.Nodes["a"].Beat != beats+1 {
-		t.Errorf("a late watcher gets beat %d, want %d", r.Nodes["a"].Beat, beats+1)
 	}
 	cancel()
 	wg.Wait() // every channel is closed
