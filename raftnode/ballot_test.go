@@ -65,7 +65,7 @@ func pair(t *testing.T, test func(t *testing.T, c *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, "a", "b", "arb")
 		defer c.stopAll()
-		c.startAll()
+		c.startSettled()
 		c.members("a", "b")
 		test(t, c)
 	})

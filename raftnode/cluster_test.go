@@ -170,7 +170,7 @@ func TestARestartedNodeNeverShowsAnOlderLedger(t *testing.T) {
 
 func TestTheWholeClusterRestartsFromItsDisks(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
-		c.startAll()
+		c.startSettled()
 		last := c.propose(arbiter.Register{Boot: boot("a")})
 		last = c.propose(arbiter.Take{Group: "mysql", Boot: boot("a"), Protection: arbiter.ProtectFence, Seen: arbiter.See(last, "mysql")})
 		ledger := c.nodes["a"].Status().Ledger

@@ -62,7 +62,7 @@ func TestTheLedgerIsWhatApplySays(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		names := []string{"a", "b", "c"}
 		rng := rand.New(rand.NewPCG(1, 2))
-		c.startAll()
+		c.startSettled()
 		var want arbiter.Record
 		accepted, refused := 0, map[arbiter.Code]int{}
 		for i := range 600 {
@@ -71,12 +71,12 @@ func TestTheLedgerIsWhatApplySays(t *testing.T) {
 				snapshotNow(t, c.nodes["a"])
 			case 200:
 				c.crash(c.leader())
-				c.startAllMissing()
+				c.startSettled()
 			case 400:
 				for _, n := range names {
 					c.crash(n)
 				}
-				c.startAll()
+				c.startSettled()
 			}
 			cmd := someCommand(rng, want, names)
 			next, refusal := arbiter.Apply(want, cmd)

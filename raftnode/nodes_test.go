@@ -101,6 +101,14 @@ func (c *cluster) startAll() {
 	c.start(nodeNames(c.peers)...)
 }
 
+// startSettled starts the nodes that don't run, and waits until all follow one leader. The first
+// leader after a start may meet a newer term at once, and leave a command's outcome unknown.
+func (c *cluster) startSettled() {
+	c.t.Helper()
+	c.startAllMissing()
+	c.leader()
+}
+
 // crash ends a node without a word to the others.
 func (c *cluster) crash(name string) {
 	c.t.Helper()

@@ -15,7 +15,7 @@ import (
 func held(t *testing.T) (*cluster, map[string]*sickDisk) {
 	c := newCluster(t, "a", "b", "arb")
 	disks := frail(c)
-	c.startAll()
+	c.startSettled()
 	r := c.propose(arbiter.Register{Boot: boot("a")})
 	c.propose(arbiter.Take{Group: "mysql", Boot: boot("a"), Protection: arbiter.ProtectLease, Seen: arbiter.See(r, "mysql")})
 	c.until("the arbiter leading", 10*time.Second, func() bool { return c.leader() == "arb" })
