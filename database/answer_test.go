@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,53 @@ func TestADetachDoesNotCloseABusyWriter(t *testing.T) {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 				want(t, s.done, row.done...)
+			})
+		})
+	}
+}
+
+func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open
+		s.Writable = false
+		b := newBench(t, 5*time.Second, s, serving)
+		b.Inherit(3)
+		b.server.fails["complete"] = errHangs
+		want(t, b.after(time.Second/2), "server: complete")
+		b.server.missesLooks(time.Hour)
+		b.after(downLimit)
+		if why := b.Fault(); why != "" || b.Report().Up {
+			t.Errorf("before the limit the fault is %q, and the server is up: %v", why, b.Report().Up)
+		}
+		if b.after(2 * time.Second); b.Fault() == "" {
+			t.Error("a server that hangs during a step keeps the group")
+		}
+	})
+}
+
+func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
+	patient := []string{"server: close patient=true", "server: reopen"}
+	for name, row := range map[string]struct {
+		before, silent time.Duration
+		done           []string
+	}{
+		"it has missed the last look": {2 * time.Second, 4 * time.Second, patient},
+		"it misses the move's look":   {0, time.Second, patient},
+		"it hangs":                    {2 * time.Second, time.Hour, []string{"server: close patient=false", "server: kill"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, time.Minute, open, serving)
+				b.prover.fails["close"], b.prover.fails["start"] = errHangs, errHangs
+				b.after(1100 * time.Millisecond)
+				b.prover.missesLooks(row.silent)
+				b.after(row.before)
+				began := time.Now()
+				err := b.Demote(t.Context(), 2*time.Second, true)
+				if kept := errors.Is(err, ErrKept); kept != (row.silent < downLimit) || time.Since(began) > downLimit+lookEvery {
+					t.Errorf("after %v: %v", time.Since(began), err)
+				}
+				want(t, b.tape.take(), row.done...)
 			})
 		})
 	}

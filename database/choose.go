@@ -66,7 +66,7 @@ func (s step) String() string {
 type memory struct {
 	lonely time.Duration // since when no partner answers
 	lost   time.Duration // since when the server doesn't receive, or doesn't apply
-	down   time.Duration // since when the server is down
+	down   time.Duration // since when the server is down; each look sets it, also during a step
 	tried  time.Duration // when a step ended last
 	last   step          // that one
 	failed int           // how often it failed in a row
@@ -117,7 +117,6 @@ func since(was *time.Duration, now time.Duration, is bool) time.Duration {
 // epoch that this node holds. The order matters: closing comes before anything else.
 func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, serves bool) (step, string) {
 	s := r.State
-	since(&m.down, now, !s.Up)
 	m.takeOver.note(g)
 	switch {
 	case g.Data.Writer == "":

@@ -44,6 +44,7 @@ type server struct {
 	state State
 	stop  Stop
 	fails map[string]error
+	busy  time.Time // until then each look runs out of time
 }
 
 func (s *server) do(ctx context.Context, what string, change func(*State)) error {
@@ -68,7 +69,20 @@ var errHangs = errors.New("hangs")
 func (s *server) Look(context.Context) State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if time.Now().Before(s.busy) {
+		s.mu.Unlock()
+		time.Sleep(900 * time.Millisecond)
+		s.mu.Lock()
+		return State{}
+	}
 	return s.state
+}
+
+// missesLooks has the server answer no look for a while.
+func (s *server) missesLooks(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busy = time.Now().Add(d)
 }
 
 func (s *server) Start(ctx context.Context, r Role) error {

@@ -34,12 +34,26 @@ func (k *Keeper) look(ctx context.Context) State {
 		k.report.State, k.report.Stop, k.report.At, k.reported = s, stop, now, serial
 		k.lookedAt = g.Data.Serial
 		k.noteProof(now, s, read)
+		since(&k.memory.down, now, !s.Up)
 	}
 	k.mu.Unlock()
 	if news {
 		k.o.Changed()
 	}
 	k.announce()
+	return s
+}
+
+// busyLooks is how many looks in a row a server may miss that is only busy.
+const busyLooks = 10
+
+// lookPatiently repeats a look that gets no answer. A dead server costs no time: those looks fail
+// at once.
+func (k *Keeper) lookPatiently(ctx context.Context) State {
+	s := k.look(ctx)
+	for tries := 1; !s.Up && tries < busyLooks && ctx.Err() == nil; tries++ {
+		s = k.look(ctx)
+	}
 	return s
 }
 

@@ -98,12 +98,15 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 }
 
 // lastCheck ends a partnership that broke since the last look, before a planned move hands the
-// group to the partner. The move is then off, unless the server is about to be stopped.
+// group to the partner. The move is then off, unless the server is about to be stopped. It waits
+// for a busy server, which would otherwise be killed as one that hangs.
 func (k *Keeper) lastCheck(ctx context.Context) error {
-	if r := k.Report(); k.prover == nil || !r.Up || !r.Serves {
+	if r := k.Report(); !r.Serves || !r.Up && r.Stop.Ordered {
 		return nil
 	}
-	k.look(ctx)
+	if s := k.lookPatiently(ctx); !s.Up || k.prover == nil {
+		return nil
+	}
 	now := k.o.Clock()
 	k.mu.Lock()
 	g, own, writes := k.standing, k.facts(now), k.writes()

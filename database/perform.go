@@ -192,18 +192,11 @@ func (k *Keeper) complete(ctx context.Context) (State, error) {
 	if !adopts {
 		return k.o.Server.Complete(ctx)
 	}
-	s := k.look(ctx)
-	for tries := 1; !s.Up && tries < adoptTries && ctx.Err() == nil; tries++ { // a busy server may miss a look
-		s = k.look(ctx)
-	}
-	if s.Writable && !s.Source.IsValid() {
+	if s := k.lookPatiently(ctx); s.Writable && !s.Source.IsValid() {
 		return s, nil
 	}
 	return k.o.Server.Complete(ctx)
 }
-
-// adoptTries is how many looks the first writer may miss before it is treated like any other.
-const adoptTries = 10
 
 // shut closes the server, or kills it. A step that is cancelled never kills.
 func (k *Keeper) shut(ctx context.Context) error {
