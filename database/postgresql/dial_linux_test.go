@@ -1,9 +1,11 @@
 package postgresql
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"runtime/debug"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -32,6 +34,24 @@ func TestDialingAsAnotherUserSurvivesLockedMemory(t *testing.T) {
 	for range 10000 {
 		if _, err := dialAs(t.Context(), 65534, path); err == nil {
 			t.Fatal("connected to nothing")
+		}
+	}
+}
+
+// Only its socket shows a server that runs in a container.
+func TestAServerWithAFullQueueListens(t *testing.T) {
+	socket := t.TempDir() + "/s"
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(fd)
+	if err := errors.Join(syscall.Bind(fd, &syscall.SockaddrUnix{Name: socket}), syscall.Listen(fd, 0)); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 { // the first connection fills the queue
+		if !listens(socket) {
+			t.Fatal("nobody seems to listen")
 		}
 	}
 }

@@ -187,7 +187,7 @@ func listens(socket string) bool {
 	if err == nil {
 		conn.Close()
 	}
-	return err == nil
+	return err == nil || errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
 }
 
 // run runs a program that may leave the server behind.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"syscall"
 	"testing"
 
 	"github.com/solevip/solevip/database/local"
@@ -32,5 +33,23 @@ func TestOnlyACloseThatFailsKills(t *testing.T) {
 	fails := func(context.Context, bool) error { return errors.New("it hangs") }
 	if err := h.CloseOrKill(t.Context(), false, fails); err != nil || process.Runs() {
 		t.Errorf("a failed close ended with %v; the server runs: %v", err, process.Runs())
+	}
+}
+
+// Only its socket shows a server that runs in a container.
+func TestAServerWithAFullQueueListens(t *testing.T) {
+	h := &Host{o: &Options{Socket: t.TempDir() + "/s"}}
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(fd)
+	if err := errors.Join(syscall.Bind(fd, &syscall.SockaddrUnix{Name: h.o.Socket}), syscall.Listen(fd, 0)); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 { // the first connection fills the queue
+		if !h.listens() {
+			t.Fatal("nobody seems to listen")
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/database/local"
@@ -60,9 +61,9 @@ func (h *Host) listens() bool {
 	if activated && !h.inData().Runs() {
 		return false
 	}
-	conn, err := net.DialTimeout("unix", h.o.Socket, 100*time.Millisecond)
+	conn, err := net.Dial("unix", h.o.Socket) // it never waits
 	if err != nil {
-		return false
+		return errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
 	}
 	defer conn.Close()
 	h.meet(conn)
