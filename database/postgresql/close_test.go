@@ -4,6 +4,7 @@ package postgresql
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -38,7 +39,7 @@ func TestClose(t *testing.T) {
 	if a.runs() {
 		t.Error("the server runs")
 	}
-	before := orders.count()
+	last := lastOrder.Load()         // the answer to an earlier order may not be counted yet
 	must(t, a.Close(a.ctx(), false)) // again
 	if err := a.Reopen(a.ctx()); err == nil {
 		t.Error("a server that was stopped is open again")
@@ -53,10 +54,13 @@ func TestClose(t *testing.T) {
 	}
 	life := a.postmaster()
 	must(t, a.Close(a.ctx(), false))
-	if a.postmaster() != life || orders.count() != before {
+	if a.postmaster() != life {
 		t.Error("a standby is closed already, and need not be stopped")
 	}
 	a.has(orders)
+	if slices.Max(orders.acked) > last {
+		t.Error("a closed server has acknowledged an order")
+	}
 }
 
 // TestPatientClose: a planned move waits for a long write, or ends with everything as it was.

@@ -87,9 +87,13 @@ func TestFailedOpen(t *testing.T) {
 	must(t, err)
 	startup := a.process("startup")
 	must(t, startup.Signal(syscall.SIGSTOP))
-	ctx, cancel := context.WithTimeout(a.ctx(), time.Second)
+	ctx, cancel := context.WithCancel(a.ctx())
 	defer cancel()
-	if err := a.Open(ctx, false); err == nil {
+	opened := make(chan error, 1)
+	go func() { opened <- a.Open(ctx, false) }()
+	a.awaitFile(a.file("promote"))
+	time.AfterFunc(time.Second, cancel)
+	if err := <-opened; err == nil {
 		t.Error("it opened without its startup process")
 	}
 	if a.runs() {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -139,7 +140,14 @@ func furnish(dir, bin string, port uint16, more ...string) error {
 	settings := fmt.Sprintf("listen_addresses = '127.0.0.1'\nport = %d\nunix_socket_directories = '%s/run'\nshared_buffers = 16MB\n"+
 		"wal_keep_size = 64MB\nmax_wal_size = 32MB\nautovacuum = off\nfsync = off\ndynamic_shared_memory_type = mmap\n%s\n", port, dir, strings.Join(more, "\n"))
 	control := fmt.Sprintf("#!/bin/sh\ncd /\nsetsid setpriv --reuid=%[1]s --regid=%[1]s --init-groups %[2]s/postgres -D %[3]s/data >>%[3]s/log 2>&1 </dev/null &\n", owner(), bin, dir)
-	return errors.Join(os.WriteFile(dir+"/data/postgresql.conf", []byte(settings), 0o600), local.ChownLike(dir+"/data", dir+"/run"), os.WriteFile(dir+"/control", []byte(control), 0o700))
+	return errors.Join(os.WriteFile(dir+"/data/postgresql.conf", []byte(settings), 0o600), local.ChownLike(dir+"/data", dir+"/run"), writeProgram(dir+"/control", control))
+}
+
+// writeProgram holds ForkLock: a child that another test forks now would keep the file busy.
+func writeProgram(path, text string) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, []byte(text), 0o700)
 }
 
 func newNode(t *testing.T, name string, more ...string) *node {

@@ -66,7 +66,7 @@ func TestSetup(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()
-	a.do("ALTER SYSTEM RESET listen_addresses", "ALTER SYSTEM SET fsync = on", "SELECT pg_reload_conf()")
+	a.change("ALTER SYSTEM RESET listen_addresses", "ALTER SYSTEM SET fsync = on")
 	want := []string{
 		"let solevip_replica connect from other machines: two lines in HBA",
 		"ALTER SYSTEM SET fsync = 'on'; ALTER SYSTEM SET restart_after_crash = 'off'; ALTER SYSTEM SET wal_log_hints = 'on'; " +

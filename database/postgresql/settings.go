@@ -180,7 +180,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 // data. They may be the cause, and the daemon could never start it.
 func (s *Server) ifItStaysDown(restore func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if s.exchange().Pending() || s.Look(ctx).Up {
+		if s.exchange().Pending() || s.runs() && database.AwaitAnswer(ctx, s).Up {
 			return database.ErrStays
 		}
 		return restore(ctx)

@@ -121,7 +121,7 @@ func TestAStartThatFailsForALimitNamesIt(t *testing.T) {
 	n := newNode(t, "a", "max_connections = 50")
 	control, err := os.ReadFile(n.o.Control)
 	must(t, err)
-	must(t, os.WriteFile(n.o.Control, []byte(strings.Replace(string(control), " -D ", " -c max_connections=50 -D ", 1)), 0o700))
+	must(t, writeProgram(n.o.Control, strings.Replace(string(control), " -D ", " -c max_connections=50 -D ", 1)))
 	if err := n.Start(n.ctx(), database.Replica); err == nil || !strings.Contains(err.Error(), "max_connections is 50, and these data need at least 100") {
 		t.Errorf("with a value on the command line, which no file overrides: %v", err)
 	}
@@ -132,7 +132,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	n := newNode(t, "a", "search_path = 'shop, public'", "ssl_ca_file = 'ca.crt'", "max_files_per_process = 100")
 	control, err := os.ReadFile(n.o.Control)
 	must(t, err)
-	must(t, os.WriteFile(n.o.Control, []byte(strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)), 0o700))
+	must(t, writeProgram(n.o.Control, strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)))
 	must(t, n.configure(setting{"hba_file", n.o.Data + "//pg_hba.conf"}))
 	n.open()
 	all, err := n.Settings(n.ctx())
@@ -188,8 +188,9 @@ func TestAValueThatStopsTheServerIsTakenBack(t *testing.T) {
 	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: n.dir + "/broken"}})
 	must(t, err)
 	must(t, plan.Steps[0].Do(n.ctx()))
+	n.holdUp(2 * lookTime)
 	if err := plan.Steps[0].Undo(n.ctx()); !errors.Is(err, database.ErrStays) {
-		t.Errorf("while the server runs: %v", err)
+		t.Errorf("while the server runs, and misses a look: %v", err)
 	}
 	must(t, n.stop(n.ctx()))
 	if err := n.Start(n.ctx(), database.Replica); err == nil {
