@@ -32,11 +32,18 @@ func (n *node) beat() <-chan error {
 	return ended
 }
 
-// problem is the first one with some words in the very next look.
+// problem is the first one with some words in the very next look. A slow look may have left the
+// binary log out, so it doesn't count.
 func (n *node) problem(words string) database.Problem {
 	n.t.Helper()
-	all := n.look().Problems
-	i := slices.IndexFunc(all, func(p database.Problem) bool { return strings.Contains(p.Text, words) })
+	var all []database.Problem
+	var i int
+	n.await("a look is whole", func() bool {
+		began := time.Now()
+		all = n.look().Problems
+		i = slices.IndexFunc(all, func(p database.Problem) bool { return strings.Contains(p.Text, words) })
+		return i >= 0 || time.Since(began) < logTime
+	})
 	if i < 0 {
 		n.t.Fatalf("%s has no problem with %q: %+v", n.peer.Node, words, all)
 	}
@@ -267,11 +274,13 @@ func TestIdleWriter(t *testing.T) {
 	must(t, b.Follow(b.ctx, l.peer, true))
 	must(t, <-order)
 
-	t.Log("the writer closes without being killed, though the partner's connection stays")
+	t.Log("the writer closes without being killed, though the partner's connection stays and a query is slow")
 	l.from.Store(0)
 	a.beat()
 	a.awaitWaiting(1)
 	process := a.host.Find()
+	busy := <-a.keptForLog.idle
+	time.AfterFunc(time.Second, func() { a.keptForLog.idle <- busy })
 	long, cancel := context.WithTimeout(a.ctx, patience)
 	defer cancel()
 	if must(t, a.Close(long, false)); !process.Runs() || a.look().Writable {

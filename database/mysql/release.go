@@ -41,8 +41,12 @@ func endOf(status map[string]string) (place, error) {
 	return place{status["file"], uint32(offset)}, nil
 }
 
+// logEndTime ends the wait for a log that a rotation holds, behind a commit that waits. A server
+// that closes is then killed, so this is longer than a busy one takes.
+const logEndTime = 3 * time.Second
+
 func (s *Server) logEnd(ctx context.Context, f facts) (place, error) {
-	ctx, cancel := mysqlbase.Soon(ctx, stuckAfter) // a rotation that waits for a commit holds the log
+	ctx, cancel := mysqlbase.Soon(ctx, logEndTime)
 	defer cancel()
 	status, err := s.keptForLog.query(ctx, f.logStatus())
 	if err != nil {
@@ -103,17 +107,20 @@ func (s *Server) releaseHeartbeat(ctx context.Context, c session, f facts) error
 // clearHeartbeat returns fresh facts, in which no heartbeat waits alone any more. The partner has
 // some time to answer it, if one is connected.
 func (s *Server) clearHeartbeat(ctx context.Context, c session, patience time.Duration) (f facts, err error) {
-	began, released := time.Now(), false
+	began := time.Now()
+	var released time.Time
 	err = mysqlbase.Until(ctx, func() (bool, error) {
 		var err error
+		asked := time.Now()
 		if f, err = s.facts(ctx, c); err != nil || !f.onlyHeartbeatWaits() {
 			return true, err
 		}
 		switch {
-		case released:
-			return time.Since(began) > patience+time.Second, nil
+		case !released.IsZero():
+			return asked.Sub(released) > time.Second, nil
 		case f.stranded() || time.Since(began) > patience:
-			err, released = s.releaseHeartbeat(ctx, c, f), true
+			err = s.releaseHeartbeat(ctx, c, f)
+			released = time.Now()
 		}
 		return err != nil, err
 	})
