@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -241,7 +240,7 @@ func TestHangingServer(t *testing.T) {
 	a, _ := newPair(t)
 	orders := a.shop(2)
 	orders.more(10)
-	a.signal(syscall.SIGSTOP)
+	a.hang()
 	began := time.Now()
 	for range 3 {
 		state := a.Look(a.ctx())

@@ -5,7 +5,6 @@ package mariadb
 import (
 	"context"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -150,7 +149,7 @@ func text(state database.State) string {
 func TestLookWhileReplicationStops(t *testing.T) {
 	a, b := newPair(t)
 	before := b.look()
-	a.signal(syscall.SIGSTOP)
+	a.hang()
 	done := make(chan error, 1)
 	go func() {
 		began := time.Now()

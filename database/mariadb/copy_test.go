@@ -3,6 +3,7 @@
 package mariadb
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -11,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -47,6 +47,17 @@ func (c *cutting) Write(b []byte) (int, error) {
 	return c.to.Write(b)
 }
 
+// pausedServer is a server whose stopped process goes on when it has missed a look.
+type pausedServer struct {
+	*Server
+	stopped process
+}
+
+func (s pausedServer) Look(ctx context.Context) database.State {
+	defer s.stopped.Signal(syscall.SIGCONT)
+	return s.Server.Look(ctx)
+}
+
 // TestCopy: under load, a server with other data gets a copy, and becomes the partner.
 func TestCopy(t *testing.T) {
 	if _, err := exec.LookPath("mariadb-backup"); err != nil {
@@ -77,10 +88,9 @@ func TestCopy(t *testing.T) {
 	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "takes writes") {
 		t.Errorf("the writer's data are replaced: %v", err)
 	}
-	server := a.host.Find().ID
-	a.signal(syscall.SIGSTOP)
-	time.AfterFunc(2*lookTime, func() { syscall.Kill(server, syscall.SIGCONT) })
-	if err := a.Replace(a.ctx(), strings.NewReader("")); err == nil || !strings.Contains(err.Error(), "takes writes") {
+	// Server.Replace first waits for a session, which would hide the missed look.
+	receive := func(string) error { return errors.New("it takes a copy") }
+	if err := a.host.Replace(a.ctx(), pausedServer{a.Server, a.hang()}, a.exchange(), a.host.IsEmpty, receive); err == nil || !strings.Contains(err.Error(), "takes writes") {
 		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}
 

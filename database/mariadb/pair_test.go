@@ -120,8 +120,15 @@ func TestMain(m *testing.M) {
 	removeTemplate()
 }
 
+// writeProgram holds ForkLock: a child that another test forks now would keep the file busy.
+func writeProgram(path string, text []byte) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, text, 0o755)
+}
+
 func program(path, text string) {
-	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o755); err != nil {
+	if err := writeProgram(path, []byte("#!/bin/sh\n"+text+"\n")); err != nil {
 		panic(err)
 	}
 }
@@ -149,7 +156,7 @@ exec unshare -m $set_as sh -c 'for dir in /tmp /dev /proc; do mount --rbind $dir
 
 // writeControl makes the program that starts and stops a server in dir.
 func writeControl(dir string, id int, port int, options ...string) error {
-	return os.WriteFile(dir+"/control", fmt.Appendf(nil, `#!/bin/sh
+	return writeProgram(dir+"/control", fmt.Appendf(nil, `#!/bin/sh
 verb=$1
 shift
 case $verb in
@@ -165,7 +172,7 @@ stop)
 	while kill -0 $pid 2>/dev/null; do sleep 0.05; done
 	;;
 esac
-`, dir, id, port, strings.Join(options, " ")), 0o700)
+`, dir, id, port, strings.Join(options, " ")))
 }
 
 func newNode(t *testing.T, name string, id int, options ...string) *node {
@@ -372,7 +379,18 @@ func (n *node) has(s *customers) {
 	n.t.Logf("%s has all %d acknowledged orders", n.name, len(s.acked))
 }
 
-func (n *node) signal(sig syscall.Signal) {
+// hang stops the server's process, and returns it. Its threads go on answering until one of them
+// has taken the signal.
+func (n *node) hang() process {
 	n.t.Helper()
-	must(n.t, syscall.Kill(n.host.Find().ID, sig))
+	p := n.host.Find()
+	must(n.t, p.Signal(syscall.SIGSTOP))
+	n.await("all threads have stopped", func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.ID))
+		return len(threads) > 0 && !slices.ContainsFunc(threads, func(path string) bool {
+			status, _ := os.ReadFile(path)
+			return !strings.Contains(string(status), "State:\tT")
+		})
+	})
+	return p
 }

@@ -29,14 +29,14 @@ innodb_buffer_pool_size = 24M
 `+options+`
 !includedir DIR/conf.d
 `, "DIR", n.dir)), 0o600))
-	must(t, os.WriteFile(n.dir+"/control", []byte(strings.ReplaceAll(`#!/bin/sh
+	must(t, writeProgram(n.dir+"/control", []byte(strings.ReplaceAll(`#!/bin/sh
 verb=$1
 shift
 case $verb in
 start) setsid mariadbd --defaults-file=DIR/my.cnf "$@" >>DIR/log 2>&1 </dev/null & ;;
 stop) kill $(cat DIR/pid) ;;
 esac
-`, "DIR", n.dir)), 0o700))
+`, "DIR", n.dir))))
 	n.o.Settings = n.dir + "/conf.d/90-solevip.cnf"
 	return n
 }

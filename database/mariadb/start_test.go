@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -53,8 +52,7 @@ func TestAStartDoesNotWaitForAServerThatEnds(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a", 1)
 	must(t, n.Start(n.ctx(), database.Writer))
-	ending := n.host.Find()
-	must(t, ending.Signal(syscall.SIGSTOP)) // like a server in its shutdown, it answers nobody
+	ending := n.hang() // like a server in its shutdown, it answers nobody
 	ctx := n.ctx()
 	time.AfterFunc(time.Second, func() { _ = ending.Kill(ctx) })
 	if err := n.Start(ctx, database.Writer); ctx.Err() != nil {
