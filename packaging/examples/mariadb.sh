@@ -260,12 +260,12 @@ check)
 		exit 1
 	fi
 	if ! read -r connected alive 2>/dev/null <"$files.seen"; then
-		connected=$(now) alive=$(now)
+		connected=$(now) alive=$connected
 		command -v "${solevip%% *}" >/dev/null ||
 			logger -st solevip "$solevip is not in the PATH, so this check of $SOLEVIP_GROUP does not notice a link that is cut" || true
 	fi
 	case "$(field Slave_IO_Running) $(field Last_IO_Error)" in
-	Yes* | *'(111 "'*) connected=$(now) alive=$(now) ;; # or no server listens there, so none takes writes
+	Yes* | *'(111 "'*) connected=$(now) alive=$connected ;; # or no server listens there, so none takes writes
 	*) ! $solevip status "$SOLEVIP_GROUP" >/dev/null 2>&1 || alive=$(now) ;;
 	esac
 	echo "$connected $alive" >"$files.seen" || exit 0

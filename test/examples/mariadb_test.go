@@ -123,13 +123,18 @@ func newPair(t *testing.T, dir string, k kind, options []string) *pair {
 
 func other(name string) string { return map[string]string{"a": "b", "b": "a"}[name] }
 
-// listen takes connections and says nothing.
+// listen waits for a port that was just closed: a child that another test forks holds it for a moment.
 func listen(t *testing.T, port int) net.Listener {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-	if err != nil {
-		t.Fatal(err)
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if err == nil {
+			return l
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+			t.Fatal(err)
+		}
 	}
-	return l
 }
 
 func freePort(t *testing.T) int {
@@ -301,15 +306,13 @@ func (p *pair) timesOut(name, evidence string, after time.Duration) {
 	if err := cmd.Start(); err != nil {
 		p.t.Fatal(err)
 	}
-	p.await("the promotion begins", func() bool { return exists(p.file(name, "tries")) })
+	p.await("the promotion begins", func() bool { tries, _ := os.ReadFile(p.file(name, "tries")); return len(tries) > 0 })
 	time.Sleep(after)
 	cancel()
 	if cmd.Wait() == nil || p.open(name) {
 		p.t.Fatalf("%s was promoted", name)
 	}
 }
-
-func exists(path string) bool { _, err := os.Stat(path); return err == nil }
 
 // promote is a promotion at the next epoch, with what the ledger says about the former holder.
 func (p *pair) promote(name, evidence string, env ...string) (string, error) {
@@ -339,19 +342,14 @@ type link struct {
 }
 
 func newLink(t *testing.T, to int) *link {
-	l := &link{to: to}
-	if err := l.mend(); err != nil {
-		t.Fatal(err)
-	}
+	l := &link{to: to, at: freePort(t)} // nobody else gets it while the link is cut
+	l.mend(t)
 	return l
 }
 
-func (l *link) mend() error {
-	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", l.at))
-	if err != nil {
-		return err
-	}
-	l.listener, l.at = listener, listener.Addr().(*net.TCPAddr).Port
+func (l *link) mend(t *testing.T) {
+	listener := listen(t, l.at)
+	l.listener = listener
 	go func() {
 		for {
 			in, err := listener.Accept()
@@ -370,7 +368,6 @@ func (l *link) mend() error {
 			go func() { io.Copy(gated{in, l}, out); out.Close(); in.Close() }()
 		}
 	}()
-	return nil
 }
 
 type gated struct {
@@ -604,7 +601,7 @@ func (p *pair) withoutItsPrimary() {
 				p.t.Error("a replica without a primary is unfit, though no other node holds the group")
 			}
 			p.await("the check notices that", func() bool { _, err := p.call("b", "check", "SOLEVIP=true", "PATIENCE=1"); return err != nil })
-		}, func() { primary.cut(); primary.mend() }},
+		}, func() { primary.cut(); primary.mend(p.t) }},
 	} {
 		broken.cut()
 		order := p.order("a")
@@ -654,9 +651,8 @@ func (p *pair) cannotBeAsked() {
 	p.timesOut("a", "released", 0)
 	p.boot("a")
 	p.must(p.promote("a", "released"))
-	if err := errors.Join(a.link.mend(), p.nodes["b"].link.mend()); err != nil {
-		p.t.Fatal(err)
-	}
+	a.link.mend(p.t)
+	p.nodes["b"].link.mend(p.t)
 }
 
 // crash: what the replica had received is applied before it opens, whatever it waits for. When that takes too long for one attempt,

@@ -37,7 +37,7 @@ func newMySQL(t *testing.T, options ...string) *pair {
 	dir := filepath.Join("/tmp", filepath.Base(inside)) // the same path on both sides
 	client := t.TempDir()
 	script := "#!/bin/sh\nexec chroot " + root + " /usr/bin/mysql \"$@\"\n"
-	if err := os.WriteFile(filepath.Join(client, "mysql"), []byte(script), 0o755); err != nil {
+	if err := writeProgram(filepath.Join(client, "mysql"), script); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink(inside, dir); err != nil {

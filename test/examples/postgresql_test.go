@@ -115,10 +115,17 @@ func (p *postgres) socket(node string) string { return filepath.Join(p.dir, "soc
 func (p *postgres) write(name, text string) {
 	p.t.Helper()
 	path := filepath.Join(p.dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+	if err := writeProgram(path, text); err != nil {
 		p.t.Fatal(err)
 	}
 	p.run("chown", p.user, path)
+}
+
+// writeProgram holds ForkLock: a child that another test forks now would keep the file busy.
+func writeProgram(path, text string) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, []byte(text), 0o755)
 }
 
 // unit has systemd answer what it does before it starts a server.
