@@ -51,7 +51,7 @@ func TestCommand(t *testing.T) {
 			e.Setenv("PACKAGING", packaging)
 			return err
 		},
-		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"code": wantCode, "waitsocket": waitSocket, "awaitfile": awaitFile,
+		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"code": wantCode, "waitsocket": waitSocket, "awaitfile": awaitFile, "waitout": waitOut,
 			"isolated": isolated, "begin": begin, "halt": halt, "crash": crash, "in": inside, "small": small, "roomy": roomy, "fill": fill, "ends": ends, "eventually": eventually, "next": next},
 	})
 }
@@ -65,7 +65,10 @@ func wantCode(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 func wantCodeOf(ts *testscript.TestScript, want, program string, args ...string) {
-	err := ts.Exec(program, args...)
+	checkCode(ts, want, ts.Exec(program, args...))
+}
+
+func checkCode(ts *testscript.TestScript, want string, err error) {
 	got := "0"
 	if failed, ok := errors.AsType[interface {
 		error
