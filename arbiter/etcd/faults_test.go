@@ -2,9 +2,12 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"syscall"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
@@ -55,7 +58,7 @@ func faults(t *testing.T, e *members) {
 		e.heal()
 
 		say("every revision is compacted")
-		compact(t, e)
+		e.compact()
 
 		say("all members are restarted, one after the other")
 		for _, o := range e.members {
@@ -75,17 +78,14 @@ func faults(t *testing.T, e *members) {
 }
 
 // compact forgets every revision but the newest.
-func compact(t *testing.T, e *members) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
+func (e *members) compact() {
+	e.t.Helper()
 	c := e.client()
-	got, err := c.Get(ctx, "x")
-	if err != nil {
-		t.Errorf("compact: %v", err)
-		return
-	}
-	if _, err := c.Compact(ctx, got.Header.Revision); err != nil {
-		t.Errorf("compact: %v", err)
-	}
+	e.until("compacted", func(ctx context.Context) bool {
+		got, err := c.Get(ctx, "x")
+		if err == nil {
+			_, err = c.Compact(ctx, got.Header.Revision)
+		}
+		return err == nil || errors.Is(err, rpctypes.ErrCompacted) // by an attempt whose answer was late
+	})
 }

@@ -21,6 +21,8 @@ var clusters atomic.Uint64
 const (
 	shortTTL = time.Second
 	longTTL  = 4 * time.Second
+	// slowTTL gives each attempt the longest time, for requests that must outlast a stall.
+	slowTTL = 12 * time.Second
 	// patience is for what must come about, on a machine that may be busy with everything else.
 	patience = time.Minute
 )

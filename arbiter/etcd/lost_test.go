@@ -29,7 +29,7 @@ const hops = 4
 func TestALostAnswerIsFoundOut(t *testing.T) {
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
-	ls := newCluster(t, e, 3*longTTL, "a", "b") // half of it must be enough for what is asked twice, however busy the machine is
+	ls := newCluster(t, e, slowTTL, "a", "b") // half of it must be enough for what is asked twice, however busy the machine is
 	for _, n := range []string{"a", "b"} {
 		must(t, ls[n], arbiter.Register{Boot: arbitertest.Boot(n)})
 	}
@@ -39,12 +39,13 @@ func TestALostAnswerIsFoundOut(t *testing.T) {
 		arbiter.Beat{Boot: arbitertest.Boot("a")},
 		arbiter.Release{Group: "mysql", Boot: arbitertest.Boot("a"), Epoch: 1},
 	} {
-		m := e.preferred(ls["a"])
-		m.clients.StallAnswers()
+		var m *member
 		var r arbiter.Record
 		var took time.Duration
 		lag := e.lag(func() {
-			began := time.Now()
+			began := time.Now() // before the stall, which the ledger's own probe may be the first to meet
+			m = e.preferred(ls["a"])
+			m.clients.StallAnswers()
 			r = must(t, ls["a"], c)
 			took = time.Since(began)
 		})
@@ -69,8 +70,8 @@ func TestALostAnswerIsFoundOut(t *testing.T) {
 func TestALostBeatThatWasOverwrittenCountsOnce(t *testing.T) {
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
-	other := newCluster(t, e, longTTL, "a")["a"]
-	o := testOptions(t, e, longTTL, other.opt.Cluster, "a")
+	other := newCluster(t, e, slowTTL, "a")["a"]
+	o := testOptions(t, e, slowTTL, other.opt.Cluster, "a")
 	o.Endpoints = nil
 	var wires []*arbitertest.Wire
 	for _, m := range e.members {
@@ -132,7 +133,7 @@ func TestAWatchSurvivesCompaction(t *testing.T) {
 	for range 20 {
 		last = must(t, ls["a"], arbiter.Beat{Boot: arbitertest.Boot("a")})
 	}
-	compact(t, e)
+	e.compact()
 	for _, w := range wires {
 		w.Heal()
 	}
@@ -179,9 +180,12 @@ func TestAMemberThatHangsIsLeft(t *testing.T) {
 			}
 			m = e.preferred(l)
 		}
-		m.clients.Stall()
 		var took time.Duration
 		lag := e.lag(func() {
+			m.clients.Stall()
+			l.ends.mu.Lock()
+			l.ends.lately = 0 // after a slow answer the ledger rightly waits longer
+			l.ends.mu.Unlock()
 			began := time.Now()
 			must(t, l, arbiter.Beat{Boot: arbitertest.Boot("a")})
 			took = time.Since(began)

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -76,20 +77,29 @@ func TestTLSAndAUserOfItsOwn(t *testing.T) {
 // enableAuth makes a user solevip that may use /solevip/orders/ only.
 func enableAuth(t *testing.T, c *clientv3.Client) {
 	t.Helper()
-	ctx := t.Context()
-	var errs []error
-	do := func(_ any, err error) { errs = append(errs, err) }
-	do(c.RoleAdd(ctx, "root"))
-	do(c.UserAdd(ctx, "root", "toor"))
-	do(c.UserGrantRole(ctx, "root", "root"))
-	do(c.RoleAdd(ctx, "orders"))
-	do(c.RoleGrantPermission(ctx, "orders", "/solevip/orders/", clientv3.GetPrefixRangeEnd("/solevip/orders/"), clientv3.PermissionType(clientv3.PermReadWrite)))
-	do(c.UserAdd(ctx, "solevip", "secret"))
-	do(c.UserGrantRole(ctx, "solevip", "orders"))
-	do(c.AuthEnable(ctx))
-	for _, err := range errs {
-		if err != nil {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	const prefix = "/solevip/orders/"
+	for _, step := range []func() (any, error){
+		func() (any, error) { return c.RoleAdd(ctx, "root") },
+		func() (any, error) { return c.UserAdd(ctx, "root", "toor") },
+		func() (any, error) { return c.UserGrantRole(ctx, "root", "root") },
+		func() (any, error) { return c.RoleAdd(ctx, "orders") },
+		func() (any, error) {
+			return c.RoleGrantPermission(ctx, "orders", prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite))
+		},
+		func() (any, error) { return c.UserAdd(ctx, "solevip", "secret") },
+		func() (any, error) { return c.UserGrantRole(ctx, "solevip", "orders") },
+		func() (any, error) { return c.AuthEnable(ctx) },
+	} {
+		_, err := step()
+		if err != nil && !unanswered(err) {
 			t.Fatalf("enable authentication: %v", err)
+		}
+		// A repeated step is refused if the unanswered one was carried out.
+		for unanswered(err) && ctx.Err() == nil {
+			pause(ctx, 20*time.Millisecond)
+			_, err = step()
 		}
 	}
 }

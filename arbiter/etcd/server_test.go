@@ -4,12 +4,15 @@ import (
 	"bufio"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -18,6 +21,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 
 	"github.com/solevip/solevip/arbiter/arbitertest"
 )
@@ -109,9 +113,8 @@ func startEtcd(t *testing.T, binary string) *members {
 func startEtcdAt(t *testing.T, scheme string, tls *TLS, binary string, extra ...string) *members {
 	t.Helper()
 	e := &members{t: t, binary: binary, dir: t.TempDir(), extra: extra, scheme: scheme, tls: tls}
-	ports := arbitertest.Ports(t, 6)
 	for i := range 3 {
-		m := &member{name: fmt.Sprintf("m%d", i), client: ports[2*i], peer: ports[2*i+1]}
+		m := &member{name: fmt.Sprintf("m%d", i), client: ownPort(t), peer: ownPort(t)}
 		m.clients = arbitertest.NewWire(t, arbitertest.Local(m.client), nil)
 		m.peers = arbitertest.NewWire(t, arbitertest.Local(m.peer), sender)
 		e.members = append(e.members, m)
@@ -126,6 +129,19 @@ func startEtcdAt(t *testing.T, scheme string, tls *TLS, binary string, extra ...
 	}
 	e.ready()
 	return e
+}
+
+// usedPorts are those that any test was given. A port looks free while its server starts or is down.
+var usedPorts sync.Map
+
+func ownPort(t *testing.T) int {
+	t.Helper()
+	for {
+		port := arbitertest.Ports(t, 1)[0]
+		if _, used := usedPorts.LoadOrStore(port, true); !used {
+			return port
+		}
+	}
 }
 
 // sender reads from a peer's first request which member it is of.
@@ -252,26 +268,47 @@ func (e *members) plain() func(context.Context) error {
 	}
 }
 
-// lag runs something, and says how long a plain write took at worst meanwhile.
+// lag runs something, and says how long a plain write to any member took at worst meanwhile.
+// The writes cover the whole time, so a stall of a server or of this process always counts.
 func (e *members) lag(do func()) time.Duration {
 	e.t.Helper()
-	write := e.plain()
-	ctx, cancel := context.WithCancel(e.t.Context())
-	worst := make(chan time.Duration)
-	go func() {
-		var most time.Duration
-		for ctx.Err() == nil {
-			sent := time.Now()
-			if write(ctx) == nil {
-				most = max(most, time.Since(sent))
+	const every = 20 * time.Millisecond
+	ctx, cancel := context.WithTimeout(e.t.Context(), 2*patience)
+	defer cancel()
+	var done atomic.Bool
+	var wg sync.WaitGroup
+	worst := make([]time.Duration, len(e.members))
+	for i, m := range e.members {
+		c, due := e.client(m), time.Now()
+		wg.Go(func() {
+			for last := false; !last && ctx.Err() == nil; pause(ctx, every) {
+				last = done.Load()
+				_, _ = c.Put(ctx, "plain", "x") // a write that an election drops has lagged, too
+				now := time.Now()
+				worst[i], due = max(worst[i], now.Sub(due)), now.Add(every)
 			}
-			pause(ctx, 20*time.Millisecond)
-		}
-		worst <- most
-	}()
+		})
+	}
 	do()
-	cancel()
-	return <-worst
+	done.Store(true)
+	wg.Wait()
+	return slices.Max(worst)
+}
+
+// unanswered reports whether a request was lost to an election or to a slow server. It may have
+// been carried out.
+func unanswered(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || codeOf(err) == codes.DeadlineExceeded || codeOf(err) == codes.Unavailable
+}
+
+// put writes a key past the ledgers.
+func (e *members) put(key, value string) {
+	e.t.Helper()
+	c := e.client()
+	e.until("written: "+key, func(ctx context.Context) bool {
+		_, err := c.Put(ctx, key, value)
+		return err == nil
+	})
 }
 
 // until waits for something that must come about.

@@ -71,6 +71,25 @@ func refuses(t *testing.T, e *members, l *Ledger, c arbiter.Command) {
 	}
 }
 
+// confirm does what an operator is told to do: while the outcome is unknown, it looks at the
+// status, and confirms again.
+func confirm(t *testing.T, e *members, l *Ledger, reason string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	err := l.Confirm(ctx, "ops", reason)
+	if err == nil {
+		return
+	}
+	if !unanswered(err) {
+		t.Fatalf("confirm: %v", err)
+	}
+	e.until("confirmed after: "+err.Error(), func(context.Context) bool {
+		_, err := l.Read(ctx)
+		return err == nil || l.Confirm(ctx, "ops", reason) == nil
+	})
+}
+
 func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
@@ -110,11 +129,7 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 	default:
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := ls["a"].Confirm(ctx, "ops", "restored last night's backup"); err != nil {
-		t.Fatalf("confirm: %v", err)
-	}
+	confirm(t, e, ls["a"], "restored last night's backup")
 	if waited := time.Since(noticed); waited < ls["a"].timing.wait {
 		t.Errorf("confirmed after %v: a holder may have %v left", waited, ls["a"].timing.wait)
 	}
@@ -131,7 +146,7 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 		t.Errorf("the watch shows index %d after %d", shown.Index, r.Index)
 	}
 	must(t, ls["b"], arbiter.Release{Group: "mysql", Boot: b, Epoch: g.Epoch})
-	if err := ls["a"].Confirm(ctx, "ops", "once more"); err == nil {
+	if err := ls["a"].Confirm(t.Context(), "ops", "once more"); err == nil {
 		t.Error("a sound ledger was confirmed")
 	}
 }
@@ -146,8 +161,9 @@ func TestAnEmptiedEtcdIsNoNewLedger(t *testing.T) {
 	e.restore("")
 	refuses(t, e, ls["a"], arbiter.Beat{Boot: a})
 
-	// A node without a memory makes a new ledger, and takes nothing too early.
-	o := testOptions(t, e, shortTTL, ls["a"].opt.Cluster, "b")
+	// A node without a memory makes a new ledger, and takes nothing too early. Its wait must
+	// outlast the registration and the restart.
+	o := testOptions(t, e, longTTL, ls["a"].opt.Cluster, "b")
 	b, err := Open(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -184,9 +200,7 @@ func TestALedgerOnAnotherEtcdIsRefusedToo(t *testing.T) {
 		metaKey:           meta{Schema: schema, Cluster: o.Cluster, ID: "old", Etcd: "1234", Op: "o"},
 		groupKey("mysql"): groupValue{arbiter.Group{Epoch: 7, Holder: boot, Protection: arbiter.ProtectFence}, []string{"o"}},
 	} {
-		if _, err := e.client().Put(t.Context(), "/solevip/moved/v1/"+key, encode(value)); err != nil {
-			t.Fatal(err)
-		}
+		e.put("/solevip/moved/v1/"+key, encode(value))
 	}
 	l, err := Open(t.Context(), o)
 	if err != nil {
@@ -194,9 +208,7 @@ func TestALedgerOnAnotherEtcdIsRefusedToo(t *testing.T) {
 	}
 	defer l.Close()
 	refuses(t, e, l, arbiter.Register{Boot: arbitertest.Boot("a")})
-	if err := l.Confirm(t.Context(), "ops", "moved to new machines"); err != nil {
-		t.Fatal(err)
-	}
+	confirm(t, e, l, "moved to new machines")
 	r := must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
 	if g := r.Groups["mysql"]; g.Suspect != boot || !g.Holder.IsZero() || g.Epoch <= 7 {
 		t.Errorf("after the confirmation %+v, want %v as the suspect and an epoch above 7", g, boot)
@@ -217,9 +229,7 @@ func TestHandWrittenKeysAreRefusedByName(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o := testOptions(t, e, shortTTL, "hand-"+strings.ReplaceAll(name, " ", "-"), "a")
 			o.Prefix = "/elsewhere"
-			if _, err := e.client().Put(t.Context(), o.keyPrefix()+c.key, c.value); err != nil {
-				t.Fatal(err)
-			}
+			e.put(o.keyPrefix()+c.key, c.value)
 			e.refusal(o, c.want)
 		})
 	}
@@ -228,7 +238,7 @@ func TestHandWrittenKeysAreRefusedByName(t *testing.T) {
 func TestLeftoversAreCleanedButWhatMatters(t *testing.T) {
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
-	ls := newCluster(t, e, shortTTL, "a", "b", "c")
+	ls := newCluster(t, e, slowTTL, "a", "b", "c") // the clean-up makes one attempt
 	for _, n := range arbitertest.Nodes {
 		must(t, ls[n], arbiter.Register{Boot: arbitertest.Boot(n), Shared: "ledger.ttl 3s\n"})
 	}
