@@ -49,6 +49,9 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 		return pace, nil
 	}
 	r := n.currentRaft()
+	if r != nil && r.State() == raft.Leader && n.isVoter(r) && n.isLost() {
+		n.noteAdmitted() // it was elected before it heard of its vote, and has no leader to ask
+	}
 	leader, _ := n.leader.get()
 	votes := r != nil && n.isVoter(r) && !n.isLost()
 	_, waits := n.ballot.state()
@@ -266,12 +269,16 @@ func (n *Node) seekAdmission(ctx context.Context, r *raft.Raft, formed *introduc
 		return n.join(got.Ledger)
 	}
 	if got.Voter {
-		n.mu.Lock()
-		n.lost, n.unlisted = false, false
-		n.mu.Unlock()
-		n.log.Info("admitted to the ledger again", "id", id)
+		n.noteAdmitted()
 	}
 	return nil
+}
+
+func (n *Node) noteAdmitted() {
+	n.mu.Lock()
+	n.lost, n.unlisted = false, false
+	n.mu.Unlock()
+	n.log.Info("admitted to the ledger again", "id", string(n.store.id()))
 }
 
 // setProblem notes what keeps the node from its part; "" says that nothing does. Elections and

@@ -62,6 +62,19 @@ func TestANewVoteCountsWithWhoDoesNotKnowOfIt(t *testing.T) {
 	}
 }
 
+// The answer that gives a new disk its vote may be lost. If that node is elected next, no other
+// leader can repeat the answer.
+func TestANewDiskThatLeadsKnowsThatItVotes(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		n := c.nodes[c.leader()]
+		n.mu.Lock()
+		n.lost = true
+		n.mu.Unlock()
+		c.until("it votes", time.Second, func() bool { s := n.Status(); return s.State == Leader && s.Admitted && s.Problem == "" })
+	})
+}
+
 // givesAllAVote says that an entry makes voters of three servers, and that there's no other.
 func givesAllAVote(l *raft.Log) bool {
 	if l.Type != raft.LogConfiguration {
