@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -237,6 +238,7 @@ func TestANodeThatTheLeaderDoesNotReach(t *testing.T) {
 	virtual(t, shortTTL, func(t *testing.T, q *quorum) {
 		l := q.guest("shop", "db1")
 		propose(t, l, arbiter.Register{Boot: boot("db1")})
+		synctest.Wait() // the node has heard all arbiters, and asks the leader: a follower may have answered first
 		leader := q.leader()
 		q.cut(host("shop", "db1"), leader)
 		begun := time.Now()
