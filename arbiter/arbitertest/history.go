@@ -226,7 +226,13 @@ func canon(r arbiter.Record) string {
 	return string(b)
 }
 
+// judge first tries the history without the repeats that may have happened. They are optional, so
+// that proves as much. They are rare, too, and the search through their orders can take minutes.
 func (h *history) judge() porcupine.CheckResult {
+	once := slices.DeleteFunc(h.complete(), func(op porcupine.Operation) bool { return op.Input.(input).maybe })
+	if h.repeats && porcupine.CheckOperationsTimeout(newModel(), once, judgeLimit) == porcupine.Ok {
+		return porcupine.Ok
+	}
 	return porcupine.CheckOperationsTimeout(newModel(), h.complete(), judgeLimit)
 }
 
