@@ -144,7 +144,8 @@ func TestAClusterCannotReachAnothersSpace(t *testing.T) {
 		}
 		for _, ask := range []string{wire.AskRead, wire.AskWatch} {
 			r, err := call(t, q, bank.Client, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: ask})
-			if err != nil || strings.Contains(string(r.Body)+string(r.Record), "db1") {
+			id := q.nodes[q.leader()].Status().Ledger // its random hex digits may spell db1
+			if err != nil || strings.Contains(strings.ReplaceAll(string(r.Body)+string(r.Record), id, ""), "db1") {
 				t.Errorf("%s: %s %s, %v", ask, r.Body, r.Record, err)
 			}
 		}
