@@ -36,11 +36,11 @@ func (k *Kernel) Sweep(keep []string) error {
 	if err := k.widen(kept); err != nil {
 		return err
 	}
+	now := k.clock() // before the look, so that a delay adds no time to what is adopted
 	live, err := k.guard.look()
 	if err != nil {
 		return err
 	}
-	now := k.clock()
 	var rest []*group
 	keeps := setOf(kept)
 	for _, g := range k.sorted() {
@@ -94,16 +94,14 @@ func (k *Kernel) widen(groups []*group) error {
 	if err != nil {
 		return err
 	}
-	life := (rest - (k.clock() - before) - jitter).Truncate(time.Millisecond)
-	if life < shortest {
-		return nil
-	}
-	entries := make([]entry, len(added))
-	for i, s := range added {
-		entries[i] = entry{subject: s, life: life}
-	}
-	if err := k.guard.arm(entries); err != nil || k.clock()+life <= before+rest {
-		return err
+	for try := range armTries { // a busy machine needs more slack
+		life := (before + rest - k.clock() - jitter<<try).Truncate(time.Millisecond)
+		if life < shortest {
+			break
+		}
+		if err := k.guard.arm(entriesOf(added, life, false)); err != nil || k.clock()+life <= before+rest {
+			return err
+		}
 	}
 	return k.shut(added) // the kernel took too long
 }

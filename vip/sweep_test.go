@@ -107,6 +107,40 @@ func TestAddressesAreAddedAndTakenAwayWhileTheGroupIsUp(t *testing.T) {
 	}
 }
 
+// The kernel or this process may take its time anywhere in Sweep. The group is adopted all the
+// same, and for no longer than its permit.
+func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
+	s := newStage(t)
+	for reading := 1; ; reading++ {
+		earlier := s.kernel(func(o *Options) { o.Addresses = map[string][]Address{"db": addrs["db"][:1]} })
+		s.must(earlier.Sweep(nil))
+		until := s.bind(earlier, "db", time.Minute).Until()
+		earlier.hangUp()
+
+		clock := &watchedClock{s: s}
+		pause := func(read int) {
+			if clock.look != nil && read == reading {
+				<-time.After(4 * jitter)
+			}
+		}
+		k := s.kernel(func(o *Options) { // with one more address
+			o.Clock = func() time.Duration { pause(clock.read + 1); return clock.now() }
+		})
+		clock.look = pause
+		s.must(k.Sweep([]string{"db"}))
+		if clock.look = nil; clock.read < reading {
+			return
+		}
+		if !s.has(vip4) {
+			t.Errorf("held up around reading %d: the address was taken down", reading)
+		}
+		if late := s.group(k, "db").Until - until; late > jitter {
+			t.Errorf("held up around reading %d: adopted for %v beyond the permit", reading, late)
+		}
+		k.hangUp()
+	}
+}
+
 // An adopted group that nobody binds ends when the earlier life's permit would have.
 func TestAdoptedGroupEndsOnTime(t *testing.T) {
 	s := newStage(t)
