@@ -27,7 +27,7 @@ func TestDeafAddress(t *testing.T) {
 	for _, way := range []struct{ to, via string }{{"10.77.0.1", vip4.String()}, {"fd77::1", vip6.String()}} {
 		s.run("ip", "-n", s.client, "neigh", "flush", "dev", "wire")
 		s.onClient("ip", "route", "add", way.to, "via", way.via, "dev", "wire", "onlink")
-		within(t, 3*time.Second, "it is the way to "+way.to, func() bool { return s.answers(way.to) })
+		within(t, patience, "it is the way to "+way.to, func() bool { return s.answers(way.to) })
 		if got := s.onClient("ip", "neigh", "show", way.via); !strings.Contains(got, s.nodeMAC.String()) {
 			t.Errorf("neighbours don't find %s: %s", way.via, got)
 		}

@@ -28,7 +28,7 @@ func TestAnnouncementMovesTheClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, addr := range []netip.Addr{vip4, vip6} {
-		within(t, time.Second, fmt.Sprintf("the client knows the holder of %v", addr), func() bool {
+		within(t, patience, fmt.Sprintf("the client knows the holder of %v", addr), func() bool {
 			return strings.Contains(s.run("ip", "-n", s.client, "neigh", "show", addr.String()), s.nodeMAC.String())
 		})
 	}
@@ -47,7 +47,7 @@ func TestAnnouncementIsRequestAndReply(t *testing.T) {
 	}
 	heard := map[arp.Operation]bool{}
 	frame := make([]byte, 2048)
-	within(t, time.Second, "a request and a reply", func() bool {
+	within(t, patience, "a request and a reply", func() bool {
 		n, _, err := unix.Recvfrom(fd, frame, 0)
 		if err != nil || n < 42 || frame[12] != 0x08 || frame[13] != 0x06 {
 			return false
@@ -71,11 +71,11 @@ func TestAnnouncementNeedsAPermit(t *testing.T) {
 		t.Errorf("without a permit: %v", err)
 	}
 	until := s.bind(k, "db", 300*time.Millisecond).Until()
-	within(t, time.Second, "the permit is over", func() bool { return s.now() > until })
+	within(t, patience, "the permit is over", func() bool { return s.now() > until })
 	if err := k.Announce(t.Context(), "db"); !errors.Is(err, ErrNoPermit) {
 		t.Errorf("after the permit's end: %v", err)
 	}
-	s.bind(k, "db", time.Second)
+	s.bind(k, "db", time.Minute)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := k.Announce(ctx, "db"); !errors.Is(err, context.Canceled) {
@@ -116,7 +116,7 @@ func TestAnnouncementOfOthersGoesOn(t *testing.T) {
 	if got := FailedGroups(err); !errors.Is(err, ErrNoPermit) || !slices.Equal(got, []string{"db"}) {
 		t.Errorf("%v blames %v, want db alone", err, got)
 	}
-	within(t, time.Second, "the client knows the holder of the other group", func() bool {
+	within(t, patience, "the client knows the holder of the other group", func() bool {
 		return strings.Contains(s.run("ip", "-n", s.client, "neigh", "show", spare4.String()), s.nodeMAC.String())
 	})
 }

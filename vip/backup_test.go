@@ -28,7 +28,7 @@ func TestABackupHearsItsOwnVirtualMAC(t *testing.T) {
 		says = must(net.DialUDP("udp4", &net.UDPAddr{IP: net.IPv4(10, 99, 0, 77)}, group))
 	})
 	defer says.Close()
-	within(t, 5*time.Second, "the backup hears the active router", func() bool {
+	within(t, patience, "the backup hears the active router", func() bool {
 		if _, err := says.Write([]byte("advert")); err != nil {
 			t.Fatal(err)
 		}

@@ -19,14 +19,13 @@ func TestBoundAddressAnswersUntilUnbind(t *testing.T) {
 			s := newStage(t)
 			k := s.kernel()
 			p := s.probe(addr)
-			from := s.now()
-			within(t, time.Second, "100 ms of probes", func() bool { return p.sentUntil() > from+100*time.Millisecond })
+			p.outlast(s.now())
 			if r, e := p.answers(); r+e > 0 {
 				t.Fatalf("answered before Bind: %d resolved, %d echoed", r, e)
 			}
 
 			s.bind(k, "db", 10*time.Second)
-			within(t, time.Second, "resolved and echoed", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
+			within(t, patience, "resolved and echoed", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
 			if !s.serves(s.node, addr) {
 				t.Error("the holder itself can't reach the address")
 			}
@@ -38,7 +37,7 @@ func TestBoundAddressAnswersUntilUnbind(t *testing.T) {
 				t.Fatal(err)
 			}
 			down := s.now()
-			within(t, time.Second, "100 ms of probes", func() bool { return p.sentUntil() > down+100*time.Millisecond })
+			p.outlast(down)
 			p.halt()
 			if late := p.last() - down; late > 0 {
 				t.Errorf("answered %v after Unbind returned", late)
@@ -79,11 +78,9 @@ func TestAddressesAreBoundAsHostsUnlessKept(t *testing.T) {
 			"kept": {{Prefix: netip.MustParsePrefix("10.88.0.100/24"), Interface: "wire", KeepPrefix: true}},
 		}
 	})
-	if err := k.Bind(s.permit("host", 5*time.Second), s.permit("kept", 5*time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	s.bindAndCheckLifetimes(k, "host", "kept")
 	out := s.run("ip", "-n", s.node, "-o", "addr", "show", "dev", "wire")
-	for _, want := range []string{"10.99.0.100/32", "10.88.0.100/24 brd 10.88.0.255", "valid_lft 5sec"} {
+	for _, want := range []string{"10.99.0.100/32", "10.88.0.100/24 brd 10.88.0.255"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
@@ -97,7 +94,7 @@ func TestBindRefuses(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
 	over := s.permit("db", 30*time.Millisecond)
-	within(t, time.Second, "the permit is over", func() bool { return s.now() > over.Until() })
+	within(t, patience, "the permit is over", func() bool { return s.now() > over.Until() })
 	for name, p := range map[string]claim.Permit{
 		"a permit that is over":               over,
 		"a permit too short to be armed with": s.permit("db", 15*time.Millisecond),
@@ -120,7 +117,7 @@ func TestBindRefuses(t *testing.T) {
 	}
 
 	// One group's trouble is not another's.
-	err := k.Bind(over, s.permit("web", time.Second))
+	err := k.Bind(over, s.permit("web", time.Minute))
 	if got := FailedGroups(err); !slices.Equal(got, []string{"db"}) || !s.group(k, "web").Up {
 		t.Errorf("blamed %v (%v), web is %+v; want db alone to fail", got, err, s.group(k, "web"))
 	}
@@ -131,7 +128,7 @@ func TestMissingInterfaceIsNamed(t *testing.T) {
 	k := s.kernel(func(o *Options) {
 		o.Addresses = map[string][]Address{"db": {{Prefix: netip.PrefixFrom(vip4, 32), Interface: "gone0"}}}
 	})
-	err := k.Bind(s.permit("db", time.Second))
+	err := k.Bind(s.permit("db", time.Minute))
 	if err == nil || !strings.Contains(err.Error(), "there is no interface gone0") {
 		t.Errorf("got %v", err)
 	}
@@ -162,7 +159,7 @@ func TestSecondDaemonOfAClusterIsRefused(t *testing.T) {
 func TestCloseLeavesNothingUnlessUp(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
-	s.bind(k, "db", 2*time.Second)
+	s.bind(k, "db", time.Minute)
 	if err := k.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -196,11 +193,11 @@ func TestBystanderReachesTheHolder(t *testing.T) {
 	moved := "02:00:00:00:00:99"
 	s.run("ip", "-n", s.node, "neigh", "replace", vip4.String(), "lladdr", moved, "dev", "wire", "nud", "stale")
 	holder := s.kernelIn(s.clientFile, "other")
-	s.bind(holder, "db", 5*time.Second)
+	s.bind(holder, "db", time.Minute)
 	if err := holder.Announce(t.Context(), "db"); err != nil {
 		t.Fatal(err)
 	}
-	within(t, time.Second, "the bystander's neighbour table has the holder", func() bool {
+	within(t, patience, "the bystander's neighbour table has the holder", func() bool {
 		return strings.Contains(s.run("ip", "-n", s.node, "neigh", "show", vip4.String()), s.clientMAC.String())
 	})
 }

@@ -45,12 +45,12 @@ func TestConnectionsDieWithTheAddress(t *testing.T) {
 			}
 		},
 		"by the permit's end, found by the next Bind": func(s *stage, k *Kernel) {
-			until := s.group(k, "db").Until
-			within(s.t, 4*time.Second, "the permit is over", func() bool { return s.now() > until })
+			until := s.bind(k, "db", 500*time.Millisecond).Until()
+			within(s.t, patience, "the permit is over", func() bool { return s.now() > until })
 		},
 		"by the permit's end, found by Reconcile": func(s *stage, k *Kernel) {
-			until := s.group(k, "db").Until
-			within(s.t, 4*time.Second, "the permit is over", func() bool { return s.now() > until })
+			until := s.bind(k, "db", 500*time.Millisecond).Until()
+			within(s.t, patience, "the permit is over", func() bool { return s.now() > until })
 			s.reconcile(k)
 		},
 	} {
@@ -58,7 +58,7 @@ func TestConnectionsDieWithTheAddress(t *testing.T) {
 			t.Run(name+", "+addr.String(), func(t *testing.T) {
 				s := newStage(t)
 				k := s.kernel()
-				s.bind(k, "db", 1500*time.Millisecond)
+				s.bind(k, "db", time.Minute)
 				client, server := s.talk(addr)
 				if _, err := server.Write([]byte("x")); err != nil {
 					t.Fatal(err)
@@ -86,18 +86,18 @@ func TestConnectionsDieWithTheAddress(t *testing.T) {
 func TestConnectionsSurviveWhileThePermitLasts(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(shared)
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", time.Minute)
 	client, server := s.talk(vip4)
-	s.bind(k, "db", 6*time.Second)
+	s.bind(k, "db", 2*time.Minute)
 	s.run("ip", "-n", s.node, "addr", "del", "10.99.0.100/32", "dev", "wire")
 	s.reconcile(k)
 	s.onNode("nft", "flush", "ruleset")
 	s.reconcile(k)
-	s.bind(k, "db", 7*time.Second)
+	s.bind(k, "db", 3*time.Minute)
 	if err := k.Unbind("web"); err != nil {
 		t.Fatal(err)
 	}
-	client.SetDeadline(time.Now().Add(500 * time.Millisecond))
+	client.SetDeadline(time.Now().Add(patience))
 	if _, err := server.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}

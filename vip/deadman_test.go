@@ -3,6 +3,7 @@
 package vip
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"testing"
@@ -27,30 +28,39 @@ func TestPermitEndsByItself(t *testing.T) {
 	} {
 		for _, addr := range []netip.Addr{vip4, vip6} {
 			t.Run(name+", "+addr.String(), func(t *testing.T) {
-				s := newStage(t)
-				k := s.kernel()
-				p := s.probe(addr)
-				until := s.bind(k, "db", 1500*time.Millisecond).Until()
-				within(t, 1400*time.Millisecond, "the address answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
-				leave(k)
+				inTime(t, 1500*time.Millisecond, func(life time.Duration) error {
+					s := newStage(t)
+					k := s.kernel()
+					p := s.probe(addr)
+					until := s.bind(k, "db", life).Until()
+					answers := func() bool { r, e := p.answers(); return r > 0 && e > 0 }
+					within(t, patience, "an answer, or the permit's end", func() bool { return answers() || s.now() > until })
+					leave(k)
+					left := s.now()
 
-				lingered := false
-				within(t, 5*time.Second, "the address is off the link and was probed all the while", func() bool {
-					on := s.has(addr)
-					lingered = lingered || on && s.now() > until
-					return !on && p.sentUntil() > until+100*time.Millisecond
+					lingered := false
+					within(t, life+3500*time.Millisecond, "the address is off the link", func() bool {
+						over, on := s.now() > until, s.has(addr)
+						lingered = lingered || on && over
+						return !on
+					})
+					p.outlast(until)
+					p.halt()
+					t.Logf("last answer %v before the deadline", until-p.last())
+					if late := p.last() - until; late > 0 {
+						t.Errorf("answered %v after the permit's end", late)
+					}
+					if !answers() || left > until {
+						return errors.New("the address didn't answer before the daemon left")
+					}
+					if early := until - p.silentBy(); early > 250*time.Millisecond {
+						t.Errorf("silent %v before the permit's end", early)
+					}
+					if !lingered {
+						return errors.New("address was off the link at the permit's end: the guard had nothing to prove")
+					}
+					return nil
 				})
-				p.halt()
-				t.Logf("last answer %v before the deadline", until-p.last())
-				if late := p.last() - until; late > 0 {
-					t.Errorf("answered %v after the permit's end", late)
-				}
-				if early := until - p.last(); early > 250*time.Millisecond {
-					t.Errorf("silent %v before the permit's end", early)
-				}
-				if !lingered {
-					t.Error("address was off the link at the permit's end: the guard had nothing to prove")
-				}
 			})
 		}
 	}
@@ -60,29 +70,34 @@ func TestPermitEndsByItself(t *testing.T) {
 func TestExtensionLosesNothing(t *testing.T) {
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		t.Run(addr.String(), func(t *testing.T) {
-			s := newStage(t)
-			k := s.kernel()
-			s.bind(k, "db", time.Second)
-			p := s.probe(addr)
-			within(t, 2*time.Second, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
-			from := s.now()
-			beat := time.NewTicker(100 * time.Millisecond)
-			defer beat.Stop()
-			for beats, echoes := 0, 0; beats < 20 || echoes < 500 && beats < 600; beats++ { // a busy machine needs longer
-				<-beat.C
-				s.bind(k, "db", time.Second)
-				_, echoes = p.lost(from, s.now())
-			}
-			to := s.now()
-			p.halt()
-			lost, sent := p.lost(from, to)
-			t.Logf("%d echo requests in %v, %d lost", sent, to-from, lost)
-			if lost > 0 || sent < 500 {
-				t.Errorf("%d of %d echo requests lost", lost, sent)
-			}
-			if k.lateness > 0 {
-				t.Errorf("armed %v beyond the permit", k.lateness)
-			}
+			inTime(t, time.Second, func(life time.Duration) error {
+				s := newStage(t)
+				k := s.kernel()
+				s.bind(k, "db", time.Minute)
+				p := s.probe(addr)
+				defer p.halt()
+				within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
+				from, until, timely := s.now(), s.now()+life, true
+				renew := func(life time.Duration) {
+					next := s.bind(k, "db", life).Until()
+					until, timely = next, timely && s.now() < until-mostSlack-jitter
+				}
+				beat := time.NewTicker(100 * time.Millisecond)
+				defer beat.Stop()
+				for sent := 0; timely && (s.now() < from+2*life || sent < 500); _, sent = p.lost(from, s.now()) {
+					renew(life)
+					<-beat.C
+				}
+				renew(time.Minute)
+				if k.lateness > 0 {
+					t.Errorf("armed %v beyond the permit", k.lateness)
+				}
+				if !timely {
+					return errors.New("a renewal came too late")
+				}
+				p.losesNothing(from)
+				return nil
+			})
 		})
 	}
 }
@@ -145,7 +160,7 @@ func TestThawedBindOpensNothing(t *testing.T) {
 					t.Errorf("frozen at reading %d: the address is on its link (Bind: %v)", readings, err)
 				}
 				end := s.now() + 30*time.Millisecond
-				within(t, time.Second, "probes after the thaw", func() bool { return p.sentUntil() > end })
+				within(t, patience, "probes after the thaw", func() bool { return p.sentUntil() > end })
 				if last := p.last(); last > permit.Until() {
 					t.Errorf("frozen at reading %d: answered %v after the permit's end (Bind: %v)", readings, last-permit.Until(), err)
 				}
@@ -160,17 +175,24 @@ func TestThawedBindOpensNothing(t *testing.T) {
 func TestLifetimeIsWhatAFlushedGuardLeaves(t *testing.T) {
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		t.Run(addr.String(), func(t *testing.T) {
-			s := newStage(t)
-			k := s.kernel(shared)
-			p := s.probe(addr)
-			until := s.bind(k, "db", 1300*time.Millisecond).Until()
-			s.onNode("nft", "flush", "ruleset")
-			within(t, 10*time.Second, "the address is off the link", func() bool { return !s.has(addr) })
-			p.halt()
-			t.Logf("answered until %v after the permit's end", p.last()-until)
-			if late := p.last() - until; late <= 0 || late > 2*time.Second {
-				t.Errorf("answered until %v after the permit's end, want up to 2 s", late)
-			}
+			inTime(t, 1300*time.Millisecond, func(life time.Duration) error {
+				s := newStage(t)
+				k := s.kernel(shared)
+				p := s.probe(addr)
+				until := s.bind(k, "db", life).Until()
+				s.onNode("nft", "flush", "ruleset")
+				within(t, patience, "the address is off the link", func() bool { return !s.has(addr) })
+				p.halt()
+				late := p.last() - until
+				t.Logf("answered until %v after the permit's end", late)
+				if late > 2*time.Second {
+					t.Error("want up to 2 s")
+				}
+				if late <= 0 {
+					return errors.New("no answer after the permit's end: the lifetime had nothing to prove")
+				}
+				return nil
+			})
 		})
 	}
 }

@@ -23,7 +23,7 @@ func TestAddressHasItsForm(t *testing.T) {
 	}}
 	k := s.kernel(func(o *Options) { o.Addresses = form })
 	for _, try := range []string{"first bind", "extension"} {
-		s.bind(k, "db", 3*time.Second)
+		s.bind(k, "db", time.Minute)
 		got := s.onNode("ip", "-o", "addr", "show")
 		for _, want := range [][]string{
 			{"wire ", "inet 10.99.0.100/32 ", "scope link ", "wire:vip"},
@@ -85,7 +85,7 @@ func TestGroupWithoutAnAddress(t *testing.T) {
 		t.Error("up without a permit")
 	}
 	for range 2 {
-		s.bind(k, "db", 500*time.Millisecond)
+		s.bind(k, "db", time.Minute)
 		if !has() || !up() {
 			t.Errorf("bound: route %v, up %v", has(), up())
 		}
@@ -96,11 +96,12 @@ func TestGroupWithoutAnAddress(t *testing.T) {
 	if changes := s.reconcile(k); len(changes) > 0 {
 		t.Errorf("nothing differs, but Reconcile did %v", changes)
 	}
+	s.bind(k, "db", 500*time.Millisecond)
 	within(t, 3*time.Second, "the permit's end takes the route away", func() bool { s.reconcile(k); return !has() })
 	if up() {
 		t.Error("up after its permit")
 	}
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", time.Minute)
 	if err := k.Unbind("db"); err != nil || has() {
 		t.Errorf("after Unbind: %v, route %v", err, has())
 	}

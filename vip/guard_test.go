@@ -50,8 +50,11 @@ func TestEachLayerOfTheGuardIsEnough(t *testing.T) {
 			}
 			s.run(args...)
 			p := s.probe(tt.addr)
-			from := s.now()
-			within(t, time.Second, "100 ms of probes", func() bool { return p.sentUntil() > from+100*time.Millisecond })
+			within(t, patience, "the answers that this layer lets through", func() bool {
+				resolved, echoed := p.answers()
+				return (tt.resolves || resolved > 0) && (tt.echoes || echoed > 0)
+			})
+			p.outlast(s.now())
 			p.halt()
 			resolved, echoed := p.answers()
 			if (resolved > 0) == tt.resolves {
@@ -72,7 +75,7 @@ func TestGuardCanBeListed(t *testing.T) {
 		o.Addresses["db"][0].Deaf = true
 		o.Addresses["db"] = append(o.Addresses["db"], Address{Prefix: netip.PrefixFrom(vipLocal, 64), Interface: "vrrp.50", Deaf: true})
 	})
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", time.Minute)
 	out := s.onNode("nft", "list", "ruleset")
 	for _, rule := range []string{
 		"iifname @gated iifname != @open", "ip daddr @guarded4 ip daddr != @live4", "arp saddr ip @guarded4 arp saddr ip != @live4", "ip daddr @deaf4",
@@ -96,7 +99,7 @@ func TestGuardStopsUnaskedClaims(t *testing.T) {
 	s.run("ip", "-n", s.node, "link", "set", "wire", "up") // the kernel announces its addresses
 	s.run("ip", "-n", s.node, "addr", "add", "fd99::1/64", "dev", "wire", "nodad")
 	s.run("ip", "-n", s.node, "addr", "add", vip6.String(), "dev", "wire", "nodad")
-	within(t, 5*time.Second, "the cable works again", func() bool {
+	within(t, patience, "the cable works again", func() bool {
 		return s.serves(s.node, client4) && s.serves(s.client, netip.MustParseAddr("fd99::1"))
 	})
 	claim := must(ndp.MarshalMessage(&ndp.NeighborAdvertisement{Override: true, TargetAddress: vip6}))
@@ -110,7 +113,8 @@ func TestGuardStopsUnaskedClaims(t *testing.T) {
 		_, _ = raw.WriteTo(claim, &net.IPAddr{IP: client6.AsSlice()}) // refused by the guard with EPERM
 	})
 	from := s.now()
-	within(t, time.Second, "100 ms of probes", func() bool { return min(four.sentUntil(), six.sentUntil()) > from+100*time.Millisecond })
+	four.outlast(from)
+	six.outlast(from)
 	four.halt()
 	six.halt()
 	if four.last() > 0 || six.last() > 0 {
@@ -136,7 +140,7 @@ func TestRoutedTrafficPasses(t *testing.T) {
 			}
 			s.run("ip", "-n", s.client, "route", "add", "10.97.0.0/24", "via", "10.99.0.1")
 			s.run("ip", "-n", s.client, "addr", "add", vip4.String()+"/32", "dev", "wire") // the holder
-			within(t, 5*time.Second, "a machine behind the node reaches the holder", func() bool { return s.pings(s.node+"i", vip4) })
+			within(t, patience, "a machine behind the node reaches the holder", func() bool { return s.pings(s.node+"i", vip4) })
 		})
 	}
 }
@@ -159,7 +163,7 @@ func TestTrackedConnectionsAreForgotten(t *testing.T) {
 	if err := k.Unbind("db"); err != nil {
 		t.Fatal(err)
 	}
-	within(t, 5*time.Second, "nothing of the address is tracked", func() bool { return !strings.Contains(tracked(), vip4.String()) })
+	within(t, patience, "nothing of the address is tracked", func() bool { return !strings.Contains(tracked(), vip4.String()) })
 	out := tracked()
 	port := fmt.Sprintf("sport=%d", other.LocalAddr().(*net.TCPAddr).Port)
 	if !slices.ContainsFunc(strings.Split(out, "\n"), func(line string) bool { return strings.Contains(line, port) }) {

@@ -46,7 +46,7 @@ func TestAnnouncementOverIPv6(t *testing.T) {
 			}
 			heard := map[netip.Addr]bool{}
 			frame := make([]byte, 2048)
-			within(t, time.Second, "one for each address", func() bool {
+			within(t, patience, "one for each address", func() bool {
 				n, _, err := unix.Recvfrom(fd, frame, 0)
 				if err == nil && s.advertised(frame[:n], r.router) {
 					heard[netip.AddrFrom16([16]byte(frame[22:38]))] = true
@@ -94,7 +94,7 @@ func TestLinkLocalAddress(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(dual)
 	pings := s.asksFor(s.client)
-	within(t, 5*time.Second, "the client has a link-local address to ask from", func() bool {
+	within(t, patience, "the client has a link-local address to ask from", func() bool {
 		out := s.run("ip", "-n", s.client, "-6", "addr", "show", "dev", "wire", "scope", "link")
 		return strings.Contains(out, "fe80") && !strings.Contains(out, "tentative")
 	})
@@ -105,12 +105,13 @@ func TestLinkLocalAddress(t *testing.T) {
 			t.Fatal("answers without a permit")
 		}
 	}
-	until := s.bind(k, "db", time.Second).Until()
+	s.bind(k, "db", time.Minute)
 	if out := s.run("ip", "-n", s.node, "addr", "show", "to", vipLocal.String()); !strings.Contains(out, "nodad") || strings.Contains(out, "tentative") {
 		t.Errorf("bound as:\n%s", out)
 	}
-	within(t, until-s.now(), "it answers", pings)
-	within(t, 2*time.Second, "the permit is over", func() bool { return s.now() > until })
+	within(t, patience, "it answers", pings)
+	until := s.bind(k, "db", 500*time.Millisecond).Until()
+	within(t, patience, "the permit is over", func() bool { return s.now() > until })
 	if err := k.Announce(t.Context(), "db"); !errors.Is(err, ErrNoPermit) {
 		t.Errorf("announced after the permit's end: %v", err)
 	}
@@ -151,7 +152,7 @@ func TestLinkLocalAddressOfOtherLinksIsLeftAlone(t *testing.T) {
 	s := newStage(t)
 	asks := s.second()
 	s.run("ip", "-n", s.node, "addr", "add", vipLocal.String()+"/64", "dev", "side", "nodad")
-	within(t, 5*time.Second, "it answers before there is a daemon", asks)
+	within(t, patience, "it answers before there is a daemon", asks)
 	k := s.kernel(dual, func(o *Options) { o.Addresses["db"][1].Deaf = true })
 	for _, step := range []struct {
 		name string
@@ -165,7 +166,7 @@ func TestLinkLocalAddressOfOtherLinksIsLeftAlone(t *testing.T) {
 		if err := step.does(); err != nil || !s.on("side") {
 			t.Fatalf("%s (%v): still on the other link: %v", step.name, err, s.on("side"))
 		}
-		within(t, 2*time.Second, step.name+": it answers on the other link", asks)
+		within(t, patience, step.name+": it answers on the other link", asks)
 	}
 }
 
@@ -180,7 +181,7 @@ func TestOneLinkLocalAddressOnTwoLinks(t *testing.T) {
 	})
 	s.bind(k, "db", 20*time.Second)
 	s.run("ip", "-n", s.node, "addr", "add", vipLocal.String()+"/128", "dev", "side", "nodad") // somebody else does
-	within(t, 5*time.Second, "the one that is up answers", wire)
+	within(t, patience, "the one that is up answers", wire)
 	for range 3 {
 		if side() {
 			t.Fatal("the other one answers without a permit")
@@ -190,7 +191,7 @@ func TestOneLinkLocalAddressOnTwoLinks(t *testing.T) {
 		t.Errorf("changes %v; still there: %v", changes, s.on("side"))
 	}
 	s.bind(k, "web", 20*time.Second)
-	within(t, 2*time.Second, "both answer", func() bool { return side() && wire() })
+	within(t, patience, "both answer", func() bool { return side() && wire() })
 	if changes := s.reconcile(k); len(changes) > 0 {
 		t.Errorf("changes %v with all as it should be", changes)
 	}
@@ -200,5 +201,5 @@ func TestOneLinkLocalAddressOnTwoLinks(t *testing.T) {
 	if !s.on("side") || s.on("wire") || wire() {
 		t.Errorf("with one group down: on its link %v, on the other's %v", s.on("wire"), s.on("side"))
 	}
-	within(t, 2*time.Second, "the other one still answers", side)
+	within(t, patience, "the other one still answers", side)
 }

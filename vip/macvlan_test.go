@@ -50,7 +50,7 @@ func (s *stage) ask(addr netip.Addr) []string {
 	defer c.Close()
 	var answers []string
 	for end := time.Now().Add(5 * time.Second); len(answers) == 0 && time.Now().Before(end); {
-		if err := errors.Join(c.SetDeadline(time.Now().Add(200*time.Millisecond)), c.Request(addr)); err != nil {
+		if err := errors.Join(c.SetReadDeadline(time.Now().Add(200*time.Millisecond)), c.Request(addr)); err != nil {
 			s.t.Fatal(err)
 		}
 		for { // everybody who answers
@@ -71,9 +71,9 @@ func (s *stage) ask(addr netip.Addr) []string {
 func TestVirtualMACMovesWithTheGroup(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(virtual)
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", time.Minute)
 	for _, addr := range []fmt.Stringer{vip4, vip6} {
-		within(t, 2*time.Second, addr.String()+" has the virtual MAC", func() bool { return s.macOf(addr) == virtualMAC })
+		within(t, patience, addr.String()+" has the virtual MAC", func() bool { return s.macOf(addr) == virtualMAC })
 	}
 	if !s.serves(s.client, vip4) || !s.serves(s.client, vip6) {
 		t.Error("no answer to a ping")
@@ -114,12 +114,12 @@ func TestVirtualMACMovesWithTheGroup(t *testing.T) {
 func TestVirtualMACIsAnnounced(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(virtual)
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", time.Minute)
 	s.onClient("ip", "neigh", "replace", vip4.String(), "lladdr", "02:00:00:00:00:99", "dev", "wire", "nud", "stale")
 	if err := k.Announce(t.Context(), "db"); err != nil {
 		t.Fatal(err)
 	}
-	within(t, 2*time.Second, "the client has noted the virtual MAC", func() bool {
+	within(t, patience, "the client has noted the virtual MAC", func() bool {
 		return strings.Contains(s.onClient("ip", "neigh", "show", vip4.String()), virtualMAC)
 	})
 }
@@ -130,10 +130,12 @@ func TestDeadDaemonsVirtualMACIsSilent(t *testing.T) {
 	k := s.kernel(virtual)
 	s.nodeMAC = VirtualMAC(50, false) // for the prober, who sends to it
 	p := s.probe(vip4)
+	s.bind(k, "db", time.Minute)
+	within(t, patience, "the address answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
 	until := s.bind(k, "db", 1500*time.Millisecond).Until()
-	within(t, 1400*time.Millisecond, "the address answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
 	k.hangUp()
-	within(t, 5*time.Second, "the address is off the link", func() bool { return !s.has(vip4) && p.sentUntil() > until+100*time.Millisecond })
+	within(t, 5*time.Second, "the address is off the link", func() bool { return !s.has(vip4) })
+	p.outlast(until)
 	p.halt()
 	if late := p.last() - until; late > 0 {
 		t.Errorf("answered %v after the permit's end", late)
@@ -159,8 +161,8 @@ func TestDeadDaemonsVirtualMACIsSilent(t *testing.T) {
 	if through() {
 		t.Error("the swept router routes")
 	}
-	s.bind(next, "db", 3*time.Second)
-	within(t, 2*time.Second, "the live router routes", through)
+	s.bind(next, "db", time.Minute)
+	within(t, patience, "the live router routes", through)
 }
 
 // A backup's link is up, and nothing of it is on the wire, whatever somebody tries.
@@ -174,7 +176,7 @@ func TestBackupsVirtualMACIsSilent(t *testing.T) {
 	if got := sent(); got != "0" {
 		t.Errorf("%s frames left from the virtual MAC", got)
 	}
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", time.Minute)
 	s.onNode("sh", "-c", "ping -n -c1 -W0.1 -I vrrp.50 10.99.0.2; true")
 	if got := sent(); got == "0" {
 		t.Error("no frames leave from the holder's: the test proves nothing")
@@ -186,7 +188,7 @@ func TestBackupsVirtualMACIsSilent(t *testing.T) {
 func TestDeadDaemonsVirtualMACPassesNothingOn(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(virtual)
-	until := s.bind(k, "db", time.Second).Until()
+	s.bind(k, "db", time.Minute)
 	s.onNode("sysctl", "-qw", "net.ipv6.conf.all.forwarding=1")
 	s.onNode("ip", "route", "add", "fd55::/64", "dev", "vrrp.50")
 	s.onNode("ip", "neigh", "add", "fd55::1", "lladdr", s.clientMAC.String(), "dev", "vrrp.50", "nud", "permanent")
@@ -199,9 +201,10 @@ func TestDeadDaemonsVirtualMACPassesNothingOn(t *testing.T) {
 		exec.Command("ip", "netns", "exec", s.client, "ping", "-n", "-c1", "-W0.2", "fd55::1").Run()
 		return sent() != before
 	}
-	within(t, 900*time.Millisecond, "the live router passes it on", passes)
+	within(t, patience, "the live router passes it on", passes)
+	until := s.bind(k, "db", time.Second).Until()
 	k.hangUp()
-	within(t, 3*time.Second, "the permit is over", func() bool { return s.now() > until })
+	within(t, patience, "the permit is over", func() bool { return s.now() > until })
 	if passes() {
 		t.Error("frames leave with the virtual MAC after the permit's end")
 	}
@@ -211,23 +214,18 @@ func TestDeadDaemonsVirtualMACPassesNothingOn(t *testing.T) {
 func TestVirtualMACIsAdopted(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(virtual)
-	s.bind(k, "db", 3*time.Second)
+	s.bind(k, "db", time.Minute)
 	s.nodeMAC = VirtualMAC(50, false) // for the prober, who sends to it
 	p := s.probe(vip4)
-	within(t, time.Second, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
+	within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
 	from := s.now()
 	k.hangUp()
 	next := s.kernel(virtual)
 	if err := next.Sweep([]string{"db"}); err != nil {
 		t.Fatal(err)
 	}
-	s.bind(next, "db", 3*time.Second)
-	end := s.now() + 100*time.Millisecond
-	within(t, time.Second, "probes after the restart", func() bool { return p.sentUntil() > end })
-	p.halt()
-	if lost, sent := p.lost(from, end); lost > 0 || sent < 10 {
-		t.Errorf("%d of %d echo requests lost", lost, sent)
-	}
+	s.bind(next, "db", time.Minute)
+	p.losesNothing(from)
 }
 
 func TestReconcileMendsTheLink(t *testing.T) {

@@ -36,26 +36,30 @@ func TestManyAddressesAreSilentAfterTheirPermit(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(crowd)
 	for _, addr := range []netip.Addr{vip4, vip6} {
-		p := s.probe(addr)
-		until := s.bind(k, "db", 1200*time.Millisecond).Until()
-		within(t, 5*time.Second, "the permit is over for a while", func() bool { return p.sentUntil() > until+1600*time.Millisecond })
-		if !s.has(addr) {
-			t.Errorf("%v is off the link: nothing is spared", addr)
-		}
-		p.halt()
-		if resolved, echoed := p.answers(); resolved == 0 || echoed == 0 || p.last() > until {
-			t.Errorf("%v answered %d and %d times, last %v after the permit's end", addr, resolved, echoed, p.last()-until)
-		}
-		if got := s.reconcile(k); !slices.Contains(got, Change{What: Lapsed, Group: "db"}) || s.has(addr) {
-			t.Errorf("changes %v; still on its link: %v", got, s.has(addr))
-		}
+		inTime(t, 1200*time.Millisecond, func(life time.Duration) error {
+			p := s.probe(addr)
+			until := s.bind(k, "db", life).Until()
+			p.outlast(until + 1500*time.Millisecond)
+			spared := s.has(addr)
+			p.halt()
+			if late := p.last() - until; late > 0 {
+				t.Errorf("%v answered %v after the permit's end", addr, late)
+			}
+			if got := s.reconcile(k); !slices.Contains(got, Change{What: Lapsed, Group: "db"}) || s.has(addr) {
+				t.Errorf("changes %v; still on its link: %v", got, s.has(addr))
+			}
+			if resolved, echoed := p.answers(); resolved == 0 || echoed == 0 || !spared {
+				return fmt.Errorf("%v answered %d and %d times, and stayed on its link: %v", addr, resolved, echoed, spared)
+			}
+			return nil
+		})
 	}
 }
 
 func TestManyAddressesAreRenewedInTime(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(crowd)
-	s.bind(k, "db", 3*time.Second)
+	s.bind(k, "db", 10*time.Second)
 	first := k.groups["db"].lives
 	s.bind(k, "db", first-s.now()-200*time.Millisecond)
 	if k.groups["db"].lives != first {
@@ -81,7 +85,7 @@ func TestManyAddressesAreRenewedInTime(t *testing.T) {
 	if err := k.Unbind("db"); err != nil {
 		t.Fatal(err)
 	}
-	s.bind(k, "db", 2*time.Second)
+	s.bind(k, "db", time.Minute)
 	if !s.serves(s.client, vip4) {
 		t.Error("bound again, it doesn't answer")
 	}
@@ -91,10 +95,7 @@ func TestManyAddressesAreRenewedInTime(t *testing.T) {
 func TestNothingIsSparedWithoutAGuardOfOurOwn(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(crowd, shared)
-	s.bind(k, "db", 3*time.Second)
-	if list := s.lifetimes(); !slices.Equal(list, []string{"3sec"}) && !slices.Equal(list, []string{"2sec"}) {
-		t.Errorf("lives of %v, want those of the permit", list)
-	}
+	s.bindAndCheckLifetimes(k, "db")
 }
 
 // A transaction is one packet for all addresses, however many there are.

@@ -3,12 +3,15 @@
 package vip
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -83,15 +86,14 @@ func (s *stage) open(ns string) namespace {
 	return h
 }
 
-func (s *stage) mac(ns namespace) (mac net.HardwareAddr) {
-	s.inside(ns, func() {
-		wire, err := net.InterfaceByName("wire")
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		mac = wire.HardwareAddr
+// mac waits until the kernel has seen the cable, because frames are lost before that.
+func (s *stage) mac(ns namespace) net.HardwareAddr {
+	var wire *net.Interface
+	within(s.t, patience, "the cable works", func() bool {
+		s.inside(ns, func() { wire = must(net.InterfaceByName("wire")) })
+		return wire.Flags&net.FlagRunning != 0
 	})
-	return mac
+	return wire.HardwareAddr
 }
 
 // inside runs f on a thread that is in the namespace; sockets that f opens stay there.
@@ -183,13 +185,56 @@ func permitFrom(t testing.TB, group string, now, life time.Duration) claim.Permi
 	return claim.Permit{}
 }
 
+// bind returns the permit that the group is up with.
 func (s *stage) bind(k *Kernel, group string, life time.Duration) claim.Permit {
 	s.t.Helper()
-	p := s.permit(group, life)
-	if err := k.Bind(p); err != nil {
-		s.t.Fatal(err)
+	for try := 1; ; try++ {
+		p := s.permit(group, life)
+		if err := k.Bind(p); try == bindTries || !s.usedUp(p.Until(), err) {
+			s.must(err)
+			return p
+		}
 	}
-	return p
+}
+
+const bindTries = 5
+
+// usedUp reports whether Bind was right to refuse a permit, because a stall left too little of it.
+func (s *stage) usedUp(until time.Duration, err error) bool {
+	return errors.Is(err, ErrNoPermit) && until-s.now() < mostSlack+shortest
+}
+
+// inTime plays a scene that must show something before a short permit ends. If a stall prevents
+// that, play returns an error and gets a longer life. A failure that play reports to t stands.
+func inTime(t *testing.T, life time.Duration, play func(life time.Duration) error) {
+	t.Helper()
+	for longest := life + 6*time.Second; !t.Failed(); life += 2 * time.Second {
+		err := play(life)
+		if err == nil {
+			return
+		}
+		if t.Logf("with a permit for %v: %v", life, err); life == longest {
+			t.Fatal("no permit was long enough")
+		}
+	}
+}
+
+// bindAndCheckLifetimes binds groups for a minute. The addresses must get the same lifetime.
+func (s *stage) bindAndCheckLifetimes(k *Kernel, groups ...string) {
+	s.t.Helper()
+	began := s.now()
+	s.bindAll(k, time.Minute, groups...)
+	out := s.run("ip", "-n", s.node, "-o", "addr", "show", "dev", "wire")
+	least := 60 - int((s.now()-began+jitter)/time.Second)
+	lifetimes := regexp.MustCompile(`valid_lft (\d+)sec`).FindAllStringSubmatch(out, -1)
+	if len(lifetimes) != len(k.owner) {
+		s.t.Errorf("%d of %d addresses have an end", len(lifetimes), len(k.owner))
+	}
+	for _, l := range lifetimes {
+		if seconds := must(strconv.Atoi(l[1])); seconds < least || seconds > 60 {
+			s.t.Fatalf("an address has %d s to live, want %d to 60", seconds, least)
+		}
+	}
 }
 
 // has reports whether the node has the address on its wire.
@@ -226,15 +271,21 @@ func (s *stage) reconcile(k *Kernel) []Change {
 	return changes
 }
 
-// within waits until claim holds, looking every few milliseconds.
+// patience is the limit of a wait that only must not hang.
+const patience = 30 * time.Second
+
+// within waits until a claim holds, looking every few milliseconds. It gives up only after a look
+// that began when the limit was over, because the test itself may have stood still until then.
 func within(t testing.TB, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
 	look := time.NewTicker(5 * time.Millisecond)
 	defer look.Stop()
-	for end := time.After(limit); !holds(); {
-		select {
-		case <-look.C:
-		case <-end:
+	for end := time.Now().Add(limit); ; <-look.C {
+		last := time.Now().After(end)
+		if holds() {
+			return
+		}
+		if last {
 			t.Fatalf("not within %v: %s", limit, what)
 		}
 	}

@@ -42,10 +42,10 @@ func TestOnlyPermittedAddressesAreUp(t *testing.T) {
 		t.Error("an address is up that isn't permitted, or the other way round")
 	}
 	p := s.probe(vip4)
-	within(t, time.Second, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
+	within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
 	from := s.now()
 	bind(both)
-	within(t, 2*time.Second, "the added address answers", func() bool { return s.serves(s.client, vip6) })
+	within(t, patience, "the added address answers", func() bool { return s.serves(s.client, vip6) })
 	bind(one)
 	if s.has(vip6) {
 		t.Error("the address is still up when Bind has returned, and another node may have it by now")
@@ -54,11 +54,6 @@ func TestOnlyPermittedAddressesAreUp(t *testing.T) {
 		t.Errorf("something was left to mend: %v", got)
 	}
 	bind(both)
-	within(t, 2*time.Second, "the address answers again", func() bool { return s.serves(s.client, vip6) })
-	to := s.now()
-	within(t, 2*time.Second, "50 ms of probes", func() bool { return p.sentUntil() > to+50*time.Millisecond })
-	p.halt()
-	if lost, sent := p.lost(from, to); lost > 0 || sent == 0 {
-		t.Errorf("%d of %d echo requests lost", lost, sent)
-	}
+	within(t, patience, "the address answers again", func() bool { return s.serves(s.client, vip6) })
+	p.losesNothing(from)
 }

@@ -23,15 +23,18 @@ func twoCrowds(o *Options) {
 // bindAll binds groups until the same instant, as a beat does.
 func (s *stage) bindAll(k *Kernel, life time.Duration, groups ...string) (until time.Duration) {
 	s.t.Helper()
+	until, err := s.tryBindAll(k, life, groups...)
+	s.must(err)
+	return until
+}
+
+func (s *stage) tryBindAll(k *Kernel, life time.Duration, groups ...string) (until time.Duration, err error) {
 	var permits []claim.Permit
 	now := s.now()
 	for _, g := range groups {
 		permits = append(permits, permitFrom(s.t, g, now, life))
 	}
-	if err := k.Bind(permits...); err != nil {
-		s.t.Fatal(err)
-	}
-	return permits[0].Until()
+	return permits[0].Until(), k.Bind(permits...)
 }
 
 // pooled has all groups of twoCrowds up, and in the pool.
@@ -40,8 +43,14 @@ func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
 	if !k.guard.owned {
 		s.t.Skip("a pool needs Linux 6.9")
 	}
-	for _, life := range []time.Duration{time.Minute, time.Minute, life} {
-		until = s.bindAll(k, life, "db", "a", "b")
+	for try := 1; ; try++ {
+		s.bindAll(k, time.Minute, "db", "a", "b")
+		s.bindAll(k, time.Minute, "db", "a", "b")
+		var err error
+		if until, err = s.tryBindAll(k, life, "db", "a", "b"); try == bindTries || !s.usedUp(until, err) {
+			s.must(err)
+			break
+		}
 	}
 	if members := must(k.guard.members()); len(members) < len(k.owner) {
 		s.t.Fatalf("%d of %d addresses are in the pool", len(members), len(k.owner))

@@ -27,8 +27,7 @@ type prober struct {
 	addr netip.Addr
 	fd   int
 
-	stop    chan struct{}
-	stopped sync.WaitGroup
+	halt func() // ends the probing; answers to what was sent are still heard
 
 	mu       sync.Mutex
 	resolved []time.Duration       // when ARP or ND was answered, by the kernel's receive timestamps
@@ -39,10 +38,18 @@ type prober struct {
 
 func (s *stage) probe(addr netip.Addr) *prober {
 	s.t.Helper()
-	p := &prober{s: s, addr: addr, stop: make(chan struct{}), echoed: map[int]time.Duration{}, sent: map[int]time.Duration{}}
-	s.inside(s.clientFile, func() { p.fd = packetSocket(s.t) })
-	p.stopped.Go(p.send)
-	p.stopped.Go(p.hear)
+	p := &prober{s: s, addr: addr, echoed: map[int]time.Duration{}, sent: map[int]time.Duration{}}
+	index := 0
+	s.inside(s.clientFile, func() { p.fd, index = packetSocket(s.t), interfaceIndex(s.t) })
+	stop, sent := make(chan struct{}), make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() { defer close(sent); p.send(index, stop) })
+	running.Go(func() { p.hear(sent) })
+	p.halt = sync.OnceFunc(func() {
+		close(stop)
+		running.Wait()
+		unix.Close(p.fd)
+	})
 	s.t.Cleanup(p.halt)
 	return p
 }
@@ -56,6 +63,7 @@ func packetSocket(t testing.TB) int {
 	timeout := unix.NsecToTimeval((20 * time.Millisecond).Nanoseconds())
 	for _, err := range []error{
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1),
+		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20), // for a reader that stalls
 		unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &timeout),
 	} {
 		if err != nil {
@@ -65,29 +73,13 @@ func packetSocket(t testing.TB) int {
 	return fd
 }
 
-// halt ends the probing; answers to what was sent are still heard.
-func (p *prober) halt() {
-	p.mu.Lock()
-	fd := p.fd
-	p.fd = -1
-	p.mu.Unlock()
-	if fd >= 0 {
-		close(p.stop)
-		p.stopped.Wait()
-		unix.Close(fd)
-	}
-}
-
-func (p *prober) send() {
-	fd := p.fd
-	index := 0
-	p.s.inside(p.s.clientFile, func() { index = interfaceIndex(p.s.t) })
+func (p *prober) send(index int, stop <-chan struct{}) {
 	question := p.question()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for seq := 0; ; seq++ {
 		select {
-		case <-p.stop:
+		case <-stop:
 			return
 		case <-tick.C:
 		}
@@ -96,7 +88,7 @@ func (p *prober) send() {
 		p.sent[seq] = p.s.now()
 		p.mu.Unlock()
 		for _, frame := range [][]byte{question, echo} {
-			if err := unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: index}); err != nil && !errors.Is(err, unix.ENOBUFS) { // no carrier
+			if err := unix.Sendto(p.fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: index}); err != nil && !errors.Is(err, unix.ENOBUFS) { // no carrier
 				p.s.t.Errorf("probe: %v", err)
 				return
 			}
@@ -149,18 +141,21 @@ func ip6Packet(from, to netip.Addr, body []byte) []byte {
 	return slices.Concat(header, from.AsSlice(), to.AsSlice(), body)
 }
 
-func (p *prober) hear() {
-	fd := p.fd
+// hear reads frames until the last request is sent and the wire is quiet.
+func (p *prober) hear(sent <-chan struct{}) {
 	frame, control := make([]byte, 2048), make([]byte, 256)
-	for {
-		n, c, _, from, err := unix.Recvmsg(fd, frame, control, 0)
+	for last := false; ; {
+		select {
+		case <-sent:
+			last = true
+		default:
+		}
+		n, c, _, from, err := unix.Recvmsg(p.fd, frame, control, 0)
+		if last && err != nil && !errors.Is(err, unix.EINTR) {
+			return
+		}
 		if err != nil {
-			select {
-			case <-p.stop:
-				return
-			default:
-				continue
-			}
+			continue
 		}
 		if link, ok := from.(*unix.SockaddrLinklayer); ok && link.Pkttype == unix.PACKET_OUTGOING {
 			continue
@@ -252,6 +247,40 @@ func (p *prober) lost(from, to time.Duration) (lost, sent int) {
 		}
 	}
 	return lost, sent
+}
+
+// outlast waits until the probing has gone on for 100 ms after an instant. It also counts the
+// requests, because that time may pass in a stall.
+func (p *prober) outlast(instant time.Duration) {
+	p.s.t.Helper()
+	within(p.s.t, patience, "100 ms of probes", func() bool {
+		_, sent := p.lost(instant, p.s.now())
+		return sent >= 20 && p.sentUntil() > instant+100*time.Millisecond
+	})
+}
+
+// losesNothing probes for a little longer and halts. All requests since from must have an answer.
+func (p *prober) losesNothing(from time.Duration) {
+	p.s.t.Helper()
+	p.outlast(p.s.now())
+	to := p.s.now()
+	p.outlast(to)
+	p.halt()
+	if lost, sent := p.lost(from, to); lost > 0 {
+		p.s.t.Errorf("%d of %d echo requests lost", lost, sent)
+	}
+}
+
+// silentBy is when the address had surely stopped answering echo requests. The first request
+// without an answer had left when the next one was stamped.
+func (p *prober) silentBy() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	answered := -1
+	for seq := range p.echoed {
+		answered = max(answered, seq)
+	}
+	return p.sent[answered+2]
 }
 
 // sentUntil is when the last echo request was sent.

@@ -93,7 +93,8 @@ func TestForeignAddressIsSilent(t *testing.T) {
 		}
 		s.spoof(s.node, vip4)
 		from := s.now()
-		within(t, time.Second, "100 ms of probes", func() bool { return min(four.sentUntil(), six.sentUntil()) > from+100*time.Millisecond })
+		four.outlast(from)
+		six.outlast(from)
 		four.halt()
 		six.halt()
 		if last := max(four.last(), six.last()); last > 0 {
@@ -187,7 +188,7 @@ func TestForeignGuardEntryIsClosed(t *testing.T) {
 func TestForeignGuardLifetimeIsCutBack(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(shared)
-	until := s.bind(k, "web", 3*time.Second).Until()
+	until := s.bind(k, "web", time.Minute).Until()
 	for _, family := range []string{"inet", "arp"} {
 		s.onNode("nft", "delete", "element", family, "solevip_test", "live4", "{", "10.99.0.101", "}")
 		s.onNode("nft", "add", "element", family, "solevip_test", "live4", "{", "10.99.0.101", "timeout", "1h", "}")
@@ -196,7 +197,7 @@ func TestForeignGuardLifetimeIsCutBack(t *testing.T) {
 	if got := s.reconcile(k); !slices.Equal(got, want) {
 		t.Errorf("changes %v, want %v", got, want)
 	}
-	if open := s.group(k, "web").Addresses[0].Open; s.now()+open > until+jitter {
+	if now, open := s.now(), s.group(k, "web").Addresses[0].Open; now+open > until+jitter {
 		t.Errorf("open for %v more, beyond the permit's end", open)
 	}
 }
@@ -224,7 +225,7 @@ func TestReconcileEndsALapsedPermit(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
 	until := s.bind(k, "db", 300*time.Millisecond).Until()
-	within(t, time.Second, "the permit is over", func() bool { return s.now() > until })
+	within(t, patience, "the permit is over", func() bool { return s.now() > until })
 	if got, want := s.reconcile(k), []Change{{What: Lapsed, Group: "db"}}; !slices.Equal(got, want) {
 		t.Errorf("changes %v, want %v", got, want)
 	}
@@ -286,7 +287,7 @@ func TestWatchEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		changed := k.Watch(ctx)
 		end(cancel, k)
-		within(t, 2*time.Second, "the channel is closed "+name, func() bool {
+		within(t, patience, "the channel is closed "+name, func() bool {
 			_, open := <-changed
 			return !open
 		})

@@ -135,7 +135,7 @@ func TestWaysLapse(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(directed)
 	until := s.bind(k, "db", 300*time.Millisecond).Until()
-	within(t, 2*time.Second, "the permit's end", func() bool { return s.now() > until })
+	within(t, patience, "the permit's end", func() bool { return s.now() > until })
 	s.reconcile(k)
 	if got := s.ways(); got != noWays {
 		t.Errorf("after the permit's end: %s", got)
@@ -146,7 +146,7 @@ func TestWaysLapse(t *testing.T) {
 func TestWaysAreAdopted(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(directed)
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", time.Minute)
 	k.hangUp()
 	next := s.kernel(directed)
 	if err := next.Sweep([]string{"db"}); err != nil {
@@ -155,7 +155,7 @@ func TestWaysAreAdopted(t *testing.T) {
 	if got := s.ways(); got != allWays {
 		t.Errorf("after Sweep: %s", got)
 	}
-	s.bind(next, "db", 5*time.Second)
+	s.bind(next, "db", time.Minute)
 	if got := s.ways(); got != allWays {
 		t.Errorf("after Bind: %s", got)
 	}
@@ -199,7 +199,7 @@ func TestOthersWaysStay(t *testing.T) {
 	s.onNode("ip", "route", "add", "198.18.0.0/15", "via", "10.99.0.3", "dev", "wire")
 	s.onNode("ip", "route", "add", "192.0.2.0/24", "via", "10.99.0.3", "dev", "wire", "proto", "112")
 	k := s.kernel(directed)
-	err := k.Bind(s.permit("db", 5*time.Second))
+	err := k.Bind(s.permit("db", time.Minute))
 	if err == nil || !strings.Contains(err.Error(), "another metric") || len(FailedGroups(err)) != 1 {
 		t.Errorf("Bind: %v", err)
 	}

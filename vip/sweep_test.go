@@ -3,6 +3,7 @@
 package vip
 
 import (
+	"errors"
 	"net/netip"
 	"os/exec"
 	"strings"
@@ -21,12 +22,12 @@ func TestSweepClearsWhatAnEarlierLifeLeft(t *testing.T) {
 	s.run("ip", "-n", s.node, "addr", "add", "10.99.0.101/32", "dev", "lo") // left by something else
 	k := s.kernel()
 	p := s.probe(vip4)
-	within(t, time.Second, "still up for its successor to keep", func() bool { _, e := p.answers(); return e > 0 })
+	within(t, patience, "still up for its successor to keep", func() bool { _, e := p.answers(); return e > 0 })
 	if err := k.Sweep(nil); err != nil {
 		t.Fatal(err)
 	}
 	swept := s.now()
-	within(t, time.Second, "100 ms of probes", func() bool { return p.sentUntil() > swept+100*time.Millisecond })
+	p.outlast(swept)
 	p.halt()
 	if late := p.last() - swept; late > 0 {
 		t.Errorf("answered %v after the sweep", late)
@@ -45,10 +46,10 @@ func TestSweepKeepsWhatIsAdopted(t *testing.T) {
 			t.Run(name+", "+open, func(t *testing.T) {
 				s := newStage(t)
 				earlier := s.kernel(options)
-				s.bind(earlier, "db", 3*time.Second)
-				s.bind(earlier, "web", 3*time.Second)
+				until := s.bind(earlier, "db", time.Minute).Until()
+				s.bind(earlier, "web", time.Minute)
 				p := s.probe(vip4)
-				within(t, time.Second, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
+				within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
 				from := s.now()
 				end(earlier)
 
@@ -59,19 +60,14 @@ func TestSweepKeepsWhatIsAdopted(t *testing.T) {
 				if changes := s.reconcile(k); len(changes) > 0 {
 					t.Errorf("reconciliation after the sweep changed %v", changes)
 				}
-				if st := s.group(k, "db"); !st.Up || st.Until == 0 || st.Until > s.now()+3*time.Second {
+				if st := s.group(k, "db"); !st.Up || st.Until == 0 || st.Until > until+jitter {
 					t.Errorf("adopted group: %+v", st)
 				}
 				if s.has(spare4) {
 					t.Errorf("%v, which wasn't kept, is still on its link", spare4)
 				}
-				s.bind(k, "db", 10*time.Second)
-				to := s.now() + 50*time.Millisecond
-				within(t, 2*time.Second, "100 ms of probes", func() bool { return p.sentUntil() > to+50*time.Millisecond })
-				p.halt()
-				if lost, sent := p.lost(from, to); lost > 0 || sent == 0 {
-					t.Errorf("%d of %d echo requests lost", lost, sent)
-				}
+				s.bind(k, "db", 2*time.Minute)
+				p.losesNothing(from)
 			})
 		}
 	}
@@ -81,9 +77,9 @@ func TestSweepKeepsWhatIsAdopted(t *testing.T) {
 func TestAddressesAreAddedAndTakenAwayWhileTheGroupIsUp(t *testing.T) {
 	s := newStage(t)
 	earlier := s.kernel()
-	s.bind(earlier, "db", 3*time.Second)
+	s.bind(earlier, "db", time.Minute)
 	p := s.probe(vip4)
-	within(t, time.Second, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
+	within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
 	from := s.now()
 	earlier.hangUp()
 
@@ -95,16 +91,11 @@ func TestAddressesAreAddedAndTakenAwayWhileTheGroupIsUp(t *testing.T) {
 	if s.has(vip6) || s.has(comes.IP()) {
 		t.Error("what was taken away is still there, or what was added before anybody permitted it")
 	}
-	s.bind(k, "db", 10*time.Second)
-	if !s.pings(s.client, comes.IP()) {
+	s.bind(k, "db", 2*time.Minute)
+	if !s.serves(s.client, comes.IP()) {
 		t.Errorf("%v doesn't answer", comes.IP())
 	}
-	to := s.now()
-	within(t, 2*time.Second, "50 ms of probes", func() bool { return p.sentUntil() > to+50*time.Millisecond })
-	p.halt()
-	if lost, sent := p.lost(from, to); lost > 0 || sent == 0 {
-		t.Errorf("%d of %d echo requests lost", lost, sent)
-	}
+	p.losesNothing(from)
 }
 
 // The kernel or this process may take its time anywhere in Sweep. The group is adopted all the
@@ -143,26 +134,32 @@ func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
 
 // An adopted group that nobody binds ends when the earlier life's permit would have.
 func TestAdoptedGroupEndsOnTime(t *testing.T) {
-	s := newStage(t)
-	earlier := s.kernel()
-	until := s.bind(earlier, "db", 400*time.Millisecond).Until()
-	earlier.hangUp()
-	k := s.kernel()
-	if err := k.Sweep([]string{"db", "web"}); err != nil {
-		t.Fatal(err)
-	}
-	p := s.probe(vip4)
-	within(t, 2*time.Second, "probes beyond the end", func() bool { return p.sentUntil() > until+100*time.Millisecond })
-	p.halt()
-	if late := p.last() - until; p.last() == 0 || late > 0 {
-		t.Errorf("last answer %v after the permit's end (at %v)", late, p.last())
-	}
-	if got := s.reconcile(k); len(got) != 1 || got[0].What != Lapsed {
-		t.Errorf("changes %v, want the end of the group", got)
-	}
-	if s.has(vip4) {
-		t.Error("address is still on its link")
-	}
+	inTime(t, 400*time.Millisecond, func(life time.Duration) error {
+		s := newStage(t)
+		earlier := s.kernel()
+		until := s.bind(earlier, "db", life).Until()
+		earlier.hangUp()
+		k := s.kernel()
+		if err := k.Sweep([]string{"db", "web"}); err != nil {
+			t.Fatal(err)
+		}
+		p := s.probe(vip4)
+		p.outlast(until)
+		p.halt()
+		if late := p.last() - until; late > 0 {
+			t.Errorf("answered %v after the permit's end", late)
+		}
+		if p.last() == 0 {
+			return errors.New("no answer after the sweep")
+		}
+		if got := s.reconcile(k); len(got) != 1 || got[0].What != Lapsed {
+			t.Errorf("changes %v, want the end of the group", got)
+		}
+		if s.has(vip4) {
+			t.Error("address is still on its link")
+		}
+		return nil
+	})
 }
 
 // An address that was taken out of the configuration while it was up is still cleared.

@@ -127,8 +127,8 @@ func (s *stage) sink(at namespace) *sink {
 }
 
 // echoes reports whether a byte comes back.
-func echoes(c net.Conn, b byte, patience time.Duration) bool {
-	c.SetDeadline(time.Now().Add(patience))
+func echoes(c net.Conn, b byte, limit time.Duration) bool {
+	c.SetDeadline(time.Now().Add(limit))
 	if _, err := c.Write([]byte{b}); err != nil {
 		return false
 	}
@@ -154,8 +154,8 @@ func TestNothingIsTranslatedWithoutAPermit(t *testing.T) {
 				if tt.outward {
 					to = netip.AddrPortFrom(map[bool]netip.Addr{true: client4, false: client6}[virtual.Is4()], inside)
 				}
-				dial := func(patience time.Duration) (c net.Conn, err error) {
-					s.inside(at[tt.from], func() { c, err = net.DialTimeout("tcp", to.String(), patience) })
+				dial := func(limit time.Duration) (c net.Conn, err error) {
+					s.inside(at[tt.from], func() { c, err = net.DialTimeout("tcp", to.String(), limit) })
 					return c, err
 				}
 				var c net.Conn
@@ -166,14 +166,14 @@ func TestNothingIsTranslatedWithoutAPermit(t *testing.T) {
 				})
 				defer c.Close()
 				for range 5 { // a holder in good health
-					until := s.bind(k, "db", 1500*time.Millisecond).Until()
-					if !echoes(c, 'x', 5*time.Second) && s.now() < until {
+					s.bind(k, "db", time.Minute)
+					if !echoes(c, 'x', patience) {
 						t.Fatal("the connection does not work while the permit lasts")
 					}
 				}
 				until := s.bind(k, "db", 1500*time.Millisecond).Until()
 				k.hangUp()
-				within(t, 5*time.Second, "the permit is over", func() bool { return s.now() > until })
+				within(t, patience, "the permit is over", func() bool { return s.now() > until })
 				connections := served.connections.Load()
 				for _, when := range []string{"right after the permit", "when the address is off its link"} {
 					if echoes(c, late, 300*time.Millisecond) || served.late.Load() > 0 {
@@ -210,7 +210,7 @@ func (s *stage) translate(tt translation, virtual netip.Addr) {
 func (s *stage) firewall() {
 	s.t.Helper()
 	s.onNode("nft", "add table inet fw; add chain inet fw in { type filter hook input priority 0; }; add rule inet fw in ct state established accept")
-	within(s.t, 5*time.Second, "something is tracked", func() bool {
+	within(s.t, patience, "something is tracked", func() bool {
 		s.serves(s.client, netip.MustParseAddr("10.99.0.1"))
 		return strings.TrimSpace(s.onNode("cat", "/proc/sys/net/netfilter/nf_conntrack_count")) != "0"
 	})
@@ -275,5 +275,5 @@ func TestTranslatedConnectionsAreForgotten(t *testing.T) {
 	if err := k.Unbind("db"); err != nil {
 		t.Fatal(err)
 	}
-	within(t, 5*time.Second, "it is forgotten", func() bool { return !tracked() })
+	within(t, patience, "it is forgotten", func() bool { return !tracked() })
 }
