@@ -22,10 +22,10 @@ func TestFRR(t *testing.T) {
 	t.Parallel()
 	programs := frrPrograms(t)
 	for _, r := range []neighbour{
-		{"version 3", every(500 * time.Millisecond), conn.Options{}, "version 3"},
+		{"version 3", every(interval), conn.Options{}, "version 3"},
 		{"version 3 with another interval than ours", every(time.Second), conn.Options{}, "version 3"},
 		{"version 2", func(c *vrrp.Config) { c.Version, c.Interval = vrrp.V2, time.Second }, conn.Options{}, "version 2"},
-		{"IPv6", every(500 * time.Millisecond), conn.Options{IPv6: true}, "version 3"},
+		{"IPv6", every(interval), conn.Options{IPv6: true}, "version 3"},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
@@ -129,11 +129,11 @@ func newFRR(t *testing.T, programs, ns string, n neighbour) *frr {
 func (f *frr) router(t *testing.T, priority int) *daemon {
 	t.Helper()
 	config := f.ours()
-	interval := 500 * time.Millisecond
+	theirs := interval
 	if config.Version == vrrp.V2 {
-		interval = config.Interval
+		theirs = config.Interval
 	}
-	text := fmt.Sprintf("interface left\n vrrp 50 %s\n vrrp 50 priority %d\n vrrp 50 advertisement-interval %d\n", f.says, priority, interval.Milliseconds())
+	text := fmt.Sprintf("interface left\n vrrp 50 %s\n vrrp 50 priority %d\n vrrp 50 advertisement-interval %d\n", f.says, priority, theirs.Milliseconds())
 	for _, ip := range config.Addresses {
 		family := "ip"
 		if ip.Is6() {

@@ -96,6 +96,7 @@ func TestGroupIsJoined(t *testing.T) {
 	command(t, "ip", "-n", l.b, "link", "set", "right", "down")
 	command(t, "ip", "-n", l.b, "link", "set", "right", "up")
 	awaitUp(t, l.b, "right")
+	awaitUp(t, l.a, "left")
 	addAddress(t, l.b, "right", "fe80::2/64")
 	if !joined() {
 		t.Error("the kernel isn't in the group after the link was down")

@@ -29,31 +29,35 @@ const (
 	unicast6 = "unicast_src_ip 2001:db8:1::1\n unicast_peer { 2001:db8:1::2 }"
 )
 
+// interval is less than a second, which only version 3 can say. It is long enough that a router
+// which stalls for 1.5 s isn't taken for dead.
+const interval = 800 * time.Millisecond
+
 func every(d time.Duration) func(*vrrp.Config) { return func(c *vrrp.Config) { c.Interval = d } }
 
 var neighbours = []neighbour{
-	{"version 3", every(500 * time.Millisecond), conn.Options{}, "version 3\n advert_int 0.5"},
-	{"version 3 unicast", every(500 * time.Millisecond), conn.Options{Peers: []netip.Addr{left}}, "version 3\n advert_int 0.5\n " + unicast},
-	{"version 3 with another interval than ours", every(time.Second), conn.Options{}, "version 3\n advert_int 0.5"},
-	{"version 3 in another group", every(500 * time.Millisecond), conn.Options{Group: netip.MustParseAddr("224.0.0.118")},
-		"version 3\n advert_int 0.5\n mcast_dst_ip 224.0.0.118"},
-	{"version 3 unicast with another TTL", every(500 * time.Millisecond),
+	{"version 3", every(interval), conn.Options{}, "version 3\n advert_int 0.8"},
+	{"version 3 unicast", every(interval), conn.Options{Peers: []netip.Addr{left}}, "version 3\n advert_int 0.8\n " + unicast},
+	{"version 3 with another interval than ours", every(time.Second), conn.Options{}, "version 3\n advert_int 0.8"},
+	{"version 3 in another group", every(interval), conn.Options{Group: netip.MustParseAddr("224.0.0.118")},
+		"version 3\n advert_int 0.8\n mcast_dst_ip 224.0.0.118"},
+	{"version 3 unicast with another TTL", every(interval),
 		conn.Options{Peers: []netip.Addr{left}, TTL: 60, MinTTL: map[netip.Addr]uint8{left: 64}},
-		"version 3\n advert_int 0.5\n unicast_ttl 64\n check_unicast_src\n unicast_src_ip 192.0.2.1\n unicast_peer {\n 192.0.2.2 min_ttl 60 max_ttl 60\n }"},
+		"version 3\n advert_int 0.8\n unicast_ttl 64\n check_unicast_src\n unicast_src_ip 192.0.2.1\n unicast_peer {\n 192.0.2.2 min_ttl 60 max_ttl 60\n }"},
 	{"version 2", func(c *vrrp.Config) { c.Version, c.Interval = vrrp.V2, time.Second }, conn.Options{}, "version 2\n advert_int 1"},
 	{"version 2 with a password", func(c *vrrp.Config) { c.Version, c.Interval, c.Auth = vrrp.V2, time.Second, vrrp.Pass("s3cret") }, conn.Options{},
 		"version 2\n advert_int 1\n authentication {\n auth_type PASS\n auth_pass s3cret\n }"},
-	{"IPv6", every(500 * time.Millisecond), conn.Options{IPv6: true}, "version 3\n advert_int 0.5"},
-	{"IPv6 unicast", every(500 * time.Millisecond), conn.Options{IPv6: true, Source: global2, Peers: []netip.Addr{global1}},
-		"version 3\n advert_int 0.5\n unicast_ttl 255\n " + unicast6},
-	{"IPv6 unicast with the kernel's hop limit, which keepalived leaves as it is", every(500 * time.Millisecond),
+	{"IPv6", every(interval), conn.Options{IPv6: true}, "version 3\n advert_int 0.8"},
+	{"IPv6 unicast", every(interval), conn.Options{IPv6: true, Source: global2, Peers: []netip.Addr{global1}},
+		"version 3\n advert_int 0.8\n unicast_ttl 255\n " + unicast6},
+	{"IPv6 unicast with the kernel's hop limit, which keepalived leaves as it is", every(interval),
 		conn.Options{IPv6: true, Source: global2, Peers: []netip.Addr{global1}, MinTTL: map[netip.Addr]uint8{global1: 64}},
-		"version 3\n advert_int 0.5\n " + unicast6},
-	{"IPv6 in another group", every(500 * time.Millisecond), conn.Options{IPv6: true, Group: netip.MustParseAddr("ff02::7512")},
-		"version 3\n advert_int 0.5\n mcast_dst_ip ff02::7512"},
+		"version 3\n advert_int 0.8\n " + unicast6},
+	{"IPv6 in another group", every(interval), conn.Options{IPv6: true, Group: netip.MustParseAddr("ff02::7512")},
+		"version 3\n advert_int 0.8\n mcast_dst_ip ff02::7512"},
 	{"IPv6 without a link-local address", func(c *vrrp.Config) {
-		c.Interval, c.AnyFirst, c.Addresses = 500*time.Millisecond, true, vips6[1:]
-	}, conn.Options{IPv6: true}, "version 3\n advert_int 0.5"},
+		c.Interval, c.AnyFirst, c.Addresses = interval, true, vips6[1:]
+	}, conn.Options{IPv6: true}, "version 3\n advert_int 0.8"},
 }
 
 // ours is our side's configuration.
@@ -149,8 +153,8 @@ func TestReleasedHolderHandsOver(t *testing.T) {
 			begin := time.Now()
 			us.events <- vrrp.Stopped{}
 			k.await(t, "Entering MASTER STATE")
-			// Its skew is 0.61 s, silence would take it 3.61 s.
-			if took := time.Since(begin); took > 2*time.Second {
+			// Its skew is 0.61 s. Silence would take it 3.61 s from our last advert, so 2.61 s at least.
+			if took := time.Since(begin); took > 2500*time.Millisecond {
 				t.Errorf("keepalived took over after %v", took)
 			}
 			k.stop(t)
@@ -315,22 +319,19 @@ func (r *router) await(t *testing.T, words string) {
 	}
 }
 
-// stays watches the machine for a while, in which it must step (adverts come and go) and not leave its state.
+// stays watches the machine for a while, and up to its next step: adverts come and go, and it must
+// not leave its state.
 func (r *router) stays(t *testing.T, s vrrp.State, d time.Duration) {
 	t.Helper()
-	steps := 0
-	for end := time.After(d); ; {
+	stuck := time.After(d + patience)
+	for end := time.Now().Add(d); time.Now().Before(end) || len(r.said) > 0; {
 		select {
 		case said := <-r.said:
-			steps++
 			if !strings.HasPrefix(said, s.String()+": ") {
 				t.Fatalf("left %v: %s", s, said)
 			}
-		case <-end:
-			if steps == 0 && d > time.Second {
-				t.Fatalf("nothing happened in %v", d)
-			}
-			return
+		case <-stuck:
+			t.Fatalf("the machine stopped stepping in %v", s)
 		}
 	}
 }

@@ -195,7 +195,7 @@ func (l *listener) take(r vrrp.Heard) {
 	l.heard <- r
 }
 
-const patience = 10 * time.Second // on a machine that is busy with other things
+const patience = 30 * time.Second // on a machine that is busy with other things
 
 func (l *listener) next(t *testing.T) vrrp.Heard {
 	t.Helper()
