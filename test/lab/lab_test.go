@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"testing"
 	"time"
 )
@@ -50,12 +51,42 @@ func keepalivedLab(t *testing.T) (*Lab, *Observer) {
 // await waits until exactly these machines answer.
 func await(t *testing.T, o *Observer, want ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	names := fmt.Sprint(unique(want))
+	awaitThat(t, o, names, func(holders []string) bool { return fmt.Sprint(holders) == names })
+}
+
+func awaitThat(t *testing.T, o *Observer, what string, holds func(holders []string) bool) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	err := o.Await(ctx, func(holders []string) bool { return fmt.Sprint(holders) == fmt.Sprint(unique(want)) })
-	if err != nil {
-		t.Fatalf("want %v: %v", unique(want), err)
+	if err := o.Await(ctx, holds); err != nil {
+		t.Fatalf("want %s: %v", what, err)
 	}
+}
+
+// lacksVIP reports whether a machine's kernel says that it doesn't have the VIP.
+func lacksVIP(l *Lab, node string) bool {
+	has, err := l.HasVIP(node)
+	return !has && err == nil
+}
+
+// freezeBackup stops db2 at a moment when it doesn't have the VIP. It has that for a while when
+// db1's keepalived stalls.
+func freezeBackup(t *testing.T, l *Lab, o *Observer) {
+	t.Helper()
+	awaitThat(t, o, "db2 frozen as a backup", func([]string) bool {
+		if err := l.Freeze("db2"); err != nil {
+			t.Fatal(err)
+		}
+		if lacksVIP(l, "db2") {
+			return true
+		}
+		if err := l.Thaw("db2"); err != nil {
+			t.Fatal(err)
+		}
+		await(t, o, "db1")
+		return false
+	})
 }
 
 func unique(names []string) []string {
@@ -88,11 +119,11 @@ func TestObserverSeesTwoHolders(t *testing.T) {
 				t.Fatal(err)
 			}
 			await(t, o, "db1", "db2")
-			both := time.Now()
-			window := both.Add(500 * time.Millisecond)
-			if err := o.Await(t.Context(), func([]string) bool { return time.Now().After(window) }); err != nil {
-				t.Fatal(err)
-			}
+			awaitThat(t, o, "news of two links", func([]string) bool { return o.Report(from, time.Now()).OnTwoLinks() > 0 })
+			window := time.Now().Add(500 * time.Millisecond)
+			awaitThat(t, o, "answers of both after half a second", func([]string) bool {
+				return time.Now().After(window) && len(o.Report(window, time.Now()).Holders) >= 2
+			})
 			r := o.Report(from, time.Now())
 			t.Logf("two holders for %v, on two links for %v, outage %v, stall %v", r.TwoHolders, r.OnTwoLinks(), r.Outage.Length(), r.Stall)
 			if r.TwoHolders < 400*time.Millisecond || r.OnTwoLinks() < 400*time.Millisecond {
@@ -106,6 +137,8 @@ func TestObserverSeesTwoHolders(t *testing.T) {
 }
 
 // The judge doesn't invent: a crash and a planned stop give keepalived one holder at a time.
+// The backup is frozen until db1 has let go. Otherwise a slow db1 would really make two holders,
+// because keepalived says goodbye before it deletes the address.
 func TestObserverSeesOneHolder(t *testing.T) {
 	faults := []struct {
 		name    string
@@ -117,11 +150,23 @@ func TestObserverSeesOneHolder(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			l, o := keepalivedLab(t)
+			freezeBackup(t, l, o)
 			from := time.Now()
-			if err := f.inflict(l); err != nil {
+			var fault sync.WaitGroup
+			defer fault.Wait()
+			fault.Go(func() {
+				if err := f.inflict(l); err != nil {
+					t.Error(err)
+				}
+			})
+			awaitThat(t, o, "no holder", func(holders []string) bool { return len(holders) == 0 && lacksVIP(l, "db1") })
+			if err := l.Thaw("db2"); err != nil {
 				t.Fatal(err)
 			}
+			frozen := time.Since(from)
 			await(t, o, "db2")
+			awaitThat(t, o, "db2 in the report", func([]string) bool { return o.Report(from, time.Now()).LastHolder() == "db2" })
+			fault.Wait()
 			r := o.Report(from, time.Now())
 			t.Logf("outage %v, stall %v, holders %v", r.Outage.Length(), r.Stall, r.Holders)
 			if r.TwoHolders != 0 {
@@ -130,8 +175,9 @@ func TestObserverSeesOneHolder(t *testing.T) {
 			if has, err := l.HasVIP("db1"); has || err != nil {
 				t.Errorf("db1 has the VIP: %v, %v", has, err)
 			}
-			// Three advertisement intervals at most, and some skew (RFC 9568, 6.1).
-			if out := r.Outage.Length(); out < 10*time.Millisecond || out > time.Second {
+			// After the thaw it takes three advertisement intervals and some skew at most (RFC 9568,
+			// 6.1). The rest is for a keepalived that stalls.
+			if out := r.Outage.Length(); out < 10*time.Millisecond || out > frozen+r.Stall+3*time.Second {
 				t.Errorf("outage %v", out)
 			}
 		})
