@@ -141,26 +141,30 @@ func ip6Packet(from, to netip.Addr, body []byte) []byte {
 	return slices.Concat(header, from.AsSlice(), to.AsSlice(), body)
 }
 
-// hear reads frames until the last request is sent and the wire is quiet.
+// hear reads frames until a little after the last request. It can't wait for a quiet wire, because
+// another prober may still be at work.
 func (p *prober) hear(sent <-chan struct{}) {
 	frame, control := make([]byte, 2048), make([]byte, 256)
-	for last := false; ; {
+	for end := time.Duration(0); ; {
 		select {
 		case <-sent:
-			last = true
+			end, sent = p.s.now()+20*time.Millisecond, nil
 		default:
 		}
 		n, c, _, from, err := unix.Recvmsg(p.fd, frame, control, 0)
-		if last && err != nil && !errors.Is(err, unix.EINTR) {
+		if err != nil {
+			if end > 0 && !errors.Is(err, unix.EINTR) {
+				return
+			}
+			continue
+		}
+		at := p.stamp(control[:c])
+		if link, ok := from.(*unix.SockaddrLinklayer); !ok || link.Pkttype != unix.PACKET_OUTGOING {
+			p.note(frame[:n], at)
+		}
+		if end > 0 && at > end {
 			return
 		}
-		if err != nil {
-			continue
-		}
-		if link, ok := from.(*unix.SockaddrLinklayer); ok && link.Pkttype == unix.PACKET_OUTGOING {
-			continue
-		}
-		p.note(frame[:n], p.stamp(control[:c]))
 	}
 }
 
