@@ -73,7 +73,11 @@ func (w *twin) propose(c arbiter.Command) error {
 	if got.Index < w.record.Index {
 		w.t.Fatalf("%v: index %d after %d", c, got.Index, w.record.Index)
 	}
+	upgraded := got.Version != w.record.Version
 	w.record = got
+	if upgraded {
+		w.read() // a node proposes the new version's commands only when it has seen that version
+	}
 	return err
 }
 
