@@ -95,10 +95,11 @@ func (t Timing) Stretched(heartbeat time.Duration) Timing {
 
 func (o *Options) timing() (Timing, error) {
 	t, err := TimingFor(o.TTL)
+	stretched := t.Stretched(o.Heartbeat)
 	if len(o.Peers) > 1 { // a node that is alone would only wait longer to elect itself
-		t = t.Stretched(o.Heartbeat)
+		t = stretched
 	}
-	t.Stall = max(t.Stall, o.stall)
+	t.Stall = max(stretched.Stall, o.stall)
 	if o.arbitersOnly() {
 		t.Lease = t.Heartbeat // an election costs the arbiters of thousands more than a pause does
 	} else if t.Heartbeat == t.Pace {

@@ -340,3 +340,12 @@ func TestTimingLeavesRoomForAnElection(t *testing.T) {
 		}
 	}
 }
+
+// A node that is alone elects itself at its own pace, and is as patient with its disk as any other.
+func TestALoneNodeGivesItsDiskTwoHeartbeats(t *testing.T) {
+	o := Options{TTL: 10 * time.Second, Heartbeat: 1200 * time.Millisecond, Peers: []Peer{{}}}
+	own, _ := TimingFor(o.TTL)
+	if x, err := o.timing(); err != nil || x.Stall != 2*o.Heartbeat || x.Heartbeat != own.Heartbeat {
+		t.Errorf("%+v (%v)", x, err)
+	}
+}
