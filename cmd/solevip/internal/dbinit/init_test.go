@@ -21,6 +21,7 @@ type node struct {
 	follows                                             time.Duration // zero: never
 	partner, restored, restartsInVain                   bool
 	untrusted, keep                                     bool
+	overloaded, missesLook                              bool // an overloaded one misses the look after it has listed its databases
 	writer                                              string
 	entrust                                             func(*node) error
 	plan                                                database.Plan
@@ -69,6 +70,10 @@ func (n *node) Rebuild(ctx context.Context, _ api.RebuildRequest) (api.RebuildAn
 }
 
 func (n *node) Look(context.Context) database.State {
+	if n.missesLook {
+		n.missesLook = false
+		return database.State{Lag: -1}
+	}
 	return database.State{Up: n.is(n.up), Lag: -1, Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
 }
 
@@ -82,7 +87,8 @@ func (n *node) Setup(ctx context.Context, p database.Plan) ([]database.Step, err
 	return []database.Step{n.step("drop-in", 0, nil)}, nil
 }
 
-func (*node) Contents(context.Context) ([]database.Content, error) {
+func (n *node) Contents(context.Context) ([]database.Content, error) {
+	n.missesLook = n.overloaded
 	return []database.Content{{Name: "shop", Bytes: 3 << 20}, {Name: "wiki", Bytes: 5 << 30}}, nil
 }
 
@@ -138,6 +144,7 @@ func TestInit(t *testing.T) {
 		"an operator may vouch for it":                      {node{writer: "db2", closed: time.Second, follows: 1, untrusted: true, keep: true}, "drop-in, vouch", "", "solevip compares nothing"},
 		"but not for a server that doesn't follow":          {node{writer: "db2", closed: time.Second, untrusted: true, keep: true}, "", "its data can't be kept", ""},
 		"a restored ledger is named before the decision":    {node{restored: true}, "drop-in", "", "comes from a backup"},
+		"a missed look is named before the decision":        {node{overloaded: true}, "drop-in", "", "whether this server is a replica could not be read"},
 		"a restart in vain is a failure":                    {node{restartsInVain: true}, "restart, undo restart", "doesn't have all", ""},
 		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "isn't held", "read-only or a replica"},
 		"the first plan shows the data":                     {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record that db1"},

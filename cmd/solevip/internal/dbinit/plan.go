@@ -62,7 +62,11 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 		if plan.Databases != nil && len(plan.Databases) == 0 {
 			plan.Warnings = append(plan.Warnings, "this server has no database; if another node has the data, run solevip db init there first")
 		}
-		if state := i.Server.Look(ctx); d.Writer == "" && state.Up && (!state.Writable || state.Lag >= 0) {
+		switch state := i.Server.Look(ctx); {
+		case d.Writer != "":
+		case !state.Up:
+			plan.Warnings = append(plan.Warnings, "whether this server is a replica could not be read; if another node takes the writes, run solevip db init there first")
+		case !state.Writable || state.Lag >= 0:
 			plan.Warnings = append(plan.Warnings, "this server is read-only or a replica; if another node takes the writes, run solevip db init there first")
 		}
 		return
