@@ -49,6 +49,7 @@ func TestHTTP(t *testing.T) {
 			http.Error(w, "no database", http.StatusServiceUnavailable)
 		case "/slow":
 			<-r.Context().Done()
+			panic(http.ErrAbortHandler) // a return would answer 200
 		default:
 			w.Write([]byte("all is well"))
 		}

@@ -311,7 +311,10 @@ func TestErrorsHideSecrets(t *testing.T) {
 
 func TestContextEndsARequest(t *testing.T) {
 	s := newStrip(t)
-	s.will(func(_ http.ResponseWriter, r *http.Request) bool { <-r.Context().Done(); return true })
+	s.will(func(_ http.ResponseWriter, r *http.Request) bool {
+		<-r.Context().Done()
+		panic(http.ErrAbortHandler) // a return would answer 200, which a client that closes may still read
+	})
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(50*time.Millisecond, func() { cancel(errors.New("the epoch is another's")) })
 	if err := device(t, s.options()).Off(ctx, shot); err == nil || !strings.Contains(err.Error(), "the epoch is another's") {

@@ -123,7 +123,7 @@ func TestAnswers(t *testing.T) {
 			http.Redirect(w, r, "http://192.0.2.1/", http.StatusTemporaryRedirect)
 		}, true, 0, "another place"},
 		{"a redirect that reads", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/x", http.StatusFound) }, true, 0, "turns POST into GET"},
-		{"a hang", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, false, 0, "time limit of 500ms"},
+		{"a hang", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done(); panic(http.ErrAbortHandler) }, false, 0, "time limit of 500ms"},
 	}
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
