@@ -54,6 +54,8 @@ func (c Order) apply(r Record) (Record, error) {
 		return r, refuse(FencedBoot, "%v was declared dead before", c.Target)
 	case !c.Force && n.Beat != c.Seen && len(r.HeldBy(c.Target)) > 0:
 		return r, refuse(Stale, "%v holds a group and beat after it was seen at %d (now %d): it is healthy", c.Target, c.Seen, n.Beat)
+	case !c.Force && r.Origin.Seal != "" && r.Expects(c.Target.Node) && r.Involves(c.Target):
+		return r, refuse(Unacceptable, "%s may hold a group by the sealed ledger, and be healthy: restart its daemon on this ledger, or add --force", c.Target.Node)
 	}
 	if f, open := r.OpenFence(c.Target.Node); open && r.underway(f, c.Boot, "", c.Rival) {
 		return r, refuse(Busy, "%v is fencing %v", f.By, f.Target)

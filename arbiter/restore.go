@@ -51,6 +51,61 @@ func Restored(r Record, groups ...string) Record {
 	return out
 }
 
+// Imported is the ledger that an import builds on an export; id is random. Nodes of a former release
+// can't read its [Origin], so version 3 is in force in it, whatever the export has.
+//
+// The export of a sealed ledger is as good as that ledger, which gave out no rights since. Any other
+// export is a backup: see [Restored], which the groups are for.
+func Imported(export Record, id string, groups ...string) Record {
+	var r Record
+	if export.Sealed() {
+		r = succeeding(export)
+	} else {
+		r = Restored(export, groups...)
+	}
+	r.Version, r.Origin = max(r.Version, withSeal), Origin{ID: id, Seal: export.Seal.ID}
+	return r
+}
+
+// succeeding is the ledger that goes on from a sealed one. Each holder may still renew there, so it
+// is the suspect here, and is awaited.
+func succeeding(sealed Record) Record {
+	r := sealed
+	r.Seal, r.Findings, r.Nodes, r.Groups = Seal{}, nil, maps.Clone(r.Nodes), maps.Clone(r.Groups)
+	for name, n := range r.Nodes { // these reports go on to the sealed ledger, and are stale here
+		n.Watchdog, n.Down, n.Unfit, n.Servers, n.ServersStale = Watchdog{}, "", "", "", false
+		r.Nodes[name] = n
+	}
+	var awaited []string
+	for name, g := range r.Groups {
+		if g.Data.Known() {
+			g.Data = g.Data.succeeding(sealed.NewestHeartbeat(name), !g.Holder.IsZero())
+		}
+		if !g.Holder.IsZero() {
+			g.Holder, g.Suspect, g.Previous, g.Evidence = Boot{}, g.Holder, g.Holder.Node, ""
+		}
+		if !g.Suspect.IsZero() {
+			g.Protection = ProtectFence // a lease never expires here that is renewed there
+			awaited = append(awaited, g.Suspect.Node)
+		}
+		g.Epoch, g.Next = g.Epoch+restoreLeap, ""
+		r.Groups[name] = g
+	}
+	slices.Sort(awaited)
+	return r.Await(slices.Compact(awaited)...)
+}
+
+// succeeding is what stays true of a database while the sealed ledger runs on. The writer does, since no
+// other node opens there. A writer that holds the group goes on committing, and may lose its partner.
+func (d Data) succeeding(newest Heartbeat, held bool) Data {
+	d.Heartbeat = newest
+	if held {
+		d.Partner, d.Life, d.Heartbeat.Last = "", "", false
+		d.Serial++
+	}
+	return d
+}
+
 // Await returns a restored ledger in which these nodes are waited for. Their machines ran when it
 // was begun, so they may have released what the backup says they held. What they knew of the ledger
 // is forgotten until they register.
@@ -70,3 +125,6 @@ func (r Record) Awaits(g Group) bool {
 	n := r.Nodes[g.Suspect.Node]
 	return g.Epoch >= restoreLeap && !g.Suspect.IsZero() && n.Knows == 0 && !n.Fenced
 }
+
+// Expects reports whether a node must register in this imported ledger before it acts.
+func (r Record) Expects(node string) bool { return r.Origin.ID != "" && r.Nodes[node].Knows == 0 }

@@ -84,6 +84,10 @@ func confirmed(past, now *view, m meta, file ...string) difference {
 	}
 	m.Replaces = m.Replaces[max(0, len(m.Replaces)-maxReplaced):]
 	m.Base, m.Version = now.meta.Base, max(now.record.Version, past.record.Version)
+	m.Origin, m.Seal = past.record.Origin, past.record.Seal // a restore of etcd must not end a seal
+	if now.record.Sealed() && !past.record.Sealed() || m.Origin.ID == "" && !past.record.Sealed() {
+		m.Origin, m.Seal = now.record.Origin, now.record.Seal
+	}
 	if ahead := max(past.index(), now.index()) + indexLeap; ahead > m.Base+uint64(now.rev) {
 		m.Base = ahead - uint64(now.rev)
 	}

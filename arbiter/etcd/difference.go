@@ -21,9 +21,8 @@ func (d difference) written() []string { return slices.Sorted(maps.Keys(d.puts))
 // it. Apply removes no node and no group.
 func (v *view) difference(next arbiter.Record, op string) difference {
 	d := difference{puts: map[string]string{}}
-	if next.Version != v.record.Version {
-		m := v.meta
-		m.Version, m.Op = next.Version, op
+	if m := v.meta; next.Version != v.record.Version || next.Origin != m.Origin || next.Seal != m.Seal {
+		m.Version, m.Origin, m.Seal, m.Op = next.Version, next.Origin, next.Seal, op
 		d.puts[metaKey] = encode(m)
 	}
 	for name, n := range next.Nodes {

@@ -54,7 +54,10 @@ type meta struct {
 	// Replaces are the ids of earlier ledgers that an operator gave up for this one, newest last.
 	Replaces  []string      `json:"replaces,omitempty"`
 	Confirmed *confirmation `json:"confirmed,omitempty"`
-	Op        string        `json:"op"`
+	// Origin and Seal are the record's. They are here because every command depends on this key.
+	Origin arbiter.Origin `json:"origin,omitzero"`
+	Seal   arbiter.Seal   `json:"seal,omitzero"`
+	Op     string         `json:"op"`
 }
 
 // confirmation is an operator's word that this ledger may be acted on.

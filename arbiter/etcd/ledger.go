@@ -211,6 +211,9 @@ func (l *Ledger) worthKeeping(v *view) bool {
 	if l.kept == nil || l.kept.meta.ID != v.meta.ID || len(l.kept.record.Nodes) != len(v.record.Nodes) {
 		return true
 	}
+	if l.kept.record.Origin != v.record.Origin || l.kept.record.Seal != v.record.Seal {
+		return true
+	}
 	for name, g := range v.record.Groups {
 		if l.kept.record.Groups[name] != g {
 			return true

@@ -24,6 +24,11 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	if err := seen.Proposable(l.opt.Self, cmd); err != nil {
 		return arbiter.Record{}, err
 	}
+	return l.agree(ctx, seen, cmd)
+}
+
+// agree is [Ledger.Propose] whatever version is in force.
+func (l *Ledger) agree(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) (arbiter.Record, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.life, cancel)()
@@ -171,6 +176,9 @@ func (t *transaction) send(ctx context.Context, c *clientv3.Client, prefix strin
 	}
 	for _, s := range t.spans {
 		conds = append(conds, clientv3.Compare(clientv3.ModRevision(prefix+groupKey(s.first)), "<", t.base.rev+1).WithRange(prefix+groupKey(s.last)+"\x00"))
+	}
+	if t.whole {
+		unchanged("")
 	}
 	if t.groups {
 		unchanged(groupPrefix)

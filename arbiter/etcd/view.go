@@ -120,7 +120,7 @@ func (v *view) put(key string, kv *mvccpb.KeyValue) error {
 		if m.Schema != schema || m.ID == "" {
 			return fmt.Errorf("schema %d, id %q: this version reads schema %d", m.Schema, m.ID, schema)
 		}
-		v.meta, r.Version, s.ops = m, m.Version, []string{m.Op}
+		v.meta, r.Version, r.Origin, r.Seal, s.ops = m, m.Version, m.Origin, m.Seal, []string{m.Op}
 	case strings.HasPrefix(key, nodePrefix):
 		var n nodeValue
 		if err := decode(kv.Value, &n); err != nil {
@@ -233,7 +233,7 @@ func (v *view) remove(key string) error {
 	delete(v.keys, key)
 	switch {
 	case key == metaKey:
-		v.meta, v.record.Version = meta{}, 0
+		v.meta, v.record.Version, v.record.Origin, v.record.Seal = meta{}, 0, arbiter.Origin{}, arbiter.Seal{}
 	case strings.HasPrefix(key, nodePrefix):
 		delete(v.record.Nodes, key[len(nodePrefix):])
 	case strings.HasPrefix(key, sharedPrefix):

@@ -87,7 +87,7 @@ func rest(r arbiter.Record) *arbiter.Record {
 // sameRest looks at the contents only where two records don't share them.
 func sameRest(a, b arbiter.Record) bool {
 	shared := a.Version == b.Version && a.Maintenance == b.Maintenance && sameMap(a.Devices, b.Devices) && sameMap(a.Findings, b.Findings) &&
-		sameSlice(a.Fences, b.Fences) && a.History == b.History
+		sameSlice(a.Fences, b.Fences) && a.History == b.History && a.Origin == b.Origin && a.Seal == b.Seal
 	return shared || reflect.DeepEqual(rest(a), rest(b))
 }
 

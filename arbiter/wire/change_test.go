@@ -81,6 +81,7 @@ func TestEveryFieldOfARecordIsInItsChange(t *testing.T) {
 	all := reflect.ValueOf(arbiter.Record{
 		Index: 1, Version: 1, Nodes: map[string]arbiter.Node{"a": {}}, Groups: map[string]arbiter.Group{"g": {}}, Fences: []arbiter.Fence{{}},
 		Devices: map[string]map[string]arbiter.Device{"a": {}}, Maintenance: arbiter.Maintenance{On: true}, Findings: map[string]string{"a": ""}, History: "h",
+		Origin: arbiter.Origin{ID: "i"}, Seal: arbiter.Seal{ID: "s"},
 	})
 	for i := range all.NumField() {
 		var from, to arbiter.Record
