@@ -32,3 +32,61 @@ func (c *contacts) awaitSilence(peer raft.ServerID, done <-chan struct{}) {
 		}
 	}
 }
+
+// progress is how far each follower has acknowledged this leader's log. Raft keeps that to itself.
+type progress struct {
+	mu    sync.Mutex
+	peers map[raft.ServerID]peerProgress
+}
+
+type peerProgress struct {
+	term  uint64    // of this leader; the other fields count only in it
+	has   uint64    // the last entry that it acknowledged
+	asked time.Time // when the append that it hasn't answered was first sent; zero if there is none
+}
+
+// sending notes that an append is under way. Raft has one at a time for each follower.
+func (p *progress) sending(peer raft.ServerID, term uint64) {
+	p.update(peer, term, func(f *peerProgress) { f.asked = time.Now() })
+}
+
+// answered notes the follower's answer to that append.
+func (p *progress) answered(peer raft.ServerID, req *raft.AppendEntriesRequest, accepted bool) {
+	p.update(peer, req.Term, func(f *peerProgress) {
+		f.asked, f.has = time.Time{}, 0
+		if accepted {
+			f.has = lastIndex(req)
+		}
+	})
+}
+
+func (p *progress) update(peer raft.ServerID, term uint64, change func(*peerProgress)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f := p.peers[peer]
+	switch {
+	case term < f.term:
+		return
+	case term > f.term:
+		f = peerProgress{term: term}
+	}
+	change(&f)
+	if p.peers == nil {
+		p.peers = map[raft.ServerID]peerProgress{}
+	}
+	p.peers[peer] = f
+}
+
+// of returns the last entry that a follower acknowledged in a term, and for how long it has left an append unanswered.
+func (p *progress) of(peer raft.ServerID, term uint64) (has uint64, waited time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f := p.peers[peer]
+	switch {
+	case f.term != term:
+		return 0, 0
+	case f.asked.IsZero():
+		return f.has, 0
+	}
+	return f.has, time.Since(f.asked)
+}

@@ -17,5 +17,7 @@
 // disk, it would stop at the entry that brought the newer version.
 //
 // Consensus is hashicorp/raft v1.7.3 with raft-boltdb/v2 v2.3.1, the newest official pair that
-// builds: raft v1.8.0 needs a go-metrics without the package that raft-boltdb v2.3.1 imports.
+// builds: raft v1.8.0 needs a go-metrics without the package that raft-boltdb v2.3.1 imports. Two of
+// its parts are replaced, because v1.8.0 still has their faults: the transfer of leadership
+// (handover.go) and the fast path for heartbeats (streams.go).
 package raftnode

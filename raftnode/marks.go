@@ -98,12 +98,14 @@ func (m *marks) acknowledged(id raft.ServerID, req *raft.AppendEntriesRequest, r
 }
 
 // agreed is how far a disk that accepts a request has what is committed.
-func agreed(req *raft.AppendEntriesRequest) uint64 {
-	last := req.PrevLogEntry
+func agreed(req *raft.AppendEntriesRequest) uint64 { return min(lastIndex(req), req.LeaderCommitIndex) }
+
+// lastIndex is how far a disk that accepts a request has the leader's log.
+func lastIndex(req *raft.AppendEntriesRequest) uint64 {
 	if n := len(req.Entries); n > 0 {
-		last = req.Entries[n-1].Index
+		return req.Entries[n-1].Index
 	}
-	return min(last, req.LeaderCommitIndex)
+	return req.PrevLogEntry
 }
 
 // note is what the leader's next entry is to carry; nil when that isn't due.

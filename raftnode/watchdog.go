@@ -59,11 +59,17 @@ func (w *watchdog) stretched(d time.Duration) time.Duration {
 const slowMemory = 30 * time.Second
 
 // wasSlow says that the disk is too slow to lead on: a leader's own write comes before everybody
-// else's, so its disk delays every beat of the cluster.
+// else's, so its disk delays every beat of the cluster. A write that hasn't ended counts, too.
 func (w *watchdog) wasSlow() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !w.slowAt.IsZero() && time.Since(w.slowAt) < slowMemory
+	return !w.slowAt.IsZero() && time.Since(w.slowAt) < slowMemory || w.busy > 0 && time.Since(w.since) >= w.slow
+}
+
+func (w *watchdog) writing() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.busy > 0
 }
 
 // lastWrites is about how long each of them took.
