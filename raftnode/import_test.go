@@ -43,10 +43,7 @@ func TestAnImportedLedgerActsWithAMajorityOfTheFile(t *testing.T) {
 		if _, err := c.try(arbiter.Register{Boot: boot("a")}, 5*time.Second); err == nil {
 			t.Error("it agreed alone")
 		}
-		if err := os.RemoveAll(filepath.Join(c.dir, "b")); err != nil {
-			t.Fatal(err)
-		}
-		c.start("b")
+		c.startEmpty("b")
 		c.until("b waits", 10*time.Second, func() bool { return c.nodes["b"].Status().State == Unlisted })
 		if m, err := c.add("b", "b"); err != nil || len(m.Voters) != 2 {
 			t.Fatalf("%+v, %v", m, err)
@@ -72,6 +69,104 @@ func TestAnImportedLedgerDoesNotActBesideTheFormer(t *testing.T) {
 		}
 		if _, err := c.add("a", "b"); err == nil {
 			t.Error("a disk of another ledger was added")
+		}
+	})
+}
+
+// startEmpty starts a node without its former disk.
+func (c *cluster) startEmpty(name string) {
+	c.t.Helper()
+	if err := os.RemoveAll(filepath.Join(c.dir, name)); err != nil {
+		c.t.Fatal(err)
+	}
+	c.start(name)
+}
+
+// importedWithTwo is an imported ledger in which a and b vote, and which has agreed to a command.
+func importedWithTwo(t *testing.T, c *cluster) {
+	t.Helper()
+	imported(t, c)
+	c.startEmpty("b")
+	c.until("b waits", 10*time.Second, func() bool { return c.nodes["b"].Status().State == Unlisted })
+	if _, err := c.add("a", "b"); err != nil {
+		t.Fatal(err)
+	}
+	c.propose(arbiter.Beat{Boot: boot("b")})
+}
+
+// Two voters are no majority of a file with six nodes.
+func TestAnImportedLedgerThatActedOnceIsAnOrdinaryOne(t *testing.T) {
+	for name, meanwhile := range map[string]func(*testing.T, *cluster){
+		"with its log": func(*testing.T, *cluster) {},
+		"with a snapshot of all its commands": func(t *testing.T, c *cluster) {
+			for _, n := range c.nodes {
+				snapshotNow(t, n)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T, c *cluster) {
+				importedWithTwo(t, c)
+				meanwhile(t, c)
+				c.stop("a")
+				c.stop("b")
+				for _, name := range []string{"d", "e", "f"} {
+					c.list(name)
+				}
+				c.start("a", "b")
+				c.propose(arbiter.Beat{Boot: boot("a")})
+				c.rollingRestart() // each leads once
+				c.propose(arbiter.Beat{Boot: boot("b")})
+			})
+		})
+	}
+}
+
+func TestASnapshotDoesNotEndTheWaitOfAnImportedLedger(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		imported(t, c)
+		if _, err := c.nodes["a"].Read(t.Context()); err != nil { // a read is an entry of the log
+			t.Fatal(err)
+		}
+		_ = c.nodes["a"].currentRaft().Snapshot().Error() // what counts is what the ledger does afterwards
+		if _, err := c.try(arbiter.Register{Boot: boot("a")}, 5*time.Second); err == nil {
+			t.Error("it agreed alone")
+		}
+	})
+}
+
+func TestInvitedNodesJoinAnImportedLedgerByThemselves(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		if _, err := ImportAndInvite(filepath.Join(c.dir, "a"), "a", "orders", arbiter.Record{Index: 7}, []string{"b", "c"}); err != nil {
+			t.Fatal(err)
+		}
+		c.start("a")
+		if _, err := c.try(arbiter.Register{Boot: boot("a")}, 10*time.Second); err == nil {
+			t.Error("it agreed alone")
+		}
+		if records, err := Peek(t.Context(), c.options("b"), ""); err != nil || len(records) != 1 || records[0].Index != 8 {
+			t.Errorf("b peeks at %+v, %v", records, err)
+		}
+		for _, name := range []string{"b", "c"} {
+			time.Sleep(time.Minute)
+			c.start(name)
+			c.until(name+" votes", 10*time.Second, func() bool { return c.nodes[name].Status().Admitted })
+			c.propose(arbiter.Register{Boot: boot(name)})
+		}
+		if s := c.nodes["c"].Status(); len(s.Voters) != 3 || len(s.Strangers) > 0 {
+			t.Errorf("in the end: %+v", s)
+		}
+		if _, err := c.remove("a", "c"); err != nil {
+			t.Fatal(err)
+		}
+		c.stop("c")
+		if cluster, err := ClusterOf(filepath.Join(c.dir, "c")); cluster != "orders" || err != nil {
+			t.Errorf("c's disk is of cluster %q, %v", cluster, err)
+		}
+		c.startEmpty("c")
+		time.Sleep(time.Minute)
+		if s := c.nodes["c"].Status(); s.State != Unlisted {
+			t.Errorf("a removed node came back: %+v", s)
 		}
 	})
 }
