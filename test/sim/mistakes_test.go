@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/planted"
+	"github.com/solevip/solevip/test/replay"
 )
 
 // mistake is one that somebody could make, and where it shows. A suite that lets one live is too
@@ -31,7 +33,7 @@ const patience = 1000
 // TestMistakes builds this package anew with every mistake in the source, and has that program look
 // for them one by one.
 func TestMistakes(t *testing.T) {
-	if plant("") {
+	if planted.Plant("") {
 		for i, m := range slices.Concat(mistakes, databaseMistakes, proofMistakes) {
 			if uint64(i)%*step == *from%*step {
 				t.Run(m.name, m.mustBeCaught)
@@ -44,10 +46,8 @@ func TestMistakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "mistakes.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay(t, root, slices.Concat(mistakes, databaseMistakes, proofMistakes)), "-o", program, "./"+here)
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build with mistakes: %v\n%s", err, out)
+	if err := replay.Build(program, sources(t, root, slices.Concat(mistakes, databaseMistakes, proofMistakes))); err != nil {
+		t.Fatalf("build with mistakes: %v", err)
 	}
 	only := "^TestMistakes$"
 	if *oneMistake != "" {
@@ -83,7 +83,10 @@ func TestMistakesInTheKernelsAdapter(t *testing.T) {
 	for _, m := range adapterMistakes {
 		all = append(all, m.mistake)
 	}
-	changed := overlay(t, root, all)
+	changed, err := replay.Overlay(t.TempDir(), sources(t, root, all))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, m := range adapterMistakes {
 		t.Run(m.name, func(t *testing.T) {
 			look := exec.Command("go", "test", "-v", "-vet=off", "-overlay", changed, "-run", "^"+m.test+"$", "./vip")
@@ -104,8 +107,8 @@ func (m mistake) mustBeCaught(t *testing.T) {
 	if play == nil {
 		play = (*World).storm
 	}
-	plant(cmp.Or(m.as, m.name))
-	defer plant("")
+	planted.Plant(cmp.Or(m.as, m.name))
+	defer planted.Plant("")
 	for seed := uint64(1); seed <= patience; seed++ {
 		p := m.in.plan(seed)
 		p.Apply = m.apply
@@ -115,7 +118,7 @@ func (m mistake) mustBeCaught(t *testing.T) {
 		}
 		t.Logf("caught by seed %d: %s", seed, w.Found)
 		if p.Apply = nil; m.edits != nil || m.apply != nil || m.as != "" {
-			plant("")
+			planted.Plant("")
 			if w := run(t, p, nil, play); w.Found != "" {
 				t.Errorf("and without the mistake, too: %s", w.Found)
 			}

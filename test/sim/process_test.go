@@ -319,9 +319,7 @@ type diary struct {
 	with string
 }
 
-func (d *diary) Enabled(_ context.Context, l slog.Level) bool {
-	return !d.p.dead.Load() && (l >= slog.LevelError || d.p.n.w.trace != nil)
-}
+func (d *diary) Enabled(context.Context, slog.Level) bool { return !d.p.dead.Load() }
 
 func (d *diary) Handle(_ context.Context, r slog.Record) error {
 	text := r.Message

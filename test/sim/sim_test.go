@@ -2,15 +2,11 @@ package sim
 
 import (
 	"flag"
-	"fmt"
-	"os"
-	"runtime"
-	"runtime/debug"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/replay"
 )
 
 var (
@@ -21,11 +17,7 @@ var (
 	oneMistake = flag.String("sim.mistake", "", "look for this planted mistake alone; a pattern")
 )
 
-func TestMain(m *testing.M) {
-	runtime.GOMAXPROCS(1)   // a daemon's goroutines take turns, so that a seed is always the same story
-	debug.SetGCPercent(400) // a history is short, and leaves little behind
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { replay.Main(m) }
 
 // kind is a kind of world: a protection, and what is different there.
 type kind struct {
@@ -117,12 +109,10 @@ func TestGuarantees(t *testing.T) {
 				if special := i > 1; special && *seeds > 1 && (seed / *step + uint64(i))%3 > 0 {
 					continue // each seed has its turn in some of them
 				}
-				p := k.plan(seed)
-				w := run(t, p, tracer(), (*World).storm)
+				w := run(t, k.plan(seed), tracer(), (*World).storm)
 				if w.Found != "" {
 					failed++
-					t.Errorf("seed %d: %s\nreplay: go test ./test/sim -v -run 'TestGuarantees/%s$' -sim.from=%d -sim.seeds=1 -sim.trace\n%s",
-						seed, w.Found, strings.ReplaceAll(k.name, " ", "_"), seed, history(t, p))
+					t.Error(w.report(t))
 				}
 				sum.add(w.audit.Count)
 			}
@@ -148,8 +138,8 @@ func TestRareHistories(t *testing.T) {
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {
-			if w := run(t, k.plan(seed), nil, (*World).storm); w.Found != "" {
-				t.Errorf("%s, seed %d: %s", k.name, seed, w.Found)
+			if w := run(t, k.plan(seed), tracer(), (*World).storm); w.Found != "" {
+				t.Errorf("%s, %s", k.name, w.report(t))
 			}
 		}
 	}
@@ -165,22 +155,4 @@ func (c *Count) add(o Count) {
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
 	c.Unfenced, c.Maintained = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained
-}
-
-func tracer() func(string) {
-	if !*trace {
-		return nil
-	}
-	return func(line string) { fmt.Println(line) }
-}
-
-// history is the end of a failed history, without what happens all the time.
-func history(t *testing.T, p Plan) string {
-	var lines []string
-	run(t, p, func(line string) {
-		if !strings.Contains(line, ": beat ") {
-			lines = append(lines, line)
-		}
-	}, (*World).storm)
-	return strings.Join(lines[max(0, len(lines)-150):], "\n")
 }

@@ -55,7 +55,7 @@ func playAll(t *testing.T, stories []story, seeds uint64) {
 		t.Run(s.name, func(t *testing.T) {
 			for seed := *from; seed < *from+max(1, seeds); seed += *step {
 				if w := run(t, s.in.plan(seed), tracer(), s.play); w.Found != "" {
-					t.Errorf("seed %d: %s", seed, w.Found)
+					t.Error(w.report(t))
 				}
 			}
 		})
@@ -64,8 +64,8 @@ func playAll(t *testing.T, stories []story, seeds uint64) {
 
 // Two answers are lost, and then an old command arrives just before the writer has a partner again.
 func TestAPairingOutlastsLostAnswersAndOldCommands(t *testing.T) {
-	if w := run(t, under(fenced, withDatabases, manyCopies).plan(3557), nil, diesAlone); w.Found != "" {
-		t.Error(w.Found)
+	if w := run(t, under(fenced, withDatabases, manyCopies).plan(3557), tracer(), diesAlone); w.Found != "" {
+		t.Error(w.report(t))
 	}
 }
 

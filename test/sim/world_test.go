@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/replay"
 )
 
 // World is one history. One goroutine, the test's, owns it: it acts only while every daemon waits
@@ -44,9 +45,10 @@ type World struct {
 	settles  time.Duration       // when what began in the storm will have ended: hooks, and commands to power devices
 	stirred  time.Duration       // until when news may have been held up by the network
 	audit    *Audit
-	dir      string // for the run directories
-	trace    func(string)
-	Found    string // the first violation
+	dir      string       // for the run directories
+	trace    func(string) // gets each line at once
+	lines    []string     // the whole history
+	Found    string       // the first violation
 
 	mu    sync.Mutex
 	asked []ask         // what daemons have asked for since the world acted last
@@ -64,7 +66,7 @@ type ask struct {
 func run(t *testing.T, p Plan, trace func(string), play func(*World)) *World {
 	dir := runDirs(t)
 	var w *World
-	synctest.Test(t, func(t *testing.T) {
+	replay.Run(t, p.Seed, func(t *testing.T) {
 		w = newWorld(p, dir, trace)
 		defer w.end()
 		play(w)
@@ -210,11 +212,12 @@ func (w *World) fail(rule, format string, args ...any) {
 }
 
 func (w *World) log(format string, args ...any) {
+	line := fmt.Sprintf("%12.6f  ", time.Since(w.began).Seconds()) + fmt.Sprintf(format, args...)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lines = append(w.lines, line)
 	if w.trace != nil {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		at := time.Since(w.began).Seconds()
-		w.trace(fmt.Sprintf("%12.6f  ", at) + fmt.Sprintf(format, args...))
+		w.trace(line)
 	}
 }
 

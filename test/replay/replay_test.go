@@ -1,0 +1,141 @@
+package replay
+
+import (
+	crypto "crypto/rand"
+	"errors"
+	"fmt"
+	"math/rand"
+	randv2 "math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestMain(m *testing.M) { Main(m) }
+
+// choices are what Go leaves to chance. Each notes what it chose.
+var choices = map[string]func(note func(any)){
+	"ready cases of a select": func(note func(any)) {
+		ready := make(chan struct{})
+		close(ready)
+		for range 64 {
+			select {
+			case <-ready:
+				note("first")
+			case <-ready:
+				note("second")
+			}
+		}
+	},
+	"timers of one instant": func(note func(any)) {
+		for i := range 64 {
+			time.AfterFunc(time.Second, func() { note(i) })
+		}
+		time.Sleep(2 * time.Second)
+	},
+	"order of a map": func(note func(any)) {
+		m := map[string]int{}
+		for i := range 64 {
+			m[fmt.Sprint(i)] = i
+		}
+		for key := range m {
+			note(key)
+		}
+	},
+	"crypto/rand":  func(note func(any)) { note(crypto.Text()) },
+	"math/rand":    func(note func(any)) { note(rand.Int63()) },
+	"math/rand/v2": func(note func(any)) { note(randv2.Int64()) },
+}
+
+func play(t *testing.T, seed uint64, history func(note func(any))) (trace []string) {
+	var mu sync.Mutex
+	Run(t, seed, func(*testing.T) {
+		history(func(v any) {
+			mu.Lock()
+			defer mu.Unlock()
+			trace = append(trace, fmt.Sprint(v))
+		})
+	})
+	return trace
+}
+
+func TestChoicesComeFromTheSeed(t *testing.T) {
+	Needed(t)
+	for name, choose := range choices {
+		if d := Difference(play(t, 1, choose), play(t, 1, choose)); d != "" {
+			t.Errorf("%s: one seed gives two histories: %s", name, d)
+		}
+		if Difference(play(t, 1, choose), play(t, 2, choose)) == "" {
+			t.Errorf("%s: two seeds give one history", name)
+		}
+	}
+}
+
+func TestRealTimeChangesNoOrder(t *testing.T) {
+	Needed(t)
+	trace := play(t, 1, func(note func(any)) {
+		var all sync.WaitGroup
+		for range 3 {
+			all.Go(func() {
+				note("begins")
+				_, _ = syscall.Select(0, nil, nil, nil, &syscall.Timeval{Usec: 50_000})
+				note("ends")
+			})
+		}
+		all.Wait()
+	})
+	if got, want := strings.Join(trace, " "), "begins ends begins ends begins ends"; got != want {
+		t.Errorf("goroutines in slow system calls took turns: %s", got)
+	}
+}
+
+// TestPlainProgramIsReplaced keeps the tests above from being skipped for good.
+func TestPlainProgramIsReplaced(t *testing.T) {
+	if errors.Is(Unseeded, ErrOtherGo) {
+		Needed(t)
+	}
+	program := filepath.Join(t.TempDir(), "plain.test")
+	if err := compile(program, nil); err != nil {
+		t.Fatal(err)
+	}
+	const only = "-test.run=TestChoicesComeFromTheSeed"
+	for _, c := range []*exec.Cmd{exec.Command(program, "-test.v", only), exec.Command("go", "test", "-count=1", "-v", only)} {
+		if out, err := c.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
+			t.Errorf("%v: %v\n%s", c, err, out)
+		}
+	}
+}
+
+// TestChangedProgramIsNotReplaced plants a failure by an overlay, as somebody does who tests a test.
+func TestChangedProgramIsNotReplaced(t *testing.T) {
+	added, err := filepath.Abs("added_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	program := filepath.Join(t.TempDir(), "changed.test")
+	source := "package replay\nimport \"testing\"\nfunc TestAdded(t *testing.T) { t.Fail() }\n"
+	if err := compile(program, map[string]string{added: source}); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command(program, "-test.run", "TestAdded").CombinedOutput(); err == nil {
+		t.Errorf("the added test was lost:\n%s", out)
+	}
+}
+
+func TestTraceIsKept(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	said := Keep([]string{"one", "two"})
+	files, _ := filepath.Glob(filepath.Join(dir, "*"))
+	if len(files) != 1 || !strings.Contains(said, files[0]) {
+		t.Fatalf("said %q, and wrote %v", said, files)
+	}
+	if text, _ := os.ReadFile(files[0]); string(text) != "one\ntwo\n" {
+		t.Errorf("kept %q", text)
+	}
+}
