@@ -62,6 +62,7 @@ func TestWhichRecordsABackupSkips(t *testing.T) {
 		{"its group is released", func(r *arbiter.Record, _ *arbiter.Node) { r.Groups["db"] = arbiter.Group{Epoch: 1} }, false},
 		{"its group is down", func(_ *arbiter.Record, n *arbiter.Node) { n.Down = "db" }, false},
 		{"the holder has another ttl", func(_ *arbiter.Record, n *arbiter.Node) { n.TTLMS = 9000 }, false},
+		{"the holder is declared dead", func(_ *arbiter.Record, n *arbiter.Node) { n.Fenced = true }, false},
 		{"a maintenance", func(r *arbiter.Record, _ *arbiter.Node) { r.Maintenance.On = true }, false},
 		{"a fence", func(r *arbiter.Record, _ *arbiter.Node) { r.Fences = []arbiter.Fence{{}} }, false},
 	} {
@@ -73,6 +74,64 @@ func TestWhichRecordsABackupSkips(t *testing.T) {
 		if skips := claim.Routine(heldByA(1), r) && m.MaySkip(r); skips != tt.skips {
 			t.Errorf("%s: skips is %v", tt.name, skips)
 		}
+	}
+}
+
+// The last look before a shot asks the machine, so it must see each beat of its suspect.
+func TestNoRecordIsSkippedWhileASuspectIsPursued(t *testing.T) {
+	r := heldByA(1)
+	a, b := r.Nodes["a"].Boot, r.Nodes["b"].Boot
+	r.Groups["db"] = arbiter.Group{Epoch: 1, Holder: a, Protection: arbiter.ProtectFence, Addresses: "10.0.0.1"}
+	c := claim.Config{
+		Group: "db", Self: b, Protection: arbiter.ProtectFence, Addresses: "10.0.0.1", Demoted: true,
+		TTL: 3 * time.Second, Margin: 100 * time.Millisecond, Shared: &claim.Shared{Pulses: claim.Pulses{}},
+	}
+	m, now := claim.New(c), time.Second
+	agree := func(command arbiter.Command) arbiter.Record {
+		next, err := arbiter.Apply(r, command)
+		if err != nil {
+			t.Fatal(err)
+		}
+		next.Index = r.Index + 1
+		r = next
+		c.Shared.Pulses.Observe(now, r)
+		return r
+	}
+	fences := false
+	var step func(e claim.Event)
+	step = func(e claim.Event) {
+		for _, action := range m.Step(now, e) {
+			switch action := action.(type) {
+			case claim.Propose:
+				step(claim.Proposed{Command: action.Command, Sent: now, Record: agree(action.Command)})
+			case claim.Fence:
+				fences = true
+			}
+		}
+	}
+	for ; !fences; now += claim.Beat(c.TTL) {
+		if now > time.Minute {
+			t.Fatalf("it never fences: %s", m.View().Reason)
+		}
+		step(claim.Renewed{Sent: now, Record: agree(arbiter.Beat{Boot: b})})
+	}
+	if m.MaySkip(agree(arbiter.Beat{Boot: a})) {
+		t.Error("a beat of the suspect is skipped during its fence")
+	}
+	step(claim.Seen{Record: r})
+	step(claim.Fenced{Suspect: a, Outcome: "unknown"})
+	if m.MaySkip(agree(arbiter.Beat{Boot: a})) {
+		t.Error("a beat of the suspect is skipped between two attempts")
+	}
+	for fences = false; !fences; now += claim.Beat(c.TTL) {
+		if now > 2*time.Minute {
+			t.Fatalf("it never tries again: %s", m.View().Reason)
+		}
+		step(claim.Renewed{Sent: now, Record: agree(arbiter.Beat{Boot: b})})
+	}
+	step(claim.Seen{Record: agree(arbiter.Release{Group: "db", Boot: a, Epoch: 2})})
+	if m.MaySkip(agree(arbiter.Beat{Boot: a})) {
+		t.Error("a record is skipped while a fence that was called off has not ended")
 	}
 }
 
