@@ -77,6 +77,7 @@ type Situation struct {
 	Now    time.Duration
 	Record arbiter.Record
 	Pulses Pulses
+	Outage Outage
 	// Voters are the nodes that make up the ledger's quorum; none where it is kept elsewhere.
 	Voters []string
 	// Spare names nodes that must not be cut for a reason that the ledger doesn't show.
@@ -137,7 +138,7 @@ func (c *Cycler) decide(s Situation) Action {
 	if c.switched != nil {
 		return Propose{*c.switched}
 	}
-	if a := c.abandon(s, c.Self.Node); a != nil {
+	if a, _ := c.abandon(s, c.Self.Node); a != nil {
 		return a
 	}
 	for _, node := range c.Reads {
@@ -164,7 +165,7 @@ func (c *Cycler) tend(s Situation, node string) Action {
 		w.urgent, w.ons = false, attempts{}
 	}
 	stuck := !c.MayCut(s) && owed >= resultWaits*c.takeover(s, node) // the quorum may need the machine
-	if a := c.abandon(s, node); a != nil && !stuck {
+	if a, due := c.abandon(s, node); due && !stuck {
 		return a
 	}
 	readable := silent && s.Now >= w.reads.at && c.awaited(s, node)
@@ -186,16 +187,19 @@ func (c *Cycler) tend(s Situation, node string) Action {
 }
 
 // abandon closes the cycle of a member that stands still, so that its target may take groups again,
-// or be switched on by another.
-func (c *Cycler) abandon(s Situation, node string) Action {
+// or be switched on by another. That is due, with no action yet, while an outage may be the reason.
+func (c *Cycler) abandon(s Situation, node string) (a Action, due bool) {
 	f, open := s.Record.OpenCycle(node)
 	if !open || f.By == c.Self || s.Record.Current(f.By) && !c.silent(s, f.By.Node) {
-		return nil
+		return nil, false
+	}
+	if s.Record.Current(f.By) && !s.Outage.workedUntil(c.silentAt(s, f.By.Node), c.TTL) {
+		return nil, true
 	}
 	return Propose{arbiter.Cycled{
 		Boot: c.Self, Target: node, Seen: s.Record.Nodes[node].Cycle.Serial, End: arbiter.CycleAbandoned,
 		Rival: arbiter.Rival{Boot: f.By, Beat: s.Record.Nodes[f.By.Node].Beat}, Detail: f.By.Node + " fell silent before the power cycle had a result",
-	}}
+	}}, true
 }
 
 // report gives the ledger what came of a reading or a cut, or forgets that. A cut proves something
@@ -209,13 +213,14 @@ func (c *Cycler) report(s Situation) Action {
 		e.beat = n.Beat
 	}
 	beat := Beat(max(c.TTL, n.TTL())) // it has missed two, and one of them since the proof
-	last, over := n.Beat, s.Now >= max(e.since, s.Pulses[node].At+beat)+beat+c.Margin
+	overAt := max(max(e.since, s.Pulses[node].At+beat)+beat+c.Margin, c.reconnectedBy(s, node))
+	last, over := n.Beat, s.Now >= overAt && s.Outage.workedUntil(overAt, c.TTL)
 	if n.Boot.Kernel != e.Suspect.Kernel { // something else has switched it on
 		last, over = n.Cycle.Last, true
 	}
 	late := last == e.beat+1 && n.Boot == e.Suspect && !e.again // a new leader may agree to it after the cut
 	switch age := s.Now - e.since; {
-	case age >= resultWaits*patience, e.cut && (!open || f.By != c.Self):
+	case age >= resultWaits*patience && !(e.cut && c.outwaits(s, node, age)), e.cut && (!open || f.By != c.Self):
 		c.result = nil
 		return nil
 	case !e.cut:
@@ -235,6 +240,13 @@ func (c *Cycler) report(s Situation) Action {
 		return Propose{arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleUntouched, Method: e.Method, Detail: e.Detail}}
 	}
 	return Propose{arbiter.Report{Boot: c.Self, Target: e.Suspect, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail}}
+}
+
+// outwaits reports whether an old result is kept, because the ledger is back and the wait after its
+// outage is about to end. A ledger that comes and goes doesn't keep the machine off for ever.
+func (c *Cycler) outwaits(s Situation, node string, age time.Duration) bool {
+	patience, by := c.takeover(s, node), c.reconnectedBy(s, node)
+	return by > 0 && s.Now < by+patience && age < (resultWaits+1)*patience+s.Outage.reconnect
 }
 
 // Done takes the [Proposed], [Fenced] or [Revived] that answers the last action. It reports whether
@@ -400,7 +412,11 @@ func (c *Cycler) takeover(s Situation, node string) time.Duration {
 }
 
 func (c *Cycler) silentAt(s Situation, node string) time.Duration {
-	return s.Pulses.SilentAt(node, c.TTL, c.Margin)
+	return max(s.Pulses.SilentAt(node, c.TTL, c.Margin), c.reconnectedBy(s, node))
+}
+
+func (c *Cycler) reconnectedBy(s Situation, node string) time.Duration {
+	return s.Outage.HeardBy(s.Pulses[node], c.TTL, c.Margin)
 }
 
 func (c *Cycler) silent(s Situation, node string) bool { return s.Now >= c.silentAt(s, node) }

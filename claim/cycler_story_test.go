@@ -33,6 +33,7 @@ func (s *story) aboutCycles(w []string) error {
 		targets := w[2:3]
 		c := &claim.Cycler{Self: s.boot(w[1]), TTL: ttl, Margin: margin, Reads: targets, Cuts: targets}
 		s.cycler = &cyclerStage{Cycler: c, pulses: claim.Pulses{}, voters: w[3:]}
+		s.link.anew()
 	case "quorum":
 		s.cycler.mute = w[1] == "lost"
 	case "standby", "online":
@@ -50,6 +51,9 @@ func (s *story) aboutCycles(w []string) error {
 				if err := s.commit(s.beatOf(node)); err != nil {
 					return err
 				}
+			}
+			if slices.Contains(w[2:], s.cycler.Self.Node) {
+				s.link.note(s.now, claim.Renewed{Sent: s.now})
 			}
 			s.cycle()
 		}
@@ -89,7 +93,7 @@ func (s *story) cycle() {
 	c := s.cycler
 	for goOn := true; goOn; {
 		c.pulses.Observe(s.now, s.ledger)
-		a := c.Next(claim.Situation{Now: s.now, Record: s.ledger, Pulses: c.pulses, Voters: c.voters})
+		a := c.Next(claim.Situation{Now: s.now, Record: s.ledger, Pulses: c.pulses, Outage: s.link.outage(), Voters: c.voters})
 		if a == nil {
 			break
 		}

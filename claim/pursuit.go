@@ -43,6 +43,8 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return nil, known.withTrouble(known.spared(now))
 	case !leased && now < known.heardBy():
 		return nil, fmt.Sprintf("the ledger was unavailable until now; waiting to see whether %s beats", suspect.Node)
+	case !leased && now < known.reconnectedBy():
+		return nil, fmt.Sprintf("%s may still be reconnecting to the ledger; it is fenced if it stays silent", suspect.Node)
 	case known.sparesReturned(now) != "":
 		return nil, known.sparesReturned(now)
 	case !p.may(now, known, owns) && now >= known.heldBack:

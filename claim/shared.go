@@ -13,6 +13,8 @@ import (
 type Shared struct {
 	// Pulses are the caller's. It shows them every record, before any machine sees that record.
 	Pulses Pulses
+	// Outage is the caller's, too. It reports every proposal that was agreed.
+	Outage Outage
 
 	indexed    arbiter.Record          // the fields below describe its groups
 	byIP       map[string][]string     // the groups that have an IP, on any link

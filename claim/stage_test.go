@@ -18,6 +18,7 @@ func (s *story) say(format string, args ...any) {
 // step steps the machine, says what it does and why, and answers what is answered at once.
 func (s *story) step(e claim.Event) {
 	s.beside(e)
+	s.link.note(s.now, e)
 	actions := s.machine.Step(s.now, e)
 	for _, a := range actions {
 		s.say("-> %v", a)

@@ -67,6 +67,14 @@ func (f *facts) heardBy() time.Duration {
 	return f.resumedAt + Beat(f.cfg.TTL) + f.cfg.Margin
 }
 
+// reconnectedBy is when the suspect, if it lives, will have found the ledger again after an outage.
+func (f *facts) reconnectedBy() time.Duration {
+	if f.cfg.Shared == nil || f.clear() {
+		return 0
+	}
+	return f.cfg.Shared.Outage.HeardBy(f.pulses[f.group.Suspect.Node], f.cfg.TTL, f.cfg.Margin)
+}
+
 // shotNeeded reports whether, as far as is known, nobody could bind the group without a shot: it
 // was not given back, and expiry is no evidence.
 func (f *facts) shotNeeded() bool {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
@@ -79,6 +80,8 @@ func (v *view) looksDead(node string, ignored ...string) (target, error) {
 		return target{}, &api.Error{What: fmt.Sprintf("the ledger knows no node %q", node), Hint: "see the names in solevip status"}
 	case v.now < silent:
 		return target{}, alive(node, fmt.Sprintf("its beat was seen %d ms ago; %v of silence are needed", (v.now-seen).Milliseconds(), silent-seen))
+	case v.reconnectsFor(v.now, node) > 0:
+		return target{}, v.reconnecting(node)
 	}
 	if sign := v.advertOf(node, arbiter.Boot{}, ignored); sign != "" {
 		return target{}, alive(node, sign)
@@ -129,6 +132,14 @@ func (v *view) suspectOf(node string, newest arbiter.Boot) arbiter.Boot {
 		}
 	}
 	return found
+}
+
+// reconnecting refuses an operator's word about a silent node right after an outage of the ledger.
+func (v *view) reconnecting(node string) error {
+	return &api.Error{
+		What: fmt.Sprintf("%s may be well: this node has only just reached the ledger, and %s may still be reconnecting", node, node),
+		Hint: fmt.Sprintf("try again in %v", v.reconnectsFor(v.now, node).Truncate(time.Second)+time.Second),
+	}
 }
 
 func alive(node, sign string) error {

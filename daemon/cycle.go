@@ -31,7 +31,7 @@ func newCycler(o Options) *claim.Cycler {
 
 // situation is what the cycler decides by.
 func (d *Daemon) situation(now time.Duration) claim.Situation {
-	s := claim.Situation{Now: now, Record: d.record, Pulses: d.pulses, Ending: d.stopping || d.leaving != nil || len(d.orders) > 0}
+	s := claim.Situation{Now: now, Record: d.record, Pulses: d.pulses, Outage: d.shared.Outage, Ending: d.stopping || d.leaving != nil || len(d.orders) > 0}
 	s.Voters = d.health.Voters
 	for _, g := range d.groups { // the ledger doesn't show who holds these
 		if !g.protected() && g.machine.View().Role != claim.Holder {

@@ -8,6 +8,21 @@ import (
 	"github.com/solevip/solevip/claim"
 )
 
+// ReconnectingArbiter is an [Arbiter] that nodes need time to reach again after an outage. No node is
+// fenced for its silence during that time, see [claim.Outage].
+type ReconnectingArbiter interface {
+	Arbiter
+	// Reconnection returns the fields of [claim.Connection]. It must not block.
+	Reconnection() (longest time.Duration, losses uint64)
+}
+
+func connectionOf(a Arbiter) (c claim.Connection) {
+	if r, is := a.(ReconnectingArbiter); is {
+		c.Reconnect, c.Losses = r.Reconnection()
+	}
+	return c
+}
+
 // ledger is what this node has seen of the ledger.
 type ledger struct {
 	record      arbiter.Record // the newest that came
@@ -47,6 +62,11 @@ func (l *ledger) note(is LedgerStatus, log *slog.Logger) {
 // silentAt is when a node will have stood still for as long as a holder is given.
 func (l *ledger) silentAt(node string) time.Duration {
 	return l.pulses.SilentAt(node, l.ttl, l.margin)
+}
+
+// reconnectsFor is how much longer a silent node may need to reach the ledger after an outage.
+func (l *ledger) reconnectsFor(now time.Duration, node string) time.Duration {
+	return max(0, l.shared.Outage.HeardBy(l.pulses[node], l.ttl, l.margin)-now)
 }
 
 // renews reports whether a node's beat changed within the last ttl.

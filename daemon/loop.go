@@ -251,6 +251,9 @@ func (d *Daemon) propose(c arbiter.Command, done func(time.Duration, claim.Propo
 		}
 		d.post(func(now time.Duration) {
 			d.session.Answered(c)
+			if err == nil {
+				d.shared.Outage.Agreed(now, sent, d.o.TTL, connectionOf(d.o.Ledger))
+			}
 			if r.Index > 0 { // an answer came
 				d.learn(now, r)
 			}

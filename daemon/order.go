@@ -81,6 +81,8 @@ func (v *view) order(req api.FenceOffRequest, begun orders) (arbiter.Order, erro
 			What: fmt.Sprintf("%s holds %s and is well", req.Node, held[0]),
 			Hint: "move its groups away first: solevip switchover " + held[0] + "; or, to fence it anyway: solevip fence off " + req.Node + " --force",
 		}
+	case !req.Force && len(held) > 0 && v.reconnectsFor(v.now, req.Node) > 0:
+		return arbiter.Order{}, v.reconnecting(req.Node)
 	}
 	c := arbiter.Order{
 		Boot: v.o.Boot, Target: n.Boot, Seen: n.Beat, Force: req.Force, Operator: req.Operator, Reason: req.Reason,

@@ -19,7 +19,7 @@ func viewOf(in arbiter.Group) *view {
 	r := arbiter.Record{Index: 1, Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": in}}
 	v := &view{
 		o:      &Options{Node: "db1", Boot: bootOf("db1"), TTL: ttl},
-		ledger: ledger{pulses: claim.Pulses{}, ttl: ttl},
+		ledger: ledger{pulses: claim.Pulses{}, shared: &claim.Shared{}, ttl: ttl},
 		roster: roster{byName: map[string]*group{}},
 	}
 	prio := map[string]uint8{}

@@ -1,0 +1,50 @@
+package claim
+
+import "time"
+
+// Connection is what a ledger's backend says about the connections of nodes to it.
+type Connection struct {
+	// Reconnect is the longest time that a node needs to reach the ledger again, once the ledger and
+	// the network work.
+	Reconnect time.Duration
+	// Losses counts how often this node reached none of the ledger's servers. An election is no loss.
+	Losses uint64
+}
+
+// Outage is the last time that this node came back to the ledger. Other nodes may have lost the
+// ledger too, and be slower to come back, so their silence means nothing yet. A node has one. The
+// zero value knows of no outage.
+type Outage struct {
+	agreed bool          // a proposal of this process was agreed
+	sent   time.Duration // when the newest such proposal was sent
+	losses uint64        // as of its answer
+
+	endedAt   time.Duration
+	reconnect time.Duration // as of endedAt
+}
+
+// Agreed notes that the ledger agreed to a proposal of this node, which was sent at an earlier
+// instant. Call it before any machine sees the answer.
+func (o *Outage) Agreed(now, sent, ttl time.Duration, c Connection) {
+	// An election after a holder's crash is none of these, so it delays no failover.
+	started := !o.agreed // this process can't know how long the ledger has been back
+	outlasted := now-o.sent > ttl
+	cutOff := c.Losses != o.losses && now-o.sent > Beat(ttl)*3/2
+	if started || outlasted || cutOff {
+		o.endedAt, o.reconnect = now, c.Reconnect
+	}
+	o.agreed, o.sent, o.losses = true, max(o.sent, sent), c.Losses
+}
+
+// HeardBy is when a living node will have reconnected and beaten. It is 0 for a node that has beaten
+// since the outage: if that one falls silent again, it gets no more time than usual.
+func (o Outage) HeardBy(p Pulse, ttl, margin time.Duration) time.Duration {
+	if o.reconnect == 0 || p.At > o.endedAt {
+		return 0
+	}
+	return o.endedAt + o.reconnect + Beat(max(ttl, p.Node.TTL())) + margin
+}
+
+// workedUntil reports whether the ledger is known to have worked until a beat before an instant. A
+// proposal that rests on a silence needs that, or it could be the first thing agreed after an outage.
+func (o Outage) workedUntil(at, ttl time.Duration) bool { return !o.agreed || o.sent >= at-Beat(ttl) }

@@ -1,0 +1,59 @@
+package claim_test
+
+import (
+	"time"
+
+	"github.com/solevip/solevip/claim"
+)
+
+// linkStage is a node's connection to the ledger in a story, with what its daemon keeps of it.
+type linkStage struct {
+	claim.Connection
+	shared *claim.Shared
+}
+
+// aboutOutages are the verbs of stories in which nodes need time to reach the ledger. "reconnect 9s"
+// comes first, and is what the backend says. "cut-off" is that it reached none of its servers.
+func (s *story) aboutOutages(w []string) (err error) {
+	switch w[0] {
+	case "reconnect":
+		s.link = &linkStage{}
+		s.link.Reconnect, err = time.ParseDuration(w[1])
+	case "cut-off":
+		s.link.Losses++
+	default:
+		return errNoVerb
+	}
+	return err
+}
+
+// anew is what a new process shares among its machines.
+func (l *linkStage) anew() *claim.Shared {
+	if l == nil {
+		return nil
+	}
+	l.shared = &claim.Shared{}
+	return l.shared
+}
+
+// note reports the proposals that were agreed, as the daemon does.
+func (l *linkStage) note(now time.Duration, e claim.Event) {
+	if l == nil {
+		return
+	}
+	switch e := e.(type) {
+	case claim.Renewed:
+		l.shared.Outage.Agreed(now, e.Sent, ttl, l.Connection)
+	case claim.Proposed:
+		if e.Err == nil {
+			l.shared.Outage.Agreed(now, e.Sent, ttl, l.Connection)
+		}
+	}
+}
+
+func (l *linkStage) outage() claim.Outage {
+	if l == nil {
+		return claim.Outage{}
+	}
+	return l.shared.Outage
+}
