@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -21,6 +22,8 @@ type reach struct {
 	fewer chan struct{} // has a token when somebody answers no more
 	mu    sync.Mutex
 	last  []string
+
+	losses atomic.Uint64 // how often the last nodes that had answered fell silent
 }
 
 func newReach() reach { return reach{fewer: make(chan struct{}, 1)} }
@@ -30,6 +33,9 @@ func (r *reach) note(answered map[string]introduction) {
 	defer r.mu.Unlock()
 	was := r.last
 	r.last = slices.Sorted(maps.Keys(answered))
+	if len(was) > 0 && len(answered) == 0 {
+		r.losses.Add(1)
+	}
 	if slices.ContainsFunc(was, func(name string) bool { return !slices.Contains(r.last, name) }) {
 		select {
 		case r.fewer <- struct{}{}:

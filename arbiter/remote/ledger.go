@@ -32,6 +32,8 @@ type Ledger struct {
 	other   error // the arbiters have a different ledger than before
 	refused error // why they don't serve this cluster yet
 	pace    pace
+	hears   bool   // some arbiter
+	losses  uint64 // how often that ended
 
 	// The arbiter to ask; nil when none is known that leads or knows who does. reign ends at the
 	// next change.
@@ -53,7 +55,7 @@ func Open(o Options) (*Ledger, error) {
 	l.life, l.stop = context.WithCancel(context.Background())
 	l.reign, l.depose = context.WithCancel(context.Background())
 	for _, a := range o.Arbiters {
-		p := &post{address: a}
+		p := &post{address: a, wake: make(chan struct{}, 1)}
 		p.link = wire.NewLink(wire.LinkOptions{
 			Peer: "arbiter " + a, Go: l.spawn, Quiet: p.patience,
 			Dial: func(ctx context.Context) (net.Conn, error) { return l.dial(ctx, p) },
@@ -65,6 +67,7 @@ func Open(o Options) (*Ledger, error) {
 	}
 	l.wg.Go(func() { l.openFeed(l.life) })
 	l.wg.Go(func() { l.look(l.life) })
+	l.wg.Go(func() { l.hurry(l.life) })
 	return l, nil
 }
 
@@ -134,14 +137,20 @@ func (l *Ledger) choose() {
 	defer l.mu.Unlock()
 	var best *post
 	var seen wire.Beacon
+	heard := l.hears
+	l.hears = false
 	for _, p := range l.posts {
 		v := p.view()
 		b := v.beacon
+		l.hears = l.hears || v.lit
 		switch {
 		case !v.lit || !b.Leads && b.Leader == "":
 		case best == nil, b.Leads && !seen.Leads, b.Leads == seen.Leads && b.Term > seen.Term:
 			best, seen = p, b
 		}
+	}
+	if heard && !l.hears {
+		l.losses++
 	}
 	l.pace.reroute(l.to != best, seen.Term)
 	if l.to == best {

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -19,6 +20,9 @@ import (
 type post struct {
 	address string
 	link    *wire.Link
+	wake    chan struct{} // a token ends the pause before a dial
+
+	unreached atomic.Bool // the last dial got no connection, or is still waiting for one
 
 	mu        sync.Mutex
 	name      string        // as its certificate has it, "" before it was reached
@@ -111,7 +115,7 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 		if time.Since(begun) > 2*longestPause {
 			b = p.beat() / 2
 		}
-		wire.Pause(ctx, nil, b/2+rand.N(b/2)) // not all nodes of all clusters at once
+		wire.Pause(ctx, p.wake, b/2+rand.N(b/2)) // not all nodes of all clusters at once
 		b = min(2*b, longestPause)
 	}
 }
@@ -146,9 +150,15 @@ func (l *Ledger) heard(p *post, raw json.RawMessage, r *arbiter.Record) error {
 func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wire.GreetLimit)
 	defer cancel()
+	p.unreached.Store(true)
 	raw, err := l.o.Dial(ctx, p.address)
 	if err != nil {
 		return nil, fmt.Errorf("connect to arbiter %s: %w", p.address, err)
+	}
+	p.unreached.Store(false)
+	select {
+	case <-p.wake:
+	default:
 	}
 	c, open := l.conns.Add(raw)
 	if !open {

@@ -31,7 +31,11 @@ func (w *Wiring) remote() (daemon.Arbiter, error) {
 // remoteLedger is the arbiters as the daemon sees them.
 type remoteLedger struct{ *remote.Ledger }
 
-var _ daemon.SharedArbiter = remoteLedger{}
+var (
+	_ daemon.SharedArbiter       = remoteLedger{}
+	_ daemon.ReconnectingArbiter = remoteLedger{}
+	_ daemon.ReconnectingArbiter = ledger{}
+)
 
 func (l remoteLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()

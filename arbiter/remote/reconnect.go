@@ -1,0 +1,69 @@
+package remote
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/solevip/solevip/arbiter/wire"
+)
+
+// Reconnection returns the longest time that a node needs to reach the arbiters again after an
+// outage, and how often this node heard none of them.
+//
+// A node tries all arbiters side by side. It gives up a silent connection or a dial, and pauses.
+// Then it dials again, and that arbiter may have to learn who leads. A holder pauses less (see
+// hurry), but not if it runs an earlier release, or if the arbiter is busy.
+func (l *Ledger) Reconnection() (longest time.Duration, losses uint64) {
+	for _, p := range l.posts {
+		giveUp, again := max(p.patience(), wire.GreetLimit), max(wire.GreetLimit, electionTakes*p.beat())
+		longest = max(longest, giveUp+longestPause+again)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return longest, l.losses
+}
+
+// hurry ends the pause of one lost arbiter per beat, while this node has nobody to ask and its
+// silence can get it fenced. The arbiters take turns and each node has its own rhythm, so thousands
+// of holders don't all dial an arbiter in the moment of its return.
+func (l *Ledger) hurry(ctx context.Context) {
+	beat := l.o.TTL / 4
+	for turn := rand.N(len(l.posts)); ctx.Err() == nil; {
+		_, reign := l.route()
+		if !l.urgent() {
+			wire.Pause(ctx, reign.Done(), l.o.TTL)
+			continue
+		}
+		wire.Pause(ctx, nil, beat-rand.N(beat/4+1))
+		for range l.posts {
+			turn = (turn + 1) % len(l.posts)
+			if !l.urgent() || l.posts[turn].retry() {
+				break
+			}
+		}
+	}
+}
+
+// urgent reports whether this node has no arbiter to ask, and may be a holder or a suspect.
+func (l *Ledger) urgent() bool {
+	if to, _ := l.route(); to != nil {
+		return false
+	}
+	seen, known := l.feed.Record()
+	return !known || l.involved(seen)
+}
+
+// retry ends the current or next pause before a dial, and reports whether it did. It spares an
+// arbiter that accepted the last connection: handshakes are what a busy one has no time for.
+func (p *post) retry() bool {
+	if !p.unreached.Load() {
+		return false
+	}
+	select {
+	case p.wake <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
