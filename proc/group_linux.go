@@ -19,17 +19,20 @@ func ownGroup(cmd *exec.Cmd, as User) error {
 	return nil
 }
 
-// awaitExit returns when a child has ended, and leaves it to be reaped.
-func awaitExit(pid int) error {
+// awaitExit returns when a child has ended, and leaves it to be reaped. It reports whether a
+// signal ended it.
+func awaitExit(pid int) (signalled bool, err error) {
+	const exited = 1 // CLD_EXITED
 	for {
-		err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
+		var info unix.Siginfo
+		err := unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|unix.WNOWAIT, nil)
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("wait for process %d: %w", pid, err)
+			return false, fmt.Errorf("wait for process %d: %w", pid, err)
 		}
-		return nil
+		return info.Code != exited, nil
 	}
 }
 

@@ -13,13 +13,21 @@ func ownGroup(*exec.Cmd, User) error {
 	return fmt.Errorf("process groups that die with the daemon need Linux: %w", errors.ErrUnsupported)
 }
 
-func awaitExit(int) error { return errors.ErrUnsupported }
+func awaitExit(int) (bool, error) { return false, errors.ErrUnsupported }
 
 func killGroup(int) {}
 
-func killTree(int, string) int { return 0 }
+func killTree(int, string) []process { return nil }
 
-func note(int) {}
+func dyingIn(int) []process { return nil }
+
+func (process) exists() bool { return false }
+
+func note(int, []string) {}
+
+func noteKilled(process, []string) {}
+
+func forgetKilled(process) {}
 
 func forget(int) {}
 

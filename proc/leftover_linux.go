@@ -1,23 +1,30 @@
 package proc
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// noteDir is the directory that has a file for each program that runs; empty: there is none.
+// noteDir is the directory in which the next daemon finds what this one ran; empty: there is none.
+// A program that runs has a file named for its group, and a killed process one named by
+// [killedName]. The first line says where that number counts, and the others are the subjects.
 var noteDir string
+
+// killedName is the file of a killed process, by its number and its start.
+const killedName = "killed-%d-%d"
+
+// leftoverGrace is how long a starting daemon waits for killed processes, while its leases run.
+const leftoverGrace = 50 * time.Millisecond
 
 // EndLeftovers kills what an earlier daemon that died had running: the kernel ends only the programs themselves with it, and not
 // what they had started, which would promote a database after its demotion. From then on programs are noted in dir, so it is called
-// once, by the one daemon that has dir, before anything is run.
+// once, by the one daemon that has dir, before anything is run. [Stuck] finds the processes that don't end.
 func EndLeftovers(dir string) (ended int, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, err
@@ -26,106 +33,115 @@ func EndLeftovers(dir string) (ended int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	noteDir = dir
+	var all []<-chan struct{}
 	for _, f := range files {
-		path := filepath.Join(dir, f.Name())
-		session, err := os.ReadFile(path)
+		killed, subjects, err := endLeftover(f.Name())
 		if err != nil {
 			return ended, err
 		}
-		if group, err := strconv.Atoi(f.Name()); err == nil && group > 1 {
-			ended += killTree(group, string(session))
+		if _, err := strconv.Atoi(f.Name()); err == nil { // the others were killed before
+			ended += len(killed)
 		}
-		if err := os.Remove(path); err != nil {
-			return ended, err
-		}
+		all = append(all, inherit(killed, subjects))
 	}
-	noteDir = dir
 	reapInherited()
+	awaitAll(all, leftoverGrace)
 	return ended, nil
 }
 
-// note writes down that a group runs: its number, and in which session of which boot, as numbers are used again. Where that can't be, on
-// a full disk, the program runs all the same: to refuse every check and hook would be the worse.
-func note(group int) {
-	if noteDir == "" {
-		return
+// endLeftover kills what a note names, and leaves notes only of processes that were killed.
+func endLeftover(name string) (killed []process, subjects []string, err error) {
+	path := filepath.Join(noteDir, name)
+	text, err := os.ReadFile(path)
+	if os.IsNotExist(err) { // its process was found through its group, and has ended since
+		return nil, nil, nil
 	}
-	if session, err := unix.Getsid(group); err == nil {
-		_ = os.WriteFile(filepath.Join(noteDir, strconv.Itoa(group)), []byte(sessionName(session)), 0o600)
+	if err != nil {
+		return nil, nil, err
+	}
+	lines := strings.Split(string(text), "\n")
+	if !strings.HasSuffix(lines[0], bootID()) || lines[0] == "" {
+		return nil, nil, os.Remove(path)
+	}
+	place, subjects := lines[0], lines[1:]
+	var p process
+	if _, err := fmt.Sscanf(name, killedName, &p.pid, &p.start); err == nil {
+		if now, err := readProcess(p.pid); err == nil && now.is(p) {
+			p = now
+		}
+		return []process{p}, subjects, nil
+	}
+	if group, err := strconv.Atoi(name); err == nil && group > 1 {
+		killed = killTree(group, place)
+	}
+	for _, p := range killed {
+		noteKilled(p, subjects)
+	}
+	return killed, subjects, os.Remove(path)
+}
+
+// inherit watches the killed processes of an earlier daemon's program, until the channel is closed.
+func inherit(killed []process, subjects []string) <-chan struct{} {
+	registry.Lock()
+	registry.interrupted = append(registry.interrupted, subjects...)
+	registry.Unlock()
+	ended := make(chan struct{})
+	register(subjects, &Hanging{Ended: ended, Processes: nameExisting(killed)})
+	go func() {
+		defer close(ended)
+		awaitEnd(killed)
+	}()
+	return ended
+}
+
+func awaitAll(all []<-chan struct{}, limit time.Duration) {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	for _, ended := range all {
+		select {
+		case <-ended:
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// note writes down that a group runs: its number, and in which session of which boot, as numbers are used again.
+func note(group int, subjects []string) {
+	if session, err := unix.Getsid(group); err == nil && noteDir != "" {
+		writeNote(strconv.Itoa(group), sessionName(session), subjects)
 	}
 }
 
 // forget is called when a group has ended, or what is left of it may stay.
-func forget(group int) {
+func forget(group int) { removeNote(strconv.Itoa(group)) }
+
+// noteKilled writes down a killed process. It may outlive its group, which then can't find it.
+func noteKilled(p process, subjects []string) {
+	if len(subjects) > 0 && noteDir != "" {
+		writeNote(fmt.Sprintf(killedName, p.pid, p.start), bootID(), subjects)
+	}
+}
+
+func forgetKilled(p process) { removeNote(fmt.Sprintf(killedName, p.pid, p.start)) }
+
+// writeNote may fail on a full disk. The program runs all the same: to refuse every check and hook
+// would be the worse.
+func writeNote(name, place string, subjects []string) {
+	text := strings.Join(append([]string{place}, subjects...), "\n")
+	_ = os.WriteFile(filepath.Join(noteDir, name), []byte(text), 0o600)
+}
+
+func removeNote(name string) {
 	if noteDir != "" {
-		_ = os.Remove(filepath.Join(noteDir, strconv.Itoa(group)))
+		_ = os.Remove(filepath.Join(noteDir, name))
 	}
 }
 
-func sessionName(session int) string {
+func sessionName(session int) string { return strconv.Itoa(session) + " " + bootID() }
+
+func bootID() string {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strconv.Itoa(session) + " " + strings.TrimSpace(string(boot))
-}
-
-// killTree kills the processes of a group, and those that they started in groups of their own, as "su -c" does. With a session, only a
-// group of that one. It reports how many there were.
-func killTree(group int, session string) int {
-	killed := map[int]bool{}
-	for {
-		before := len(killed)
-		for _, pid := range tree(processes(), group, session) {
-			killed[pid] = true
-			_ = unix.Kill(pid, unix.SIGKILL)
-		}
-		if len(killed) == before { // nobody new: the others are dying
-			return before
-		}
-	}
-}
-
-// tree lists a group's processes, and all that descend from them. Parents come first: a shell that
-// saw its child die would go on to its next command.
-func tree(all []process, group int, session string) (found []int) {
-	children, member := map[int][]int{}, map[int]bool{}
-	for _, p := range all {
-		children[p.parent] = append(children[p.parent], p.pid)
-		member[p.pid] = p.group == group && (session == "" || sessionName(p.session) == session)
-	}
-	for _, p := range all {
-		if member[p.pid] && !member[p.parent] {
-			found = append(found, p.pid)
-		}
-	}
-	for i := 0; i < len(found); i++ {
-		for _, c := range children[found[i]] {
-			if !slices.Contains(found, c) {
-				found = append(found, c)
-			}
-		}
-	}
-	return found
-}
-
-type process struct{ pid, parent, group, session int }
-
-// processes lists those of this machine.
-func processes() (all []process) {
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
-		stat, err := os.ReadFile(filepath.Join("/proc", e.Name(), "stat"))
-		if err != nil {
-			continue
-		}
-		// proc(5): pid (comm) state ppid pgrp session ...; comm may hold anything, so the last parenthesis ends it.
-		var state string
-		p := process{pid: pid}
-		if _, err := fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &p.parent, &p.group, &p.session); err == nil {
-			all = append(all, p)
-		}
-	}
-	return all
+	return strings.TrimSpace(string(boot))
 }

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 		if _, err := EndLeftovers(dir); err != nil {
 			panic(err)
 		}
-		Run(context.Background(), Command{Path: os.Getenv("SOLEVIP_TEST_PROGRAM"), Args: []string{os.Getenv("SOLEVIP_TEST_PIDS")}, Env: Env(), KeepChildren: true})
+		Run(For(context.Background(), "db"), Command{Path: os.Getenv("SOLEVIP_TEST_PROGRAM"), Args: []string{os.Getenv("SOLEVIP_TEST_PIDS")}, Env: Env(), KeepChildren: true})
 		os.WriteFile(dir+".ended", []byte("ended"), 0o600)
 		time.Sleep(time.Hour)
 	}

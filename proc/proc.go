@@ -6,7 +6,8 @@
 //
 // It owns the group, the time limit, the cap on output, as whom a program runs ([User]), and the check
 // that nobody but that user and the system's owner can change it ([Check]). It doesn't know what programs mean by their
-// exit status. A process that leaves the group, and whose parent has ended, is out of its reach.
+// exit status. A killed program has ended only when all of its processes are gone ([Hanging], [Stuck]).
+// A process that leaves the group, and whose parent has ended, is out of its reach.
 package proc
 
 import (
@@ -18,6 +19,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -28,10 +30,6 @@ const (
 	// outputGrace is how long a process that the program left behind may keep its output open.
 	outputGrace = 100 * time.Millisecond
 )
-
-// killGrace bounds the wait for a killed program: one that is stuck in the kernel, say on a
-// dead NFS server, dies only when it comes out, but then without another instruction.
-var killGrace = time.Second
 
 // Command is a program to run.
 type Command struct {
@@ -47,7 +45,7 @@ type Command struct {
 	// Timeout is the time limit; zero: only ctx limits it.
 	Timeout time.Duration
 	// KeepChildren leaves alone what a program that ended in time left running in its group:
-	// for hooks, which may start a service. Otherwise all of it is killed.
+	// for hooks, which may start a service. Otherwise, and when a signal ended it, all of it is killed.
 	KeepChildren bool
 }
 
@@ -72,37 +70,36 @@ func Run(ctx context.Context, c Command) (Result, error) {
 	if ctx.Err() != nil {
 		return Result{}, fmt.Errorf("run %s: %w", c.Path, context.Cause(ctx))
 	}
-	r := &run{ended: make(chan struct{})}
-	go r.run(c)
-	stop := context.AfterFunc(ctx, r.kill)
-	defer stop()
+	r := &run{subjects: subjectsOf(ctx), reaped: make(chan struct{}), ended: make(chan struct{})}
+	go func() {
+		r.run(c)
+		close(r.reaped)
+		awaitEnd(r.victims)
+		close(r.ended)
+	}()
 	select {
-	case <-r.ended:
+	case <-r.reaped:
 	case <-ctx.Done():
-		if !r.endsWithin(killGrace) {
-			return Result{}, fmt.Errorf("run %s: %w", c.Path, &Hanging{r.ended, context.Cause(ctx)})
-		}
+		r.kill()
+	}
+	if !r.endsWithin(killGrace) {
+		return Result{}, fmt.Errorf("run %s: %w", c.Path, r.hanging(context.Cause(ctx)))
 	}
 	return r.result(ctx, c)
 }
 
-// Hanging is the error of a program that was killed and is still there. Whoever runs it again and again waits for its end first.
-type Hanging struct {
-	Ended <-chan struct{} // closed when it is gone
-	cause error
-}
-
-func (h *Hanging) Error() string { return "killed, but it hangs in the kernel: " + h.cause.Error() }
-func (h *Hanging) Unwrap() error { return h.cause }
-
 // run is one program on its way. The mutex orders killing the group against its end: once
 // the program is reaped, the number of its group may be somebody else's.
 type run struct {
-	mu     sync.Mutex
-	group  int  // process group; zero before it started and after it ended
-	killed bool // by us, or to be killed as soon as it starts
+	subjects []string // see [For]
 
-	ended  chan struct{} // closed last; what follows is then final
+	mu      sync.Mutex
+	group   int       // process group; zero before it started and after it ended
+	killed  bool      // by us, or to be killed as soon as it starts
+	victims []process // that were killed; final once reaped is closed
+
+	reaped chan struct{} // closed when the program itself has ended; what follows is then final
+	ended  chan struct{} // closed when its victims are gone, too
 	err    error         // from starting or waiting
 	output capped
 	pipes  []*outputPipe
@@ -111,7 +108,6 @@ type run struct {
 // run starts the program and waits for its end, on a thread of its own: the kernel kills the
 // program when the thread that started it ends (PR_SET_PDEATHSIG), hence with the daemon.
 func (r *run) run(c Command) {
-	defer close(r.ended)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd := exec.Command(c.Path, c.Args...)
@@ -137,12 +133,18 @@ func (r *run) run(c Command) {
 	}
 	r.started(cmd.Process.Pid)
 	defer forget(cmd.Process.Pid)
-	if r.err = awaitExit(cmd.Process.Pid); r.err == nil {
-		r.leaderEnded(c.KeepChildren)
+	var signalled bool
+	if signalled, r.err = awaitExit(cmd.Process.Pid); r.err == nil {
+		r.leaderEnded(c.KeepChildren, signalled)
 		r.err = cmd.Wait()
 	}
 	if errors.Is(r.err, exec.ErrWaitDelay) {
 		r.err = nil // it ended well; what it left behind keeps the input open
+	}
+	if r.err != nil && c.KeepChildren { // it may have killed a child that hangs, and given up
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.addVictims(dyingIn(cmd.Process.Pid))
 	}
 }
 
@@ -183,18 +185,21 @@ func (r *run) started(pid int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.group = pid
-	note(pid)
+	note(pid, r.subjects)
 	if r.killed {
-		killTree(pid, "")
+		r.addVictims(killTree(pid, ""))
 	}
 }
 
 // leaderEnded is called while the program is dead but not yet reaped, so that its number
 // still names the group.
-func (r *run) leaderEnded(keep bool) {
+func (r *run) leaderEnded(keep, signalled bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.killed || !keep {
+	if r.killed || signalled {
+		r.addVictims(killTree(r.group, ""))
+	}
+	if r.killed || signalled || !keep {
 		killGroup(r.group)
 	}
 	r.group = 0
@@ -205,8 +210,27 @@ func (r *run) kill() {
 	defer r.mu.Unlock()
 	r.killed = true
 	if r.group != 0 {
-		killTree(r.group, "")
+		r.addVictims(killTree(r.group, ""))
 	}
+}
+
+// addVictims is called with the lock.
+func (r *run) addVictims(killed []process) {
+	for _, p := range killed {
+		if !slices.ContainsFunc(r.victims, p.is) {
+			r.victims = append(r.victims, p)
+			noteKilled(p, r.subjects)
+		}
+	}
+}
+
+// hanging is the error of a run that has not ended in time.
+func (r *run) hanging(cause error) *Hanging {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := &Hanging{Ended: r.ended, Processes: nameExisting(r.victims), cause: cause}
+	register(r.subjects, h)
+	return h
 }
 
 func (r *run) endsWithin(d time.Duration) bool {
