@@ -77,6 +77,13 @@ type Demoted struct {
 	Database bool // the database server failed, not the hook
 }
 
+// Stuck says that a process of a promotion or demotion was killed and still exists, so its system
+// call may still take effect. It comes before the [Promoted] or [Demoted] of that hook. An empty
+// Process says that all of them are gone now; the service may be promoted in either case.
+type Stuck struct {
+	Process string // for people
+}
+
 // Bound is the end of a [Bind].
 type Bound struct {
 	Permit Permit
@@ -101,6 +108,7 @@ func (Fenced) event()    {}
 func (Revived) event()   {}
 func (Promoted) event()  {}
 func (Demoted) event()   {}
+func (Stuck) event()     {}
 func (Bound) event()     {}
 func (Unbound) event()   {}
 func (GivenBack) event() {}

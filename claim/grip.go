@@ -24,6 +24,7 @@ type grip struct {
 
 	failedDemote Demoted // the last one, if it failed
 	cancelled    bool    // the promote hook was told to end
+	stuck        string  // a killed process of a hook that still exists; until it is gone no hook runs
 
 	up                 bool          // the addresses may be up: true from Bind until a finished Unbind
 	bound              string        // those that are up

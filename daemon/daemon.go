@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/proc"
 )
 
 // Daemon is one node at work. It is made by [New] and lives for one [Daemon.Run].
@@ -51,6 +52,9 @@ func New(o Options) (*Daemon, error) {
 	}
 	if o.Hook == nil {
 		o.Hook = hook.Run
+	}
+	if o.Stuck == nil {
+		o.Stuck = proc.Stuck
 	}
 	if o.Clock == nil {
 		o.Clock = Clock

@@ -86,6 +86,8 @@ func (g *group) verdict(t health.Total, self string) string {
 		return "the file does not give it to " + self
 	case g.dropped != "":
 		return g.dropped
+	case g.stuck != "":
+		return "killed " + g.stuck + " of a hook hangs in the kernel"
 	case g.o.Fault != "":
 		return g.o.Fault
 	case t.Fault != "" || g.in() != nil || g.fit: // what begins waits; what was up already goes on

@@ -3,11 +3,14 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/proc"
 )
 
 // hookFor is the hook of an action, its stage, and what it is told. A demote hook has time left in a
@@ -65,12 +68,23 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 	keeper := d.keeperToMove(now, g)
 	d.task(func(context.Context) {
 		defer stop(nil)
+		ctx := ctx
+		if stage != "post" {
+			ctx = proc.For(ctx, g.o.Name)
+		}
 		kept, err := g.moveData(ctx, keeper, a, moves)
 		inDatabase := err != nil
 		if err == nil || stage == "demote" && !kept {
 			err = errors.Join(err, d.o.runHook(ctx, h, stage, facts, d.log))
 		}
+		var stuck *proc.Hanging
+		if err != nil && !kept && stage != "post" {
+			stuck = d.o.Stuck(g.o.Name)
+		}
 		d.post(func(now time.Duration) {
+			if stuck != nil {
+				d.awaitStuck(now, g, stuck)
+			}
 			switch a.(type) {
 			case claim.Promote:
 				d.step(now, g, claim.Promoted{Err: err, Database: inDatabase})
@@ -84,4 +98,62 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 			}
 		})
 	})
+}
+
+// inheritHooks has a group wait for killed hooks of an earlier daemon. Without a ledger nothing else
+// says that a hook was cut off, so the service is demoted even if its processes are gone by now.
+func (d *Daemon) inheritHooks(now time.Duration, g *group) {
+	if !g.o.Member {
+		return
+	}
+	if stuck := d.o.Stuck(g.o.Name); stuck != nil {
+		d.awaitStuck(now, g, stuck)
+	} else if !g.protected() && proc.Interrupted(g.o.Name) {
+		d.step(now, g, claim.Stuck{})
+	}
+}
+
+// awaitStuck keeps a group unclean, and this node unfit for it, until the killed processes of its
+// hook are gone.
+func (d *Daemon) awaitStuck(now time.Duration, g *group, stuck *proc.Hanging) {
+	g.stuck = stuck.Processes
+	d.log.Error("a killed hook hangs in the kernel", "group", g.o.Name, "process", g.stuck, "next", g.afterStuck(d.o.Node))
+	d.step(now, g, claim.Stuck{Process: g.stuck})
+	d.assess(now, g)
+	d.task(func(ctx context.Context) {
+		select {
+		case <-stuck.Ended:
+		case <-ctx.Done():
+			return
+		}
+		d.post(func(now time.Duration) {
+			if another := d.o.Stuck(g.o.Name); another != nil {
+				d.awaitStuck(now, g, another)
+				return
+			}
+			d.log.Info("the killed hook has ended", "group", g.o.Name, "process", g.stuck)
+			g.stuck = ""
+			d.step(now, g, claim.Stuck{})
+			d.assess(now, g)
+		})
+	})
+}
+
+// afterStuck says what follows while a killed hook exists, and what an operator can do.
+func (g *group) afterStuck(self string) string {
+	meanwhile := "another member may start the service before that, as protection " + string(g.o.Protection) + " has no fence"
+	if g.o.Protection == arbiter.ProtectFence {
+		meanwhile = "a member that takes the group before that fences " + self
+	}
+	return fmt.Sprintf("the service is demoted when it has ended; %s; repair the disk or mount that it waits for, or reboot %s", meanwhile, self)
+}
+
+// stuckHooks warns of killed hooks that still exist.
+func (v *view) stuckHooks() (out []string) {
+	for _, g := range v.groups {
+		if g.stuck != "" {
+			out = append(out, fmt.Sprintf("group %s: killed %s of a hook hangs in the kernel; %s", g.o.Name, g.stuck, g.afterStuck(v.o.Node)))
+		}
+	}
+	return out
 }

@@ -280,6 +280,7 @@ func (d *Daemon) start(now time.Duration) {
 		if g.keeper != nil {
 			d.task(g.keeper.Run)
 		}
+		d.inheritHooks(now, g)
 		d.assess(now, g)
 		if g.unfit == "" {
 			d.routeAll(now, g, vrrp.Started{})

@@ -81,7 +81,7 @@ func (v *view) localWarnings() []string {
 	if v.watchdog != nil {
 		out = v.watchdog.warnings(v.o.Node, v.groups)
 	}
-	out = slices.Concat(out, v.unheard(), v.unsent(), v.mismatches(), v.rivals(), v.outOfReach(), v.detachWarnings())
+	out = slices.Concat(out, v.unheard(), v.unsent(), v.mismatches(), v.rivals(), v.outOfReach(), v.detachWarnings(), v.stuckHooks())
 	if v.o.Balancer != nil {
 		out = append(out, v.o.Balancer.Warnings()...)
 	}

@@ -60,6 +60,7 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 	open, stubborn := true, false
 	begin := func(done func()) {
 		s = n.service(group)
+		w.audit.hooksEnded(n, group, "begins to "+stage)
 		if stage == "promote" {
 			w.audit.promotes(p, group)
 			s.mayRun, s.good, s.epoch = true, false, f.Epoch
@@ -74,6 +75,9 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 			took, err = hookLimit, errHook
 		case hooksSlow:
 			took = w.between(time.Second, 5*time.Second)
+		}
+		if w.plan.StuckHooks > 0 && !w.calm && w.chance(w.plan.StuckHooks) {
+			took, err = n.stick(group, stage), errHook
 		}
 		stubborn = w.chance(15)
 		w.settles = max(w.settles, w.now+took)

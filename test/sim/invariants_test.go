@@ -253,6 +253,9 @@ func (a *Audit) released(c arbiter.Release) {
 	if n.runs(c.Boot) && n.service(c.Group).mayRun {
 		a.w.fail("G2", "%v released %s, and its service was not demoted", c.Boot, c.Group)
 	}
+	if n.runs(c.Boot) {
+		a.hooksEnded(n, c.Group, "released")
+	}
 	delete(a.unproved[c.Group], c.Boot)
 }
 

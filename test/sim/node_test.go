@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -52,6 +53,7 @@ type Node struct {
 	bmc           *BMC
 	dog           *Dog
 	hooks         hookMood
+	stuck         sync.Map // by group: its hook that hangs in the kernel; daemons read it
 }
 
 func newNode(w *World, index int) *Node {
@@ -117,6 +119,7 @@ func (n *Node) halt(why string) {
 	n.running = false
 	n.kernel = &Kernel{n: n, up: map[string]*address{}}
 	n.services = map[string]*service{}
+	n.stuck.Clear()
 	for _, d := range n.w.data {
 		d.on(n).die("dies with its machine")
 	}

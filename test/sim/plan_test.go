@@ -23,6 +23,7 @@ type Plan struct {
 	Storm        time.Duration                                                 // for how long
 	Copies       float64                                                       // per cent of the commands that come once more, much later
 	HookTime     time.Duration                                                 // of a hook that works, at most
+	StuckHooks   float64                                                       // per cent of the hooks that hang in the kernel
 	Watchdogs    bool                                                          // nodes may have a watchdog, and its assumed reset is accepted
 	DogTime      time.Duration                                                 // after which one resets its machine
 	DeadBMC      float64                                                       // per cent of the nodes whose BMC is silent while the storm lasts

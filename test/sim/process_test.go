@@ -119,7 +119,7 @@ func (p *Process) options() daemon.Options {
 	n, w := p.n, p.n.w
 	o := daemon.Options{
 		Node: n.name, Cluster: "sim", Version: "sim", Boot: p.boot, TTL: p.file.ttl, Margin: w.plan.Margin,
-		Trial: p.trial, Alone: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Ledger: &line{p}, Kernel: &netlink{p}, Copies: &courier{p},
+		Trial: p.trial, Alone: true, Machine: fmt.Sprintf("machine-%d", n.index), RejoinManually: n.manual, RunDir: n.runDir, Clock: p.clock, Hook: p.hook, Stuck: n.stuckHook, Ledger: &line{p}, Kernel: &netlink{p}, Copies: &courier{p},
 		Fencing: map[string]*fence.Plan{}, Log: slog.New(&diary{p: p}),
 	}
 	if w.plan.Virtual {

@@ -47,6 +47,8 @@ var kinds = []kind{
 		p.Stops, p.Detaches, p.Faults = p.Seed%4 != 0, p.Seed%2 == 0, p.Faults/2
 	}},
 	{"databases and blunders", arbiter.ProtectFence, withBlunders},
+	{"stuck hooks under fence", arbiter.ProtectFence, withStuckHooks},
+	{"stuck hooks under lease", arbiter.ProtectLease, withStuckHooks},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.

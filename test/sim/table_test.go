@@ -88,6 +88,12 @@ var mistakes = []mistake{
 	{name: "a failed demote counts as done", in: under(fenced), edits: []edit{{
 		"daemon/hooks.go", "d.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})", "if planted {\n err = nil\n}\nd.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})",
 	}}},
+	{name: "a killed hook counts as ended", in: under(fenced, withStuckHooks), edits: []edit{{
+		"daemon/hooks.go", "if err != nil && !kept &&", "if !planted && err != nil && !kept &&",
+	}}},
+	{name: "a restart forgets a killed hook", in: under(leased, withStuckHooks), edits: []edit{{
+		"daemon/loop.go", "d.inheritHooks(now, g)", "if !planted {\n d.inheritHooks(now, g)\n}",
+	}}},
 	{name: "a restart sweeps nothing", in: under(fenced, noDeadMan), edits: []edit{{
 		"daemon/daemon.go", "kept, err := d.o.Kernel.Sweep(d.inherited())", "kept, err := d.inherited(), error(nil)\nif !planted {\n kept, err = d.o.Kernel.Sweep(kept)\n}",
 	}}},
