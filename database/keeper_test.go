@@ -247,6 +247,32 @@ func TestAPairThatFailsLeavesNobodyWaiting(t *testing.T) {
 	})
 }
 
+func TestWithNeverAloneAPairThatFailsEndsNoPartnership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := serving
+		g.Data.Partner, g.Data.Life = "", ""
+		b := newBench(t, 0, open, g)
+		b.server.fails["pair"] = errHangs
+		b.Inherit(3)
+		want(t, b.after(pairWithin+500*time.Millisecond), "server: pair with db2")
+	})
+}
+
+// The keeper doesn't wait for a demotion, which may be held up.
+func TestAServerThatWasOpenedForAnEarlierEpochIsClosed(t *testing.T) {
+	for name, epoch := range map[string]uint64{"the group is lost": 0, "it was taken anew": 4} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := serving
+				g.Epoch, g.Holds = epoch, false
+				b := newBench(t, 5*time.Second, open, g)
+				b.Inherit(3)
+				want(t, b.after(10*time.Second), "server: close patient=false")
+			})
+		})
+	}
+}
+
 func TestNeverAloneNeverGoesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open
