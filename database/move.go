@@ -23,7 +23,7 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 		return nil
 	}
 	if s := k.look(ctx); !s.Up {
-		if err := k.start(ctx); err != nil {
+		if err := k.withPrograms(ctx, k.start); err != nil {
 			return err
 		}
 		k.look(ctx) // or it would count as down when the ledger opens it, and the group be given up

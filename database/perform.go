@@ -20,7 +20,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	switch what {
 	case start:
 		log.Info("starting the database server")
-		err = k.start(ctx)
+		err = k.withPrograms(ctx, k.start)
 	case shut:
 		log.Warn("closing the database server")
 		err = k.shut(ctx)
@@ -53,10 +53,10 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	case follow:
 		writer, _ := g.member(g.Data.Writer)
 		log.Info("following the writer", "writer", writer.Node)
-		err = k.follow(ctx, g, writer.Peer)
+		err = k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, g, writer.Peer) })
 	case renew:
 		log.Warn("taking a new copy", "writer", g.Data.Writer)
-		err = k.renew(ctx, g)
+		err = k.withPrograms(ctx, func(ctx context.Context) error { return k.renew(ctx, g) })
 	}
 	k.done(what, err, log)
 }

@@ -73,7 +73,7 @@ func (k *Keeper) rebuild(ctx context.Context, from io.Reader, began Standing) er
 	if err := g.whyNoCopy(); err != nil {
 		return err
 	}
-	if err := k.o.Server.Replace(ctx, from); err != nil {
+	if err := k.withPrograms(ctx, func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) }); err != nil {
 		return err
 	}
 	return k.trustNewCopy(ctx, began)

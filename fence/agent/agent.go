@@ -131,7 +131,7 @@ func (d *Device) power(res proc.Result) (fence.PowerState, error) {
 
 // Off asks the agent to cut the power. Most agents return only when they have read that it is off.
 func (d *Device) Off(ctx context.Context, s fence.Shot) error {
-	res, err := d.run(ctx, s, "off")
+	res, err := d.run(proc.For(ctx, "power of "+s.Target), s, "off")
 	if err != nil {
 		return err
 	}
@@ -163,10 +163,13 @@ func (d *Device) CanStart() error {
 	return nil
 }
 
-// On asks the agent to give power.
+// On asks the agent to give power, unless a killed off may still take effect.
 func (d *Device) On(ctx context.Context, s fence.Shot) error {
 	if err := d.CanStart(); err != nil {
 		return err
+	}
+	if stuck := proc.Stuck("power of " + s.Target); stuck != nil {
+		return fmt.Errorf("an earlier off may still take effect: %w", stuck)
 	}
 	return d.order(ctx, s, "on")
 }

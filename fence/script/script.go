@@ -82,11 +82,14 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 
 // Off asks the program to cut the power.
 func (d *Device) Off(ctx context.Context, s fence.Shot) error {
-	return d.order(ctx, s, "off")
+	return d.order(proc.For(ctx, "power of "+s.Target), s, "off")
 }
 
-// On asks the program to give power.
+// On asks the program to give power, unless a killed off may still take effect.
 func (d *Device) On(ctx context.Context, s fence.Shot) error {
+	if stuck := proc.Stuck("power of " + s.Target); stuck != nil {
+		return fmt.Errorf("an earlier off may still take effect: %w", stuck)
+	}
 	return d.order(ctx, s, "on")
 }
 

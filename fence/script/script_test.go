@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/test/deaddisk"
 )
 
 var shot = fence.Shot{Target: "db1", Boot: "db1/aaaa.bbbb", Node: "db2", Epoch: 42, Group: "mysql"}
@@ -164,5 +166,24 @@ func TestChainOverAScript(t *testing.T) {
 	}
 	if _, err := os.Stat(machine); err == nil {
 		t.Error("the machine is still on")
+	}
+}
+
+func TestPowerIsNotGivenBackWhileAKilledOffExists(t *testing.T) {
+	disk, thaw := deaddisk.New(t)
+	ctx, hang := deaddisk.Hang(t, disk)
+	d := device(t, `[ "$1" = on ] && exit; `+hang)
+	d.o.Timeout = 0
+	stuck, hangs := errors.AsType[*proc.Hanging](d.Off(ctx, shot))
+	if !hangs {
+		t.Fatal("the off counts as ended")
+	}
+	if err := d.On(t.Context(), shot); !errors.Is(err, stuck) {
+		t.Errorf("on, beside it: %v", err)
+	}
+	thaw()
+	<-stuck.Ended
+	if err := d.On(t.Context(), shot); err != nil {
+		t.Errorf("on, after its end: %v", err)
 	}
 }
