@@ -83,3 +83,36 @@ func givesAllAVote(l *raft.Log) bool {
 	s := raft.DecodeConfiguration(l.Data).Servers
 	return len(s) == 3 && len(votersOf(s)) == 3
 }
+
+// A follower keeps the connections from its time as the leader, and they die when a peer restarts.
+func TestAVoteIsNotAskedForOnlyOverAConnectionThatDiedLongAgo(t *testing.T) {
+	for name, ask := range map[string]func(*patient, raft.ServerID, raft.RPCHeader) error{
+		"pre-vote": func(p *patient, id raft.ServerID, h raft.RPCHeader) error {
+			return p.RequestPreVote(id, raft.ServerAddress(id), &raft.RequestPreVoteRequest{RPCHeader: h, Term: p.raft.CurrentTerm() + 1}, &raft.RequestPreVoteResponse{})
+		},
+		"vote": func(p *patient, id raft.ServerID, h raft.RPCHeader) error {
+			return p.RequestVote(id, raft.ServerAddress(id), &raft.RequestVoteRequest{RPCHeader: h, Term: p.raft.CurrentTerm() + 1}, &raft.RequestVoteResponse{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T, c *cluster) {
+				c.startSettled()
+				time.Sleep(time.Second)
+				former, leader := c.leader(), c.follower()
+				third := other(c, former, leader)
+				if err := c.nodes[former].TransferLeadership(t.Context(), leader); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second)
+				c.stop(third)
+				c.start(third)
+				time.Sleep(time.Second)
+				self := []byte(c.nodes[former].store.id())
+				header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
+				if err := ask(c.nodes[former].transport(), c.nodes[third].store.id(), header); err != nil {
+					t.Errorf("%s runs, and wasn't asked: %v", third, err)
+				}
+			})
+		})
+	}
+}
