@@ -88,7 +88,7 @@ func succeeding(sealed Record) Record {
 			g.Protection = ProtectFence // a lease never expires here that is renewed there
 			awaited = append(awaited, g.Suspect.Node)
 		}
-		g.Epoch, g.Next = g.Epoch+restoreLeap, ""
+		g.Epoch += restoreLeap
 		r.Groups[name] = g
 	}
 	slices.Sort(awaited)

@@ -44,9 +44,16 @@ func (c Seal) apply(r Record) (Record, error) {
 	if err := r.unsettled(); err != nil {
 		return r, err
 	}
+	withdrawn := map[string]Group{} // or the holder would hand over when that node is back
+	for name, g := range r.Groups {
+		if g.Next != "" {
+			g.Next = ""
+			withdrawn[name] = g
+		}
+	}
 	c.Operator = Brief(c.Operator)
 	r.Seal = c
-	return r, nil
+	return r.withGroups(withdrawn), nil
 }
 
 // unsettled refuses a ledger in which a fence, a power cycle or a change of holder is under way.
