@@ -57,6 +57,10 @@ func (m *Machine) whyNot(now time.Duration) string {
 		return "waiting for the ledger"
 	case !m.rec.Current(m.cfg.Self):
 		return "this boot may not act: it is not registered yet, or was declared dead"
+	case m.rec.Sealed() && m.rec.Up(m.cfg.Group) && now < m.silentAt():
+		return m.group.Holder.Node + " holds it; this node takes nothing, because the ledger is sealed"
+	case m.rec.Sealed():
+		return m.rec.WhySealed()
 	case m.rec.Nodes[m.cfg.Self.Node].Barred:
 		return "this node was fenced and came back; it holds nothing until: solevip fence unfence " + self
 	case m.cycledBy() != "":

@@ -141,6 +141,9 @@ func (c *Cycler) decide(s Situation) Action {
 	if a, _ := c.abandon(s, c.Self.Node); a != nil {
 		return a
 	}
+	if s.Record.Sealed() { // it agrees to no evidence, and owes no power
+		return nil
+	}
 	for _, node := range c.Reads {
 		if a := c.tend(s, node); a != nil {
 			return a

@@ -10,7 +10,8 @@ import (
 // aboutFormer are the verbs of stories in which a node loses its state directory: "life NODE
 // INCARNATION" is what it is from then on, "NODE answers" has it answer for its former daemon, and
 // "restored NODES" begins the ledger anew while these ran. "alone GROUP=ADDRESSES" begins its
-// session, which knows that no former daemon runs there; with "beside" one may.
+// session, which knows that no former daemon runs there; with "beside" one may. "sealed" and
+// "imported" are the steps of a ledger's move.
 func (s *story) aboutFormer(w []string) error {
 	if len(w) == 2 && w[1] == "answers" {
 		return s.happens(arbiter.Succeed{Boot: s.boot(w[0]), Groups: []string{"g"}})
@@ -37,6 +38,10 @@ func (s *story) aboutFormer(w []string) error {
 		s.ledger = arbiter.Restored(s.ledger).Await(w[1:]...)
 		s.ledger.Index++
 		s.see()
+	case "sealed":
+		return s.happens(arbiter.Seal{Node: "arb", ID: "s1", Operator: "ann"})
+	case "imported": // its own export
+		return s.happens(arbiter.Import{Node: "arb", Record: arbiter.Imported(s.ledger, "i1")})
 	default:
 		return errNoVerb
 	}

@@ -96,6 +96,7 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 	}
 	s.pulse.Observe(now, is)
 	s.rec, s.seen = r, true
+	s.registered = s.registered && !r.Expects(s.self.Node) // an import has replaced the ledger
 	if !s.registered {
 		s.silentAt = now + TakeoverFrom(s.former(), s.ttl, s.margin)
 	}
@@ -133,7 +134,7 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 			s.count(e.Record.Nodes[s.self.Node].Beat, now-e.Sent)
 		}
 	default:
-		s.registered, s.beatAt = true, e.Sent+s.beatEvery()
+		s.registered, s.beatAt = !s.rec.Expects(s.self.Node), e.Sent+s.beatEvery()
 	}
 }
 

@@ -15,6 +15,8 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 	switch {
 	case !r.KnowsCycles():
 		return "it is not power-cycled before every node is upgraded"
+	case r.Sealed():
+		return "it is not power-cycled by a sealed ledger"
 	case r.Involves(n.Boot):
 		return "it holds another group, so it is not power-cycled"
 	case r.Maintenance.On:

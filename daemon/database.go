@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -59,7 +61,29 @@ func (d *Daemon) keeperOf(g *group) *database.Keeper {
 	if in := g.in(); in != nil {
 		k.Inherit(in.Epoch)
 	}
+	if missed, err := os.ReadFile(d.missedNote(g)); d.o.RunDir != "" && err == nil {
+		g.missed = cmp.Or(string(missed), "writes may have been left out")
+		k.Recall(g.missed)
+	}
 	return k
+}
+
+// missedNote is the file that takes [database.Keeper.Missed] from a sealed ledger to the new one.
+func (d *Daemon) missedNote(g *group) string { return filepath.Join(d.o.RunDir, g.o.Name+".missed") }
+
+// noteMissed writes that file while the ledger is sealed, and removes it once a ledger knows.
+func (d *Daemon) noteMissed(g *group, sealed bool) {
+	var err error
+	switch missed := g.keeper.Missed(); {
+	case d.o.RunDir == "" || (missed == "") == (g.missed == ""):
+	case missed == "":
+		g.missed, err = "", removeNote(d.missedNote(g))
+	case sealed:
+		g.missed, err = missed, os.WriteFile(d.missedNote(g), []byte(missed), 0o600)
+	}
+	if err != nil {
+		d.log.Error("missed writes are not noted for the new ledger; after the move run solevip db rebuild on each replica", "group", g.o.Name, "error", err)
+	}
 }
 
 // tendDatabase takes the news between a group's machine and its keeper.
@@ -74,6 +98,7 @@ func (d *Daemon) tendDatabase(now time.Duration, g *group) {
 		g.alone = min(g.alone, now)
 	}
 	g.keeper.Tell(v.standing(g))
+	d.noteMissed(g, v.record.Sealed())
 	g.noteOutage(now, g.keeper.Report())
 	d.moved = true // its facts may have changed
 	if r := g.keeper.Report(); r.Life != g.life {
@@ -86,7 +111,7 @@ func (d *Daemon) tendDatabase(now time.Duration, g *group) {
 // standing is how a group with a database stands.
 func (v *view) standing(g *group) database.Standing {
 	in := v.record.Groups[g.nameIn(v.record)]
-	s := database.Standing{Self: v.o.Node, Group: g.nameIn(v.record), Data: in.Data, Aside: v.record.Maintenance.On}
+	s := database.Standing{Self: v.o.Node, Group: g.nameIn(v.record), Data: in.Data, Aside: v.record.Maintenance.On, Sealed: v.record.Sealed()}
 	s.KnowsCopies, s.Heartbeat = v.record.KnowsCopies(), v.record.NewestHeartbeat(g.nameIn(v.record))
 	if in.Holder == v.o.Boot {
 		s.Epoch = in.Epoch
@@ -121,6 +146,8 @@ func (v *view) proofOf(g *group) proof.Known {
 // takesNothing says why a node would not take a group, whatever its data, or "".
 func (v *view) takesNothing(g *group, node string) string {
 	switch unfit := v.record.Nodes[node].WhyUnfit(g.o.Name); {
+	case v.record.Sealed():
+		return "the ledger is sealed, so no node takes over"
 	case standbyOf(v.record, node) != "":
 		return standbyOf(v.record, node)
 	case unfit != "":

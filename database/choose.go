@@ -25,6 +25,8 @@ type Standing struct {
 	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
 	KnowsCopies bool
 	Heartbeat   arbiter.Heartbeat
+	// Sealed says that the ledger agrees to no new partner, and to no change of the trusted copies.
+	Sealed bool
 }
 
 // Member is one node that may hold the group.
@@ -147,7 +149,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 		return nothing, "closed; this node wrote last"
 	}
 	what, why := m.replicate(now, g, s)
-	if what == follow && m.last == follow && g.mayRenew(r) && g.Data.Writer == m.takeOver.writer && now >= m.renewals.next {
+	if what == follow && m.last == follow && !g.Sealed && g.mayRenew(r) && g.Data.Writer == m.takeOver.writer && now >= m.renewals.next {
 		return renew, "it takes a new copy, because it applied commits of the former writer that were never acknowledged"
 	}
 	return what, why
@@ -220,6 +222,9 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 
 // whyNotPair says why a member whose server answers can't become the partner, or "".
 func (g Standing) whyNotPair(own proof.Facts, m Member) string {
+	if g.Sealed {
+		return "the ledger is sealed"
+	}
 	if m.Life == "" || !m.Alive {
 		return "waiting for word of the server on " + m.Node
 	}

@@ -87,6 +87,7 @@ type Keeper struct {
 	reading  reading
 	missed   string // why writes may have been left out, until the ledger knows
 	missedAt uint64 // [arbiter.Data.Distrusts] when that was first seen
+	recalled string // what an earlier process could not tell the ledger; it becomes missed
 	lacking  lacking
 	gist     string // of the facts that were announced last
 }
@@ -233,7 +234,7 @@ func (k *Keeper) next() (step, string) {
 	defer k.mu.Unlock()
 	serves := k.serves != 0 && k.serves == k.standing.Epoch
 	r := k.report
-	if r.own = k.facts(now); k.standing.KnowsCopies && k.standing.mustDistrust(k.missedAt) {
+	if r.own = k.facts(now); k.standing.KnowsCopies && !k.standing.Sealed && k.standing.mustDistrust(k.missedAt) {
 		r.missed = k.missed
 	}
 	what, why := k.memory.choose(now, &k.o, k.standing, r, serves)

@@ -115,7 +115,7 @@ func (k *Keeper) lastCheck(ctx context.Context) error {
 	if !writes || g.Data.Partner == "" || verdict.Level != proof.Broken {
 		return nil
 	}
-	err := k.goAlone(ctx, g, own.Gap && g.KnowsCopies)
+	err := k.goAlone(ctx, g, own.Gap && g.KnowsCopies && !g.Sealed)
 	if err == nil && k.stopped().Ordered {
 		return nil
 	}

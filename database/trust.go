@@ -38,7 +38,7 @@ func (k *Keeper) trust(g Standing, id string, seen uint64) arbiter.Trust {
 func (g Standing) unlisted(r Report, serves bool) bool {
 	listed := g.Data.CopyOf(g.Self)
 	switch {
-	case !g.KnowsCopies || r.Copy == "" || listed == r.Copy:
+	case !g.KnowsCopies || g.Sealed || r.Copy == "" || listed == r.Copy:
 		return false
 	case g.Data.Writer == g.Self:
 		return serves && r.Writable && r.own.Beating
@@ -81,6 +81,10 @@ func (g Standing) mustDistrust(seen uint64) bool {
 // A writer also remembers it while it lasts, so that no copy begins. It is called with the lock.
 func (k *Keeper) noteGap(now time.Duration, s State) {
 	g := k.standing
+	if k.recalled != "" && g.Data.Writer != "" {
+		k.miss(k.recalled)
+		k.recalled = ""
+	}
 	why := s.problem(func(p Problem) bool { return p.Gap })
 	writer := g.Data.Writer == g.Self
 	lasts := writer && s.Writable && (why != "" || k.beating.unlogged != 0 && now-k.beating.unlogged <= proof.Fresh)
@@ -98,6 +102,21 @@ func (k *Keeper) miss(why string) {
 		k.missedAt = k.standing.Data.Distrusts
 	}
 	k.missed = why
+}
+
+// Missed says why a copy may have missed writes while the ledger doesn't know that, or is "". A sealed
+// ledger never learns it, so the caller keeps it for [Keeper.Recall] in the next process.
+func (k *Keeper) Missed() string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return cmp.Or(k.missed, k.recalled)
+}
+
+// Recall takes what [Keeper.Missed] said in an earlier process.
+func (k *Keeper) Recall(missed string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.recalled = missed
 }
 
 // Vouch has the ledger trust the copy that this node has, on an operator's word.
@@ -130,6 +149,8 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 // whyNoCopy says why no copy of the writer's data could be trusted now.
 func (g Standing) whyNoCopy() error {
 	switch writer := g.side(g.Data.Writer); {
+	case g.Sealed:
+		return fmt.Errorf("%w, and trusts no new copy: restart the daemons on the new ledger first", arbiter.ErrSealed)
 	case writer.Lacks != "":
 		return fmt.Errorf("%s; this node's data may be the only complete copy", writer.Lacks)
 	case writer.Gap && writer.Open:

@@ -47,6 +47,8 @@ func (k Known) Verdict(node string) Verdict {
 		return Verdict{Level: Proved}
 	case serves:
 		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
+	case k.Record.Sealed(): // the writer may go on by another ledger
+		return Verdict{Unproved, "the ledger is sealed, so no node takes over"}
 	case !side.Fresh: // it is gone as well; or this node is cut off, and its record is old
 		return Verdict{Unproved, "there is no fresh report from " + node}
 	case side.seen() && side.Breaks != "":
