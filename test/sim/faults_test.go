@@ -130,14 +130,15 @@ func (w *World) mend(n *Node) {
 	n.cutOut, n.cutIn = false, false
 	w.stir(retried)
 	n.noteQuorum()
-	w.ledger.push(n)
+	n.ledger.push(n)
 }
 
 // outage is a ledger without a quorum.
 func (w *World) outage(long time.Duration) {
 	w.log("the ledger has no quorum for %v", long)
-	w.ledger.setDown(true)
-	w.after(long, func() { w.ledger.setDown(false) })
+	l := w.ledger
+	l.setDown(true)
+	w.after(long, func() { l.setDown(false) })
 }
 
 func (w *World) freeze(n *Node, long time.Duration) {

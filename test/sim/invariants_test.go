@@ -43,7 +43,7 @@ type Audit struct {
 type Count struct {
 	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained, Witnessed, Cycled int
 
-	Detached, Attached int
+	Detached, Attached, Moved int
 
 	Promised, Blunders, Excused, Rebuilt, Rewound, Entrusted int
 }
@@ -329,7 +329,7 @@ func (a *Audit) promotes(p *Process, group string) {
 // permitted is the decision to have addresses up: G4 and G6, and that the ledger agrees (G3).
 func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	group, boot, n := plain(permit.Group()), p.boot, p.n
-	r := a.w.ledger.reads().Groups[group]
+	r := n.ledger.reads().Groups[group]
 	if a.betrayed(n) {
 		return
 	}
@@ -337,7 +337,8 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	if n.dated && r.Holder == boot && permit.Epoch() < r.Epoch && n.kernel.shortens(boot, permit) {
 		return // an old file named the epoch, and the permit gives nothing
 	}
-	if r.Holder != boot || r.Epoch != permit.Epoch() {
+	sealed := r.Suspect == boot && r.Epoch>>32 > permit.Epoch()>>32 // the rest of a lease from before an import
+	if !sealed && (r.Holder != boot || r.Epoch != permit.Epoch()) {
 		a.w.fail("G1", "%v has %v; in the ledger %v holds it at epoch %d", boot, permit, r.Holder, r.Epoch)
 	}
 	if last := a.granted[boot] - a.w.plan.Margin; permit.Until() > last {

@@ -126,7 +126,7 @@ func (l *Ledger) read(n *Node, back func(arbiter.Record)) {
 func (l *Ledger) push(to *Node) {
 	r := l.record
 	l.w.after(l.w.wire(), func() {
-		if to.cutIn || !to.running {
+		if to.cutIn || !to.running || to.ledger != l {
 			return
 		}
 		if to.replica.Index < r.Index {
@@ -202,7 +202,7 @@ func (l *line) Propose(ctx context.Context, c arbiter.Command) (arbiter.Record, 
 		c = r
 	}
 	err := p.wait(ctx, "proposes", c.String(), func(done func()) {
-		p.n.w.ledger.send(p, c, sent, func(back answer) {
+		p.n.ledger.send(p, c, sent, func(back answer) {
 			a = back
 			done()
 		})
@@ -217,7 +217,7 @@ func (l *line) Read(ctx context.Context) (arbiter.Record, error) {
 	var r arbiter.Record
 	p := l.p
 	err := p.wait(ctx, "reads", "", func(done func()) {
-		p.n.w.ledger.read(p.n, func(back arbiter.Record) {
+		p.n.ledger.read(p.n, func(back arbiter.Record) {
 			r = back
 			p.readAt = p.n.w.now
 			p.holdUp()

@@ -42,6 +42,8 @@ type Node struct {
 	made    int // how many there were
 	kernel  *Kernel
 	process *Process
+	ledger  *Ledger // that its daemon was started with
+	moved   bool    // its file names the world's newest ledger
 
 	services map[string]*service
 	replica  arbiter.Record  // the ledger as this node has it
@@ -58,7 +60,7 @@ type Node struct {
 
 func newNode(w *World, index int) *Node {
 	n := &Node{
-		w: w, index: index, name: string(rune('a' + index)), address: netip.AddrFrom4([4]byte{10, 0, 0, byte(index + 1)}),
+		w: w, ledger: w.ledger, index: index, name: string(rune('a' + index)), address: netip.AddrFrom4([4]byte{10, 0, 0, byte(index + 1)}),
 		unfit: map[string]bool{}, unreached: map[string]int{}, lives: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
 		old: w.plan.Releases && w.chance(70),
 	}
@@ -159,6 +161,7 @@ func (n *Node) start() {
 }
 
 func (n *Node) begin(trial bool) {
+	n.connect()
 	n.process = newProcess(n)
 	n.process.trial = trial
 	n.process.begin()
@@ -292,7 +295,7 @@ func (n *Node) putFilesBack(long time.Duration) {
 func (n *Node) answers(group string) bool { return n.running && n.kernel.up[group] != nil }
 
 // noteQuorum has the node's ledger say whether it works.
-func (n *Node) noteQuorum() { n.quorum.Store(!n.w.ledger.down && !n.cutIn && !n.cutOut) }
+func (n *Node) noteQuorum() { n.quorum.Store(!n.ledger.down && !n.cutIn && !n.cutOut) }
 
 // check is the health check of a group.
 type check struct {

@@ -61,6 +61,7 @@ type Plan struct {
 	Detaches     bool                                                          // operators detach databases, and attach them again
 	Virtual      bool                                                          // nothing tells a machine from others, so its new boot proves nothing
 	StaysOff     bool                                                          // nobody but a daemon switches a machine on
+	Moves        bool                                                          // the ledger is sealed in the storm, and the nodes move to another one
 	Renames      bool                                                          // each node's file may call the groups otherwise, after each start
 }
 

@@ -112,7 +112,7 @@ func (p *Process) begin() {
 		defer func() { p.tell("ends", func() { n.ended(p, err) }) }()
 		err = d.Run(p.life)
 	}()
-	n.w.ledger.push(n)
+	n.ledger.push(n)
 }
 
 func (p *Process) options() daemon.Options {

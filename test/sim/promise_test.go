@@ -149,7 +149,9 @@ func (s *Server) committed(heartbeat int) {
 
 // agreed notes how the ledger has the group after a command. A new partner has every write.
 func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
-	d.record = after.Groups[d.group]
+	if d.governs(after) {
+		d.record = after.Groups[d.group]
+	}
 	for _, s := range d.servers {
 		s.barred = after.Nodes[s.n.name].Barred
 	}

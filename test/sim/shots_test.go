@@ -128,6 +128,7 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 	a.Shots++
 	by, it := p.boot, a.intents[s.Target]
+	a.unmoved(victim, s.Group == "" && it != nil && it.former.IsZero())
 	epoch := epochOf{plain(s.Group), s.Epoch}
 	g := a.w.ledger.reads().Groups[epoch.group]
 	justSuspect := it != nil && it.target.String() == s.Boot && a.w.now <= a.accused[lease{it.target, epoch}]+a.w.plan.Margin

@@ -49,6 +49,7 @@ var kinds = []kind{
 	{"databases and blunders", arbiter.ProtectFence, withBlunders},
 	{"stuck hooks under fence", arbiter.ProtectFence, withStuckHooks},
 	{"stuck hooks under lease", arbiter.ProtectLease, withStuckHooks},
+	{"a ledger that moves", arbiter.ProtectFence, moves},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -91,6 +92,8 @@ func (k kind) idle(c Count) bool {
 	switch {
 	case k.name == "watchdogs":
 		return c.Resets == 0 || c.Assumed == 0
+	case k.plan(0).Moves:
+		return c.Moved == 0 || c.Shots == 0
 	case k.plan(0).Blunders:
 		return c.Promised == 0 || c.Blunders == 0 || c.Rebuilt == 0 || c.TakenOver == 0
 	case k.protection == arbiter.ProtectLease:
@@ -156,5 +159,5 @@ func (c *Count) add(o Count) {
 	c.Detached, c.Attached = c.Detached+o.Detached, c.Attached+o.Attached
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
-	c.Unfenced, c.Maintained = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained
+	c.Unfenced, c.Maintained, c.Moved = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained, c.Moved+o.Moved
 }

@@ -102,6 +102,9 @@ func (w *World) storm() {
 	w.stormed = true
 	w.sowFaults()
 	w.sowPaths()
+	if w.plan.Moves {
+		w.sowMove()
+	}
 	w.runTo(w.plan.Storm)
 	w.heal()
 	for well := 0; w.Found == "" && w.now < w.plan.Storm+recovery && well < 5; well++ {
