@@ -132,3 +132,17 @@ func TestABatchLooksAtFewOfTheGroupsWithoutAddresses(t *testing.T) {
 		}
 	})
 }
+
+// Whether a fence is still under way depends on its own group, which the intent doesn't name.
+func TestAnIntentInABatchLeavesTheFenceOfAnotherGroupOpen(t *testing.T) {
+	a, b := Boot{Node: "a", Kernel: "k", Incarnation: "i"}, Boot{Node: "b", Kernel: "k", Incarnation: "i"}
+	taken := Group{Epoch: 2, Holder: b, Suspect: a, Protection: ProtectFence}
+	batch := NewBatch(Record{Nodes: map[string]Node{"a": {Boot: a}, "b": {Boot: b}}, Groups: map[string]Group{"db": taken, "web": taken}})
+	if err := batch.Apply(Intent{Group: "db", Boot: b, Epoch: 2, Suspect: a}); err != nil {
+		t.Fatal(err)
+	}
+	err := batch.Apply(Intent{Group: "web", Boot: b, Epoch: 2, Suspect: a})
+	if open, _ := batch.Record().OpenFence("a"); RefusedAs(err) != Busy || open.Group != "db" {
+		t.Errorf("the second intent came to %v, and the open fence is for %q", err, open.Group)
+	}
+}

@@ -91,3 +91,17 @@ func TestEveryFieldOfARecordIsInItsChange(t *testing.T) {
 		}
 	}
 }
+
+// A sender writes each change from the record that it sent last, also where that was an older one.
+func TestAChangeIsOfTheLastRecordAndNotOfTheNewest(t *testing.T) {
+	record := func(index, epoch, beat uint64) arbiter.Record {
+		return arbiter.Record{Index: index, Nodes: map[string]arbiter.Node{"a": {Beat: beat}}, Groups: map[string]arbiter.Group{"db": {Epoch: epoch}}}
+	}
+	sent := []arbiter.Record{record(9, 2, 6), record(7, 1, 5), record(8, 1, 6), record(8, 1, 6)}
+	replies := []Reply{{Record: json.RawMessage(text(sent[0]))}, {Change: Between(sent[0], sent[1])}, {Change: Between(sent[1], sent[2])}, {Same: true}}
+	for i, got := range ask(t, replies) {
+		if text(got.Record) != text(sent[i]) {
+			t.Errorf("reply %d: received %s, want %s", i, text(got.Record), text(sent[i]))
+		}
+	}
+}
