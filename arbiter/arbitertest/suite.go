@@ -34,6 +34,8 @@ func Run(t *testing.T, world World, open Open) {
 		{"findings and history", published},
 		{"many groups at once", manyGroups},
 		{"a node moves hundreds of groups", bulk},
+		{"a ledger is imported, sealed and imported again", moves},
+		{"one of two imports and a take wins", importsRace},
 		{"watch", watches},
 		{"one of many takers wins", takers},
 		{"beats of all nodes at once", beats},
@@ -60,7 +62,7 @@ func (w *twin) propose(c arbiter.Command) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
 	defer cancel()
 	want, refused := arbiter.Apply(w.record, c)
-	got, err := w.ledgers[c.Actor()].Propose(ctx, c)
+	got, err := submit(ctx, w.ledgers[c.Actor()], c)
 	if arbiter.RefusedAs(err) != arbiter.RefusedAs(refused) || (err == nil) != (refused == nil) {
 		w.t.Fatalf("%v:\n got %v\nwant %v", c, err, refused)
 	}
@@ -338,7 +340,7 @@ func race(t *testing.T, ledgers map[string]Ledger, command func(node string) arb
 	codes := map[string]arbiter.Code{}
 	for node, l := range ledgers {
 		wg.Go(func() {
-			_, err := l.Propose(ctx, command(node))
+			_, err := submit(ctx, l, command(node))
 			code := arbiter.RefusedAs(err)
 			if err != nil && code == "" {
 				t.Errorf("%s: %v", node, err)

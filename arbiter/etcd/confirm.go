@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -84,9 +85,11 @@ func confirmed(past, now *view, m meta, file ...string) difference {
 	}
 	m.Replaces = m.Replaces[max(0, len(m.Replaces)-maxReplaced):]
 	m.Base, m.Version = now.meta.Base, max(now.record.Version, past.record.Version)
-	m.Origin, m.Seal = past.record.Origin, past.record.Seal // a restore of etcd must not end a seal
-	if now.record.Sealed() && !past.record.Sealed() || m.Origin.ID == "" && !past.record.Sealed() {
-		m.Origin, m.Seal = now.record.Origin, now.record.Seal
+	m.Origin = cmp.Or(past.record.Origin, now.record.Origin)
+	for _, r := range []arbiter.Record{now.record, past.record} { // a restore of etcd must not end a seal
+		if r.Origin == m.Origin && r.Sealed() {
+			m.Seal = r.Seal
+		}
 	}
 	if ahead := max(past.index(), now.index()) + indexLeap; ahead > m.Base+uint64(now.rev) {
 		m.Base = ahead - uint64(now.rev)

@@ -120,6 +120,7 @@ func TestEtcd(t *testing.T) {
 			return asBackends(newCluster(t, e, longTTL, nodes...))
 		})
 		t.Run("spans", func(t *testing.T) { spansOnEtcd(t, e) })
+		t.Run("imports", func(t *testing.T) { importsOnEtcd(t, e) })
 		t.Run("faults", func(t *testing.T) { faults(t, e) })
 	})
 }

@@ -14,14 +14,18 @@ import (
 func (l *Ledger) Import(ctx context.Context, r arbiter.Record) (arbiter.Record, error) {
 	cmd := arbiter.Import{Node: l.o.Node, Record: r}
 	data := arbiter.Encode(cmd)
-	if err := fits(data); err != nil {
+	err := fits(data)
+	if err == nil {
+		_, err = l.Read(ctx) // arbiters that don't serve this cluster say why
+	}
+	if err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w: %w", cmd, arbiter.ErrNotProposed, err)
 	}
 	// A slow answer is waited for: a large record takes longer than an attempt at a harmless request.
 	a, err := l.repeat(ctx, false, l.o.TTL, wire.AskPropose, wire.Proposal{Command: data})
-	switch older := l.olderArbiter(r.Version); {
-	case wire.Refused(err) && older != "":
-		return arbiter.Record{}, fmt.Errorf("%v: %w: arbiter %s runs a former release: upgrade all arbiters first", cmd, arbiter.ErrNotProposed, older)
+	switch {
+	case wire.Refused(err): // an arbiter can't read the command, or version 3 is not in force among them
+		return arbiter.Record{}, fmt.Errorf("%v: the arbiters accept no import: upgrade all arbiters to this release first: %w", cmd, err)
 	case err != nil:
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	case a.Refusal != nil:
@@ -38,17 +42,4 @@ func fits(command []byte) error {
 	}
 	_, err := arbiter.Decode(command)
 	return err
-}
-
-// olderArbiter is the address of an arbiter that was reached and doesn't know a version, or "".
-func (l *Ledger) olderArbiter(version int) string {
-	for _, p := range l.posts {
-		p.mu.Lock()
-		older := p.name != "" && p.knows < version
-		p.mu.Unlock()
-		if older {
-			return p.address
-		}
-	}
-	return ""
 }

@@ -27,7 +27,6 @@ type post struct {
 	mu        sync.Mutex
 	name      string        // as its certificate has it, "" before it was reached
 	heartbeat time.Duration // of the arbiters' ledger
-	knows     int           // the newest version of the ledger, by its welcome
 	beacon    wire.Beacon   // the last that came
 	heard     time.Time     // when it came; zero when the connection is lost
 	why       string        // it is lost
@@ -189,7 +188,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.name, p.heartbeat, p.knows = name, w.Heartbeat, w.Version
+	p.name, p.heartbeat = name, w.Heartbeat
 	return c, nil
 }
 

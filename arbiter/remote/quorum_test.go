@@ -42,6 +42,12 @@ func virtual(t *testing.T, ttl time.Duration, test func(t *testing.T, q *quorum)
 
 func newQuorum(t testing.TB, ttl time.Duration) *quorum {
 	t.Helper()
+	return startQuorum(t, ttl, arbiter.Version)
+}
+
+// startQuorum puts a version of the ledger in force among the arbiters.
+func startQuorum(t testing.TB, ttl time.Duration, version int) *quorum {
+	t.Helper()
 	q := &quorum{t: t, ttl: ttl, dir: t.TempDir(), names: []string{"arb1", "arb2", "arb3"}, nodes: map[string]*raftnode.Node{}, net: arbitertest.NewFabric()}
 	if _, err := cert.Init(q.pki(), "arbiters"); err != nil {
 		t.Fatal(err)
@@ -64,7 +70,7 @@ func newQuorum(t testing.TB, ttl time.Duration) *quorum {
 	q.leader()
 	for _, n := range q.names { // as their daemons do
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		if _, err := q.nodes[n].Propose(ctx, arbiter.Register{Boot: boot(n), Knows: arbiter.Version, Nodes: q.names}); err != nil {
+		if _, err := q.nodes[n].Propose(ctx, arbiter.Register{Boot: boot(n), Knows: version, Nodes: q.names}); err != nil {
 			t.Fatal(err)
 		}
 		cancel()
