@@ -28,16 +28,16 @@ var moveStories = []story{
 
 func TestMoveStories(t *testing.T) { playAll(t, moveStories, *seeds/10) }
 
-// moves is a world whose ledger moves in the storm. Half of them have a database.
+// moves is a world whose ledger moves in the storm. Half of them have a database, and a quarter
+// have only leases.
 func moves(p *Plan) {
-	p.Moves, p.Faults = true, p.Faults/3
 	switch p.Seed / 3 % 4 {
 	case 0, 1:
 		withDatabases(p)
 	case 2:
 		*p = PlanOf(p.Seed, leased)
-		p.Moves, p.Faults = true, p.Faults/3
 	}
+	p.Moves, p.Faults = true, p.Faults/3
 }
 
 func lenient(p *Plan) { p.Strict = 0 }
@@ -47,6 +47,8 @@ func (w *World) sowMove() {
 	var try func()
 	try = func() {
 		switch {
+		case w.calm && w.ledger.record.Sealed(): // too late for the nodes to follow
+			w.callOff()
 		case w.calm:
 		case w.ledger.record.Sealed():
 			w.importExport()
@@ -58,9 +60,6 @@ func (w *World) sowMove() {
 				w.ledger.arrive(p, sealBy(p), 0, nil)
 			}
 			w.after(w.upTo(500*time.Millisecond), try)
-		}
-		if w.calm && w.ledger.record.Sealed() {
-			w.callOff()
 		}
 	}
 	w.after(w.between(5*time.Second, 20*time.Second), try)
