@@ -52,7 +52,11 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	if r != nil && r.State() == raft.Leader && n.isVoter(r) && n.isLost() {
 		n.noteAdmitted() // it was elected before it heard of its vote, and has no leader to ask
 	}
-	leader, _ := n.leader.get()
+	leader := "" // that sends this node its log
+	if r != nil {
+		_, id := r.LeaderWithID()
+		leader = nodeOf(id)
+	}
 	votes := r != nil && n.isVoter(r) && !n.isLost()
 	_, waits := n.ballot.state()
 	if votes && leader != "" && waits == "" {
@@ -60,6 +64,7 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	}
 	had := n.marks.all() // logs grow while the others are asked
 	peers, errs := n.firstHello(ctx)
+	n.notePaths(ctx, peers)
 	if r != nil {
 		n.examine(ctx, r, peers)
 		_, waits = n.ballot.state()
@@ -68,6 +73,7 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	case votes && waits != "":
 		return pace, errors.New(waits)
 	case votes && leader == n.opt.Self: // so that it soon knows whom it doesn't reach
+		n.rescue(ctx, r, peers)
 		return pace, nil
 	case votes && leader != "":
 		return 2 * pace, nil
@@ -91,6 +97,10 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 		return pace, n.seekAdmission(ctx, r, formed, errs)
 	case n.isLost():
 		return pace, fmt.Errorf("%s; no leader is known to ask%s", n.lostText(""), because(errs))
+	}
+	if found, _ := n.leader.get(); found != "" { // it can't connect to this node, and the status warns of that
+		n.setProblem("")
+		return pace, nil
 	}
 	return pace, fmt.Errorf("the ledger has no leader: a majority of %s must be up and reach each other%s", strings.Join(nodeNames(n.opt.Peers), ", "), because(errs))
 }
@@ -138,10 +148,9 @@ func (n *Node) hello(ctx context.Context) (map[string]introduction, map[string]e
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	peers, errs := map[string]introduction{}, map[string]error{}
-	for name, l := range n.links {
+	for name := range n.links {
 		wg.Go(func() {
-			var i introduction
-			err := l.Call(ctx, wire.AskHello, nil, &i)
+			i, err := n.helloBy(ctx, route{leader: name})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -249,11 +258,10 @@ func (n *Node) seekAdmission(ctx context.Context, r *raft.Raft, formed *introduc
 	if formed.Leads {
 		leader = nodeOf(raft.ServerID(formed.ID))
 	}
-	l, ok := n.links[leader]
-	if !ok {
+	l := n.linkTo(leader)
+	if l == nil {
 		return fmt.Errorf("%s; no leader is known to ask%s", n.lostText(other), because(errs))
 	}
-	n.leader.set(leader)
 	ask := admission{ID: id}
 	if r != nil {
 		ask.Applied = r.AppliedIndex()

@@ -47,7 +47,7 @@ func CallBack(ctx context.Context, o Options, peer string) (result Callback, err
 }
 
 func (n *Node) callBack(ctx context.Context, peer string) Callback {
-	c, err := n.port.dial(ctx, wire.KindRequest, peer)
+	c, err := n.port.dialFile(ctx, wire.KindRequest, peer)
 	if err != nil {
 		return Callback{Error: err.Error(), Refused: errors.Is(err, syscall.ECONNREFUSED)}
 	}

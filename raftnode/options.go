@@ -41,9 +41,10 @@ type Options struct {
 	Listener net.Listener
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 
-	disk  func(storage) storage // puts a disk that can be made sick under the watchdog
-	stall time.Duration         // the least Timing.Stall, for tests on a real disk that others keep busy
-	knows int                   // the newest version of the ledger that this node is to know; 0: all that the program does
+	listen func(ctx context.Context, address string) (net.Listener, error) // replaces TCP
+	disk   func(storage) storage                                           // puts a disk that can be made sick under the watchdog
+	stall  time.Duration                                                   // the least Timing.Stall, for tests on a real disk that others keep busy
+	knows  int                                                             // the newest version of the ledger that this node is to know; 0: all that the program does
 }
 
 // Timing is what follows from the ttl.
@@ -178,6 +179,9 @@ func (o *Options) check() error {
 	}
 	if o.Dial == nil {
 		o.Dial = o.tcp().dial
+	}
+	if o.listen == nil {
+		o.listen = o.tcp().listen
 	}
 	if o.knows == 0 {
 		o.knows = arbiter.Version

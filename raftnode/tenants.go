@@ -29,7 +29,7 @@ func (b tenantBackend) Record(space string) arbiter.Record { return b.n.fsm.in(s
 
 func (b tenantBackend) Leader() (string, context.Context) { return b.n.leader.get() }
 
-func (b tenantBackend) Link(peer string) *wire.Link { return b.n.links[peer] }
+func (b tenantBackend) Link(peer string) *wire.Link { return b.n.linkTo(peer) }
 
 func (b tenantBackend) Beacon() wire.Beacon { return b.n.beacon() }
 

@@ -26,7 +26,7 @@ func dialOnce(ctx context.Context, o Options, peer string) (net.Conn, error) {
 	}
 	o.knows = arbiter.Version
 	p := &port{opt: &o, identity: func() (ledger, server string) { return "", "" }, record: func(string) arbiter.Record { return arbiter.Record{} }}
-	return p.dial(ctx, wire.KindRequest, peer)
+	return p.open(ctx, wire.KindRequest, peer, peer, p.at(o.peer(peer).Address))
 }
 
 // Disk is what a state directory's disk is like.
