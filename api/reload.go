@@ -26,7 +26,9 @@ func (c *Client) Reload(ctx context.Context) (Configuration, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, reloadTimeout, fmt.Errorf("%w since it began anew with the file, %v ago; see its log", ErrNoDaemon, reloadTimeout))
 	defer cancel()
-	return c.replaced(ctx, before)
+	now, err := c.replaced(ctx, before)
+	now.Warnings = answer.Warnings
+	return now, err
 }
 
 // replaced waits until a daemon has taken the place of another one, and returns what is in force then.

@@ -59,6 +59,8 @@ type Configuration struct {
 	InForce bool `json:"in_force"`
 	// Refused says what is wrong with the file as it was read last, a mistake in each line. What was in force before is then still.
 	Refused []string `json:"refused,omitempty"`
+	// Warnings are only in the answer to a reload. They are about the node addresses that it changed.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Machine is one machine of the cluster as this node sees it.

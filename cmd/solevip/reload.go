@@ -29,6 +29,9 @@ func newReload() *cobra.Command {
 		case f.json():
 			err = cli.PrintJSON(c.OutOrStdout(), now)
 		case len(now.Refused) == 0:
+			for _, line := range now.Warnings {
+				fmt.Fprintln(c.ErrOrStderr(), "warning: "+line)
+			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is in force, after %d ms\n", now.File, time.Since(began).Milliseconds())
 		default:
 			for _, line := range now.Refused {

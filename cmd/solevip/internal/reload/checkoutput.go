@@ -11,10 +11,11 @@ import (
 // verdict is what a reload needs to know of the answer of solevip check -o json.
 type verdict struct {
 	ok       bool
-	ledger   int      // the newest version of the ledger that the program knows; 0: it doesn't say, and knows the first
-	groups   []string // that the node may hold
-	mistakes []string // the first ones
-	more     int      // mistakes beside them
+	ledger   int           // the newest version of the ledger that the program knows; 0: it doesn't say, and knows the first
+	groups   []string      // that the node may hold
+	mistakes []string      // the first ones
+	more     int           // mistakes beside them
+	warnings config.Errors // about the node addresses that change
 }
 
 // readVerdict reads an answer of any length, and keeps little of it: a daemon's memory stays locked.
@@ -35,6 +36,8 @@ func readVerdict(from io.Reader) (v verdict, err error) {
 			err = d.Decode(&v.ledger)
 		case "groups":
 			err = d.Decode(&v.groups)
+		case "address_warnings":
+			err = d.Decode(&v.warnings)
 		case "mistakes":
 			err = v.readMistakes(d)
 		default:

@@ -90,17 +90,24 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 		return c, &api.Error{What: "another reload is being put into force at this moment", Hint: "if the file was changed since, ask again"}
 	}
 	app.NotifySystemd(r.log, sd.SdNotifyReloading+"\n"+sd.SdNotifyMonotonicUsec())
-	keep, refused, err := r.check(ctx)
+	found, err := r.check(ctx)
+	keep, refused := found.groups, found.mistakes
 	if err == nil {
 		c.Refused = refused
 		r.Refuse(refused)
 	}
 	if err == nil && len(refused) == 0 {
+		for _, p := range found.warnings {
+			r.log.Warn("configuration", "warning", p.String())
+		}
 		err = r.source.secure()
 	}
 	if err == nil && len(refused) == 0 {
 		if err = r.leave(ctx, keep); err == nil {
 			r.left = true
+			for _, p := range found.warnings {
+				c.Warnings = append(c.Warnings, p.String())
+			}
 			return c, nil
 		}
 	}
@@ -112,14 +119,14 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	return c, err
 }
 
-// check has the program that is to begin look at the file as its run will, and returns the groups that this node may hold by it.
-func (r *Reloader) check(ctx context.Context) (groups, refused []string, err error) {
+// check has the program that is to begin look at the file as its run will, and returns its verdict with all mistakes.
+func (r *Reloader) check(ctx context.Context) (verdict, error) {
 	if info, err := os.Stat(r.source.file); err == nil && !info.Mode().IsRegular() {
-		return nil, []string{r.source.file + ": is not a regular file, so it can't be read again; write the file's path after run -c, and restart"}, nil
+		return verdict{mistakes: []string{r.source.file + ": is not a regular file, so it can't be read again; write the file's path after run -c, and restart"}}, nil
 	}
 	self, err := proc.Self()
 	if err != nil {
-		return nil, nil, err
+		return verdict{}, err
 	}
 	answer, write := io.Pipe()
 	var found verdict
@@ -139,12 +146,12 @@ func (r *Reloader) check(ctx context.Context) (groups, refused []string, err err
 	says := strings.TrimSpace(string(res.Output))
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return verdict{}, err
 	case unread != nil && says != "": // it isn't about what is in the file
 		lines := strings.Split(says, "\n")
-		return nil, r.source.brief(lines, 0), nil
+		return verdict{mistakes: r.source.brief(lines, 0)}, nil
 	case unread != nil:
-		return nil, nil, fmt.Errorf("solevip check gave no answer that can be read: %w", unread)
+		return verdict{}, fmt.Errorf("solevip check gave no answer that can be read: %w", unread)
 	}
 	more := slices.DeleteFunc(perm.ExposedPaths(r.flags, proc.Me()), func(p config.Problem) bool { return perm.ToldIn(found.mistakes, p) })
 	for _, p := range perm.OncePerRemedy(more) { // check knows nothing of the state directory, nor that of an earlier release of anything here
@@ -152,7 +159,7 @@ func (r *Reloader) check(ctx context.Context) (groups, refused []string, err err
 	}
 	is, err := r.LedgerInForce(ctx)
 	if err != nil {
-		return nil, nil, err
+		return verdict{}, err
 	}
 	if knows := max(found.ledger, 1); found.ok && knows < is {
 		found.mistakes = append(found.mistakes, fmt.Sprintf("%s knows version %d of the ledger, and version %d is in force: install the newer release again", self, knows, is))
@@ -160,7 +167,8 @@ func (r *Reloader) check(ctx context.Context) (groups, refused []string, err err
 	if !found.ok && len(found.mistakes) == 0 {
 		found.mistakes = []string{"solevip check refuses it"}
 	}
-	return found.groups, r.source.brief(found.mistakes, found.more), nil
+	found.mistakes = r.source.brief(found.mistakes, found.more)
+	return found, nil
 }
 
 // leave ends the daemon with everything left up, when nothing is under way.
