@@ -4,8 +4,10 @@ package vip
 
 import (
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -214,5 +216,19 @@ func TestAStalePoolShutsNothingThatIsLive(t *testing.T) {
 	}
 	if live := must(s.kernel(twoCrowds).guard.look()); len(live) != 1 || live[subject{addr: vip4}].first == 0 {
 		t.Errorf("let through: %v", live)
+	}
+}
+
+// A process is held up between the look at its clock and the renewal, and the timer ends meanwhile.
+// Another node may have the addresses by then, so the renewal must fail, and open nothing.
+func TestALateRenewalDoesNotOpenThePoolAgain(t *testing.T) {
+	s := newStage(t)
+	k := s.kernel(twoCrowds)
+	s.pooled(k, 1500*time.Millisecond)
+	renewal := entriesOf(slices.Collect(maps.Keys(must(k.guard.members()))), time.Hour, true)
+	within(t, time.Minute, "the timer has ended", func() bool { return must(k.guard.timerLeft()).last == 0 })
+	err := k.guard.arm(renewal)
+	if open := must(k.guard.look()); !errors.Is(err, errLapsed) || len(open) > 0 {
+		t.Errorf("%d addresses are let through after the late renewal: %v", len(open), err)
 	}
 }
