@@ -7,6 +7,8 @@ type Address struct {
 	Prefix netip.Prefix `mapstructure:"address" required:"true" hint:"write address: 10.0.0.100/24"`
 	// Interface has a name for each member of the group.
 	Interface map[string]string `mapstructure:"interface" computed:"the instance's interface" short:"*" entry:"NODE" hint:"write interface: eth1, or {db1: eth1, db2: ens4} where the nodes differ"`
+	// TrackInterface makes it a fault when that interface is down; see [Config.TrackedLinks].
+	TrackInterface bool `mapstructure:"track_interface" computed:"the instance's"`
 	// Label is for ifconfig and other tools that know addresses by names of their own; IPv4 only.
 	Label string `mapstructure:"label"`
 	Scope string `mapstructure:"scope" default:"global" oneof:"global site link host"`

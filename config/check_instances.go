@@ -62,6 +62,9 @@ func (d *document) checkAllAddresses(c *Config, g *Group, in *Instance, path str
 		d.checkUnicastAddress(a.Prefix, p)
 		d.checkForm(a, p)
 		d.checkUnbound(c, g, a, p)
+		if !d.mentions(p + ".track_interface") {
+			a.TrackInterface = in.TrackInterface
+		}
 		if a.Interface == nil {
 			a.Interface = in.home()
 		} else {

@@ -13,12 +13,17 @@ func (m Machine) Addresses(n Node) []Finding {
 	if n.Address.IsValid() {
 		out = append(out, m.own(n))
 	}
-	for _, name := range n.links() {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(n.links(), n.Tracked)))) {
 		about := "interface " + name
-		if fault := m.link(name).Fault; fault != nil {
-			out = append(out, Finding{Problem, about, fault.Error(), "a node whose interface is down holds nothing: ip link set " + name + " up, and see the cable"})
-		} else {
+		switch fault := m.link(name).Fault; {
+		case fault == nil:
 			out = append(out, Finding{OK, about, "is up", ""})
+		case slices.Contains(n.Untracked, name):
+			out = append(out, Finding{Warning, about, fault.Error() + "; it is not tracked, so no group moves for that",
+				"unless a hook brings it up: ip link set " + name + " up, and see the cable"})
+		default:
+			out = append(out, Finding{Problem, about, fault.Error(), "a node whose interface is down holds nothing: ip link set " + name +
+				" up, and see the cable; if a hook brings it up, write track_interface: false"})
 		}
 	}
 	// A daemon whose run directory is another one, or was deleted, has its addresses up all the same.

@@ -46,6 +46,9 @@ type Node struct {
 	Virtual []Virtual  // that it may hold
 	Rules   bool       // rules move with them
 	Fenced  bool       // others may cut its power
+
+	Tracked   []string // links whose loss is a fault, also those that carry no address
+	Untracked []string // links of Virtual whose loss moves nothing
 }
 
 // Virtual is an address that moves.

@@ -77,6 +77,12 @@ func TestAddresses(t *testing.T) {
 		{"as it should be", func(*Machine, *Node) {}, []string{there, up}},
 		{"another machine's file or name", func(_ *Machine, n *Node) { n.Address = netip.MustParseAddr("10.0.0.6") },
 			[]string{"problem address 10.0.0.6: is the address of db1, and on no interface of this machine; correct cluster.nodes.db1.address; or give this node's name with --node", up}},
+		{"no cable where that moves nothing", func(m *Machine, n *Node) {
+			m.Links[1].Fault, n.Untracked = errors.New("interface eth0 is down"), []string{"eth0"}
+		}, []string{there, "warning interface eth0: interface eth0 is down; it is not tracked, so no group moves for that; ..."}},
+		{"no cable for the adverts", func(m *Machine, n *Node) {
+			m.Links, n.Tracked = append(m.Links, Link{Name: "eth1", Fault: errors.New("interface eth1 is down")}), []string{"eth1", "eth0"}
+		}, []string{there, up, "problem interface eth1: interface eth1 is down; ..."}},
 		{"a test on loopback", func(_ *Machine, n *Node) { n.Address = netip.MustParseAddr("127.0.0.3") }, []string{"ok address 127.0.0.3: this is db1, by lo", up}},
 		{"no cable", func(m *Machine, _ *Node) { m.Links[1].Fault = errors.New("interface eth0 has no carrier") },
 			[]string{there, "problem interface eth0: interface eth0 has no carrier; ..."}},

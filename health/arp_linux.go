@@ -9,14 +9,20 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/solevip/solevip/health/internal/links"
 )
 
 // Probe asks who has the address until somebody answers. The socket is bound to the interface, so nobody elsewhere is heard.
 func (p ARP) Probe(ctx context.Context) error {
-	i, err := net.InterfaceByName(p.Interface)
+	l, err := links.Kernel{}.Link(p.Interface)
 	if err != nil {
-		return no("interface %s: %v", p.Interface, err)
+		return unanswered{err}
 	}
+	if !l.Exists() {
+		return Interface{p.Interface}.judge(l)
+	}
+	i := &net.Interface{Index: l.Index, Name: l.Name, HardwareAddr: l.Hardware}
 	if len(i.HardwareAddr) != hardwareLength {
 		return fmt.Errorf("interface %s has no Ethernet address", p.Interface)
 	}

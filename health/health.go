@@ -28,19 +28,24 @@ type Options struct {
 	Name     string
 	Interval time.Duration // from one question to the next
 	Retry    time.Duration // replaces Interval after a bad answer of a check that is still good; 0: none
-	Timeout  time.Duration // for an answer; none in time is a bad one
+	Timeout  time.Duration // for an answer; none in time is a bad one, except from the kernel about links and processes
 	Rise     int           // so many good answers in a row make it good
 	Fall     int           // so many bad ones in a row make it bad
 	Initial  State         // until the first answers say otherwise; Unknown: the first one decides
 	Weight   int           // 0: a bad check is a fault. Else: what it does to the priority, see [Sum]
 	// Observe is told of every answer and how long it took. May be nil.
 	Observe func(err error, took time.Duration)
+	// Stale is called with the reason when the check can't find anything out and begins to keep its
+	// last result, and with nil when it has an answer again. May be nil.
+	Stale func(why error)
 }
 
 // Check is a probe at work.
 type Check struct {
 	o     Options
 	probe Probe
+	asks  subject
+	now   func() time.Time
 	hangs <-chan answer // of a question that didn't end in time; nil: there is none
 
 	skipping bool // the last answer was ignored, see [Check.skips]
@@ -51,7 +56,8 @@ func New(o Options, p Probe) (*Check, error) {
 	if o.Interval <= 0 || o.Timeout <= 0 || o.Rise < 1 || o.Fall < 1 {
 		return nil, fmt.Errorf("check %s: interval %v, timeout %v, rise %d and fall %d must all be more than zero", o.Name, o.Interval, o.Timeout, o.Rise, o.Fall)
 	}
-	return &Check{o: o, probe: p}, nil
+	p, asks := prepare(p)
+	return &Check{o: o, probe: p, asks: asks, now: time.Now}, nil
 }
 
 // Options are those that it was made with.
@@ -63,22 +69,26 @@ func (c *Check) Run(ctx context.Context, tell func(Standing)) {
 	t := NewTracker(c.o)
 	every := time.NewTicker(c.o.Interval)
 	defer every.Stop()
+	defer c.markStale(nil)
 	for {
 		began := time.Now()
-		n, err := c.ask(ctx)
+		a := c.ask(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if c.o.Observe != nil {
-			c.o.Observe(err, time.Since(began))
+		if c.asks == aLink {
+			every.Reset(c.o.Interval) // or a late answer and the next one would count one short flap twice
 		}
-		if !c.skips(err) {
-			if s, changed := t.Answer(n, err); changed {
+		if c.o.Observe != nil && !isUnanswered(a.err) {
+			c.o.Observe(a.err, time.Since(began))
+		}
+		if !c.skips(a.err) {
+			if s, changed := t.Answer(a.n, a.err); changed {
 				tell(s)
 			}
 		}
 		next := every.C
-		if err != nil && t.now.State == Good && c.o.Retry > 0 {
+		if a.err != nil && t.now.State == Good && c.o.Retry > 0 {
 			next = time.After(c.o.Retry)
 		}
 		select {
@@ -87,52 +97,4 @@ func (c *Check) Run(ctx context.Context, tell func(Standing)) {
 			return
 		}
 	}
-}
-
-// answer is what a probe said.
-type answer struct {
-	n   int
-	err error
-}
-
-// hangGrace is how long a probe may take to notice that its time is up. One that hangs in the kernel, on a dead disk or file server,
-// doesn't.
-const hangGrace = time.Second
-
-// ask is one question, with its time limit. While an earlier one hangs, nothing is asked anew, and that is a bad answer, too.
-func (c *Check) ask(ctx context.Context) (int, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.o.Timeout, fmt.Errorf("no answer within %v", c.o.Timeout))
-	defer cancel()
-	if c.hangs != nil {
-		select {
-		case <-c.hangs:
-			c.hangs = nil
-		case <-ctx.Done():
-			return 0, context.Cause(ctx)
-		}
-	}
-	said := make(chan answer, 1)
-	go func() { said <- c.put(ctx) }()
-	select {
-	case a := <-said:
-		if a.err != nil && ctx.Err() != nil {
-			a.err = context.Cause(ctx)
-		}
-		return a.n, a.err
-	case <-ctx.Done():
-	}
-	select {
-	case <-said:
-	case <-time.After(hangGrace):
-		c.hangs = said
-	}
-	return 0, context.Cause(ctx)
-}
-
-func (c *Check) put(ctx context.Context) answer {
-	if counter, counts := c.probe.(Counter); counts && c.o.Weight != 0 {
-		n, err := counter.Count(ctx)
-		return answer{n, err}
-	}
-	return answer{1, c.probe.Probe(ctx)}
 }

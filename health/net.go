@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,50 +23,6 @@ func (p TCP) Probe(ctx context.Context) error {
 		return err
 	}
 	return c.Close()
-}
-
-// Interface is good while the interface is up and has a carrier.
-type Interface struct{ Name string }
-
-func (p Interface) Probe(context.Context) error {
-	i, err := net.InterfaceByName(p.Name)
-	switch {
-	case outOfDescriptors(err):
-		return err
-	case err != nil:
-		return no("interface %s: %v", p.Name, err) // it isn't there
-	case i.Flags&net.FlagUp == 0:
-		return no("interface %s is down", p.Name)
-	case i.Flags&net.FlagRunning == 0:
-		return no("interface %s has no carrier", p.Name)
-	}
-	return nil
-}
-
-// Address is good while an interface is, and has the address.
-type Address struct {
-	Interface string
-	Address   netip.Addr
-}
-
-func (p Address) Probe(ctx context.Context) error {
-	if err := (Interface{p.Interface}).Probe(ctx); err != nil {
-		return err
-	}
-	i, err := net.InterfaceByName(p.Interface)
-	if err != nil {
-		return no("interface %s: %v", p.Interface, err)
-	}
-	all, err := i.Addrs()
-	if err != nil {
-		return fmt.Errorf("addresses of %s: %w", p.Interface, err)
-	}
-	for _, a := range all {
-		if n, ok := a.(*net.IPNet); ok && n.IP.Equal(p.Address.AsSlice()) {
-			return nil
-		}
-	}
-	return no("interface %s doesn't have %v", p.Interface, p.Address)
 }
 
 // HTTP asks for a page. It follows no redirects: one that is wanted is a status.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"syscall"
@@ -20,11 +21,32 @@ func outOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE)
 }
 
-// skips reports whether an answer is to be ignored, and logs the first of a row.
+var errDescriptors = errors.New("the daemon has too many open files; raise LimitNOFILE")
+
+// skips reports whether an answer is to be ignored, and reports the first of a row.
 func (c *Check) skips(err error) bool {
-	was := c.skipping
-	if c.skipping = outOfDescriptors(err); c.skipping && !was {
-		slog.Error("check cannot run and keeps its last result: the daemon has too many open files; raise LimitNOFILE", "check", c.o.Name)
+	switch {
+	case c.asks == aLink && !isUnanswered(err): // events need no new descriptor
+		c.markStale(nil)
+	case outOfDescriptors(err):
+		c.markStale(errDescriptors)
+	case isUnanswered(err):
+		c.markStale(fmt.Errorf("%w; see whether ip address works for the daemon's user", err))
+	default:
+		c.markStale(nil)
 	}
 	return c.skipping
+}
+
+// markStale records why the check keeps its last result, or with nil that it doesn't.
+func (c *Check) markStale(why error) {
+	if c.skipping == (why != nil) {
+		return
+	}
+	if c.skipping = why != nil; c.skipping {
+		slog.Error("check cannot run and keeps its last result", "check", c.o.Name, "error", why)
+	}
+	if c.o.Stale != nil {
+		c.o.Stale(why)
+	}
 }

@@ -58,3 +58,59 @@ func TestTheCableOfTheHolderIsPulled(t *testing.T) {
 	r.ip("-n", sw, "link", "set", "lb1", "up")
 	r.eventually("lb1 has it again", func() bool { return has("lb1") && !has("lb2") })
 }
+
+const addressLinkFile = `
+cluster:
+  nodes:
+    lb1: {}
+    lb2: {}
+groups:
+  web:
+    protection: vrrp
+    preempt: true
+    priority: {lb1: 200, lb2: 100}
+    instances:
+      - interface: eth0
+        vrid: 51
+        advert_interval: 200ms
+        virtual_mac: true
+        addresses: [192.0.2.10/24]
+        excluded:
+          - {address: 203.0.113.10/24, interface: front}
+          - {address: 198.51.100.1, interface: lo}
+          - {address: 198.51.100.2, interface: empty}
+          - {address: 198.51.100.3, interface: spare, track_interface: false}
+`
+
+// TestTheCableOfAnAddressIsPulled has the adverts on one interface and an address on another one, whose
+// cable is pulled. The other addresses are on interfaces that never have a carrier, and keep nobody from holding.
+func TestTheCableOfAnAddressIsPulled(t *testing.T) {
+	t.Parallel()
+	r := newRouters(t)
+	for _, n := range []string{"lb1", "lb2"} {
+		for _, command := range []string{
+			"add front up type veth peer name switch", "set switch up",
+			"add spare up type veth peer name port",
+			"add empty up type bridge", "set port master empty", "set port nomaster",
+		} {
+			r.ip(append([]string{"-n", r.ns(n), "link"}, strings.Fields(command)...)...)
+		}
+	}
+	r.write(addressLinkFile)
+	has := func(node string) bool {
+		out, err := exec.Command("ip", "-n", r.ns(node), "-o", "address", "show", "dev", "front").Output()
+		r.must(err)
+		return strings.Contains(string(out), "203.0.113.10/")
+	}
+	r.start("lb1")
+	r.eventually("lb1 has it", func() bool { return has("lb1") })
+	r.start("lb2")
+
+	r.ip("-n", r.ns("lb1"), "link", "set", "switch", "down")
+	r.eventually("lb2 has it alone", func() bool { return has("lb2") && !has("lb1") })
+	r.prints("lb1", "status", "check link front: interface front has no carrier")
+	r.prints("lb1", "doctor", "^problem +interface front +interface front has no carrier",
+		"^ok +interface eth0 ", "^ok +interface empty ", "^warning +interface spare .*not tracked")
+	r.ip("-n", r.ns("lb1"), "link", "set", "switch", "up")
+	r.eventually("lb1 has it again", func() bool { return has("lb1") && !has("lb2") })
+}

@@ -69,7 +69,7 @@ groups:
         addresses:
           - 10.0.0.100/24
           - {address: 10.0.0.101/32, interface: eth4, label: "eth4:vip", scope: link, preferred: false, bind: true, keep_prefix: true}
-        excluded: [{address: 10.0.0.103/24, bind: false}, {address: 10.0.0.102/24, label: "eth0:spare", scope: host, keep_prefix: true}, {address: "fd00::100/64", interface: {db1: eth4, "*": eth5}, preferred: true}]
+        excluded: [{address: 10.0.0.103/24, bind: false}, {address: 10.0.0.102/24, label: "eth0:spare", scope: host, keep_prefix: true}, {address: "fd00::100/64", interface: {db1: eth4, "*": eth5}, track_interface: true, preferred: true}]
         routes:
           - {to: 0.0.0.0/0, via: 10.0.0.1, source: 10.0.0.100, interface: {db1: eth0, "*": eth4}, table: 100, metric: 50}
           - {to: 10.9.0.0/16, type: blackhole, metric: 9}
@@ -85,7 +85,7 @@ groups:
         checksum: no-pseudo-header
       - interface: {db1: eth1, db2: eth2}
         vrid: 50
-        addresses: [10.2.0.100/24]
+        addresses: [{address: 10.2.0.100/24, track_interface: false}]
         version: 2
         advert_interval: 2s
         unicast: true

@@ -45,7 +45,8 @@ type Wiring struct {
 	fail    context.CancelCauseFunc
 	links   map[string]link
 	virtual map[string][]netip.Addr // by interface
-	cables  map[string]*cable       // what looks at them, by interface
+	cables  map[cableKey]*cable     // what looks at them
+	stale   staleChecks
 
 	endings  []ending
 	lacks    []string // what the daemon does without
@@ -117,6 +118,7 @@ func (w *Wiring) Options(ctx context.Context) (daemon.Options, error) {
 		o.Groups = append(o.Groups, dg)
 	}
 	w.followInterfaces()
+	w.stale.show(&o)
 	if o.Copies, err = w.copies(ctx, o.Groups); err != nil {
 		return o, err
 	}
