@@ -17,6 +17,7 @@ type address struct {
 	scope     string
 	preferred bool
 	alone     bool // noprefixroute
+	untracked bool // no_track
 	excluded  bool // from the adverts
 	unbound   bool // scripts move it, or there is none
 }
@@ -101,6 +102,10 @@ func (in *instance) options(l statement, a *address) {
 		case "noprefixroute":
 			a.alone = true
 			continue
+		case "no_track":
+			a.untracked = true
+			in.change(l, "no_track is track_interface: false where the address has a dev of its own; an address that somebody removes is put back")
+			continue
 		case "brd", "broadcast", "peer":
 		default:
 			ignored = append(ignored, w)
@@ -150,6 +155,9 @@ func (v *virtual) addressYAML(a address) string {
 	keys := ""
 	if where := v.where(a); where != "" {
 		keys += ", interface: " + where
+		if tracked := v.tracks(a); tracked == v.first().untracked { // otherwise it is as the instance's
+			keys += fmt.Sprintf(", track_interface: %t", tracked)
+		}
 	}
 	// The machine may have no other address of the network, and then the route to it comes with this one.
 	if !a.alone && !v.first().vmac.used && !a.linkLocal() && a.prefix.Bits() < a.prefix.Addr().BitLen() {
@@ -172,6 +180,29 @@ func (v *virtual) addressYAML(a address) string {
 		return text
 	}
 	return "{address: " + text + keys + "}"
+}
+
+// tracksForAddress reports whether an address makes keepalived track an interface other than the
+// instance's. dont_track_primary has no say in that (vrrp_complete_instance).
+func (in *instance) tracksForAddress(name string) bool {
+	return slices.ContainsFunc(in.addresses, func(a address) bool { return a.iface == name && !a.untracked })
+}
+
+// tracks reports whether the interface of an address is tracked. Where the nodes differ, it isn't:
+// a node whose script brings the interface up could never take the group.
+func (v *virtual) tracks(a address) bool {
+	tracked := !v.first().untracked
+	for _, node := range v.nodes {
+		in := v.at[node]
+		switch i := slices.IndexFunc(in.addresses, a.same); {
+		case i < 0 || in.addresses[i].iface == "":
+		case in.addresses[i].untracked:
+			return false
+		default:
+			tracked = true
+		}
+	}
+	return tracked
 }
 
 // where is the interface of an address, or that of each node; "" when it is the instance's.

@@ -131,6 +131,8 @@ func (v *virtual) add(c *cluster, node string, in *instance) {
 			c.log.add(a.at, Dropped, a.prefix.Addr().String(), in.label()+"is here twice")
 		case v.addresses[i].prefix != a.prefix:
 			c.log.add(a.at, Changed, a.prefix.String(), in.label()+"another node has another prefix length, which is taken for all")
+		case v.addresses[i].untracked != a.untracked && a.iface != "":
+			c.log.add(a.at, Changed, a.prefix.String(), in.label()+"only some nodes say no_track, which is taken for all")
 		}
 	}
 	if len(v.nodes) > 0 && (missing > 0 || len(in.addresses) < len(v.addresses)) {

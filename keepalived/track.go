@@ -57,6 +57,11 @@ func (in *instance) resolve() {
 	if d, delayed := in.router.delays[in.iface]; delayed && !in.untracked && !in.tracksAlready("interface", in.iface) {
 		in.checks = append(in.checks, linkCheck(in.iface, d))
 	}
+	for _, a := range in.addresses {
+		if d, delayed := in.router.delays[a.iface]; delayed && in.tracksForAddress(a.iface) && !in.tracksAlready("interface", a.iface) {
+			in.checks = append(in.checks, linkCheck(a.iface, d))
+		}
+	}
 	in.trackSource()
 }
 
@@ -300,6 +305,13 @@ func (c *cluster) checks(g *group) []placed {
 		for _, v := range g.virtual {
 			in := v.at[node]
 			for _, k := range append(slices.Clone(in.checks), g.own[node]...) {
+				carries := func(v *virtual) bool { return v.at[node].tracksForAddress(k.name) }
+				if k.kind == "interface" && k.weight != 0 && slices.ContainsFunc(g.virtual, carries) {
+					k.weight, k.turned = 0, false
+					if !slices.Contains(mine, k) {
+						c.log.add(in.at, Changed, k.name, in.label()+"keepalived ignores the weight of an interface that carries an address without no_track; its loss is a fault")
+					}
+				}
 				switch {
 				case slices.ContainsFunc(mine, func(o check) bool { return o.kind == k.kind && o.name == k.name }):
 				case len(g.virtual) > 1 && k.weight != 0 && !slices.Contains(g.own[node], k) && !g.sync[node].weighted:
