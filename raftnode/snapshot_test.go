@@ -1,12 +1,17 @@
 package raftnode
 
 import (
+	"bytes"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/raftnode/internal/proposal"
 )
 
 // Nodes beat for ever, so the log must not grow for ever: with the thresholds that a node runs with,
@@ -87,4 +92,100 @@ func TestANodeThatWasSentASnapshotStartsAgain(t *testing.T) {
 			c.stop(away)
 		}
 	})
+}
+
+// hasTheLedger expects a node's own replica to apply a new entry soon.
+func (c *cluster) hasTheLedger(name string) {
+	c.t.Helper()
+	last := c.propose(arbiter.Register{Boot: boot(c.leader())})
+	c.until(name+" with the ledger", 5*time.Second, func() bool { return c.nodes[name].fsm.current().Index >= last.Index })
+}
+
+// The first append after a snapshot takes so long that the leader sends it again. The entry before it
+// is in the snapshot, and not in the follower's log.
+func TestAnAppendAfterASnapshotCanBeRepeated(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		leader, away := c.leader(), c.follower()
+		c.members(leader)
+		c.crash(away)
+		c.beats(leader, c.ttl)
+		snapshotNow(t, c.nodes[leader])
+		next := c.nodes[leader].currentRaft().LastIndex() + 1
+		c.beats(leader, c.ttl)
+		c.tuneup = func(o *Options) {
+			o.disk = func(s storage) storage {
+				return tap{s, func(l *raft.Log) {
+					if l.Index == next {
+						time.Sleep(stallLimit * 8 / 10)
+					}
+				}}
+			}
+		}
+		c.start(away)
+		time.Sleep(2 * stallLimit)
+		c.hasTheLedger(away)
+	})
+}
+
+// A former leader has entries that were never agreed, and is sent a snapshot in their place. They must
+// not keep it from following (hashicorp/raft issue 697), and it must never send them to another node.
+func TestASnapshotReplacesEntriesThatWereNotAgreed(t *testing.T) {
+	for name, row := range map[string]struct {
+		stray   int
+		agreed  int // entries of the next leader up to its snapshot: its first, and beats
+		restart bool
+	}{
+		"they end before the snapshot": {stray: maxAppend, agreed: maxAppend + 2},
+		"they end with it":             {stray: 4, agreed: 4},
+		"they go beyond it":            {stray: 9, agreed: 4},
+		"the node is restarted":        {stray: 9, agreed: 4, restart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T, c *cluster) {
+				c.startSettled()
+				former, beater := c.leader(), c.follower()
+				time.Sleep(c.ttl) // all have made their first read
+				c.members(beater)
+				c.isolate(former)
+				stray := entry(t, 0, in(proposal.Own, arbiter.Register{Boot: boot("stray")})).Data
+				for range row.stray {
+					c.nodes[former].currentRaft().Apply(stray, 0)
+				}
+				third := other(c, former, beater)
+				for range row.agreed - 1 {
+					c.propose(arbiter.Beat{Boot: boot(beater)})
+				}
+				snapshotNow(t, c.nodes[beater])
+				snapshotNow(t, c.nodes[third])
+				c.net.Heal()
+				c.hasTheLedger(former)
+				if row.restart {
+					c.crash(former)
+					c.start(former)
+				}
+
+				c.until("the former leader leading", 10*time.Second, func() bool {
+					c.nodes[c.leader()].TransferLeadership(t.Context(), former)
+					return c.leader() == former
+				})
+				c.crash(third)
+				if err := os.RemoveAll(filepath.Join(c.dir, third)); err != nil {
+					t.Fatal(err)
+				}
+				c.tuneup = func(o *Options) {
+					o.disk = func(s storage) storage {
+						return tap{s, func(l *raft.Log) {
+							if bytes.Equal(l.Data, stray) {
+								t.Errorf("entry %d was never agreed, and is sent to a new disk", l.Index)
+							}
+						}}
+					}
+				}
+				c.start(third)
+				c.until("the new disk votes", 10*time.Second, func() bool { return c.nodes[third].Status().Admitted })
+				c.hasTheLedger(third)
+			})
+		})
+	}
 }
