@@ -2,12 +2,14 @@ package raftnode
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -60,5 +62,46 @@ func TestADamagedLogSaysWhatToDo(t *testing.T) {
 		case name == "whole" || err == nil || !strings.Contains(err.Error(), "move that directory away"):
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestADamagedSnapshotSaysWhatToDoUnlessTheLogMakesUpForIt(t *testing.T) {
+	for name, row := range map[string]struct {
+		trailing uint64
+		starts   bool
+	}{
+		"the log reaches back to the older snapshot": {trailingEntries, true},
+		"it doesn't": {1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T, c *cluster) {
+				c.startAll()
+				c.members("a")
+				n := c.nodes["a"]
+				r := n.currentRaft()
+				config := r.ReloadableConfig()
+				config.TrailingLogs = row.trailing
+				for range keepSnapshots {
+					c.beats("a", time.Second)
+					if err := errors.Join(r.ReloadConfig(config), r.Snapshot().Error()); err != nil {
+						t.Fatal(err)
+					}
+				}
+				snaps, err := n.store.snaps.List()
+				if err != nil {
+					t.Fatal(err)
+				}
+				c.stop("a")
+				if err := os.WriteFile(filepath.Join(n.store.dir, "snapshots", snaps[0].ID, "state.bin"), []byte("{}"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				if row.starts {
+					c.start("a")
+					c.hasTheLedger("a")
+				} else if _, err := Start(t.Context(), c.options("a")); !strings.Contains(fmt.Sprint(err), moveAway) {
+					t.Errorf("start: %v", err)
+				}
+			})
+		})
 	}
 }
