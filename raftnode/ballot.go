@@ -55,6 +55,7 @@ type ballot struct {
 	asked  bool            // the others were asked about this disk since the start
 	met    map[string]bool // those that answered
 	over   uint64          // this node may have voted in the terms up to here, and forgotten it
+	blind  uint64          // or up to here, by the clock: it found no leader at its start, and has met none since
 	had    uint64          // this disk's mark, as the others know it
 	lapsed bool            // the disk has less than that, or less than least
 	least  end             // when lapsed: what a candidate's log must have
@@ -76,7 +77,13 @@ func (b *ballot) allows(log end) bool {
 
 // begin notes, when this node has just asked the others for the first time, in which terms it may
 // have voted. A leader's term is no less than those, and that is noted when the leader is met.
+//
+// Its own term always counts. Raft saves a vote in two writes, and after a crash between them it would
+// vote for its previous candidate without a look at that one's log (hashicorp/raft issue 661).
 func (b *ballot) begin(own uint64, peers map[string]introduction) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.over = own
 	over := max(own, clock())
 	for _, i := range peers {
 		if i.Leads {
@@ -84,9 +91,7 @@ func (b *ballot) begin(own uint64, peers map[string]introduction) {
 		}
 		over = max(over, i.Term)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.over = over + rand.Uint64N(uint64(time.Millisecond))
+	b.blind = over + rand.Uint64N(uint64(time.Millisecond))
 }
 
 // clock is the time as a term.
@@ -98,7 +103,8 @@ func clock() uint64 { return uint64(max(time.Now().UnixNano(), 0)) }
 func (b *ballot) past(term uint64) (after uint64, past bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return max(b.over, clock()), term <= b.over
+	over := max(b.over, b.blind)
+	return max(over, clock()), term <= over
 }
 
 func (b *ballot) wasAsked() bool {
@@ -151,6 +157,9 @@ func (b *ballot) hear(id string, peers map[string]introduction, log end, leads b
 		if !b.met[name] { // once: from then on this node's votes are on its disk
 			b.met[name] = true
 			b.over = max(b.over, i.Term)
+		}
+		if i.Leads && b.blind > 0 { // as if it had been found at the start; else the next hand-over would fail
+			b.over, b.blind = max(b.over, i.Term), 0
 		}
 	}
 	before = b.lapsed

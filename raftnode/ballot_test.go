@@ -353,6 +353,41 @@ func TestAForgottenVoteIsNotRepeated(t *testing.T) {
 	}
 }
 
+// The node crashed while it saved a vote in term 10, of which the leader knows nothing yet.
+func TestAVoteThatWasHalfSavedIsNotGiven(t *testing.T) {
+	b := ballot{met: map[string]bool{}}
+	peers := map[string]introduction{"b": {Term: 9, Leads: true}}
+	b.begin(10, peers)
+	b.hear("a/disk", peers, end{}, false)
+	if _, past := b.past(10); !past {
+		t.Error("the node votes in term 10")
+	}
+	if _, past := b.past(11); past {
+		t.Error("the node doesn't vote in term 11")
+	}
+}
+
+// A node starts before its network is up, and then follows the leader that was there all along.
+func TestANodeThatFoundItsLeaderLateTakesOverWithoutAnElection(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		leader, late := c.leader(), c.follower()
+		c.crash(late)
+		c.isolate(late)
+		c.start(late)
+		time.Sleep(c.ttl)
+		c.net.Heal()
+		time.Sleep(4 * c.ttl)
+		term := c.nodes[leader].currentRaft().CurrentTerm()
+		if err := c.nodes[leader].TransferLeadership(t.Context(), late); err != nil {
+			t.Fatal(err)
+		}
+		if now, next := c.leader(), c.nodes[late].currentRaft().CurrentTerm(); now != late || next != term+1 {
+			t.Errorf("after term %d, %s leads in term %d", term, now, next)
+		}
+	})
+}
+
 func TestARestartedNodeCostsNoElection(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
