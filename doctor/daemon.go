@@ -16,6 +16,8 @@ func Daemon(s api.Status, command string, told []string) []Finding {
 	switch {
 	case s.Protected() && !s.Quorum:
 		out[0] = Finding{Problem, about, "has no quorum: nothing is claimed, and a holder stops at its deadline", "a majority of the ledger's nodes must run and reach each other: see the lines about the peers"}
+	case s.Protected() && s.Leader == "": // etcd may keep that from its user
+		out[0].What += "; quorum"
 	case s.Protected():
 		out[0].What += fmt.Sprintf("; quorum, ledger led by %s", s.Leader)
 		if !slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, api.OtherFile) }) {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -28,20 +29,32 @@ type endpoints struct {
 	mu      sync.Mutex
 	current int           // index of the preferred link
 	lately  time.Duration // what an answer took at most, not long ago
+	asking  bool          // suspectLoss is at work
+	closed  bool
+	losses  atomic.Uint64 // how often no endpoint answered
 	wg      sync.WaitGroup
 }
 
 // link is the connection to one member.
 type link struct {
 	url  string
+	key  string // one that the user may read
 	conf clientv3.Config
-
-	making sync.Mutex // one client at a time
+	wg   sync.WaitGroup
 
 	mu      sync.Mutex
 	client  *clientv3.Client // nil until needed
+	making  *making          // nil unless a client is being made
 	doubted bool             // a request wasn't answered, nor any since
 	closed  bool
+}
+
+// making is one attempt to make a client. All callers that need one meanwhile share its result.
+type making struct {
+	done   chan struct{}
+	cancel context.CancelFunc
+	client *clientv3.Client
+	err    error
 }
 
 // Settings of the connections. gRPC allows no ping more often than every 10 s; what makes a dead
@@ -50,6 +63,7 @@ const (
 	keepAliveTime    = 10 * time.Second
 	keepAliveTimeout = time.Second
 	maxReconnect     = time.Second
+	jitterPercent    = 20 // of the pause between two dials
 )
 
 func newEndpoints(o *Options, t timing) (*endpoints, error) {
@@ -61,49 +75,88 @@ func newEndpoints(o *Options, t timing) (*endpoints, error) {
 		}
 	}
 	e := &endpoints{timing: t}
-	again := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxReconnect}
+	again := backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: jitterPercent / 100.0}
+	again.MaxDelay = min(maxReconnect, t.probe*100/(100+jitterPercent)) // a dial per beat, at least
+	dial := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: maxReconnect})}
+	if o.dial != nil {
+		dial = append(dial, grpc.WithContextDialer(o.dial))
+	}
 	for _, u := range o.Endpoints {
-		e.links = append(e.links, &link{url: u, conf: clientv3.Config{
+		e.links = append(e.links, &link{url: u, key: o.keyPrefix() + metaKey, conf: clientv3.Config{
 			MaxCallSendMsgSize: math.MaxInt32, // the server has the limit
 			Endpoints:          []string{u}, TLS: conf, Username: o.User, Password: o.Password,
-			DialTimeout: 2 * t.attempt, DialKeepAliveTime: keepAliveTime, DialKeepAliveTimeout: keepAliveTimeout,
+			DialTimeout: t.login, DialKeepAliveTime: keepAliveTime, DialKeepAliveTimeout: keepAliveTimeout,
 			MaxUnaryRetries: 2, // for a token that has expired; the attempts are ours
 			Logger:          zap.New(&zapCore{log: o.Log.With("endpoint", u)}),
-			DialOptions:     []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: maxReconnect})},
+			DialOptions:     dial,
 		}})
 	}
 	return e, nil
 }
 
-// open is the link's client. With a user and a password, making one asks etcd for a token, so this
-// may take as long as an attempt or two.
-func (l *link) open() (*clientv3.Client, error) {
-	l.making.Lock()
-	defer l.making.Unlock()
-	if c, err := l.opened(); c != nil || err != nil {
-		return c, err
-	}
-	c, err := clientv3.New(l.conf)
-	if err != nil {
-		return nil, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		c.Close()
-		return nil, errClosed
-	}
-	l.client = c
-	return c, nil
+// anonymousTo is a link like this one to another URL, without the user and the password.
+func (l *link) anonymousTo(url string) *link {
+	conf := l.conf
+	conf.Endpoints, conf.Username, conf.Password, conf.Logger = []string{url}, "", "", zap.NewNop()
+	return &link{url: url, key: l.key, conf: conf}
 }
 
-func (l *link) opened() (*clientv3.Client, error) {
+// open is the link's client. With a user and a password, making one is a login. That goes on when
+// ctx ends, so a dead member holds up no caller for longer than it can afford.
+func (l *link) open(ctx context.Context) (*clientv3.Client, error) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed {
-		return nil, errClosed
+	c, closed := l.client, l.closed
+	if c == nil && !closed && l.making == nil {
+		l.beginMaking()
 	}
-	return l.client, nil
+	m := l.making
+	l.mu.Unlock()
+	switch {
+	case closed:
+		return nil, errClosed
+	case c != nil:
+		return c, nil
+	}
+	select {
+	case <-m.done:
+		return m.client, m.err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("log in: %w", ctx.Err())
+	}
+}
+
+// beginMaking makes a client in the background. The lock is held.
+func (l *link) beginMaking() {
+	m, conf := &making{done: make(chan struct{})}, l.conf
+	conf.Context, m.cancel = context.WithCancel(context.Background())
+	l.making = m
+	l.wg.Go(func() {
+		defer close(m.done)
+		c, err := clientv3.New(conf)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.closed {
+			if err == nil {
+				c.Close()
+			}
+			c, err = nil, errClosed
+		}
+		l.client, l.making, m.client, m.err = c, nil, c, err
+	})
+}
+
+func (l *link) close() {
+	l.mu.Lock()
+	c, m := l.client, l.making
+	l.client, l.closed = nil, true
+	l.mu.Unlock()
+	if c != nil {
+		c.Close()
+	}
+	if m != nil {
+		m.cancel()
+	}
+	l.wg.Wait()
 }
 
 // drop closes a client whose connection may be half open. Requests under way on it fail.
@@ -171,10 +224,13 @@ func (e *endpoints) limit(n int) time.Duration {
 // an endpoint is not the caller's to cancel.
 func (e *endpoints) ask(ctx, life context.Context, limit time.Duration, do func(context.Context, *clientv3.Client) error) error {
 	l := e.pick()
-	c, err := l.open()
+	login, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c, err := l.open(login)
 	if err != nil {
 		e.leave(l)
 		e.verify(life, l)
+		e.suspectLoss(life)
 		return fmt.Errorf("endpoint %s: %w: %w", l.url, errUnsent, err)
 	}
 	inner, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), limit)
@@ -183,6 +239,9 @@ func (e *endpoints) ask(ctx, life context.Context, limit time.Duration, do func(
 	if err = do(inner, c); err == nil {
 		e.answered(l, time.Since(sent))
 		return nil
+	}
+	if errors.Is(inner.Err(), context.DeadlineExceeded) {
+		e.suspectLoss(life)
 	}
 	if ctx.Err() == nil && !permanent(err) {
 		e.leave(l)
@@ -216,13 +275,13 @@ func (e *endpoints) verify(life context.Context, l *link) {
 }
 
 func (e *endpoints) answers(life context.Context, l *link) bool {
-	c, err := l.open()
+	c, err := l.open(life)
 	if err != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(life, e.timing.attempt)
 	defer cancel()
-	if _, err := c.Status(ctx, l.url); err != nil {
+	if _, err := c.Status(ctx, l.url); !isAnswer(err) {
 		l.drop(c)
 		return false
 	}
@@ -231,15 +290,22 @@ func (e *endpoints) answers(life context.Context, l *link) bool {
 
 func (e *endpoints) close() {
 	for _, l := range e.links {
-		l.mu.Lock()
-		c := l.client
-		l.client, l.closed = nil, true
-		l.mu.Unlock()
-		if c != nil {
-			c.Close()
-		}
+		l.close()
 	}
+	e.mu.Lock()
+	e.closed = true
+	e.mu.Unlock()
 	e.wg.Wait()
+}
+
+// isAnswer reports whether a member replied, if only to refuse: etcd 3.6 before 3.6.12 gives its
+// status to root alone.
+func isAnswer(err error) bool {
+	switch codeOf(err) {
+	case codes.OK, codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument, codes.Unimplemented:
+		return true
+	}
+	return false
 }
 
 // errUnsent says that a request certainly had no effect: there was nothing to send it on.

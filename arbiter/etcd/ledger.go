@@ -33,8 +33,9 @@ type Ledger struct {
 	turns   turns
 	bundles bundles
 
-	compacted int64        // the revision that etcd was compacted to; only probe uses it
+	compacted int64        // the revision that etcd was compacted to; only inspect uses it
 	requests  requestLimit // the same
+	roster    roster       // the same
 
 	closing  sync.Once
 	closeErr error
@@ -52,6 +53,7 @@ type Ledger struct {
 	answered time.Time // when the last request that was answered was sent
 	doubt    bool      // a proposal went unanswered, and nothing was since
 	trouble  error     // the last error of a read, until one succeeds
+	refusal  error     // why etcd refused a write, until one is carried out
 	kept     *view     // what the memory on disk is of; only keep writes it
 	survey   survey
 }
@@ -92,6 +94,7 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 	}
 	l.wg.Go(func() { l.follow(life) })
 	l.wg.Go(func() { l.probe(life) })
+	l.wg.Go(func() { l.oversee(life) })
 	l.wg.Go(func() { l.remember(life) })
 	return l, nil
 }

@@ -1,11 +1,13 @@
 package etcd
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/url"
 	"strings"
 	"time"
@@ -39,6 +41,9 @@ type Options struct {
 
 	keep  int64 // revisions that compaction leaves; 0: keptRevisions
 	knows int   // the newest version of the ledger that this node is to know; 0: all that the program does
+
+	surveyEvery time.Duration                                               // 0: the constant
+	dial        func(ctx context.Context, address string) (net.Conn, error) // replaces the network; nil: TCP
 }
 
 // TLS names PEM files. Cert and Key may be empty where etcd asks for no client certificate; they
@@ -49,6 +54,7 @@ type TLS struct{ CA, Cert, Key string }
 type timing struct {
 	attempt time.Duration // the first try of a request at one endpoint that was quick lately; later tries get longer
 	slow    time.Duration // the same where answers were slow lately, at most: a member that hangs must not cost a lease even then
+	login   time.Duration // a login at one endpoint
 	probe   time.Duration // a ledger that wasn't read for so long is read
 	quorum  time.Duration // without an answer for so long, there is no quorum as far as is known
 	wait    time.Duration // until whoever held something by a ledger unknown to us has stopped
@@ -70,6 +76,7 @@ func timingFor(ttl time.Duration) timing {
 		// Clocks that differ by 1 %, and the lateness of the kernel's dead-man, fit in a quarter.
 		wait: ttl + ttl/4,
 	}
+	t.login = 2 * t.attempt
 	t.slow = min(4*t.attempt, ttl/2)
 	t.quorum = t.probe + 2*t.attempt
 	return t

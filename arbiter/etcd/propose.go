@@ -255,6 +255,7 @@ func (l *Ledger) commit(ctx context.Context, t transaction, lost *error) (*view,
 			got, err = t.send(ctx, c, l.prefix, since.rev)
 			return err
 		})
+		l.noteWrite(got, err)
 		switch {
 		case err == nil:
 			v, err := l.absorbTxn(ctx, t, since, before, got, sent)

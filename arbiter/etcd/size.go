@@ -55,7 +55,7 @@ func (l *Ledger) sizeWarning(ctx context.Context) string {
 
 // tryRequest sends a write under a condition that never holds.
 func (l *Ledger) tryRequest(ctx context.Context, size int) error {
-	c, err := l.ends.pick().open()
+	c, err := l.ends.pick().open(ctx)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (l *Ledger) compact(ctx context.Context) (warning string) {
 	if upTo <= 0 || upTo == l.compacted {
 		return ""
 	}
-	c, err := l.ends.pick().open()
+	c, err := l.ends.pick().open(ctx)
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, l.timing.attempt)
 		defer cancel()

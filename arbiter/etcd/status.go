@@ -1,13 +1,17 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
 )
 
 // Status is a node's view of the ledger, for people and for metrics. It decides nothing.
@@ -46,7 +50,7 @@ func (l *Ledger) Status() Status {
 		s.Ledger, s.Index = l.newest.meta.ID, l.newest.index()
 	}
 	answered := !l.answered.IsZero() && time.Since(l.answered) < l.timing.quorum
-	s.Quorum = answered && !l.doubt && !s.WentBack && !l.survey.full && l.life.Err() == nil
+	s.Quorum = answered && !l.doubt && !s.WentBack && !l.survey.full && l.refusal == nil && l.life.Err() == nil
 	if answered {
 		s.Leader = l.survey.leader
 	}
@@ -59,10 +63,28 @@ func (l *Ledger) Status() Status {
 		s.Problem = l.trouble.Error()
 	case !answered:
 		s.Problem = "etcd doesn't answer: see whether a majority of its members runs and can be reached from here"
+	case errors.Is(l.refusal, rpctypes.ErrNoSpace) && !l.survey.full:
+		s.Problem = fullProblem
+	case l.refusal != nil && !l.survey.full:
+		s.Problem = fmt.Sprintf("etcd refuses writes, so no lease is renewed: %v", withHint(l.refusal))
 	case len(l.survey.problems) > 0:
 		s.Problem = strings.Join(l.survey.problems, "; ")
+	case l.doubt:
+		s.Problem = "etcd didn't answer the last request in time; see etcdctl endpoint status --cluster"
 	}
 	return s
+}
+
+// noteWrite keeps why etcd refuses writes. Reads go on then, and its status may be kept from this user.
+func (l *Ledger) noteWrite(got *clientv3.TxnResponse, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case err == nil && got.Succeeded:
+		l.refusal = nil
+	case errors.Is(err, rpctypes.ErrNoSpace), codeOf(err) == codes.PermissionDenied:
+		l.refusal = err
+	}
 }
 
 // surveyEvery is how often the members are asked for their version and their alarms.
@@ -76,12 +98,7 @@ const wholeEvery = 10
 func (l *Ledger) probe(ctx context.Context) {
 	tick := time.NewTicker(l.timing.probe / 2)
 	defer tick.Stop()
-	var asked time.Time
 	for n := 0; ctx.Err() == nil; n++ {
-		if time.Since(asked) > surveyEvery {
-			l.inspect(ctx)
-			asked = time.Now()
-		}
 		l.probeOnce(ctx, n%wholeEvery == 0)
 		select {
 		case <-tick.C:
@@ -111,20 +128,30 @@ func (l *Ledger) probeOnce(ctx context.Context, whole bool) {
 	}
 }
 
+// oversee inspects etcd until the ledger is closed. It runs beside probe, because a dead member makes it wait.
+func (l *Ledger) oversee(ctx context.Context) {
+	l.roster = roster{ids: map[string]uint64{}, misses: map[string]int{}, others: map[string]*link{}}
+	defer l.roster.keepOnly(nil)
+	for ctx.Err() == nil {
+		l.inspect(ctx)
+		pause(ctx, cmp.Or(l.opt.surveyEvery, surveyEvery))
+	}
+}
+
+const deniedWarning = "etcd denies this user its status, so its quota and its version are not watched; " +
+	"upgrade etcd 3.6 to 3.6.12 or later, and until then monitor etcd_mvcc_db_total_size_in_bytes"
+
 // inspect asks every member for its version, size, alarms and leader, and compacts when it is due.
 func (l *Ledger) inspect(ctx context.Context) {
-	var s survey
 	var leader uint64
-	for _, link := range l.ends.links {
-		if link.inDoubt() {
-			continue
+	reports := askAll(ctx, l.ends.links, l.timing.slow)
+	s := survey{warnings: l.absentees(ctx, reports)}
+	for _, r := range reports {
+		if r.denied() {
+			s.warnings = append(s.warnings, deniedWarning)
 		}
-		c, err := link.open()
-		if err != nil {
-			continue
-		}
-		got, err := l.statusOf(ctx, c, link.url)
-		if err != nil {
+		got := r.status
+		if got == nil {
 			continue
 		}
 		if got.Leader != 0 {
@@ -139,12 +166,17 @@ func (l *Ledger) inspect(ctx context.Context) {
 				s.full, s.problems = true, append(s.problems, fullProblem)
 				continue
 			}
-			s.problems = append(s.problems, "etcd says "+e)
+			if e != rpctypes.ErrNoLeader.Error() { // absentees names that member
+				s.problems = append(s.problems, "etcd says "+e)
+			}
 		}
 	}
 	s.warnings = append(s.warnings, l.compact(ctx), l.sizeWarning(ctx))
 	s.warnings = slices.DeleteFunc(s.warnings, func(text string) bool { return text == "" })
-	s.leader = l.memberName(ctx, leader)
+	s.leader = l.roster.name(leader)
+	if ctx.Err() != nil { // what was cut short says nothing of etcd
+		return
+	}
 	for _, list := range []*[]string{&s.versions, &s.problems, &s.warnings} {
 		slices.Sort(*list)
 		*list = slices.Compact(*list)
@@ -158,29 +190,4 @@ func (l *Ledger) inspect(ctx context.Context) {
 			l.log.Warn("etcd needs attention", "what", text)
 		}
 	}
-}
-
-func (l *Ledger) statusOf(ctx context.Context, c *clientv3.Client, url string) (*clientv3.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.timing.attempt)
-	defer cancel()
-	return c.Status(ctx, url)
-}
-
-// memberName is a member's name, or its id where the user may not list the members.
-func (l *Ledger) memberName(ctx context.Context, id uint64) string {
-	if id == 0 {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, l.timing.attempt)
-	defer cancel()
-	if c, err := l.ends.pick().open(); err == nil {
-		if got, err := c.MemberList(ctx); err == nil {
-			for _, m := range got.Members {
-				if m.ID == id && m.Name != "" {
-					return m.Name
-				}
-			}
-		}
-	}
-	return fmt.Sprintf("%x", id)
 }

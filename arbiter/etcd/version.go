@@ -65,7 +65,7 @@ func flawsOf(version string) (problems, warnings []string) {
 		if r.before(f.first) || !r.before(f.fixed) {
 			continue
 		}
-		text := fmt.Sprintf("etcd %s: %s; upgrade to 3.5.23, 3.6.5 or later", version, f.what)
+		text := fmt.Sprintf("etcd %s: %s; upgrade to 3.5.23, 3.6.12 or later", version, f.what)
 		if f.data {
 			problems = append(problems, text)
 		} else {

@@ -22,7 +22,7 @@ func (l *Ledger) follow(ctx context.Context) {
 			continue
 		}
 		link := l.ends.pick()
-		c, err := link.open()
+		c, err := link.open(ctx)
 		if err == nil {
 			began := time.Now()
 			l.watch(ctx, c, l.known().rev)

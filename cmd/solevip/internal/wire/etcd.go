@@ -35,7 +35,10 @@ func (w *Wiring) etcd(ctx context.Context) (daemon.Arbiter, error) {
 // etcdLedger is etcd as the daemon sees it.
 type etcdLedger struct{ *etcd.Ledger }
 
-var _ daemon.GroupConfirmer = etcdLedger{}
+var (
+	_ daemon.GroupConfirmer      = etcdLedger{}
+	_ daemon.ReconnectingArbiter = etcdLedger{}
+)
 
 func (l etcdLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()

@@ -1,0 +1,224 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+)
+
+// report is what a member said when it was asked for its status.
+type report struct {
+	url        string
+	status     *clientv3.StatusResponse // nil after an error
+	err        error
+	id         uint64 // of the member; 0 when it didn't say
+	leaderless bool
+}
+
+func (r report) answered() bool { return isAnswer(r.err) }
+
+// denied reports whether etcd keeps its status from this user.
+func (r report) denied() bool { return codeOf(r.err) == codes.PermissionDenied }
+
+// fault says why the member is of no use to the quorum, or "".
+func (r report) fault() string {
+	switch {
+	case !r.answered():
+		return "doesn't answer"
+	case r.leaderless:
+		return "is cut off from the other members"
+	}
+	return ""
+}
+
+// askAll asks members for their status side by side, on the connections that the links have.
+func askAll(ctx context.Context, links []*link, limit time.Duration) []report {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	reports := make([]report, len(links))
+	var wg sync.WaitGroup
+	for i, l := range links {
+		wg.Go(func() { reports[i] = l.report(ctx) })
+	}
+	wg.Wait()
+	return reports
+}
+
+func (l *link) report(ctx context.Context) report {
+	r := report{url: l.url}
+	c, err := l.open(ctx)
+	if r.err = err; err != nil {
+		return r
+	}
+	standing := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c, c.ActiveConnection()), c)
+	switch r.status, r.err = standing.Status(ctx, l.url); {
+	case r.err == nil:
+		r.id, r.leaderless = r.status.Header.GetMemberId(), r.status.Leader == 0
+	case r.denied(): // a read of the member's own copy also shows which one it is, and whether it has a leader
+		got, err := c.Get(clientv3.WithRequireLeader(ctx), l.key, clientv3.WithSerializable(), clientv3.WithCountOnly())
+		if r.leaderless = errors.Is(err, rpctypes.ErrNoLeader); err == nil {
+			r.id = got.Header.GetMemberId()
+		}
+	}
+	return r
+}
+
+// missesToWarn is in how many surveys in a row a member must fail, so one slow answer is no warning.
+const missesToWarn = 2
+
+// roster is what the surveys have shown of etcd's members.
+type roster struct {
+	members []*pb.Member      // the last list that etcd gave
+	ids     map[string]uint64 // the member that answered last at a URL
+	misses  map[string]int    // in a row, by URL
+	others  map[string]*link  // to members that are not among the endpoints, by URL
+	direct  bool              // some member has answered at a URL that it advertises
+}
+
+// memberAt is the member behind a URL, or nil.
+func (r *roster) memberAt(url string) *pb.Member {
+	for _, m := range r.members {
+		if m.ID == r.ids[url] || r.ids[url] == 0 && slices.Contains(m.ClientURLs, url) {
+			return m
+		}
+	}
+	return nil
+}
+
+// name is a member's name, or its id where that is all that is known.
+func (r *roster) name(id uint64) string {
+	if id == 0 {
+		return ""
+	}
+	for _, m := range r.members {
+		if m.ID == id && m.Name != "" {
+			return m.Name
+		}
+	}
+	return fmt.Sprintf("%x", id)
+}
+
+func (r *roster) note(reports []report) {
+	for _, got := range reports {
+		r.ids[got.url] = cmp.Or(got.id, r.ids[got.url])
+		if r.misses[got.url]++; got.fault() == "" {
+			r.misses[got.url] = 0
+		}
+		advertises := func(m *pb.Member) bool { return slices.Contains(m.ClientURLs, got.url) }
+		r.direct = r.direct || got.answered() && slices.ContainsFunc(r.members, advertises)
+	}
+}
+
+// absentees warns of members that are of no use to the quorum. The reports are the endpoints'.
+func (l *Ledger) absentees(ctx context.Context, listed []report) []string {
+	r := &l.roster
+	i := slices.IndexFunc(listed, func(got report) bool { return got.fault() == "" })
+	if i >= 0 {
+		r.list(ctx, l.ends.links[i], l.timing.slow)
+	} else if !slices.ContainsFunc(listed, report.answered) {
+		clear(r.misses) // the problem says that etcd doesn't answer
+		return nil
+	}
+	r.note(listed)
+	others := askAll(ctx, l.unlisted(listed), l.timing.slow)
+	r.note(others)
+	if !r.direct { // a firewall may leave this node no other way to the members than a proxy
+		others = nil
+	}
+	return r.warnings(listed, others)
+}
+
+// list asks a member who the members are. Without an answer the former list stays.
+func (r *roster) list(ctx context.Context, l *link, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if c, err := l.open(ctx); err == nil {
+		if got, err := c.MemberList(ctx, clientv3.WithSerializable()); err == nil {
+			r.members = got.Members
+		}
+	}
+}
+
+// unlisted returns a link to each member that no endpoint leads to. The file doesn't name these URLs,
+// so they get no password: a refusal is a sign of life, too.
+func (l *Ledger) unlisted(listed []report) (links []*link) {
+	r := &l.roster
+	for _, m := range r.members {
+		usable := slices.IndexFunc(m.ClientURLs, func(url string) bool { return l.opt.checkEndpoint(url) == nil })
+		isListed := func(got report) bool { return r.memberAt(got.url) == m || slices.Contains(m.ClientURLs, got.url) }
+		if usable < 0 || slices.ContainsFunc(listed, isListed) {
+			continue
+		}
+		url := m.ClientURLs[usable]
+		if r.others[url] == nil {
+			r.others[url] = l.ends.links[0].anonymousTo(url)
+		}
+		if !slices.Contains(links, r.others[url]) {
+			links = append(links, r.others[url])
+		}
+	}
+	r.keepOnly(links)
+	return links
+}
+
+// keepOnly closes the links to members that are gone, or have an endpoint by now.
+func (r *roster) keepOnly(links []*link) {
+	for url, l := range r.others {
+		if !slices.Contains(links, l) {
+			l.close()
+			delete(r.others, url)
+			delete(r.misses, url)
+			delete(r.ids, url)
+		}
+	}
+}
+
+// warnings has one for each URL that has failed for long enough.
+func (r *roster) warnings(listed, others []report) (out []string) {
+	all := slices.Concat(listed, others)
+	absent := slices.DeleteFunc(slices.Clone(all), func(got report) bool { return r.misses[got.url] < missesToWarn })
+	for _, got := range absent {
+		m := r.memberAt(got.url)
+		if m == nil || slices.ContainsFunc(all, func(o report) bool { return r.memberAt(o.url) == m && o.fault() == "" }) {
+			out = append(out, fmt.Sprintf("etcd's endpoint %s %s; start its member, or correct ledger.etcd.endpoints", got.url, got.fault()))
+			continue
+		}
+		parts := []string{fmt.Sprintf("etcd's member %s (%s) %s", r.name(m.ID), got.url, got.fault())}
+		if !m.IsLearner {
+			parts = append(parts, r.risk(absent))
+		}
+		out = append(out, strings.Join(append(parts, "see etcdctl endpoint health --cluster"), "; "))
+	}
+	return out
+}
+
+// risk says what the absent members mean for the quorum.
+func (r *roster) risk(absent []report) string {
+	voters, left := 0, 0
+	for _, m := range r.members {
+		if m.IsLearner {
+			continue
+		}
+		voters++
+		if started := m.Name != ""; started && !slices.ContainsFunc(absent, func(got report) bool { return r.memberAt(got.url) == m }) {
+			left++
+		}
+	}
+	switch spare := left - (voters/2 + 1); {
+	case spare > 0:
+		return fmt.Sprintf("%d of %d members are left, so etcd can lose %d more", left, voters, spare)
+	case spare == 0:
+		return fmt.Sprintf("%d of %d members are left, so the next failure there takes all protected addresses down", left, voters)
+	}
+	return fmt.Sprintf("only %d of %d members work, as far as this node sees, and etcd needs a majority", left, voters)
+}

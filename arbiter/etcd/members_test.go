@@ -1,0 +1,201 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/arbitertest"
+)
+
+const quickSurveys = 100 * time.Millisecond
+
+// warns waits until a ledger has a warning with all these parts.
+func (e *members) warns(l *Ledger, parts ...string) {
+	e.t.Helper()
+	e.until("a warning of "+strings.Join(parts, ", "), func(context.Context) bool { return hasWarning(l, parts...) })
+}
+
+func hasWarning(l *Ledger, parts ...string) bool {
+	return slices.ContainsFunc(l.Status().Warnings, func(w string) bool {
+		return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(w, part) })
+	})
+}
+
+func TestAnAbsentMemberIsAWarning(t *testing.T) {
+	t.Parallel()
+	e := startEtcd(t, debianEtcd(t))
+	m := e.members[(slices.Index(e.members, e.leader())+1)%3]
+	url := "http://" + m.clients.Address()
+	open := func(node string, endpoints []string) *Ledger {
+		o := testOptions(t, e, shortTTL, "absent", node)
+		o.Endpoints, o.surveyEvery = endpoints, quickSurveys
+		return opened(t, o)
+	}
+	listed := open("a", e.endpoints())
+	e.kill(m)
+	unlisted := open("b", slices.DeleteFunc(e.endpoints(), func(u string) bool { return u == url })) // it never saw that member
+	for _, l := range []*Ledger{listed, unlisted} {
+		e.warns(l, "member "+m.name, url, "doesn't answer", "2 of 3", "the next failure")
+	}
+	e.start(m)
+	e.until("the warnings to go", func(context.Context) bool { return !hasWarning(listed, url) && !hasWarning(unlisted, url) })
+	e.isolate(m)
+	e.warns(listed, "member "+m.name, "is cut off")
+}
+
+func TestWhatIsSaidOfMembers(t *testing.T) {
+	silence := context.DeadlineExceeded
+	for _, row := range []struct {
+		name    string
+		members string   // one letter each; L is a learner
+		surveys []string // the endpoints that are silent in each
+		want    string
+	}{
+		{"one slow answer", "abc", []string{"a"}, ""},
+		{"slow answers now and then", "abc", []string{"a", "", "a"}, ""},
+		{"one of three", "abc", []string{"a", "a"}, "member a (a) doesn't answer; 2 of 3 members are left, so the next failure"},
+		{"one of five", "abcde", []string{"a", "a"}, "4 of 5 members are left, so etcd can lose 1 more"},
+		{"two of three", "abc", []string{"ab", "ab"}, "only 1 of 3 members work"},
+		{"a learner has no vote", "abcL", []string{"L", "L"}, "member L (L) doesn't answer; see"},
+		{"an endpoint of no member", "abc", []string{"x", "x"}, "endpoint x doesn't answer; start its member, or correct"},
+	} {
+		r := roster{ids: map[string]uint64{}, misses: map[string]int{}}
+		for _, name := range row.members {
+			r.members = append(r.members, &pb.Member{ID: uint64(name), Name: string(name), ClientURLs: []string{string(name)}, IsLearner: name == 'L'})
+		}
+		var reports []report
+		for _, silent := range row.surveys {
+			reports = nil
+			for _, url := range row.members + "x" {
+				got := report{url: string(url)}
+				if strings.ContainsRune(silent, url) {
+					got.err = silence
+				}
+				reports = append(reports, got)
+			}
+			r.note(reports)
+		}
+		if got := strings.Join(r.warnings(reports, nil), "\n"); !strings.Contains(got, row.want) || row.want == "" && got != "" {
+			t.Errorf("%s: %q, want %q", row.name, got, row.want)
+		}
+	}
+}
+
+// denier passes every call on to a member but the one for its status, as etcd 3.6.5 treats a user
+// that is not root.
+type denier struct {
+	member         *grpc.ClientConn
+	url            string
+	logins, denied atomic.Int64
+}
+
+func newDenier(t *testing.T, target string) *denier {
+	t.Helper()
+	member, err := grpc.NewClient(target, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &denier{member: member, url: "http://" + ln.Addr().String()}
+	server := grpc.NewServer(grpc.UnknownServiceHandler(d.pass))
+	go server.Serve(ln)
+	t.Cleanup(func() {
+		server.Stop()
+		member.Close()
+	})
+	return d
+}
+
+func (d *denier) pass(_ any, in grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(in)
+	switch method {
+	case "/etcdserverpb.Maintenance/Status":
+		d.denied.Add(1)
+		return rpctypes.ErrGRPCPermissionDenied
+	case "/etcdserverpb.Auth/Authenticate":
+		d.logins.Add(1)
+	}
+	headers, _ := metadata.FromIncomingContext(in.Context())
+	out, err := d.member.NewStream(metadata.NewOutgoingContext(in.Context(), headers), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
+	if err != nil {
+		return err
+	}
+	go func() {
+		_ = relay(in.RecvMsg, out.SendMsg) // the member's answer says what came of it
+		_ = out.CloseSend()
+	}()
+	return relay(out.RecvMsg, in.SendMsg)
+}
+
+// relay copies messages of any type: an empty one keeps the fields that it doesn't know.
+func relay(receive, send func(any) error) error {
+	for {
+		var m pb.StatusRequest
+		err := receive(&m)
+		if err == nil {
+			err = send(&m)
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
+	t.Parallel()
+	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--bcrypt-cost", "4", "--quota-backend-bytes", "2097152")
+	enableAuth(t, e.client())
+	d := newDenier(t, arbitertest.Local(e.members[0].client))
+	o := testOptions(t, e, slowTTL, "orders", "a")
+	o.Endpoints, o.User, o.Password, o.surveyEvery = []string{d.url}, "solevip", "secret", quickSurveys
+	l := opened(t, o)
+	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
+	e.warns(l, "denies this user its status", "quota", "version", "3.6.12")
+
+	// A request was not answered, so the member is in doubt until it gives a sign of life.
+	link := l.ends.links[0]
+	l.ends.verify(l.life, link)
+	e.until("the doubt to end", func(context.Context) bool { return !link.inDoubt() })
+	logins, denied := d.logins.Load(), d.denied.Load()
+	e.until("ten more surveys", func(context.Context) bool { return d.denied.Load() >= denied+10 })
+	if more := d.logins.Load() - logins; more > 3 { // a busy machine may cost some
+		t.Errorf("%d logins in ten surveys", more)
+	}
+	e.until("no member to be missed", func(context.Context) bool { return !hasWarning(l, "doesn't answer") })
+
+	e.until("full", func(ctx context.Context) bool {
+		c, err := link.open(ctx)
+		if err == nil {
+			_, err = c.Put(ctx, "/solevip/orders/filler", strings.Repeat("x", 200<<10))
+		}
+		return errors.Is(err, rpctypes.ErrNoSpace)
+	})
+	e.until("a problem that outlasts a read", func(ctx context.Context) bool {
+		if _, err := try(l, arbiter.Beat{Boot: arbitertest.Boot("a")}, 200*time.Millisecond); err == nil {
+			return false
+		}
+		_, err := l.Read(ctx)
+		s := l.Status()
+		return err == nil && !s.Quorum && s.Problem == fullProblem
+	})
+}
