@@ -66,6 +66,33 @@ func TestABundleDependsOnNothingButItsNeeds(t *testing.T) {
 	}
 }
 
+// A take of a new address must see every group, wherever it stands in its bundle. Otherwise two nodes
+// could take one address under two names.
+func TestEachCommandOfABundleKeepsItsNeeds(t *testing.T) {
+	a, b := arbitertest.Boot("a"), arbitertest.Boot("b")
+	take := func(group string, by arbiter.Boot, address string) arbiter.Command {
+		return arbiter.Take{Group: group, Boot: by, Protection: arbiter.ProtectFence, Addresses: address}
+	}
+	s := &store{keys: map[string]*mvccpb.KeyValue{}}
+	s.write(difference{puts: map[string]string{metaKey: encode(meta{Schema: schema, ID: "id"})}})
+	s.beginDatabase(t, taken)
+	base := s.view(t)
+	rival, code := outcomeOf(base, take("shop", b, "192.0.2.10"))
+	s.write(rival)
+	now, mine, release := s.view(t), take("web", a, "192.0.2.10"), arbiter.Release{Group: "mysql", Boot: a, Epoch: 1}
+	if _, refused := outcomeOf(now, mine); code != "" || refused == "" {
+		t.Fatalf("the first take of the address: %q, the second: %q", code, refused)
+	}
+	for _, cmds := range [][]arbiter.Command{{mine, release}, {release, mine}} {
+		if needsOfAll(base.record, cmds).holds(base, now) {
+			t.Errorf("the conditions of %v hold, though another group has the address by now", cmds)
+		}
+	}
+	if !needsOfAll(base.record, []arbiter.Command{arbiter.Intent{Group: "mysql", Boot: a}, release}).fences {
+		t.Error("an intent that is not the last of its bundle doesn't depend on the fences")
+	}
+}
+
 func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sizes []int
