@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon"
 )
 
@@ -17,10 +19,15 @@ type Ledger struct {
 	record arbiter.Record
 	apply  func(arbiter.Record, arbiter.Command) (arbiter.Record, error)
 	down   bool // no quorum: nothing arrives
+
+	downAt time.Duration           // when it lost the quorum last
+	upAt   time.Duration           // the end of the last outage that broke the connections
+	losses atomic.Uint64           // how many did
+	backAt map[*Node]time.Duration // when a node has reconnected after it
 }
 
 func newLedger(w *World) *Ledger {
-	l := &Ledger{w: w, apply: arbiter.Apply, record: arbiter.Record{Index: 1}}
+	l := &Ledger{w: w, apply: arbiter.Apply, record: arbiter.Record{Index: 1}, backAt: map[*Node]time.Duration{}}
 	if w.plan.Apply != nil {
 		l.apply = w.plan.Apply
 	}
@@ -57,7 +64,7 @@ const copiesLast = 25 * time.Second
 func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
 	w, n := l.w, p.n
 	w.audit.proposes(p, c)
-	if n.cutOut && !w.chance(3) || w.loses() {
+	if l.away(n) || n.cutOut && !w.chance(3) || w.loses() {
 		return // lost on the way there
 	}
 	l.carry(w.wire(), p, c, sent, back)
@@ -112,7 +119,7 @@ func (l *Ledger) arrive(p *Process, c arbiter.Command, sent time.Duration, back 
 // read asks for the record as of now. Back may never be called.
 func (l *Ledger) read(n *Node, back func(arbiter.Record)) {
 	w := l.w
-	if n.cutOut {
+	if n.cutOut || l.away(n) {
 		return
 	}
 	w.after(w.wire(), func() {
@@ -126,7 +133,7 @@ func (l *Ledger) read(n *Node, back func(arbiter.Record)) {
 func (l *Ledger) push(to *Node) {
 	r := l.record
 	l.w.after(l.w.wire(), func() {
-		if to.cutIn || !to.running || to.ledger != l {
+		if to.cutIn || l.away(to) || !to.running || to.ledger != l {
 			return
 		}
 		if to.replica.Index < r.Index {
@@ -144,12 +151,35 @@ func (l *Ledger) push(to *Node) {
 
 // setDown takes the quorum away, or gives it back.
 func (l *Ledger) setDown(down bool) {
+	switch w := l.w; {
+	case down && !l.down:
+		l.downAt = w.now
+	case !down && l.down && w.plan.Reconnect > 0 && w.now-l.downAt > 2*claim.Beat(w.plan.TTL):
+		l.reconnect()
+	}
 	l.down = down
 	l.w.stir(retried)
 	for _, n := range l.w.nodes {
 		n.noteQuorum()
 	}
 }
+
+// reconnect has each node come back after a time of its own, and half of them at once.
+func (l *Ledger) reconnect() {
+	w := l.w
+	l.upAt = w.now
+	l.losses.Add(1)
+	w.stir(w.plan.Reconnect + retried)
+	for _, n := range w.nodes {
+		delay := w.upTo(w.plan.Reconnect) * time.Duration(w.rng.IntN(2))
+		l.backAt[n] = w.now + delay
+		w.log("%s reconnects to the ledger in %v", n.name, delay)
+		w.after(delay, func() { l.push(n) })
+	}
+}
+
+// away reports whether a node has yet to reconnect.
+func (l *Ledger) away(n *Node) bool { return l.w.now < l.backAt[n] }
 
 func because(err error) string {
 	if err == nil {
@@ -263,4 +293,9 @@ func (l *line) Status() daemon.LedgerStatus {
 		return daemon.LedgerStatus{Problem: "no leader is known"}
 	}
 	return daemon.LedgerStatus{Leader: "arb", Quorum: true}
+}
+
+func (l *line) Reconnection() (longest time.Duration, losses uint64) {
+	w := l.p.n.w
+	return w.plan.Reconnect, w.ledger.losses.Load()
 }

@@ -15,6 +15,7 @@ type Plan struct {
 	Groups       int
 	TTL          time.Duration
 	Margin       time.Duration
+	Reconnect    time.Duration                                                 // how long a node needs to reach the ledger after an outage, at most
 	Lateness     time.Duration                                                 // of the kernel's dead-man, at most
 	DeadMan      bool                                                          // the kernel lets addresses go by itself
 	Drift        int64                                                         // by how many ppm a clock may run fast or slow

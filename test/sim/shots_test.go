@@ -120,6 +120,9 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 	if since := a.w.now - a.resumed; well && since < claim.Beat(a.w.plan.TTL) {
 		a.w.fail("G3", "%v shoots %v, which is well, %v after the ledger stood still", p.boot, s.Boot, since)
 	}
+	if well {
+		a.reconnects(p, s, target)
+	}
 }
 
 // shot is the second half of G3: who shoots owns the newest epoch and shoots its suspect, or was

@@ -50,6 +50,7 @@ var kinds = []kind{
 	{"stuck hooks under fence", arbiter.ProtectFence, withStuckHooks},
 	{"stuck hooks under lease", arbiter.ProtectLease, withStuckHooks},
 	{"a ledger that moves", arbiter.ProtectFence, moves},
+	{"slow reconnections", arbiter.ProtectFence, reconnections},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.

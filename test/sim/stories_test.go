@@ -44,6 +44,9 @@ var stories = []story{
 	{"the writer of a detached database dies", under(fenced, withDatabases, rejoins), detachedWriterDies},
 	{"a database is detached, attached and detached", under(fenced, withDatabases, manyCopies), detachedTwice},
 	{"a holder is back while the shot at it is on the way", under(fenced, twoGroups), backUnderFire},
+	{"nodes need their time to reconnect after an outage", under(fenced, reconnections), backSlowly},
+	{"a challenger restarts around the end of an outage", under(fenced, reconnections), restartsAtTheReturn},
+	{"the holder crashes, and the ledger elects a leader", under(fenced, reconnections), crashesWithTheLeader},
 	{"the ledger is begun anew from a backup", under(fenced), restored},
 	{"the ledger is begun anew from a backup, under lease", under(leased), restored},
 }

@@ -136,6 +136,18 @@ var mistakes = []mistake{
 	{name: "shots are not held back after the ledger stood still", in: under(fenced, outages), edits: []edit{{
 		"claim/suspect.go", "if f.resumedAt == 0 {", "if planted || f.resumedAt == 0 {",
 	}}},
+	{name: "a suspect gets no time to reconnect", in: under(fenced, reconnections), edits: []edit{{
+		"claim/pursuit.go", "now < known.reconnectedBy():", "now < known.reconnectedBy() && !planted:",
+	}}},
+	{name: "a short outage breaks no connection", in: under(fenced, reconnections), play: backSlowly, edits: []edit{{
+		"claim/outage.go", "cutOff := c.Losses", "cutOff := !planted && c.Losses",
+	}}},
+	{name: "a new process assumes that there was no outage", in: under(fenced, reconnections), play: restartsAtTheReturn, edits: []edit{{
+		"claim/outage.go", "if started || outlasted || cutOff {", "if !(planted && started) && (started || outlasted || cutOff) {",
+	}}},
+	{name: "an election counts as an outage", in: under(fenced, reconnections), play: crashesWithTheLeader, edits: []edit{{
+		"claim/outage.go", "outlasted := now-o.sent > ttl", "outlasted := now-o.sent > ttl || planted && now-o.sent > 2*Beat(ttl)",
+	}}},
 	{name: "a new boot takes a group while a shot is on the way", in: under(fenced, twoGroups), play: backUnderFire, edits: []edit{{
 		"claim/challenge.go", "case now < m.shotBy:", "case now < m.shotBy && !planted:",
 	}}},

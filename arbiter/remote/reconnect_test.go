@@ -1,0 +1,117 @@
+package remote_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/arbiter/remote"
+)
+
+// joined opens a registered node's ledger; a holder takes a group, too.
+func joined(t *testing.T, o remote.Options, holder bool) *remote.Ledger {
+	l := open(t, o)
+	r := propose(t, l, arbiter.Register{Boot: boot(o.Node)})
+	if holder {
+		mustTake(t, l, arbiter.Take{Group: "mysql", Boot: boot(o.Node), Protection: arbiter.ProtectFence, Seen: arbiter.See(r, "mysql")})
+	}
+	return l
+}
+
+// Only the way to one arbiter comes back. A backup pauses as every node of earlier releases does.
+func TestANodeIsBackWithinItsReconnection(t *testing.T) {
+	for role, holder := range map[string]bool{"backup": false, "holder": true} {
+		t.Run(role, func(t *testing.T) {
+			virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+				l, self := joined(t, q.options("shop", "db1"), holder), host("shop", "db1")
+				cutFrom := func(names []string) {
+					for _, name := range names {
+						q.cut(self, name)
+					}
+				}
+				o := arbitertest.Outage{TTL: guestTTL, Cut: func() { cutFrom(q.names) }, Heal: func() { q.net.Heal(q.names[2]) }}
+				o.Renew = func(ctx context.Context) error {
+					_, err := l.Propose(ctx, arbiter.Beat{Boot: boot("db1")})
+					return err
+				}
+				for length := time.Second; length < 20*time.Second; length = length * 7 / 4 {
+					_, before := l.Reconnection()
+					took := o.Play(length)
+					longest, losses := l.Reconnection()
+					if holder { // a dial that was lost, or the turn of that arbiter
+						longest = guestTTL
+					}
+					if took > longest || losses == before {
+						t.Errorf("after an outage of %v: back in %v, %v are promised; %d losses", length, took, longest, losses-before)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestAnElectionOfTheArbitersIsNoLoss(t *testing.T) {
+	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+		l := joined(t, q.options("shop", "db1"), false)
+		time.Sleep(guestTTL)
+		_, before := l.Reconnection()
+		q.kill(q.leader())
+		propose(t, l, arbiter.Beat{Boot: boot("db1")})
+		if _, losses := l.Reconnection(); losses != before {
+			t.Errorf("%d losses", losses-before)
+		}
+	})
+}
+
+func TestOnlyAHolderDialsOnceABeat(t *testing.T) {
+	const beat, beats = guestTTL / 4, 40
+	refuse := func() (net.Conn, error) { return nil, errors.New("connection refused") }
+	hangUp := func() (net.Conn, error) {
+		here, there := net.Pipe()
+		return here, there.Close()
+	}
+	for _, row := range []struct {
+		name        string
+		holder      bool
+		answer      func() (net.Conn, error)
+		least, most int64 // dials; the usual pauses of 2.5 to 5 s make 36 at most
+	}{
+		{"a holder whose arbiters are down", true, refuse, beats, 3 * beats / 2},
+		{"a backup whose arbiters are down", false, refuse, 15, 36},
+		{"a holder whose arbiters have no time for a handshake", true, hangUp, 15, 36},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+				var down atomic.Bool
+				var dials atomic.Int64
+				o := q.options("shop", "db1")
+				dial := o.Dial
+				o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+					if !down.Load() {
+						return dial(ctx, address)
+					}
+					dials.Add(1)
+					return row.answer()
+				}
+				joined(t, o, row.holder)
+				down.Store(true)
+				for _, name := range q.names {
+					q.stop(name)
+				}
+				time.Sleep(15 * time.Second)
+				synctest.Wait()
+				dials.Store(0)
+				time.Sleep(beats * beat)
+				if n := dials.Load(); n < row.least || n > row.most {
+					t.Errorf("%d dials in %d beats, want %d to %d", n, beats, row.least, row.most)
+				}
+			})
+		})
+	}
+}
