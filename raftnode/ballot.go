@@ -78,8 +78,9 @@ func (b *ballot) allows(log end) bool {
 // begin notes, when this node has just asked the others for the first time, in which terms it may
 // have voted. A leader's term is no less than those, and that is noted when the leader is met.
 //
-// Its own term always counts. Raft saves a vote in two writes, and after a crash between them it would
-// vote for its previous candidate without a look at that one's log (hashicorp/raft issue 661).
+// Its own term always counts. Raft saves a vote in two writes, and after a crash between them it
+// would vote for its previous candidate without a look at that one's log (hashicorp/raft issue
+// 661).
 func (b *ballot) begin(own uint64, peers map[string]introduction) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

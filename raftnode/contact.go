@@ -77,7 +77,8 @@ func (p *progress) update(peer raft.ServerID, term uint64, change func(*peerProg
 	p.peers[peer] = f
 }
 
-// of returns the last entry that a follower acknowledged in a term, and for how long it has left an append unanswered.
+// of returns the last entry that a follower acknowledged in a term, and for how long it has left an
+// append unanswered.
 func (p *progress) of(peer raft.ServerID, term uint64) (has uint64, waited time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,11 +13,12 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/reply"
 )
 
-// A leader hands over as the Raft dissertation has it (section 3.10). It stops appending, waits until
-// the successor has the whole log, and tells it to start an election. Each step has a time limit.
+// A leader hands over as the Raft dissertation has it (section 3.10). It stops appending, waits
+// until the successor has the whole log, and tells it to start an election. Each step has a time
+// limit.
 //
-// Raft's own LeadershipTransfer is never called. After one that timed out, the next can block for the
-// life of the process, and the node then refuses every entry (hashicorp/raft issue 696).
+// Raft's own LeadershipTransfer is never called. After one that timed out, the next can block for
+// the life of the process, and the node then refuses every entry (hashicorp/raft issue 696).
 
 var (
 	errHandingOver = errors.New("leadership is being handed over")
@@ -65,8 +66,8 @@ func (i *intake) setPaused(paused bool) bool {
 	return was != paused
 }
 
-// commit appends an entry as the leader, and waits until it is applied. Every entry must go this way:
-// one that is appended during a hand-over makes the successor lose its election.
+// commit appends an entry as the leader, and waits until it is applied. Every entry must go this
+// way: one that is appended during a hand-over makes the successor lose its election.
 func (n *Node) commit(ctx context.Context, limit time.Duration, appendEntry func() raft.Future) error {
 	if !n.intake.enter() {
 		return reply.Nothing("%v", errHandingOver)
@@ -80,8 +81,8 @@ func (n *Node) barrier(ctx context.Context, r *raft.Raft, limit time.Duration) e
 	return n.commit(ctx, limit, func() raft.Future { return r.Barrier(limit) })
 }
 
-// handOverTo makes a voter the leader. A voter that doesn't acknowledge the log costs no beat, because
-// entries are refused only after it has caught up once.
+// handOverTo makes a voter the leader. A voter that doesn't acknowledge the log costs no beat,
+// because entries are refused only after it has caught up once.
 func (n *Node) handOverTo(ctx context.Context, r *raft.Raft, to raft.ServerID) error {
 	h := handOver{node: n, raft: r, trans: n.transport(), term: r.CurrentTerm(), to: to}
 	last := r.LastIndex()
@@ -128,8 +129,8 @@ type handOver struct {
 	to    raft.ServerID
 }
 
-// run takes the steps during which entries are refused. When the leader's own entries are done, that
-// lasts two heartbeats at most.
+// run takes the steps during which entries are refused. When the leader's own entries are done,
+// that lasts two heartbeats at most.
 func (h handOver) run(ctx context.Context) error {
 	n := h.node
 	if !n.intake.setPaused(true) {
@@ -150,7 +151,8 @@ func (h handOver) run(ctx context.Context) error {
 	return nil
 }
 
-// drain waits until the log grows no more. An entry whose proposer gave up may still be on its way to the disk.
+// drain waits until the log grows no more. An entry whose proposer gave up may still be on its way
+// to the disk.
 func (h handOver) drain(ctx context.Context) error {
 	if err := h.until(ctx, func() bool { return h.node.intake.empty() && !h.node.guard.writing() }); err != nil {
 		return fmt.Errorf("this node's entries are still under way: %w", err)
@@ -187,7 +189,8 @@ func (h handOver) awaitDefeat(ctx context.Context) error {
 	return nil
 }
 
-// until waits for a condition. It fails with ErrNotLeader when the term ends, and with errBehind when ctx does.
+// until waits for a condition. It fails with ErrNotLeader when the term ends, and with errBehind
+// when ctx does.
 func (h handOver) until(ctx context.Context, done func() bool) error {
 	for ; h.leads(); wire.Pause(ctx, nil, handOverPoll) {
 		switch {

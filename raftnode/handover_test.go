@@ -76,7 +76,8 @@ func (s *stage) renew() (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// beatsGoOn expects two leases' worth of beats from now on, and that none so far took longer than limit.
+// beatsGoOn expects two leases' worth of beats from now on, and that none so far took longer than
+// limit.
 func (s *stage) beatsGoOn(limit time.Duration) {
 	s.t.Helper()
 	want := s.beatsAgreed.Load() + 8
@@ -101,7 +102,8 @@ func (s *stage) hangInAnAppend() {
 
 func (s *stage) leads(name string) bool { return s.nodes[name].currentRaft().State() == raft.Leader }
 
-// Shared storage has trouble: two of three voters are well, and the first choice as successor is not.
+// Shared storage has trouble: two of three voters are well, and the first choice as successor is
+// not.
 func TestASlowLeaderPassesOverAHangingDisk(t *testing.T) {
 	atEveryTTL(t, twoAndArbiter, nil, func(t *testing.T, s *stage) {
 		s.disks["a"].set(s.hang, nil)
@@ -181,7 +183,8 @@ func TestALeaderThatLeavesPassesOverAHangingDisk(t *testing.T) {
 	}
 }
 
-// Each try pauses the beats, so a node that looks well and doesn't take over must not be tried for ever.
+// Each try pauses the beats, so a node that looks well and doesn't take over must not be tried for
+// ever.
 func TestASlowLeaderAsksANodeOnceToStartAnElection(t *testing.T) {
 	var gagged atomic.Bool
 	var elections atomic.Int64

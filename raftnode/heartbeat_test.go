@@ -39,7 +39,8 @@ func (c *cluster) sendHeartbeat(from, to string, term uint64) raft.AppendEntries
 	return resp
 }
 
-// The votes for a are under way when it hears the leader of the next term. They must not make it lead in that term.
+// The votes for a are under way when it hears the leader of the next term. They must not make it
+// lead in that term.
 func TestALateVoteWinsNoLaterTerm(t *testing.T) {
 	var until atomic.Pointer[chan struct{}]
 	tune := func(o *Options) {

@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// entryCache is Raft's cache of the newest entries, with copies of them. The leader's own entry is a
-// field of the future that gets the outcomes. To keep it would keep every record that it made, and
-// each collection of garbage would have to go through those.
+// entryCache is Raft's cache of the newest entries, with copies of them. The leader's own entry is
+// a field of the future that gets the outcomes. To keep it would keep every record that it made,
+// and each collection of garbage would have to go through those.
 //
 // It also hides the entries that a leader's snapshot has replaced. Raft keeps them, though some may
 // never have been agreed, and as the leader it would send them on (hashicorp/raft issue 697).
@@ -53,23 +53,25 @@ func (c *entryCache) hideReplaced(snapshots []*raft.SnapshotMeta) {
 	}
 }
 
-// acceptAfterSnapshot spares an append Raft's check of the previous entry, if a leader's snapshot ends with
-// that entry. Raft looks for it in the log, unless nothing follows it. So it would refuse an
-// append that is sent twice, be sent the snapshot again, and never follow.
+// acceptAfterSnapshot spares an append Raft's check of the previous entry, if a leader's snapshot
+// ends with that entry. Raft looks for it in the log, unless nothing follows it. So it would refuse
+// an append that is sent twice, be sent the snapshot again, and never follow.
 func (c *entryCache) acceptAfterSnapshot(req *raft.AppendEntriesRequest) {
 	if *c.replaced.Load() == (end{req.PrevLogTerm, req.PrevLogEntry}) {
 		req.PrevLogTerm, req.PrevLogEntry = 0, 0
 	}
 }
 
-// restorer is the state machine as Raft gets it. Raft restores it at the start, and from a leader's snapshot.
+// restorer is the state machine as Raft gets it. Raft restores it at the start, and from a leader's
+// snapshot.
 type restorer struct {
 	*machine
 	logs  *entryCache
 	snaps raft.SnapshotStore
 }
 
-// Restore implements raft.FSM. Entries are hidden only after a success, because Raft applies them otherwise.
+// Restore implements raft.FSM. Entries are hidden only after a success, because Raft applies them
+// otherwise.
 func (r restorer) Restore(from io.ReadCloser) error {
 	snapshots, err := r.snaps.List()
 	if err != nil {

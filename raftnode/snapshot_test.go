@@ -101,8 +101,8 @@ func (c *cluster) hasTheLedger(name string) {
 	c.until(name+" with the ledger", 5*time.Second, func() bool { return c.nodes[name].fsm.current().Index >= last.Index })
 }
 
-// The first append after a snapshot takes so long that the leader sends it again. The entry before it
-// is in the snapshot, and not in the follower's log.
+// The first append after a snapshot takes so long that the leader sends it again. The entry before
+// it is in the snapshot, and not in the follower's log.
 func TestAnAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
@@ -128,8 +128,9 @@ func TestAnAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 	})
 }
 
-// A former leader has entries that were never agreed, and is sent a snapshot in their place. They must
-// not keep it from following (hashicorp/raft issue 697), and it must never send them to another node.
+// A former leader has entries that were never agreed, and is sent a snapshot in their place. They
+// must not keep it from following (hashicorp/raft issue 697), and it must never send them to
+// another node.
 func TestASnapshotReplacesEntriesThatWereNotAgreed(t *testing.T) {
 	for name, row := range map[string]struct {
 		stray   int

@@ -23,7 +23,8 @@ func (follower) Leader() (string, context.Context) { return "arb2", context.Back
 
 func (f follower) Link(string) *wire.Link { return f.link }
 
-// A guest sends a command again after "nothing was proposed". So only one that never left may get that answer.
+// A guest sends a command again after "nothing was proposed". So only one that never left may get
+// that answer.
 func TestARelayedCommandWithoutAnAnswerHasAnUnknownOutcome(t *testing.T) {
 	for name, row := range map[string]struct {
 		leader  func(net.Conn) // after it has read the request; nil if it can't be dialled

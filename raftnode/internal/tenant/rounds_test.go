@@ -12,7 +12,8 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 )
 
-// leaderOfOld is a node that takes itself for the leader. Its replica is at entry 1 until a barrier is committed.
+// leaderOfOld is a node that takes itself for the leader. Its replica is at entry 1 until a barrier
+// is committed.
 type leaderOfOld struct {
 	Backend
 	barrier error // the outcome of a barrier
@@ -32,7 +33,8 @@ func (l *leaderOfOld) Read(context.Context, string) (wire.Agreed, error) {
 	return wire.Agreed{}, l.barrier
 }
 
-// A read is a challenger's last look before a fence. A deposed leader would show a live holder as silent.
+// A read is a challenger's last look before a fence. A deposed leader would show a live holder as
+// silent.
 func TestARoundOfReadsWaitsForABarrier(t *testing.T) {
 	for name, row := range map[string]struct {
 		barrier error
