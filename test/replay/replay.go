@@ -10,11 +10,13 @@
 package replay
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"runtime/pprof"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -35,6 +37,7 @@ var Unseeded error
 // runtime, and runs that program instead. Where it can't, it says so and runs the tests as they are.
 func Main(m *testing.M) {
 	runtime.GOMAXPROCS(1)
+	_ = os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",tracebacklabels=1") // a panic names its test and seed
 	if seeded {
 		removeProgram()
 		debug.SetGCPercent(-1)
@@ -54,11 +57,13 @@ func Run(t *testing.T, seed uint64, history func(*testing.T)) {
 	if seeded && heapSize() > garbageLimit {
 		runtime.GC()
 	}
-	begin(seed)
-	defer end()
-	synctest.Test(t, func(t *testing.T) {
-		cryptotest.SetGlobalRandom(t, seed)
-		history(t)
+	pprof.Do(t.Context(), pprof.Labels("test", t.Name(), "seed", fmt.Sprint(seed)), func(context.Context) {
+		begin(seed)
+		defer end()
+		synctest.Test(t, func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, seed)
+			history(t)
+		})
 	})
 }
 

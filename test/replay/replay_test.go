@@ -127,6 +127,21 @@ func TestChangedProgramIsNotReplaced(t *testing.T) {
 	}
 }
 
+func TestPanicNamesItsSeed(t *testing.T) {
+	if os.Getenv("PANIC") != "" {
+		Run(t, 4711, func(*testing.T) {
+			go panic("planted")
+			time.Sleep(time.Second)
+		})
+	}
+	Needed(t)
+	child := exec.Command("/proc/self/exe", "-test.run", t.Name())
+	child.Env = append(os.Environ(), "PANIC=1")
+	if out, _ := child.CombinedOutput(); !strings.Contains(string(out), "4711") {
+		t.Errorf("no seed in:\n%s", out)
+	}
+}
+
 func TestTraceIsKept(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)

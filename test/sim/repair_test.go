@@ -17,7 +17,7 @@ func (d *Data) tend() {
 		d.best().acceptLoss()
 	case writer.writable && writer.n.answers(d.group):
 		for _, s := range d.servers {
-			if s != writer && s.status != nil && s.operable() && !s.ordinary {
+			if s != writer && s.status != nil && s.status.Server != nil && s.operable() && !s.ordinary {
 				s.repair(writer)
 			}
 		}
