@@ -164,6 +164,17 @@ func TestAPortThatLeavesItsBridgeIsStillThere(t *testing.T) {
 	m.ip("link set there nomaster", "link set here master other")
 	m.is("here", "running")
 	m.ip("link del other")
+	for { // a question may come between any two events
+		messages, err := m.events.receive()
+		if err != nil {
+			break
+		}
+		for _, event := range messages {
+			if m.apply(event); !m.links["here"].Exists() {
+				t.Fatalf("it is missing after an event of type %d and family %d", event.Header.Type, event.Data[0])
+			}
+		}
+	}
 	m.is("here", "running")
 }
 
