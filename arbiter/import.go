@@ -77,6 +77,8 @@ func (r Record) importable() error {
 	case !r.AtLeast(withSeal) || !isLife(r.Origin.ID) || r.Sealed(),
 		slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), held), slices.ContainsFunc(r.Fences, open):
 		return refuse(Unacceptable, "an imported record has an origin, and no seal, holder or open fence")
+	case len(r.Fences) > 2*fenceHistory || len(r.History) > maxHistory: // each later command would have to cut them down
+		return refuse(Unacceptable, "%d fences and %d bytes of history are more than a ledger keeps", len(r.Fences), len(r.History))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import "fmt"
 // one node shoots, once, and everybody can read who ordered it. A node that holds a group must have
 // stood still since it was seen, unless the operator spelt out that it is to be shot nevertheless. So must
 // one that was declared dead: a device may have lied, or a person, and the machine runs.
+// Force is also needed for a holder of the sealed ledger that this one came from: its beats can't be seen here.
 type Order struct {
 	Boot     Boot   `json:"boot"` // the fencer
 	Target   Boot   `json:"target"`
