@@ -27,6 +27,20 @@ type LedgerBackup struct {
 	At      string          `json:"at"`      // RFC 3339, its wall clock
 	Current bool            `json:"current"` // a majority agreed that it was so; false: what the node saw last
 	Record  json.RawMessage `json:"record"`
+	Backend string          `json:"backend,omitempty"` // that kept the ledger; "" for the embedded one
+}
+
+// SealNode is a [Node] that can seal its ledger for a move.
+type SealNode interface {
+	// SealLedger ends all changes of holder, and returns the export to move the ledger with.
+	SealLedger(ctx context.Context, r SealRequest) (LedgerBackup, error)
+	// UnsealLedger calls the move off.
+	UnsealLedger(ctx context.Context, r SealRequest) error
+}
+
+// SealRequest seals the ledger, or ends its seal.
+type SealRequest struct {
+	Operator string `json:"operator"`
 }
 
 // LedgerGCAnswer is what a clean-up of the ledger found.
@@ -57,6 +71,35 @@ func ledgerRoutes(mux *http.ServeMux, n LedgerNode) {
 		}
 		answer(w, struct{}{}, err)
 	})
+}
+
+func sealRoutes(mux *http.ServeMux, n SealNode) {
+	mux.HandleFunc("POST /v1/ledger/seal", func(w http.ResponseWriter, r *http.Request) {
+		var b LedgerBackup
+		req, err := body[SealRequest](w, r)
+		if err == nil {
+			b, err = n.SealLedger(r.Context(), req)
+		}
+		answer(w, b, err)
+	})
+	mux.HandleFunc("POST /v1/ledger/unseal", func(w http.ResponseWriter, r *http.Request) {
+		req, err := body[SealRequest](w, r)
+		if err == nil {
+			err = n.UnsealLedger(r.Context(), req)
+		}
+		answer(w, struct{}{}, err)
+	})
+}
+
+// LedgerSeal seals the ledger, and returns its export.
+func (c *Client) LedgerSeal(ctx context.Context, r SealRequest) (LedgerBackup, error) {
+	return ask[LedgerBackup](ctx, c, "/v1/ledger/seal", r)
+}
+
+// LedgerUnseal calls a move of the ledger off.
+func (c *Client) LedgerUnseal(ctx context.Context, r SealRequest) error {
+	_, err := ask[struct{}](ctx, c, "/v1/ledger/unseal", r)
+	return err
 }
 
 // LedgerGC removes what the ledger has of nodes and groups that the file doesn't name.

@@ -109,6 +109,9 @@ func Handler(n Node) http.Handler {
 	})
 	ledgerRoutes(mux, n)
 	reloadRoute(mux, n)
+	if s, ok := n.(SealNode); ok {
+		sealRoutes(mux, s)
+	}
 	if s, ok := n.(StandbyNode); ok {
 		standbyRoute(mux, s)
 	}

@@ -22,6 +22,8 @@ type Status struct {
 	Groups        []Group       `json:"groups"`
 	Fences        []Fence       `json:"fences"`           // newest first
 	Served        []Served      `json:"served,omitempty"` // other clusters whose ledger these nodes keep
+	// OtherLedger says that this node takes no part, because its file names another ledger than its own.
+	OtherLedger bool `json:"other_ledger,omitempty"`
 	// History lists the latest changes of holder, newest first.
 	History []Change `json:"history,omitempty"`
 	// VirtualServers are those that this node runs, as holder or as backup.

@@ -16,6 +16,8 @@ type Origin struct {
 	ID string `json:"id"` // random
 	// Seal is the id of the [Seal] in the export; "" for a backup of a ledger that ran on.
 	Seal string `json:"seal,omitempty"`
+	// Awaited are nodes that must join before any group is taken, with spaces between them: see [Record.AwaitAll].
+	Awaited string `json:"awaited,omitempty"`
 }
 
 // Import replaces an empty or a sealed ledger by a record that [Imported] made. A repeated import

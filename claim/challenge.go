@@ -63,6 +63,8 @@ func (m *Machine) whyNot(now time.Duration) string {
 		return m.rec.WhySealed()
 	case m.rec.Nodes[m.cfg.Self.Node].Barred:
 		return "this node was fenced and came back; it holds nothing until: solevip fence unfence " + self
+	case m.rec.Absent() != "":
+		return m.rec.WhyAbsent()
 	case m.cycledBy() != "":
 		return m.cycledBy() + " switches this machine off and on again, to prove that its former boot is over"
 	case m.whyNoData() != "":

@@ -27,7 +27,7 @@ func (m *Machine) noteStuck(now time.Duration, process string) {
 // mayDemote reports whether the demote hook may begin. A new process first waits for the ledger,
 // which names the epoch.
 func (m *Machine) mayDemote(now time.Duration) bool {
-	informed := m.seen || m.cfg.Inherited != nil || m.cfg.Protection == arbiter.ProtectVRRP
+	informed := m.seen || m.cfg.Inherited != nil || m.cfg.Abandoned > 0 || m.cfg.Protection == arbiter.ProtectVRRP
 	return informed && m.stuck == "" && now >= m.demoteAt
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/solevip/solevip/internal/input"
 	"github.com/solevip/solevip/internal/printable"
 )
 
@@ -87,7 +88,7 @@ func (d *document) parse(b []byte) *yaml.Node {
 		d.wrong("", fmt.Sprintf("the file is larger than the limit of %d MiB", MaxBytes>>20), "is this the right file?")
 		return nil
 	}
-	b = decoded(b)
+	b = input.Decoded(b)
 	if m, ok := notText(b); ok {
 		d.wrongs = append(d.wrongs, d.problem(m, "", "the file is not UTF-8 text", "save it as UTF-8"))
 		return nil

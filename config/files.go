@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/input"
 )
 
 // maxSecret is the size of the largest secret or certificate file. A system's CA bundle must fit.
@@ -413,7 +415,7 @@ func (r reader) read(path, file string) ([]byte, fs.FileMode, bool) {
 		r.report(path, reason(err), "see the file")
 		return nil, 0, false
 	}
-	b = slices.Clip(decoded(b))
+	b = slices.Clip(input.Decoded(b))
 	if r.machine.File != nil {
 		r.refused(path, r.machine.File(file))
 	}

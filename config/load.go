@@ -111,7 +111,7 @@ func Read(path string) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
-	return decoded(b), nil
+	return input.Decoded(b), nil
 }
 
 // Parse reads a file from memory; the name is for the messages. With SkipFiles it reads nothing

@@ -38,6 +38,18 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 	return &claim.Inheritance{Epoch: f.Epoch, Deadline: min(deadline, now+o.TTL), Addresses: f.Addresses}
 }
 
+// abandoned is the epoch in which a former process of this boot held a group by another ledger, or 0.
+func (o *Options) abandoned(g Group) uint64 {
+	if !o.LedgerChanged || g.Protection == arbiter.ProtectVRRP {
+		return 0
+	}
+	f, err := readGroup(groupPath(o.RunDir, g.Name))
+	if err != nil || f.Boot != o.Boot || f.Holder != o.Node {
+		return 0
+	}
+	return f.Epoch
+}
+
 // keepOnly ends the inheritance of groups whose addresses the kernel has not up any more. A file
 // alone is no proof: its writer may have taken the group down and given it back since.
 func (r *roster) keepOnly(kept []string, log *slog.Logger) {

@@ -181,7 +181,7 @@ func (c *fileCheck) warnings(self string, nodes []Node, r arbiter.Record) []stri
 	var out []string
 	for _, n := range nodes {
 		text := r.Nodes[n.Name].Shared
-		if n.Name == self || text == "" || r.Nodes[n.Name].Fenced {
+		if n.Name == self || text == "" || r.Nodes[n.Name].Fenced || r.Expects(n.Name) {
 			continue
 		}
 		if c.compared[n.Name].text != text {

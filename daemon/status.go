@@ -31,12 +31,13 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	s.Warnings = append(s.Warnings, v.refusedFile()...)
 	if d.o.Ledger != nil {
 		l := d.o.Ledger.Status()
-		s.Leader, s.Quorum = l.Leader, l.Quorum
+		s.Leader, s.Quorum, s.OtherLedger = l.Leader, l.Quorum, l.Other
 		if l.Problem != "" {
 			s.Warnings = append(s.Warnings, l.Problem)
 		}
 		s.Warnings = append(s.Warnings, l.Warnings...)
 	}
+	s.Warnings = append(s.Warnings, v.moving()...)
 	s.Upgrade = v.upgrade()
 	if h, ok := d.o.Ledger.(Host); ok {
 		s.Served = h.Served()

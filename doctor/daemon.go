@@ -14,6 +14,8 @@ func Daemon(s api.Status, command string, told []string) []Finding {
 	const about = "daemon"
 	out := []Finding{{OK, about, "runs as " + s.Node, ""}}
 	switch {
+	case s.OtherLedger:
+		out[0] = Finding{Problem, about, "takes no group and fences nobody: its file names another ledger than its own", "see the warning below"}
 	case s.Protected() && !s.Quorum:
 		out[0] = Finding{Problem, about, "has no quorum: nothing is claimed, and a holder stops at its deadline", "a majority of the ledger's nodes must run and reach each other: see the lines about the peers"}
 	case s.Protected() && s.Leader == "": // etcd may keep that from its user

@@ -26,6 +26,8 @@ func quorum(s api.Status) answer {
 	switch {
 	case !s.Protected():
 		return answer{mark: none, Text: "No quorum is needed", More: "VRRP alone decides: no group has a lease."}
+	case s.OtherLedger:
+		return answer{mark: no, Text: "The file names another ledger", More: fmt.Sprintf("%s doesn't belong to it. It takes no group, and fences nobody.", s.Node)}
 	case !s.Quorum:
 		return answer{mark: no, Text: "No quorum here", More: fmt.Sprintf("%s can't reach a majority. It takes no group, and drops its addresses when their lease ends.", s.Node)}
 	}

@@ -83,7 +83,7 @@ func spared(s api.Status, g api.Group) bool {
 
 // returns are for the nodes that are missing, unless they are being fenced.
 func returns(s api.Status) []task {
-	if !s.Protected() { // nobody beats
+	if !s.Protected() || s.OtherLedger { // nobody beats, or this node can't see it
 		return nil
 	}
 	var fenced, silent []string

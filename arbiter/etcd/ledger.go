@@ -148,7 +148,7 @@ func (l *Ledger) settle(before, now *view, sent time.Time) error {
 		l.wentBack, l.exact = "", nil
 	}
 	l.doubt, l.trouble = false, nil
-	if before == nil && l.newest == nil && now.formed() {
+	if before == nil && l.newest == nil && now.formed() && now.record.Origin.ID == "" { // an import names who may hold something
 		l.met = time.Now()
 		l.log.Info("first contact with this ledger; claiming nothing until the leases of any earlier ledger have run out", "ledger", now.meta.ID, "wait", l.timing.wait)
 	}

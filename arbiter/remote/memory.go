@@ -26,7 +26,13 @@ type remembered struct {
 	Ledger string `json:"ledger"`
 }
 
+// noMemory is the [Options.Dir] of whoever only looks: nothing is read from a disk, or written.
+const noMemory = os.DevNull
+
 func openMemory(dir string) (memory, error) {
+	if dir == noMemory {
+		return memory{}, nil
+	}
 	m := memory{path: filepath.Join(dir, memoryFile)}
 	b, err := os.ReadFile(m.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -50,8 +56,12 @@ func (m *memory) is(ledger string) error {
 		return nil
 	case "":
 	default:
-		return fmt.Errorf("%w: %s, and this node has been part of %s: correct the list of arbiters; or, if theirs was lost, stop the whole cluster, see that no address of it is up, and delete %s on every node",
-			ErrOtherLedger, ledger, m.ledger, m.path)
+		return fmt.Errorf("%w: %s, and this node has been part of %s: correct the list of arbiters; if their ledger was lost, stop all daemons and restore a backup with solevip ledger import",
+			ErrOtherLedger, ledger, m.ledger)
+	}
+	if m.path == "" {
+		m.ledger = ledger
+		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(m.path), 0o700); err != nil {
 		return fmt.Errorf("remember the ledger: %w", err)

@@ -9,6 +9,9 @@ import (
 // Programs is where the daemon notes which of its programs run.
 func (f Paths) Programs() string { return filepath.Join(f.RunDir, "programs") }
 
+// Refusal is a file that exists while the daemon refuses its file's ledger, as the state directory belongs to another.
+func (f Paths) Refusal() string { return filepath.Join(f.RunDir, "ledger-refused") }
+
 const (
 	DefaultConfig   = "/etc/solevip/solevip.yaml"
 	DefaultStateDir = "/var/lib/solevip"

@@ -13,12 +13,16 @@ import (
 
 // InForce is what the daemon with a run directory works with. It is read once: with thousands of groups that takes a second.
 type InForce struct {
-	RunDir string
-	Known  bool // a daemon left a copy of its file, and this release can read that
-	Conf   config.Config
-	cost   time.Duration // the processor time of this process while it parsed that
-	held   []string      // the groups that are up
+	RunDir  string
+	Known   bool // a daemon left a copy of its file, and this release can read that
+	Conf    config.Config
+	cost    time.Duration // the processor time of this process while it parsed that
+	held    []string      // the groups that are up
+	refuses bool          // the daemon takes no part in the file's ledger
 }
+
+// InLedger reports whether the daemon takes part in a ledger.
+func (is InForce) InLedger() bool { return is.Known && is.Conf.Protected() && !is.refuses }
 
 func ReadInForce(file, runDir string) InForce {
 	is := InForce{RunDir: runDir}
@@ -26,6 +30,8 @@ func ReadInForce(file, runDir string) InForce {
 		return is
 	}
 	is.held = daemon.Held(runDir)
+	_, err := os.Stat(app.Paths{RunDir: runDir}.Refusal())
+	is.refuses = err == nil
 	if text, err := os.ReadFile(copyIn(runDir)); err == nil {
 		before := processorTime()
 		is.Conf, err = config.Parse(file, text, config.Options{})

@@ -27,6 +27,9 @@ func Obstacles(file, node string, is InForce, next config.Config) config.Errors 
 	if !is.Known {
 		return nil
 	}
+	if is.refuses { // it has no ledger to lose
+		is.Conf.Ledger = next.Ledger
+	}
 	all := obstacles(file, is.Conf, next, node, is.held)
 	if moved := unrecordedMoves(file, is.Conf, next, node); len(moved) > 0 && !recordsAddresses(is.RunDir) {
 		all = append(all, moved...)
@@ -51,12 +54,12 @@ func obstacles(file string, is, next config.Config, node string, held []string) 
 	switch {
 	case is.Cluster.Name == next.Cluster.Name:
 	case agreeing:
-		add("cluster.name", everywhere, "can't change from %s to %s while the cluster runs", is.Cluster.Name, next.Cluster.Name)
+		add("cluster.name", "stop the daemons of all nodes, run solevip ledger forget on each, then start them with the new file", "can't change from %s to %s while the cluster runs", is.Cluster.Name, next.Cluster.Name)
 	default:
 		add("cluster.name", here, "can't change from %s to %s while the daemon runs", is.Cluster.Name, next.Cluster.Name)
 	}
 	if was, will := ledgerOf(is), ledgerOf(next); was != will && agreeing {
-		add("ledger", everywhere, "can't move from %s to %s while the cluster runs: nobody there knows who holds what", was, will)
+		add("ledger", "move it with solevip ledger export --seal and solevip ledger import, then restart the daemons; see solevip ledger --help", "can't move from %s to %s while the cluster runs: nobody there knows who holds what", was, will)
 	}
 	was, _ := is.Node(node)
 	if will, _ := next.Node(node); was.Watchdog != nil && (will.Watchdog == nil || *will.Watchdog != *was.Watchdog) {

@@ -10,8 +10,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 )
 
-// etcd opens the ledger on etcd.
-func (w *Wiring) etcd(ctx context.Context) (daemon.Arbiter, error) {
+func (w *Wiring) etcdOptions() etcd.Options {
 	c := w.Conf.Ledger.Etcd
 	o := etcd.Options{
 		Self: w.Node, Cluster: w.Conf.Cluster.Name, Endpoints: c.Endpoints, Prefix: c.Prefix, User: c.Username,
@@ -24,7 +23,12 @@ func (w *Wiring) etcd(ctx context.Context) (daemon.Arbiter, error) {
 			w.endings = append(w.endings, ending{EtcdTLS, func() cert.End { return CertificateEnd(EtcdTLS, t) }})
 		}
 	}
-	l, err := etcd.Open(ctx, o)
+	return o
+}
+
+// etcd opens the ledger on etcd.
+func (w *Wiring) etcd(ctx context.Context) (daemon.Arbiter, error) {
+	l, err := etcd.Open(ctx, w.etcdOptions())
 	if err != nil {
 		return nil, hint.With(fmt.Errorf("ledger: %w", err), "see ledger.etcd in the file")
 	}

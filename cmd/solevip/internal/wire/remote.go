@@ -9,18 +9,25 @@ import (
 	"github.com/solevip/solevip/daemon"
 )
 
-// remote opens the ledger at the arbiters of another cluster.
-func (w *Wiring) remote() (daemon.Arbiter, error) {
+func (w *Wiring) remoteOptions() (remote.Options, error) {
 	own, err := w.Certificate(LedgerTLS, w.Conf.Ledger.TLS)
 	if err != nil {
-		return nil, hint.With(fmt.Errorf("ledger: %w", err),
+		return remote.Options{}, hint.With(fmt.Errorf("ledger: %w", err),
 			fmt.Sprintf("whoever runs the arbiters makes the files with solevip cert issue --cluster %s %s", w.Conf.Cluster.Name, w.Node))
-
 	}
-	l, err := remote.Open(remote.Options{
+	return remote.Options{
 		Cluster: w.Conf.Cluster.Name, Node: w.Node, Arbiters: w.Conf.Ledger.Arbiters, TLS: own, TTL: w.Conf.Timing.TTL,
 		Dir: w.Flags.StateDir, Log: w.log.With("component", "ledger"),
-	})
+	}, nil
+}
+
+// remote opens the ledger at the arbiters of another cluster.
+func (w *Wiring) remote() (daemon.Arbiter, error) {
+	o, err := w.remoteOptions()
+	if err != nil {
+		return nil, err
+	}
+	l, err := remote.Open(o)
 	if err != nil {
 		return nil, hint.With(err, "see ledger.arbiters and ledger.tls in the file")
 	}

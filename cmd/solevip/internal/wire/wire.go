@@ -48,14 +48,15 @@ type Wiring struct {
 	cables  map[cableKey]*cable     // what looks at them
 	stale   staleChecks
 
-	endings  []ending
-	lacks    []string // what the daemon does without
-	agents   *agents
-	vip      *vip.Kernel    // nil on an arbiter
-	source   *reload.Source // nil: of whoever only looks
-	counters *metrics.Counters
-	metrics  net.Listener // nil: no metrics are served
-	Stopped  bool         // the daemon has handed everything over, and no process takes its place
+	endings   []ending
+	lacks     []string // what the daemon does without
+	agents    *agents
+	belonging *belonging     // nil without a ledger
+	vip       *vip.Kernel    // nil on an arbiter
+	source    *reload.Source // nil: of whoever only looks
+	counters  *metrics.Counters
+	metrics   net.Listener // nil: no metrics are served
+	Stopped   bool         // the daemon has handed everything over, and no process takes its place
 }
 
 // New can translate the file, and has started nothing. That is enough for doctor.
@@ -123,7 +124,7 @@ func (w *Wiring) Options(ctx context.Context) (daemon.Options, error) {
 		return o, err
 	}
 	if w.Conf.Protected() {
-		if o.Ledger, err = w.ledger(ctx); err != nil {
+		if err = w.belong(ctx, &o); err != nil {
 			return o, err
 		}
 	}

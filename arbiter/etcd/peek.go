@@ -1,0 +1,42 @@
+package etcd
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// Peek reads the ledger without taking part in it. It writes nothing, neither to etcd nor to the
+// state directory, and doesn't compare the ledger with what the node remembers.
+func Peek(ctx context.Context, opt Options) (arbiter.Record, error) {
+	if err := opt.check(); err != nil {
+		return arbiter.Record{}, err
+	}
+	t := timingFor(opt.TTL)
+	ends, err := newEndpoints(&opt, t)
+	if err != nil {
+		return arbiter.Record{}, err
+	}
+	defer ends.close()
+	life, stop := context.WithCancel(ctx)
+	defer stop()
+	l := &Ledger{opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, life: life}
+	_, now, _, err := l.fetchUnjudged(ctx)
+	if err != nil {
+		return arbiter.Record{}, err
+	}
+	return now.record, nil
+}
+
+// Remembered is the cluster and the prefix of the ledger that a state directory remembers. Both are
+// "" when it remembers none, or that can't be read.
+func Remembered(dir string) (cluster, prefix string) {
+	var m struct{ Cluster, Prefix string }
+	if b, err := os.ReadFile(filepath.Join(dir, memoryFile)); err != nil || json.Unmarshal(b, &m) != nil {
+		return "", ""
+	}
+	return m.Cluster, m.Prefix
+}

@@ -1,0 +1,54 @@
+package wire
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
+	"github.com/solevip/solevip/daemon"
+)
+
+// refusedLedger stands in for a ledger that the state directory doesn't belong to. It shows no
+// record and agrees to nothing, so the daemon takes no protected group and fences nobody.
+type refusedLedger struct {
+	doubt *lineage.Doubt
+	found atomic.Pointer[error] // what the last look at the file's ledger came to
+}
+
+var _ daemon.Tended = (*refusedLedger)(nil)
+
+func (l *refusedLedger) because(why error) { l.found.Store(&why) }
+
+func (l *refusedLedger) what() string {
+	return fmt.Sprintf("%s. The file's ledger %v", l.doubt.What(), *l.found.Load())
+}
+
+func (l *refusedLedger) Status() daemon.LedgerStatus {
+	return daemon.LedgerStatus{Other: l.doubt.Certain(), Problem: fmt.Sprintf("this node takes no part: %s; %s", l.what(), l.doubt.Remedy())}
+}
+
+func (l *refusedLedger) err() error {
+	return fmt.Errorf("%w: %s", arbiter.ErrNotProposed, l.doubt.What())
+}
+
+func (l *refusedLedger) Propose(context.Context, arbiter.Command) (arbiter.Record, error) {
+	return arbiter.Record{}, l.err()
+}
+
+func (l *refusedLedger) Read(context.Context) (arbiter.Record, error) {
+	return arbiter.Record{}, l.err()
+}
+
+func (l *refusedLedger) Watch(ctx context.Context) <-chan arbiter.Record {
+	none := make(chan arbiter.Record)
+	context.AfterFunc(ctx, func() { close(none) })
+	return none
+}
+
+func (l *refusedLedger) Clean(context.Context, []string, []string) (removed, kept []string, err error) {
+	return nil, nil, l.err()
+}
+
+func (l *refusedLedger) Confirm(context.Context, string, string) error { return l.err() }

@@ -1,0 +1,114 @@
+//go:build linux
+
+package netns_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/test/lab"
+)
+
+// elsewhere is the address of the client's machine, which keeps the ledgers that are not embedded.
+const elsewhere = "10.77.0.100"
+
+// serveElsewhere runs a server on that machine until the test ends.
+func (c *cluster) serveElsewhere(argv ...string) {
+	cmd := exec.Command("ip", append([]string{"netns", "exec", c.Namespace("client")}, argv...)...)
+	c.must(cmd.Start())
+	c.t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
+}
+
+// filesElsewhere starts an etcd and a remote arbiter, and returns the lab's file changed for each.
+func (c *cluster) filesElsewhere(embedded string) (onEtcd, remote string) {
+	dir := c.t.TempDir()
+	url := "http://" + elsewhere + ":2379"
+	c.serveElsewhere("etcd", "--data-dir", dir+"/etcd", "--listen-client-urls", url, "--advertise-client-urls", url)
+	for _, args := range []string{"init --cluster arbiters", "issue r1", "issue db1 --cluster lab", "issue db2 --cluster lab"} {
+		c.must(exec.Command(solevip, strings.Fields("cert "+args+" --dir "+dir)...).Run())
+	}
+	tls := func(below string) string {
+		return fmt.Sprintf(`tls: {ca: %s/ca.crt, cert: "%[1]s%[2]s/{node}.crt", key: "%[1]s%[2]s/{node}.key"}`, dir, below)
+	}
+	arbiter := fmt.Sprintf("cluster: {name: arbiters, %s, nodes: {r1: {address: %s, role: arbiter}}}\nledger: {ttl: 1m}\n", tls(""), elsewhere)
+	c.must(os.WriteFile(dir+"/arbiter.yaml", []byte(arbiter), 0o600))
+	c.serveElsewhere(solevip, "run", "-c", dir+"/arbiter.yaml", "--node", "r1", "--state-dir", dir+"/state", "--run-dir", c.RunDir("r1"))
+	members := regexp.MustCompile(`(?m)^(  tls:.*|.*role: arbiter.*)\n`).ReplaceAllString(embedded, "")
+	with := func(keys string) string { return strings.Replace(members, "\nledger:", "\nledger:\n  "+keys, 1) }
+	return with("backend: etcd\n  etcd: {endpoints: [\"" + url + "\"]}"), with("backend: remote\n  arbiters: [" + elsewhere + "]\n  " + tls("/lab"))
+}
+
+func (c *cluster) stopDaemon(node string) {
+	c.t.Helper()
+	ctx, cancel := c.within()
+	defer cancel()
+	c.must(c.Stop(ctx, node))
+}
+
+// TestTheLedgerMoves follows "Moving the ledger" of docs/operation.md through all three backends.
+func TestTheLedgerMoves(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("etcd"); err != nil {
+		t.Skipf("needs etcd (test/setup.sh unpacks it): %v", err)
+	}
+	c := newCluster(t, func(o *lab.Options) { o.TTL = 6 * time.Second }) // a sealed ledger gives no lost lease back
+	embedded, err := os.ReadFile(c.ConfigFile())
+	c.must(err)
+	onEtcd, remote := c.filesElsewhere(string(embedded))
+	ask := func(node string, args ...string) string {
+		t.Helper()
+		out, err := c.Ask(t.Context(), node, "", args...)
+		c.must(err)
+		return out
+	}
+	ask("db1", "fence", "test", "db2")
+	for _, file := range []string{onEtcd, remote, string(embedded)} {
+		holder := c.holder()
+		backup := map[string]string{"db1": "db2", "db2": "db1"}[holder]
+		before, export := c.epoch(holder), filepath.Join(t.TempDir(), "ledger.json")
+		c.must(os.WriteFile(export, []byte(ask(backup, "ledger", "export", "--seal", "--yes-i-mean", "lab")), 0o600))
+		c.must(os.WriteFile(c.ConfigFile(), []byte(file), 0o600))
+		c.stopDaemon(backup)
+		if file == remote { // this daemon comes too early, and waits for the import
+			c.must(c.Start(backup))
+			c.says(backup, func(s api.Status) bool { return s.OtherLedger })
+		}
+		_, err := c.RunOn(t.Context(), backup, solevip, "ledger", "import", export, "-c", c.ConfigFile(), "--node", backup,
+			"--state-dir", filepath.Join(c.Dir, backup, "state"), "--yes-i-mean", "lab")
+		c.must(err)
+		if file != remote {
+			c.must(c.Start(backup))
+		}
+		if file == string(embedded) { // the arbiter still has its disk of the first ledger
+			c.must(c.Start("arb"))
+		}
+		c.says(backup, func(s api.Status) bool { return s.Quorum && lab.GroupOf(s).Suspect == holder })
+		if now := c.holder(); now != holder {
+			t.Fatalf("%s has the address before %s was restarted", now, holder)
+		}
+		c.stopDaemon(holder)
+		c.must(c.Start(holder))
+		s := c.says(backup, func(s api.Status) bool { return lab.GroupOf(s).Held })
+		if got := lab.GroupOf(s).Epoch; got <= before || len(s.Fences) > 0 {
+			t.Fatalf("epoch %d after %d; fences: %+v", got, before, s.Fences)
+		}
+		c.answers(lab.GroupOf(s).Holder)
+		if file == onEtcd {
+			c.stopDaemon("arb")
+		}
+	}
+	if export := ask("db1", "ledger", "export"); !strings.Contains(export, `"identity"`) {
+		t.Errorf("the identity of db2's fence device is lost:\n%s", export)
+	}
+	c.whole()
+}
