@@ -23,6 +23,7 @@ var moveStories = []story{
 	{"the holder dies before it has moved", under(fenced, lenient), diesUnmoved},
 	{"the ledger moves, and the writer goes on alone and dies", spoilable(goesAlone), aloneWhileSealed},
 	{"the ledger moves, and a copy misses writes", spoilable(), gapWhileSealed},
+	{"the ledger moves by a backup, and the others stay behind", under(fenced), movesUnsealed},
 	{"a move is called off", spoilable(), calledOff},
 }
 
@@ -76,18 +77,18 @@ func (w *World) seal(n *Node) bool {
 }
 
 // importExport begins the new ledger.
-func (w *World) importExport() {
+func (w *World) importExport(awaited ...string) {
 	sealed := w.ledger
 	w.ledger = &Ledger{w: w, apply: sealed.apply, record: arbiter.Record{Index: 1}}
-	w.ledger.imports(sealed.record)
+	w.ledger.imports(sealed.record, awaited...)
 }
 
 // callOff imports the export into the sealed ledger itself, below running daemons.
 func (w *World) callOff() { w.ledger.imports(w.ledger.record) }
 
-func (l *Ledger) imports(export arbiter.Record) {
+func (l *Ledger) imports(export arbiter.Record, awaited ...string) {
 	w := l.w
-	next, err := l.apply(l.record, arbiter.Import{Node: "a", Record: arbiter.Imported(export, "i1")})
+	next, err := l.apply(l.record, arbiter.Import{Node: "a", Record: arbiter.Imported(export, "i1").AwaitAll(awaited...)})
 	if err != nil {
 		w.fail("liveness", "the export is refused: %v", err)
 	}
@@ -277,6 +278,29 @@ func (n *Node) hasFile(name string) bool {
 	return err == nil
 }
 
+// movesUnsealed is a move by a plain export. The holder follows first, and hands over in the former ledger.
+func movesUnsealed(w *World) {
+	holder := w.begun()
+	if w.Found != "" {
+		return
+	}
+	var members []string
+	for _, n := range w.nodes[:w.plan.Members] {
+		members = append(members, n.name)
+	}
+	w.importExport(members...)
+	holder.stop()
+	w.runTo(w.now + 4*time.Second)
+	holder.move()
+	w.runTo(w.now + 8*time.Second)
+	for _, n := range w.nodes {
+		n.stop()
+	}
+	w.runTo(w.now + 4*time.Second)
+	w.moveOthers(nil)
+	w.wellUnshot()
+}
+
 // calledOff is a move that no node has followed. No daemon is restarted.
 func calledOff(w *World) {
 	if writer, _, ok := w.proved(); ok && w.seal(writer.n) {
@@ -308,6 +332,9 @@ var moveMistakes = []mistake{
 	}}},
 	{name: "writes that were missed in a sealed ledger are forgotten", in: spoilable(), play: gapWhileSealed, edits: []edit{{
 		"database/trust.go", "\tk.recalled = missed\n", "\tif !planted {\n k.recalled = missed\n}\n",
+	}}},
+	{name: "a ledger from a backup acts before all members have joined", in: under(fenced), play: movesUnsealed, edits: []edit{{
+		"arbiter/era.go", "known && r.Expects(node)", "known && !planted && r.Expects(node)",
 	}}},
 	{name: "a daemon doesn't register again after an import", in: spoilable(), play: calledOff, edits: []edit{{
 		"claim/session.go", "s.registered && !r.Expects(s.self.Node)", "s.registered && (planted || !r.Expects(s.self.Node))",
