@@ -51,6 +51,12 @@ func (q *requests) SealLedger(ctx context.Context, req api.SealRequest) (api.Led
 	if q.o.Ledger == nil {
 		return api.LedgerBackup{}, errNoLedger
 	}
+	if h, is := q.o.Ledger.(Host); is && len(h.Served()) > 0 {
+		return api.LedgerBackup{}, &api.Error{
+			What: "these nodes keep the ledgers of other clusters, which an export leaves out",
+			Hint: "move each of those ledgers from its own nodes; to replace arbiters, use solevip cluster add and solevip cluster remove",
+		}
+	}
 	if err := q.client.agree(ctx, arbiter.Seal{Node: q.o.Node, ID: rand.Text(), Operator: req.Operator}); err != nil {
 		return api.LedgerBackup{}, disagreement(err)
 	}

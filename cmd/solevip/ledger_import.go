@@ -262,8 +262,8 @@ func (i *importer) report(out io.Writer, r arbiter.Record, next string) {
 		g := r.Groups[name]
 		switch was := g.Suspect.Node; {
 		case was == "" || was == i.node && i.restores():
-		case i.export.Sealed():
-			fmt.Fprintf(out, "%s is on %[2]s: nobody fences %[2]s, and nobody takes %[1]s, before the daemon of %[2]s was restarted\n", name, was)
+		case r.Awaits(g) && !i.restores():
+			fmt.Fprintf(out, "%s was on %[2]s: nobody fences %[2]s, and nobody takes %[1]s, before the daemon of %[2]s was restarted\n", name, was)
 		case r.Awaits(g):
 			fmt.Fprintf(out, "%s was on %[2]s, whose machine runs: nobody fences %[2]s, and nobody takes %[1]s, before the daemon of %[2]s was started\n", name, was)
 		case r.Nodes[was].Fenced || slices.Contains(i.off, was):
