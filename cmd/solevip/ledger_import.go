@@ -50,7 +50,7 @@ func nodeFlags(c *cobra.Command) *app.Paths {
 
 func loadFor(f *app.Paths) (node string, conf config.Config, err error) {
 	if node, err = app.NodeName(f.Node); err == nil {
-		conf, err = config.Load(f.Config, config.Options{Node: node})
+		conf, err = config.Load(f.Config, config.Options{Node: node, Files: config.WarnFiles}) // etcd may want a password
 	}
 	return node, conf, err
 }
