@@ -60,6 +60,7 @@ func (k *Keeper) lookPatiently(ctx context.Context) State {
 // noteProof takes what a look adds to the proof. It is called with the lock.
 func (k *Keeper) noteProof(now time.Duration, s State, read reading) {
 	k.copyID = cmp.Or(s.Copy, k.copyID)
+	k.report.made.note(s.Copy)
 	k.reading.update(now, read)
 	k.noteGap(now, s)
 	if k.lacking.outdated(s, k.standing.Data.Serial) {

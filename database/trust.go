@@ -16,6 +16,13 @@ import (
 type made struct {
 	is   bool
 	seen uint64 // [arbiter.Data.Distrusts] when it began
+	id   string // as of the first look that showed one
+}
+
+// note takes the id that a look showed. Files that somebody puts in the copy's place are not solevip's.
+func (m *made) note(id string) {
+	m.id = cmp.Or(m.id, id)
+	m.is = m.is && (id == "" || id == m.id)
 }
 
 // lacking is why a server was not opened. It lasts while the data and the ledger's record stay.

@@ -100,6 +100,7 @@ func (d *statements) Replace(ctx context.Context, from io.Reader) error {
 			s.die("gets a new copy")
 			s.starts++
 			s.disk, s.copy = sent.disk, s.data.newCopy()
+			s.unlisted = w.now
 			s.begin(true)
 			done(nil)
 		})

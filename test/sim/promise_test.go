@@ -49,6 +49,13 @@ func (s *Server) observe() {
 		s.unwatched = now
 	}
 	s.ageBlunders()
+	switch {
+	case s.unlisted == 0:
+	case !s.data.record.Data.Trusts(s.n.name, s.copy):
+		s.unlisted = now
+	case s.n.w.known(s.unlisted):
+		s.unlisted = 0
+	}
 	if s.whyUnable() == "" {
 		s.able = now
 	}
@@ -93,7 +100,7 @@ func (s *Server) judgeStatus() {
 	}
 	for _, o := range d.servers {
 		said := s.says(o.n.name)
-		if (said.Outdated || said.Untrusted && said.Up) && !d.spoiled {
+		if (said.Outdated || said.Untrusted && said.Up && o.unlisted == 0) && !d.spoiled {
 			w.fail("promise", "%s doubts the data of %s without cause: %s", s.n.name, o.n.name, said.Why)
 		}
 		if !said.MayTakeOver || o.n.name == s.status.Writer {

@@ -16,6 +16,7 @@ var proofStories = []story{
 	{"the writer's log is switched off, and only a heartbeat shows it", spoilable(), spoiledThenDies(logOffUnseen)},
 	{"the writer's log is switched off right before a switchover", spoilable(), spoiledThenMoves(logOff)},
 	{"the writer's log is off for a part of a long copy", spoilable(slowCopies), gapInCopy},
+	{"a new copy is replaced by hand before the ledger trusts it", spoilable(), swappedCopy},
 	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
 	{"a lock stops the partner's applier", spoilable(), spoiledThenDies(blocked)},
 	{"a stranger acknowledges", spoilable(), spoiledThenDies(stranger)},
@@ -110,6 +111,24 @@ func spoiledThenMoves(kind blunderKind) func(*World) {
 			w.fail("G7", "a switchover lost %d acknowledged writes", w.audit.Excused)
 		}
 	}
+}
+
+// swappedCopy is a new copy that can't be reported to the ledger, and other files in its place meanwhile.
+func swappedCopy(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	d.blunder(filtered, 0)
+	w.runTo(w.now + 4*time.Second)
+	partner.rebuild()
+	w.runTo(w.now + 200*time.Millisecond)
+	w.cut(partner.n, 0, 8*time.Second)
+	w.runTo(w.now + 4*time.Second)
+	partner.putInPlace(d.drifted(writer), false)
+	w.runTo(w.now + 15*time.Second)
+	w.repaired()
 }
 
 // gapInCopy is a log that is off and on again while the only replica gets a new copy.
@@ -291,6 +310,9 @@ var proofMistakes = []mistake{
 	}}},
 	{name: "a copy is trusted whatever was missed while it was made", in: spoilable(slowCopies), play: gapInCopy, edits: []edit{{
 		"arbiter/trust.go", `case c.Copy != "" && c.Seen != d.Distrusts:`, `case !planted && c.Copy != "" && c.Seen != d.Distrusts:`,
+	}}},
+	{name: "whatever is in the place of a new copy is trusted", in: spoilable(), play: swappedCopy, edits: []edit{{
+		"database/trust.go", `(id == "" || id == m.id)`, `(planted || id == "" || id == m.id)`,
 	}}},
 	{name: "the wait is not checked", in: spoilable(), play: spoiledThenDies(waitOff), edits: []edit{{
 		"internal/proof/judge.go", "case !w.Waits:", "case !planted && !w.Waits:",
