@@ -133,6 +133,12 @@ type Group struct {
 	DeadlineMS int64    `json:"deadline_ms"` // of this node's lease from now; 0 when it holds nothing
 	Reason     string   `json:"reason"`      // the rule that matched, in words
 	Addresses  []string `json:"addresses"`
+	// Members are the nodes that may hold it by this node's file, first choice first.
+	Members []string `json:"members,omitempty"`
+	// KeptFor is the only member that may hold it, because its database is detached.
+	KeptFor string `json:"kept_for,omitempty"`
+	// Reads names the group of whose database it has the readers' addresses.
+	Reads string `json:"reads,omitempty"`
 	// KnownAs is the group's name in the ledger, where a node still holds its addresses under
 	// another one than this node's file has.
 	KnownAs  string `json:"known_as,omitempty"`

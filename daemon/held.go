@@ -25,7 +25,7 @@ func (v *view) tell(s *claim.Session) (news bool) {
 	}
 	unfit := map[string]string{}
 	for _, g := range v.groups {
-		if g.protected() && g.unfit != "" {
+		if g.o.Member && g.unfit != "" {
 			unfit[g.o.Name] = g.unfit
 		}
 	}

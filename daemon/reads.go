@@ -3,7 +3,7 @@ package daemon
 import "fmt"
 
 // Addresses for readers are a group of their own, which only one node is fit for: the partner of the
-// writer, or the writer while it is alone. So they move as every group does.
+// writer, or the writer while it is alone or its partner is on standby. So they move as every group does.
 
 // elsewhereRead is why this node must not have the readers' addresses of a group, or "".
 func (v *view) elsewhereRead(g *group) string {
@@ -15,7 +15,7 @@ func (v *view) elsewhereRead(g *group) string {
 		data = v.record.Groups[of.nameIn(v.record)].Data
 	}
 	reader := data.Writer
-	if data.Partner != "" && v.now < v.silentAt(data.Partner) {
+	if data.Partner != "" && v.now < v.silentAt(data.Partner) && standbyOf(v.record, data.Partner) == "" {
 		reader = data.Partner
 	}
 	switch reader {

@@ -149,7 +149,7 @@ func (v *view) machineStatus(n Node) api.Machine {
 }
 
 func (v *view) groupStatus(g *group, quorum bool) api.Group {
-	s := api.Group{Name: g.o.Name, Protection: string(g.o.Protection), Addresses: g.o.Addresses}
+	s := api.Group{Name: g.o.Name, Protection: string(g.o.Protection), Addresses: g.o.Addresses, Members: g.members, Reads: g.o.Reads}
 	s.Checks, s.Database = g.checkStatus(), v.databaseStatus(g)
 	name := g.nameIn(v.record)
 	ledger := v.record.Groups[name]
@@ -170,6 +170,9 @@ func (v *view) groupStatus(g *group, quorum bool) api.Group {
 	}
 	if !ledger.Holder.IsZero() {
 		s.Holder = ledger.Holder.Node
+	}
+	if ledger.Data.IsDetached() {
+		s.KeptFor = ledger.Data.Writer
 	}
 	s.Held = v.held(g, s.Holder, quorum)
 	s.Epoch, s.Suspect, s.Next = ledger.Epoch, ledger.Suspect.Node, ledger.Next

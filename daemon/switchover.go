@@ -103,6 +103,9 @@ func (v *view) whyUnfit(g *group, node string) string {
 	if why := standbyOf(v.record, node); why != "" {
 		return why
 	}
+	if v.record.Nodes[node].Barred {
+		return "it was fenced and came back, and waits for solevip fence unfence " + node
+	}
 	if verdict := v.forMove(g, node); !verdict.Whole() {
 		return verdict.Why
 	}

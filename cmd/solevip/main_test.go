@@ -82,7 +82,7 @@ func checkCode(ts *testscript.TestScript, want string, err error) {
 }
 
 // answering is a node that answers as a script tells it, at the control socket of $RUN: with the status in
-// its first argument's file, and with refusals to everything else.
+// its first argument's file, with an empty answer at the paths that follow, and with refusals to everything else.
 func answering() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -96,6 +96,9 @@ func answering() {
 	status := func(w http.ResponseWriter, _ *http.Request) { w.Write(file) }
 	mux.HandleFunc("GET /v1/status", status)
 	mux.HandleFunc("GET /v1/watch", status) // and then it ends
+	for _, path := range os.Args[2:] {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("{}")) })
+	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusConflict)
 		w.Write([]byte(`{"error": "refused: ` + r.URL.Path + `", "hint": "try something else"}`))

@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/outage"
+	"github.com/solevip/solevip/config"
 )
 
 const reloadUsage = `reload makes the daemon read its configuration again, and switch to an upgraded binary. The addresses
@@ -15,12 +19,17 @@ stay up. If the file has mistakes, reload prints them, changes nothing, and exit
 
   solevip reload
 
-It waits for running hooks and fences. If this node may no longer hold a group, it hands it over first.`
+It waits for running hooks and fences. If this node may no longer hold a group, it hands it over first.
+If no other node could take that group, reload asks. In a script it warns, and goes on.`
 
 func newReload() *cobra.Command {
 	c := &cobra.Command{Use: "reload", Short: "apply a changed configuration or an upgrade, with the addresses up", Long: reloadUsage, Args: cli.Exactly()}
+	yes := addYesFlag(c)
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if err := f.confirmOutage(c, f.goingDownByReload(c.Context()), *yes); err != nil {
+			return err
+		}
 		began := time.Now()
 		now, err := f.api().Reload(c.Context())
 		switch {
@@ -45,4 +54,21 @@ func newReload() *cobra.Command {
 		return err
 	}
 	return c
+}
+
+// goingDownByReload are the groups that the daemon's file, as it is now, would leave without a holder.
+// A file that can't be read leaves none: the daemon refuses it, and says why.
+func (f *client) goingDownByReload(ctx context.Context) []outage.Move {
+	s, err := f.api().Status(ctx)
+	if err != nil {
+		return nil
+	}
+	if info, err := os.Stat(s.Configuration.File); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	conf, err := config.Load(s.Configuration.File, config.Options{})
+	if err != nil {
+		return nil
+	}
+	return f.goingDown(ctx, outage.Change{Node: s.Node, File: outage.FileOf(conf)})
 }

@@ -1,0 +1,237 @@
+// Package outage says what becomes of groups when an operator takes a node away: which node takes
+// each, or why none would. Dry runs show its answer, and commands warn by it.
+//
+// It judges a status, and asks nobody. The ledger alone decides who really takes a group.
+package outage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/api"
+)
+
+// Change is what a command does to a node.
+type Change struct {
+	Node string
+	// Off says that it loses its power, and the ledger its vote.
+	Off bool
+	// File is set for a reload, after which the node keeps the groups that the file still gives it.
+	File *File
+}
+
+// Move is what becomes of one group.
+type Move struct {
+	Group api.Group
+	To    string // the node that takes it; "" when none would
+	Why   string // why none would
+	// Down says that the group is up now, and would not be afterwards.
+	Down bool
+	// Unheard says that the answer counts on a node which has not beaten since the question was
+	// asked. The caller asks again until that has ended.
+	Unheard bool
+	// Unproved says that a database's partner may yet be proved complete.
+	Unproved bool
+}
+
+// Plan lists the groups that a change takes from their holders. The status was taken some time
+// after the question was asked; a beat of that time is fresh proof of life.
+func Plan(s api.Status, c Change, waited time.Duration) []Move {
+	p := planner{s, c, waited}
+	moves := []Move{}
+	quorum, unheard := p.quorumAfter()
+	for _, g := range s.Groups {
+		m := Move{Group: g}
+		switch protected := g.Protection != vrrp; {
+		case protected && !quorum && g.Holder != "":
+			m.Why = "without " + c.Node + " the ledger has no quorum"
+		case p.loses(g):
+			m = p.move(g)
+			m.Unheard = m.Unheard || protected && unheard
+		case protected && unheard && g.Holder != "":
+			m.To, m.Unheard = g.Holder, true
+		default:
+			continue
+		}
+		m.Down = m.To == "" && p.isUp(g)
+		moves = append(moves, m)
+	}
+	return moves
+}
+
+const (
+	vrrp = "vrrp"
+	// patience is how long a node may be unheard before it counts as silent, however long the ttl is.
+	// Beats are 15 s apart at most.
+	patience = 20 * time.Second
+)
+
+type planner struct {
+	api.Status
+	change Change
+	waited time.Duration
+}
+
+// loses reports whether the node has a group and won't keep it. The active router of a vrrp group
+// may be any member that can be, unless this node hears it and knows its name.
+func (p planner) loses(g api.Group) bool {
+	node := p.change.Node
+	unnamed := g.Holder == "" && !slices.Contains(p.members(g), p.Node) || g.Holder != "" && node != p.Node && !slices.Contains(p.members(g), g.Holder)
+	holds := g.Holder == node || g.Protection == vrrp && unnamed && p.whyNot(g, node) == ""
+	return holds && (p.change.File == nil || !slices.Contains(p.change.File.members(g), node))
+}
+
+// isUp reports whether a group is up, or about to be. One whose holder is dead loses nothing.
+func (p planner) isUp(g api.Group) bool {
+	if g.Protection == vrrp {
+		return true
+	}
+	return p.Quorum && p.whyDead(g.Holder) == ""
+}
+
+// members are those of a group, first choice first. A daemon of an earlier release names none.
+func (p planner) members(g api.Group) []string {
+	if len(g.Members) > 0 {
+		return g.Members
+	}
+	var all []string
+	for _, n := range p.Nodes {
+		if n.Role == "member" {
+			all = append(all, n.Name)
+		}
+	}
+	return all
+}
+
+// move finds the first member that can take a group.
+func (p planner) move(g api.Group) Move {
+	m, members := Move{Group: g}, p.members(g)
+	if file := p.change.File; file != nil {
+		if members = file.members(g); len(members) == 0 {
+			return Move{Group: g, Why: "no group of the new file has its addresses"}
+		}
+	}
+	var reasons []string
+	for _, node := range members {
+		if node == p.change.Node {
+			continue
+		}
+		why := p.whyNot(g, node)
+		if why == "" {
+			why = whyNoData(g.Database, node)
+			m.Unproved = m.Unproved || why != "" && g.Database.Partner == node
+		}
+		if why == "" {
+			return Move{Group: g, To: node, Unheard: !p.isHeard(node)}
+		}
+		reasons = append(reasons, why)
+	}
+	m.Why = cmp.Or(strings.Join(reasons, "; "), "it has no other member")
+	return m
+}
+
+// whyNot says why a member can't take a group, whatever its data, or "".
+func (p planner) whyNot(g api.Group, node string) string {
+	n := p.machine(node)
+	unfit := n.Unfit[g.Name]
+	if node == p.Node && g.Role == "fault" {
+		unfit = g.Reason
+	}
+	switch dead := p.whyDead(node); {
+	case !slices.Contains(p.members(g), node):
+		return node + " is a member only by the new file, so it must be reloaded first"
+	case dead != "":
+		return dead
+	case n.Standby != "":
+		return node + " is on standby"
+	case n.Barred && g.Protection != vrrp:
+		return node + " waits for solevip fence unfence " + node
+	case g.KeptFor != "" && g.KeptFor != node:
+		return "its database is detached, so " + node + " may not take it"
+	case g.Reads != "": // a member is unfit for as long as another one serves the readers
+		return p.whyNoReaders(g.Reads, node)
+	case unfit != "":
+		return node + " can't take it: " + unfit
+	}
+	return ""
+}
+
+// whyDead says why a node counts as dead, or "". Without a quorum no beats are seen, and backup
+// routers are silent, so nothing is known.
+func (p planner) whyDead(node string) string {
+	switch n := p.machine(node); {
+	case !p.Quorum:
+		return ""
+	case n.Fenced:
+		return node + " was fenced, or confirmed dead"
+	case node == p.Node:
+		return ""
+	case n.BeatAgeMS < 0:
+		return node + " has never beaten"
+	case n.Silent || p.waited >= patience && !p.isHeard(node):
+		return node + " is silent"
+	}
+	return ""
+}
+
+// whyNoData says why a node's database server may not take over, or "".
+func whyNoData(d *api.Database, node string) string {
+	if d == nil || d.Writer == node {
+		return ""
+	}
+	i := slices.IndexFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node })
+	switch {
+	case i < 0 || d.Partner != node:
+		return node + " is not the database's partner"
+	case !d.Nodes[i].Complete:
+		return fmt.Sprintf("the database on %s can't take over: %s", node, cmp.Or(d.Nodes[i].Why, "see solevip db status"))
+	}
+	return ""
+}
+
+// whyNoReaders says why a node can't serve the readers of a group's database, or "".
+func (p planner) whyNoReaders(group, node string) string {
+	for _, g := range p.Groups {
+		if d := g.Database; g.Name == group && d != nil && d.Writer != node && d.Partner != node {
+			return node + " is neither the writer nor the partner of " + group
+		}
+	}
+	return ""
+}
+
+// quorumAfter reports whether the embedded ledger keeps a quorum, and whether that counts on voters
+// that were not heard since the question.
+func (p planner) quorumAfter() (kept, unheard bool) {
+	if v := p.machine(p.change.Node).Voter; !p.change.Off || !p.Quorum || v == nil || !*v {
+		return true, false
+	}
+	var voters, alive, heard int
+	for _, n := range p.Nodes {
+		if n.Voter == nil || !*n.Voter {
+			continue
+		}
+		voters++
+		if n.Name == p.change.Node || p.whyDead(n.Name) != "" {
+			continue
+		}
+		if alive++; p.isHeard(n.Name) {
+			heard++
+		}
+	}
+	return 2*alive > voters, 2*heard <= voters && heard < alive
+}
+
+// isHeard reports whether a node has beaten since the question, as far as beats are seen at all.
+func (p planner) isHeard(node string) bool {
+	return !p.Quorum || node == p.Node || p.machine(node).BeatAgeMS <= p.waited.Milliseconds()
+}
+
+func (p planner) machine(name string) api.Machine {
+	if i := slices.IndexFunc(p.Nodes, func(n api.Machine) bool { return n.Name == name }); i >= 0 {
+		return p.Nodes[i]
+	}
+	return api.Machine{Name: name, BeatAgeMS: -1}
+}

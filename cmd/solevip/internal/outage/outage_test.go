@@ -1,0 +1,132 @@
+package outage
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/config"
+)
+
+// cluster is the status on db1, which holds the group db, with ways to spoil it.
+type cluster struct {
+	*api.Status
+	db       *api.Group
+	db2, arb *api.Machine
+	change   Change
+	waited   time.Duration
+}
+
+func newCluster() *cluster {
+	s := &api.Status{
+		Node: "db1", Quorum: true,
+		Nodes: []api.Machine{
+			{Name: "db1", Role: "member", Voter: new(true)}, {Name: "db2", Role: "member", Voter: new(true)}, {Name: "arb", Role: "arbiter", Voter: new(true)},
+		},
+		Groups: []api.Group{{Name: "db", Protection: "fence", Role: "holder", Holder: "db1", Members: []string{"db1", "db2"}, Addresses: []string{"10.0.0.1/24"}}},
+	}
+	return &cluster{Status: s, db: &s.Groups[0], db2: &s.Nodes[1], arb: &s.Nodes[2], change: Change{Node: "db1"}}
+}
+
+func (c *cluster) database(partner string, complete bool) {
+	c.db.Database = &api.Database{Writer: "db1", Partner: partner, Nodes: []api.DatabaseNode{{Node: "db1"}, {Node: "db2", Complete: complete, Why: "it lags"}}}
+}
+
+func (c *cluster) reload(name, address string, members ...string) {
+	in := config.Instance{Addresses: []config.Address{{Prefix: netip.MustParsePrefix(address)}}}
+	c.change.File = FileOf(config.Config{Groups: []config.Group{{Name: name, Members: members, Instances: []config.Instance{in}}}})
+}
+
+func (c *cluster) readers(holder string) {
+	c.Groups = append(c.Groups, api.Group{Name: "readers", Protection: "lease", Holder: holder, Members: c.db.Members, Reads: "db"})
+}
+
+func (c *cluster) plan() string {
+	var lines []string
+	for _, m := range Plan(*c.Status, c.change, c.waited) {
+		line := m.Group.Name + " -> " + m.To + m.Why
+		for word, is := range map[string]bool{" (down)": m.Down, " (unheard)": m.Unheard} {
+			if is {
+				line += word
+			}
+		}
+		lines = append(lines, line)
+	}
+	return strings.Join(lines, ", ")
+}
+
+func TestPlan(t *testing.T) {
+	type C = *cluster
+	sick := map[string]string{"db": "check disk: full"}
+	for name, row := range map[string]struct {
+		spoil func(C)
+		want  string
+	}{
+		"all is well":           {func(C) {}, "db -> db2"},
+		"a backup leaves":       {func(c C) { c.change.Node = "db2" }, ""},
+		"the peer is dead":      {func(c C) { c.db2.Silent = true }, "db -> db2 is silent (down)"},
+		"it never ran":          {func(c C) { c.db2.BeatAgeMS = -1 }, "db -> db2 has never beaten (down)"},
+		"it was fenced":         {func(c C) { c.db2.Fenced = true }, "db -> db2 was fenced, or confirmed dead (down)"},
+		"it is on standby":      {func(c C) { c.db2.Standby = "ann" }, "db -> db2 is on standby (down)"},
+		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 can't take it: check disk: full (down)"},
+		"it is barred":          {func(c C) { c.db2.Barred = true }, "db -> db2 waits for solevip fence unfence db2 (down)"},
+		"it is no member":       {func(c C) { c.db.Members = []string{"db1"} }, "db -> it has no other member (down)"},
+		"an old daemon":         {func(c C) { c.db.Members = nil }, "db -> db2"},
+		"its beat is not fresh": {func(c C) { c.db2.BeatAgeMS = 300 }, "db -> db2 (unheard)"},
+		"nor does one come":     {func(c C) { c.db2.BeatAgeMS, c.waited = 21000, patience }, "db -> db2 is silent (down)"},
+		"the peer that is asked is unhealthy": {
+			func(c C) { c.Node, c.db.Role, c.db.Reason = "db2", "fault", "link down" }, "db -> db2 can't take it: link down (down)"},
+		"a third member is well": {
+			func(c C) { c.db2.Silent, c.db.Members = true, []string{"db1", "db2", "arb"} }, "db -> arb"},
+		"the holder is dead already": {
+			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is on standby"},
+
+		"a partner":           {func(c C) { c.database("db2", true) }, "db -> db2"},
+		"a lone writer":       {func(c C) { c.database("", false) }, "db -> db2 is not the database's partner (down)"},
+		"an unproved partner": {func(c C) { c.database("db2", false) }, "db -> the database on db2 can't take over: it lags (down)"},
+		"a detached database": {func(c C) { c.db.KeptFor = "db1" }, "db -> its database is detached, so db2 may not take it (down)"},
+		"readers go to the writer": {
+			func(c C) {
+				c.database("db2", true)
+				c.readers("db2")
+				c.Node, c.change.Node, c.Nodes[0].Unfit = "arb", "db2", map[string]string{"readers": "db2 serves the readers"}
+			}, "readers -> db1"},
+		"the readers of a lone writer": {
+			func(c C) { c.database("", false); c.readers("db1") },
+			"db -> db2 is not the database's partner (down), readers -> db2 is neither the writer nor the partner of db (down)"},
+
+		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Unfit = "vrrp", sick }, "db -> db2 can't take it: check disk: full (down)"},
+		"vrrp bars nobody":                {func(c C) { c.db.Protection, c.db2.Barred = "vrrp", true }, "db -> db2"},
+		"vrrp, with adverts from an unknown address": {
+			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Standby = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is on standby (down)"},
+		"vrrp, asked on the arbiter": {
+			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Silent = "arb", "vrrp", "", true }, "db -> db2 is silent (down)"},
+
+		"the arbiter is cut":         {func(c C) { c.change = Change{Node: "arb", Off: true} }, ""},
+		"with the peer unheard":      {func(c C) { c.change, c.db2.BeatAgeMS = Change{Node: "arb", Off: true}, 300 }, "db -> db1 (unheard)"},
+		"with the peer dead":         {func(c C) { c.change, c.db2.Silent = Change{Node: "arb", Off: true}, true }, "db -> without arb the ledger has no quorum (down)"},
+		"the dead peer is cut":       {func(c C) { c.change, c.db2.Silent = Change{Node: "db2", Off: true}, true }, ""},
+		"the holder and the arbiter": {func(c C) { c.change.Off, c.arb.Silent = true, true }, "db -> without db1 the ledger has no quorum (down)"},
+		"a standby keeps its vote":   {func(c C) { c.arb.Silent = true }, "db -> db2"},
+		"the ledger is elsewhere":    {func(c C) { c.change.Off, c.Nodes[0].Voter, c.arb.Silent = true, nil, true }, "db -> db2"},
+
+		"a reload keeps it":        {func(c C) { c.db2.Silent = true; c.reload("db", "10.0.0.2/24", "db1") }, ""},
+		"it renames the group":     {func(c C) { c.db2.Silent = true; c.reload("orders", "10.0.0.1/25", "db1", "db2") }, ""},
+		"it hands the group over":  {func(c C) { c.reload("db", "10.0.0.1/24", "db2") }, "db -> db2"},
+		"to a dead peer":           {func(c C) { c.db2.Silent = true; c.reload("db", "10.0.0.1/24", "db2") }, "db -> db2 is silent (down)"},
+		"to a new member":          {func(c C) { c.reload("db", "10.0.0.1/24", "db3") }, "db -> db3 is a member only by the new file, so it must be reloaded first (down)"},
+		"it has the group no more": {func(c C) { c.reload("web", "10.0.0.9/24", "db1", "db2") }, "db -> no group of the new file has its addresses (down)"},
+		"without a ledger no peer counts as dead": {
+			func(c C) {
+				c.Quorum, c.db.Protection, c.db2.BeatAgeMS = false, "vrrp", -1
+				c.reload("db", "10.0.0.1/24", "db2")
+			}, "db -> db2"},
+	} {
+		c := newCluster()
+		if row.spoil(c); c.plan() != row.want {
+			t.Errorf("%s: %q, want %q", name, c.plan(), row.want)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/cmd/solevip/internal/outage"
+)
+
+// proofTime is how long a command waits for the proof that a database's partner is complete, as a
+// switchover does.
+const proofTime = 5 * time.Second
+
+// foresee says what a change would do to the groups. A node that died a moment ago looks alive until
+// its lease is over, so it waits for the next beat of each node that the answer counts on.
+func (f *client) foresee(ctx context.Context, change outage.Change) (api.Status, []outage.Move, error) {
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		waited := time.Since(began)
+		s, err := f.api().Status(ctx)
+		if err != nil {
+			return s, nil, err
+		}
+		moves := outage.Plan(s, change, waited)
+		waits := func(m outage.Move) bool { return m.Unheard || m.Unproved && waited < proofTime }
+		if !slices.ContainsFunc(moves, waits) {
+			return s, moves, nil
+		}
+	}
+}
+
+// goingDown are the groups that a change would leave without a holder. If the daemon doesn't answer,
+// the request that follows reports that.
+func (f *client) goingDown(ctx context.Context, change outage.Change) []outage.Move {
+	_, moves, _ := f.foresee(ctx, change)
+	return slices.DeleteFunc(moves, func(m outage.Move) bool { return !m.Down })
+}
+
+func addYesFlag(c *cobra.Command) *bool {
+	return c.Flags().BoolP("yes", "y", false, "don't ask, even if no node would hold a group")
+}
+
+// confirmOutage warns of groups that go down. At a terminal it asks as well; a script goes on.
+func (f *client) confirmOutage(c *cobra.Command, down []outage.Move, yes bool) error {
+	warnOfOutage(c.ErrOrStderr(), down)
+	if len(down) == 0 || yes || f.json() || !cli.IsTerminal(c.InOrStdin()) || !cli.IsTerminal(c.ErrOrStderr()) {
+		return nil
+	}
+	answer, _ := cli.Ask(c, "Go on? [y/N]") // no answer is a no
+	if slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) {
+		return nil
+	}
+	return hint.With(fmt.Errorf("nothing was changed"), "see solevip status; to go on without the question, add --yes")
+}
+
+// warnOfOutage writes a line for each reason why groups go down.
+func warnOfOutage(w io.Writer, down []outage.Move) {
+	var reasons []string
+	byReason := map[string][]outage.Move{}
+	for _, m := range down {
+		if byReason[m.Why] == nil {
+			reasons = append(reasons, m.Why)
+		}
+		byReason[m.Why] = append(byReason[m.Why], m)
+	}
+	for _, why := range reasons {
+		fmt.Fprintf(w, "solevip: warning: no node would hold %s, so the addresses go down: %s\n", groupNames(byReason[why]), why)
+	}
+}
+
+// groupNames lists the groups of some moves, and counts those that would not fit a line.
+func groupNames(moves []outage.Move) string {
+	const most = 10
+	var names []string
+	for _, m := range moves[:min(len(moves), most)] {
+		names = append(names, m.Group.Name)
+	}
+	if len(moves) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(moves)-most)
+	}
+	return strings.Join(names, ", ")
+}
