@@ -84,6 +84,7 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 		d.post(func(now time.Duration) {
 			if stuck != nil {
 				d.awaitStuck(now, g, stuck)
+				defer d.assess(now, g) // once the machine knows that the hook has failed
 			}
 			switch a.(type) {
 			case claim.Promote:
@@ -113,13 +114,12 @@ func (d *Daemon) inheritHooks(now time.Duration, g *group) {
 	}
 }
 
-// awaitStuck keeps a group unclean, and this node unfit for it, until the killed processes of its
-// hook are gone.
+// awaitStuck keeps a group unclean until the killed processes of its hook are gone. The next
+// assessment finds this node unfit for it.
 func (d *Daemon) awaitStuck(now time.Duration, g *group, stuck *proc.Hanging) {
 	g.stuck = stuck.Processes
 	d.log.Error("a killed hook hangs in the kernel", "group", g.o.Name, "process", g.stuck, "next", g.afterStuck(d.o.Node))
 	d.step(now, g, claim.Stuck{Process: g.stuck})
-	d.assess(now, g)
 	d.task(func(ctx context.Context) {
 		select {
 		case <-stuck.Ended:
@@ -127,6 +127,7 @@ func (d *Daemon) awaitStuck(now time.Duration, g *group, stuck *proc.Hanging) {
 			return
 		}
 		d.post(func(now time.Duration) {
+			defer d.assess(now, g)
 			if another := d.o.Stuck(g.o.Name); another != nil {
 				d.awaitStuck(now, g, another)
 				return
@@ -134,7 +135,6 @@ func (d *Daemon) awaitStuck(now time.Duration, g *group, stuck *proc.Hanging) {
 			d.log.Info("the killed hook has ended", "group", g.o.Name, "process", g.stuck)
 			g.stuck = ""
 			d.step(now, g, claim.Stuck{})
-			d.assess(now, g)
 		})
 	})
 }
