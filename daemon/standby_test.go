@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon"
 )
 
 func TestANodeOnStandbyHandsOverAndTakesNothing(t *testing.T) {
@@ -36,5 +38,23 @@ func TestANodeOnStandbyHandsOverAndTakesNothing(t *testing.T) {
 		c.want("up on db1", c.upOn("db1"), false)
 		say("db1", "db1", false)
 		c.await("db1 binds db epoch 3", 3*takeover)
+	})
+}
+
+// Commands that take a node away judge by this whether a peer would take over.
+func TestOtherNodesSeeWhoIsUnfitForAVRRPGroup(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.alter = func(node string, o *daemon.Options) {
+			plain := daemon.Group{Name: "plain", Protection: arbiter.ProtectVRRP, Member: true, Priority: map[string]uint8{"db1": 100, "db2": 200}}
+			if node == "db2" {
+				plain.Fault = "its hook is missing"
+			}
+			o.Groups = append(o.Groups, plain)
+		}
+		c.held()
+		time.Sleep(takeover)
+		s := c.status("db1")
+		c.want("db2", s.Nodes[1].Unfit["plain"], "its hook is missing")
+		c.want("members", strings.Join(s.Groups[1].Members, " "), "db2 db1")
 	})
 }

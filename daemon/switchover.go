@@ -104,7 +104,7 @@ func (v *view) whyUnfit(g *group, node string) string {
 		return why
 	}
 	if v.record.Nodes[node].Barred {
-		return "it was fenced and came back, and waits for solevip fence unfence " + node
+		return "it was not unfenced yet: solevip fence unfence " + node
 	}
 	if verdict := v.forMove(g, node); !verdict.Whole() {
 		return verdict.Why
