@@ -34,6 +34,8 @@ type Status struct {
 	// Maintenance holds automatic shots back; null when there is none.
 	Maintenance *Maintenance `json:"maintenance,omitempty"`
 	Warnings    []string     `json:"warnings,omitempty"` // what an operator should mend
+	// Sealed says that the ledger is being moved, so no protected group changes its holder.
+	Sealed bool `json:"sealed,omitempty"`
 	// Certificates are those by which others know this node.
 	Certificates []Certificate `json:"certificates,omitempty"`
 }

@@ -38,7 +38,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 		s.Warnings = append(s.Warnings, l.Warnings...)
 	}
 	s.Warnings = append(s.Warnings, v.moving()...)
-	s.Upgrade = v.upgrade()
+	s.Upgrade, s.Sealed = v.upgrade(), d.record.Sealed()
 	if h, ok := d.o.Ledger.(Host); ok {
 		s.Served = h.Served()
 	}

@@ -81,7 +81,17 @@ func (p planner) loses(g api.Group) bool {
 	node := p.change.Node
 	unnamed := g.Holder == "" && !slices.Contains(p.members(g), p.Node) || g.Holder != "" && node != p.Node && !slices.Contains(p.members(g), g.Holder)
 	holds := g.Holder == node || g.Protection == vrrp && unnamed && p.whyNot(g, node) == ""
-	return holds && (p.change.File == nil || !slices.Contains(p.change.File.members(g), node))
+	return holds && !p.keeps(g)
+}
+
+// keeps reports whether a reload leaves a group with the node. One that is renamed is taken anew,
+// which a sealed ledger refuses.
+func (p planner) keeps(g api.Group) bool {
+	file := p.change.File
+	if file == nil || p.Sealed && g.Protection != vrrp && file.byName[g.Name] == nil {
+		return false
+	}
+	return slices.Contains(file.members(g), p.change.Node)
 }
 
 // isUp reports whether a group is up, or about to be. One whose holder is dead loses nothing.
@@ -108,6 +118,9 @@ func (p planner) members(g api.Group) []string {
 
 // move finds the first member that can take a group.
 func (p planner) move(g api.Group) Move {
+	if p.Sealed && g.Protection != vrrp {
+		return Move{Group: g, Why: "the ledger is sealed for a move"}
+	}
 	m, members := Move{Group: g}, p.members(g)
 	if file := p.change.File; file != nil {
 		if members = file.members(g); len(members) == 0 {

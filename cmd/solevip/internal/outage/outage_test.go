@@ -83,6 +83,9 @@ func TestPlan(t *testing.T) {
 		"the holder is dead already": {
 			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is on standby"},
 
+		"a sealed ledger": {func(c C) { c.Sealed = true }, "db -> the ledger is sealed for a move (down)"},
+		"a rename in it":  {func(c C) { c.Sealed = true; c.reload("orders", "10.0.0.1/24", "db1") }, "db -> the ledger is sealed for a move (down)"},
+
 		"a partner":           {func(c C) { c.database("db2", true) }, "db -> db2"},
 		"a lone writer":       {func(c C) { c.database("", false) }, "db -> db2 is not the database's partner (down)"},
 		"an unproved partner": {func(c C) { c.database("db2", false) }, "db -> the database on db2 can't take over: it lags (down)"},
