@@ -175,10 +175,10 @@ func TestALeaderThatCannotBeReachedKeepsItsLeaseAndEndsNobodys(t *testing.T) {
 			c := newWalled(t, 3*time.Second, "a", "b", "arb")
 			defer c.stopAll()
 			c.propose(arbiter.Register{Boot: boot("b")})
-			if err := c.nodes["arb"].TransferLeadership(t.Context(), "a"); err != nil {
-				t.Fatal(err)
-			}
-			c.leader()
+			c.until("a leading", time.Minute, func() bool {
+				_ = c.nodes["arb"].TransferLeadership(t.Context(), "a") // a refuses while its own hand-over ends
+				return c.leader() == "a"
+			})
 			c.renews(name, 3, func() { c.close("a") })
 		})
 	}

@@ -107,3 +107,23 @@ func TestReloadOfAFileThatCutsTheNodeOff(t *testing.T) {
 	}
 	c.must(c.reload(holder))
 }
+
+// The others are reloaded first, so for a while their file has an address at which nobody listens.
+func TestReloadWithAnotherAddressForTheHolder(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, func(o *lab.Options) { o.TTL = 4 * time.Second })
+	holder := c.holder()
+	epoch, from := c.epoch(holder), time.Now()
+	me, _ := lab.NodeNamed(holder)
+	c.edit(me.Addr.String(), "10.77.0.98")
+	if err := c.reload("arb"); err == nil || !strings.Contains(err.Error(), "nothing answers at 10.77.0.98:7420") {
+		t.Errorf("reload with an address that no machine has: %v", err)
+	}
+	c.edit("10.77.0.98", "10.77.0.99")
+	_, err := c.in(holder, "ip", "address", "add", "10.77.0.99/24", "dev", "eth0")
+	c.must(err)
+	for _, node := range []string{"arb", lab.Other(holder), holder} {
+		c.must(c.reload(node))
+	}
+	c.unmoved("reload with another address for the holder", from, holder, epoch)
+}
