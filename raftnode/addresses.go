@@ -42,7 +42,7 @@ func openBook(opt *Options, s *store, t Timing) *paths.Book {
 // what has changed, until the node closes.
 func (n *Node) tendAddresses(ctx context.Context, saved map[string]string) {
 	stopListening := n.listenAtFormer(ctx)
-	defer func() { stopListening() }()
+	defer stopListening()
 	for ; ctx.Err() == nil && n.ended() == nil; wire.Pause(ctx, nil, n.timing.Pace) {
 		if known := n.book.Known(); !maps.Equal(known, saved) {
 			saved = known

@@ -105,6 +105,13 @@ func (l *leadership) doubtFor(d time.Duration) {
 // wanted reports whether the leader is to be sought. The lock is held.
 func (l *leadership) wanted() bool { return l.now.leader == "" || time.Now().Before(l.doubt) }
 
+// sought is [leadership.wanted] with the lock. Only during a search is a peer's silence fresh.
+func (l *leadership) sought() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.wanted()
+}
+
 // awaitSearch returns when the leader is to be sought, or with false when ctx is done.
 func (l *leadership) awaitSearch(ctx context.Context) bool {
 	l.mu.Lock()

@@ -19,8 +19,8 @@ import (
 // that says it leads, or has them relayed by a peer that names it (port.go). A leader that a node
 // can't ask in either way hands over.
 //
-// Raft's own streams are never relayed or reversed. They go to the address in the file alone, so that
-// a copy of a machine can't vote beside the original.
+// Raft's own streams are never relayed or reversed. They go only to an address that a file has named
+// (addresses.go), so that a copy of a machine can't vote beside the original.
 
 // seek asks one peer for the leader whenever that is wanted, until the node closes.
 func (n *Node) seek(ctx context.Context, peer string) {
@@ -86,7 +86,7 @@ func (n *Node) linkTo(leader string) *wire.Link {
 // stranded reports whether this node knows a leader, and has found no way to ask it.
 func (n *Node) stranded() bool {
 	to, _ := n.leader.route()
-	return to.via == "" && n.leader.silence(to.leader) >= n.timing.Heartbeat
+	return to.via == "" && n.leader.sought() && n.leader.silence(to.leader) >= n.timing.Heartbeat
 }
 
 // rescue hands leadership over when a follower is stranded: to a node that this follower can ask, and
