@@ -66,6 +66,13 @@ func (w *watchdog) wasSlow() bool {
 	return !w.slowAt.IsZero() && time.Since(w.slowAt) < slowMemory || w.busy > 0 && time.Since(w.since) >= w.slow
 }
 
+// slowSince reports whether a slow write has ended since then.
+func (w *watchdog) slowSince(t time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.slowAt.After(t)
+}
+
 func (w *watchdog) writing() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
