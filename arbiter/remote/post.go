@@ -22,7 +22,7 @@ type post struct {
 	link    *wire.Link
 	wake    chan struct{} // a token ends the pause before a dial
 
-	unreached atomic.Bool // the last dial got no connection, or is still waiting for one
+	unreached atomic.Bool // the last dial got no connection, still waits for one, or that one was broken
 
 	mu        sync.Mutex
 	name      string        // as its certificate has it, "" before it was reached
@@ -104,9 +104,13 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 		begun := time.Now()
 		err := p.link.Stream(ctx, wire.AskWatch, func(raw json.RawMessage, r *arbiter.Record) error { return l.heard(p, raw, r) })
 		p.mu.Lock()
-		first := !p.heard.IsZero() || p.why == ""
+		served := !p.heard.IsZero()
+		first := served || p.why == ""
 		p.heard, p.why = time.Time{}, fmt.Sprint(err)
 		p.mu.Unlock()
+		if last, _ := p.link.Heard(); served && time.Since(last) < leastPatience {
+			p.unreached.Store(true) // a connection that worked was broken, which is no sign of a busy arbiter
+		}
 		l.choose()
 		if first && ctx.Err() == nil {
 			l.o.Log.Info("arbiter lost", "address", p.address, "err", err)

@@ -55,7 +55,8 @@ func (l *Ledger) urgent() bool {
 }
 
 // retry ends the current or next pause before a dial, and reports whether it did. It spares an
-// arbiter that accepted the last connection: handshakes are what a busy one has no time for.
+// arbiter that accepted the last connection and fell silent, or never served it: handshakes are what
+// a busy one has no time for.
 func (p *post) retry() bool {
 	if !p.unreached.Load() {
 		return false

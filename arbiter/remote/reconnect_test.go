@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/arbiter/remote"
+	"github.com/solevip/solevip/arbiter/wire"
 )
 
 // joined opens a registered node's ledger; a holder takes a group, too.
@@ -114,4 +115,36 @@ func TestOnlyAHolderDialsOnceABeat(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The pauses between dials have grown in an outage, and are still long just after it.
+func TestAHolderIsBackSoonWhenItsNewConnectionsAreBroken(t *testing.T) {
+	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
+		var down atomic.Bool
+		var conns wire.Conns
+		o := q.options("shop", "db1")
+		dial := o.Dial
+		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			if down.Load() {
+				return nil, errors.New("connection refused")
+			}
+			c, err := dial(ctx, address)
+			if err == nil {
+				c, _ = conns.Add(c)
+			}
+			return c, err
+		}
+		l := joined(t, o, true)
+		down.Store(true)
+		conns.HangUp()
+		time.Sleep(15 * time.Second)
+		down.Store(false)
+		until(t, "all arbiters", func() bool { s := l.Status(); return s.Leader != "" && len(s.Warnings) == 0 })
+		conns.HangUp()
+		began := time.Now()
+		propose(t, l, arbiter.Beat{Boot: boot("db1")})
+		if took := time.Since(began); took > guestTTL/2 {
+			t.Errorf("the next beat took %v", took)
+		}
+	})
 }
