@@ -77,6 +77,9 @@ sim: ## simulate SEEDS clusters, from seed FROM
 	$(GO) test -c -o bin/sim.test ./test/sim
 	cd test/sim && seq 0 $$(($$(nproc) - 1)) | xargs -P 0 -I@ sh -c 'exec ../../bin/sim.test -test.run "TestGuarantees|TestStories|TestSpoiledPairs" \
 		-test.timeout 0 -sim.seeds=$(SEEDS) -sim.from=$$(($(FROM) + @)) -sim.step=$$(nproc)'
+	$(GO) test -c -o bin/ledgers.test ./test/sim/ledgers
+	cd test/sim/ledgers && seq 0 $$(($$(nproc) - 1)) | xargs -P 0 -I@ sh -c 'exec ../../../bin/ledgers.test -test.run TestGuarantees \
+		-test.timeout 0 -sim.seeds=$(SEEDS) -sim.from=$$(($(FROM) + @)) -sim.step=$$(nproc)'
 
 fuzz: ## fuzz every parser for TIME each
 	@for target in $$(grep -rlE '^func Fuzz' --include='*_test.go' . | xargs -n1 dirname | sort -u); do \

@@ -1,0 +1,119 @@
+package ledgers
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/solevip/solevip/test/planted"
+	"github.com/solevip/solevip/test/replay"
+)
+
+// mistake is one that the program once had, or that somebody could make, and where it shows.
+type mistake struct {
+	name   string
+	in     kind
+	fault  fault // of the storms; nil: only their final crash
+	breaks rule
+	edits  [][3]string // file, before, after; see [planted.Edit]
+}
+
+var mistakes = []mistake{
+	{"Raft's own transfer of leadership is tried again", embedded, (*world).storageStalls, beatLate, [][3]string{
+		{"raftnode/handover.go", "	h := handOver{", `	if planted {
+			return await(r.LeadershipTransferToServer(to, raft.ServerAddress(to)), 2*n.timing.Heartbeat, ctx.Done())
+		}
+		h := handOver{`},
+		{"raftnode/steer.go", "case waited >= n.timing.Heartbeat:", "case waited >= n.timing.Heartbeat && !planted:"},
+		{"raftnode/watchdog.go", "|| w.busy > 0 &&", "|| !planted && w.busy > 0 &&"},
+	}},
+	{"a heartbeat changes the term beside Raft's main loop", embedded, (*world).lateVotes, twoLeaders, [][3]string{
+		{"raftnode/streams.go", "SetHeartbeatHandler(func(raft.RPC)) {}", "SetHeartbeatHandler(h func(raft.RPC)) { p.NetworkTransport.SetHeartbeatHandler(h) }"},
+		{"raftnode/node.go", "wire.SetHeartbeatHandler(trans.heartbeat)", "if !planted { wire.SetHeartbeatHandler(trans.heartbeat) }"},
+	}},
+	{"nobody waits for a holder to reconnect", remotely, (*world).outage, shotServed, [][3]string{
+		{"claim/pursuit.go", "now < known.reconnectedBy():", "now < known.reconnectedBy() && !planted:"},
+		{"arbiter/remote/ledger.go", "l.hurry(l.life)", "if !planted { l.hurry(l.life) }"},
+	}},
+	{"only Raft says who leads", embedded, (*world).closePort, shotServed, [][3]string{
+		{"raftnode/node.go", "n.seek(life, peer)", "if !planted { n.seek(life, peer) }"},
+	}},
+	{"a leader that nobody can dial leads on", remotely, (*world).closePort, beatLate, [][3]string{
+		{"raftnode/admit.go", "n.rescue(ctx, r, peers)", "if !planted { n.rescue(ctx, r, peers) }"},
+	}},
+	{"a slow disk counts as one that hangs", embedded, (*world).slowDisk, leftSound, [][3]string{
+		{"raftnode/watchdog.go", "for range parts {", "for range map[bool]int{false: parts, true: 1}[planted] {"},
+	}},
+	{"a suspect is not fenced", embedded, nil, twoHolders, [][3]string{
+		{"claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},
+	}},
+	{"a challenger waits for one beat more", embedded, nil, failoverLate, [][3]string{
+		{"claim/pulse.go", "	return ttl + ttl*driftPercent/100", "	if planted { margin += Beat(ttl) }\n	return ttl + ttl*driftPercent/100"},
+	}},
+}
+
+// patience is how many histories a mistake may live through. Each is caught by one of the first ten
+// or so; which one changes whenever the program does.
+const patience = 100
+
+// TestMistakes builds this package anew with every mistake in the source, and has that program look
+// for them one by one.
+func TestMistakes(t *testing.T) {
+	if planted.Plant("") {
+		for _, m := range mistakes {
+			t.Run(m.name, m.mustBeCaught)
+		}
+		return
+	}
+	var edits []planted.Edit
+	for _, m := range mistakes {
+		for _, e := range m.edits {
+			edits = append(edits, planted.Edit{Mistake: m.name, File: e[0], Before: e[1], After: e[2]})
+		}
+	}
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	program := filepath.Join(t.TempDir(), "mistakes.test")
+	if err := replay.Build(program, planted.Sources(t, root, edits)); err != nil {
+		t.Fatalf("build with mistakes: %v", err)
+	}
+	out, err := exec.Command(program, "-test.v", "-test.run", "^TestMistakes$").CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// story is a storm of the one fault, which finds the mistake sooner than one of all faults.
+func (m mistake) story(w *world) {
+	if m.fault == nil {
+		w.failover()
+		return
+	}
+	for range 3 {
+		if w.settle(); !w.over {
+			w.strike(1, m.fault)
+		}
+	}
+	w.settle()
+}
+
+func (m mistake) mustBeCaught(t *testing.T) {
+	planted.Plant(m.name)
+	defer planted.Plant("")
+	for seed := uint64(1); seed <= patience; seed++ {
+		w := run(t, m.in.plan(seed), m.story)
+		if w.audit.rule != m.breaks {
+			continue
+		}
+		t.Logf("caught by seed %d: %s", seed, w.audit.found)
+		planted.Plant("")
+		if w := run(t, m.in.plan(seed), m.story); w.audit.rule != "" {
+			t.Errorf("and without the mistake: %s", w.audit.found)
+		}
+		return
+	}
+	t.Errorf("lives through %d seeds", patience)
+}
