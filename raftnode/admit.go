@@ -151,6 +151,9 @@ func (n *Node) hello(ctx context.Context) (map[string]introduction, map[string]e
 	for name := range n.links {
 		wg.Go(func() {
 			i, err := n.helloBy(ctx, route{leader: name})
+			if err == nil && i.Ledger != "" && i.Ledger == n.opt.Left {
+				err = errors.New("it is still in the ledger that this node has left")
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -179,6 +182,7 @@ func (n *Node) join(ledger string) error {
 		return err
 	}
 	n.setLedger(ledger)
+	n.port.conns.HangUp() // without a ledger this node was greeted by nodes of any, which must not follow it into this one
 	if err := n.startRaft(nil); err != nil {
 		return err
 	}

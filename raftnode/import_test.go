@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -167,6 +168,41 @@ func TestInvitedNodesJoinAnImportedLedgerByThemselves(t *testing.T) {
 		time.Sleep(time.Minute)
 		if s := c.nodes["c"].Status(); s.State != Unlisted {
 			t.Errorf("a removed node came back: %+v", s)
+		}
+	})
+}
+
+// A node with an empty disk talks to the nodes of both ledgers, until it has joined the imported one.
+func TestTwoLedgersStayApartWhileNodesMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "c", "d", "e")
+		defer c.stopAll()
+		c.startAll()
+		c.leader()
+		sealed := c.propose(arbiter.Register{Boot: boot("e")})
+		left := c.nodes["e"].Status().Ledger
+		c.tuneup = func(o *Options) { o.Left = left }
+		c.stop("a")
+		next := arbiter.Record{Index: sealed.Index + 1e6, Version: 3, Origin: arbiter.Origin{ID: "i1"}}
+		if _, err := ImportAndInvite(filepath.Join(c.dir, "a"), "a", "orders", next, []string{"b", "c", "d", "e"}); err != nil {
+			t.Fatal(err)
+		}
+		for i, name := range []string{"b", "c", "d"} {
+			c.stop(name)
+			c.startEmpty(name)
+			if i == 0 { // at first only the former ledger has a leader
+				time.Sleep(5 * time.Second)
+				c.start("a")
+			}
+			c.until(name+" votes", 30*time.Second, func() bool { return c.nodes[name].Status().Admitted })
+			if got := c.nodes[name].Status().Ledger; got == left {
+				t.Fatalf("%s is back in the ledger that it has left", name)
+			}
+		}
+		c.stop("a") // so that a node leads that e was connected to
+		c.propose(arbiter.Register{Boot: boot("b"), Knows: 3})
+		if r, err := c.try(arbiter.Register{Boot: boot("e"), Knows: 3}, 10*time.Second); err == nil {
+			t.Errorf("e acts in a ledger that its disk is no part of: %+v", r.Origin)
 		}
 	})
 }

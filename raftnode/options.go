@@ -28,8 +28,10 @@ type Options struct {
 	Cluster string
 	Peers   []Peer
 	Dir     string // the state directory; Raft lives in Dir/raft
-	Listen  string // host:port; this node's own address among Peers when empty
-	TLS     *cert.TLS
+	// Left is the id of a ledger that this node has left for an imported one. Its empty disk doesn't join that again.
+	Left   string
+	Listen string // host:port; this node's own address among Peers when empty
+	TLS    *cert.TLS
 	// Insecure must be spelt out to run without TLS: names are then taken on trust.
 	Insecure bool
 	TTL      time.Duration

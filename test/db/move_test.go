@@ -56,7 +56,7 @@ func TestTheLedgerMoves(t *testing.T) {
 			b.succeeds("arb", "cluster", "add", node)
 		}
 		b.tells(writer, "the ledger comes from a backup")
-		b.succeeds(writer, "db", "accept-loss", "db", "--to", writer, "--reason", "it wrote last", "--yes-i-mean", writer)
+		b.succeeds(writer, "db", "accept-loss", "db", "--to", writer, "--reason", "it wrote last")
 		b.whole()
 	}})
 }

@@ -30,6 +30,8 @@ type Note struct {
 	// Kin are the incarnations that the ledger has known, newest last. They are random, so they tell
 	// this cluster's ledgers from those of another cluster with the same names.
 	Kin []string `json:"kin,omitempty"`
+	// Left is the id of the embedded ledger that the node has left, until it takes part in the new one.
+	Left string `json:"left,omitempty"`
 	// Next is the ledger that the node has found and joins at its next start: see [Join].
 	Next *Note `json:"next,omitempty"`
 }

@@ -158,7 +158,9 @@ func (b *belonging) look(ctx context.Context) (next lineage.Note, why error) {
 			why = b.note.Descends(b.w.Node, r)
 		}
 		if why == nil {
-			return b.note.Seeing(b.place, b.addresses, r), nil
+			next = b.note.Seeing(b.place, b.addresses, r)
+			next.Left = b.raftID()
+			return next, nil
 		}
 		if b.doubt == nil && b.place.Backend != lineage.Raft && b.note.Foreign(b.w.Node, r) {
 			b.warnAstray(why)

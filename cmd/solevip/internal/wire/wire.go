@@ -172,7 +172,7 @@ func (w *Wiring) raft(ctx context.Context) (daemon.Arbiter, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Log = w.log.With("component", "ledger")
+	o.Log, o.Left = w.log.With("component", "ledger"), w.belonging.note.Left
 	n, err := raftnode.Start(ctx, o)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		self, _ := w.Conf.Node(w.Node)
