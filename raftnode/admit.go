@@ -63,6 +63,7 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 		n.setProblem("")
 	}
 	had := n.marks.all() // logs grow while the others are asked
+	began := time.Now()
 	peers, errs := n.firstHello(ctx)
 	n.notePaths(ctx, peers)
 	if r != nil {
@@ -73,8 +74,9 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	case votes && waits != "":
 		return pace, errors.New(waits)
 	case votes && leader == n.opt.Self: // so that it soon knows whom it doesn't reach
+		rest := pace - time.Since(began) // a dead node must not make a stranded one wait twice
 		n.rescue(ctx, r, peers)
-		return pace, nil
+		return rest, nil
 	case votes && leader != "":
 		return 2 * pace, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -42,9 +43,12 @@ func (n *Node) seek(ctx context.Context, peer string) {
 func (n *Node) doubtRoute() { n.leader.doubtFor(2 * n.timing.Attempt) }
 
 // helloBy asks the node at the end of a route who it is, within a heartbeat, and notes whether it leads.
+// A relay counts only if it overtakes a direct question. Otherwise a slow network would change the
+// route back and forth, and each change ends the beat that is under way.
 func (n *Node) helloBy(ctx context.Context, to route) (i introduction, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, n.timing.Heartbeat)
 	defer cancel()
+	began := time.Now()
 	if err := n.linkOf(to).Call(ctx, wire.AskHello, nil, &i); err != nil {
 		return i, err
 	}
@@ -55,7 +59,7 @@ func (n *Node) helloBy(ctx context.Context, to route) (i introduction, _ error) 
 	case n.mayBeACopy(i):
 		now, _ := n.leader.route()
 		n.leader.lose(now)
-	case i.Leads:
+	case i.Leads && (to.via == "" || n.leader.silence(to.leader) > time.Since(began)):
 		n.leader.found(claim{to, i.Term})
 	}
 	return i, nil

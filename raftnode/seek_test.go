@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -182,6 +183,81 @@ func TestALeaderThatCannotBeReachedKeepsItsLeaseAndEndsNobodys(t *testing.T) {
 			c.renews(name, 3, func() { c.close("a") })
 		})
 	}
+}
+
+// A dead node makes each of the leader's rounds of questions last a heartbeat. The fault comes at
+// any instant of such a round.
+func TestALeaderThatCannotBeReachedHandsOverInTimeBesideADeadNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newWalled(t, 3*time.Second, "a", "b", "c", "d", "arb")
+		defer c.stopAll()
+		for eighths := range time.Duration(8) {
+			c.net.Heal()
+			time.Sleep(c.ttl)
+			c.until("the arbiter leading", time.Minute, func() bool {
+				_ = c.nodes[c.leader()].TransferLeadership(t.Context(), "arb")
+				return c.leader() == "arb"
+			})
+			for _, p := range c.peers {
+				c.part("d", p.Name)
+			}
+			c.until("the end of a round", c.ttl, func() bool { return !slices.Contains(c.nodes["arb"].reach.names(), "d") })
+			time.Sleep(eighths * c.timing().Heartbeat / 4)
+			c.renews("a", 1, func() { c.close("arb") })
+		}
+	})
+}
+
+// far is a connection whose writes arrive after a delay, in order. A write doesn't wait for that.
+type far struct {
+	net.Conn
+	delay *atomic.Int64
+	last  atomic.Pointer[chan struct{}] // is closed when the previous write has arrived
+}
+
+func (f *far) Write(b []byte) (int, error) {
+	b, arrived := slices.Clone(b), make(chan struct{})
+	before := f.last.Swap(&arrived)
+	time.AfterFunc(time.Duration(f.delay.Load()), func() {
+		defer close(arrived)
+		if before != nil {
+			<-*before
+		}
+		_, _ = f.Conn.Write(b) // the reader notices a failure
+	})
+	return len(b), nil
+}
+
+// Beats take so long that the leader is sought, and a relay answers too. It is slower still, and a
+// change of route would end the beat that is under way.
+func TestASlowNetworkIsNoReasonForARelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b", "arb")
+		defer c.stopAll()
+		var delay atomic.Int64
+		defer func() { delay.Store(0); time.Sleep(time.Second) }()
+		c.ttl = 3 * time.Second
+		c.tuneup = func(o *Options) {
+			dial := o.Dial
+			o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+				conn, err := dial(ctx, address)
+				if err != nil {
+					return nil, err
+				}
+				return &far{Conn: conn, delay: &delay}, nil
+			}
+		}
+		keepsItsLeader(t, c, func() {
+			delay.Store(int64(c.timing().Heartbeat * 3 / 10))
+			for range 24 {
+				sent := time.Now()
+				if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl/4); err != nil {
+					t.Error(err)
+				}
+				time.Sleep(c.ttl/4 - time.Since(sent))
+			}
+		})
+	})
 }
 
 func TestANodeThatCannotBeReachedTakesPartAfterARestart(t *testing.T) {
