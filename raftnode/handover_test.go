@@ -263,3 +263,40 @@ func nothingProposed(err error) bool {
 	w, answered := errors.AsType[*wire.Error](err)
 	return answered && w.Code == wire.Nothing
 }
+
+// slowDrops is a disk that takes long to drop entries, and keeps them.
+type slowDrops struct {
+	storage
+	takes time.Duration
+}
+
+func (d slowDrops) DeleteRange(_, _ uint64) error {
+	time.Sleep(d.takes)
+	return nil
+}
+
+// The parts of a compaction follow each other without a gap while nothing is appended.
+func TestAHandOverDoesNotWaitForACompaction(t *testing.T) {
+	tune := func(o *Options) {
+		disk, takes := o.disk, o.TTL/20
+		o.disk = func(s storage) storage { return slowDrops{disk(s), takes} }
+	}
+	atEveryTTL(t, twoAndArbiter, tune, func(t *testing.T, s *stage) {
+		const parts = 20
+		arb := s.nodes["arb"]
+		for range parts {
+			s.propose(arbiter.Beat{Boot: boot("b")})
+		}
+		log := &compactor{LogStore: arb.guard, life: t.Context()}
+		log.entries.Store(1)
+		log.bytes.Store(2 * partBytes)
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { _ = log.DeleteRange(1, parts) })
+		synctest.Wait()
+		if err := arb.TransferLeadership(t.Context(), "a"); err != nil {
+			t.Error(err)
+		}
+		s.beatsGoOn(s.times.Heartbeat)
+	})
+}

@@ -31,7 +31,8 @@ type watchdog struct {
 	applied  func() uint64
 	replaced func(index uint64)
 
-	extra atomic.Int64 // how many more times the limits are allowed, see [overloadedTimeouts]
+	extra   atomic.Int64 // how many more times the limits are allowed, see [overloadedTimeouts]
+	appends atomic.Int32 // under way
 
 	mu     sync.Mutex
 	failed error
@@ -73,11 +74,9 @@ func (w *watchdog) slowSince(t time.Time) bool {
 	return w.slowAt.After(t)
 }
 
-func (w *watchdog) writing() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.busy > 0
-}
+// writing reports whether entries are on their way to the disk. A compaction doesn't count: it may
+// take many seconds, and adds nothing to the log.
+func (w *watchdog) writing() bool { return w.appends.Load() > 0 }
 
 // lastWrites is about how long each of them took.
 func (w *watchdog) lastWrites() time.Duration {
@@ -154,12 +153,18 @@ func (w *watchdog) await(done <-chan error) (err error, ended bool) {
 
 // StoreLog implements raft.LogStore.
 func (w *watchdog) StoreLog(l *raft.Log) error {
-	return w.write("append", func() error { return w.storage.StoreLog(l) })
+	return w.append(func() error { return w.storage.StoreLog(l) })
 }
 
 // StoreLogs implements raft.LogStore.
 func (w *watchdog) StoreLogs(ls []*raft.Log) error {
-	return w.write("append", func() error { return w.storage.StoreLogs(ls) })
+	return w.append(func() error { return w.storage.StoreLogs(ls) })
+}
+
+func (w *watchdog) append(do func() error) error {
+	w.appends.Add(1)
+	defer w.appends.Add(-1)
+	return w.write("append", do)
 }
 
 // DeleteRange implements raft.LogStore.
