@@ -21,7 +21,8 @@ type Origin struct {
 }
 
 // Import replaces an empty or a sealed ledger by a record that [Imported] made. A repeated import
-// is agreed and changes nothing: one with the same [Origin], or from the same seal.
+// is agreed and changes nothing: one with the same [Origin], or from the same seal. It also replaces
+// the import of a move that was called off.
 //
 // Nodes that the ledger knew before are awaited, and must register again before they act.
 type Import struct {
@@ -53,7 +54,7 @@ func (c Import) apply(r Record) (Record, error) {
 	switch {
 	case r.Repeats(c):
 		return r, nil
-	case !r.Empty() && !r.Sealed():
+	case !r.Empty() && !r.Sealed() && !r.calledOff(next):
 		return r, refuse(InUse, "the ledger is in use, and only an empty or a sealed one is replaced: choose another one, or end this one with solevip ledger export --seal")
 	}
 	if err := r.coveredBy(next); err != nil {
@@ -69,15 +70,24 @@ func (c Import) apply(r Record) (Record, error) {
 	return next, nil
 }
 
+// calledOff reports whether this ledger is what a move left that was called off, and next is a new
+// attempt. Calling off skips this ledger's era, so no node would join it again to seal it.
+func (r Record) calledOff(next Record) bool {
+	return r.Origin.Seal != "" && next.Origin.Seal != "" && next.Era() >= r.Era()+2 && !r.held()
+}
+
+// held reports whether any group has a holder.
+func (r Record) held() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), func(g Group) bool { return !g.Holder.IsZero() })
+}
+
 // importable refuses a record that [Imported] can't have made.
 func (r Record) importable() error {
-	held := func(g Group) bool { return !g.Holder.IsZero() }
 	open := func(f Fence) bool { return f.State == FenceOpen }
 	switch {
 	case r.Version > Version:
 		return refuse(Unacceptable, "the export has version %d of the ledger, and this release knows %d: upgrade it", r.Version, Version)
-	case !r.AtLeast(withSeal) || !isLife(r.Origin.ID) || r.Sealed(),
-		slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), held), slices.ContainsFunc(r.Fences, open):
+	case !r.AtLeast(withSeal) || !isLife(r.Origin.ID) || r.Sealed(), r.held(), slices.ContainsFunc(r.Fences, open):
 		return refuse(Unacceptable, "an imported record has an origin, and no seal, holder or open fence")
 	case len(r.Fences) > 2*fenceHistory || len(r.History) > maxHistory: // each later command would have to cut them down
 		return refuse(Unacceptable, "%d fences and %d bytes of history are more than a ledger keeps", len(r.Fences), len(r.History))

@@ -47,6 +47,12 @@ func importOf(node, id string, export arbiter.Record) arbiter.Import {
 	return arbiter.Import{Node: node, Record: arbiter.Imported(export, id)}
 }
 
+// later is an import with epochs beyond an era.
+func later(c arbiter.Import, era uint64) arbiter.Import {
+	c.Record = c.Record.After(era)
+	return c
+}
+
 // registerAll registers every node with the newest version.
 func (w *twin) registerAll() {
 	w.t.Helper()
@@ -55,13 +61,18 @@ func (w *twin) registerAll() {
 	}
 }
 
-// moves imports more groups than a transaction of etcd has operations, seals the ledger, and calls that off.
+// moves imports more groups than a transaction of etcd has operations, over what an earlier attempt
+// left. It then seals the ledger, and calls that off.
 func moves(t *testing.T, ledgers map[string]Ledger) {
 	w, a, b := newTwin(t, ledgers), Boot("a"), Boot("b")
 	if _, can := ledgers["a"].(importer); !can {
 		w.registerAll()
 	}
-	first := importOf("b", "first", Export("seal-1", 130))
+	w.must(importOf("b", "called-off", Export("seal-0", 1)))
+	w.refused(arbiter.InUse, later(importOf("c", "other", Export("seal-2", 1)), 1))
+	backup := Export("", 1)
+	w.refused(arbiter.InUse, later(importOf("c", "backup", backup), 2))
+	first := later(importOf("b", "first", Export("seal-1", 130)), 2)
 	w.must(first)
 	w.refused(arbiter.Unregistered, arbiter.Beat{Boot: a})
 	w.registerAll()
@@ -70,6 +81,7 @@ func moves(t *testing.T, ledgers map[string]Ledger) {
 	w.must(arbiter.Take{Group: "group-0", Boot: b, Protection: arbiter.ProtectFence, Addresses: "10.0.0.0", Seen: arbiter.See(w.record, "group-0")})
 	w.must(first) // its answer was lost
 	w.refused(arbiter.InUse, importOf("c", "other", Export("seal-2", 1)))
+	w.refused(arbiter.InUse, later(importOf("c", "other", Export("seal-2", 130)), 9))
 
 	w.must(arbiter.Seal{Node: "c", ID: "seal-3", Operator: "ops"})
 	w.must(arbiter.Seal{Node: "a", ID: "seal-4", Operator: "ops"})
