@@ -9,7 +9,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft-boltdb/v2"
@@ -47,9 +49,40 @@ func Peek(ctx context.Context, o Options, except string) ([]arbiter.Record, erro
 }
 
 func peekAt(ctx context.Context, o Options, peer, except string) (arbiter.Record, error) {
+	var a wire.Agreed
+	err := visit(ctx, o, peer, func(link *wire.Link, i introduction) error {
+		if !i.Leads || i.Ledger == except {
+			return errors.New("it doesn't lead")
+		}
+		return link.Call(ctx, wire.AskRead, nil, &a)
+	})
+	return a.Record, err
+}
+
+// ImportedByPeer reports whether another node runs in a ledger that began from the export with this
+// seal. It needs no leader: the stop of a holder often causes an election.
+func ImportedByPeer(ctx context.Context, o Options, seal string) bool {
+	var found atomic.Bool
+	var wg sync.WaitGroup
+	for _, peer := range o.others() {
+		wg.Go(func() {
+			_ = visit(ctx, o, peer, func(_ *wire.Link, i introduction) error { // no daemon listens before the first import
+				if strings.HasPrefix(i.Ledger, importedFrom(seal)) {
+					found.Store(true)
+				}
+				return nil
+			})
+		})
+	}
+	wg.Wait()
+	return found.Load()
+}
+
+// visit connects to a peer, and calls ask with what that says of itself.
+func visit(ctx context.Context, o Options, peer string, ask func(*wire.Link, introduction) error) error {
 	c, err := dialOnce(ctx, o, peer)
 	if err != nil {
-		return arbiter.Record{}, err
+		return err
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -60,14 +93,9 @@ func peekAt(ctx context.Context, o Options, peer, except string) (arbiter.Record
 	})
 	var i introduction
 	if err := link.Call(ctx, wire.AskHello, nil, &i); err != nil {
-		return arbiter.Record{}, err
+		return err
 	}
-	if !i.Leads || i.Ledger == except {
-		return arbiter.Record{}, errors.New("it doesn't lead")
-	}
-	var a wire.Agreed
-	err = link.Call(ctx, wire.AskRead, nil, &a)
-	return a.Record, err
+	return ask(link, i)
 }
 
 // ClusterOf names the cluster in whose ledger the disk in a state directory has taken part. It is ""

@@ -59,7 +59,7 @@ func newLedgerForget() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.OutOrStdout(), "%s belongs to no ledger now; do the same on every other node before you start a daemon\n", node)
+		fmt.Fprintf(c.OutOrStdout(), "%s belongs to no ledger now; for an empty one, do the same on every other node before you start a daemon\n", node)
 		if former != "" {
 			fmt.Fprintf(c.OutOrStdout(), "its former ledger is in %s\n", former)
 		}

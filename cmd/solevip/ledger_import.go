@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,6 +78,11 @@ func newLedgerImport() *cobra.Command {
 	sure := addClusterWord(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if err := i.read(c.Context(), args[0]); err != nil {
+			return err
+		}
+		if i.export.Sealed() && i.place.Backend == lineage.Raft && wire.ImportedByPeer(c.Context(), i.conf, i.node, i.export.Seal.ID) {
+			// A second ledger would keep this node out of the first, which may wait for it.
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%v came from this export already; nothing has changed\nnext: restart the daemon here with this file\n", i.place)
 			return err
 		}
 		if !i.export.Sealed() || i.place.Backend == lineage.Raft {
@@ -279,6 +285,9 @@ func (i *importer) report(out io.Writer, r arbiter.Record, next string) {
 	}
 	if r.Absent() != "" {
 		fmt.Fprintf(out, "no group is taken before all of these have joined: %s\n", r.Origin.Awaited)
+	}
+	if len(i.off) > 0 && !i.export.Sealed() && !i.restores() {
+		fmt.Fprintf(out, "%s must not start with the former file while the former ledger runs, or an address may be up twice: stop that ledger and its arbiters for good\n", strings.Join(i.off, " and "))
 	}
 	fmt.Fprintln(out, "next: "+next)
 }

@@ -71,7 +71,14 @@ func TestTheLedgerMoves(t *testing.T) {
 		c.must(err)
 		return out
 	}
+	importOn := func(node, export string) {
+		t.Helper()
+		_, err := c.RunOn(t.Context(), node, solevip, "ledger", "import", export, "-c", c.ConfigFile(), "--node", node,
+			"--state-dir", filepath.Join(c.Dir, node, "state"), "--yes-i-mean", "lab")
+		c.must(err)
+	}
 	ask("db1", "fence", "test", "db2")
+	plain := filepath.Join(t.TempDir(), "backup.json")
 	for _, file := range []string{onEtcd, remote, string(embedded)} {
 		holder := c.holder()
 		backup := map[string]string{"db1": "db2", "db2": "db1"}[holder]
@@ -83,9 +90,7 @@ func TestTheLedgerMoves(t *testing.T) {
 			c.must(c.Start(backup))
 			c.says(backup, func(s api.Status) bool { return s.OtherLedger })
 		}
-		_, err := c.RunOn(t.Context(), backup, solevip, "ledger", "import", export, "-c", c.ConfigFile(), "--node", backup,
-			"--state-dir", filepath.Join(c.Dir, backup, "state"), "--yes-i-mean", "lab")
-		c.must(err)
+		importOn(backup, export)
 		if file != remote {
 			c.must(c.Start(backup))
 		}
@@ -97,6 +102,7 @@ func TestTheLedgerMoves(t *testing.T) {
 			t.Fatalf("%s has the address before %s was restarted", now, holder)
 		}
 		c.stopDaemon(holder)
+		importOn(holder, export) // by mistake; it changes nothing
 		c.must(c.Start(holder))
 		s := c.says(backup, func(s api.Status) bool { return lab.GroupOf(s).Held })
 		if got := lab.GroupOf(s).Epoch; got <= before || len(s.Fences) > 0 {
@@ -105,10 +111,20 @@ func TestTheLedgerMoves(t *testing.T) {
 		c.answers(lab.GroupOf(s).Holder)
 		if file == onEtcd {
 			c.stopDaemon("arb")
+			c.must(os.WriteFile(plain, []byte(ask(backup, "ledger", "export")), 0o600))
 		}
 	}
 	if export := ask("db1", "ledger", "export"); !strings.Contains(export, `"identity"`) {
 		t.Errorf("the identity of db2's fence device is lost:\n%s", export)
 	}
 	c.whole()
+
+	// A backup from etcd moves the ledger too, and the arbiter gives up its disk of the former one.
+	for _, node := range []string{"db1", "db2", "arb"} {
+		c.stopDaemon(node)
+	}
+	importOn("db1", plain)
+	c.must(c.Start("db1"))
+	c.must(c.Start("arb"))
+	c.says("arb", func(s api.Status) bool { return s.Quorum })
 }

@@ -152,7 +152,7 @@ func (b *belonging) look(ctx context.Context) (next lineage.Note, why error) {
 		switch {
 		case b.doubt != nil:
 			why = b.doubt.Settle(b.w.Node, r)
-		case b.place.Backend == lineage.Raft && r.Origin.Seal == "": // only an operator gives up a good disk for a backup
+		case b.place.Backend == lineage.Raft && r.Origin.Seal == "" && r.Origin.Awaited == "": // only an operator gives up a good disk for a restore
 			why = errors.New("comes from a backup")
 		default:
 			why = b.note.Descends(b.w.Node, r)
@@ -224,8 +224,8 @@ func (b *belonging) follow(ctx context.Context, reload func(context.Context)) {
 			if !open {
 				return
 			}
-			// The nodes of a sealed embedded ledger keep it going, also when a peer leads its descendant.
-			if !r.Sealed() || b.place.Backend != lineage.Raft || b.holds() {
+			// A peer may lead the descendant of an embedded ledger that is sealed, or is only on this disk.
+			if b.place.Backend != lineage.Raft || b.holds() || !r.Sealed() && b.ledger.Status().Quorum {
 				peek = nil
 			}
 			b.see(r)

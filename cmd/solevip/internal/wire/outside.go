@@ -41,6 +41,14 @@ func (w *Wiring) peek(ctx context.Context, except string) ([]arbiter.Record, err
 	return raftnode.Peek(ctx, o, except)
 }
 
+// ImportedByPeer reports whether another node runs in an embedded ledger that began from a sealed export.
+func ImportedByPeer(ctx context.Context, conf config.Config, node, seal string) bool {
+	ctx, cancel := context.WithTimeout(ctx, peekTime)
+	defer cancel()
+	o, err := New(conf, node, app.Paths{}, nil, slog.New(slog.DiscardHandler)).RaftOptions()
+	return err == nil && raftnode.ImportedByPeer(ctx, o, seal)
+}
+
 // importer is a ledger that is kept elsewhere than on the nodes.
 type importer interface {
 	Import(ctx context.Context, r arbiter.Record) (arbiter.Record, error)
