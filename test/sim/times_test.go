@@ -45,8 +45,8 @@ func (w *World) unanswered(limit time.Duration) (time.Duration, bool) {
 	return out, since < 0
 }
 
-// TestCrashIsOverInTime is the bound of the guarantees: ttl + margin + the fence + 100 ms after a
-// crash.
+// TestCrashIsOverInTime is the bound of the guarantees: ttl × 1.01 + margin + the fence + 100 ms
+// after a crash.
 func TestCrashIsOverInTime(t *testing.T) {
 	device := 4*40*time.Millisecond + commandLimit + 1500*time.Millisecond + 200*time.Millisecond + 500*time.Millisecond
 	for _, protection := range []arbiter.Protection{fenced, leased} {
