@@ -35,6 +35,8 @@ func (m *Machine) challenge(now time.Duration) (Action, string) {
 		return nil, "free; a node with a higher priority comes first"
 	case now < at:
 		return nil, "free; waiting until its former holder's lease is certainly over"
+	case m.underFire(now):
+		return nil, "this node is being fenced for a former boot of it"
 	case now < m.shotBy:
 		return nil, "a fence of this node was called off just now"
 	case g.Epoch == 0 && m.cfg.Asks && !m.strangers.alone(now, take.Addresses):

@@ -47,7 +47,11 @@ func (f *facts) noteReturn(now time.Duration, r arbiter.Record) {
 
 // noteShot notes that this boot was registered while its node was being fenced. That calls the fence
 // off, but its command may be on the way for the margin, and must not hit a holder.
+// The same holds when a fence of a former boot ends that began later.
 func (f *facts) noteShot(now time.Duration, r arbiter.Record) {
+	if open, is := f.fenceOfFormerBoot(); is && !slices.Contains(r.Fences, open) {
+		f.shotBy = now + f.cfg.Margin
+	}
 	if !f.seen || f.rec.Current(f.cfg.Self) || !r.Current(f.cfg.Self) {
 		return
 	}
@@ -56,6 +60,19 @@ func (f *facts) noteShot(now time.Duration, r arbiter.Record) {
 			f.shotBy = now + f.cfg.Margin
 		}
 	}
+}
+
+// fenceOfFormerBoot is another node's open fence, by the rule, that would cut this boot's power.
+func (f *facts) fenceOfFormerBoot() (arbiter.Fence, bool) {
+	open, is := f.rec.OpenFence(f.cfg.Self.Node)
+	return open, is && open.Group != "" && open.Target != f.cfg.Self && f.rec.Current(f.cfg.Self)
+}
+
+// underFire reports whether that fence is in the hands of a living node. A take would call it off,
+// perhaps too late.
+func (f *facts) underFire(now time.Duration) bool {
+	open, is := f.fenceOfFormerBoot()
+	return is && f.elsewhere(open, now)
 }
 
 // heardBy is when every living node will have beaten since the ledger stood still. A network that
