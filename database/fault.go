@@ -21,10 +21,12 @@ func (k *Keeper) Fault() string {
 	if r.Stop.Ordered {
 		limit = endLimit
 	}
+	// Only a claim starts this server, and only a start shows whether the right data were put back.
+	mustStart := !r.Up && !serves && k.standing.undecided() && now-k.memory.down >= limit
 	switch {
 	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
 		return ""
-	case k.lacking.why != "":
+	case k.lacking.why != "" && !mustStart:
 		return k.lacking.why
 	case r.Stop.Ordered && serves && partner.Life != k.standing.Data.Life: // nobody could take over
 		return ""

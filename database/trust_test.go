@@ -99,3 +99,23 @@ func TestWhatHappensToDetachedDataIsTheOperatorsMatter(t *testing.T) {
 		}
 	})
 }
+
+// A writer with a partner starts its server only in a claim, and a node with a fault claims nothing.
+func TestAWriterWhoseDataWerePutBackMayClaimAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, State{}, serving)
+		b.after(time.Millisecond)
+		b.prover.set(func() { b.prover.row, b.prover.state = Heartbeat{"D", 49}, State{Up: true, Life: "new", Copy: "c9"} })
+		b.after(4 * time.Second)
+		if err := b.Demote(t.Context(), time.Second, false); err != nil {
+			t.Fatal(err)
+		}
+		if b.after(time.Minute); b.Fault() == "" {
+			t.Error("older data are no fault")
+		}
+		b.prover.set(func() { b.prover.state = State{} })
+		if b.after(time.Minute); b.Fault() != "" {
+			t.Errorf("its server was stopped to put other data back, and it stays at fault: %s", b.Fault())
+		}
+	})
+}
