@@ -100,7 +100,7 @@ func (s *Server) judgeStatus() {
 	}
 	for _, o := range d.servers {
 		said := s.says(o.n.name)
-		if (said.Outdated || said.Untrusted && said.Up && o.unlisted == 0) && !d.spoiled {
+		if (said.Outdated && !d.lostExcused(o) || said.Untrusted && said.Up && o.unlisted == 0) && !d.spoiled {
 			w.fail("promise", "%s doubts the data of %s without cause: %s", s.n.name, o.n.name, said.Why)
 		}
 		if !said.MayTakeOver || o.n.name == s.status.Writer {
@@ -126,6 +126,12 @@ func (d *Data) lacking(k disk, received ...int) (out []int) {
 		}
 	}
 	return out
+}
+
+// lostExcused reports whether a server lacks a write that a blunder acknowledged in its stead.
+func (d *Data) lostExcused(s *Server) bool {
+	has := d.rows(s.disk, s.received...)
+	return slices.ContainsFunc(d.acknowledged, func(id int) bool { return !has[id] && d.excused[id] > 0 })
 }
 
 // keepOnly forgets the acknowledged writes that a server lacks, and returns them.

@@ -137,8 +137,8 @@ func TestRareHistories(t *testing.T) {
 		"watchdogs":              {6422},
 		"renames under fence":    {10529, 1516, 19030},
 		"databases":              {10398, 15318, 17634},
-		"virtual databases":      {31},
-		"databases and blunders": {35, 89},
+		"virtual databases":      {31, 4190},
+		"databases and blunders": {35, 89, 700, 3220},
 		"changes under fence":    {2124, 4321, 4560, 6390, 9804, 12048},
 		"changes under lease":    {6562, 17146},
 	}
