@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"sync"
@@ -194,4 +195,16 @@ func (w *watchdog) orEnd(err error) error {
 		runtime.Goexit()
 	}
 	return nil
+}
+
+// apart runs a call of Raft that saves a term in a goroutine of its own, which [watchdog.orEnd] may end.
+func apart(call func() error) error {
+	err := errors.New("the term was not saved")
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		err = call()
+	}()
+	<-done
+	return err
 }

@@ -206,7 +206,11 @@ func (p *process) openRaft(log *slog.Logger) (ledger, error) {
 		Write:  p.write,
 		Leads:  func(term uint64) { p.do(func() { w.audit.leads(p, term) }) },
 	}), o)
-	if err != nil {
+	if err != nil { // only a sick disk excuses that
+		p.do(func() {
+			w.audit.left(p, err)
+			p.end(err)
+		})
 		return nil, err
 	}
 	go func() {
