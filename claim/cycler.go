@@ -47,6 +47,12 @@ type powerWatch struct {
 	urgent            bool // a device was read off after our command, so it is switched on at once
 }
 
+// postpone puts off the switch-on, and has the power read before it: the machine may be off by then.
+func (w *powerWatch) postpone(now time.Duration) {
+	w.ons.failed(now)
+	w.reads = attempts{at: w.ons.at}
+}
+
 // attempts spaces tries that fail.
 type attempts struct {
 	count int
@@ -172,15 +178,16 @@ func (c *Cycler) tend(s Situation, node string) Action {
 		return a
 	}
 	readable := silent && s.Now >= w.reads.at && c.awaited(s, node)
+	stops := payable && silent && !n.Fenced && owed < slowStop
 	switch {
 	case readable && payable && w.reads.count == 0,
 		readable && !payable && !s.Ending && !s.Record.Maintenance.On && s.Now >= c.silentAt(s, node)+Beat(c.TTL): // a claim comes first
-		c.result = &powerResult{beat: n.Beat}
+		c.result, c.stops = &powerResult{beat: n.Beat}, stops
 		return ReadPower{n.Boot}
 	case payable && s.Now >= w.ons.at && (silent || n.Fenced || w.urgent || owed >= lateCut):
 		c.switched = &arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleOn}
 		c.runs = !silent && !n.Fenced && owed >= lateCut
-		c.stops = silent && !n.Fenced && owed < slowStop
+		c.stops = stops
 		return RestorePower{n.Boot}
 	case stranded && c.beats(s, node) && (waited >= c.takeover(s, node) || !partnerMayTake(s.Record, node)) && s.Now >= w.cuts.at && c.mayCycle(s, node):
 		c.announced = &arbiter.Cycle{Boot: c.Self, Target: n.Boot, Suspect: suspect, Seen: n.Cycle.Serial}
@@ -262,9 +269,8 @@ func (c *Cycler) Done(now time.Duration, e Event) (goOn bool) {
 	case Revived:
 		c.switched.Method, c.switched.Detail = e.Method, e.Detail
 		if !e.On && !c.runs || c.stops && !e.Commanded {
-			w := c.watch(e.Suspect.Node)
-			w.ons.failed(now)
-			c.switched, w.reads = nil, attempts{at: w.ons.at} // it may be off by then
+			c.switched = nil
+			c.watch(e.Suspect.Node).postpone(now)
 		}
 	case Proposed:
 		c.answered(e)
@@ -285,6 +291,9 @@ func (c *Cycler) fenced(now time.Duration, e Fenced) {
 	w.reads.failed(now)
 	if !e.Off {
 		c.result = nil
+	}
+	if c.stops && e.Outcome == "not-off" { // a switch-on now could find it just off, and undo that unproved
+		w.postpone(now)
 	}
 }
 

@@ -247,7 +247,7 @@ var databaseMistakes = []mistake{
 		"claim/stranded.go", "\tif !f.rec.KnowsCycles() {", "\tif planted || !f.rec.KnowsCycles() {",
 	}}},
 	{name: "a writer that is shutting down counts as switched on", in: under(fenced, virtual), play: obeysLate, edits: []edit{{
-		"claim/cycler.go", "c.stops && !e.Commanded", "!planted && c.stops && !e.Commanded",
+		"claim/cycler.go", "stops := payable &&", "stops := !planted && payable &&",
 	}}},
 	{name: "a stopped server is started", in: under(fenced, withDatabases, stops), play: stopsWriter, edits: []edit{{
 		"database/look.go", "k.o.Server.(Stoppable); can {", "k.o.Server.(Stoppable); can && !planted {",
