@@ -69,22 +69,35 @@ func (c *client) checkPaths(ctx context.Context, o *Options, deliver func(node s
 // and prove what isn't so.
 func (c *client) check(ctx context.Context, plan *fence.Plan, look fence.Shot) []fence.Health {
 	checks := fence.Check(ctx, plan, look)
-	off := map[int]bool{}
-	for _, h := range checks {
-		before, seen := off[h.Level]
-		off[h.Level] = (before || !seen) && h.Err == nil && h.Power == fence.PowerOff
-	}
-	wrong := func(h fence.Health) bool { return off[h.Level] }
-	if !slices.ContainsFunc(checks, wrong) || !c.beatsOn(ctx, look.Target) {
+	wasOff := levelsOff(checks)
+	if len(wasOff) == 0 || !c.beatsOn(ctx, look.Target) {
 		return checks
 	}
+	for level := range wasOff {
+		plan.Distrust(level)
+	}
+	checks = fence.Check(ctx, plan, look) // the node may have been switched on just after the first reading
+	isOff := levelsOff(checks)
 	for i, h := range checks {
-		if wrong(h) {
-			plan.Distrust(h.Level)
+		if wasOff[h.Level] && isOff[h.Level] {
 			checks[i].Err = fmt.Errorf("it says off, and %s is running: the device controls another machine, or reports a wrong state", look.Target)
 		}
 	}
 	return checks
+}
+
+// levelsOff is the set of levels whose devices all read off.
+func levelsOff(checks []fence.Health) map[int]bool {
+	off := map[int]bool{}
+	for _, h := range checks {
+		off[h.Level] = true
+	}
+	for _, h := range checks {
+		if h.Err != nil || h.Power != fence.PowerOff {
+			delete(off, h.Level)
+		}
+	}
+	return off
 }
 
 // beatsOn reports whether a node beats for a while from now on: more than once, as one beat may have been under way.

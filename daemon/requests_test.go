@@ -628,6 +628,20 @@ func TestDeviceThatIsOffWhileItsNodeRunsProvesNothing(t *testing.T) {
 	})
 }
 
+// Machines that are switched on one after the other: the first reads the second's device just before it has power.
+func TestDeviceThatWasOffJustBeforeItsNodeBootedIsBelieved(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		device := c.machine["db1"].bmc
+		device.set(func(b *bmc) { b.power = fence.PowerOff })
+		c.start("db2")
+		time.Sleep(ttl / 2)
+		device.set(func(b *bmc) { b.power = fence.PowerOn })
+		c.start("db1")
+		time.Sleep(3 * takeover)
+		c.want("warnings", strings.Join(c.status("db2").Warnings, "; "), "")
+	})
+}
+
 // While an attempt to fence uses the devices they are busy, and not broken.
 func TestFenceTestDuringAFenceSaysSo(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {

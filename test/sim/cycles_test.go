@@ -144,8 +144,6 @@ func rebootsAlone(w *World) {
 }
 
 func offAlone(w *World) {
-	w.calm = true
-	w.runTo(time.Minute + 5*time.Second) // a device that read off while its node first booted is believed again
 	if writer, ok := w.lone(); ok {
 		writer.cutPower()
 		w.runTo(w.now + 15*time.Second)

@@ -149,9 +149,6 @@ func gapInCopy(w *World) {
 
 // harmless is that the partnership lasts through what acknowledges nothing, or is stopped at once.
 func harmless(w *World) {
-	for _, n := range w.nodes {
-		n.powered = true // a device that reads off a second before its node beats is distrusted for a while
-	}
 	writer, partner, ok := w.proved()
 	if !ok {
 		return
