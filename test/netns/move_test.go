@@ -29,11 +29,27 @@ func (c *cluster) serveElsewhere(argv ...string) {
 	})
 }
 
+// etcdElsewhere starts an etcd whose user has only solevip's prefix, and returns the value of ledger.etcd.
+func (c *cluster) etcdElsewhere() string {
+	dir, url := c.t.TempDir(), "http://"+elsewhere+":2379"
+	c.serveElsewhere("etcd", "--data-dir", dir+"/etcd", "--listen-client-urls", url, "--advertise-client-urls", url, "--bcrypt-cost", "4")
+	for _, command := range []string{
+		"user add root:root", "user grant-role root root",
+		"role add vip", "role grant-permission vip --prefix readwrite /solevip/", "user add vip:secret", "user grant-role vip vip",
+		"auth enable",
+	} {
+		args := "netns exec " + c.Namespace("client") + " etcdctl --dial-timeout 1m --command-timeout 1m --endpoints " + url + " " + command
+		if out, err := exec.Command("ip", strings.Fields(args)...).CombinedOutput(); err != nil {
+			c.t.Fatalf("etcdctl %s: %v\n%s", command, err, out)
+		}
+	}
+	c.must(os.WriteFile(dir+"/password", []byte("secret\n"), 0o600))
+	return fmt.Sprintf("{endpoints: [%q], username: vip, password_file: %s/password}", url, dir)
+}
+
 // filesElsewhere starts an etcd and a remote arbiter, and returns the lab's file changed for each.
 func (c *cluster) filesElsewhere(embedded string) (onEtcd, remote string) {
 	dir := c.t.TempDir()
-	url := "http://" + elsewhere + ":2379"
-	c.serveElsewhere("etcd", "--data-dir", dir+"/etcd", "--listen-client-urls", url, "--advertise-client-urls", url)
 	for _, args := range []string{"init --cluster arbiters", "issue r1", "issue db1 --cluster lab", "issue db2 --cluster lab"} {
 		c.must(exec.Command(solevip, strings.Fields("cert "+args+" --dir "+dir)...).Run())
 	}
@@ -45,7 +61,7 @@ func (c *cluster) filesElsewhere(embedded string) (onEtcd, remote string) {
 	c.serveElsewhere(solevip, "run", "-c", dir+"/arbiter.yaml", "--node", "r1", "--state-dir", dir+"/state", "--run-dir", c.RunDir("r1"))
 	members := regexp.MustCompile(`(?m)^(  tls:.*|.*role: arbiter.*)\n`).ReplaceAllString(embedded, "")
 	with := func(keys string) string { return strings.Replace(members, "\nledger:", "\nledger:\n  "+keys, 1) }
-	return with("backend: etcd\n  etcd: {endpoints: [\"" + url + "\"]}"), with("backend: remote\n  arbiters: [" + elsewhere + "]\n  " + tls("/lab"))
+	return with("backend: etcd\n  etcd: " + c.etcdElsewhere()), with("backend: remote\n  arbiters: [" + elsewhere + "]\n  " + tls("/lab"))
 }
 
 func (c *cluster) stopDaemon(node string) {
