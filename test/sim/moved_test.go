@@ -204,7 +204,8 @@ func sealedInAFailover(w *World) {
 	if w.Found != "" {
 		return
 	}
-	frozen.bmc.ill(bmcGone, 20*time.Second)
+	frozen.bmc.mood = bmcGone // ill could make it lie, and then the holder counts as shot
+	w.after(20*time.Second, frozen.bmc.heal)
 	w.freeze(frozen, 6*time.Second)
 	if !w.awaits("g1 is taken", func() bool { return !w.ledger.record.Groups["g1"].Suspect.IsZero() }) {
 		return
