@@ -51,7 +51,7 @@ func Plan(s api.Status, c Change, waited time.Duration) []Move {
 		case p.loses(g):
 			m = p.move(g)
 			m.Unheard = m.Unheard || protected && unheard
-		case protected && unheard && g.Holder != "":
+		case protected && unheard && g.Holder != "", p.standsBy(g) && !p.keeps(g) && !p.isHeard(g.Holder):
 			m.To, m.Unheard = g.Holder, true
 		default:
 			continue
@@ -75,13 +75,32 @@ type planner struct {
 	waited time.Duration
 }
 
-// loses reports whether the node has a group and won't keep it. The active router of a vrrp group
-// may be any member that can be, unless this node hears it and knows its name.
+// loses reports whether the node has a group, or is about to get it, and won't keep it. The active
+// router of a vrrp group may be any member that can be, unless this node hears it and knows its name.
 func (p planner) loses(g api.Group) bool {
 	node := p.change.Node
 	unnamed := g.Holder == "" && !slices.Contains(p.members(g), p.Node) || g.Holder != "" && node != p.Node && !slices.Contains(p.members(g), g.Holder)
 	holds := g.Holder == node || g.Protection == vrrp && unnamed && p.whyNot(g, node) == ""
-	return holds && !p.keeps(g)
+	return (holds || p.isNext(g)) && !p.keeps(g)
+}
+
+// standsBy reports whether the node could take a group that is free, or that another member holds.
+func (p planner) standsBy(g api.Group) bool {
+	node, d := p.change.Node, g.Database
+	switch {
+	case g.Holder == node, g.Holder != "" && !slices.Contains(p.members(g), g.Holder):
+		return false
+	case g.Protection != vrrp && (p.Sealed || !p.Quorum):
+		return false
+	case d != nil && d.Writer != node && d.Partner != node:
+		return false
+	}
+	return p.whyNot(g, node) == ""
+}
+
+// isNext reports whether the node could take a group whose holder is gone, or is handing it over.
+func (p planner) isNext(g api.Group) bool {
+	return p.standsBy(g) && (g.Holder == "" || p.whyDead(g.Holder) != "" || p.machine(g.Holder).Standby != "")
 }
 
 // keeps reports whether a reload leaves a group with the node. One that is renamed is taken anew,
@@ -94,12 +113,13 @@ func (p planner) keeps(g api.Group) bool {
 	return slices.Contains(file.members(g), p.change.Node)
 }
 
-// isUp reports whether a group is up, or about to be. One whose holder is dead loses nothing.
+// isUp reports whether a group is up, or about to be. One whose holder is dead loses nothing,
+// unless the node would have taken it.
 func (p planner) isUp(g api.Group) bool {
 	if g.Protection == vrrp {
 		return true
 	}
-	return p.Quorum && p.whyDead(g.Holder) == ""
+	return p.Quorum && p.whyDead(g.Holder) == "" || p.isNext(g)
 }
 
 // members are those of a group, first choice first. A daemon of an earlier release names none.
@@ -199,7 +219,7 @@ func whyNoData(d *api.Database, node string) string {
 	switch {
 	case i < 0 || d.Partner != node:
 		return node + " is not the database's partner"
-	case !d.Nodes[i].Complete:
+	case !d.Nodes[i].Complete && !d.Nodes[i].MayTakeOver: // an earlier release reports only the second
 		return fmt.Sprintf("the database on %s can't take over: %s", node, cmp.Or(d.Nodes[i].Why, "see solevip db status"))
 	}
 	return ""

@@ -83,6 +83,26 @@ func TestPlan(t *testing.T) {
 		"the holder is dead already": {
 			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is on standby"},
 
+		"the holder is still handing over": {
+			func(c C) { c.change.Node, c.Nodes[0].Standby = "db2", "ann" }, "db -> db1 is on standby (down)"},
+		"it has released the group": {
+			func(c C) { c.change.Node, c.Nodes[0].Standby, c.db.Holder = "db2", "ann", "" }, "db -> db1 is on standby (down)"},
+		"the backup of a dead holder leaves": {
+			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent = "arb", "db2", true }, "db -> db1 is silent (down)"},
+		"the holder may have just died": {
+			func(c C) { c.Node, c.change.Node, c.Nodes[0].BeatAgeMS = "arb", "db2", 300 }, "db -> db1 (unheard)"},
+		"a backup that could not take over leaves": {
+			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent, c.db2.Unfit = "arb", "db2", true, sick }, ""},
+		"a replica that is no partner leaves": {
+			func(c C) { c.database("", false); c.Node, c.change.Node, c.Nodes[0].Silent = "arb", "db2", true }, ""},
+		"a backup's reload waits for nobody": {
+			func(c C) {
+				c.Node, c.change.Node, c.Nodes[0].BeatAgeMS = "db2", "db2", 300
+				c.reload("db", "10.0.0.1/24", "db1", "db2")
+			}, ""},
+		"a partner, by an old daemon": {
+			func(c C) { c.database("db2", false); c.db.Database.Nodes[1].MayTakeOver = true }, "db -> db2"},
+
 		"a sealed ledger": {func(c C) { c.Sealed = true }, "db -> the ledger is sealed for a move (down)"},
 		"a rename in it":  {func(c C) { c.Sealed = true; c.reload("orders", "10.0.0.1/24", "db1") }, "db -> the ledger is sealed for a move (down)"},
 
