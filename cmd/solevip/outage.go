@@ -48,10 +48,16 @@ func addYesFlag(c *cobra.Command) *bool {
 	return c.Flags().BoolP("yes", "y", false, "don't ask, even if no node would hold a group")
 }
 
+// attended reports whether a person runs the command. A script learns of an outage on standard
+// error alone, so that the output which it parses stays the same.
+func (f *client) attended(c *cobra.Command) bool {
+	return !f.json() && cli.IsTerminal(c.InOrStdin()) && cli.IsTerminal(c.ErrOrStderr())
+}
+
 // confirmOutage warns of groups that go down. At a terminal it asks as well; a script goes on.
 func (f *client) confirmOutage(c *cobra.Command, down []outage.Move, yes bool) error {
 	warnOfOutage(c.ErrOrStderr(), down)
-	if len(down) == 0 || yes || f.json() || !cli.IsTerminal(c.InOrStdin()) || !cli.IsTerminal(c.ErrOrStderr()) {
+	if len(down) == 0 || yes || !f.attended(c) {
 		return nil
 	}
 	answer, _ := cli.Ask(c, "Go on? [y/N]") // no answer is a no
