@@ -23,6 +23,13 @@ groups:
     instances: [{interface: front, vrid: 51, addresses: [203.0.113.10/24], advert_interval: 200ms}]
 `
 
+// hasFrontAddress reports whether a node has the group's address on its interface "front".
+func (r *routers) hasFrontAddress(node string) bool {
+	out, err := exec.Command("ip", "-n", r.ns(node), "-o", "address", "show", "dev", "front").Output()
+	r.must(err)
+	return strings.Contains(string(out), "203.0.113.10/")
+}
+
 // TestTheCableOfTheHolderIsPulled has a switch between two routers, and pulls the cable of the active one there: it lets
 // the address go by itself, says why, and takes it back when the cable is in again.
 func TestTheCableOfTheHolderIsPulled(t *testing.T) {
@@ -40,23 +47,18 @@ func TestTheCableOfTheHolderIsPulled(t *testing.T) {
 		r.ip("-n", r.ns(n), "link", "set", "front", "up")
 	}
 	r.write(linkFile)
-	has := func(node string) bool {
-		out, err := exec.Command("ip", "-n", r.ns(node), "-o", "address", "show", "dev", "front").Output()
-		r.must(err)
-		return strings.Contains(string(out), "203.0.113.10/")
-	}
 	r.start("lb1")
-	r.eventually("lb1 has it", func() bool { return has("lb1") })
+	r.eventually("lb1 has it", func() bool { return r.hasFrontAddress("lb1") })
 	r.start("lb2")
 	time.Sleep(time.Second) // several adverts
 
 	r.ip("-n", sw, "link", "set", "lb1", "down")
-	r.eventually("lb2 has it alone", func() bool { return has("lb2") && !has("lb1") })
+	r.eventually("lb2 has it alone", func() bool { return r.hasFrontAddress("lb2") && !r.hasFrontAddress("lb1") })
 	if g := r.group("lb1"); g.Role != "fault" || !strings.Contains(g.Reason, "check link front: interface front has no carrier") {
 		t.Errorf("lb1 is %s: %s", g.Role, g.Reason)
 	}
 	r.ip("-n", sw, "link", "set", "lb1", "up")
-	r.eventually("lb1 has it again", func() bool { return has("lb1") && !has("lb2") })
+	r.eventually("lb1 has it again", func() bool { return r.hasFrontAddress("lb1") && !r.hasFrontAddress("lb2") })
 }
 
 const addressLinkFile = `
@@ -97,20 +99,15 @@ func TestTheCableOfAnAddressIsPulled(t *testing.T) {
 		}
 	}
 	r.write(addressLinkFile)
-	has := func(node string) bool {
-		out, err := exec.Command("ip", "-n", r.ns(node), "-o", "address", "show", "dev", "front").Output()
-		r.must(err)
-		return strings.Contains(string(out), "203.0.113.10/")
-	}
 	r.start("lb1")
-	r.eventually("lb1 has it", func() bool { return has("lb1") })
+	r.eventually("lb1 has it", func() bool { return r.hasFrontAddress("lb1") })
 	r.start("lb2")
 
 	r.ip("-n", r.ns("lb1"), "link", "set", "switch", "down")
-	r.eventually("lb2 has it alone", func() bool { return has("lb2") && !has("lb1") })
+	r.eventually("lb2 has it alone", func() bool { return r.hasFrontAddress("lb2") && !r.hasFrontAddress("lb1") })
 	r.prints("lb1", "status", "check link front: interface front has no carrier")
 	r.prints("lb1", "doctor", "^problem +interface front +interface front has no carrier",
 		"^ok +interface eth0 ", "^ok +interface empty ", "^warning +interface spare .*not tracked")
 	r.ip("-n", r.ns("lb1"), "link", "set", "switch", "up")
-	r.eventually("lb1 has it again", func() bool { return has("lb1") && !has("lb2") })
+	r.eventually("lb1 has it again", func() bool { return r.hasFrontAddress("lb1") && !r.hasFrontAddress("lb2") })
 }
