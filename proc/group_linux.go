@@ -39,6 +39,8 @@ func awaitExit(pid int) (signalled bool, err error) {
 // killGroup kills every process of a group. None left is fine.
 func killGroup(group int) { _ = unix.Kill(-group, unix.SIGKILL) }
 
+func groupExists(group int) bool { return !errors.Is(unix.Kill(-group, 0), unix.ESRCH) }
+
 // detach has a program go on when the daemon ends, and out of reach of signals to its group.
 func detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 

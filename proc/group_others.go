@@ -19,7 +19,11 @@ func killGroup(int) {}
 
 func killTree(int, string) []process { return nil }
 
-func dyingIn(int) []process { return nil }
+func dyingIn([]int) []process { return nil }
+
+func groupsBelow(int) []int { return nil }
+
+func groupExists(int) bool { return false }
 
 func (process) exists() bool { return false }
 

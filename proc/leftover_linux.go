@@ -109,7 +109,7 @@ func awaitAll(all []<-chan struct{}, limit time.Duration) {
 
 // note writes down that a group runs: its number, and in which session of which boot, as numbers are used again.
 func note(group int, subjects []string) {
-	if session, err := unix.Getsid(group); err == nil && noteDir != "" {
+	if session, err := unix.Getsid(0); err == nil && noteDir != "" {
 		writeNote(strconv.Itoa(group), sessionName(session), subjects)
 	}
 }

@@ -7,7 +7,8 @@
 // It owns the group, the time limit, the cap on output, as whom a program runs ([User]), and the check
 // that nobody but that user and the system's owner can change it ([Check]). It doesn't know what programs mean by their
 // exit status. A killed program has ended only when all of its processes are gone ([Hanging], [Stuck]).
-// A process that leaves the group, and whose parent has ended, is out of its reach.
+// A process that leaves the group, and whose parent has ended, is out of its reach, unless it stays
+// in the session and the program has a subject ([For]).
 package proc
 
 import (
@@ -77,11 +78,7 @@ func Run(ctx context.Context, c Command) (Result, error) {
 		awaitEnd(r.victims)
 		close(r.ended)
 	}()
-	select {
-	case <-r.reaped:
-	case <-ctx.Done():
-		r.kill()
-	}
+	r.await(ctx)
 	if !r.endsWithin(killGrace) {
 		return Result{}, fmt.Errorf("run %s: %w", c.Path, r.hanging(context.Cause(ctx)))
 	}
@@ -93,10 +90,11 @@ func Run(ctx context.Context, c Command) (Result, error) {
 type run struct {
 	subjects []string // see [For]
 
-	mu      sync.Mutex
-	group   int       // process group; zero before it started and after it ended
-	killed  bool      // by us, or to be killed as soon as it starts
-	victims []process // that were killed; final once reaped is closed
+	mu        sync.Mutex
+	group     int       // process group; zero before it started and after it ended
+	subgroups []int     // that its commands made; final once the program has ended
+	killed    bool      // by us, or to be killed as soon as it starts
+	victims   []process // that were killed; final once reaped is closed
 
 	reaped chan struct{} // closed when the program itself has ended; what follows is then final
 	ended  chan struct{} // closed when its victims are gone, too
@@ -132,7 +130,13 @@ func (r *run) run(c Command) {
 		return
 	}
 	r.started(cmd.Process.Pid)
-	defer forget(cmd.Process.Pid)
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, group := range r.groups(cmd.Process.Pid) {
+			forget(group)
+		}
+	}()
 	var signalled bool
 	if signalled, r.err = awaitExit(cmd.Process.Pid); r.err == nil {
 		r.leaderEnded(c.KeepChildren, signalled)
@@ -144,7 +148,7 @@ func (r *run) run(c Command) {
 	if r.err != nil && c.KeepChildren { // it may have killed a child that hangs, and given up
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.addVictims(dyingIn(cmd.Process.Pid))
+		r.addVictims(dyingIn(r.groups(cmd.Process.Pid)))
 	}
 }
 
@@ -187,7 +191,7 @@ func (r *run) started(pid int) {
 	r.group = pid
 	note(pid, r.subjects)
 	if r.killed {
-		r.addVictims(killTree(pid, ""))
+		r.killGroups()
 	}
 }
 
@@ -197,7 +201,7 @@ func (r *run) leaderEnded(keep, signalled bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.killed || signalled {
-		r.addVictims(killTree(r.group, ""))
+		r.killGroups()
 	}
 	if r.killed || signalled || !keep {
 		killGroup(r.group)
@@ -210,7 +214,14 @@ func (r *run) kill() {
 	defer r.mu.Unlock()
 	r.killed = true
 	if r.group != 0 {
-		r.addVictims(killTree(r.group, ""))
+		r.killGroups()
+	}
+}
+
+// killGroups is called with the lock, before the program is reaped.
+func (r *run) killGroups() {
+	for _, group := range r.groups(r.group) {
+		r.addVictims(killTree(group, ""))
 	}
 }
 

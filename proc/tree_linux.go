@@ -31,9 +31,36 @@ func killTree(group int, session string) (killed []process) {
 	}
 }
 
-// dyingIn lists the processes of a group that somebody has killed.
-func dyingIn(group int) []process {
-	return slices.DeleteFunc(processes(), func(p process) bool { return p.group != group || !p.dying })
+// dyingIn lists the processes of some groups that somebody has killed.
+func dyingIn(groups []int) []process {
+	return slices.DeleteFunc(processes(), func(p process) bool { return !slices.Contains(groups, p.group) || !p.dying })
+}
+
+// groupsBelow lists the groups of a process's descendants in our session, but never our own group.
+// It is called often, and so reads no other process. Without CONFIG_PROC_CHILDREN it finds none.
+func groupsBelow(pid int) (groups []int) {
+	ours, _ := unix.Getsid(0)
+	for _, child := range childrenOf(pid) {
+		session, _ := unix.Getsid(child)
+		if group, err := unix.Getpgid(child); err == nil && session == ours && group != unix.Getpgrp() {
+			groups = append(append(groups, group), groupsBelow(child)...)
+		}
+	}
+	return groups
+}
+
+func childrenOf(pid int) (children []int) {
+	dir := filepath.Join("/proc", strconv.Itoa(pid), "task")
+	threads, _ := os.ReadDir(dir)
+	for _, thread := range threads {
+		list, _ := os.ReadFile(filepath.Join(dir, thread.Name(), "children"))
+		for word := range strings.FieldsSeq(string(list)) {
+			if child, err := strconv.Atoi(word); err == nil {
+				children = append(children, child)
+			}
+		}
+	}
+	return children
 }
 
 // tree lists a group's processes, and all that descend from them. Parents come first: a shell that
