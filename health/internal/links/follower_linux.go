@@ -116,7 +116,7 @@ func (f *Follower) applyLink(l Link, deleted bool) {
 	clear(f.ports) // an event doesn't say which bridge a link has left
 	for name, was := range f.links {
 		switch {
-		case name == l.Name && !deleted:
+		case l.HasName(name) && !deleted:
 			f.links[name] = l
 		case was.Index == l.Index: // it is deleted, or has another name now
 			f.links[name] = Link{}

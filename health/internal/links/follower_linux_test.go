@@ -127,6 +127,21 @@ func TestALinkIsFollowedByItsName(t *testing.T) {
 	m.becomes("a-name-that-is-too-long", "missing")
 }
 
+// An address can be bound by such a name, which udev gives to most cards.
+func TestALinkIsFollowedByAnAlternativeName(t *testing.T) {
+	m := newMachine(t)
+	m.becomes("late", "missing")
+	m.ip("link property add dev here altname early altname late")
+	m.becomes("early", "running")
+	m.is("late", "running")
+	m.ip("link property del dev here altname late")
+	m.is("late", "missing")
+	m.ip("link set here down")
+	m.is("early", "down")
+	m.ip("link del here")
+	m.is("early", "missing")
+}
+
 func TestLinksAboveOthersLoseTheirCarrier(t *testing.T) {
 	for kind, commands := range map[string][]string{
 		"macvlan": {"link add top link here up type macvlan"},

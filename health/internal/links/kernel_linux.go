@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Link asks for one link by its name. An alternative name doesn't count.
+// Link asks for one link by its name, or by an alternative one.
 func (Kernel) Link(name string) (found Link, err error) {
 	if name == "" || len(name) >= unix.IFNAMSIZ || strings.ContainsRune(name, 0) {
 		return Link{}, nil
 	}
 	_, err = request(unix.RTM_GETLINK, unix.NLM_F_ACK, linkRequest(unix.IFLA_IFNAME, append([]byte(name), 0)), func(m syscall.NetlinkMessage) {
-		if l, is := readLink(m); is && l.Name == name {
+		if l, is := readLink(m); is && l.HasName(name) {
 			found = l
 		}
 	})

@@ -5,11 +5,15 @@
 // limits, and doesn't decide what counts as down.
 package links
 
-import "net"
+import (
+	"net"
+	"slices"
+)
 
 // Link is a network interface. The zero value is one that doesn't exist.
 type Link struct {
 	Name     string
+	AltNames []string // the kernel finds it by these, too
 	Index    int
 	Hardware net.HardwareAddr
 	Kind     string // of a virtual one, as in "ip link add type KIND"
@@ -24,6 +28,9 @@ type Link struct {
 
 // Exists reports whether the kernel has the link.
 func (l Link) Exists() bool { return l.Index != 0 }
+
+// HasName reports whether the link has a name, also as an alternative one.
+func (l Link) HasName(name string) bool { return l.Name == name || slices.Contains(l.AltNames, name) }
 
 // Kernel asks the kernel at each call, in the network namespace of the calling thread.
 type Kernel struct{}

@@ -134,6 +134,8 @@ func readLink(m syscall.NetlinkMessage) (l Link, is bool) {
 			l.master = int(order.Uint32(value))
 		case kind == unix.IFLA_LINKINFO:
 			l.Kind = readKind(value)
+		case kind == unix.IFLA_PROP_LIST:
+			l.AltNames = readAltNames(value)
 		}
 	}
 	return l, l.Name != ""
@@ -146,6 +148,15 @@ func readKind(info []byte) string {
 		}
 	}
 	return ""
+}
+
+func readAltNames(properties []byte) (names []string) {
+	for kind, value := range attributes(properties) {
+		if kind == unix.IFLA_ALT_IFNAME {
+			names = append(names, unix.ByteSliceToString(value))
+		}
+	}
+	return names
 }
 
 // address is an IP address on a link.
