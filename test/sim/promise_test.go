@@ -179,6 +179,11 @@ func (d *Data) agreed(c arbiter.Command, after arbiter.Record) {
 		if lacks := d.lacking(s.disk, s.received...); s.up && s.life() == c.Life && len(lacks) > 0 {
 			d.w.fail("G7", "the ledger names %s as the partner, which lacks the acknowledged write %d", c.Partner, lacks[0])
 		}
+		for _, other := range d.servers {
+			if other != s && other.acknowledges && !other.connected() {
+				other.replaced = unheard
+			}
+		}
 	}
 }
 

@@ -32,8 +32,9 @@ type Server struct {
 
 	source       *Server
 	acknowledges bool
-	refused      bool // its source came back without the position that it asks for
-	session      int  // with its source; whatever was sent in another one is lost
+	replaced     replacement // 0 once it follows anew
+	refused      bool        // its source came back without the position that it asks for
+	session      int         // with its source; whatever was sent in another one is lost
 	received     []int
 	stuck        time.Duration // until this true instant it applies nothing
 	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
@@ -192,7 +193,7 @@ func (s *Server) follow(source *Server, acknowledges bool) (extra []int) {
 	}
 	s.received, s.source, s.acknowledges, s.refused = nil, source, acknowledges, false
 	s.session++
-	s.writable = false
+	s.writable, s.replaced = false, 0
 	if source != nil {
 		s.note("follows %s, acknowledges: %v, life %s", source.n.name, acknowledges, s.life())
 		s.poll(s.session)
@@ -231,6 +232,7 @@ func (s *Server) fetch() {
 		if s.acknowledges {
 			w.after(s.data.wire(), func() {
 				if source.lives == life && source.works() && source.waits && !s.data.parted {
+					source.answeredBy(s, len(sent))
 					source.end(len(sent))
 					if len(sent) >= source.doubted {
 						source.doubted = 0

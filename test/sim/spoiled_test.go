@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -29,6 +30,7 @@ var proofStories = []story{
 	{"the writer returns with older data, and has a partner", spoilable(), returnsPaired},
 	{"the writer returns with older data, and nobody may take over", spoilable(), returnsAlone},
 	{"a third member is ahead of the partner", spoilable(three), thirdAhead},
+	{"a former partner wakes up, and acknowledges", spoilable(three, goesAlone), formerPartnerWakes},
 	{"a lone writer returns after its loss was accepted", spoilable(goesAlone), returnsGivenUp},
 	{"the partner applies late", spoilable(), appliesLate},
 	{"the partner forgets what it has received", spoilable(), forgets},
@@ -111,6 +113,28 @@ func spoiledThenMoves(kind blunderKind) func(*World) {
 			w.fail("G7", "a switchover lost %d acknowledged writes", w.audit.Excused)
 		}
 	}
+}
+
+// formerPartnerWakes is a partner that hangs until a third member has its place. Its daemon stays
+// frozen, so its server still acknowledges when it goes on. Just then the new partner hangs.
+func formerPartnerWakes(w *World) {
+	_, former, ok := w.proved()
+	if !ok {
+		return
+	}
+	d := w.data[0]
+	w.freeze(former.n, 30*time.Second)
+	former.hangs = w.now + 15*time.Second
+	if !w.awaits("the third member is the partner", func() bool { return !slices.Contains([]string{"", former.n.name}, d.record.Data.Partner) }) {
+		return
+	}
+	w.runTo(former.hangs)
+	woke, partner := w.now, d.named(d.record.Data.Partner)
+	partner.hangs = w.now + w.upTo(2*w.window())
+	if w.runTo(partner.hangs); w.known(woke) && d.record.Data.Partner != "" {
+		w.fail("G7", "%s is still the partner, and %s acknowledges in its place", partner.n.name, former.n.name)
+	}
+	w.writerDies()
 }
 
 // swappedCopy is a new copy that can't be reported to the ledger, and other files in its place meanwhile.
