@@ -36,6 +36,13 @@ func awaitExit(pid int) (signalled bool, err error) {
 	}
 }
 
+// hasExited reports whether a child has ended and is not reaped yet.
+func hasExited(pid int) bool {
+	var info unix.Siginfo
+	err := unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|unix.WNOWAIT|unix.WNOHANG, nil)
+	return err == nil && info.Signo != 0
+}
+
 // killGroup kills every process of a group. None left is fine.
 func killGroup(group int) { _ = unix.Kill(-group, unix.SIGKILL) }
 

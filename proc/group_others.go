@@ -15,6 +15,8 @@ func ownGroup(*exec.Cmd, User) error {
 
 func awaitExit(int) (bool, error) { return false, errors.ErrUnsupported }
 
+func hasExited(int) bool { return false }
+
 func killGroup(int) {}
 
 func killTree(int, string) []process { return nil }

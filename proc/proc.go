@@ -209,9 +209,14 @@ func (r *run) leaderEnded(keep, signalled bool) {
 	r.group = 0
 }
 
+// kill spares a program that has ended: after a pause of the daemon, its time may be up before its
+// end is seen. Its result counts then, so the service that it started must go on.
 func (r *run) kill() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.group != 0 && hasExited(r.group) {
+		return
+	}
 	r.killed = true
 	if r.group != 0 {
 		r.killGroups()
