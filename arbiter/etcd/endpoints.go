@@ -169,6 +169,13 @@ func (l *link) drop(c *clientv3.Client) {
 	c.Close()
 }
 
+// status asks the member on the connection that requests use. The client's own Status dials another
+// one, which works while that one is half open.
+func (l *link) status(ctx context.Context, c *clientv3.Client) (*clientv3.StatusResponse, error) {
+	standing := clientv3.RetryMaintenanceClient(c, c.ActiveConnection())
+	return clientv3.NewMaintenanceFromMaintenanceClient(standing, c).Status(ctx, l.url)
+}
+
 func (l *link) inDoubt() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -279,9 +286,9 @@ func (e *endpoints) answers(life context.Context, l *link) bool {
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(life, e.timing.attempt)
+	ctx, cancel := context.WithTimeout(life, e.limit(0))
 	defer cancel()
-	if _, err := c.Status(ctx, l.url); !isAnswer(err) {
+	if _, err := l.status(ctx, c); !isAnswer(err) {
 		l.drop(c)
 		return false
 	}

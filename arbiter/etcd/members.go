@@ -60,8 +60,7 @@ func (l *link) report(ctx context.Context) report {
 	if r.err = err; err != nil {
 		return r
 	}
-	standing := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c, c.ActiveConnection()), c)
-	switch r.status, r.err = standing.Status(ctx, l.url); {
+	switch r.status, r.err = l.status(ctx, c); {
 	case r.err == nil:
 		r.id, r.leaderless = r.status.Header.GetMemberId(), r.status.Leader == 0
 	case r.denied(): // a read of the member's own copy also shows which one it is, and whether it has a leader

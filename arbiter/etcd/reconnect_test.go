@@ -3,6 +3,8 @@ package etcd
 import (
 	"context"
 	"log/slog"
+	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -118,4 +120,48 @@ func TestALoginAtADeadMemberCostsNoBeat(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// mutable is a connection whose writes can begin to vanish, without an error.
+type mutable struct {
+	net.Conn
+	muted func() bool
+}
+
+func (c mutable) Write(b []byte) (int, error) {
+	if c.muted() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+// So it is when the node's former address is removed, or a proxy's member loses power.
+func TestALeaseOutlastsHalfOpenConnectionsWhileNewOnesWork(t *testing.T) {
+	for name, user := range map[string]string{"anonymous": "", "with logins": "solevip"} {
+		t.Run(name, func(t *testing.T) {
+			overFabric(t, user, func(t *testing.T, l *Ledger, fabric *arbitertest.Fabric, _ *shell, o arbitertest.Outage) {
+				var generation atomic.Int64
+				dial := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+					c, err := fabric.Dialer("node")(ctx, address)
+					if err != nil {
+						return nil, err
+					}
+					born := generation.Load()
+					return mutable{c, func() bool { return generation.Load() != born }}, nil
+				})
+				for _, link := range l.ends.links {
+					link.conf.DialOptions = append(slices.Clone(link.conf.DialOptions), dial)
+				}
+				if all := askAll(t.Context(), l.ends.links, o.TTL); slices.ContainsFunc(all, func(r report) bool { return r.err != nil }) {
+					t.Fatalf("not connected to all members: %+v", all)
+				}
+				generation.Add(1)
+				ctx, cancel := context.WithTimeout(t.Context(), o.TTL*2/3) // a lease has this left when a beat is due
+				defer cancel()
+				if err := o.Renew(ctx); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
 }
