@@ -30,6 +30,7 @@ type post struct {
 	beacon    wire.Beacon   // the last that came
 	heard     time.Time     // when it came; zero when the connection is lost
 	why       string        // it is lost
+	conn      net.Conn      // the newest one, or nil
 	ignored   time.Time     // when the last request was sent that it didn't answer in time
 }
 
@@ -192,7 +193,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.name, p.heartbeat = name, w.Heartbeat
+	p.name, p.heartbeat, p.conn = name, w.Heartbeat, c
 	return c, nil
 }
 

@@ -26,7 +26,9 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 	if err := l.spare(ctx, seen, beat); err != nil {
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)
 	}
-	if !beat {
+	if beat {
+		defer time.AfterFunc(l.o.TTL/8, l.closeOrphans).Stop()
+	} else {
 		select {
 		case l.underway <- struct{}{}:
 			defer func() { <-l.underway }()

@@ -3,6 +3,9 @@ package remote
 import (
 	"context"
 	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/solevip/solevip/arbiter/wire"
@@ -66,5 +69,27 @@ func (p *post) retry() bool {
 		return true
 	default:
 		return false
+	}
+}
+
+// closeOrphans closes connections from an address that was removed from this machine. The kernel
+// reports no error for them, and the patience with a silent arbiter can outlast a lease.
+func (l *Ledger) closeOrphans() {
+	addresses := sync.OnceValues(net.InterfaceAddrs)
+	for _, p := range l.posts {
+		p.mu.Lock()
+		c := p.conn
+		p.mu.Unlock()
+		if c == nil {
+			continue
+		}
+		from, is := c.LocalAddr().(*net.TCPAddr)
+		if !is || from.IP.IsLoopback() { // no interface lists all of those
+			continue
+		}
+		all, err := addresses()
+		if err == nil && !slices.ContainsFunc(all, func(a net.Addr) bool { n, is := a.(*net.IPNet); return is && n.IP.Equal(from.IP) }) {
+			c.Close()
+		}
 	}
 }

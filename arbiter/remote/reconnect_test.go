@@ -148,3 +148,65 @@ func TestAHolderIsBackSoonWhenItsNewConnectionsAreBroken(t *testing.T) {
 		}
 	})
 }
+
+// sourced is a connection from an address. Once it is lost, it carries nothing and reports no error.
+type sourced struct {
+	net.Conn
+	from net.IP
+	lost func() bool
+}
+
+func (c sourced) LocalAddr() net.Addr { return &net.TCPAddr{IP: c.from} }
+
+func (c sourced) Write(b []byte) (int, error) {
+	if c.lost() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func (c sourced) Read(b []byte) (int, error) {
+	for {
+		if n, err := c.Conn.Read(b); err != nil || !c.lost() {
+			return n, err
+		}
+	}
+}
+
+func TestOnlyAConnectionFromARemovedAddressIsGivenUpEarly(t *testing.T) {
+	own, err := net.InterfaceAddrs()
+	if err != nil || len(own) == 0 {
+		t.Fatalf("this machine's addresses: %v, %v", own, err)
+	}
+	for _, row := range []struct {
+		name    string
+		from    net.IP
+		renewed bool
+	}{
+		{"the machine has lost the address", net.IPv4(203, 0, 113, 77), true},
+		{"the machine still has it, so the arbiters may be busy", own[len(own)-1].(*net.IPNet).IP, false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			virtual(t, shortTTL, func(t *testing.T, q *quorum) {
+				var lost atomic.Bool
+				o := q.options("shop", "db1")
+				dial := o.Dial
+				o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+					c, err := dial(ctx, address)
+					if err != nil || lost.Load() {
+						return c, err
+					}
+					return sourced{c, row.from, lost.Load}, nil
+				}
+				l := joined(t, o, true)
+				until(t, "all arbiters", func() bool { return len(l.Status().Warnings) == 0 })
+				lost.Store(true)
+				ctx, cancel := context.WithTimeout(t.Context(), guestTTL/4)
+				defer cancel()
+				if _, err := l.Propose(ctx, arbiter.Beat{Boot: boot("db1")}); (err == nil) != row.renewed {
+					t.Errorf("the next beat: %v", err)
+				}
+			})
+		})
+	}
+}
