@@ -43,6 +43,7 @@ type belonging struct {
 	ledger    daemon.Arbiter
 	unsaved   bool                   // the last write of the note failed
 	used      bool                   // the state directory has taken part in a ledger
+	remembers bool                   // a backend had left its memory of a ledger there at the start
 	astray    atomic.Pointer[string] // says that the file's addresses lead to another ledger; nil: nothing does
 	raftID    func() string          // of the open embedded ledger
 }
@@ -51,7 +52,7 @@ type belonging struct {
 func (w *Wiring) belong(ctx context.Context, o *daemon.Options) (err error) {
 	b := &belonging{
 		w: w, log: w.log.With("component", "ledger"), place: lineage.PlaceOf(w.Conf), addresses: lineage.AddressesOf(w.Conf),
-		raftID: func() string { return "" },
+		raftID: func() string { return "" }, remembers: lineage.HasTraces(w.Flags.StateDir),
 	}
 	w.belonging = b
 	if b.place.Backend != lineage.Raft {
@@ -170,9 +171,9 @@ func (b *belonging) look(ctx context.Context) (next lineage.Note, why error) {
 }
 
 // warnAstray explains why a backend refuses the ledger at the file's addresses. An etcd that was
-// emptied where it is has its own remedy.
+// emptied where it is has its own remedy, and a backend whose memory was deleted refuses nothing.
 func (b *belonging) warnAstray(why error) {
-	if b.place.Backend == lineage.Etcd && b.note.Addresses == b.addresses {
+	if !b.remembers || b.place.Backend == lineage.Etcd && b.note.Addresses == b.addresses {
 		return
 	}
 	what := fmt.Sprintf("%s belongs to another ledger than the one at %s, which %v", b.w.Flags.StateDir, b.addresses, why)
