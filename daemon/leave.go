@@ -15,7 +15,7 @@ import (
 // How [Daemon.Run] ends when another process of this boot is to go on at once: everything is left up.
 var (
 	ErrLeft     = errors.New("replaced by a new process") // as [Daemon.Leave] asked
-	ErrUnagreed = errors.New("with it no beat was agreed in time: check its node addresses, port and certificates")
+	ErrUnagreed = errors.New("with it no beat was agreed in time: check its addresses of nodes, arbiters or etcd, and its certificates")
 )
 
 // Led is a ledger that this node may lead.
