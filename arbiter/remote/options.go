@@ -24,6 +24,8 @@ type Options struct {
 
 	// Dial replaces the network, for tests. Nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+
+	ownAddresses func() ([]net.Addr, error) // of this machine; nil on a network that isn't the machine's
 }
 
 // check reports every mistake at once.
@@ -61,7 +63,7 @@ func (o *Options) check() error {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Dial == nil {
-		o.Dial = dialTCP
+		o.Dial, o.ownAddresses = dialTCP, net.InterfaceAddrs
 	}
 	return nil
 }

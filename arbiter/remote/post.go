@@ -71,7 +71,7 @@ func (p *post) view() view {
 
 // An arbiter that is silent for a heartbeat is asked nothing, but the connection is kept a good while
 // longer: where many nodes connect anew because an arbiter is busy, it's busy with that. For the same
-// reason they try less and less often.
+// reason they try less and less often, unless the arbiter has few guests and served the last connection.
 const (
 	leastPatience = 2 * time.Second
 	longestPause  = 5 * time.Second
@@ -105,7 +105,7 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 		begun := time.Now()
 		err := p.link.Stream(ctx, wire.AskWatch, func(raw json.RawMessage, r *arbiter.Record) error { return l.heard(p, raw, r) })
 		p.mu.Lock()
-		served := !p.heard.IsZero()
+		served, crowded := !p.heard.IsZero(), p.beacon.Every > 0
 		first := served || p.why == ""
 		p.heard, p.why = time.Time{}, fmt.Sprint(err)
 		p.mu.Unlock()
@@ -116,7 +116,7 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 		if first && ctx.Err() == nil {
 			l.o.Log.Info("arbiter lost", "address", p.address, "err", err)
 		}
-		if time.Since(begun) > 2*longestPause {
+		if served && !crowded || time.Since(begun) > 2*longestPause {
 			b = p.beat() / 2
 		}
 		wire.Pause(ctx, p.wake, b/2+rand.N(b/2)) // not all nodes of all clusters at once

@@ -75,7 +75,10 @@ func (p *post) retry() bool {
 // closeOrphans closes connections from an address that was removed from this machine. The kernel
 // reports no error for them, and the patience with a silent arbiter can outlast a lease.
 func (l *Ledger) closeOrphans() {
-	addresses := sync.OnceValues(net.InterfaceAddrs)
+	if l.o.ownAddresses == nil {
+		return
+	}
+	addresses := sync.OnceValues(l.o.ownAddresses)
 	for _, p := range l.posts {
 		p.mu.Lock()
 		c := p.conn

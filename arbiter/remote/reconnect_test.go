@@ -174,22 +174,19 @@ func (c sourced) Read(b []byte) (int, error) {
 }
 
 func TestOnlyAConnectionFromARemovedAddressIsGivenUpEarly(t *testing.T) {
-	own, err := net.InterfaceAddrs()
-	if err != nil || len(own) == 0 {
-		t.Fatalf("this machine's addresses: %v, %v", own, err)
-	}
+	own := net.IPv4(203, 0, 113, 5)
 	for _, row := range []struct {
 		name    string
 		from    net.IP
 		renewed bool
 	}{
 		{"the machine has lost the address", net.IPv4(203, 0, 113, 77), true},
-		{"the machine still has it, so the arbiters may be busy", own[len(own)-1].(*net.IPNet).IP, false},
+		{"the machine still has it, so the arbiters may be busy", own, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			virtual(t, shortTTL, func(t *testing.T, q *quorum) {
 				var lost atomic.Bool
-				o := q.options("shop", "db1")
+				o := q.options("shop", "db1").At(own)
 				dial := o.Dial
 				o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 					c, err := dial(ctx, address)
@@ -209,4 +206,32 @@ func TestOnlyAConnectionFromARemovedAddressIsGivenUpEarly(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A firewall that is restarted again and again forgets the connections each time, and drops their packets.
+func TestEachForgottenConnectionIsReplacedAsFastAsTheFirst(t *testing.T) {
+	const patience = 2 * time.Second
+	virtual(t, shortTTL, func(t *testing.T, q *quorum) {
+		var restarts atomic.Int64
+		o := q.options("shop", "db1")
+		dial := o.Dial
+		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			c, err := dial(ctx, address)
+			if err != nil {
+				return nil, err
+			}
+			known := restarts.Load()
+			return sourced{Conn: c, lost: func() bool { return restarts.Load() > known }}, nil
+		}
+		l := joined(t, o, true)
+		for range 6 {
+			until(t, "all arbiters", func() bool { s := l.Status(); return s.Leader != "" && len(s.Warnings) == 0 })
+			restarts.Add(1)
+			began := time.Now()
+			propose(t, l, arbiter.Beat{Boot: boot("db1")})
+			if took := time.Since(began); took > patience+guestTTL/8 {
+				t.Errorf("after restart %d the next beat took %v", restarts.Load(), took)
+			}
+		}
+	})
 }
