@@ -132,10 +132,17 @@ func (p *process) call(what, group string) error {
 	if p.dead {
 		return errKilled
 	}
-	if p.fail != nil {
-		return p.fail(what, group)
+	if fail, _ := p.faults(); fail != nil {
+		return fail(what, group)
 	}
 	return nil
+}
+
+// faults reads what a test may set, under the lock, while a daemon runs.
+func (k *kernel) faults() (fail func(what, group string) error, dozes time.Duration) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.fail, k.dozes
 }
 
 func (p *process) Sweep(keep []string) (kept []string, err error) {
@@ -156,8 +163,8 @@ func (p *process) Sweep(keep []string) (kept []string, err error) {
 }
 
 func (p *process) Bind(permits ...claim.Permit) error {
-	if p.dozes > 0 {
-		time.Sleep(p.dozes)
+	if _, dozes := p.faults(); dozes > 0 {
+		time.Sleep(dozes)
 	}
 	var failed groupErrors
 	for _, permit := range permits {

@@ -42,13 +42,16 @@ func TestAnotherTTLIsInForceBeforeItIsRegistered(t *testing.T) {
 					time.Sleep(2 * change.from)
 					c.ttlOf("db1", change.to)
 					from := c.now()
-					c.machine["db1"].kernel.dozes = 20 * time.Millisecond // longer than the ledger takes
-					c.machine["db1"].kernel.fail = func(string, string) error {
+					k := c.machine["db1"].kernel
+					k.mu.Lock()
+					k.dozes = 20 * time.Millisecond // longer than the ledger takes
+					k.fail = func(string, string) error {
 						if _, registered := c.tape.find("ledger db1: register", from); registered {
 							return errKilled
 						}
 						return nil
 					}
+					k.mu.Unlock()
 					restart(c)
 					at := c.awaitFrom(from, "ledger db1: register", 2*time.Second)
 					c.want("up when it dies", c.upOn("db1"), true)

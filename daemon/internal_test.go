@@ -95,6 +95,7 @@ func TestManyGroupsAreBoundTogether(t *testing.T) {
 				}
 				w.begin()
 				time.Sleep(10 * time.Second)
+				synctest.Wait()
 				if !slices.Equal(k.calls, tt.want) {
 					t.Errorf("calls for %v groups, want %v", k.calls, tt.want)
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,11 +70,11 @@ func TestAnAnswerThatIsLateIsBad(t *testing.T) {
 // stuck is a probe that a dead file server holds in the kernel: it doesn't notice that its time is up.
 type stuck struct {
 	free  chan struct{}
-	asked int
+	asked atomic.Int32
 }
 
 func (s *stuck) Probe(context.Context) error {
-	s.asked++
+	s.asked.Add(1)
 	<-s.free
 	return nil
 }
@@ -89,8 +90,8 @@ func TestAProbeThatHangsIsBadAndIsNotAskedAgain(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		time.AfterFunc(30500*time.Millisecond, func() {
-			if p.asked != 1 {
-				t.Errorf("asked %d times while it hung", p.asked)
+			if n := p.asked.Load(); n != 1 {
+				t.Errorf("asked %d times while it hung", n)
 			}
 			close(p.free)
 		})

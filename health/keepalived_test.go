@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,16 +110,17 @@ func TestHolderOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		is := Begin(h.Options())
+		var is atomic.Value
+		is.Store(Begin(h.Options()).State)
 		ctx, end := context.WithCancel(t.Context())
 		ended := make(chan struct{})
-		go func() { defer close(ended); h.Run(ctx, func(s Standing) { is = s }) }()
+		go func() { defer close(ended); h.Run(ctx, func(s Standing) { is.Store(s.State) }) }()
 		after := func(d time.Duration, want State, when string) {
 			t.Helper()
 			time.Sleep(d)
 			synctest.Wait()
-			if is.State != want {
-				t.Errorf("%s the check is %v, not %v", when, is.State, want)
+			if got := is.Load(); got != want {
+				t.Errorf("%s the check is %v, not %v", when, got, want)
 			}
 		}
 		after(time.Minute, Good, "without the group")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,11 +12,16 @@ import (
 
 // counted is a probe that says how often it was asked. Only one check asks it.
 type counted struct {
-	n   int
-	err error
+	n    atomic.Int32
+	down atomic.Bool
 }
 
-func (c *counted) Probe(context.Context) error { c.n++; return c.err }
+func (c *counted) Probe(context.Context) error {
+	if c.n.Add(1); c.down.Load() {
+		return errors.New("no carrier")
+	}
+	return nil
+}
 
 // TestSharedAsksOnceForMany has a hundred groups run one check; half of them end, the one that asked among them.
 func TestSharedAsksOnceForMany(t *testing.T) {
@@ -53,18 +59,18 @@ func TestSharedAsksOnceForMany(t *testing.T) {
 		for i := range 100 {
 			run(map[bool]context.Context{true: early, false: late}[i < 50], i)
 		}
-		if n := count(Good); n != 100 || asked.n != 1 {
-			t.Errorf("%d of 100 know that it is good, asked %d times", n, asked.n)
+		if n := count(Good); n != 100 || asked.n.Load() != 1 {
+			t.Errorf("%d of 100 know that it is good, asked %d times", n, asked.n.Load())
 		}
-		asked.err = errors.New("no carrier")
+		asked.down.Store(true)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if n := count(Bad); n != 100 || asked.n != 2 {
-			t.Errorf("%d of 100 know that it is bad, asked %d times", n, asked.n)
+		if n := count(Bad); n != 100 || asked.n.Load() != 2 {
+			t.Errorf("%d of 100 know that it is bad, asked %d times", n, asked.n.Load())
 		}
 		end()
 		synctest.Wait()
-		asked.err = nil
+		asked.down.Store(false)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if good, bad := count(Good), count(Bad); good != 50 || bad != 50 {
