@@ -6,7 +6,11 @@ type Findings struct {
 	Version string `json:"version"`
 	// CanFence says for each other member whether its fence devices answered this node's last check.
 	CanFence map[string]bool `json:"can_fence,omitempty"`
-	Warnings []string        `json:"warnings,omitempty"`
+	// NoQuorumWithout names the nodes whose loss would leave this one without a quorum.
+	NoQuorumWithout []string `json:"no_quorum_without,omitempty"`
+	// Problems are those that the node found itself, and Warnings their sentences.
+	Problems []Problem `json:"problems,omitempty"`
+	Warnings []string  `json:"warnings,omitempty"`
 	// MoreWarnings counts those that did not fit. The node's own status has all.
 	MoreWarnings int `json:"more_warnings,omitempty"`
 }

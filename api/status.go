@@ -2,7 +2,7 @@
 // requests of operators, the HTTP handler for the control socket, and the client that the
 // command uses.
 //
-// It is a leaf: it knows no other package of the project and reaches into no machine. What serves
+// It knows no other part of the program, and reaches into no machine. What serves
 // the requests is a [Node], which package daemon implements. Fields are never renamed or removed;
 // new ones may come.
 package api
@@ -33,7 +33,10 @@ type Status struct {
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// Maintenance holds automatic shots back; null when there is none.
 	Maintenance *Maintenance `json:"maintenance,omitempty"`
-	Warnings    []string     `json:"warnings,omitempty"` // what an operator should mend
+	// Problems are what an operator should mend, on any node of the cluster, the worst first.
+	Problems []Problem `json:"problems"`
+	// Warnings are the sentences of the problems that this node found itself.
+	Warnings []string `json:"warnings,omitempty"`
 	// Sealed says that the ledger is being moved, so no protected group changes its holder.
 	Sealed bool `json:"sealed,omitempty"`
 	// Certificates are those by which others know this node.
@@ -129,6 +132,8 @@ type Group struct {
 	Role       string `json:"role"`       // of this node: holder, backup, claiming, fault, arbiter
 	Holder     string `json:"holder"`     // node; "" when nobody holds it or, under vrrp, when unknown
 	Epoch      uint64 `json:"epoch"`
+	// Verdict says whether it is up, and whether it would survive the failure of its holder.
+	Verdict Verdict `json:"verdict,omitzero"`
 	// Since is when Holder or Suspect last changed: RFC 3339, by the wall clock of the node that changed it; "" when unknown.
 	Since      string   `json:"since,omitempty"`
 	Suspect    string   `json:"suspect"`     // node that may still have the addresses up

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -24,7 +25,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	s := api.Status{
 		Node: d.o.Node, Cluster: d.o.Cluster, Version: d.o.Version, Configuration: d.o.File,
 		Nodes: []api.Machine{}, Groups: []api.Group{}, Fences: []api.Fence{},
-		Warnings: slices.Clone(d.o.Warnings), Certificates: d.certificates,
+		Warnings: slices.Concat(d.o.Warnings, problem.Texts(d.o.Problems)), Certificates: d.certificates,
 	}
 	s.Configuration.InForce = d.ready
 	s.History = d.publisher.changesOf(d.record.History)
@@ -35,7 +36,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 		if l.Problem != "" {
 			s.Warnings = append(s.Warnings, l.Problem)
 		}
-		s.Warnings = append(s.Warnings, l.Warnings...)
+		s.Warnings = slices.Concat(s.Warnings, problem.Texts(l.Problems), l.Warnings)
 	}
 	s.Warnings = append(s.Warnings, v.moving()...)
 	s.Upgrade, s.Sealed = v.upgrade(), d.record.Sealed()
@@ -56,6 +57,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	s.Warnings = append(s.Warnings, s.Dangers()...)
 	s.Warnings = slices.Concat(s.Warnings, v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
 		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record), v.localWarnings())
+	s.Problems = append([]api.Problem{}, problem.FromTexts(s.Warnings...)...)
 	if d.o.Balancer != nil {
 		s.VirtualServers = d.o.Balancer.Status()
 	}
@@ -88,6 +90,9 @@ func (v *view) localWarnings() []string {
 	}
 	if v.o.Troubles != nil {
 		out = append(out, v.o.Troubles()...)
+	}
+	if v.o.Inspect != nil {
+		out = append(out, problem.Texts(v.o.Inspect())...)
 	}
 	return out
 }

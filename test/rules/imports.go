@@ -32,7 +32,13 @@ func imports(f source) []string {
 	return out
 }
 
+// everyPart may import this package: all say what is wrong in the same way.
+const everyPart = "internal/problem"
+
 func (r row) knows(own string) bool {
+	if own == everyPart {
+		return true
+	}
 	for _, may := range r.may {
 		if may == own || strings.HasSuffix(may, "/...") && strings.HasPrefix(own+"/", strings.TrimSuffix(may, "...")) {
 			return true

@@ -1,0 +1,62 @@
+package rules
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+var (
+	declaredCode   = regexp.MustCompile(`(?m)^(?:const |\t)(\w+) +Code = "(.*?)"`)
+	documentedCode = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| \\S")
+	codeForm       = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
+	firstSection   = regexp.MustCompile(`(?s)\n## .*`)
+)
+
+// declaredCodes returns the constants' names, by code.
+func declaredCodes(t *testing.T) map[string]string {
+	t.Helper()
+	files, err := filepath.Glob("../../internal/problem/codes_*.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no files with codes: %v", err)
+	}
+	names := map[string]string{}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range declaredCode.FindAllStringSubmatch(string(text), -1) {
+			if other, twice := names[m[2]]; twice || !codeForm.MatchString(m[2]) {
+				t.Errorf("%s: code %q is malformed, or is also %s", m[1], m[2], other)
+			}
+			names[m[2]] = m[1]
+		}
+	}
+	return names
+}
+
+func TestEveryCodeHasItsRowInTheDocs(t *testing.T) {
+	text, err := os.ReadFile("../../docs/problems.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := map[string]int{}
+	for _, m := range documentedCode.FindAllSubmatch(firstSection.Find(text), -1) {
+		rows[string(m[1])]++
+	}
+	declared := declaredCodes(t)
+	for _, code := range slices.Sorted(maps.Keys(declared)) {
+		if rows[code] != 1 {
+			t.Errorf("%s has %d rows in docs/problems.md", code, rows[code])
+		}
+	}
+	for code := range rows {
+		if declared[code] == "" {
+			t.Errorf("docs/problems.md has a row for %s, which is no code", code)
+		}
+	}
+}
