@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // publisher collects what only this node knows, for the ledger: its findings, and the changes of
@@ -124,7 +125,7 @@ func (v *view) findings(alarms []string, certificates []api.Certificate, dangers
 		}
 	}
 	slices.Sort(f.Warnings)
-	f.Warnings = slices.Concat(v.refusedFile(), api.Status{Certificates: certificates}.Dangers(), f.Warnings, alarms, v.localWarnings(), v.o.Warnings)
+	f.Warnings = slices.Concat(v.refusedFile(), api.Status{Certificates: certificates}.Dangers(), f.Warnings, alarms, problem.Texts(v.localProblems()), v.o.Warnings, problem.Texts(v.o.Problems))
 	return f
 }
 

@@ -25,39 +25,23 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	s := api.Status{
 		Node: d.o.Node, Cluster: d.o.Cluster, Version: d.o.Version, Configuration: d.o.File,
 		Nodes: []api.Machine{}, Groups: []api.Group{}, Fences: []api.Fence{},
-		Warnings: slices.Concat(d.o.Warnings, problem.Texts(d.o.Problems)), Certificates: d.certificates,
+		Certificates: d.certificates, Maintenance: d.maintenance.status(now), Upgrade: v.upgrade(), Sealed: d.record.Sealed(),
 	}
 	s.Configuration.InForce = d.ready
 	s.History = d.publisher.changesOf(d.record.History)
-	s.Warnings = append(s.Warnings, v.refusedFile()...)
+	var l LedgerStatus
 	if d.o.Ledger != nil {
-		l := d.o.Ledger.Status()
+		l = d.o.Ledger.Status()
 		s.Leader, s.Quorum, s.OtherLedger = l.Leader, l.Quorum, l.Other
-		if l.Problem != "" {
-			s.Warnings = append(s.Warnings, l.Problem)
-		}
-		s.Warnings = slices.Concat(s.Warnings, problem.Texts(l.Problems), l.Warnings)
 	}
-	s.Warnings = append(s.Warnings, v.moving()...)
-	s.Upgrade, s.Sealed = v.upgrade(), d.record.Sealed()
 	if h, ok := d.o.Ledger.(Host); ok {
 		s.Served = h.Served()
-	}
-	s.Warnings = append(s.Warnings, d.alarms.shown(now)...)
-	if v.ended != "" {
-		s.Warnings = append(s.Warnings, v.ended)
-	}
-	if m := d.maintenance.status(now); m != nil {
-		s.Maintenance = m
-		s.Warnings = append(s.Warnings, fmt.Sprintf("maintenance by %s (%s): nobody is fenced, and nothing that needs a fence is taken over; to end it sooner: solevip maintenance off", m.Operator, m.Reason))
 	}
 	for _, g := range d.groups {
 		s.Groups = append(s.Groups, v.groupStatus(g, s.Quorum))
 	}
-	s.Warnings = append(s.Warnings, s.Dangers()...)
-	s.Warnings = slices.Concat(s.Warnings, v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
-		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record), v.localWarnings())
-	s.Problems = append([]api.Problem{}, problem.FromTexts(s.Warnings...)...)
+	s.Problems = d.ownProblems(v, s, l)
+	s.Warnings = problem.Texts(s.Problems)
 	if d.o.Balancer != nil {
 		s.VirtualServers = d.o.Balancer.Status()
 	}
@@ -70,6 +54,37 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	return s
 }
 
+// ownProblems are all that this node finds itself.
+func (d *Daemon) ownProblems(v *view, s api.Status, l LedgerStatus) []api.Problem {
+	texts := problem.FromTexts
+	all := slices.Concat([]api.Problem{}, texts(d.o.Warnings...), d.o.Problems, texts(v.refusedFile()...), l.problems(), texts(v.moving()...), texts(d.alarms.shown(v.now)...))
+	if v.ended != "" {
+		all = append(all, texts(v.ended)...)
+	}
+	if m := s.Maintenance; m != nil {
+		all = append(all, texts(fmt.Sprintf("maintenance by %s (%s): nobody is fenced, and nothing that needs a fence is taken over; to end it sooner: solevip maintenance off", m.Operator, m.Reason))...)
+	}
+	all = append(all, texts(slices.Concat(s.Dangers(), v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
+		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record))...)...)
+	all = append([]api.Problem{}, slices.Concat(all, v.localProblems())...)
+	for i := range all {
+		all[i].ReportedBy = d.o.Node
+	}
+	return all
+}
+
+// problems are all of the ledger's, with and without a code.
+func (l LedgerStatus) problems() []api.Problem {
+	var first []api.Problem
+	if l.Problem != "" {
+		first = problem.FromTexts(l.Problem)
+	}
+	all := slices.Concat(first, l.Problems, problem.FromTexts(l.Warnings...))
+	// A ledger may fill the deprecated fields with the sentences of its problems.
+	coded := problem.Texts(l.Problems)
+	return slices.DeleteFunc(all, func(p api.Problem) bool { return p.Code == problem.Other && !slices.Contains(l.Problems, p) && slices.Contains(coded, p.What) })
+}
+
 // refusedFile warns that the last reload failed.
 func (v *view) refusedFile() []string {
 	if refused := v.o.File.Refused; len(refused) > 0 {
@@ -78,21 +93,19 @@ func (v *view) refusedFile() []string {
 	return nil
 }
 
-// localWarnings are about this node's own machine and network. It publishes them for the others.
-func (v *view) localWarnings() []string {
-	var out []string
+// localProblems are about this node's own machine and network. It publishes them for the others.
+func (v *view) localProblems() []api.Problem {
+	var texts []string
 	if v.watchdog != nil {
-		out = v.watchdog.warnings(v.o.Node, v.groups)
+		texts = v.watchdog.warnings(v.o.Node, v.groups)
 	}
-	out = slices.Concat(out, v.unheard(), v.unsent(), v.mismatches(), v.rivals(), v.outOfReach(), v.detachWarnings(), v.stuckHooks())
-	if v.o.Balancer != nil {
-		out = append(out, v.o.Balancer.Warnings()...)
-	}
+	out := problem.FromTexts(slices.Concat(texts, v.unheard(), v.unsent(), v.mismatches(), v.rivals(), v.outOfReach(), v.detachWarnings(), v.stuckHooks())...)
+	out = append(out, balancerProblems(v.o.Balancer)...)
 	if v.o.Troubles != nil {
-		out = append(out, v.o.Troubles()...)
+		out = append(out, problem.FromTexts(v.o.Troubles()...)...)
 	}
 	if v.o.Inspect != nil {
-		out = append(out, problem.Texts(v.o.Inspect())...)
+		out = append(out, v.o.Inspect()...)
 	}
 	return out
 }
