@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A copy of a machine, or of its state, has the boot of the original, and the ledger can't tell the two apart. But our beat moves
@@ -114,6 +115,10 @@ func (s *Session) Mute(c arbiter.Command) bool {
 	return s.twin.found || s.Anew && !s.registered && !register && s.former().Boot == s.self
 }
 
-func (s *Session) whyCopied() string {
-	return fmt.Sprintf("another daemon beats as this boot of %s: this machine, or its state directory, was copied; stop one of the two, then restart solevip", s.self.Node)
+func (s *Session) whyCopied() problem.Problem {
+	return problem.Problem{
+		Code: problem.NodeCopied, Node: s.self.Node,
+		What:   fmt.Sprintf("another daemon beats as this boot of %s: the machine, or its state directory, was copied", s.self.Node),
+		Remedy: "stop one of the two, then restart solevip",
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A node whose state directory was lost comes back while the ledger still suspects its former
@@ -13,29 +14,45 @@ import (
 // Where it can't, an operator has to help: a machine that renews is not shot for what a former
 // daemon of it may have up.
 
-// Spared says why the suspect of a group must not be fenced, and what ends that; "" where it may
-// be. Silent says that its node does not renew: then it is spared only while it is waited for. The
-// text is for a reader on the node self.
-func Spared(r arbiter.Record, group arbiter.Group, self string, silent bool) string {
+// WhySpared says why the suspect of a group must not be fenced, and what ends that; it is zero where
+// it may be. Silent says that its node does not renew: then it is spared only while it is waited for.
+// The remedy is for a reader on the node self.
+func WhySpared(r arbiter.Record, group arbiter.Group, self string, silent bool) problem.Problem {
 	node := group.Suspect.Node
-	confirm := "solevip fence confirm " + node
 	switch {
 	case group.Protection == arbiter.ProtectLease && node != self:
-		return ""
+		return problem.Problem{}
 	case r.Awaits(group):
-		return fmt.Sprintf("%s ran when this ledger was begun anew, and may have released this before: start its daemon; if it has no power: %s", node, confirm)
+		return problem.Problem{
+			Code: problem.NodeAwaited, Node: node, What: node + " ran when this ledger was begun anew, and may have released this before",
+			Remedy: "start its daemon; if it has no power", Command: confirm(node),
+		}
 	case silent || !r.Outlived(group.Suspect):
-		return ""
+		return problem.Problem{}
 	}
-	text := fmt.Sprintf("%s runs, so it is not fenced, but a former daemon of it may still have this up where the new one can't see it: boot %s anew", node, node)
-	switch {
-	case !group.Accept.Takes(arbiter.OperatorAttested):
-		return text
-	case node == self && !r.Answers():
-		return text + ", or see that nothing of that daemon is left; then, on another node: " + confirm + " --former"
+	p := problem.Problem{
+		Code: problem.FormerDaemon, Node: node, Remedy: "boot " + node + " anew",
+		What: node + " runs, so it is not fenced, but a former daemon of it may still have this up where the new one can't see it",
 	}
-	return text + ", or see that nothing of that daemon is left; then: " + confirm + " --former"
+	if !group.Accept.Takes(arbiter.OperatorAttested) {
+		return p
+	}
+	p.Remedy, p.Command = p.Remedy+", or see that nothing of that daemon is left; then", confirm(node, "--former")
+	if node == self && !r.Answers() {
+		p.Remedy += ", on another node"
+	}
+	return p
 }
+
+// Spared is the sentence of [WhySpared], or "".
+//
+// Deprecated: Use [WhySpared], which has the code and the command apart.
+func Spared(r arbiter.Record, group arbiter.Group, self string, silent bool) string {
+	return WhySpared(r, group, self, silent).String()
+}
+
+// confirm is the command by which an operator declares a node dead. It asks before it does.
+func confirm(words ...string) string { return "solevip fence confirm " + problem.Command(words...) }
 
 // spared is [Spared] of our suspect. One that can answer for its former daemon does that within a
 // moment, or at the end of that one's lease.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Session is the node's one registration and its one beat, which renews all its groups. The zero
@@ -40,15 +41,15 @@ type Session struct {
 	tells      arbiter.Watchdog // what the ledger should know of a watchdog here
 	armed      bool             // an Arm was proposed, and armSeen is what the last one quoted
 	armSeen    uint64
-	armAt      time.Duration // when one may be proposed again
-	succeedAt  time.Duration // when a Succeed may be
-	closeAt    time.Duration // when forgotten fences may be closed again
-	silentAt   time.Duration // when a lease is over that a former boot had until this one was registered
-	down       string        // what the ledger should know of groups that are held and not up
-	unfit      string        // what the ledger should know of groups that can't be taken here
-	servers    string        // what the ledger should know of the database servers here
-	newsAt     time.Duration // when a beat may be early, because others wait for what it says
-	end        string        // why this boot may do nothing more
+	armAt      time.Duration   // when one may be proposed again
+	succeedAt  time.Duration   // when a Succeed may be
+	closeAt    time.Duration   // when forgotten fences may be closed again
+	silentAt   time.Duration   // when a lease is over that a former boot had until this one was registered
+	down       string          // what the ledger should know of groups that are held and not up
+	unfit      string          // what the ledger should know of groups that can't be taken here
+	servers    string          // what the ledger should know of the database servers here
+	newsAt     time.Duration   // when a beat may be early, because others wait for what it says
+	end        problem.Problem // why this boot may do nothing more
 	reason     string
 	twin       twin
 }
@@ -73,7 +74,7 @@ func (s *Session) Step(now time.Duration, e Event) []Action {
 		}
 		s.proposed(now, e)
 	}
-	if s.twin.found && s.end == "" {
+	if s.twin.found && s.end.Code == "" {
 		s.end = s.whyCopied()
 	}
 	a, reason := s.decide(now)
@@ -102,10 +103,15 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 	}
 	switch n := s.former(); {
 	case s.registered && n.Boot != s.self:
-		s.end = fmt.Sprintf("another machine registered as %s (%v): two machines must not share a name", s.self.Node, n.Boot)
+		s.end = problem.Problem{
+			Code: problem.NameTaken, Node: s.self.Node, What: fmt.Sprintf("another machine registered as %s (%v)", s.self.Node, n.Boot),
+			Remedy: "two machines must not share a name",
+		}
 	case n.Fenced && n.Boot.Kernel == s.self.Kernel:
 		if r.Buried(s.self) { // and not another container of the same kernel
-			s.end = fmt.Sprintf("this boot of %s was declared dead: restart the machine", s.self.Node)
+			s.end = problem.Problem{
+				Code: problem.DeclaredDead, Node: s.self.Node, What: "this boot of " + s.self.Node + " was declared dead", Remedy: "restart the machine",
+			}
 		}
 	}
 }
@@ -143,8 +149,8 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 func (s *Session) decide(now time.Duration) (Action, string) {
 	left := s.left()
 	switch {
-	case s.end != "":
-		return nil, s.end
+	case s.end.Code != "":
+		return nil, s.End()
 	case !s.seen:
 		return nil, "waiting for the ledger"
 	case !s.registered && (s.proposing || now < s.beatAt):
@@ -241,10 +247,13 @@ func (s *Session) Untold() bool {
 }
 
 // Registered reports whether the ledger knows this boot and lets it act.
-func (s *Session) Registered() bool { return s.registered && s.end == "" }
+func (s *Session) Registered() bool { return s.registered && s.end.Code == "" }
 
-// End is why this boot may do nothing more, or "" while it may.
-func (s *Session) End() string { return s.end }
+// WhyEnded is why this boot may do nothing more; it is zero while it may.
+func (s *Session) WhyEnded() problem.Problem { return s.end }
+
+// End is the sentence of [Session.WhyEnded], or "".
+func (s *Session) End() string { return s.end.String() }
 
 // Reason is the rule that matched last, in words.
 func (s *Session) Reason() string { return s.reason }
@@ -268,5 +277,5 @@ func (s *Session) Wake() (time.Duration, bool) {
 	if !s.registered && s.seen && at <= s.now {
 		at = watched
 	}
-	return at, at > s.now && s.end == ""
+	return at, at > s.now && s.end.Code == ""
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // WhyNoCycle says why, by the ledger alone, no member power-cycles a stranded writer, or "".
@@ -34,12 +35,17 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 // cycleWaits is after how many takeover times a power cycle should have begun.
 const cycleWaits = 3
 
-// Stranded says why a database waits for a human although its last writer is back, and what to
-// type. It is "" otherwise, and while a member can be expected to bring the evidence. Every node
-// comes to the same answer.
+// Stranded is the sentence of [WhyStranded], or "".
 func Stranded(r arbiter.Record, g arbiter.Group, writer Pulse, now, ttl, margin time.Duration) string {
+	return WhyStranded(r, g, writer, now, ttl, margin).String()
+}
+
+// WhyStranded says why a database waits for a human although its last writer is back, and what to
+// type. It is zero otherwise, and while a member can be expected to bring the evidence. Every node
+// comes to the same answer.
+func WhyStranded(r arbiter.Record, g arbiter.Group, writer Pulse, now, ttl, margin time.Duration) problem.Problem {
 	if !r.Stranded(g) || now >= writer.SilentAt(ttl, margin) {
-		return ""
+		return problem.Problem{}
 	}
 	node := g.Suspect.Node
 	_, open := r.OpenFence(node)
@@ -49,15 +55,19 @@ func Stranded(r arbiter.Record, g arbiter.Group, writer Pulse, now, ttl, margin 
 		why = fmt.Sprintf("its power cycle failed (%s)", f.Detail)
 	case why != "":
 	case open || now < writer.Began+cycleWaits*TakeoverFrom(writer.Node, ttl, margin):
-		return ""
+		return problem.Problem{}
 	default:
 		why = "no member has power-cycled it: that takes another member with a device that can switch it off and on, and a quorum without it"
 	}
-	text := fmt.Sprintf("%s wrote last and is back, but its former boot may still run on another host, and %s", node, why)
-	if !g.Accept.Takes(arbiter.OperatorAttested) {
-		return text + "; switch it off until another member has read that, then on again"
+	p := problem.Problem{
+		Code: problem.WriterStranded, Node: node,
+		What:   fmt.Sprintf("%s wrote last and is back, but its former boot may still run on another host, and %s", node, why),
+		Remedy: "switch it off until another member has read that, then on again",
 	}
-	return fmt.Sprintf("%s; if no other copy of %s runs: solevip fence confirm %s", text, node, node)
+	if g.Accept.Takes(arbiter.OperatorAttested) {
+		p.Remedy, p.Command = "if no other copy of "+node+" runs", confirm(node)
+	}
+	return p
 }
 
 // lastFailure returns the last finished fence of a boot, if it failed.

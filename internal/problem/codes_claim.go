@@ -1,0 +1,15 @@
+package problem
+
+// These keep everybody from fencing a group's suspect, so the group waits for an operator.
+const (
+	NodeAwaited    Code = "node-awaited"
+	FormerDaemon   Code = "former-daemon"
+	WriterStranded Code = "writer-stranded"
+)
+
+// These end a boot: it holds and claims nothing more.
+const (
+	DeclaredDead Code = "node-declared-dead"
+	NameTaken    Code = "node-name-taken"
+	NodeCopied   Code = "node-copied"
+)
