@@ -1,0 +1,142 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// These are the words for what keeps a member from a group. None names the group.
+
+// Silent is the problem of a node that does not beat.
+func Silent(node string) problem.Problem {
+	return problem.Problem{
+		Code: problem.NodeSilent, Node: node, What: node + " is silent",
+		Remedy: "check that the machine is up and reachable, then start the daemon there", Command: problem.Command("systemctl", "start", "solevip"), RunOn: node,
+	}
+}
+
+// Fenced is the problem of a node that was proved off. The reason may be "".
+func Fenced(node, why string) problem.Problem {
+	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced, and is off", Remedy: "find out why it failed, then switch the machine on"}
+	if why != "" {
+		p.What, p.Remedy = p.What+" ("+why+")", "switch the machine on, and mend the cause"
+	}
+	return p
+}
+
+// CannotFence is the problem of a member whose check of another's fence devices failed. The reason may be "".
+func CannotFence(node, target, why string) problem.Problem {
+	p := problem.Problem{
+		Code: problem.FencePathBroken, Node: target, What: node + " can't fence " + target,
+		Remedy: "repair the fence device of " + target + ", then", Command: problem.Solevip("fence", "test", target), RunOn: node,
+	}
+	if why != "" {
+		p.What += " (" + why + ")"
+	}
+	return p
+}
+
+func noQuorum(self string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.NoQuorum, Node: self, What: self + " has no quorum",
+		Remedy: "a majority of the ledger must run, and be reached; to see what is missing", Command: problem.Solevip("doctor"), RunOn: self,
+	}}
+}
+
+func onStandby(node, why string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.NodeOnStandby, Node: node, What: fmt.Sprintf("%s is on standby (%s)", node, why),
+		Remedy: "it takes nothing until", Command: problem.Solevip("node", "online", node),
+	}}
+}
+
+func barred(node string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.NodeBarred, Node: node, What: node + " was fenced and came back",
+		Remedy: "it holds nothing until", Command: problem.Solevip("fence", "unfence", node),
+	}}
+}
+
+func otherFile(node string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.OtherFile, Node: node, What: node + " was started with a file that does not give it the group",
+		Remedy: "use the same file on every node, then", Command: problem.Solevip("reload"), RunOn: node,
+	}}
+}
+
+func onlyMember(g *Group) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.OnlyMember, Group: g.Name, What: g.Holder + " is its only member",
+		Remedy: "give the group a second member in the file, then on every node", Command: problem.Solevip("reload"),
+	}}
+}
+
+func unfitFor(g *Group, node, why string) obstacle {
+	o := obstacle{stage: stageFitness, after: " can't hold it: " + why}
+	o.Problem = problem.Problem{
+		Code: problem.NodeUnfit, Group: g.Name, Node: node, What: node + o.after,
+		Remedy: "mend that; for details", Command: problem.Solevip("status", g.Name), RunOn: node,
+	}
+	return o
+}
+
+func failed(g *Group, node string, f Failure) obstacle {
+	o := obstacle{stage: stageFailure, before: f.Step + " fails on ", after: " (" + f.Detail + ")"}
+	o.Problem = problem.Problem{Code: f.Code, Group: g.Name, Node: node, What: o.before + node + o.after, Remedy: "mend that; the start is tried again by itself"}
+	if g.Held {
+		o.Remedy, o.Command, o.RunOn = "mend that, then", problem.Solevip("reload"), node
+	}
+	return o
+}
+
+// unreleased is why the suspect's own node can't have a group.
+func unreleased(g *Group) Cause {
+	node := g.Suspect
+	if !g.FormerBoot {
+		return underWay(g, node, node+" has not released it yet")
+	}
+	return Cause{Problem: problem.Problem{
+		Code: problem.NotProvedOff, Node: node, What: "a former boot of " + node + " may still have it up",
+		Remedy: "bring another member back to fence it, or, if no other copy of " + node + " runs", Command: problem.Solevip("fence", "confirm", node),
+	}}
+}
+
+func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
+	p := problem.Problem{
+		Code: problem.NoSpareVote, What: "without " + holder + " there would be no quorum",
+		Remedy: "the ledger needs three voters: add an arbiter to the file, and give it a vote with solevip cluster add",
+	}
+	if len(missing) == 0 {
+		return Cause{Problem: p}
+	}
+	if i := slices.IndexFunc(missing, func(node string) bool { return c.Nodes[node].Presence == IsAwaited }); i >= 0 {
+		return awaited(missing[i])
+	}
+	absent := Silent(missing[0])
+	if n := c.Nodes[missing[0]]; n.Presence == IsFenced {
+		absent = Fenced(missing[0], n.FencedFor)
+	}
+	absent.Code, absent.What = p.Code, absent.What+", so "+p.What
+	return Cause{Problem: absent}
+}
+
+func tooFewReached(holder, node string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.NoSpareVote, Node: node, What: fmt.Sprintf("without %s, %s would reach no majority of the ledger", holder, node),
+		Remedy: "start the missing voter, or repair the way to it; to see which one", Command: problem.Solevip("doctor"), RunOn: node,
+	}}
+}
+
+func unarmed(holder, node string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.NoFenceDevice, Node: holder, What: fmt.Sprintf("the watchdog of %s is no proof, and %s has no fence path to it", holder, node),
+		Remedy: "repair the watchdog, or name a device under fencing." + holder + "; for details", Command: problem.Solevip("doctor"), RunOn: holder,
+	}}
+}
+
+func unfenced(former string, maintenance problem.Problem) Cause {
+	maintenance.What = former + " may still have it up, and is not fenced during the maintenance"
+	return Cause{Problem: maintenance}
+}

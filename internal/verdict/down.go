@@ -1,0 +1,57 @@
+package verdict
+
+// whyDown is the cause for a group in the ledger that no node has up.
+func (c *Cluster) whyDown(g *Group) Cause {
+	able, obstacles := c.candidates(g)
+	claimed := c.Nodes[g.Holder].Presence >= IsAwaited
+	former := g.Suspect
+	if former == "" && !claimed {
+		former = g.Holder
+	}
+	// What needs a human comes before what is under way.
+	switch {
+	case !g.Blocked.IsZero():
+		return Cause{Problem: g.Blocked}
+	case !c.Halted.IsZero() && !claimed:
+		return Cause{Problem: c.Halted}
+	case able == "" && len(obstacles) > 0:
+		return stuck(g, obstacles)
+	case !c.Maintenance.IsZero() && g.Fence && former != "":
+		return unfenced(former, c.Maintenance)
+	case g.Fencer != "":
+		return fencing(g)
+	case g.Suspect != "":
+		return suspected(g, able)
+	case claimed && g.Next != "" && g.Next != g.Holder:
+		return moving(g)
+	case claimed:
+		return starting(g)
+	case former != "":
+		return lost(g, able)
+	}
+	return untaken(g, able)
+}
+
+// candidates returns the first member that could hold a group now, or else what is in each one's way.
+func (c *Cluster) candidates(g *Group) (able string, obstacles []obstacle) {
+	for _, m := range g.Members {
+		o := c.againstHolding(g, m)
+		if m.Name == g.Suspect && o.stage != stagePresence && o.stage != stageFailure {
+			o = obstacle{stage: stageFailure, Cause: unreleased(g)}
+		}
+		if o.IsZero() {
+			return m.Name, nil
+		}
+		obstacles = append(obstacles, o)
+	}
+	return "", obstacles
+}
+
+// stuck is the cause where no member can hold a group. The database's own account is the better one,
+// unless a member got as far as to try.
+func stuck(g *Group, obstacles []obstacle) Cause {
+	if !g.Broken.IsZero() && !g.Broken.Passing && nearest(obstacles).stage < stageFailure {
+		return g.Broken
+	}
+	return together(obstacles)
+}

@@ -1,0 +1,89 @@
+// Package verdict answers for a group whether it is up, and whether it would survive the failure of
+// its holder.
+//
+// It is pure, and its facts come from the ledger, so every node that reaches the ledger gives the same
+// answer. "Ready" needs a positive fact for each thing that a take-over needs. The verdict is for
+// people: no rule reads it.
+package verdict
+
+import "github.com/solevip/solevip/internal/problem"
+
+// Cluster is what the verdicts of all groups have in common.
+type Cluster struct {
+	Self   string
+	Quorum bool     // this node reaches the ledger; false where there is none
+	Voters []string // empty where the ledger is kept elsewhere
+	Nodes  map[string]Node
+	// Halted is why no group changes its holder, such as a seal.
+	Halted problem.Problem
+	// Maintenance is why nobody is fenced.
+	Maintenance problem.Problem
+}
+
+// Presence is what a node's beats prove.
+type Presence int
+
+// A node that is not known at all is silent.
+const (
+	IsSilent Presence = iota
+	IsFenced
+	IsAwaited // this process has not seen it beat yet, nor watched long enough to call it silent
+	IsAlive
+)
+
+// Node is what the ledger has of a node. Only Presence and FencedFor count unless it is alive.
+type Node struct {
+	Presence  Presence
+	FencedFor string // the reason of its last fence, if one is known
+	Barred    bool
+	Standby   string            // who took it out of service, and why
+	Unfit     map[string]string // why it can't hold a group, by group
+	// CanFence is its last check of each other member's fence devices. One that it has not checked is missing.
+	CanFence map[string]bool
+	// NoQuorumWithout are the nodes whose loss would leave it without a quorum.
+	NoQuorumWithout []string
+	// Watchdog says that the file gives it one.
+	Watchdog bool
+}
+
+// Group is what is known of one group.
+type Group struct {
+	Name    string
+	VRRP    bool     // it is not in the ledger
+	Deaf    bool     // and this node does not hear its adverts
+	Fence   bool     // a take-over needs proof that the holder is off
+	Watched bool     // the holder's armed watchdog is such proof
+	Members []Member // first choice first
+
+	Holder, Suspect, Next string
+	Held                  bool            // the holder has the addresses up
+	Fencer                string          // who is fencing the suspect
+	FormerBoot            bool            // the suspect's node has booted since
+	Blocked               problem.Problem // why the suspect can't be proved harmless
+	// Broken is why clients get no service, though the addresses may be up: the database takes no
+	// writes, say.
+	Broken Cause
+}
+
+// Member is a node that the file lets hold a group.
+type Member struct {
+	Name      string
+	OtherFile bool    // it was started with a file that does not give it the group
+	Data      Cause   // why its copy of the data may not be opened
+	Failure   Failure // of its last attempt to hold the group
+	// FitOnceAlone says that it is unfit only while the holder lives, as a writer is for its readers' addresses.
+	FitOnceAlone bool
+}
+
+// Failure is a start or a stop that failed.
+type Failure struct {
+	Code   problem.Code
+	Step   string // "the promote hook"
+	Detail string // "exit status 1: ..."
+}
+
+// Cause is a problem, and whether it can be expected to end by itself.
+type Cause struct {
+	problem.Problem
+	Passing bool
+}

@@ -1,0 +1,137 @@
+package verdict
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// stage is how near a member is to holding a group: the checks before it have passed.
+type stage int
+
+const (
+	stagePresence stage = iota + 1
+	stageOperator
+	stageData
+	stageFitness
+	stageFailure
+	stageCluster
+	stageFence
+)
+
+// obstacle is what keeps one member from a group; zero for nothing.
+type obstacle struct {
+	Cause
+	stage stage
+	// Obstacles with the same words before and after the node are named together.
+	before, after string
+}
+
+// againstHolding is why a member could not hold a group that was free.
+func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
+	n := c.Nodes[m.Name]
+	switch unfit := n.Unfit[g.Name]; {
+	case n.Presence == IsFenced:
+		return obstacle{stage: stagePresence, Cause: Cause{Problem: Fenced(m.Name, n.FencedFor)}}
+	case n.Presence == IsSilent:
+		return obstacle{stage: stagePresence, Cause: Cause{Problem: Silent(m.Name)}}
+	case n.Presence == IsAwaited:
+		return obstacle{stage: stagePresence, Cause: awaited(m.Name)}
+	case n.Standby != "":
+		return obstacle{stage: stageOperator, Cause: onStandby(m.Name, n.Standby)}
+	case n.Barred && !g.VRRP:
+		return obstacle{stage: stageOperator, Cause: barred(m.Name)}
+	case m.OtherFile:
+		return obstacle{stage: stageOperator, Cause: otherFile(m.Name)}
+	case !m.Data.IsZero():
+		return obstacle{stage: stageData, Cause: m.Data}
+	case unfit != "" && !m.FitOnceAlone:
+		return unfitFor(g, m.Name, unfit)
+	case m.Failure != Failure{}:
+		return failed(g, m.Name, m.Failure)
+	}
+	return obstacle{}
+}
+
+// againstTakeOver is why a member would not get a group if its holder crashed now.
+func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
+	if o := c.againstHolding(g, m); !o.IsZero() || g.VRRP {
+		return o
+	}
+	n := c.Nodes[m.Name]
+	can, checked := n.CanFence[g.Holder]
+	switch missing, spare := c.spareVote(g.Holder); {
+	case !c.Halted.IsZero():
+		return obstacle{stage: stageCluster, Cause: Cause{Problem: c.Halted}}
+	case !spare:
+		return obstacle{stage: stageCluster, Cause: c.noSpareVote(g.Holder, missing)}
+	case slices.Contains(n.NoQuorumWithout, g.Holder):
+		return obstacle{stage: stageCluster, Cause: tooFewReached(g.Holder, m.Name)}
+	case !g.Fence:
+		return obstacle{}
+	case !c.Maintenance.IsZero():
+		return obstacle{stage: stageCluster, Cause: Cause{Problem: c.Maintenance}}
+	case can || g.Watched:
+		return obstacle{}
+	case checked:
+		return obstacle{stage: stageFence, Cause: Cause{Problem: CannotFence(m.Name, g.Holder, "")}}
+	case c.Nodes[g.Holder].Watchdog:
+		return obstacle{stage: stageFence, Cause: unarmed(g.Holder, m.Name)}
+	}
+	return obstacle{stage: stageFence, Cause: unchecked(g.Holder, m.Name)}
+}
+
+// nearest is the obstacle of the member that is nearest to the group. One that passes wins, since the
+// others don't matter then.
+func nearest(all []obstacle) obstacle {
+	rank := func(o obstacle) int {
+		if o.Passing {
+			return int(stageFence + o.stage)
+		}
+		return int(o.stage)
+	}
+	return slices.MaxFunc(all, func(a, b obstacle) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+// mostNamed bounds the obstacles in one cause.
+const mostNamed = 3
+
+// together is one cause for the obstacles of all members. It has the code and the remedy of the
+// nearest, and names that one first.
+func together(all []obstacle) Cause {
+	first := nearest(all)
+	if first.Passing || first.stage == stageCluster {
+		return first.Cause
+	}
+	var texts []string
+	for _, o := range slices.Concat([]obstacle{first}, all) {
+		if text := o.amongAlike(all); len(texts) < mostNamed && !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+	first.What = strings.Join(texts, "; ")
+	return first.Cause
+}
+
+// amongAlike words an obstacle for all members that have it.
+func (o obstacle) amongAlike(all []obstacle) string {
+	if o.after == "" {
+		return o.What
+	}
+	var nodes []string
+	for _, other := range all {
+		if other.before == o.before && other.after == o.after {
+			nodes = append(nodes, other.Node)
+		}
+	}
+	return o.before + listed(nodes) + o.after
+}
+
+// listed joins names: "a, b and c".
+func listed(names []string) string {
+	last := len(names) - 1
+	if last < 1 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}

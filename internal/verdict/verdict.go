@@ -1,0 +1,77 @@
+package verdict
+
+import (
+	"slices"
+
+	"github.com/solevip/solevip/api"
+)
+
+// Of is the verdict on a group.
+func (c *Cluster) Of(g *Group) api.Verdict {
+	// What can't be known comes first, then what is down.
+	switch holder := c.Nodes[g.Holder].Presence; {
+	case g.VRRP:
+		return c.ofVRRP(g)
+	case !c.Quorum:
+		return because(api.StateUnknown, "", noQuorum(c.Self))
+	case g.Held && holder == IsAwaited:
+		return because(api.StateUnknown, "", awaited(g.Holder))
+	case !g.Held || holder != IsAlive:
+		return because(api.StateDown, "", c.whyDown(g))
+	case !g.Broken.IsZero():
+		return because(api.StateDown, "", g.Broken)
+	}
+	return c.ofUp(g)
+}
+
+// ofUp is the verdict on a group that serves: the first member without an obstacle can take over.
+func (c *Cluster) ofUp(g *Group) api.Verdict {
+	var obstacles []obstacle
+	for _, m := range g.Members {
+		if m.Name == g.Holder {
+			continue
+		}
+		o := c.againstTakeOver(g, m)
+		if o.IsZero() {
+			return api.Verdict{State: api.StateReady, UpOn: g.Holder, Successor: m.Name}
+		}
+		obstacles = append(obstacles, o)
+	}
+	if len(obstacles) == 0 {
+		return because(api.StateNoFailover, g.Holder, onlyMember(g))
+	}
+	return because(api.StateNoFailover, g.Holder, together(obstacles))
+}
+
+// ofVRRP is the verdict on a group that adverts alone decide. A backup sends none, so without a
+// ledger a node can vouch only for itself.
+func (c *Cluster) ofVRRP(g *Group) api.Verdict {
+	self := slices.IndexFunc(g.Members, func(m Member) bool { return m.Name == c.Self })
+	var own obstacle
+	if self >= 0 {
+		own = c.againstHolding(g, g.Members[self])
+	}
+	switch {
+	case g.Deaf && !g.Held && !own.IsZero():
+		return because(api.StateUnknown, "", together([]obstacle{own}))
+	case g.Deaf && !g.Held:
+		return because(api.StateUnknown, "", noAdverts(c.Self))
+	case !g.Held && !own.IsZero():
+		return because(api.StateDown, "", together([]obstacle{own}))
+	case !g.Held:
+		return because(api.StateDown, "", untaken(g, c.Self))
+	case !g.Broken.IsZero():
+		return because(api.StateDown, "", g.Broken)
+	case c.Quorum && c.Nodes[g.Holder].Presence == IsAlive:
+		return c.ofUp(g)
+	case g.Holder != c.Self && own.IsZero():
+		return api.Verdict{State: api.StateReady, UpOn: g.Holder, Successor: c.Self}
+	case g.Holder != c.Self && len(g.Members) <= 2:
+		return because(api.StateNoFailover, g.Holder, together([]obstacle{own}))
+	}
+	return because(api.StateUnknown, g.Holder, backupsUnheard())
+}
+
+func because(state api.State, upOn string, cause Cause) api.Verdict {
+	return api.Verdict{State: state, UpOn: upOn, Cause: cause.Problem, Passing: cause.Passing}
+}
