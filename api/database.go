@@ -119,6 +119,9 @@ type DatabaseServer struct {
 	// AnswersHeld says that clients of the group's addresses get no answers, because commits wait
 	// for a silent partner.
 	AnswersHeld bool `json:"answers_held,omitempty"`
+	// OldestWaitMS is how long the oldest commit has waited for the partner. It counts whole seconds,
+	// so it is 0 on a healthy pair under any load.
+	OldestWaitMS int64 `json:"oldest_wait_ms"`
 }
 
 // DatabaseProblem is something about a server that people should know.

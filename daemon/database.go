@@ -238,7 +238,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	r := g.keeper.Report()
 	s.Server = &api.DatabaseServer{
 		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting, AnswersHeld: r.AnswersHeld,
-		LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
+		OldestWaitMS: r.OldestWait.Milliseconds(), LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
 		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread,
 	}
 	if r.Lag >= 0 {

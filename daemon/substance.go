@@ -14,6 +14,7 @@ func stillDatabase(d *api.Database) *api.Database {
 	}
 	still, server := *d, *d.Server
 	server.Position, server.Waiting, server.LagMS = "", 0, min(server.LagMS, 0)
+	server.OldestWaitMS = min(server.OldestWaitMS, 1)
 	still.Server = &server
 	return &still
 }

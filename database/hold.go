@@ -65,6 +65,8 @@ type holder struct {
 	wake   chan struct{}
 	held   atomic.Bool // as the guard has it
 
+	owed, clientWaited atomic.Int64 // [hold.Machine.Waited], as of the last step
+
 	turn    chan struct{} // guards the rest, and is kept while the guard is called
 	open    bool          // from begin until end: also while the server is being closed
 	term    uint64        // counts begin and end, so that a poll from before either is ignored
@@ -132,6 +134,7 @@ func (h *holder) end() {
 	defer h.lock()()
 	h.open = false
 	h.term++
+	h.noteWaits(0, 0)
 	if h.guard.Holds() {
 		if err := h.guard.Discard(); err != nil {
 			h.log.Error("held answers can't be discarded, so they stay held back", "error", err)
@@ -236,7 +239,17 @@ func (h *holder) step(term uint64, s *hold.Sample) bool {
 		h.failed = err.Error()
 		h.log.Error("the guard can't hold or release answers to clients; retrying", "error", err)
 	}
+	if s != nil || h.held.Load() { // a poll without an answer doesn't show that anybody still waits
+		h.noteWaits(h.machine.Waited(now))
+	} else if ledger == hold.Detached {
+		h.noteWaits(0, 0)
+	}
 	return true
+}
+
+func (h *holder) noteWaits(owed, client time.Duration) {
+	h.owed.Store(int64(owed))
+	h.clientWaited.Store(int64(client))
 }
 
 func (h *holder) apply(now time.Duration, v hold.Verdict) error {

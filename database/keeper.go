@@ -51,6 +51,9 @@ type Report struct {
 
 	NotSetUp    bool // it failed with [ErrNotSetUp]
 	AnswersHeld bool // by the [Guard]
+	// OldestWait is how long the oldest commit has waited for the partner, in whole seconds. The time
+	// that its transaction took before the commit doesn't count.
+	OldestWait time.Duration
 
 	made   made
 	own    proof.Facts // only while a step is chosen
@@ -85,6 +88,7 @@ type Keeper struct {
 	copyID   string // the last that a look knew
 	beating  beating
 	reading  reading
+	waits    waitWatch
 	missed   string // why writes may have been left out, until the ledger knows
 	missedAt uint64 // [arbiter.Data.Distrusts] when that was first seen
 	recalled string // what an earlier process could not tell the ledger; it becomes missed
@@ -161,7 +165,7 @@ func (k *Keeper) Report() Report {
 			}
 		}
 	}
-	r.AnswersHeld = k.holder.holds()
+	r.AnswersHeld, r.OldestWait = k.holder.holds(), k.oldestWait()
 	r.Serves, r.NotSetUp = k.serves != 0, r.NotSetUp && r.Failed != ""
 	return r
 }

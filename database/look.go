@@ -34,6 +34,7 @@ func (k *Keeper) look(ctx context.Context) State {
 		k.report.State, k.report.Stop, k.report.At, k.reported = s, stop, now, serial
 		k.lookedAt = g.Data.Serial
 		k.noteProof(now, s, read)
+		k.waits.note(now, s, k.beating.underWay(now))
 		since(&k.memory.down, now, !s.Up)
 	}
 	k.mu.Unlock()

@@ -12,6 +12,8 @@ var (
 	dataUp       = desc("solevip_database_up", "1 while this node's server answers.", "group")
 	dataWritable = desc("solevip_database_writable", "1 while this node's server accepts writes.", "group")
 	dataWaiting  = desc("solevip_database_waiting_commits", "Commits on this node that wait for the partner.", "group")
+	dataWaited   = desc("solevip_database_oldest_wait_seconds", "How long the oldest commit on this node has waited for the partner, in whole seconds.", "group")
+	dataAlone    = desc("solevip_database_alone", "1 while no node but the writer is proved to have every acknowledged write; 0 before db init, and after db detach.", "group")
 	dataLag      = desc("solevip_database_lag_seconds", "How far this node's server is behind the writer. Not shown where that isn't known.", "group")
 	dataExtra    = desc("solevip_database_extra", "1 while this node's server has transactions that the writer lacks, and so doesn't follow it.", "group")
 	dataProblems = desc("solevip_database_problems", "Problems of this node's server, by whether the promise can't be kept while they last.", "group", "breaks")
@@ -27,6 +29,8 @@ func (g gauges) database(group string, d *api.Database) {
 	}
 	unproved := slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && !n.MayTakeOver })
 	g.truth(dataPaired, d.Partner != "" && !unproved, group)
+	complete := slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.Complete })
+	g.truth(dataAlone, d.Writer != "" && d.DetachedBy == "" && !complete, group)
 	s := d.Server
 	if s == nil {
 		return
@@ -34,13 +38,14 @@ func (g gauges) database(group string, d *api.Database) {
 	g.truth(dataUp, s.Up, group)
 	g.truth(dataWritable, s.Writable, group)
 	g.value(dataWaiting, float64(s.Waiting), group)
+	g.value(dataWaited, seconds(s.OldestWaitMS), group)
 	if s.LagMS >= 0 {
 		g.value(dataLag, seconds(s.LagMS), group)
 	}
 	g.truth(dataExtra, s.Extra != "", group)
 	breaks := 0
 	for _, p := range s.Problems {
-		if p.Breaks {
+		if p.Breaks && !s.NotSetUp { // nothing is promised before db init
 			breaks++
 		}
 	}

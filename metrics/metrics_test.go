@@ -72,7 +72,7 @@ var whole = api.Status{
 		{Name: "mysql", Protection: "fence", Role: "claiming", Holder: "db1", Epoch: 1 << 32, Suspect: "db2", DeadlineMS: 2400,
 			Unprotected: []string{"no fence path to db2 works"}, Blocked: "db2 is not proved off",
 			Checks: []api.Check{{Name: "disk", State: "bad"}},
-			Database: &api.Database{Writer: "db1", Partner: "db2", Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, LagMS: 1500, Extra: "x",
+			Database: &api.Database{Writer: "db1", Partner: "db2", Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Extra: "x",
 				Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
 		{Name: "web", Protection: "vrrp", Role: "arbiter"},
 	},

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/solevip/solevip/api"
 )
 
 const rulesFile = "../packaging/prometheus.rules.yaml"
@@ -57,6 +59,10 @@ func TestAlertsAreAboutWhatIsShown(t *testing.T) {
 			if _, err := time.ParseDuration(r.For); r.For != "" && err != nil {
 				t.Errorf("%s: for: %v", r.Alert, err)
 			}
+			// A certificate's end is no state that passes.
+			if lasts, _ := time.ParseDuration(r.For); r.Labels["severity"] == "page" && lasts < 30*time.Second && !strings.Contains(r.Expr, "time()") {
+				t.Errorf("%s pages for what one scrape saw, such as a planned move", r.Alert)
+			}
 			if !strings.Contains(string(manual), "`"+r.Alert+"`") {
 				t.Errorf("%s is not in the manual", r.Alert)
 			}
@@ -89,4 +95,32 @@ func carries(scrape, metrics []string, label string) bool {
 			return strings.HasPrefix(line, m+"{") && strings.Contains(line, label+`="`)
 		})
 	})
+}
+
+// TestADatabaseThatIsWellMeetsNoAlert finds the value 0 in each gauge on which a database's alerts page.
+func TestADatabaseThatIsWellMeetsNoAlert(t *testing.T) {
+	unset := &api.DatabaseServer{NotSetUp: true, Problems: []api.DatabaseProblem{{Breaks: true}}}
+	for name, d := range map[string]*api.Database{
+		"busy":                   {Writer: "a", Partner: "b", Nodes: []api.DatabaseNode{{Node: "b", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Waiting: 9}},
+		"its partner on standby": {Writer: "a", Partner: "b", Nodes: []api.DatabaseNode{{Node: "b", Complete: true}}, Server: &api.DatabaseServer{}},
+		"before db init":         {Server: unset},
+		"detached":               {Writer: "a", DetachedBy: "root", Server: &api.DatabaseServer{}},
+	} {
+		scrape := scraped(t, node{status: api.Status{Groups: []api.Group{{Name: "g", Database: d}}}}, counted())
+		for _, gauge := range []string{"solevip_database_alone{", "solevip_database_oldest_wait_seconds{", `solevip_database_problems{breaks="yes"`} {
+			if !slices.ContainsFunc(scrape, func(line string) bool { return strings.HasPrefix(line, gauge) && strings.HasSuffix(line, " 0") }) {
+				t.Errorf("%s: %s} is not 0", name, gauge)
+			}
+		}
+	}
+}
+
+func TestAWriterWithoutAProvedPartnerIsAlone(t *testing.T) {
+	for _, partner := range []string{"", "b"} {
+		d := &api.Database{Writer: "a", Partner: partner, Nodes: []api.DatabaseNode{{Node: "a", Complete: true}, {Node: "b"}}}
+		scrape := scraped(t, node{status: api.Status{Groups: []api.Group{{Name: "g", Database: d}}}}, counted())
+		if !slices.Contains(scrape, `solevip_database_alone{cluster="orders",group="g"} 1`) {
+			t.Errorf("with the partner %q it is not alone", partner)
+		}
+	}
 }

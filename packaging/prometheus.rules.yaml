@@ -1,24 +1,26 @@
 # Alerts for Prometheus on solevip's metrics; docs/monitoring.md says what to do about each.
 # "page" wakes somebody: addresses are down, or would not move when they must. "ticket" can wait for the morning.
+# The times assume a scrape every 15 s or less. A state must last 30 s to page: a planned move, a reload or an election may show in one scrape.
 groups:
   - name: solevip
     rules:
       - alert: SolevipGroupNotHeld
         expr: max by (cluster, group) (solevip_group_held) == 0
-        for: 15s
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "nobody has {{ $labels.group }} up"
           description: "Its addresses are down. solevip status {{ $labels.group }} on any node says why."
       - alert: SolevipGroupHeldTwice
         expr: sum by (cluster, group) (solevip_group_up and on (instance, group) solevip_group_info{protection!="vrrp"}) > 1
-        for: 10s
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "two nodes say that they have {{ $labels.group }} up"
           description: "It must never last: scrapes a moment apart may see a move on both sides. Compare solevip_group_epoch; the lower one is to be stopped."
       - alert: SolevipGroupBlocked
         expr: max by (cluster, group) (solevip_group_blocked) == 1
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }} is blocked: its former holder could not be proved off"
@@ -32,13 +34,13 @@ groups:
           description: "No fence path to a peer works. solevip fence status there shows which device, and why."
       - alert: SolevipNoQuorum
         expr: solevip_ledger_quorum == 0
-        for: 10s
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
           description: "It claims nothing, and what it holds ends at its deadline. Bring more nodes, or etcd, back."
       - alert: SolevipNodeSilent
-        expr: min by (cluster, node) (solevip_node_beat_age_seconds) > 30
+        expr: min by (cluster, node) (solevip_node_beat_age_seconds) > 30 unless max by (cluster, node) (solevip_node_standby) == 1
         for: 30s
         labels: {severity: page}
         annotations:
@@ -46,7 +48,7 @@ groups:
           description: "Nobody saw it renew for half a minute. What it held has moved or is blocked; the next failure may not be survived."
       - alert: SolevipDaemonHangs
         expr: solevip_daemon_answers == 0
-        for: 15s
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "the daemon on {{ $labels.instance }} does not answer"
@@ -73,7 +75,7 @@ groups:
           description: "The log has its last line. A failed demote leaves the node suspect."
       - alert: SolevipBeatsLost
         expr: rate(solevip_beats_total{outcome="lost"}[5m]) > 0.05
-        for: 5m
+        for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} loses beats"
@@ -99,29 +101,30 @@ groups:
           summary: "a certificate of {{ $labels.instance }} ends within 3 days, or has ended ({{ $labels.section }})"
           description: "After that every connection that is lost stays lost, and then the quorum. solevip status there says what to run."
       - alert: SolevipDatabaseAlone
-        expr: max by (cluster, group) (solevip_database_paired) == 0
+        expr: min by (cluster, group) (solevip_database_alone) == 1
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "only one node has all writes of {{ $labels.group }}"
           description: "If it fails, the addresses stay down. solevip db status says what keeps the other node away."
       - alert: SolevipDatabaseWaits
-        expr: solevip_database_waiting_commits > 0
+        expr: solevip_database_oldest_wait_seconds > 0
         for: 30s
         labels: {severity: page}
         annotations:
           summary: "commits of {{ $labels.group }} on {{ $labels.instance }} wait for the partner"
-          description: "Clients hang. With alone_after: never that lasts until the partner is back."
+          description: "Clients hang for a second or more. With alone_after: never that lasts until the partner is back."
       - alert: SolevipDatabaseExtra
         expr: solevip_database_extra == 1
+        for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has transactions of {{ $labels.group }} that the writer lacks"
           description: "It is no partner until that is settled: solevip db extra there shows them, solevip db rebuild gives them up."
       - alert: SolevipDatabaseProblem
         expr: solevip_database_problems{breaks="yes"} > 0
-        for: 10s
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "a crash could lose writes of {{ $labels.group }}: see {{ $labels.instance }}"
-          description: "A setting of the server breaks the promise, or it is down. solevip db status there says which, and the remedy."
+          description: "A setting of the server breaks the promise. solevip db status there says which, and the remedy."

@@ -61,6 +61,8 @@ type mark struct {
 	at     time.Duration
 	upTo   uint64
 	client bool
+	// clientAt is when a client was first seen waiting. It is after at where polls share a mark.
+	clientAt time.Duration
 }
 
 // Machine remembers what the partner still owes. The zero value owes nothing.
@@ -109,16 +111,31 @@ func (m *Machine) note(now time.Duration, s Sample) {
 		m.progress = now
 	}
 	m.confirmed = s.Confirmed
-	switch next := (mark{now, s.Written, s.Client || m.unmarked}); {
+	switch next := (mark{now, s.Written, s.Client || m.unmarked, now}); {
 	case !s.Waiting && !m.unmarked:
 	case len(m.marks) < mostMarks:
 		m.marks = append(m.marks, next)
 	default:
 		last := &m.marks[mostMarks-1]
+		if !last.client {
+			last.clientAt = now
+		}
 		last.upTo, last.client = max(last.upTo, next.upTo), last.client || next.client
 	}
 	m.unmarked = false
 	m.marks = slices.DeleteFunc(m.marks, func(k mark) bool { return k.upTo <= s.Confirmed })
+}
+
+// Waited is how long the partner has owed its oldest answer, and its oldest for a client's commit.
+// A commit whose wait was cancelled still counts: its answer is held back.
+func (m *Machine) Waited(now time.Duration) (owed, client time.Duration) {
+	if len(m.marks) > 0 {
+		owed = now - m.marks[0].at
+	}
+	if i := slices.IndexFunc(m.marks, func(k mark) bool { return k.client }); i >= 0 {
+		client = now - m.marks[i].clientAt
+	}
+	return owed, client
 }
 
 // isOverdue reports whether a client's commit has waited too long. A heartbeat that waits stops
