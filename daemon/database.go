@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -88,10 +89,14 @@ func (d *Daemon) noteMissed(g *group, sealed bool) {
 
 // tendDatabase takes the news between a group's machine and its keeper.
 func (d *Daemon) tendDatabase(now time.Duration, g *group) {
-	if g.keeper == nil {
+	if !g.hasDatabase(d.record) {
 		return
 	}
 	v := d.view(now)
+	g.data.Note(now, v.caseOf(g))
+	if g.keeper == nil {
+		return
+	}
 	if in := v.record.Groups[g.nameIn(v.record)]; in.Data.Partner != "" || in.Holder.IsZero() {
 		g.alone = never - lonely
 	} else {
@@ -141,6 +146,42 @@ func (v *view) proofOf(g *group) proof.Known {
 		Alive:    func(node string) bool { return v.now < v.silentAt(node) },
 		Obstacle: func(node string) string { return v.takesNothing(g, node) },
 	}
+}
+
+// hasDatabase reports whether the file or the ledger knows a database behind the group.
+func (g *group) hasDatabase(r arbiter.Record) bool {
+	if g.o.Database != nil || g.o.NamesDatabase {
+		return true
+	}
+	data := r.Groups[g.nameIn(r)].Data
+	return data.Known() && !data.IsDetached()
+}
+
+// caseOf is what this node knows to explain how a group's database stands.
+func (v *view) caseOf(g *group) proof.Case {
+	return proof.Case{
+		Known: v.proofOf(g), Name: g.o.Name, Members: g.members, Unread: v.unread(v.record.Groups[g.nameIn(v.record)].Data),
+		Heard: func(node string) bool { return v.pulses[node].At > v.pulses[node].Began },
+	}
+}
+
+// dataDown says why the group's database takes no writes. It is zero with proof that it does, and
+// without a database. Two codes need no human: [problem.DatabaseSettling] passes, and
+// [problem.DatabaseUnreported] means that this node can't tell yet.
+func (v *view) dataDown(g *group) problem.Problem {
+	if !g.hasDatabase(v.record) {
+		return problem.Problem{}
+	}
+	return g.data.Down(v.now, v.caseOf(g))
+}
+
+// dataSuccessor names the partner that is proved to have every acknowledged write. Why is zero only
+// if that one can take over, or there is no database. [problem.DatabaseSettling] passes.
+func (v *view) dataSuccessor(g *group) (node string, why problem.Problem) {
+	if !g.hasDatabase(v.record) {
+		return "", problem.Problem{}
+	}
+	return g.data.Successor(v.now, v.caseOf(g))
 }
 
 // takesNothing says why a node would not take a group, whatever its data, or "".
@@ -210,7 +251,7 @@ func (g *group) dataFault() string {
 // databaseStatus is nil for a group without one.
 func (v *view) databaseStatus(g *group) *api.Database {
 	in := v.record.Groups[g.nameIn(v.record)]
-	if g.o.Database == nil && !g.o.NamesDatabase && (!in.Data.Known() || in.Data.IsDetached()) {
+	if !g.hasDatabase(v.record) {
 		return nil
 	}
 	s := &api.Database{

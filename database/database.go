@@ -14,6 +14,8 @@ import (
 	"io"
 	"net/netip"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Server is the database server on this machine. Every method may be repeated, and returns soon after ctx
@@ -111,12 +113,15 @@ type State struct {
 	Unsure   string
 	Version  string
 	Problems []Problem
+	// FullDisk is a directory of the data or the log whose disk has no room left, or "". It is also
+	// set while the server is down.
+	FullDisk string
 }
 
 // Problem is something about a server that people should know.
 type Problem struct {
 	Text   string // one line
-	Remedy string // a command, or what to change; may be empty
+	Remedy string // what to change, or the words that lead up to Command; may be empty
 	// Breaks says that a take-over could lose an acknowledged write, or fail, while it lasts. On the
 	// writer or on its partner that ends the partnership.
 	Breaks bool
@@ -129,6 +134,15 @@ type Problem struct {
 	Mendable bool
 	// Kept says that it names what solevip removed from the server, and kept beside the data.
 	Kept bool
+	// Code names the kind of fault; docs/problems.md lists the codes.
+	Code problem.Code
+	// Command works when it is pasted into a shell on the server's node; it may be empty.
+	Command string
+}
+
+// Advice is the remedy with its command.
+func (p Problem) Advice() string {
+	return problem.Problem{Remedy: p.Remedy, Command: p.Command}.Advice()
 }
 
 // Extra is what this server has committed and the writer lacks.

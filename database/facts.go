@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -41,10 +42,17 @@ func (k *Keeper) announce() {
 func (k *Keeper) facts(now time.Duration) proof.Facts {
 	g, s := k.standing, k.report.State
 	f := proof.Facts{Serial: k.lookedAt, Up: s.Up, Open: s.Writable, Gap: k.missed != "", Lacks: k.lacking.why}
+	f.FullDisk, f.Stopped, f.Start, f.NoProver = arbiter.Brief(s.FullDisk), k.report.Stop.Ordered, k.report.Stop.Undo, k.prover == nil
+	f.Extra, f.NotSetUp = k.report.Extra != nil, k.report.NotSetUp && k.report.Failed != ""
 	if !s.Up {
 		return f
 	}
 	f.Breaks = arbiter.Brief(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), k.missed))
+	if i := slices.IndexFunc(s.Problems, func(found Problem) bool { return found.Breaks }); i >= 0 {
+		f.BreaksCode = s.Problems[i].Code
+	} else if k.missed != "" {
+		f.BreaksCode = problem.WritesLeftOut
+	}
 	f.Gap = f.Gap || s.problem(func(p Problem) bool { return p.Gap }) != ""
 	f.Unsure = arbiter.Brief(s.Unsure)
 	if now-k.report.At > lookEvery+lookWithin {

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"hash/fnv"
 	"strconv"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Facts are what one daemon reports of its own server. The zero value proves nothing.
@@ -20,6 +22,15 @@ type Facts struct {
 	Gap    bool   `json:"gap,omitempty"`    // writes are left out of its log, or of its data
 	Unsure string `json:"unsure,omitempty"` // what could not be read, or isn't confirmed yet
 	Lacks  string `json:"lacks,omitempty"`  // why it was not opened: its data are not the ones that count
+
+	// These only explain. No [Level] follows from them.
+	BreaksCode problem.Code `json:"breaks_code,omitempty"`
+	FullDisk   string       `json:"full_disk,omitempty"`  // a directory of the data or the log that has no room left
+	Stopped    bool         `json:"stopped,omitempty"`    // by an operator
+	Start      string       `json:"start,omitempty"`      // the command that ends that stop
+	Extra      bool         `json:"extra,omitempty"`      // it has transactions that the writer lacks
+	NotSetUp   bool         `json:"not_set_up,omitempty"` // db init has not run on its node
+	NoProver   bool         `json:"no_prover,omitempty"`  // this kind of server commits no heartbeats
 
 	// Data identifies the database. Applied is the newest heartbeat in its table.
 	Data    string `json:"data,omitempty"`

@@ -1,8 +1,11 @@
 package proof
 
 import (
+	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
@@ -72,8 +75,21 @@ func (l Level) String() string {
 // Verdict is a level, and the reason unless that is [Proved].
 type Verdict struct {
 	Level Level
-	Why   string
+	Reason
 }
+
+// Reason is why a partner is not proved. The zero value is none.
+type Reason struct {
+	Code problem.Code
+	Node string // whose server or daemon is in the way
+	Why  string
+}
+
+func because(code problem.Code, node, format string, args ...any) Reason {
+	return Reason{code, node, fmt.Sprintf(format, args...)}
+}
+
+func (r Reason) found() bool { return r.Why != "" }
 
 // Whole reports whether the partner is proved to have every acknowledged write.
 func (v Verdict) Whole() bool { return v.Level == Complete || v.Level == Proved }
@@ -81,34 +97,36 @@ func (v Verdict) Whole() bool { return v.Level == Complete || v.Level == Proved 
 // Judge says whether the ledger's partner may take over from a writer that serves. The worst level
 // comes first, and Proved only when no rule is left.
 func Judge(p Pair) Verdict {
-	if why := p.breach(); why != "" {
+	if why := p.breach(); why.found() {
 		return Verdict{Broken, why}
 	}
-	if why := p.silence(); why != "" {
+	if why := p.silence(); why.found() {
 		return Verdict{Silent, why}
 	}
-	if why := p.doubt(); why != "" {
+	if why := p.doubt(); why.found() {
 		return Verdict{Unproved, why}
 	}
 	if p.Obstacle != "" {
-		return Verdict{Complete, p.Obstacle}
+		return Verdict{Complete, Reason{problem.NodeUnfit, p.Partner.Node, p.Obstacle}}
 	}
 	if p.Partner.Obstacle != "" {
-		return Verdict{Complete, p.Partner.Obstacle}
+		return Verdict{Complete, Reason{problem.FencePathBroken, p.Writer.Node, p.Partner.Obstacle}}
 	}
 	return Verdict{Level: Proved}
 }
 
 // WhyNotPair says why a replica can't become the partner, or "". One that is behind may: from then
 // on no write is on the writer alone. So may one whose release reports nothing, during an upgrade.
-func WhyNotPair(p Pair) string {
+func WhyNotPair(p Pair) string { return p.unpairable().Why }
+
+func (p Pair) unpairable() Reason {
 	switch r := p.Partner; {
-	case fault(p.Writer, p.Partner) != "":
+	case fault(p.Writer, p.Partner).found():
 		return fault(p.Writer, p.Partner)
 	case !r.Reports:
-		return ""
+		return Reason{}
 	case !r.seen():
-		return "waiting for word of the server on " + r.Node
+		return because(problem.DatabaseUnreported, r.Node, "waiting for word of the server on %s", r.Node)
 	}
 	return p.unlinked()
 }
@@ -119,17 +137,27 @@ func (s Side) seen() bool { return s.Reports && s.Fresh && s.Up }
 // current reports whether the facts are also from after the ledger's last change.
 func (p Pair) current(s Side) bool { return s.seen() && s.Serial == p.Serial }
 
-// fault is what is wrong with a writer or a replica, paired or not; or "".
-func fault(w, r Side) string {
+// fault is what is wrong with a writer or a replica, paired or not.
+func fault(w, r Side) Reason {
 	switch {
 	case w.seen() && w.Breaks != "":
-		return w.Node + ": " + w.Breaks
+		return w.broken()
 	case r.seen() && r.Breaks != "":
-		return r.Node + ": " + r.Breaks
+		return r.broken()
 	case r.Life != "" && !r.Trusted:
-		return Untrusted(r.Node)
+		return Reason{problem.NeedsCopy, r.Node, Untrusted(r.Node)}
 	}
-	return ""
+	return Reason{}
+}
+
+// broken is the reason for a server with a problem that breaks the promise.
+func (s Side) broken() Reason {
+	return Reason{cmp.Or(s.BreaksCode, problem.UnsafeSetting), s.Node, s.Node + ": " + s.Breaks}
+}
+
+// stale is the reason for a daemon that was not heard lately.
+func (s Side) stale() Reason {
+	return because(problem.DatabaseUnreported, s.Node, "there is no fresh report from %s", s.Node)
 }
 
 // Untrusted is the reason for a copy that the ledger doesn't trust.
@@ -138,85 +166,85 @@ func Untrusted(node string) string {
 }
 
 // breach is positive knowledge that a take-over could lose a write.
-func (p Pair) breach() string {
+func (p Pair) breach() Reason {
 	switch w, r := p.Writer, p.Partner; {
-	case fault(p.Writer, p.Partner) != "":
+	case fault(p.Writer, p.Partner).found():
 		return fault(p.Writer, p.Partner)
 	case !p.current(w) || !w.Open:
-		return ""
+		return Reason{}
 	case !w.Waits:
-		return fmt.Sprintf("the commits of %s don't wait for %s as solevip set it", w.Node, r.Node)
+		return because(problem.CommitsDontWait, w.Node, "the commits of %s don't wait for %s as solevip set it", w.Node, r.Node)
 	case w.Stranger != "":
-		return fmt.Sprintf("a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
+		return because(problem.Stranger, w.Node, "a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
 	case p.current(r) && r.Unsure == "" && w.Beating && w.Applied > r.Received+maxUnreceived:
-		return fmt.Sprintf("%s has not received %d heartbeats that were acknowledged", r.Node, w.Applied-r.Received)
+		return because(problem.NotReceiving, r.Node, "%s has not received %d heartbeats that were acknowledged", r.Node, w.Applied-r.Received)
 	}
-	return ""
+	return Reason{}
 }
 
 // silence is why commits can't count on the partner's answer.
-func (p Pair) silence() string {
+func (p Pair) silence() Reason {
 	switch w, r := p.Writer, p.Partner; {
 	case !w.seen() || !w.Open:
-		return ""
+		return Reason{}
 	case !w.Answered || w.Unanswered:
-		return r.Node + " doesn't answer; commits wait for it"
+		return because(problem.CommitsWait, r.Node, "%s doesn't answer; commits wait for it", r.Node)
 	case p.current(r) && (r.Source != w.Node || !r.Receiving):
 		return p.unlinked()
 	}
-	return ""
+	return Reason{}
 }
 
-// unlinked says how a replica's own report falls short of a partner's, or "".
-func (p Pair) unlinked() string {
+// unlinked says how a replica's own report falls short of a partner's.
+func (p Pair) unlinked() Reason {
 	switch w, r := p.Writer, p.Partner; {
 	case r.Source != w.Node || !r.Receiving:
-		return fmt.Sprintf("%s doesn't receive from %s", r.Node, w.Node)
+		return because(problem.NotReceiving, r.Node, "%s doesn't receive from %s", r.Node, w.Node)
 	case !r.Acknowledges:
-		return fmt.Sprintf("%s doesn't acknowledge the commits of %s", r.Node, w.Node)
+		return because(problem.NotReceiving, r.Node, "%s doesn't acknowledge the commits of %s", r.Node, w.Node)
 	}
-	return ""
+	return Reason{}
 }
 
 // doubt is the first part of the proof that is missing.
-func (p Pair) doubt() string {
+func (p Pair) doubt() Reason {
 	for _, s := range []Side{p.Partner, p.Writer} {
-		if why := p.unseen(s); why != "" {
+		if why := p.unseen(s); why.found() {
 			return why
 		}
 	}
 	switch w, r := p.Writer, p.Partner; {
 	case r.Life != p.Life:
-		return fmt.Sprintf("the database server of %s has restarted", r.Node)
+		return because(problem.ServerRestarted, r.Node, "the database server of %s has restarted", r.Node)
 	case !w.Open:
-		return fmt.Sprintf("the database server of %s is closed", w.Node)
+		return because(problem.ServerClosed, w.Node, "the database server of %s is closed", w.Node)
 	case !w.Beating:
-		return fmt.Sprintf("%s commits no heartbeat", w.Node)
-	case p.unlinked() != "":
+		return because(problem.WritesHang, w.Node, "%s commits no heartbeat", w.Node)
+	case p.unlinked().found():
 		return p.unlinked()
 	case !r.Applying:
-		return fmt.Sprintf("%s applies nothing", r.Node)
+		return because(problem.NotApplying, r.Node, "%s applies nothing", r.Node)
 	case r.Applied == 0 || r.Data != w.Data:
-		return fmt.Sprintf("%s has applied no heartbeat of %s yet", r.Node, w.Node)
+		return because(problem.NotApplying, r.Node, "%s has applied no heartbeat of %s yet", r.Node, w.Node)
 	case !r.Advancing || w.Applied > r.Applied+maxLag:
-		return fmt.Sprintf("%s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
+		return because(problem.Behind, r.Node, "%s's server is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
 	}
-	return ""
+	return Reason{}
 }
 
-// unseen says why a server's facts can't be counted on, or "".
-func (p Pair) unseen(s Side) string {
+// unseen says why a server's facts can't be counted on.
+func (p Pair) unseen(s Side) Reason {
 	switch {
 	case !s.Fresh:
-		return "there is no fresh report from " + s.Node
+		return s.stale()
 	case !s.Reports:
-		return s.Node + " reports no heartbeats: its daemon is starting, or is of an older release"
+		return because(problem.DatabaseUnreported, s.Node, "%s reports no heartbeats: its daemon is starting, or is of an older release", s.Node)
 	case !s.Up:
-		return fmt.Sprintf("the database server of %s doesn't answer", s.Node)
+		return because(problem.ServerDown, s.Node, "the database server of %s doesn't answer", s.Node)
 	case s.Serial != p.Serial:
-		return s.Node + " has not confirmed the pairing yet"
+		return because(problem.Unconfirmed, s.Node, "%s has not confirmed the pairing yet", s.Node)
 	case s.Unsure != "":
-		return s.Node + ": " + s.Unsure
+		return because(problem.Unconfirmed, s.Node, "%s: %s", s.Node, s.Unsure)
 	}
-	return ""
+	return Reason{}
 }

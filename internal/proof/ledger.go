@@ -1,6 +1,9 @@
 package proof
 
-import "github.com/solevip/solevip/arbiter"
+import (
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+)
 
 // Known is what one node knows of a database: the ledger's record, and who was heard when.
 type Known struct {
@@ -38,21 +41,21 @@ func (k Known) Verdict(node string) Verdict {
 	serves := in.Writes() && k.Alive(writer.Node) && (writer.Open || !writer.Up) // a server that misses a look may still take writes
 	switch err := k.Record.MayWrite(k.Group, node, side.Life); {
 	case managed && side.Lacks != "":
-		return Verdict{Broken, side.Lacks}
-	case managed && err != nil && fault(writer, side) != "": // that says more than the ledger
+		return Verdict{Broken, Reason{problem.DatabaseOutdated, node, side.Lacks}}
+	case managed && err != nil && fault(writer, side).found(): // that says more than the ledger
 		return Verdict{Broken, fault(writer, side)}
 	case err != nil:
-		return Verdict{Broken, err.Error()}
+		return Verdict{Broken, Reason{problem.NoPartner, node, err.Error()}}
 	case node == writer.Node:
 		return Verdict{Level: Proved}
 	case serves:
 		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
 	case k.Record.Sealed(): // the writer may go on by another ledger
-		return Verdict{Unproved, "the ledger is sealed, so no node takes over"}
+		return Verdict{Unproved, Reason{problem.LedgerSealed, "", "the ledger is sealed, so no node takes over"}}
 	case !side.Fresh: // it is gone as well; or this node is cut off, and its record is old
-		return Verdict{Unproved, "there is no fresh report from " + node}
+		return Verdict{Unproved, side.stale()}
 	case side.seen() && side.Breaks != "":
-		return Verdict{Broken, node + ": " + side.Breaks}
+		return Verdict{Broken, side.broken()}
 	}
 	return Verdict{Level: Proved}
 }

@@ -1,0 +1,258 @@
+package proof
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Case is what one node knows to explain a database to people. Nothing is decided from it.
+type Case struct {
+	Known
+	Name    string   // of the group in commands; the ledger's differs during a rename
+	Members []string // first choice first
+	Unread  bool     // the node has not reached the ledger since it started
+	// Heard reports whether a node's boot was seen to beat. Until then its report may be of any age.
+	Heard func(node string) bool
+}
+
+// cause is a problem, and how long it may last in the normal course of things.
+type cause struct {
+	problem.Problem
+	patience time.Duration
+}
+
+// How long a cause needs no human.
+const (
+	// restartTime covers a server's start, and a commit's wait for a partner that has gone.
+	restartTime = 10 * time.Second
+	// PairingTime covers a replica's start, its first contact with the writer, and the pairing.
+	PairingTime = 20 * time.Second
+)
+
+func (c Case) group() arbiter.Group { return c.Record.Groups[c.Group] }
+
+// gone reports whether a node is proved off, or silent.
+func (c Case) gone(node string) bool {
+	n, known := c.Record.Nodes[node]
+	return !known || n.Fenced || !c.Alive(node)
+}
+
+// held reports whether a node that still beats has the group's addresses up.
+func (c Case) held() bool {
+	return c.Record.Up(c.Group) && !c.gone(c.group().Holder.Node)
+}
+
+// starting reports whether a node's daemon has not looked at its server yet. One of an older
+// release never reports facts.
+func (c Case) starting(s Side) bool {
+	return !s.Reports && c.Record.Nodes[s.Node].Knows >= arbiter.Version
+}
+
+// down is why the database takes no writes; zero if the holder reports that it does. The first
+// match wins, so a cause comes before its effects.
+func (c Case) down() cause {
+	in := c.group()
+	holder, writer := c.Side(in.Holder.Node), c.Side(in.Data.Writer)
+	managed := in.Data.Writer != "" && !in.Data.IsDetached()
+	switch {
+	case c.Unread:
+		return cause{Problem: problem.Problem{Code: problem.DatabaseUnreported, What: "the ledger has not been read since the start"}}
+	case managed && writer.Lacks != "":
+		return cause{Problem: c.Outdated(writer)}
+	case !c.held():
+		return c.unheld()
+	case !c.Heard(holder.Node):
+		return cause{Problem: c.unreported(holder)}
+	case !holder.Reports && holder.Life != "": // an older release tells no more
+		return cause{}
+	case c.starting(holder):
+		return cause{Problem: c.unreported(holder)}
+	case in.Data.Writer == "" && !holder.Open:
+		return cause{Problem: c.Unnamed()}
+	case !holder.Reports:
+		return cause{c.serverDown(holder), restartTime}
+	case !c.unusable(holder).IsZero():
+		return cause{Problem: c.unusable(holder)}
+	case !holder.Open:
+		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's server is closed")), restartTime}
+	case !managed || holder.NoProver || holder.Beating && in.Writes():
+		return cause{}
+	case holder.Waits && (!holder.Answered || holder.Unanswered):
+		return cause{c.waiting(holder), restartTime}
+	}
+	return cause{c.lookAt(problem.WritesHang, holder.Node, with(fmt.Sprintf("writes hang on %s's server", holder.Node), holder.Unsure)), restartTime}
+}
+
+// unheld is why no server is open while no node has the addresses up. Where the data are not in the
+// way, the rule's own reason says more, and this one is only [problem.DatabaseSettling].
+func (c Case) unheld() cause {
+	in := c.group()
+	next := c.Side(in.Data.Writer)
+	if partner := c.Side(in.Data.Partner); partner.Node != "" && !c.gone(partner.Node) && c.Record.MayWrite(c.Group, partner.Node, partner.Life) == nil {
+		next = partner
+	}
+	switch {
+	case next.Node == "":
+		return cause{Problem: c.Unnamed()}
+	case c.gone(next.Node):
+		return cause{Problem: c.writerGone()}
+	case next.Reports && (next.FullDisk != "" || next.Stopped):
+		return cause{Problem: c.unusable(next)}
+	}
+	return cause{Problem: problem.Problem{Code: problem.DatabaseSettling, What: "no database server is open yet"}}
+}
+
+// waiting is the problem of a writer whose commits get no answer.
+func (c Case) waiting(writer Side) problem.Problem {
+	_, why := c.successor()
+	p := why.Problem
+	if p.IsZero() || p.Code == problem.CommitsWait {
+		partner := c.group().Data.Partner
+		return c.lookAt(problem.CommitsWait, partner, fmt.Sprintf("commits on %s wait for %s, which doesn't answer", writer.Node, partner))
+	}
+	p.What = fmt.Sprintf("commits on %s wait for a partner, and %s", writer.Node, p.What)
+	return p
+}
+
+// successor is the partner if it has every acknowledged write, and why no node can take over.
+func (c Case) successor() (node string, why cause) {
+	data := c.group().Data
+	switch {
+	case data.Writer == "":
+		return "", cause{Problem: c.Unnamed()}
+	case data.IsDetached():
+		return "", cause{Problem: problem.Problem{
+			Code: problem.Detached, What: "the database is detached",
+			Remedy: "to protect it again, on " + data.Writer, Command: problem.Solevip("db", "init", c.Name), RunOn: data.Writer,
+		}}
+	case data.Partner == "":
+		return "", c.alone()
+	}
+	partner := c.Side(data.Partner)
+	if why := c.unable(partner); !why.IsZero() {
+		return "", why
+	}
+	switch verdict := c.Verdict(partner.Node); {
+	case verdict.Level == Proved && c.group().Writes() && c.Side(data.Writer).Open:
+		return partner.Node, cause{}
+	case verdict.Level == Proved: // by the ledger's word alone
+		return "", cause{c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s server is closed"), PairingTime}
+	case verdict.Code == problem.FencePathBroken:
+		return partner.Node, cause{Problem: problem.Problem{
+			Code: verdict.Code, Node: data.Writer, What: fmt.Sprintf("%s can't fence %s", partner.Node, data.Writer),
+			Remedy: "repair the fence device, then", Command: problem.Solevip("fence", "test", data.Writer), RunOn: partner.Node,
+		}}
+	case verdict.Level == Complete:
+		return partner.Node, cause{Problem: problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why}}
+	case verdict.Code == problem.NoPartner: // the ledger refuses its partner only for another life
+		return "", cause{c.lookAt(problem.ServerRestarted, partner.Node, partner.Node+"'s server has restarted"), PairingTime}
+	default:
+		return "", c.explain(verdict.Reason)
+	}
+}
+
+// alone is why the writer has no partner. Of several members, it is the cause of the one that is
+// closest to becoming the partner.
+func (c Case) alone() (best cause) {
+	writer := c.Side(c.group().Data.Writer)
+	for _, name := range c.Members {
+		if name == writer.Node {
+			continue
+		}
+		if why := c.unpaired(writer, c.Side(name)); best.IsZero() || why.patience > best.patience {
+			best = why
+		}
+	}
+	return cmp.Or(best, cause{Problem: problem.Problem{
+		Code: problem.NoPartner, Node: writer.Node, What: writer.Node + " is the only member", Remedy: "add a second member to the group",
+	}})
+}
+
+// unpaired is why a replica is not the partner.
+func (c Case) unpaired(writer, replica Side) cause {
+	if why := c.unable(replica); !why.IsZero() {
+		return why
+	}
+	if why := (Pair{Writer: writer, Partner: replica}).unpairable(); why.found() {
+		return c.explain(why)
+	}
+	return cause{c.lookAt(problem.NoPartner, writer.Node, c.noted(writer, "%s's server has no partner yet")), PairingTime}
+}
+
+// unable is why a replica can't be the partner, whatever the writer does.
+func (c Case) unable(s Side) cause {
+	data := c.group().Data
+	switch told, _ := c.Record.Nodes[s.Node].Server(c.Group); {
+	case c.Record.Nodes[s.Node].Fenced:
+		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is off", Remedy: "find out why it was fenced, then switch it on"}}
+	case c.gone(s.Node):
+		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is silent", Remedy: "check the machine, and start its daemon"}}
+	case s.FullDisk != "" || s.Stopped:
+		return cause{Problem: c.unusable(s)}
+	case s.NotSetUp:
+		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" has no copy yet")}
+	case data.IsOrdinary(s.Node):
+		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s server is detached")}
+	case s.Extra:
+		return cause{Problem: c.HasExtra(s.Node)}
+	case told.Life == "" && c.starting(s):
+		return cause{c.unreported(s), PairingTime}
+	case !s.Answers(told):
+		return cause{c.serverDown(s), restartTime}
+	case !s.Trusted && data.CopyOf(s.Node) == "" && s.Applied == 0:
+		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" has no copy yet")}
+	}
+	return cause{}
+}
+
+// Answers reports whether the server was up at its node's last beat.
+func (s Side) Answers(told arbiter.Served) bool { return told.Life != "" || s.Up }
+
+// unusable is what keeps a server from serving in any role, or zero.
+func (c Case) unusable(s Side) problem.Problem {
+	switch {
+	case s.FullDisk != "":
+		return FullDisk(s.Node, s.FullDisk)
+	case s.Stopped:
+		return Stopped(s.Node, s.Start)
+	case !s.Up:
+		return c.serverDown(s)
+	}
+	return problem.Problem{}
+}
+
+// explain adds the next step to a reason. A fault that a server reports needs a human at once.
+func (c Case) explain(r Reason) cause {
+	s := c.Side(r.Node)
+	switch {
+	case r.Code == problem.NeedsCopy:
+		return cause{Problem: c.NeedsCopy(r.Node, r.Why)}
+	case s.Breaks != "" && r.Code == s.broken().Code:
+		return cause{Problem: c.lookAt(r.Code, r.Node, r.Why)}
+	case r.Code == problem.NotReceiving:
+		r.Why = with(r.Why, c.note(s))
+	}
+	return cause{c.lookAt(r.Code, r.Node, r.Why), PairingTime}
+}
+
+// note is how the last step on a server failed, or "".
+func (c Case) note(s Side) string {
+	told, _ := c.Record.Nodes[s.Node].Server(c.Group)
+	return told.Note
+}
+
+// noted is a sentence about a server's node, with its note.
+func (c Case) noted(s Side, format string) string {
+	return with(fmt.Sprintf(format, s.Node), c.note(s))
+}
+
+func with(what, detail string) string {
+	if detail == "" {
+		return what
+	}
+	return what + " (" + detail + ")"
+}

@@ -1,0 +1,95 @@
+package proof
+
+import (
+	"fmt"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// lookAt is a problem whose details only the server's own node has.
+func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
+	return problem.Problem{Code: code, Node: node, What: what, Remedy: "for details, on " + node, Command: problem.Solevip("db", "status", c.Name), RunOn: node}
+}
+
+func (c Case) serverDown(s Side) problem.Problem {
+	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's server is down"))
+	p.Remedy = "read the server's log, and on " + s.Node
+	return p
+}
+
+func (c Case) unreported(s Side) problem.Problem {
+	return c.lookAt(problem.DatabaseUnreported, s.Node, s.Node+" has not reported on its server yet")
+}
+
+// Unnamed is the problem of a ledger that names no writer.
+func (c Case) Unnamed() problem.Problem {
+	if former := c.group().Data.Former; former != "" {
+		return problem.Problem{
+			Code: problem.DatabaseRestored, What: fmt.Sprintf("the ledger comes from a backup, by which %s wrote last, and others may have written since", former),
+			Remedy: "name the node with the newest data: " + c.acceptLoss(),
+		}
+	}
+	// The command has no place to run, so it isn't one to paste: on the wrong node it names an empty database.
+	return problem.Problem{
+		Code: problem.NotSetUp, What: "the database is not set up yet",
+		Remedy: "on the node that has the data, run " + problem.Solevip("db", "init", c.Name),
+	}
+}
+
+// acceptLoss is never a problem's Command: it gives up writes.
+func (c Case) acceptLoss() string {
+	return problem.Solevip("db", "accept-loss", c.Name) + " --to NODE --reason TEXT"
+}
+
+// Outdated is the problem of a writer whose data lack acknowledged writes.
+func (c Case) Outdated(s Side) problem.Problem {
+	return problem.Problem{
+		Code: problem.DatabaseOutdated, Node: s.Node, What: s.Lacks + ", so its server stays closed",
+		Remedy: "bring the newest data back, or name the node with the best: " + c.acceptLoss(),
+	}
+}
+
+func (c Case) writerGone() problem.Problem {
+	data, state := c.group().Data, "silent"
+	if c.Record.Nodes[data.Writer].Fenced {
+		state = "off"
+	}
+	p := problem.Problem{
+		Code: problem.DatabaseWriterGone, Node: data.Writer, What: fmt.Sprintf("only %s has all writes, and it is %s", data.Writer, state),
+		Remedy: fmt.Sprintf("bring %s back; if its data are lost for good: %s", data.Writer, c.acceptLoss()),
+	}
+	if data.Partner != "" && c.gone(data.Partner) {
+		p.What = fmt.Sprintf("only %s and %s have all writes, and both are off or silent", data.Writer, data.Partner)
+	}
+	return p
+}
+
+// NeedsCopy is the problem of a replica that db init must set up.
+func (c Case) NeedsCopy(node, what string) problem.Problem {
+	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "on " + node + ", run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
+}
+
+// HasExtra is the problem of a replica that can't follow the writer.
+func (c Case) HasExtra(node string) problem.Problem {
+	return problem.Problem{
+		Code: problem.ExtraTransactions, Node: node, What: node + " has transactions that the writer lacks, so it doesn't follow it",
+		Remedy:  problem.Solevip("db", "rebuild", c.Name) + " gives them up; to see them first, on " + node,
+		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
+	}
+}
+
+// FullDisk is the problem of a server that has no room left in a directory.
+func FullDisk(node, dir string) problem.Problem {
+	return problem.Problem{
+		Code: problem.DiskFull, Node: node, What: fmt.Sprintf("the disk of %s on %s is full", dir, node),
+		Remedy: "make room there, but delete none of the server's logs by hand",
+	}
+}
+
+// Stopped is the problem of a server that an operator has stopped. Start is the command that ends that.
+func Stopped(node, start string) problem.Problem {
+	return problem.Problem{
+		Code: problem.ServerStopped, Node: node, What: node + ": the database server was stopped on purpose, and stays stopped",
+		Remedy: "to start it", Command: start, RunOn: node,
+	}
+}

@@ -1,0 +1,62 @@
+package proof
+
+import (
+	"time"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Watch tells a cause that passes from one that lasts. Call Note about once a second, and ask Down
+// and Successor at any time. The zero value is ready.
+type Watch struct {
+	epoch             uint64
+	stalled, unproved lasting
+	proved            bool // a partner was proved in this epoch
+}
+
+// lasting is since when something is so, without a break.
+type lasting struct {
+	is    bool
+	since time.Duration
+}
+
+func (l *lasting) note(now time.Duration, is bool) {
+	if is != l.is {
+		*l = lasting{is, now}
+	}
+}
+
+// shown is a cause as people get it: [problem.DatabaseSettling] until its patience has run out.
+func (l lasting) shown(now time.Duration, c cause) problem.Problem {
+	if c.patience > 0 && (!l.is || now < l.since+c.patience) {
+		return problem.Problem{Code: problem.DatabaseSettling, Node: c.Node, What: c.What}
+	}
+	return c.Problem
+}
+
+// Note takes how the database stands. Each holder begins anew, once it has the addresses up.
+func (w *Watch) Note(now time.Duration, c Case) {
+	if epoch := c.group().Epoch; epoch != w.epoch || !c.held() {
+		*w = Watch{epoch: epoch}
+	}
+	if !c.held() {
+		return
+	}
+	partner, _ := c.successor()
+	w.stalled.note(now, !c.down().IsZero())
+	w.unproved.note(now, partner == "")
+	w.proved = w.proved || partner != ""
+}
+
+// Down says why the database takes no writes; it is zero if the holder reports that it does.
+func (w Watch) Down(now time.Duration, c Case) problem.Problem { return w.stalled.shown(now, c.down()) }
+
+// Successor names the partner that is proved to have every acknowledged write. Why is zero only if
+// that one can take over.
+func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Problem) {
+	node, cause := c.successor()
+	if w.proved && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
+		cause.patience = 0
+	}
+	return node, w.unproved.shown(now, cause)
+}
