@@ -9,9 +9,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/reply"
 )
@@ -22,6 +24,7 @@ type reach struct {
 	fewer chan struct{} // has a token when somebody answers no more
 	mu    sync.Mutex
 	last  []string
+	votes map[raft.ServerID]time.Time // when each disk last answered that it votes; nil before the first round
 
 	losses atomic.Uint64 // how often the last nodes that had answered fell silent
 }
@@ -33,6 +36,14 @@ func (r *reach) note(answered map[string]introduction) {
 	defer r.mu.Unlock()
 	was := r.last
 	r.last = slices.Sorted(maps.Keys(answered))
+	if r.votes == nil {
+		r.votes = map[raft.ServerID]time.Time{}
+	}
+	for _, i := range answered {
+		if len(i.Servers) > 0 && i.Waits == "" && !i.Lapsed {
+			r.votes[raft.ServerID(i.ID)] = time.Now()
+		}
+	}
 	if len(was) > 0 && len(answered) == 0 {
 		r.losses.Add(1)
 	}
@@ -48,6 +59,32 @@ func (r *reach) names() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last
+}
+
+// A voter keeps its seat for so long after its last answer. That outlasts two lost rounds, or a reload.
+const (
+	seatHeartbeats = 8
+	leastSeatTime  = 4 * time.Second
+)
+
+// seats are the voters, and whether this node reaches them itself; nil until it has asked them.
+func (n *Node) seats(servers []raft.Server, admitted bool) (out []arbiter.Seat) {
+	fresh := max(leastSeatTime, seatHeartbeats*n.timing.Heartbeat)
+	n.reach.mu.Lock()
+	defer n.reach.mu.Unlock()
+	if n.reach.votes == nil {
+		return nil
+	}
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		at, answered := n.reach.votes[s.ID]
+		reached := answered && time.Since(at) < fresh || s.ID == n.store.id() && admitted
+		out = append(out, arbiter.Seat{Name: nodeOf(s.ID), Node: nodeOf(s.ID), Reached: reached})
+	}
+	slices.SortFunc(out, func(a, b arbiter.Seat) int { return cmp.Compare(a.Name, b.Name) })
+	return out
 }
 
 // beyond names the nodes that this one reaches and another one doesn't.

@@ -107,3 +107,43 @@ func TestOnlyAnOlderReleaseIsBelievedWithoutTrying(t *testing.T) {
 		}
 	})
 }
+
+// missed names the voters that a node doesn't reach.
+func (c *cluster) missed(node string) string {
+	c.t.Helper()
+	seats, out := c.nodes[node].Status().Seats, ""
+	if len(seats) != 3 {
+		c.t.Fatalf("%s has the seats %v", node, seats)
+	}
+	for _, s := range seats {
+		if !s.Reached {
+			out += s.Node
+		}
+	}
+	return out
+}
+
+func TestSeatsShowACutThatNoBeatNotices(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := held(t)
+		defer c.stopAll()
+		cut := func() { c.net.Cut("b", "arb"); c.net.Cut("arb", "b") }
+		cut()
+		for i := range 80 {
+			if i == 10 {
+				c.net.Heal()
+			}
+			if got := c.missed("a") + c.missed("b") + c.missed("arb"); got != "" {
+				t.Fatalf("a cut of a second cost the seat of %s", got)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		cut()
+		time.Sleep(5 * time.Second)
+		if a, b, arb := c.missed("a"), c.missed("b"), c.missed("arb"); a != "" || b != "arb" || arb != "b" {
+			t.Errorf("a misses %q, b %q and arb %q", a, b, arb)
+		}
+		c.net.Heal()
+		c.until("all seats", 10*time.Second, func() bool { return c.missed("b")+c.missed("arb") == "" })
+	})
+}

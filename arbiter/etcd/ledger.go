@@ -36,6 +36,7 @@ type Ledger struct {
 	compacted int64        // the revision that etcd was compacted to; only inspect uses it
 	requests  requestLimit // the same
 	roster    roster       // the same
+	seating   seating      // the same
 
 	closing  sync.Once
 	closeErr error

@@ -118,23 +118,44 @@ func (r *roster) note(reports []report) {
 	}
 }
 
-// absentees warns of members that are of no use to the quorum. The reports are the endpoints'.
-func (l *Ledger) absentees(ctx context.Context, listed []report) []string {
+// absentees warns of members that are of no use to the quorum. It takes the endpoints' reports,
+// and returns those of the other members.
+func (l *Ledger) absentees(ctx context.Context, listed []report) (others []report, warnings []string) {
 	r := &l.roster
 	i := slices.IndexFunc(listed, func(got report) bool { return got.fault() == "" })
 	if i >= 0 {
 		r.list(ctx, l.ends.links[i], l.timing.slow)
 	} else if !slices.ContainsFunc(listed, report.answered) {
 		clear(r.misses) // the problem says that etcd doesn't answer
-		return nil
+		return nil, nil
 	}
 	r.note(listed)
-	others := askAll(ctx, l.unlisted(listed), l.timing.slow)
+	others = askAll(ctx, l.unlisted(listed), l.timing.slow)
 	r.note(others)
 	if !r.direct { // a firewall may leave this node no other way to the members than a proxy
 		others = nil
 	}
-	return r.warnings(listed, others)
+	return others, r.warnings(listed, others)
+}
+
+// undecided reports whether a URL has failed, but not yet for long enough.
+func (r *roster) undecided() bool {
+	for _, misses := range r.misses {
+		if 0 < misses && misses < missesToWarn {
+			return true
+		}
+	}
+	return false
+}
+
+// working returns the endpoints that have not failed for long.
+func (r *roster) working(listed []report) (urls []string) {
+	for _, got := range listed {
+		if r.misses[got.url] < missesToWarn {
+			urls = append(urls, got.url)
+		}
+	}
+	return urls
 }
 
 // list asks a member who the members are. Without an answer the former list stays.

@@ -50,11 +50,65 @@ func TestAnAbsentMemberIsAWarning(t *testing.T) {
 	unlisted := open("b", slices.DeleteFunc(e.endpoints(), func(u string) bool { return u == url })) // it never saw that member
 	for _, l := range []*Ledger{listed, unlisted} {
 		e.warns(l, "member "+m.name, url, "doesn't answer", "2 of 3", "the next failure")
+		e.seated(l, m.name)
 	}
 	e.start(m)
+	e.seated(listed)
+	e.seated(unlisted)
 	e.until("the warnings to go", func(context.Context) bool { return !hasWarning(listed, url) && !hasWarning(unlisted, url) })
 	e.isolate(m)
 	e.warns(listed, "member "+m.name, "is cut off")
+	e.seated(listed, m.name)
+}
+
+// seated waits until a ledger has three seats, and reaches all but those named.
+func (e *members) seated(l *Ledger, but ...string) {
+	e.t.Helper()
+	e.until("all seats reached but "+strings.Join(but, ", "), func(context.Context) bool {
+		seats := l.Status().Seats
+		return len(seats) == 3 && !slices.ContainsFunc(seats, func(s arbiter.Seat) bool { return s.Reached == slices.Contains(but, s.Name) })
+	})
+}
+
+func TestSeats(t *testing.T) {
+	for _, row := range []struct {
+		name               string
+		members, endpoints string   // one letter each; L is a learner, and a and b are nodes
+		surveys            []string // the endpoints that are silent in each
+		want               string
+	}{
+		{"one slow answer", "abc", "abc", []string{"", "c"}, "a@a b@b c@"},
+		{"two in a row", "abc", "abc", []string{"", "c", "c"}, "a@a b@b -c@"},
+		{"never reached", "abc", "abc", []string{"c"}, "a@a b@b -c@"},
+		{"a learner has no seat", "abL", "abL", []string{""}, "a@a b@b"},
+		{"a member that can't be asked", "abc", "ab", []string{""}, ""},
+		{"no right to list the members", "", "abc", []string{"", "b", "b"}, "//a@a -//b@b //c@"},
+		{"one endpoint is left", "abc", "abc", []string{"bc", "bc"}, "a@a<a -b@b<a -c@<a"},
+	} {
+		r := roster{ids: map[string]uint64{}, misses: map[string]int{}}
+		for _, name := range row.members {
+			r.members = append(r.members, &pb.Member{ID: uint64(name), Name: string(name), ClientURLs: []string{"//" + string(name)}, IsLearner: name == 'L'})
+		}
+		s := seating{nodeAt: func(names ...string) string { return map[string]string{"a": "a", "b": "b"}[names[0]] }}
+		var got []string
+		for _, silent := range row.surveys {
+			var reports []report
+			for _, name := range row.endpoints {
+				reports = append(reports, report{url: "//" + string(name)})
+				if strings.ContainsRune(silent, name) {
+					reports[len(reports)-1].err = context.DeadlineExceeded
+				}
+			}
+			r.note(reports)
+			got = nil
+			for _, seat := range s.seats(t.Context(), r.voters(reports), r.working(reports)) {
+				got = append(got, map[bool]string{false: "-"}[seat.Reached]+seat.Name+"@"+seat.Node+strings.TrimSuffix("<"+seat.Through, "<"))
+			}
+		}
+		if got := strings.Join(got, " "); got != row.want {
+			t.Errorf("%s: %q, want %q", row.name, got, row.want)
+		}
+	}
 }
 
 func TestWhatIsSaidOfMembers(t *testing.T) {

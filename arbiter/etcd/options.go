@@ -38,6 +38,8 @@ type Options struct {
 	Dedicated bool
 	// Quota is etcd's --quota-backend-bytes, for servers that do not report it; 0: etcd's default.
 	Quota int64
+	// NodeAt returns the node of the cluster that has one of these addresses or names, or "". It may be nil.
+	NodeAt func(names ...string) string
 
 	keep  int64 // revisions that compaction leaves; 0: keptRevisions
 	knows int   // the newest version of the ledger that this node is to know; 0: all that the program does

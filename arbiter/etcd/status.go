@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
+
+	"github.com/solevip/solevip/arbiter"
 )
 
 // Status is a node's view of the ledger, for people and for metrics. It decides nothing.
@@ -30,6 +32,8 @@ type Status struct {
 	Ledger   string   // the ledger's id
 	Index    uint64   // of the newest record
 	Versions []string // of the members that answered
+	// Seats are the voting members as this node reaches them; empty when one of them can't be asked.
+	Seats []arbiter.Seat
 }
 
 // survey is what the members say of themselves.
@@ -38,6 +42,7 @@ type survey struct {
 	versions []string
 	problems []string
 	warnings []string
+	seats    []arbiter.Seat
 	full     bool // etcd still answers reads then
 }
 
@@ -51,6 +56,7 @@ func (l *Ledger) Status() Status {
 	}
 	answered := !l.answered.IsZero() && time.Since(l.answered) < l.timing.quorum
 	s.Quorum = answered && !l.doubt && !s.WentBack && !l.survey.full && l.refusal == nil && l.life.Err() == nil
+	s.Seats = slices.Clone(l.survey.seats)
 	if answered {
 		s.Leader = l.survey.leader
 	}
@@ -131,10 +137,15 @@ func (l *Ledger) probeOnce(ctx context.Context, whole bool) {
 // oversee inspects etcd until the ledger is closed. It runs beside probe, because a dead member makes it wait.
 func (l *Ledger) oversee(ctx context.Context) {
 	l.roster = roster{ids: map[string]uint64{}, misses: map[string]int{}, others: map[string]*link{}}
+	l.seating = newSeating(&l.opt)
 	defer l.roster.keepOnly(nil)
 	for ctx.Err() == nil {
 		l.inspect(ctx)
-		pause(ctx, cmp.Or(l.opt.surveyEvery, surveyEvery))
+		every := cmp.Or(l.opt.surveyEvery, surveyEvery)
+		if l.roster.undecided() {
+			every /= 5
+		}
+		pause(ctx, every)
 	}
 }
 
@@ -145,7 +156,8 @@ const deniedWarning = "etcd denies this user its status, so its quota and its ve
 func (l *Ledger) inspect(ctx context.Context) {
 	var leader uint64
 	reports := askAll(ctx, l.ends.links, l.timing.slow)
-	s := survey{warnings: l.absentees(ctx, reports)}
+	others, absent := l.absentees(ctx, reports)
+	s := survey{warnings: absent, seats: l.seating.seats(ctx, l.roster.voters(slices.Concat(reports, others)), l.roster.working(reports))}
 	for _, r := range reports {
 		if r.denied() {
 			s.warnings = append(s.warnings, deniedWarning)

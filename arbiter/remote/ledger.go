@@ -207,6 +207,8 @@ type Status struct {
 	// Warnings are further things that an operator should know.
 	Warnings []string
 	Index    uint64 // of the newest record this node knows
+	// Seats are the listed arbiters as this node reaches them itself.
+	Seats []arbiter.Seat
 }
 
 // Status tells how the arbiters are reached.
@@ -214,7 +216,7 @@ func (l *Ledger) Status() Status {
 	l.mu.Lock()
 	to, doubt, other, refused := l.to, l.doubt, l.other, l.refused
 	l.mu.Unlock()
-	var s Status
+	s := Status{Seats: l.seats()}
 	if r, known := l.feed.Record(); known {
 		s.Index = r.Index
 	}

@@ -21,6 +21,8 @@ type Options struct {
 	// Dir keeps which ledger this node has been part of.
 	Dir string
 	Log *slog.Logger
+	// NodeAt returns the node of the cluster that has one of these addresses or names, or "". It may be nil.
+	NodeAt func(names ...string) string
 
 	// Dial replaces the network, for tests. Nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)

@@ -32,6 +32,7 @@ type post struct {
 	why       string        // it is lost
 	conn      net.Conn      // the newest one, or nil
 	ignored   time.Time     // when the last request was sent that it didn't answer in time
+	voted     time.Time     // when it was last seen to be heard, and to know a leader
 }
 
 // firstHeartbeat is assumed until an arbiter has told its own: the longest that there is.
@@ -53,7 +54,11 @@ type view struct {
 	beacon    wire.Beacon
 	lit       bool
 	litFor    time.Duration // unless it is heard again
+	seated    bool          // it was lit and knew a leader within seatTime
 }
+
+// seatTime is how long an arbiter keeps its seat. That outlasts an election, or a busy moment.
+const seatTime = 4 * time.Second
 
 func (p *post) view() view {
 	p.mu.Lock()
@@ -63,6 +68,10 @@ func (p *post) view() view {
 	silent := time.Since(heard)
 	v.litFor = p.heartbeat + 2*p.beacon.Every - silent
 	v.lit = !p.heard.IsZero() && v.litFor > 0 && heard.After(p.ignored)
+	if v.lit && (p.beacon.Leads || p.beacon.Leader != "") {
+		p.voted = time.Now()
+	}
+	v.seated = !p.voted.IsZero() && time.Since(p.voted) < seatTime+2*p.beacon.Every
 	if !p.heard.IsZero() && !v.lit {
 		v.why = fmt.Sprintf("silent for %v", silent.Round(10*time.Millisecond))
 	}

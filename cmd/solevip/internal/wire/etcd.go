@@ -15,7 +15,7 @@ func (w *Wiring) etcdOptions() etcd.Options {
 	o := etcd.Options{
 		Self: w.Node, Cluster: w.Conf.Cluster.Name, Endpoints: c.Endpoints, Prefix: c.Prefix, User: c.Username,
 		Password: c.Password.Reveal(), Dir: w.Flags.StateDir, TTL: w.Conf.Timing.TTL, Log: w.log.With("component", "ledger"),
-		Dedicated: c.Dedicated, Quota: int64(c.QuotaMiB) << 20,
+		Dedicated: c.Dedicated, Quota: int64(c.QuotaMiB) << 20, NodeAt: w.machines().nodeAt,
 	}
 	if t := w.tlsFiles(EtcdTLS, c.TLS); t.CA != "" {
 		o.TLS = &etcd.TLS{CA: t.CA, Cert: t.Cert, Key: t.Key}
@@ -46,7 +46,7 @@ var (
 
 func (l etcdLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Warnings: s.Warnings}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Warnings: s.Warnings, Seats: s.Seats}
 }
 
 func (l etcdLedger) Clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error) {

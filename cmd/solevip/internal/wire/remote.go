@@ -17,7 +17,7 @@ func (w *Wiring) remoteOptions() (remote.Options, error) {
 	}
 	return remote.Options{
 		Cluster: w.Conf.Cluster.Name, Node: w.Node, Arbiters: w.Conf.Ledger.Arbiters, TLS: own, TTL: w.Conf.Timing.TTL,
-		Dir: w.Flags.StateDir, Log: w.log.With("component", "ledger"),
+		Dir: w.Flags.StateDir, Log: w.log.With("component", "ledger"), NodeAt: w.machines().nodeAt,
 	}, nil
 }
 
@@ -46,7 +46,7 @@ var (
 
 func (l remoteLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Warnings: s.Warnings}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Warnings: s.Warnings, Seats: s.Seats}
 }
 
 // Served implements daemon.Host.

@@ -1,0 +1,22 @@
+package wire
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/config"
+)
+
+func TestTheMachineOfASeat(t *testing.T) {
+	w := Wiring{Node: "db1"}
+	w.Conf.Cluster.Nodes = []config.Node{{Name: "db1", Address: netip.MustParseAddr("198.51.100.1")}, {Name: "db2", Address: netip.MustParseAddr("2001:db8::2")}}
+	for names, want := range map[string]string{
+		"2001:DB8:0::2": "db2", "::ffff:198.51.100.1": "db1", "DB2.example.com": "db2", "127.0.0.3": "db1", "localhost": "db1",
+		"198.51.100.9 etcd1": "", "198.51.100.9 db2": "db2", "198.51.100.1 db2": "db1", "db22": "",
+	} {
+		if got := w.machines().nodeAt(strings.Fields(names)...); got != want {
+			t.Errorf("%s is %q, want %q", names, got, want)
+		}
+	}
+}
