@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // TLS is a node's end of every connection between nodes. Both configurations demand TLS 1.3 and a
@@ -34,7 +35,7 @@ type TLS struct {
 }
 
 // ErrKeyAsAuthority is the cause when a key was copied in place of the authority's certificate.
-var ErrKeyAsAuthority = errors.New("a private key; put ca.crt there, and keep ca.key away from the nodes")
+var ErrKeyAsAuthority = problem.Mistake("a private key", "put ca.crt there, and keep ca.key away from the nodes")
 
 // Load reads a node's files and checks that they belong together and were issued by that authority.
 func Load(ca, certificate, key string) (*TLS, error) {

@@ -221,11 +221,11 @@ func (r reader) dsn(path string, c *MySQLCheck) {
 	switch {
 	case c.DSNFile != "":
 		if b, ok := r.private(path+".dsn_file", c.DSNFile); ok {
-			c.DSN = r.secret(path+".dsn_file", strings.TrimSpace(string(b)), longestDSN)
+			c.DSN = r.secret(path+".dsn_file", "the DSN", strings.TrimSpace(string(b)), longestDSN)
 		}
 	case c.DSNEnv != "":
 		if v, ok := r.variable(path+".dsn_env", c.DSNEnv); ok {
-			c.DSN = r.secret(path+".dsn_env", strings.TrimSpace(v), longestDSN)
+			c.DSN = r.secret(path+".dsn_env", "the DSN", strings.TrimSpace(v), longestDSN)
 		}
 	}
 }

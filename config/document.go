@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/internal/input"
 	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // MaxBytes is the size of the largest file that is read.
@@ -57,16 +58,53 @@ func (d *document) mentions(path string) bool {
 }
 
 func (d *document) problem(m mark, path, what, hint string) Problem {
+	return d.placed(m, path, Problem{Code: problem.FileMistake, What: what, Hint: hint})
+}
+
+// placed gives a problem its place in the file, and bounds its size.
+func (d *document) placed(m mark, path string, p Problem) Problem {
 	short := func(text string) string { return printable.Shorten(text, maxMessage) }
-	return Problem{File: d.file, Line: m.line, Column: m.column, Key: short(path), What: short(what), Hint: short(hint)}
+	if len(p.Hint) > maxMessage { // half a command must not be pasted
+		p.Command, p.Fix = "", nil
+	}
+	group, section := d.partOf(path)
+	p.File, p.Line, p.Column, p.Group, p.Section = d.file, m.line, m.column, short(group), Section(short(section))
+	p.Key, p.What, p.Hint = short(path), short(p.What), short(p.Hint)
+	return p
+}
+
+// partOf is the group and the section of a path. Only the position of a key counts, since a group
+// or a node may have a key's name.
+func (d *document) partOf(path string) (group, section string) {
+	section, rest := firstKey(path)
+	if section != "groups" || rest == "" {
+		return "", section
+	}
+	if group, rest = firstKey(rest); !d.mentions(join("groups", group)) { // a name with a dot, which is refused
+		return "", section
+	}
+	section, _ = firstKey(rest)
+	return group, section
+}
+
+// firstKey splits a path behind its first key.
+func firstKey(path string) (key, rest string) {
+	if i := strings.IndexAny(path, ".["); i >= 0 {
+		return path[:i], path[i+1:]
+	}
+	return path, ""
+}
+
+// note adds a problem at a path to the mistakes or to the warnings.
+func (d *document) note(to *[]Problem, path string, p Problem) {
+	if !d.misread[path] {
+		*to = append(*to, d.placed(d.where(path), path, p))
+	}
 }
 
 // wrong notes a mistake at a path.
 func (d *document) wrong(path, what, hint string) {
-	if d.misread[path] {
-		return
-	}
-	d.wrongs = append(d.wrongs, d.problem(d.where(path), path, what, hint))
+	d.note(&d.wrongs, path, Problem{Code: problem.FileMistake, What: what, Hint: hint})
 }
 
 // wrongAt notes a mistake at a place that has no path of its own.
@@ -76,10 +114,7 @@ func (d *document) wrongAt(n *yaml.Node, path, what, hint string) {
 
 // doubt notes something that is allowed and yet doubtful.
 func (d *document) doubt(path, what, hint string) {
-	if d.misread[path] {
-		return
-	}
-	d.warnings = append(d.warnings, d.problem(d.where(path), path, what, hint))
+	d.note(&d.warnings, path, Problem{Code: problem.FileDoubtful, What: what, Hint: hint})
 }
 
 // parse reads the one YAML document of a file; nil when there is none to look at.
@@ -94,7 +129,7 @@ func (d *document) parse(b []byte) *yaml.Node {
 		return nil
 	}
 	if keepalivedBlock.Match(b) {
-		d.wrong("", "this is a configuration of keepalived", "convert it: solevip import "+d.file+" -f solevip.yaml")
+		d.wrong("", "this is a configuration of keepalived", "convert it: "+problem.Solevip("import", d.file, "-f", "solevip.yaml"))
 		return nil
 	}
 	dec := yaml.NewDecoder(bytes.NewReader(b))

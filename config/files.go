@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // maxSecret is the size of the largest secret or certificate file. A system's CA bundle must fit.
@@ -23,7 +24,7 @@ type reader struct {
 	links  map[string]error // what the machine said of each interface; it lists all of them to answer
 	config *Config
 	node   string
-	report func(path, what, hint string)
+	faults *[]Problem // takes what is wrong on this machine: the mistakes, or the warnings
 
 	o       Options
 	machine Machine // the zero one unless it is the node's
@@ -31,12 +32,12 @@ type reader struct {
 
 // readFiles fills in the secrets and makes sure that the other files are there.
 func (d *document) readFiles(c *Config, o Options) {
-	r := reader{document: d, config: c, node: o.Node, report: d.wrong, o: o, links: map[string]error{}}
+	r := reader{document: d, config: c, node: o.Node, faults: &d.wrongs, o: o, links: map[string]error{}}
 	if o.Node != "" {
 		r.machine = o.Machine
 	}
 	if o.Files == WarnFiles {
-		r.report = d.doubt
+		r.faults = &d.warnings
 	}
 	switch {
 	case c.Ledger.Etcd != nil:
@@ -114,8 +115,9 @@ func (r reader) unfit(path string, err error) {
 	if at, ok := errors.AsType[KeyError](err); ok {
 		path, err = path+"."+at.Key, at.Err
 	}
-	what, todo, _ := strings.Cut(err.Error(), "; ")
-	r.wrong(path, what, cmp.Or(todo, "correct it"))
+	p := ProblemOf(r.file, err, problem.FileMistake)
+	p.Hint = cmp.Or(p.Hint, "correct it")
+	r.note(&r.wrongs, path, p)
 }
 
 func (r reader) group(g *Group) {
@@ -162,7 +164,7 @@ func (r reader) password(path, file, env string, longest int) Secret {
 	default:
 		return Secret{} // told before
 	}
-	return r.secret(path, text, longest)
+	return r.secret(path, "the password", text, longest)
 }
 
 // vrrpPassword is how many bytes of a password are in an advert (RFC 2338 section 5.3.6.2).
@@ -188,7 +190,7 @@ func (r reader) key(path, file string) Secret {
 	if !ok {
 		return Secret{}
 	}
-	return r.secret(path, strings.TrimRight(string(b), "\r\n"), 42)
+	return r.secret(path, "the K_g", strings.TrimRight(string(b), "\r\n"), 42)
 }
 
 // variable reads a variable of the environment.
@@ -205,15 +207,8 @@ func (r reader) variable(path, env string) (string, bool) {
 	return v, true
 }
 
-// secret looks at a secret that was read.
-func (r reader) secret(path, text string, longest int) Secret {
-	name := "the password"
-	switch {
-	case strings.Contains(path, ".dsn_"):
-		name = "the DSN"
-	case strings.HasSuffix(path, ".kg_file"):
-		name = "the K_g"
-	}
+// secret looks at a secret that was read; name is what messages call it.
+func (r reader) secret(path, name, text string, longest int) Secret {
 	seen, odd := invisible(text)
 	switch {
 	case text == "":
@@ -242,14 +237,14 @@ func (r reader) agent(path string, a *Agent) {
 	for _, option := range slices.Sorted(maps.Keys(a.SecretFiles)) {
 		at := path + ".secret_files." + option
 		if b, ok := r.private(at, a.SecretFiles[option]); ok {
-			a.Secrets[option] = r.secret(at, strings.TrimRight(string(b), "\r\n"), 1024)
+			a.Secrets[option] = r.secret(at, "the password", strings.TrimRight(string(b), "\r\n"), 1024)
 		}
 	}
 	a.Variables = map[string]Secret{}
 	for _, name := range slices.Sorted(maps.Keys(a.EnvironmentFiles)) {
 		at := path + ".environment_files." + name
 		if b, ok := r.private(at, a.EnvironmentFiles[name]); ok {
-			a.Variables[name] = r.secret(at, strings.TrimRight(string(b), "\r\n"), 4096)
+			a.Variables[name] = r.secret(at, "the password", strings.TrimRight(string(b), "\r\n"), 4096)
 		}
 	}
 	if r.o.CheckAgent == nil || a.Name == "" || r.anyWrong(path) || before < len(r.wrongs)+len(r.warnings) {
@@ -311,7 +306,8 @@ func token(s string) bool {
 func (r reader) private(path, file string) ([]byte, bool) {
 	b, mode, ok := r.read(path, file)
 	if ok && mode.Perm()&0o007 != 0 {
-		r.report(path, fmt.Sprintf("every user of the machine may use the file (%04o)", mode.Perm()), "run chmod o= "+file)
+		what := fmt.Sprintf("every user of the machine may use the file (%04o)", mode.Perm())
+		r.refused(path, problem.PathExposed, problem.OfPath(problem.PathExposed, what, file, "chmod", "o="))
 	}
 	return b, ok
 }
@@ -335,15 +331,15 @@ func (r reader) program(path, file, user string) {
 	case !info.Mode().IsRegular():
 		r.report(path, "is not a regular file", "write the program's path")
 	case info.Mode().Perm()&0o111 == 0:
-		r.report(path, "is not executable", "run chmod +x "+file)
+		r.refused(path, problem.ProgramCannotRun, problem.OfPath(problem.ProgramCannotRun, "is not executable", file, "chmod", "+x"))
 	case r.machine.Program != nil && r.there(user) == nil:
-		r.refused(path, r.machine.Program(file, user))
+		r.refused(path, problem.PathExposed, r.machine.Program(file, user))
 	}
 	if r.o.CheckStart != nil && !r.anyWrong(path) {
 		if !r.o.MustStart {
-			r.report = r.doubt
+			r.faults = &r.warnings
 		}
-		r.refused(path, r.o.CheckStart(file))
+		r.refused(path, problem.ProgramCannotRun, r.o.CheckStart(file))
 	}
 }
 
@@ -356,14 +352,14 @@ func (r reader) link(path, name string) {
 		if _, asked := r.links[name]; !asked {
 			r.links[name] = r.machine.Interface(name)
 		}
-		r.refused(path, r.links[name])
+		r.refused(path, problem.InterfaceMissing, r.links[name])
 	}
 }
 
 // user makes sure that a program's user is there.
 func (r reader) user(path, user string) {
 	if !r.anyWrong(path) {
-		r.refused(path, r.there(user))
+		r.refused(path, problem.UserMissing, r.there(user))
 	}
 }
 
@@ -375,11 +371,15 @@ func (r reader) there(user string) error {
 	return r.machine.User(user)
 }
 
-// refused tells an error; what to do about it stands behind a semicolon.
-func (r reader) refused(path string, err error) {
+// report notes that something which the file names can't be used.
+func (r reader) report(path, what, hint string) {
+	r.note(r.faults, path, Problem{Code: problem.PathUnusable, What: what, Hint: hint})
+}
+
+// refused notes an error, if there is one. It gets the code unless it carries its own.
+func (r reader) refused(path string, code problem.Code, err error) {
 	if err != nil {
-		what, hint, _ := strings.Cut(err.Error(), "; ")
-		r.report(path, what, hint)
+		r.note(r.faults, path, ProblemOf(r.file, err, code))
 	}
 }
 
@@ -417,7 +417,7 @@ func (r reader) read(path, file string) ([]byte, fs.FileMode, bool) {
 	}
 	b = slices.Clip(input.Decoded(b))
 	if r.machine.File != nil {
-		r.refused(path, r.machine.File(file))
+		r.refused(path, problem.PathExposed, r.machine.File(file))
 	}
 	r.o.Read.addFile(file, b)
 	return b, info.Mode(), true

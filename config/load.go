@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Files says what becomes of the files that a configuration names: secrets, certificates, hooks.
@@ -60,8 +61,8 @@ type Options struct {
 	Apart map[string]Errors
 }
 
-// Machine answers questions about the machine that a node runs on. What is to be done stands behind a semicolon in an
-// error. Nil: it isn't asked.
+// Machine answers questions about the machine that a node runs on. An error that wraps an api.Problem
+// gives its code and remedy; any other is shown whole. Nil: it isn't asked.
 type Machine struct {
 	User      func(name string) error       // is there
 	Program   func(path, user string) error // can be changed by nobody but root and the user as whom it runs; "" is the daemon's
@@ -73,7 +74,7 @@ type Machine struct {
 	Doubtful func(section string, t TLS) error
 }
 
-// KeyError is what is wrong with one key of a part. What is to be done stands behind a semicolon.
+// KeyError is what is wrong with one key of a part. The remedy is that of an api.Problem in Err.
 type KeyError struct {
 	Key string
 	Err error
@@ -92,6 +93,14 @@ type AgentProblem struct {
 	Known []string
 }
 
+// Problem is the same without the option.
+func (p AgentProblem) Problem() problem.Problem {
+	if p.Doubt {
+		return problem.Problem{Code: problem.FileDoubtful, What: p.What, Remedy: p.Hint}
+	}
+	return problem.Problem{Code: problem.FileMistake, What: p.What, Remedy: p.Hint}
+}
+
 // Load reads the file at a path. A mistake in it is told as [Errors]; any other error is about
 // the file itself.
 func Load(path string, o Options) (Config, error) {
@@ -102,6 +111,9 @@ func Load(path string, o Options) (Config, error) {
 	return Parse(path, b, o)
 }
 
+// ErrUnread is in the error of [Read] and [Load] when the file itself can't be read.
+var ErrUnread = errors.New("configuration")
+
 // Read returns the text of the file at a path, and no more of a large one than [Parse] needs to refuse it.
 func Read(path string) ([]byte, error) {
 	b, err := input.Read(path, MaxBytes)
@@ -109,7 +121,7 @@ func Read(path string) ([]byte, error) {
 	case errors.Is(err, input.ErrTooLarge):
 		return b, nil // not decoded: a cut file must not shrink below the limit
 	case err != nil:
-		return nil, fmt.Errorf("configuration: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrUnread, err)
 	}
 	return input.Decoded(b), nil
 }

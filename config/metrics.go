@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Metrics is where Prometheus finds this node's, and people its page; nowhere unless Listen is given.
@@ -95,10 +97,10 @@ func (r reader) tls(section string, t TLS) {
 		if key, ok := errors.AsType[KeyError](err); ok {
 			at, err = section+"."+key.Key, key.Err
 		}
-		r.refused(at, err)
+		r.refused(at, problem.PathUnusable, err)
 	}
 	if r.machine.Doubtful != nil && t.Cert != "" && len(r.wrongs) == before {
-		r.report = r.doubt
-		r.refused(section+".cert", r.machine.Doubtful(section, t))
+		r.faults = &r.warnings
+		r.refused(section+".cert", problem.FileDoubtful, r.machine.Doubtful(section, t))
 	}
 }

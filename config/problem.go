@@ -2,11 +2,13 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Problem is one thing that is wrong with a file, where, and what to do about it.
@@ -17,6 +19,54 @@ type Problem struct {
 	Key    string `json:"key,omitempty"` // such as groups.mysql.instances[0].vrid
 	What   string `json:"what"`
 	Hint   string `json:"hint,omitempty"`
+
+	Code problem.Code `json:"code,omitempty"` // docs/problems.md lists them
+	// Group is the one in which Key stands, or "". Section is then the group's key above it, and
+	// otherwise the file's.
+	Group   string  `json:"group,omitempty"`
+	Section Section `json:"section,omitempty"`
+	// Command works when it is pasted into a shell. Hint ends with it.
+	Command string `json:"command,omitempty"`
+	// Fix is Command in parts, if it corrects paths. It is never changed in place.
+	Fix *problem.Fix `json:"fix,omitempty"`
+}
+
+// Section is a key at the top of the file, or of a group.
+type Section string
+
+// The sections of a group that name something on a machine.
+const (
+	SectionChecks    Section = "checks"
+	SectionDatabase  Section = "database"
+	SectionHooks     Section = "hooks"
+	SectionInstances Section = "instances"
+)
+
+// ProblemOf is an error as a problem of a file, with the code and the remedy that it carries. One
+// that carries none gets the given code.
+func ProblemOf(file string, err error, otherwise problem.Code) Problem {
+	p := problem.Of(err, otherwise)
+	out := Problem{File: file, Code: p.Code, What: p.What, Hint: p.Advice(), Command: p.Command}
+	if fixable, ok := errors.AsType[*problem.Fixable](err); ok {
+		return out.WithFix(fixable.Fix)
+	}
+	return out
+}
+
+// WithFix returns the problem with a command as its remedy.
+func (p Problem) WithFix(f problem.Fix) Problem {
+	p.Hint, p.Command, p.Fix = f.Advice(), f.Command(), &f
+	return p
+}
+
+// Problem is the same for a status: What begins with the place in the file.
+func (p Problem) Problem() problem.Problem {
+	remedy := p.Hint
+	if p.Command != "" {
+		remedy = strings.TrimRight(strings.TrimSuffix(remedy, p.Command), ": ")
+	}
+	p.Hint = ""
+	return problem.Problem{Code: p.Code, Group: p.Group, What: p.String(), Remedy: printable.Line(remedy), Command: p.Command}
 }
 
 // String is "file:line:col: key: what is wrong; what to do".
@@ -56,5 +106,8 @@ func inOrder(ps []Problem) []Problem {
 	slices.SortStableFunc(ps, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
-	return slices.Compact(ps)
+	return slices.CompactFunc(ps, func(a, b Problem) bool {
+		a.Fix, b.Fix = nil, nil // Hint says the same
+		return a == b
+	})
 }

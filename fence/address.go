@@ -6,6 +6,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // SplitAddress takes a device's address apart: a host or an IP address, with a port or without one, which is
@@ -13,7 +15,7 @@ import (
 func SplitAddress(address, defaultPort string) (host, port string, err error) {
 	switch {
 	case address == "":
-		return "", "", errors.New("no address; give the device's host or host:port")
+		return "", "", problem.Mistake("no address", "give the device's host or host:port")
 	case net.ParseIP(address) != nil:
 		return address, defaultPort, nil
 	case !strings.Contains(address, ":"):

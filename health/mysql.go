@@ -10,6 +10,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // MySQL connects anew each time, and asks whether the server may be written to, or a question of the operator's.
@@ -32,7 +33,7 @@ type MySQLOptions struct {
 func NewMySQL(o MySQLOptions) (MySQL, error) {
 	c, err := mysql.ParseDSN(o.DSN)
 	if err != nil {
-		return MySQL{}, errors.New("the DSN is not one; write user:password@tcp(127.0.0.1:3306)/ or user:password@unix(/run/mysqld/mysqld.sock)/")
+		return MySQL{}, problem.Mistake("the DSN is not one", "write user:password@tcp(127.0.0.1:3306)/ or user:password@unix(/run/mysqld/mysqld.sock)/")
 	}
 	c.Logger = &mysql.NopLogger{}
 	return MySQL{dsn: c, readOnly: o.ReadOnly, query: o.Query, expect: o.Expect}, nil

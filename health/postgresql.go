@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // PostgreSQL logs in anew each time. It can also ask whether the server takes writes, and run a
@@ -26,7 +27,7 @@ type PostgreSQLOptions = MySQLOptions
 func NewPostgreSQL(o PostgreSQLOptions) (PostgreSQL, error) {
 	c, err := pgconn.ParseConfig(o.DSN)
 	if err != nil {
-		return PostgreSQL{}, errors.New("the DSN is no connection string, or names a file that can't be read; " +
+		return PostgreSQL{}, problem.Mistake("the DSN is no connection string, or names a file that can't be read",
 			"write postgresql://user:password@127.0.0.1/postgres or host=/run/postgresql user=solevip dbname=postgres")
 	}
 	if c.RuntimeParams["application_name"] == "" {

@@ -5,6 +5,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Entries of an access list, as the kernel keeps it (linux/posix_acl_xattr.h): a version, then for each a tag, what it permits, and an id.
@@ -34,7 +36,7 @@ func checkACL(path string, as User) error {
 			whose = "group " + groupName(id)
 		}
 		if whose != "" {
-			return exposed(path, "run setfacl -b", "%s may write to %s by an access list", whose, path)
+			return exposed(path, problem.Fix{Program: []string{"setfacl", "-b"}}, "%s may write to %s by an access list", whose, path)
 		}
 	}
 	return nil

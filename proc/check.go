@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Check refuses a program that can't be run, or that somebody else on the machine than root and the daemon's own user
@@ -17,7 +19,7 @@ func Check(path string) error { return CheckAs(path, User{}) }
 // CheckAs is [Check] of a program that is run as another user, who may change it, too.
 func CheckAs(path string, as User) error {
 	if !filepath.IsAbs(path) {
-		return fmt.Errorf("program %q: not an absolute path; write it from the root, as in /etc/solevip/%s", path, filepath.Base(path))
+		return problem.Mistake(fmt.Sprintf("program %q: not an absolute path", path), "write it from the root, as in /etc/solevip/"+filepath.Base(path))
 	}
 	real, err := filepath.EvalSymlinks(path)
 	if err != nil {
@@ -31,9 +33,9 @@ func CheckAs(path string, as User) error {
 	case !mode.IsRegular():
 		return fmt.Errorf("program %s: not a regular file but %s", path, mode)
 	case mode.Perm()&0o111 == 0:
-		return fmt.Errorf("program %s: not executable; run chmod +x %s", path, real)
+		return problem.OfPath(problem.ProgramCannotRun, "program "+path+": not executable", real, "chmod", "+x")
 	case mode.Perm()&0o002 != 0:
-		if err := exposed(real, "run chmod o-w", "everybody may write to it (%s)", mode); err != nil {
+		if err := exposed(real, closeToOthers, "everybody may write to it (%s)", mode); err != nil {
 			return fmt.Errorf("program %s: %w", path, err)
 		}
 	}
@@ -74,7 +76,7 @@ func checkParent(dir string, as User) error {
 		return fmt.Errorf("directory %s: %w", dir, withoutPath(err))
 	}
 	if info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0 {
-		return exposed(dir, "run chmod o-w", "everybody may replace files in %s (%s)", dir, info.Mode())
+		return exposed(dir, closeToOthers, "everybody may replace files in %s (%s)", dir, info.Mode())
 	}
 	return checkOwner(dir, info, as)
 }
@@ -89,7 +91,7 @@ func checkOwner(path string, info fs.FileInfo, as User) error {
 	case uid != 0 && int(uid) != os.Geteuid() && (!as.named || uid != as.uid):
 		return checkStranger(path, uid)
 	case write && gid != 0 && (!as.named || gid != as.gid):
-		return exposed(path, "run chmod g-w", "group %s may write to %s (%s)", groupName(gid), path, info.Mode())
+		return exposed(path, closeToGroup, "group %s may write to %s (%s)", groupName(gid), path, info.Mode())
 	case write:
 		return checkACL(path, as)
 	}
@@ -102,18 +104,25 @@ func checkStranger(path string, uid uint32) error {
 	case surely:
 		return nil
 	case perhaps:
-		return exposed(path, "copy it into the container, or run chown root",
+		return exposed(path, giveToRoot.Or("copy it into the container"),
 			"%s belongs to user %s, or to one outside of this container, who could change what the daemon runs", path, userName(uid))
 	}
-	return exposed(path, "run chown root", "%s belongs to user %s, who could change what the daemon runs", path, userName(uid))
+	return exposed(path, giveToRoot, "%s belongs to user %s, who could change what the daemon runs", path, userName(uid))
 }
 
+var (
+	closeToOthers = problem.Fix{Program: []string{"chmod", "o-w"}}
+	closeToGroup  = problem.Fix{Program: []string{"chmod", "g-w"}}
+	giveToRoot    = problem.Fix{Program: []string{"chown", "root"}}
+)
+
 // exposed says who could change a path, and the command that mends it; nil where nobody can.
-func exposed(path, command, what string, args ...any) error {
+func exposed(path string, fix problem.Fix, what string, args ...any) error {
 	if frozen(path) {
 		return nil
 	}
-	return fmt.Errorf(what+"; %s %s", append(args, command, path)...)
+	fix.Paths = []string{path}
+	return &problem.Fixable{Code: problem.PathExposed, What: fmt.Sprintf(what, args...), Fix: fix}
 }
 
 func userName(uid uint32) string {

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // headLength is how much of a program the kernel reads to find its interpreter (BINPRM_BUF_SIZE).
@@ -44,17 +46,21 @@ func interpreterOf(path string, head []byte) ([]string, error) {
 	rest, script := strings.CutPrefix(line, "#!")
 	switch {
 	case strings.HasPrefix(line, "\xff\xfe"), strings.HasPrefix(line, "\xfe\xff"):
-		return nil, fmt.Errorf("%s is saved as UTF-16, so it can't be started; save it as UTF-8 without a byte-order mark", path)
+		return nil, cannotStart(path+" is saved as UTF-16", "save it as UTF-8 without a byte-order mark")
 	case strings.HasPrefix(line, "\ufeff"):
-		return nil, fmt.Errorf("%s begins with a byte-order mark, so it can't be started; save it as UTF-8 without one", path)
+		return nil, cannotStart(path+" begins with a byte-order mark", "save it as UTF-8 without one")
 	case !script && bytes.IndexByte(head, 0) >= 0:
 		return nil, nil
 	case !script || strings.TrimSpace(rest) == "":
-		return nil, fmt.Errorf("%s doesn't begin with #! and an interpreter, so it can't be started; make its first line #!/bin/sh", path)
+		return nil, cannotStart(path+" doesn't begin with #! and an interpreter", "make its first line #!/bin/sh")
 	case strings.Contains(rest, "\r") && !toleratesCR(rest):
-		return nil, fmt.Errorf(`%s has Windows line endings (CRLF), so it can't be started; run sed -i 's/\r$//' %[1]s`, path)
+		return nil, cannotStart(path+" has Windows line endings (CRLF)", "run "+problem.Command("sed", "-i", `s/\r$//`, path))
 	}
 	return strings.Fields(rest), nil
+}
+
+func cannotStart(why, remedy string) error {
+	return problem.Problem{Code: problem.ProgramCannotRun, What: why + ", so it can't be started", Remedy: remedy}
 }
 
 // toleratesCR reports whether a first line works with a carriage return at its end. Perl ignores
@@ -71,7 +77,10 @@ func checkInterpreter(path string, words []string) error {
 		_, err = exec.LookPath(name)
 	}
 	if err != nil && (os.Geteuid() == 0 || !errors.Is(err, fs.ErrPermission)) {
-		return fmt.Errorf("%s needs the interpreter %q, which is no program on this machine; install it, or correct the script's first line", path, name)
+		return problem.Problem{
+			Code: problem.ProgramCannotRun, What: fmt.Sprintf("%s needs the interpreter %q, which is no program on this machine", path, name),
+			Remedy: "install it, or correct the script's first line",
+		}
 	}
 	return nil
 }

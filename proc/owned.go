@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // CheckFile refuses a file that somebody else than root and the daemon's user could have changed, by the rule of [Check]: what a daemon reads
@@ -24,7 +26,7 @@ func CheckFile(path string, daemon User) error {
 		return nil
 	}
 	if info.Mode().Perm()&0o002 != 0 {
-		return exposed(real, "run chmod o-w", "everybody may write to it (%s)", info.Mode())
+		return exposed(real, closeToOthers, "everybody may write to it (%s)", info.Mode())
 	}
 	return checkOwner(real, info, daemon)
 }
@@ -67,7 +69,7 @@ func CheckDir(path string, daemon User) error {
 		return nil
 	}
 	if info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0 {
-		return exposed(path, "run chmod o-w", "everybody may replace files in it (%s)", info.Mode())
+		return exposed(path, closeToOthers, "everybody may replace files in it (%s)", info.Mode())
 	}
 	return checkOwner(path, info, daemon)
 }
@@ -80,7 +82,7 @@ func CloseDir(path string) error {
 		return nil
 	}
 	if err := os.Chmod(path, dir.Mode().Perm()&^0o022); err != nil {
-		return fmt.Errorf("everybody may add files to it: %w; run chmod o-w %s", withoutPath(err), path)
+		return problem.Remedied(fmt.Errorf("everybody may add files to it: %w", withoutPath(err)), problem.PathExposed, "run "+problem.Command("chmod", "o-w", path))
 	}
 	all, err := os.ReadDir(path)
 	if err != nil {
@@ -90,7 +92,10 @@ func CloseDir(path string) error {
 		if info, err := entry.Info(); err == nil {
 			if uid, _, known := ownerOf(info); known && uid != 0 && int(uid) != os.Geteuid() {
 				at := filepath.Join(path, entry.Name())
-				err := fmt.Errorf("%s belongs to user %s, and everybody may add files here; look at it, and run rm -r %[1]s", at, userName(uid))
+				err := problem.Problem{
+					Code: problem.PathExposed, What: fmt.Sprintf("%s belongs to user %s, and everybody may add files here", at, userName(uid)),
+					Remedy: "look at it, and run " + problem.Command("rm", "-r", at), // no Command: it deletes without asking
+				}
 				return errors.Join(err, os.Chmod(path, dir.Mode())) // the next start must see this as well
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
@@ -90,13 +91,13 @@ func (d *Device) parse(o Options) error {
 	}
 	switch {
 	case o.Username == "" || len(o.Username) > maxUsername:
-		return fmt.Errorf("username has %d bytes; IPMI wants 1 to %d", len(o.Username), maxUsername)
+		return problem.Mistake(fmt.Sprintf("username has %d bytes", len(o.Username)), fmt.Sprintf("IPMI wants 1 to %d", maxUsername))
 	case o.Password == "":
-		return errors.New("no password; give the BMC's user one")
+		return problem.Mistake("no password", "give the BMC's user one")
 	case len(o.Password) > maxPassword:
-		return fmt.Errorf("password has %d bytes; IPMI 2.0 allows %d", len(o.Password), maxPassword)
+		return problem.Mistake(fmt.Sprintf("password has %d bytes", len(o.Password)), fmt.Sprintf("IPMI 2.0 allows %d", maxPassword))
 	case o.Timeout < 0:
-		return fmt.Errorf("timeout %v; give a positive duration", o.Timeout)
+		return problem.Mistake(fmt.Sprintf("timeout %v", o.Timeout), "give a positive duration")
 	}
 	if d.timeout == 0 {
 		d.timeout = defaultTimeout
@@ -118,7 +119,7 @@ func privilege(name string) (types.PrivilegeLevel, error) {
 	case "administrator":
 		return types.PrivilegeLevelAdministrator, nil
 	}
-	return 0, fmt.Errorf("privilege %q; it is operator or administrator", name)
+	return 0, problem.Mistake(fmt.Sprintf("privilege %q", name), "it is operator or administrator")
 }
 
 func suites(numbers []int) ([]types.CipherSuiteID, error) {
@@ -128,11 +129,11 @@ func suites(numbers []int) ([]types.CipherSuiteID, error) {
 	var ids []types.CipherSuiteID
 	for _, n := range numbers {
 		if n == 0 {
-			return nil, errors.New("cipher suite 0 has no authentication: anybody could say off; use 17 or 3")
+			return nil, problem.Mistake("cipher suite 0 has no authentication: anybody could say off", "use 17 or 3")
 		}
 		id := types.CipherSuiteID(n)
 		if _, _, _, known := types.GetCipherSuiteAlgorithms(id); !known || int(id) != n || id == types.CipherSuiteIDReserved {
-			return nil, fmt.Errorf("cipher suite %d isn't known; use 17 or 3", n)
+			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d isn't known", n), "use 17 or 3")
 		}
 		ids = append(ids, id)
 	}

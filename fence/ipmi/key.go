@@ -3,18 +3,19 @@ package ipmi
 import (
 	"bytes"
 	"encoding/hex"
-	"errors"
 	"reflect"
 	"strings"
 
 	"github.com/bougou/go-ipmi/pkg/client"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // maxKey is the length of a K_g, in bytes (IPMI 2.0 §13.33).
 const maxKey = 20
 
 // ErrKey is a K_g that no BMC can have.
-var ErrKey = errors.New("the K_g is neither a text of up to 20 bytes nor up to 40 hexadecimal digits; write it as the BMC shows it")
+var ErrKey = problem.Mistake("the K_g is neither a text of up to 20 bytes nor up to 40 hexadecimal digits", "write it as the BMC shows it")
 
 // parseKey reads a K_g: as text, or in hexadecimal, with 0x before it or with more digits than a text can have.
 // A BMC without one shows zeros.

@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/web"
 )
 
@@ -100,13 +101,13 @@ func (d *Device) configure(o Options) error {
 	}
 	switch {
 	case o.Username == "" || strings.Contains(o.Username, ":"):
-		return errors.New("username is empty or has a colon, which HTTP doesn't allow; name a user of the BMC")
+		return problem.Mistake("username is empty or has a colon, which HTTP doesn't allow", "name a user of the BMC")
 	case o.Password == "":
-		return errors.New("no password; give the BMC's user one")
+		return problem.Mistake("no password", "give the BMC's user one")
 	case o.Timeout < 0 || o.Connect < 0:
-		return fmt.Errorf("timeout %v, connect %v; give positive durations", o.Timeout, o.Connect)
+		return problem.Mistake(fmt.Sprintf("timeout %v, connect %v", o.Timeout, o.Connect), "give positive durations")
 	case strings.ContainsAny(o.System, "/?#%") || o.System == "." || o.System == "..":
-		return fmt.Errorf("system %q isn't an id; give the last part of its path, as in /redfish/v1/Systems/1", o.System)
+		return problem.Mistake(fmt.Sprintf("system %q isn't an id", o.System), "give the last part of its path, as in /redfish/v1/Systems/1")
 	}
 	d.timeout, d.connect = cmp.Or(d.timeout, defaultTimeout), cmp.Or(d.connect, defaultConnect)
 	if o.UUID != "" {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/web"
 )
 
@@ -26,7 +27,7 @@ func trust(o Options) (*tls.Config, error) {
 	}
 	pinned, err := hex.DecodeString(strings.ReplaceAll(o.Fingerprint, ":", ""))
 	if err != nil || len(pinned) != sha256.Size {
-		return nil, fmt.Errorf("fingerprint %q isn't a SHA-256 in hexadecimal, 64 digits; openssl x509 -noout -fingerprint -sha256 prints it", o.Fingerprint)
+		return nil, problem.Mistake(fmt.Sprintf("fingerprint %q isn't a SHA-256 in hexadecimal, 64 digits", o.Fingerprint), "openssl x509 -noout -fingerprint -sha256 prints it")
 	}
 	conf.InsecureSkipVerify = true // VerifyConnection does it
 	conf.VerifyConnection = func(s tls.ConnectionState) error {

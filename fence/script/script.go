@@ -9,7 +9,6 @@ package script
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -46,11 +46,11 @@ type Device struct{ o Options }
 func New(o Options) (*Device, error) {
 	switch {
 	case o.Path == "":
-		return nil, errors.New("script fence device: no path; name the program")
+		return nil, problem.Mistake("script fence device: no path", "name the program")
 	case !filepath.IsAbs(o.Path):
-		return nil, fmt.Errorf("script fence device: path %q isn't absolute; write it from the root", o.Path)
+		return nil, problem.Mistake(fmt.Sprintf("script fence device: path %q isn't absolute", o.Path), "write it from the root")
 	case o.Timeout < 0:
-		return nil, fmt.Errorf("script fence device: timeout %v; give a positive duration", o.Timeout)
+		return nil, problem.Mistake(fmt.Sprintf("script fence device: timeout %v", o.Timeout), "give a positive duration")
 	}
 	return &Device{o}, nil
 }

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Expression says when an answer means off.
@@ -100,12 +102,12 @@ func parseValue(text string) (any, error) {
 	v, err := decode([]byte(text))
 	if err != nil {
 		if strings.ContainsAny(text, "\"{}[]=~ \t") {
-			return nil, fmt.Errorf("value %s isn't JSON; a text with spaces or signs stands in quotes", text)
+			return nil, problem.Mistake(fmt.Sprintf("value %s isn't JSON", text), "a text with spaces or signs stands in quotes")
 		}
 		return text, nil
 	}
 	if kind(v) == "" {
-		return nil, fmt.Errorf("value %s proves nothing; want a string, a number, true or false", text)
+		return nil, problem.Mistake(fmt.Sprintf("value %s proves nothing", text), "want a string, a number, true or false")
 	}
 	return v, nil
 }

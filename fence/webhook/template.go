@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // template is a URL with places to fill in.
@@ -27,7 +28,7 @@ func parseTemplate(raw string) (template, error) {
 	}
 	for _, p := range place.FindAllString(raw, -1) {
 		if p != "{action}" && p != "{target}" && p != "{epoch}" {
-			return template{}, fmt.Errorf("%s isn't known; there are {action}, {target} and {epoch}", p)
+			return template{}, problem.Mistake(fmt.Sprintf("%s isn't known", p), "there are {action}, {target} and {epoch}")
 		}
 	}
 	sample, err := url.Parse(place.ReplaceAllString(raw, "a"))
@@ -39,11 +40,11 @@ func parseTemplate(raw string) (template, error) {
 	case err != nil || sample.Host != other.Host || sample.Scheme != other.Scheme || sample.User.String() != other.User.String():
 		return template{}, errors.New("only the path and the query can be filled in")
 	case sample.Scheme != "http" && sample.Scheme != "https":
-		return template{}, fmt.Errorf("scheme %q; it is https or http", sample.Scheme)
+		return template{}, problem.Mistake(fmt.Sprintf("scheme %q", sample.Scheme), "it is https or http")
 	case sample.Host == "":
 		return template{}, errors.New("no host")
 	case sample.Fragment != "":
-		return template{}, errors.New("a fragment (#) is never sent; write %23")
+		return template{}, problem.Mistake("a fragment (#) is never sent", "write %23")
 	}
 	return template{raw: raw, shown: redact(raw)}, nil
 }

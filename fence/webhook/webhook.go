@@ -23,6 +23,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/web"
 )
 
@@ -99,7 +100,7 @@ func (d *Device) configure(o Options) error {
 	case o.Status != nil && o.TrustAck:
 		return errors.New("status and trust_ack exclude each other: with a status, only that proves off")
 	case o.Timeout < 0 || o.Connect < 0:
-		return fmt.Errorf("timeout %v, connect %v; give positive durations", o.Timeout, o.Connect)
+		return problem.Mistake(fmt.Sprintf("timeout %v, connect %v", o.Timeout, o.Connect), "give positive durations")
 	}
 	d.timeout, d.connect = cmp.Or(d.timeout, defaultTimeout), cmp.Or(d.connect, defaultConnect)
 	if o.Status != nil {

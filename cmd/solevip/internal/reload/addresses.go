@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Answer is what came of a connection to a node's address.
@@ -57,14 +58,16 @@ func TryAddresses(file, node string, is InForce, next config.Config, p Prober) (
 	}
 	tries.Wait()
 	for _, t := range trials {
-		if problem, refuses := t.judge(file); refuses {
-			mistakes = append(mistakes, problem)
-		} else if problem.What != "" {
-			warnings = append(warnings, problem)
+		if p, refuses := t.judge(file); refuses {
+			mistakes = append(mistakes, p)
+		} else if p.What != "" {
+			p.Code = problem.FileDoubtful
+			warnings = append(warnings, p)
 		}
 	}
 	if is.Conf.Cluster.Port != next.Cluster.Port && isAlone(trials) {
 		mistakes = append(mistakes, config.Problem{
+			Code: problem.FileCannotReload, Section: "cluster",
 			File: file, Key: "cluster.port", What: fmt.Sprintf("no other node listens at port %d", next.Cluster.Port),
 			Hint: "correct it; to change the port, restart the daemon of a node that holds nothing, then reload the others",
 		})
@@ -73,7 +76,7 @@ func TryAddresses(file, node string, is InForce, next config.Config, p Prober) (
 }
 
 func (t *trial) problem(file, what, hint string) config.Problem {
-	return config.Problem{File: file, Key: "cluster.nodes." + t.node + ".address", What: what, Hint: hint}
+	return config.Problem{Code: problem.FileCannotReload, Section: "cluster", File: file, Key: "cluster.nodes." + t.node + ".address", What: what, Hint: hint}
 }
 
 // judge returns the zero problem when the node answers at its new address.
@@ -113,6 +116,7 @@ func splitRouters(file, node string, is, next config.Config) (all config.Errors)
 	for _, g := range next.Groups {
 		if g.Protection == config.ProtectVRRP && g.MayHold(node) && changesSender(old[g.Name], g) {
 			all = append(all, config.Problem{
+				Code: problem.FileDoubtful, Group: g.Name,
 				File: file, Key: "groups." + g.Name, What: "the address of a member's unicast adverts changes, and members with different files all become active",
 				Hint: "stop the backups' daemons, reload the active member, then start the backups with this file",
 			})

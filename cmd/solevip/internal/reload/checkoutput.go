@@ -13,8 +13,9 @@ type verdict struct {
 	ok       bool
 	ledger   int           // the newest version of the ledger that the program knows; 0: it doesn't say, and knows the first
 	groups   []string      // that the node may hold
-	mistakes []string      // the first ones
+	mistakes config.Errors // the first ones
 	more     int           // mistakes beside them
+	refusals []string      // all that speaks against the file, for an operator
 	warnings config.Errors // about the node addresses that change
 }
 
@@ -60,7 +61,7 @@ func (v *verdict) readMistakes(d *json.Decoder) error {
 			return err
 		}
 		if len(v.mistakes) < mostLines {
-			v.mistakes = append(v.mistakes, p.String())
+			v.mistakes = append(v.mistakes, p)
 		} else {
 			v.more++
 		}

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Excluded is what on this machine keeps groups away from it, by group. The others do without them: a
@@ -43,7 +43,7 @@ func (a Excluded) those(runDir string, mistaken bool) (all config.Errors) {
 	held := daemon.Held(runDir)
 	for name, problems := range a {
 		for _, p := range problems {
-			if mistaken == (slices.Contains(held, name) || strings.Contains(p.Key, ".database")) {
+			if mistaken == (slices.Contains(held, name) || p.Section == config.SectionDatabase) {
 				all = append(all, p)
 			}
 		}
@@ -54,14 +54,14 @@ func (a Excluded) those(runDir string, mistaken bool) (all config.Errors) {
 // Fault is why a group can't be here until the file is read again, or "". An interface may come by
 // itself, and the group's virtual routers wait for it.
 func (a Excluded) Fault(group string) string {
-	return a.about(group, func(key string) bool { return !strings.Contains(key, "].interface") })
+	return a.about(group, func(p config.Problem) bool { return p.Code != problem.InterfaceMissing })
 }
 
-// about is the first problem of a group with a key for which is says yes.
-func (a Excluded) about(group string, is func(key string) bool) string {
+// about is the first problem of a group for which is says yes.
+func (a Excluded) about(group string, is func(config.Problem) bool) string {
 	for _, p := range a[group] {
-		if is(p.Key) {
-			return p.Key + ": " + p.What + "; " + p.Hint + ", then: solevip reload"
+		if is(p) {
+			return problem.Problem{What: p.Key + ": " + p.What, Remedy: p.Hint}.String() + ", then: solevip reload"
 		}
 	}
 	return ""
@@ -70,7 +70,7 @@ func (a Excluded) about(group string, is func(key string) bool) string {
 // RunHook runs a group's hook, unless something is wrong with one of them: a service that can't be
 // stopped as the operator wants it isn't given back as if it were.
 func (a Excluded) RunHook(ctx context.Context, h hook.Hook, stage string, f hook.Facts) error {
-	if wrong := a.about(f.Group, func(key string) bool { return strings.Contains(key, ".hooks.") }); wrong != "" {
+	if wrong := a.about(f.Group, func(p config.Problem) bool { return p.Section == config.SectionHooks }); wrong != "" {
 		return errors.New(wrong)
 	}
 	return hook.Run(ctx, h, stage, f)

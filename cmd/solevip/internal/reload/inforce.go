@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // InForce is what the daemon with a run directory works with. It is read once: with thousands of groups that takes a second.
@@ -61,7 +62,7 @@ func (is InForce) TooSlow(file, node string, next config.Config) config.Errors {
 		return nil
 	}
 	return config.Errors{{
-		File: file, Key: "groups",
+		Code: problem.FileCannotReload, File: file, Key: "groups", Section: "groups",
 		What: fmt.Sprintf("a reload with %d groups takes about %v here, and what is up lasts only %v without the daemon", groups, needs.Round(100*time.Millisecond), has),
 		Hint: fmt.Sprintf("restart the daemon, or move its groups away first with solevip node standby %s; a longer ledger.ttl allows later reloads", node),
 	}}

@@ -91,7 +91,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	}
 	app.NotifySystemd(r.log, sd.SdNotifyReloading+"\n"+sd.SdNotifyMonotonicUsec())
 	found, err := r.check(ctx)
-	keep, refused := found.groups, found.mistakes
+	keep, refused := found.groups, found.refusals
 	if err == nil {
 		c.Refused = refused
 		r.Refuse(refused)
@@ -122,7 +122,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 // check has the program that is to begin look at the file as its run will, and returns its verdict with all mistakes.
 func (r *Reloader) check(ctx context.Context) (verdict, error) {
 	if info, err := os.Stat(r.source.file); err == nil && !info.Mode().IsRegular() {
-		return verdict{mistakes: []string{r.source.file + ": is not a regular file, so it can't be read again; write the file's path after run -c, and restart"}}, nil
+		return verdict{refusals: []string{r.source.file + ": is not a regular file, so it can't be read again; write the file's path after run -c, and restart"}}, nil
 	}
 	self, err := proc.Self()
 	if err != nil {
@@ -149,25 +149,24 @@ func (r *Reloader) check(ctx context.Context) (verdict, error) {
 		return verdict{}, err
 	case unread != nil && says != "": // it isn't about what is in the file
 		lines := strings.Split(says, "\n")
-		return verdict{mistakes: r.source.brief(lines, 0)}, nil
+		return verdict{refusals: r.source.brief(lines, 0)}, nil
 	case unread != nil:
 		return verdict{}, fmt.Errorf("solevip check gave no answer that can be read: %w", unread)
 	}
 	more := slices.DeleteFunc(perm.ExposedPaths(r.flags, proc.Me()), func(p config.Problem) bool { return perm.ToldIn(found.mistakes, p) })
-	for _, p := range perm.OncePerRemedy(more) { // check knows nothing of the state directory, nor that of an earlier release of anything here
-		found.mistakes = append(found.mistakes, p.String())
-	}
+	// check knows nothing of the state directory, and that of an earlier release nothing of who may write.
+	found.refusals = linesOf(slices.Concat(found.mistakes, perm.OncePerRemedy(more)))
 	is, err := r.LedgerInForce(ctx)
 	if err != nil {
 		return verdict{}, err
 	}
 	if knows := max(found.ledger, 1); found.ok && knows < is {
-		found.mistakes = append(found.mistakes, fmt.Sprintf("%s knows version %d of the ledger, and version %d is in force: install the newer release again", self, knows, is))
+		found.refusals = append(found.refusals, fmt.Sprintf("%s knows version %d of the ledger, and version %d is in force: install the newer release again", self, knows, is))
 	}
-	if !found.ok && len(found.mistakes) == 0 {
-		found.mistakes = []string{"solevip check refuses it"}
+	if !found.ok && len(found.refusals) == 0 {
+		found.refusals = []string{"solevip check refuses it"}
 	}
-	found.mistakes = r.source.brief(found.mistakes, found.more)
+	found.refusals = r.source.brief(found.refusals, found.more)
 	return found, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // mayHold names the groups that a node may hold; all, when none is named.
@@ -47,7 +48,7 @@ func recordsAddresses(runDir string) bool {
 // here is put into force while they stay up.
 func obstacles(file string, is, next config.Config, node string, held []string) (all config.Errors) {
 	add := func(key, hint, what string, args ...any) {
-		all = append(all, config.Problem{File: file, Key: key, What: fmt.Sprintf(what, args...), Hint: hint})
+		all = append(all, config.Problem{Code: problem.FileCannotReload, File: file, Key: key, What: fmt.Sprintf(what, args...), Hint: hint})
 	}
 	const here = "restart this daemon instead: that hands over first"
 	agreeing := is.Protected() && next.Protected()
@@ -103,6 +104,7 @@ func unrecordedMoves(file string, is, next config.Config, node string) (all conf
 		// A group that the ledger never heard of isn't taken while its virtual routers are heard, so one may be renamed.
 		if _, known := old[m.to]; known || !m.sameVRID {
 			all = append(all, config.Problem{
+				Code: problem.FileCannotReload, Group: m.to,
 				File: file, Key: "groups." + m.to, Hint: "upgrade every node first, see solevip doctor; or " + everywhere,
 				What: fmt.Sprintf("has %s, which was in group %s: a node with the former file could have it up as well", m.address, m.from),
 			})
@@ -120,7 +122,7 @@ func orphans(file string, is, next config.Config, node string, held []string) (a
 			what = "has another group's address, or the other way round, and is up here"
 		}
 		if _, stays := slices.BinarySearch(stay, name); !stays {
-			all = append(all, config.Problem{File: file, Key: "groups." + name, What: what, Hint: "solevip reload hands it over first"})
+			all = append(all, config.Problem{Code: problem.FileCannotReload, Group: name, File: file, Key: "groups." + name, What: what, Hint: "solevip reload hands it over first"})
 		}
 	}
 	return all

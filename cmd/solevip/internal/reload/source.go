@@ -23,6 +23,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -254,13 +255,20 @@ func TellRefused(log *slog.Logger, mistakes []string) {
 // mistakes are an error's lines for an operator, with what to do about it.
 func (s *Source) mistakes(err error) []string {
 	if bad, ok := errors.AsType[config.Errors](err); ok {
-		return s.brief(strings.Split(bad.Error(), "\n"), 0)
+		return s.brief(linesOf(bad), 0)
 	}
 	text := err.Error()
 	if remedy, ok := hint.Of(err); ok {
 		text += "; " + remedy
 	}
 	return s.brief([]string{strings.ReplaceAll(text, "\n", "; ")}, 0)
+}
+
+func linesOf(all config.Errors) (lines []string) {
+	for _, p := range all {
+		lines = append(lines, p.String())
+	}
+	return lines
 }
 
 // What is said of a file goes into each status, and to the next process through its environment, where Linux takes 128 KiB: these two keep it
@@ -279,7 +287,7 @@ func (s *Source) brief(lines []string, more int) []string {
 		}
 	}
 	if more += len(lines) - len(kept); more > 0 {
-		kept = append(kept, fmt.Sprintf("and %d more; see all of them with: solevip check -c %s --node %s", more, s.file, s.node))
+		kept = append(kept, fmt.Sprintf("and %d more; see all of them with: %s", more, problem.Solevip("check", "-c", s.file, "--node", s.node)))
 	}
 	return kept
 }
