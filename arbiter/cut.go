@@ -24,7 +24,7 @@ func cutCommand(kind string, body []byte) (cmd Command) {
 			Evidence: Evidence(c.text("evidence")), Seen: c.number("seen"), Method: c.text("method"), Detail: c.text("detail"), At: int64(c.number("at")),
 		}
 	case "release":
-		cmd = Release{Group: c.text("group"), Boot: c.boot("boot"), Epoch: c.number("epoch"), Why: c.text("why"), At: int64(c.number("at"))}
+		cmd = Release{Group: c.text("group"), Boot: c.boot("boot"), Epoch: c.number("epoch"), Why: c.text("why"), MovedTo: c.text("moved_to"), At: int64(c.number("at"))}
 	}
 	if c.want("}"); c.failed || c.at < len(c.all) {
 		return nil

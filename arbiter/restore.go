@@ -39,6 +39,7 @@ func Restored(r Record, groups ...string) Record {
 			g.Previous = g.Holder.Node
 		}
 		g.Holder, g.Next, g.Evidence, g.Protection, g.At = Boot{}, "", "", ProtectFence, 0
+		g.Unclean = Unclean{}
 		g.Epoch += restoreLeap
 		g.Data = g.Data.restored()
 		out.Groups[name] = g

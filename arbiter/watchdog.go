@@ -94,7 +94,7 @@ func (c Clear) assume(r Record) (Record, error) {
 	}
 	f := Fence{
 		Target: c.Suspect, By: c.Boot, Group: c.Group, Epoch: c.Epoch, State: FenceOff, Method: "watchdog " + n.Watchdog.Device,
-		Outcome: "off", Evidence: WatchdogAssumed, Detail: c.Detail, At: c.At,
+		Outcome: "off", Evidence: WatchdogAssumed, Detail: c.Detail, Reason: g.Unclean.Of(c.Suspect.Node), At: c.At,
 	}
 	if open, is := r.OpenFence(c.Suspect.Node); is && open.By == c.Boot && open.Target == c.Suspect {
 		r = r.withFence(f)

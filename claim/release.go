@@ -17,7 +17,7 @@ func (m *Machine) leaves() bool {
 func (m *Machine) leave(now time.Duration) {
 	next := m.group.Next
 	if m.mine() && next != "" && next != m.cfg.Self.Node && next != m.tenure.refused && m.alive(next, now) && !m.movesInVain() {
-		m.tenure.leaving = m.tenure.epoch
+		m.tenure.move(next)
 	}
 }
 
@@ -54,10 +54,27 @@ func (m *Machine) release() Action {
 	if m.underFormerName() {
 		r = arbiter.Release{Group: m.fromName, Boot: m.cfg.Self, Epoch: m.from.Epoch}
 	}
-	if m.rec.AtLeast(2) {
-		r.Why = arbiter.Brief(m.tenure.why)
+	return Propose{m.explained(r)}
+}
+
+// explained adds to a release what people want to know, as far as the ledger's version has room.
+func (m *Machine) explained(r arbiter.Release) arbiter.Release {
+	why, unclean := m.tenure.why, ""
+	if start := m.failed.start; start.epoch == r.Epoch && !start.newest.IsZero() {
+		why = start.newest.Past()
 	}
-	return Propose{r}
+	if r.Dirty {
+		unclean = m.whyUnclean()
+	}
+	switch {
+	case m.rec.KnowsUnclean():
+		r.Why, r.Unclean, r.MovedTo = arbiter.Brief(why), arbiter.Brief(unclean), m.tenure.movedTo(r.Epoch)
+	case m.rec.AtLeast(2) && r.Dirty:
+		r.Why = arbiter.Brief(why + "; " + unclean)
+	case m.rec.AtLeast(2):
+		r.Why = arbiter.Brief(why)
+	}
+	return r
 }
 
 // whyLost says why the group is not kept.

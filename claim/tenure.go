@@ -10,10 +10,27 @@ type tenure struct {
 	dropped uint64        // the epoch whose addresses we took down or that we offered back; it never gets a permit again
 	why     string        // we did
 	refused string        // the node that it doesn't move to after all; "" none
+	moving  uint64        // the epoch that is given up for a planned move, and for nothing else
+	next    string        // the node that it moves to
+}
+
+// move begins to give the epoch up for a planned move, unless it is being given up already.
+func (t *tenure) move(next string) {
+	if t.leaving != t.epoch || t.moving == t.epoch {
+		t.leaving, t.moving, t.next = t.epoch, t.epoch, next
+	}
+}
+
+// movedTo is the node for which an epoch was given up, or "".
+func (t *tenure) movedTo(epoch uint64) string {
+	if t.moving != epoch {
+		return ""
+	}
+	return t.next
 }
 
 // stay takes back that the epoch is given up for a move to a node.
-func (t *tenure) stay(next string) { t.leaving, t.refused = 0, next }
+func (t *tenure) stay(next string) { t.leaving, t.moving, t.refused = 0, 0, next }
 
 // abandon ends it: it is given back and never gets a permit again.
 func (t *tenure) abandon(why string) {

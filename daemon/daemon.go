@@ -67,7 +67,7 @@ func New(o Options) (*Daemon, error) {
 		ledger:     ledger{pulses: claim.Pulses{}, ttl: o.TTL, margin: o.Margin},
 		orders:     orders{},
 		cycler:     newCycler(o),
-		roster:     roster{byName: map[string]*group{}, routers: map[routerKey]*router{}, inFile: o.groupNames()},
+		roster:     roster{byName: map[string]*group{}, routers: map[routerKey]*router{}, inFile: o.groupNames(), lastErrors: newLastErrors()},
 		paths:      paths{},
 		early:      earlyReadings{},
 		watchers:   watchers{},

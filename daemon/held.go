@@ -1,8 +1,12 @@
 package daemon
 
 import (
+	"encoding/json"
+
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/lasterror"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -55,4 +59,85 @@ func (v *view) held(g *group, holder string, quorum bool) bool {
 	default:
 		return v.record.Up(name) && v.now < v.silentAt(holder)
 	}
+}
+
+// lastErrors keeps the members' failed starts and stops in the forms that are costly to make.
+type lastErrors struct {
+	own    map[string]lasterror.Last // by group
+	packed *lasterror.Packed         // of own; nil if that has changed since
+	others map[string]unpacked       // by node
+}
+
+// unpacked is what a node has published.
+type unpacked struct {
+	findings string
+	of       arbiter.Boot
+	groups   map[string]lasterror.Last
+}
+
+func newLastErrors() *lastErrors {
+	return &lastErrors{own: map[string]lasterror.Last{}, others: map[string]unpacked{}}
+}
+
+// note looks at a group after a step of its machine, and reports whether its failures have changed.
+func (l *lastErrors) note(g *group) (news bool) {
+	var last lasterror.Last
+	last.Start, last.Stop = g.machine.Failures()
+	switch {
+	case last == l.own[g.o.Name]:
+		return false
+	case last == lasterror.Last{}:
+		delete(l.own, g.o.Name)
+	default:
+		l.own[g.o.Name] = last
+	}
+	l.packed = nil
+	return true
+}
+
+// packedFailures are this node's, for its findings; nil for none.
+func (v *view) packedFailures() *lasterror.Packed {
+	l := v.lastErrors
+	if l.packed == nil {
+		l.packed = lasterror.Pack(v.o.Boot.String(), v.inFile, l.own)
+	}
+	return l.packed
+}
+
+// failuresOn are a node's last errors by group. Nothing is known of a silent or fenced node.
+func (v *view) failuresOn(node string) map[string]lasterror.Last {
+	l, n, text := v.lastErrors, v.record.Nodes[node], v.record.Findings[node]
+	switch {
+	case l == nil:
+		return nil
+	case node == v.o.Node:
+		return l.own
+	case n.Fenced || v.now >= v.silentAt(node):
+		return nil
+	}
+	if was := l.others[node]; was.findings != text || was.of != n.Boot {
+		l.others[node] = unpacked{text, n.Boot, v.publishedFailures(n.Boot)}
+	}
+	return l.others[node].groups
+}
+
+// publishedFailures are the last errors of a boot by group, whatever has become of it since.
+func (v *view) publishedFailures(b arbiter.Boot) map[string]lasterror.Last {
+	var f struct {
+		Failed *lasterror.Packed `json:"failed"`
+	}
+	if json.Unmarshal([]byte(v.record.Findings[b.Node]), &f) != nil || f.Failed == nil || f.Failed.Boot != b.String() {
+		return nil
+	}
+	return f.Failed.Unpack(v.inFile)
+}
+
+// failedStep is the step of a group's last start, or else of its last stop, that failed on a node.
+func (v *view) failedStep(group, node string) problem.Failure {
+	return v.failuresOn(node)[group].First()
+}
+
+// lastFailure is [view.failedStep] as a problem; zero for none.
+func (v *view) lastFailure(group, node string) problem.Problem {
+	return v.failedStep(group, node).On(group, node)
 }

@@ -10,16 +10,18 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/lasterror"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 // publisher collects what only this node knows, for the ledger: its findings, and the changes of
 // holder that ended here. A node with nothing new proposes nothing.
 type publisher struct {
-	dueAt   time.Duration    // when the findings are compared with the ledger's again
-	busy    bool             // a proposal is under way
-	changes []arbiter.Change // not proposed yet
-	unsure  arbiter.History  // proposed, and not agreed yet
+	dueAt    time.Duration    // when the findings are compared with the ledger's again
+	lookedAt time.Duration    // when they were compared last
+	busy     bool             // a proposal is under way
+	changes  []arbiter.Change // not proposed yet
+	unsure   arbiter.History  // proposed, and not agreed yet
 
 	// These save parsing the same text for every group, and for every status.
 	down    map[string]groupSet // by node
@@ -51,6 +53,10 @@ func (p *publisher) see(v *view, g *group) {
 		p.add(*c)
 	}
 }
+
+// hurry has the findings published at once. The short pause lets groups that fail together share a
+// proposal.
+func (p *publisher) hurry() { p.dueAt = min(p.dueAt, p.lookedAt+100*time.Millisecond) }
 
 func (p *publisher) isDown(r *arbiter.Record, node, group string) bool {
 	set := p.down[node]
@@ -92,10 +98,10 @@ func (d *Daemon) publish(now time.Duration) {
 	if settled := len(p.changes) > 0 && d.record.Nodes[d.o.Node].Down == ""; !settled && now < p.dueAt {
 		return
 	}
-	p.dueAt = now + d.o.PublishEvery
+	p.lookedAt, p.dueAt = now, now+d.o.PublishEvery
 	p.unsure, p.changes = p.unsure.Append(arbiter.HistoryOf(p.changes...)), nil
 	findings := d.view(now).findings(d.alarms.shown(now), d.certificates, d.dangers)
-	c := arbiter.Publish{Node: d.o.Node, Findings: encodeFindings(findings), History: p.unsure, Short: d.o.ShortHistory}
+	c := arbiter.Publish{Node: d.o.Node, Findings: encodeFindings(findings, d.view(now).packedFailures()), History: p.unsure, Short: d.o.ShortHistory}
 	if c.History == "" && c.Findings == d.record.Findings[c.Node] || d.record.Readable(c) != nil {
 		return
 	}
@@ -130,12 +136,15 @@ func (v *view) findings(alarms []string, certificates []api.Certificate, dangers
 }
 
 // encodeFindings leaves out the warnings that don't fit into the ledger, and counts them.
-func encodeFindings(f api.Findings) string {
+func encodeFindings(f api.Findings, failed *lasterror.Packed) string {
 	const mostWarnings = 10
 	all := f.Warnings
 	for n := min(len(all), mostWarnings); n >= 0; n-- {
 		f.Warnings, f.MoreWarnings = all[:n], len(all)-n
-		if b, err := json.Marshal(f); err == nil && len(b) <= arbiter.MaxFindings {
+		if b, err := json.Marshal(struct {
+			api.Findings
+			Failed *lasterror.Packed `json:"failed,omitempty"`
+		}{f, failed}); err == nil && len(b) <= arbiter.MaxFindings {
 			return string(b)
 		}
 	}

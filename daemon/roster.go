@@ -14,6 +14,8 @@ type roster struct {
 	agenda  agenda
 	inFile  []string // the names of the file's groups
 	moved   bool     // some group is not as it was when the session was told
+
+	lastErrors *lastErrors
 }
 
 // routerKey finds the virtual router that an advert is for.

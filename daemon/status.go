@@ -82,7 +82,9 @@ func (l LedgerStatus) problems() []api.Problem {
 	all := slices.Concat(first, l.Problems, problem.FromTexts(l.Warnings...))
 	// A ledger may fill the deprecated fields with the sentences of its problems.
 	coded := problem.Texts(l.Problems)
-	return slices.DeleteFunc(all, func(p api.Problem) bool { return p.Code == problem.Other && !slices.Contains(l.Problems, p) && slices.Contains(coded, p.What) })
+	return slices.DeleteFunc(all, func(p api.Problem) bool {
+		return p.Code == problem.Other && !slices.Contains(l.Problems, p) && slices.Contains(coded, p.What)
+	})
 }
 
 // refusedFile warns that the last reload failed.

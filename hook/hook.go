@@ -8,11 +8,13 @@ package hook
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -66,14 +68,33 @@ func Run(ctx context.Context, h Hook, stage string, f Facts) error {
 		Timeout:      h.Timeout,
 		KeepChildren: true,
 	})
+	_, hangs := errors.AsType[*proc.Hanging](err)
 	switch {
+	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && !hangs:
+		detail := fmt.Sprintf("timed out after %v", h.Timeout)
+		if last := res.LastLine(); last != "" {
+			detail += "; last line: " + last
+		}
+		return failure{fmt.Errorf("hook %s of %s: %w", stage, f.Group, err), detail}
 	case err != nil:
-		return fmt.Errorf("hook %s of %s: %w", stage, f.Group, err)
+		return failure{fmt.Errorf("hook %s of %s: %w", stage, f.Group, err), err.Error()}
 	case res.Code != 0:
-		return fmt.Errorf("hook %s of %s: %s: %w", stage, f.Group, h.Path, &ExitError{Code: res.Code, LastLine: res.LastLine()})
+		exit := &ExitError{Code: res.Code, LastLine: res.LastLine()}
+		return failure{fmt.Errorf("hook %s of %s: %s: %w", stage, f.Group, h.Path, exit), exit.Error()}
 	}
 	return nil
 }
+
+// failure is the error of a run.
+type failure struct {
+	error
+	detail string
+}
+
+func (f failure) Unwrap() error { return f.error }
+
+// Detail is the error without stage and group, for a sentence that names them itself.
+func (f failure) Detail() string { return printable.Line(f.detail) }
 
 func (f Facts) environ() []string {
 	return []string{

@@ -1,0 +1,70 @@
+package problem
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Step is a part of a group's start or stop on a member. The values are stored in the ledger.
+type Step string
+
+// The steps of a start, and those of a stop.
+const (
+	StepOpen    Step = "open"
+	StepPromote Step = "promote"
+	StepBind    Step = "bind"
+
+	StepClose  Step = "close"
+	StepDemote Step = "demote"
+	StepUnbind Step = "unbind"
+)
+
+var stepNames = map[Step]string{
+	StepOpen: "opening the database", StepPromote: "the promote hook", StepBind: "binding the address",
+	StepClose: "closing the database", StepDemote: "the demote hook", StepUnbind: "removing the address",
+}
+
+// String is the step as the subject of a sentence: "the promote hook".
+func (s Step) String() string { return cmp.Or(stepNames[s], "a step") }
+
+// Stops reports whether the step is part of a stop.
+func (s Step) Stops() bool { return s == StepClose || s == StepDemote || s == StepUnbind }
+
+// Failure is a step that failed. It is zero for none.
+type Failure struct {
+	Step Step
+	// Detail is the error on one line, short and printable: "exit status 1: no such file".
+	Detail string
+}
+
+// IsZero reports whether nothing failed.
+func (f Failure) IsZero() bool { return f == Failure{} }
+
+// Past says that it happened once: "the promote hook failed: exit status 1". It is "" for none.
+func (f Failure) Past() string {
+	if f.IsZero() {
+		return ""
+	}
+	return join(f.Step.String()+" failed", ": ", f.Detail)
+}
+
+// On is the failure as the problem of a group on some members: "the promote hook fails on db1 and
+// db2 (exit status 1)". Node and the command are those of the first member.
+func (f Failure) On(group string, nodes ...string) Problem {
+	if f.IsZero() || len(nodes) == 0 {
+		return Problem{}
+	}
+	first, last := nodes[0], len(nodes)-1
+	where := join(strings.Join(nodes[:last], ", "), " and ", nodes[last])
+	p := Problem{Group: group, Node: first, What: f.Step.String() + " fails on " + where}
+	if f.Detail != "" {
+		p.What += " (" + f.Detail + ")"
+	}
+	if f.Step.Stops() {
+		p.Code, p.Remedy = DemoteFailed, "repair that, and the next attempt finishes the stop"
+		return p
+	}
+	p.Code, p.Remedy = PromoteFailed, "repair that; the next good start on "+first+" clears the error, and so does this command there"
+	p.Command, p.RunOn = Solevip("reload"), first
+	return p
+}
