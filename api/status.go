@@ -108,6 +108,7 @@ type Watchdog struct {
 	Evidence  bool   `json:"evidence"`          // its reset counts where a group accepts watchdog-assumed
 	State     string `json:"state,omitempty"`   // in words; only of the node that was asked
 	Problem   string `json:"problem,omitempty"` // the same
+	StateCode Code   `json:"state_code,omitempty"`
 }
 
 // Served is another cluster whose ledger these nodes keep, as this node sees it.
@@ -135,11 +136,14 @@ type Group struct {
 	// Verdict says whether it is up, and whether it would survive the failure of its holder.
 	Verdict Verdict `json:"verdict,omitzero"`
 	// Since is when Holder or Suspect last changed: RFC 3339, by the wall clock of the node that changed it; "" when unknown.
-	Since      string   `json:"since,omitempty"`
-	Suspect    string   `json:"suspect"`     // node that may still have the addresses up
-	DeadlineMS int64    `json:"deadline_ms"` // of this node's lease from now; 0 when it holds nothing
-	Reason     string   `json:"reason"`      // the rule that matched, in words
-	Addresses  []string `json:"addresses"`
+	Since      string `json:"since,omitempty"`
+	Suspect    string `json:"suspect"`     // node that may still have the addresses up
+	DeadlineMS int64  `json:"deadline_ms"` // of this node's lease from now; 0 when it holds nothing
+	Reason     string `json:"reason"`      // the rule that matched, in words
+	// ReasonCode names that rule. ReasonParts is Reason in its parts, only if it has a next step.
+	ReasonCode  Code     `json:"reason_code,omitempty"`
+	ReasonParts Problem  `json:"reason_parts,omitzero"`
+	Addresses   []string `json:"addresses"`
 	// Members are the nodes that may hold it by this node's file, first choice first.
 	Members []string `json:"members,omitempty"`
 	// KeptFor is the only member that may hold it, because its database is detached.

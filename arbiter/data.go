@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Behind a group may be a database. Then it matters who has every write that a client was told is
@@ -88,20 +90,25 @@ func (r Record) MayWrite(group, node, life string) error {
 func (d Data) mayWrite(group, node, life string) error {
 	switch {
 	case d.Writer == "" && d.Former != "":
-		return fmt.Errorf("the ledger comes from a backup, by which %s wrote last, and others may have written since: "+
-			"solevip db accept-loss %s --to NODE --reason TEXT", d.Former, group)
+		return problem.Problem{
+			Code: problem.WriterUnknown, What: "the ledger comes from a backup, by which " + d.Former + " wrote last, and others may have written since",
+			Remedy: "name the node with the newest data: solevip db accept-loss " + group + " --to NODE --reason TEXT",
+		}
 	case d.Writer == "":
-		return fmt.Errorf("nobody said yet which node has the data: solevip db init %s", group)
+		return problem.Problem{Code: problem.NotSetUp, What: "nobody said yet which node has the data", Remedy: "on that node", Command: problem.Solevip("db", "init", group)}
 	case d.Writer == node:
 		return nil
 	case d.IsDetached():
 		return d.errDetached()
 	case d.Partner != node:
-		return fmt.Errorf("%s wrote last, and %s may lack writes", d.Writer, node)
+		return problem.Problem{Code: problem.MayLackWrites, Node: node, What: d.Writer + " wrote last, and " + node + " may lack writes"}
 	case life == "":
-		return fmt.Errorf("the database server of %s is not up", node)
+		return problem.Problem{Code: problem.ServerDown, Node: node, What: "the database server of " + node + " is not up"}
 	case d.Life != life:
-		return fmt.Errorf("the database server of %s has restarted, and may have lost writes that it acknowledged; %s wrote last", node, d.Writer)
+		return problem.Problem{
+			Code: problem.MayLackWrites, Node: node,
+			What: fmt.Sprintf("the database server of %s has restarted, and may have lost writes that it acknowledged; %s wrote last", node, d.Writer),
+		}
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // withDetach is the version of the ledger that brought [Detach].
@@ -65,7 +67,7 @@ func (d Data) withOrdinary(node string, is bool) Data {
 
 // errDetached says why no other node gets a database that is detached.
 func (d Data) errDetached() error {
-	return fmt.Errorf("the database is detached, and only the server on %s is writable", d.Writer)
+	return problem.Problem{Code: problem.Detached, What: "the database is detached, and only the server on " + d.Writer + " is writable"}
 }
 
 func (c Detach) apply(r Record) (Record, error) {

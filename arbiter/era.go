@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Era counts how often the epochs of a ledger have leapt: each import and each restore begins a later one.
@@ -46,11 +48,18 @@ func (r Record) Absent() string {
 	return ""
 }
 
-// WhyAbsent says what keeps every group from being taken, and what to do; "" when no node is [Record.Absent].
-func (r Record) WhyAbsent() string {
+// WhyAbsent is the sentence of [Record.AbsenceProblem], or "".
+func (r Record) WhyAbsent() string { return r.AbsenceProblem().String() }
+
+// AbsenceProblem says what keeps every group from being taken, and what to do; it is zero when no
+// node is [Record.Absent].
+func (r Record) AbsenceProblem() problem.Problem {
 	node := r.Absent()
 	if node == "" {
-		return ""
+		return problem.Problem{}
 	}
-	return node + " has not joined this ledger, and may still act in the former one: restart its daemon with this file; if it has no power: solevip fence confirm " + node
+	return problem.Problem{
+		Code: problem.NodeNotJoined, Node: node, What: node + " has not joined this ledger, and may still act in the former one",
+		Remedy: "restart its daemon with this file; if it has no power", Command: problem.Solevip("fence", "confirm", node),
+	}
 }

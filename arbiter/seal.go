@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A ledger moves by an export and an import, and then its nodes are restarted one by one. For a
@@ -105,7 +107,13 @@ func (r Record) Admits(c Command) error {
 	return refuse(Sealed, "%s", r.WhySealed())
 }
 
-// WhySealed says who sealed the ledger, and what to do.
-func (r Record) WhySealed() string {
-	return fmt.Sprintf("the ledger was sealed by %s for a move: import its export with solevip ledger import, and restart this daemon on the new ledger", r.Seal.Operator)
+// WhySealed is the sentence of [Record.SealProblem].
+func (r Record) WhySealed() string { return r.SealProblem().String() }
+
+// SealProblem says who sealed the ledger, and what to do.
+func (r Record) SealProblem() problem.Problem {
+	return problem.Problem{
+		Code: problem.LedgerSealed, What: "the ledger was sealed by " + r.Seal.Operator + " for a move",
+		Remedy: "import its export with solevip ledger import, and restart this daemon on the new ledger",
+	}
 }

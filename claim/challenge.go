@@ -2,15 +2,15 @@ package claim
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // challenge is how a node that does not hold the group gets it.
-func (m *Machine) challenge(now time.Duration) (Action, string) {
-	if why := m.whyNot(now); why != "" {
+func (m *Machine) challenge(now time.Duration) (Action, reason) {
+	if why := m.whyNot(now); why.given() {
 		return nil, why
 	}
 	g := m.from
@@ -18,69 +18,69 @@ func (m *Machine) challenge(now time.Duration) (Action, string) {
 	take, unavailable := m.request()
 	switch {
 	case now < m.takeAt:
-		return nil, m.withTrouble("letting other nodes try for a while")
-	case unavailable != "":
+		return nil, m.withTrouble(because(problem.ReasonBackingOff, "letting other nodes try for a while"))
+	case unavailable.given():
 		return nil, unavailable
 	case take.From != "" && now < m.silentAt():
-		return nil, fmt.Sprintf("%s has it as %s, and renews", cmp.Or(g.Holder.Node, g.Suspect.Node), take.From)
+		return nil, becausef(problem.ReasonHeldElsewhere, "%s has it as %s, and renews", cmp.Or(g.Holder.Node, g.Suspect.Node), take.From)
 	case !g.Holder.IsZero() && now < m.silentAt() && !m.rec.Up(m.cfg.Group):
-		return nil, fmt.Sprintf("%s claims it and renews", g.Holder.Node)
+		return nil, becausef(problem.ReasonClaimedElsewhere, "%s claims it and renews", g.Holder.Node)
 	case !g.Holder.IsZero() && now < m.silentAt():
-		return nil, g.Holder.Node + " holds it and renews"
+		return nil, because(problem.ReasonHeldElsewhere, g.Holder.Node+" holds it and renews")
 	case now < m.heldBack && m.shotNeeded():
-		return nil, m.maintenance()
+		return nil, because(problem.Maintenance, m.maintenance())
 	case g.Next != "" && g.Next != m.cfg.Self.Node && now < at:
-		return nil, "waiting for " + g.Next + ", which it was moved to"
+		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", which it was moved to")
 	case now < at && ahead > 0:
-		return nil, "free; a node with a higher priority comes first"
+		return nil, because(problem.ReasonOutranked, "free; a node with a higher priority comes first")
 	case now < at:
-		return nil, "free; waiting until its former holder's lease is certainly over"
+		return nil, because(problem.ReasonLeaseRuns, "free; waiting until its former holder's lease is certainly over")
 	case m.underFire(now):
-		return nil, "this node is being fenced for a former boot of it"
+		return nil, because(problem.ReasonBeingFenced, "this node is being fenced for a former boot of it")
 	case now < m.shotBy:
-		return nil, "a fence of this node was called off just now"
+		return nil, because(problem.ReasonBeingFenced, "a fence of this node was called off just now")
 	case g.Epoch == 0 && m.cfg.Asks && !m.strangers.alone(now, take.Addresses):
 		return m.strangers.listen(now, m.cfg.Group, take.Addresses)
 	case m.unheld && now < m.strangers.foreign:
-		return nil, unheldReason
+		return nil, checkingLink
 	case !m.mayPropose(now):
-		return nil, "asking for it"
+		return nil, asking
 	}
-	return Propose{take}, "asking for it"
+	return Propose{take}, asking
 }
 
-// whyNot says why this node may not ask for the group, or "".
-func (m *Machine) whyNot(now time.Duration) string {
+// whyNot says why this node may not ask for the group, if there is a reason.
+func (m *Machine) whyNot(now time.Duration) reason {
 	self := m.cfg.Self.Node
 	switch {
 	case m.cfg.Protection == arbiter.ProtectVRRP:
-		return m.withTrouble("trying again")
+		return m.withTrouble(because(problem.ReasonBackingOff, "trying again"))
 	case !m.seen:
-		return "waiting for the ledger"
+		return awaitingLedger
 	case !m.rec.Current(m.cfg.Self):
-		return "this boot may not act: it is not registered yet, or was declared dead"
+		return because(problem.ReasonNotRegistered, "this boot may not act: it is not registered yet, or was declared dead")
 	case m.rec.Sealed() && m.rec.Up(m.cfg.Group) && now < m.silentAt():
-		return m.group.Holder.Node + " holds it; this node takes nothing, because the ledger is sealed"
+		return because(problem.LedgerSealed, m.group.Holder.Node+" holds it; this node takes nothing, because the ledger is sealed")
 	case m.rec.Sealed():
-		return m.rec.WhySealed()
+		return reasonOf(m.rec.SealProblem())
 	case m.rec.Nodes[m.cfg.Self.Node].Barred:
-		return "this node was fenced and came back; it holds nothing until: solevip fence unfence " + self
+		return because(problem.NodeBarred, "this node was fenced and came back").then("it holds nothing until", problem.Solevip("fence", "unfence", self))
 	case m.rec.Absent() != "":
-		return m.rec.WhyAbsent()
+		return reasonOf(m.rec.AbsenceProblem())
 	case m.cycledBy() != "":
-		return m.cycledBy() + " switches this machine off and on again, to prove that its former boot is over"
-	case m.whyNoData() != "":
+		return because(problem.ReasonBeingFenced, m.cycledBy()+" switches this machine off and on again, to prove that its former boot is over")
+	case m.whyNoData().given():
 		return m.withTrouble(m.whyNoData())
-	case m.spared(now) != "":
+	case m.spared(now).given():
 		return m.withTrouble(m.spared(now))
 	case m.suspectedBefore():
-		return m.withTrouble(fmt.Sprintf("a former boot of %s may still have it up elsewhere: %s: solevip fence confirm %s", self, m.orElse(), self))
+		return m.withTrouble(becausef(problem.ReasonFormerBoot, "a former boot of %s may still have it up elsewhere", self).then(m.orElse(), confirm(self)))
 	case m.from.Suspect.Node == self:
-		return m.withTrouble("this machine is the suspect: it must release the group, or another node must take it over")
+		return m.withTrouble(because(problem.ReasonSuspected, "this machine is the suspect: it must release the group, or another node must take it over"))
 	case m.service != demoted:
-		return "the promote hook of an earlier epoch has not ended yet"
+		return because(problem.ReasonStopping, "the promote hook of an earlier epoch has not ended yet")
 	case m.formerName() != "":
-		return m.withTrouble("this node is still releasing it under its former name " + m.formerName())
+		return m.withTrouble(because(problem.ReasonReleasing, "this node is still releasing it under its former name "+m.formerName()))
 	}
-	return ""
+	return reason{}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Behind a group may be a database. Then the group is only for a node that has every acknowledged write: the ledger says who
@@ -14,21 +15,21 @@ type Served struct{ Life string }
 
 func (Served) event() {}
 
-// whyNoData says why this node may not ask for the group because of the database behind it, or "".
-func (f *facts) whyNoData() string {
+// whyNoData says why this node may not ask for the group because of the database behind it, if so.
+func (f *facts) whyNoData() reason {
 	name := f.near.DataIn(f.cfg.Group, f.cfg.Addresses) // the file may have a new name for it
 	switch known := f.rec.Groups[name].Data.Known(); {
 	case !known && !f.cfg.Database:
-		return ""
+		return reason{}
 	case !f.rec.KnowsData():
-		return "its database waits until every node is upgraded"
+		return because(problem.ReasonAwaitingUpgrade, "its database waits until every node is upgraded")
 	case !f.cfg.Database && !f.rec.Groups[name].Data.IsDetached():
-		return "there is a database behind it, and this node's file has none"
+		return because(problem.OtherFile, "there is a database behind it, and this node's file has none")
 	}
 	if err := f.rec.MayWrite(name, f.cfg.Self.Node, f.life); err != nil {
-		return err.Error()
+		return reasonOf(problem.Of(err, problem.MayLackWrites))
 	}
-	return ""
+	return reason{}
 }
 
 // lacksData says why the group is held in vain, or "": since it was taken this node's server restarted, or an operator said that

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Event is something that happened, for [Machine.Step] and [Session.Step].
@@ -25,6 +26,19 @@ type Renewed struct {
 type Wanted struct {
 	Up  bool
 	Why string
+	// Cause is Why with a code and the next step. Where it is set, Why is not used.
+	Cause problem.Problem
+}
+
+// reason is why the group is not wanted.
+func (e Wanted) reason(protection arbiter.Protection) reason {
+	switch {
+	case e.Cause.Code != "":
+		return reasonOf(e.Cause)
+	case protection == arbiter.ProtectVRRP:
+		return because(problem.ReasonVRRPBackup, e.Why)
+	}
+	return because(problem.NodeUnfit, e.Why)
 }
 
 // Foreign says until when the addresses may be up outside of the ledger, for all that VRRP tells: under another name of the group,

@@ -1,7 +1,6 @@
 package claim
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -51,19 +50,16 @@ func Spared(r arbiter.Record, group arbiter.Group, self string, silent bool) str
 	return WhySpared(r, group, self, silent).String()
 }
 
-// confirm is the command by which an operator declares a node dead. It asks before it does.
-func confirm(words ...string) string { return "solevip fence confirm " + problem.Command(words...) }
-
-// spared is [Spared] of our suspect. One that can answer for its former daemon does that within a
+// spared is [WhySpared] of our suspect. One that can answer for its former daemon does that within a
 // moment, or at the end of that one's lease.
-func (f *facts) spared(now time.Duration) string {
+func (f *facts) spared(now time.Duration) reason {
 	g := f.group
 	if g.Idle() {
 		g = f.from // it may be suspected under another name
 	}
 	s := g.Suspect
 	if s.IsZero() || g.Protection == arbiter.ProtectLease && s.Node != f.cfg.Self.Node {
-		return ""
+		return reason{}
 	}
 	silent := f.still(s.Node, now)
 	is, patience := f.rec.Nodes[s.Node].Boot, f.cfg.Grace
@@ -71,9 +67,9 @@ func (f *facts) spared(now time.Duration) string {
 		patience += f.takeover(s.Node)
 	}
 	if !silent && f.rec.Answers() && is.Follows(s) && now < f.suspectAt+patience {
-		return fmt.Sprintf("%s renews, and takes down what its former daemon had up", s.Node)
+		return becausef(problem.ReasonSuspectMayRelease, "%s renews, and takes down what its former daemon had up", s.Node)
 	}
-	return Spared(f.rec, g, f.cfg.Self.Node, silent)
+	return reasonOf(WhySpared(f.rec, g, f.cfg.Self.Node, silent))
 }
 
 // succeed notices that this boot has become the suspect in place of a former daemon, which may have

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // pursuit is the fence of a group's suspect: agree on it in the ledger, shoot, and agree on what it
@@ -29,50 +30,50 @@ func (p *pursuit) may(now time.Duration, known *facts, owns bool) bool {
 
 // next is what the holder of an epoch does while somebody else may still have the addresses up. A
 // proposal may be made if free is set.
-func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action, string) {
+func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action, reason) {
 	group, suspect := known.group, known.group.Suspect
 	other, open := known.rec.OpenFence(suspect.Node)
 	assumed, may := known.assumes()
 	leased := group.Protection == arbiter.ProtectLease
 	switch {
 	case !leased && now < known.heldBack:
-		return nil, known.maintenance()
+		return nil, because(problem.Maintenance, known.maintenance())
 	case !leased && known.mayRelease(now):
-		return nil, fmt.Sprintf("%s beats, and may still release it by itself; it is fenced if it doesn't", suspect.Node)
-	case known.spared(now) != "":
+		return nil, becausef(problem.ReasonSuspectMayRelease, "%s beats, and may still release it by itself; it is fenced if it doesn't", suspect.Node)
+	case known.spared(now).given():
 		return nil, known.withTrouble(known.spared(now))
 	case !leased && now < known.heardBy():
-		return nil, fmt.Sprintf("the ledger was unavailable until now; waiting to see whether %s beats", suspect.Node)
+		return nil, becausef(problem.ReasonSuspectMayReconnect, "the ledger was unavailable until now; waiting to see whether %s beats", suspect.Node)
 	case !leased && now < known.reconnectedBy():
-		return nil, fmt.Sprintf("%s may still be reconnecting to the ledger; it is fenced if it stays silent", suspect.Node)
-	case known.sparesReturned(now) != "":
+		return nil, becausef(problem.ReasonSuspectMayReconnect, "%s may still be reconnecting to the ledger; it is fenced if it stays silent", suspect.Node)
+	case known.sparesReturned(now).given():
 		return nil, known.sparesReturned(now)
 	case !p.may(now, known, owns) && now >= known.heldBack:
-		return nil, fmt.Sprintf("waiting for a beat to be agreed before %s is dealt with", suspect.Node)
+		return nil, becausef(problem.ReasonAwaitingLedger, "waiting for a beat to be agreed before %s is dealt with", suspect.Node)
 	case leased && free:
-		return known.clearSuspect(arbiter.Clear{Evidence: arbiter.Expired}), fmt.Sprintf("the lease of %s expired", suspect.Node)
+		return known.clearSuspect(arbiter.Clear{Evidence: arbiter.Expired}), becausef(problem.ReasonAwaitingLedger, "the lease of %s expired", suspect.Node)
 	case leased || p.proof != nil:
-		return nil, "waiting for the ledger"
+		return nil, awaitingLedger
 	case may && now >= assumed && free:
-		return known.assume(), fmt.Sprintf("the watchdog of %s must have reset it", suspect.Node)
+		return known.assume(), becausef(problem.ReasonAwaitingLedger, "the watchdog of %s must have reset it", suspect.Node)
 	case p.running:
-		return nil, "fencing " + suspect.Node
+		return nil, because(problem.ReasonFencing, "fencing "+suspect.Node)
 	case now < p.retryAt:
-		return nil, fmt.Sprintf("fencing %s failed (%s); trying again; if it is certainly off: solevip fence confirm %s", suspect.Node, p.failure, suspect.Node)
+		return nil, becausef(problem.NotProvedOff, "fencing %s failed (%s); trying again", suspect.Node, p.failure).ifOff(suspect.Node)
 	case open && known.elsewhere(other, now):
-		return nil, fmt.Sprintf("%s is fencing %s for %s", other.By.Node, suspect.Node, other.For())
+		return nil, becausef(problem.ReasonFencing, "%s is fencing %s for %s", other.By.Node, suspect.Node, other.For())
 	case !free:
-		return nil, "waiting for the ledger"
+		return nil, awaitingLedger
 	case !open || !known.intends(other):
 		return Propose{arbiter.Intent{
 			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect, Restore: known.cutsRunningWriter(now, suspect),
 			Rival: arbiter.Rival{Boot: other.By, Beat: known.rec.Nodes[other.By.Node].Beat},
-		}}, "announcing the fence of " + suspect.Node
+		}}, because(problem.ReasonFencing, "announcing the fence of "+suspect.Node)
 	case now-known.renewedAt > 2*Beat(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
-		return nil, "waiting for the ledger"
+		return nil, awaitingLedger
 	}
 	p.running, p.target = true, suspect
-	return Fence{Group: known.cfg.Group, Suspect: suspect, Epoch: group.Epoch}, "fencing " + suspect.Node
+	return Fence{Group: known.cfg.Group, Suspect: suspect, Epoch: group.Epoch}, because(problem.ReasonFencing, "fencing "+suspect.Node)
 }
 
 // ended takes what came of a fence.

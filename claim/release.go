@@ -91,7 +91,7 @@ func (m *Machine) whyLost(now time.Duration) string {
 	case !m.mine():
 		return "nobody holds it"
 	case !m.want:
-		return m.why
+		return m.why.String()
 	case m.tenure.dropped == m.group.Epoch:
 		return m.tenure.why
 	case m.lacksData() != "":
@@ -102,10 +102,10 @@ func (m *Machine) whyLost(now time.Duration) string {
 		return "it moves to " + m.group.Next
 	case m.pursuit.running && now < m.heldBack:
 		return m.maintenance()
-	case m.pursuit.running && m.sparesReturned(now) != "":
-		return m.sparesReturned(now)
+	case m.pursuit.running && m.sparesReturned(now).given():
+		return m.sparesReturned(now).String()
 	case m.pursuit.running && m.clear():
 		return "the suspect is harmless by now: " + string(m.group.Evidence)
 	}
-	return cmp.Or(m.trouble, "the cause has passed, but a hand-over that has begun is finished")
+	return cmp.Or(m.trouble.what, "the cause has passed, but a hand-over that has begun is finished")
 }

@@ -1,10 +1,10 @@
 package claim
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A node may be back while one of its former boots is still suspected: a virtual machine that was
@@ -12,35 +12,34 @@ import (
 // new one's power, too.
 
 // returnedAs is the boot that a suspect's node runs by now, if that is on another kernel and may
-// act. For one on the same, see [Spared].
+// act. For one on the same, see [WhySpared].
 func (f *facts) returnedAs(suspect arbiter.Boot) (arbiter.Boot, bool) {
 	is := f.rec.Nodes[suspect.Node].Boot
 	return is, is.Kernel != suspect.Kernel && f.rec.Current(is)
 }
 
-// sparesReturned says why a suspect's node is not fenced although its former boot should be, or "".
+// sparesReturned says why a suspect's node is not fenced although its former boot should be, if so.
 // It came back and has a group up, so that it would be a healthy holder that is shot (G3). Or it
 // fences this node at the same time, and began first: of two that came back together one must stay.
-func (f *facts) sparesReturned(now time.Duration) string {
+func (f *facts) sparesReturned(now time.Duration) reason {
 	suspect := f.group.Suspect
 	back, is := f.returnedAs(suspect)
 	if !is || f.group.Protection == arbiter.ProtectLease || f.still(back.Node, now) {
-		return ""
+		return reason{}
 	}
 	if name, holds := f.cfg.Shared.indexOf(f.rec).firstHeld[back]; holds {
-		return fmt.Sprintf("%s is back and holds %s, so its power is not cut; if what ran as %s before is certainly off: solevip fence confirm %s",
-			back.Node, name, back.Node, back.Node)
+		return becausef(problem.ReasonFormerBoot, "%s is back and holds %s, so its power is not cut", back.Node, name).ifFormerOff(back.Node)
 	}
 	for _, shot := range f.rec.Fences { // the oldest first
 		switch {
 		case shot.State != arbiter.FenceOpen:
 		case shot.By == f.cfg.Self && shot.Target.Node == back.Node:
-			return ""
+			return reason{}
 		case shot.By == back && shot.Target.Node == f.cfg.Self.Node:
-			return fmt.Sprintf("%s is back, and fences this node for a former boot of it", back.Node)
+			return becausef(problem.ReasonBeingFenced, "%s is back, and fences this node for a former boot of it", back.Node)
 		}
 	}
-	return ""
+	return reason{}
 }
 
 // suspectedBefore reports whether it is a former boot of this very node that is suspected, and

@@ -50,7 +50,7 @@ type Session struct {
 	servers    string          // what the ledger should know of the database servers here
 	newsAt     time.Duration   // when a beat may be early, because others wait for what it says
 	end        problem.Problem // why this boot may do nothing more
-	reason     string
+	reason     reason
 	twin       twin
 }
 
@@ -77,8 +77,8 @@ func (s *Session) Step(now time.Duration, e Event) []Action {
 	if s.twin.found && s.end.Code == "" {
 		s.end = s.whyCopied()
 	}
-	a, reason := s.decide(now)
-	s.reason = reason
+	a, why := s.decide(now)
+	s.reason = why
 	if a == nil {
 		return nil
 	}
@@ -144,39 +144,44 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 	}
 }
 
+var (
+	registering = because(problem.ReasonNotRegistered, "registering")
+	registered  = because(problem.ReasonRegistered, "registered")
+)
+
 // decide is the order: nothing after the end, register before beating, and of a former boot
 // that may still have something up, watch first that it stands still.
-func (s *Session) decide(now time.Duration) (Action, string) {
+func (s *Session) decide(now time.Duration) (Action, reason) {
 	left := s.left()
 	switch {
 	case s.end.Code != "":
-		return nil, s.End()
+		return nil, reasonOf(s.end)
 	case !s.seen:
-		return nil, "waiting for the ledger"
+		return nil, awaitingLedger
 	case !s.registered && (s.proposing || now < s.beatAt):
-		return nil, "registering"
+		return nil, registering
 	case s.mustArm() && !s.proposing && now >= s.armAt:
 		s.proposing, s.armed, s.armSeen = true, true, s.former().Beat
-		return Propose{arbiter.Arm{Boot: s.self, Seen: s.armSeen, Watchdog: s.tells}}, "registered"
+		return Propose{arbiter.Arm{Boot: s.self, Seen: s.armSeen, Watchdog: s.tells}}, registered
 	case len(left) > 0 && !s.proposing && now >= s.succeedAt:
 		s.proposing = true
-		return Propose{arbiter.Succeed{Boot: s.self, Groups: left}}, "registered"
+		return Propose{arbiter.Succeed{Boot: s.self, Groups: left}}, registered
 	case s.proposing || now < s.beatAt && !(s.news() && now >= s.newsAt):
-		return nil, "registered"
+		return nil, registered
 	case s.registered && s.understated(): // so it registers again
 	case s.registered:
 		s.proposing = true
-		return Propose{s.beat()}, "registered"
+		return Propose{s.beat()}, registered
 	case s.mayBeCopy() && now < s.listens():
-		return nil, "checking that no copy of this machine is running"
+		return nil, because(problem.ReasonNotRegistered, "checking that no copy of this machine is running")
 	case s.mustWatch() && now < s.pulse.SilentAt(s.ttl, s.margin):
-		return nil, fmt.Sprintf("checking that no other machine is running as %s", s.self.Node)
+		return nil, becausef(problem.ReasonNotRegistered, "checking that no other machine is running as %s", s.self.Node)
 	}
 	s.proposing, s.twin.spoke = true, true
 	return Propose{arbiter.Register{
 		Boot: s.self, Seen: s.former().Beat, Shared: s.shared, TTLMS: s.ttl.Milliseconds(), Manual: s.Manual, Knows: arbiter.Version, Nodes: s.Nodes,
 		First: len(s.rec.Nodes) == 0 && !s.plain, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID),
-	}}, "registering"
+	}}, registering
 }
 
 // understated reports whether challengers go by a shorter ttl than this node does. Version 1 of the
@@ -256,7 +261,10 @@ func (s *Session) WhyEnded() problem.Problem { return s.end }
 func (s *Session) End() string { return s.end.String() }
 
 // Reason is the rule that matched last, in words.
-func (s *Session) Reason() string { return s.reason }
+func (s *Session) Reason() string { return s.reason.String() }
+
+// ReasonCode is the code of [Session.Reason].
+func (s *Session) ReasonCode() problem.Code { return s.reason.code }
 
 // Wake is when the session wants to be [Ticked] next, if nothing happens before.
 func (s *Session) Wake() (time.Duration, bool) {

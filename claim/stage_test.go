@@ -1,6 +1,7 @@
 package claim_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // say writes one line of what happened.
@@ -34,7 +36,7 @@ func (s *story) step(e claim.Event) {
 		}
 	}
 	v := s.machine.View()
-	if line := fmt.Sprintf("%s: %s", v.Role, v.Reason); line != s.said {
+	if line := fmt.Sprintf("%s %s", v.Role, coded(v.Cause.Code, v.Reason)); line != s.said {
 		s.said = line
 		s.say("%s", line)
 	}
@@ -107,7 +109,7 @@ func (s *story) stepSession(e claim.Event) {
 		s.pending, s.sent = a.(claim.Propose).Command, s.now
 		s.session.Made(s.pending)
 	}
-	if r := s.session.Reason(); r != s.said {
+	if r := coded(s.session.ReasonCode(), s.session.Reason()); r != s.said {
 		s.said = r
 		s.say("%s", r)
 	}
@@ -219,3 +221,11 @@ func (s *story) beat() {
 	}
 	s.see()
 }
+
+// coded is a reason with its code, as the scenarios show it.
+func coded(code problem.Code, words string) string {
+	return fmt.Sprintf("[%s]: %s", cmp.Or(code, noCode), words)
+}
+
+// noCode stands for the code that a reason lacks.
+const noCode problem.Code = "NO CODE"

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Stranger is a machine outside of the cluster that says on the link that it has one of the group's
@@ -185,26 +187,24 @@ func (s *strangers) inTheWay(addresses string) *sighting {
 	return found
 }
 
-const unheldReason = "no holder seen since this daemon started; checking whether the addresses are up outside of the ledger"
-
 // listen asks on the link before a group's first claim ever. It uses the last second of the time
 // for which the node listens for adverts, so that the claim comes no later.
-func (s *strangers) listen(now time.Duration, group, addresses string) (Action, string) {
+func (s *strangers) listen(now time.Duration, group, addresses string) (Action, reason) {
 	if now < s.foreign-listenTime {
 		s.asking = false
-		return nil, unheldReason
+		return nil, checkingLink
 	}
 	if !s.asking {
 		s.asking, s.began, s.askAt = true, now, now
 	}
 	if now >= s.askAt {
 		s.askAt = now + s.pause(listenPause, listenPause)
-		return Ask{group}, unheldReason
+		return Ask{group}, checkingLink
 	}
 	if x := s.inTheWay(addresses); x != nil && x.sure() {
-		return nil, fmt.Sprintf("another machine has %s, so it is not claimed; the ledger has no earlier holder of it", x.Address)
+		return nil, becausef(problem.ReasonAddressTaken, "another machine has %s, so it is not claimed; the ledger has no earlier holder of it", x.Address)
 	}
-	return nil, unheldReason
+	return nil, checkingLink
 }
 
 // listensAt lists when the questions before a first claim ever go on.

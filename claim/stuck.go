@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A hook that was killed and still exists has not ended: its system call may yet mount a disk. A
@@ -37,6 +38,6 @@ func (m *Machine) awaitsStuck(now time.Duration) bool {
 	return m.stuck != "" && m.failedDemote.Err == nil && m.cfg.Protection != arbiter.ProtectVRRP && m.mustRelease() && now < m.demoteAt
 }
 
-func (m *Machine) whyStuck() string {
-	return m.stuck + " was killed, but hangs in the kernel; the service may still be up, and is demoted when that process is gone"
+func (m *Machine) whyStuck() reason {
+	return because(problem.ReasonHookHangs, m.stuck+" was killed, but hangs in the kernel; the service may still be up, and is demoted when that process is gone")
 }

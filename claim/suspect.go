@@ -14,7 +14,7 @@ import (
 // mayBeFenced reports whether the suspect has no time left to release by itself, nothing else
 // spares it, and no maintenance holds shots back.
 func (f *facts) mayBeFenced(now time.Duration) bool {
-	return now >= f.heldBack && !f.clear() && !f.mayRelease(now) && f.spared(now) == "" && f.sparesReturned(now) == ""
+	return now >= f.heldBack && !f.clear() && !f.mayRelease(now) && !f.spared(now).given() && !f.sparesReturned(now).given()
 }
 
 // mayRelease reports whether the suspect beats, and may still release the group by itself.

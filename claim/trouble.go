@@ -1,22 +1,27 @@
 package claim
 
-// trouble says why a promotion failed.
-func (e Promoted) trouble() string {
-	if e.Database {
-		return "the database server was not opened: " + e.Err.Error()
-	}
-	return "the promote hook failed: " + e.Err.Error()
+// trouble is something that went wrong on this node. Reasons end with it until it is mended.
+type trouble struct {
+	what     string
+	ofDemote bool // a demotion that succeeds mends it
 }
 
-// trouble says why a demotion failed, or is "".
-func (e Demoted) trouble() string {
-	switch {
-	case e.Err == nil:
-		return ""
-	case e.Database:
-		return "the database server was not closed: " + e.Err.Error()
+func kernelTrouble(err error) trouble { return trouble{what: "the kernel: " + err.Error()} }
+
+// trouble says why a promotion failed.
+func (e Promoted) trouble() trouble {
+	if e.Database {
+		return trouble{what: "the database server was not opened: " + e.Err.Error()}
 	}
-	return "the demote hook failed: " + e.Err.Error()
+	return trouble{what: "the promote hook failed: " + e.Err.Error()}
+}
+
+// trouble says why a demotion failed.
+func (e Demoted) trouble() trouble {
+	if e.Database {
+		return trouble{what: "the database server was not closed: " + e.Err.Error(), ofDemote: true}
+	}
+	return trouble{what: "the demote hook failed: " + e.Err.Error(), ofDemote: true}
 }
 
 // retry says what follows a demotion that failed.

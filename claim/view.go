@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Role is a machine's part in its group, in the operator's words.
@@ -24,7 +25,10 @@ type View struct {
 	Up       bool          // the addresses may be up here
 	Deadline time.Duration // of the lease, if Group.Holder is this boot
 	Reason   string        // the rule that matched, in words
-	Fencing  bool
+	// Cause is Reason in its parts: the code, the words and the next step. It has no subject, and its
+	// words are this node's.
+	Cause   problem.Problem
+	Fencing bool
 	// Keeps says that a later process of this boot may go on where this one ends ([Inheritance]):
 	// the service is promoted, the addresses are up, and nothing of that is being given up.
 	Keeps bool
@@ -34,7 +38,7 @@ type View struct {
 
 // View shows the machine as of its last step.
 func (m *Machine) View() View {
-	v := View{Group: m.group, Up: m.up, Addresses: m.bound, Reason: m.reason, Fencing: m.pursuit.running, Role: Backup}
+	v := View{Group: m.group, Up: m.up, Addresses: m.bound, Reason: m.reason.String(), Cause: m.reason.problem(), Fencing: m.pursuit.running, Role: Backup}
 	switch {
 	case m.mine() && m.up && m.boundTo > 0:
 		v.Role = Holder
@@ -68,7 +72,7 @@ func (m *Machine) MayFence(now time.Duration) bool {
 func (m *Machine) Pending() string {
 	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil || m.revival.running || m.revival.done != nil
 	if busy || m.service == promoting || m.service == demoting || m.up && !m.View().Keeps {
-		return m.reason
+		return m.reason.String()
 	}
 	return ""
 }

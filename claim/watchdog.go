@@ -1,10 +1,10 @@
 package claim
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Watchdog decides about the node's hardware watchdog, which resets the machine unless it is fed. It
@@ -32,7 +32,7 @@ type Watchdog struct {
 	fedAt   time.Duration
 	retryAt time.Duration
 	trouble string
-	reason  string
+	reason  reason
 }
 
 // Device is a watchdog that was opened.
@@ -110,8 +110,8 @@ func (w *Watchdog) Step(now time.Duration, e Event) []Action {
 		w.failing = e.Err != nil // it may be stopped: it is told of again when it was fed
 		w.after(e.Err)
 	}
-	a, reason := w.decide(now)
-	w.reason = reason
+	a, why := w.decide(now)
+	w.reason = why
 	if a == nil {
 		return nil
 	}
@@ -142,27 +142,27 @@ func (w *Watchdog) after(err error) {
 }
 
 // decide is the order: what is needed no more is stopped first, then it is fed, then armed.
-func (w *Watchdog) decide(now time.Duration) (Action, string) {
+func (w *Watchdog) decide(now time.Duration) (Action, reason) {
 	waits := w.busy || now < w.retryAt
 	switch {
 	case w.closing || w.open && w.mayStop() && waits:
-		return nil, "stopping"
+		return nil, because(problem.ReasonWatchdogIdle, "stopping")
 	case w.open && w.mayStop():
-		return CloseWatchdog{}, "stopping"
+		return CloseWatchdog{}, because(problem.ReasonWatchdogIdle, "stopping")
 	case w.open && w.need.Hung != "":
-		return nil, fmt.Sprintf("not fed: %s does not come down, so this machine is to be reset", w.need.Hung)
+		return nil, becausef(problem.ReasonWatchdogStarved, "not fed: %s does not come down, so this machine is to be reset", w.need.Hung)
 	case w.open && !w.mayFeed(now):
-		return nil, "not fed: no beat was agreed in time"
+		return nil, because(problem.ReasonWatchdogStarved, "not fed: no beat was agreed in time")
 	case w.open && !waits && now >= w.feedAt():
-		return FeedWatchdog{}, "armed"
+		return FeedWatchdog{}, because(problem.ReasonWatchdogArmed, "armed")
 	case w.open:
-		return nil, "armed"
+		return nil, because(problem.ReasonWatchdogArmed, "armed")
 	case w.wanted(now) && !waits:
-		return OpenWatchdog{}, "arming"
+		return OpenWatchdog{}, because(problem.ReasonWatchdogArming, "arming")
 	case w.wanted(now):
-		return nil, "not armed"
+		return nil, because(problem.ReasonWatchdogArming, "not armed")
 	}
-	return nil, "not needed"
+	return nil, because(problem.ReasonWatchdogIdle, "not needed")
 }
 
 const (
@@ -226,17 +226,18 @@ func (w *Watchdog) Wake() (time.Duration, bool) {
 
 // WatchdogView is what a watchdog shows of itself.
 type WatchdogView struct {
-	Open    bool
-	Starved bool   // it is open and may not be fed
-	Device  Device // of the last time that it was open
-	Trouble string // what went wrong last, and was not mended since
-	Reason  string // the rule that matched, in words
+	Open       bool
+	Starved    bool   // it is open and may not be fed
+	Device     Device // of the last time that it was open
+	Trouble    string // what went wrong last, and was not mended since
+	Reason     string // the rule that matched, in words
+	ReasonCode problem.Code
 }
 
 // View shows the watchdog as of its last step.
 func (w *Watchdog) View() WatchdogView {
 	starved := w.open && !w.closing && (w.need.Hung != "" || !w.mayFeed(w.now))
-	return WatchdogView{Open: w.open, Starved: starved, Device: w.device, Trouble: w.trouble, Reason: w.reason}
+	return WatchdogView{Open: w.open, Starved: starved, Device: w.device, Trouble: w.trouble, Reason: w.reason.String(), ReasonCode: w.reason.code}
 }
 
 // Idle reports whether a clean end need not wait: it is stopped, or can't be.

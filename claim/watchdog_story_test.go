@@ -74,7 +74,7 @@ func (s *story) stepWatchdog(e claim.Event) {
 		s.say("-> %v", a)
 	}
 	v := s.watchdog.View()
-	line := "watchdog: " + v.Reason
+	line := "watchdog " + coded(v.ReasonCode, v.Reason)
 	if v.Trouble != "" {
 		line += " (" + v.Trouble + ")"
 	}

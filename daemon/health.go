@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -55,20 +56,23 @@ func (d *Daemon) assess(now time.Duration, g *group) {
 			d.route(now, r, vrrp.Reprioritised{Priority: p})
 		}
 	}
-	unfit := g.verdict(t, d.o.Node)
+	unfit, code := g.verdict(t, d.o.Node)
+	if code == problem.NodeUnfit && d.record.Nodes[d.o.Node].Standby != "" {
+		code = problem.NodeOnStandby
+	}
 	d.moved = d.moved || unfit != g.unfit
 	switch {
 	case d.stopping:
 	case unfit != "" && g.unfit != unfit:
-		g.unfit = unfit
+		g.unfit, g.unfitCode = unfit, code
 		d.routeAll(now, g, vrrp.Stopped{}) // it goes in order, as at a stop
-		d.step(now, g, claim.Wanted{Why: unfit})
+		d.step(now, g, claim.Wanted{Cause: g.whyUnfit()})
 	case unfit == "":
 		g.fit = true
 		if g.unfit == "" {
 			return
 		}
-		g.unfit = ""
+		g.unfit, g.unfitCode = "", ""
 		d.log.Info("this node may hold the group again", "group", g.o.Name)
 		d.step(now, g, g.welcome(now, d.view(now).ended != "")...)
 		for _, r := range g.routers {
@@ -79,29 +83,27 @@ func (d *Daemon) assess(now time.Duration, g *group) {
 	}
 }
 
-// verdict is why this node must not have the group, or "".
-func (g *group) verdict(t health.Total, self string) string {
+// verdict is why this node must not have the group, or "", and the code of that.
+func (g *group) verdict(t health.Total, self string) (string, problem.Code) {
 	switch {
 	case g.left:
-		return "the file does not give it to " + self
+		return "the file does not give it to " + self, problem.ReasonNotAMember
 	case g.dropped != "":
-		return g.dropped
+		return g.dropped, problem.ReasonNotAMember
 	case g.stuck != "":
-		return "killed " + g.stuck + " of a hook hangs in the kernel"
+		return "killed " + g.stuck + " of a hook hangs in the kernel", problem.ReasonHookHangs
 	case g.o.Fault != "":
-		return g.o.Fault
+		return g.o.Fault, problem.NodeUnfit
 	case t.Fault != "" || g.in() != nil || g.fit: // what begins waits; what was up already goes on
-		return t.Fault
+		return t.Fault, problem.NodeUnfit
 	case g.begins != never:
-		return g.early()
+		return fmt.Sprintf("the start delay of %v is not over", g.o.StartDelay), problem.ReasonStartDelay
 	}
-	return t.Wait
+	return t.Wait, problem.ReasonChecksPending
 }
 
-// early is why a node that started a moment ago takes no part.
-func (g *group) early() string {
-	return fmt.Sprintf("the start delay of %v is not over", g.o.StartDelay)
-}
+// whyUnfit is the last verdict, as a reason of the rule.
+func (g *group) whyUnfit() api.Problem { return api.Problem{Code: g.unfitCode, What: g.unfit} }
 
 // welcome lets the machine have the group again.
 func (g *group) welcome(now time.Duration, ended bool) []claim.Event {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -215,7 +216,7 @@ func (d *Daemon) stepSession(now time.Duration, e claim.Event) {
 		}
 		for _, g := range d.groups {
 			if g.protected() {
-				d.step(now, g, claim.Wanted{Why: end})
+				d.step(now, g, claim.Wanted{Cause: d.session.WhyEnded()})
 			}
 		}
 	}
@@ -311,7 +312,7 @@ func (d *Daemon) stop(now time.Duration, why string) {
 	for _, g := range d.groups {
 		d.stopBy = max(d.stopBy, now+d.o.TTL+g.o.demoteTime())
 		d.routeAll(now, g, vrrp.Stopped{})
-		d.step(now, g, claim.Wanted{Why: "the daemon on " + d.o.Node + " is stopping"})
+		d.step(now, g, claim.Wanted{Cause: problem.Problem{Code: problem.ReasonDaemonStopping, What: "the daemon on " + d.o.Node + " is stopping"}})
 	}
 	d.stopBy += time.Duration(len(d.groups)/groupsPerSecond) * time.Second
 	if d.cycler.Pending() {

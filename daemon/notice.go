@@ -7,7 +7,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/notify"
 )
 
@@ -53,12 +53,12 @@ func (n *notices) send(events ...notify.Event) {
 
 // group looks at a group after a step.
 func (n *notices) group(v *view, g *group) {
-	if n == nil || g.unfit != "" && g.unfit == health.Sum(g.checks).Wait { // what begins as unknown is no fault yet
+	if n == nil || g.unfitCode == problem.ReasonChecksPending { // what begins as unknown is no fault yet
 		return
 	}
 	was, looked := n.groups[g.o.Name]
 	in := g.machine.View().Group
-	role, reason := v.roleOf(g)
+	role, why := v.roleOf(g)
 	f := api.Group{
 		Name: g.o.Name, Role: role, Epoch: in.Epoch, Holder: in.Holder.Node, Previous: in.Previous, Evidence: string(in.Evidence),
 	}
@@ -69,7 +69,8 @@ func (n *notices) group(v *view, g *group) {
 		return
 	}
 	n.groups[g.o.Name] = f
-	f.Reason, f.Instances = reason, g.instances()
+	f.SetReason(why)
+	f.Instances = g.instances()
 	n.send(n.Group(time.Now(), f)...)
 }
 

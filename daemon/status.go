@@ -174,7 +174,10 @@ func (v *view) groupStatus(g *group, quorum bool) api.Group {
 	name := g.nameIn(v.record)
 	ledger := v.record.Groups[name]
 	is := g.machine.View()
-	if s.Role, s.Reason = v.roleOf(g); g.o.Member {
+	role, why := v.roleOf(g)
+	s.Role = role
+	s.SetReason(why)
+	if g.o.Member {
 		s.Up = is.Up
 		if name == g.o.Name {
 			ledger = is.Group
@@ -185,7 +188,7 @@ func (v *view) groupStatus(g *group, quorum bool) api.Group {
 	if r := g.activeRouter(v.o.Nodes); r != nil && !g.protected() && is.Role != claim.Holder {
 		s.Holder = r.active
 		if s.Role == string(claim.Backup) && g.unfit == "" && g.elsewhere() {
-			s.Reason = fmt.Sprintf("%s is active at priority %d", r.active, r.atPrio)
+			s.SetReason(api.Problem{Code: problem.ReasonVRRPBackup, What: fmt.Sprintf("%s is active at priority %d", r.active, r.atPrio)})
 		}
 	}
 	if !ledger.Holder.IsZero() {
@@ -256,20 +259,20 @@ func (v *view) unrecorded() []string {
 }
 
 // roleOf is this node's part in a group, and why.
-func (v *view) roleOf(g *group) (role, reason string) {
+func (v *view) roleOf(g *group) (role string, why api.Problem) {
 	is := g.machine.View()
 	switch {
 	case v.o.Arbiter:
-		return "arbiter", "this node only votes"
+		return "arbiter", api.Problem{Code: problem.ReasonVotesOnly, What: "this node only votes"}
 	case !g.o.Member:
-		return string(claim.Backup), "this node may not hold the group"
+		return string(claim.Backup), api.Problem{Code: problem.ReasonNotAMember, What: "this node may not hold the group"}
 	case g.unfit == "" || is.Role != claim.Backup && is.Role != claim.Fault:
-	case g.unfit == g.early():
-		return string(claim.Backup), g.unfit
+	case g.unfitCode == problem.ReasonStartDelay:
+		return string(claim.Backup), g.whyUnfit()
 	case is.Role == claim.Backup:
-		return string(claim.Fault), g.unfit
+		return string(claim.Fault), g.whyUnfit()
 	}
-	return string(is.Role), is.Reason
+	return string(is.Role), is.Cause
 }
 
 // wallTime is a wall clock's reading, for people; "" for 0.

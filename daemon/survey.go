@@ -2,10 +2,10 @@ package daemon
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Surveyor is a [Kernel] that can say how the addresses that are up stand to the network around them.
@@ -79,8 +79,20 @@ func (v *view) describeNetwork(g *group, s *api.Group) {
 	}
 	switch s.Unreachable = g.unreachable; {
 	case len(s.Unreachable) > 0:
-		s.Reason = strings.Replace(s.Reason, "holding", "up, but clients can't reach it", 1)
+		spoil(s, problem.ReasonUnreachable, "up, but clients can't reach it")
 	case len(s.Contested) > 0:
-		s.Reason = strings.Replace(s.Reason, "holding", "up, but another machine has the address, too", 1)
+		spoil(s, problem.ReasonContested, "up, but another machine has the address, too")
+	}
+}
+
+// spoil replaces the reason of a holder whose clients are not served. What else it says is kept.
+func spoil(s *api.Group, code api.Code, what string) {
+	switch s.ReasonCode {
+	case problem.ReasonHolding:
+		s.SetReason(api.Problem{Code: code, What: what})
+	case problem.ReasonHoldingInPart, problem.ReasonHoldingWithTrouble:
+		why := s.ReasonParts
+		why.Code, why.What = code, what+"; "+s.BareReason()
+		s.SetReason(why)
 	}
 }

@@ -170,7 +170,7 @@ func watchdogStatus(w arbiter.Watchdog, own *watchdog) *api.Watchdog {
 	out := &api.Watchdog{Armed: w.Armed(), Device: w.Device, TimeoutMS: w.TimeoutMS, Evidence: w.Proves()}
 	if own != nil {
 		v := own.View()
-		out.State, out.Problem = v.Reason, v.Trouble
+		out.State, out.StateCode, out.Problem = v.Reason, v.ReasonCode, v.Trouble
 	} else if !out.Armed {
 		return nil
 	}

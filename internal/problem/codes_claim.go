@@ -13,3 +13,10 @@ const (
 	NameTaken    Code = "node-name-taken"
 	NodeCopied   Code = "node-copied"
 )
+
+// These keep a node from asking for a group.
+const (
+	NodeNotJoined Code = "node-not-joined"
+	WriterUnknown Code = "database-writer-unknown"
+	MayLackWrites Code = "database-may-lack-writes"
+)
