@@ -5,16 +5,26 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
-// RivalText describes a router of another cluster that uses one of our VRIDs, and the remedy.
-func RivalText(from netip.Addr, vrid uint8, addresses []netip.Addr) string {
+// Rival describes a router of another cluster that uses one of our VRIDs.
+func Rival(from netip.Addr, vrid uint8, addresses []netip.Addr) Problem {
 	var theirs []string
 	for _, a := range addresses {
 		theirs = append(theirs, a.String())
 	}
-	return fmt.Sprintf("%v is of another cluster and has virtual router %d as well, for %s; "+
-		"each takes the other's adverts for its own, so give one of the two clusters another vrid, on all of its nodes", from, vrid, strings.Join(theirs, " "))
+	return Problem{
+		Code:   problem.RivalRouter,
+		What:   fmt.Sprintf("%v is of another cluster and has virtual router %d as well, for %s", from, vrid, strings.Join(theirs, " ")),
+		Remedy: "each takes the other's adverts for its own, so give one of the two clusters another vrid, on all of its nodes",
+	}
+}
+
+// RivalText is the sentence of [Rival].
+func RivalText(from netip.Addr, vrid uint8, addresses []netip.Addr) string {
+	return Rival(from, vrid, addresses).String()
 }
 
 // NetworkProblems are all the reasons in the network why clients may not reach the group. Each has

@@ -73,7 +73,8 @@ type Configuration struct {
 // Machine is one machine of the cluster as this node sees it.
 type Machine struct {
 	Name string `json:"name"`
-	Role string `json:"role"` // member, arbiter
+	Self bool   `json:"self,omitempty"` // it is the node that was asked
+	Role string `json:"role"`           // member, arbiter
 	Boot string `json:"boot"`
 	// BeatAgeMS is how long ago this node saw its beat change; -1 when it never beat.
 	BeatAgeMS int64 `json:"beat_age_ms"`
@@ -95,7 +96,7 @@ type Machine struct {
 	// node's is not armed.
 	Watchdog *Watchdog `json:"watchdog,omitempty"`
 	// Findings are what another node reports of itself, and Unfit is why it can't take groups, by
-	// group. Both are left out while it is silent.
+	// group. Both are left out while it is silent or fenced, and so are a former boot's.
 	Findings *Findings         `json:"findings,omitempty"`
 	Unfit    map[string]string `json:"unfit,omitempty"`
 }

@@ -1,6 +1,10 @@
 package api
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/solevip/solevip/internal/problem"
+)
 
 // Stranger is a machine outside of the cluster that says on the link that it has an address of a
 // group.
@@ -10,11 +14,17 @@ type Stranger struct {
 	MAC       string `json:"mac"`
 }
 
-// ContestedBy says what a stranger means for the group, and what to do.
-func (g Group) ContestedBy(s Stranger) string {
-	has := fmt.Sprintf("another machine has %s (MAC address %s, on %s)", s.Address, s.MAC, s.Interface)
+// Contest says what a stranger means for the group, and what to do.
+func (g Group) Contest(s Stranger) Problem {
+	p := Problem{Code: problem.AddressContested, Group: g.Name, What: fmt.Sprintf("another machine has %s (MAC address %s, on %s)", s.Address, s.MAC, s.Interface)}
 	if g.Up {
-		return has + ", too, and clients reach one or the other; take the address away there"
+		p.What, p.Remedy = p.What+", too, and clients reach one or the other", "take the address away there"
+		return p
 	}
-	return has + ", so it is not claimed; take the address away there, or claim it nevertheless: solevip switchover " + g.Name + " --force"
+	// The forced claim is no Command: it puts the address on two machines, and does not ask first.
+	p.What, p.Remedy = p.What+", so it is not claimed", "take the address away there, or claim it nevertheless: "+problem.Solevip("switchover", g.Name, "--force")
+	return p
 }
+
+// ContestedBy is the sentence of [Group.Contest].
+func (g Group) ContestedBy(s Stranger) string { return g.Contest(s).String() }

@@ -3,14 +3,16 @@ package daemon
 import (
 	"slices"
 	"time"
+
+	"github.com/solevip/solevip/api"
 )
 
 // alarms are what operators should look at. The status shows each for a while, oldest first.
 type alarms []alarm
 
 type alarm struct {
-	text string
-	at   time.Duration
+	api.Problem
+	at time.Duration
 }
 
 const (
@@ -19,20 +21,19 @@ const (
 )
 
 // raise adds an alarm, and reports whether it is new: one that is shown already is only renewed.
-func (a *alarms) raise(now time.Duration, text string) (isNew bool) {
-	isNew = !slices.Contains(a.shown(now), text)
-	*a = slices.DeleteFunc(*a, func(old alarm) bool { return old.text == text })
-	*a = append(*a, alarm{text, now})
+func (a *alarms) raise(now time.Duration, p api.Problem) (isNew bool) {
+	isNew = !slices.Contains(a.shown(now), p)
+	*a = slices.DeleteFunc(*a, func(old alarm) bool { return old.Problem == p })
+	*a = append(*a, alarm{p, now})
 	*a = (*a)[max(0, len(*a)-maxAlarms):]
 	return isNew
 }
 
-// shown are the texts for the status.
-func (a alarms) shown(now time.Duration) []string {
-	var out []string
+// shown are those for the status.
+func (a alarms) shown(now time.Duration) (out []api.Problem) {
 	for _, one := range a {
 		if now < one.at+alarmTime {
-			out = append(out, one.text)
+			out = append(out, one.Problem)
 		}
 	}
 	return out

@@ -5,29 +5,32 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestAlarmsAreShownForAWhile(t *testing.T) {
 	var a alarms
-	if !a.raise(0, "one") || !a.raise(time.Minute, "two") {
+	if !a.raise(0, api.Problem{What: "one"}) || !a.raise(time.Minute, api.Problem{What: "two"}) {
 		t.Error("a first alarm is not new")
 	}
-	if a.raise(2*time.Minute, "one") {
+	if a.raise(2*time.Minute, api.Problem{What: "one"}) {
 		t.Error("an alarm that is shown already is new")
 	}
-	if got := a.shown(2 * time.Minute); !slices.Equal(got, []string{"two", "one"}) {
+	if got := problem.Texts(a.shown(2 * time.Minute)); !slices.Equal(got, []string{"two", "one"}) {
 		t.Errorf("shown: %q", got)
 	}
-	if got := a.shown(time.Minute + alarmTime); !slices.Equal(got, []string{"one"}) {
+	if got := problem.Texts(a.shown(time.Minute + alarmTime)); !slices.Equal(got, []string{"one"}) {
 		t.Errorf("shown once the older one is over: %q", got)
 	}
-	if !a.raise(time.Hour, "one") {
+	if !a.raise(time.Hour, api.Problem{What: "one"}) {
 		t.Error("an alarm that comes back later is not new")
 	}
 	for i := range 2 * maxAlarms {
-		a.raise(time.Hour, fmt.Sprint(i))
+		a.raise(time.Hour, api.Problem{What: fmt.Sprint(i)})
 	}
-	if got := a.shown(time.Hour); len(got) != maxAlarms || got[maxAlarms-1] != "31" {
+	if got := problem.Texts(a.shown(time.Hour)); len(got) != maxAlarms || got[maxAlarms-1] != "31" {
 		t.Errorf("of many are shown: %q", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // certificatePause is how often the certificates are looked at: a renewal ends its warning as soon.
@@ -40,4 +41,14 @@ func watchCertificates(ctx context.Context, read func() []api.Certificate, log *
 			return
 		}
 	}
+}
+
+// certificateProblems say what is to be done about a node's certificates.
+func certificateProblems(node string, all []api.Certificate) (out []api.Problem) {
+	for _, c := range all {
+		if c.Warning != "" {
+			out = append(out, api.Problem{Code: problem.Other, Node: node, What: c.Section + ": " + c.Warning})
+		}
+	}
+	return out
 }

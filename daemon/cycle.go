@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // cycleTime is how much longer a stop may take to switch on a machine that this daemon has cut.
@@ -92,12 +94,14 @@ func (d *Daemon) tendCycles(now time.Duration) {
 }
 
 // leftOff names the silent nodes that a power cycle should have switched on again by now.
-func (v *view) leftOff() []string {
-	var out []string
+func (v *view) leftOff() (out []api.Problem) {
 	for _, n := range v.o.Nodes {
 		_, open := v.record.OpenFence(n.Name)
 		if cycle := v.record.Nodes[n.Name].Cycle; cycle.Owed && !open && v.now >= v.silentAt(n.Name)+cycleTime {
-			out = append(out, fmt.Sprintf("%s was to be switched off and on again by %s, and is not back; if it is off, switch it on", n.Name, cycle.By))
+			out = append(out, api.Problem{
+				Code: problem.NodeLeftOff, Node: n.Name,
+				What: fmt.Sprintf("%s was to be switched off and on again by %s, and is not back", n.Name, cycle.By), Remedy: "if it is off, switch it on",
+			})
 		}
 	}
 	return out

@@ -36,7 +36,6 @@ type Daemon struct {
 
 	// These are for people.
 	alarms       alarms
-	dangers      dangers // as they were found last
 	uncleared    dangers // those that were logged, and have had no all-clear
 	otherFiles   fileCheck
 	certificates []api.Certificate

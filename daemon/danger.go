@@ -8,9 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Two things mean that a failover will not happen, or does not: a group is unprotected when this
@@ -39,16 +41,20 @@ func (v *view) dangers() dangers {
 	out := dangers{}
 	for _, g := range v.groups {
 		for _, n := range v.o.Nodes {
-			if why := v.unreachable(g, n.Name); why != "" {
-				out[danger{g.o.Name, "unprotected", n.Name}] = why
+			if why := v.unreachable(g, n.Name); !why.IsZero() {
+				out[danger{g.o.Name, "unprotected", n.Name}] = why.String()
 			}
 		}
 		ledger := v.ledgerOf(g)
-		if why := v.blocked(ledger); why != "" {
-			out[danger{g.o.Name, "blocked", ledger.Suspect.Node}] = why
+		if why := v.blocked(ledger); !why.IsZero() {
+			out[danger{g.o.Name, "blocked", ledger.Suspect.Node}] = why.String()
 		}
-		v.contests(g, out)
-		v.astray(g, out)
+		for _, s := range g.contested() {
+			out[danger{g.o.Name, contestedKind, s.Address}] = v.contestedBy(g, s).String()
+		}
+		for _, why := range problem.Texts(g.astray()) {
+			out[danger{g.o.Name, unreachableKind, why}] = why
+		}
 		if g.keeper != nil {
 			v.databaseDangers(g, g.keeper.Report(), out)
 		}
@@ -177,68 +183,92 @@ func (v *view) ledgerOf(g *group) arbiter.Group {
 	return v.record.Groups[g.o.Name]
 }
 
+// agreed is [view.ledgerOf] under the name by which the ledger knows the group.
+func (v *view) agreed(g *group) arbiter.Group {
+	if name := g.nameIn(v.record); name != g.o.Name {
+		return v.record.Groups[name]
+	}
+	return v.ledgerOf(g)
+}
+
+// obstacles are why a group is unprotected or blocked, in words that name it.
+func (v *view) obstacles(g *group) (out []api.Problem) {
+	for _, p := range v.unprotected(g) {
+		out = append(out, ofGroup(g.o.Name, "group "+g.o.Name+" is unprotected", p))
+	}
+	if p := v.blocked(v.agreed(g)); !p.IsZero() {
+		out = append(out, ofGroup(g.o.Name, "group "+g.o.Name+" is blocked", p))
+	}
+	return out
+}
+
 // unprotected says why this node could not take a group over, for each peer that it couldn't take it from.
-func (v *view) unprotected(g *group) []string {
-	var out []string
+func (v *view) unprotected(g *group) (out []api.Problem) {
 	for _, n := range v.o.Nodes {
-		if why := v.unreachable(g, n.Name); why != "" {
+		if why := v.unreachable(g, n.Name); !why.IsZero() {
 			out = append(out, why)
 		}
 	}
 	return out
 }
 
-// unreachable says why a group could not be taken over from a node, or "".
-func (v *view) unreachable(g *group, node string) string {
+// unreachable says why a group could not be taken over from a node; it is zero if it could.
+func (v *view) unreachable(g *group, node string) api.Problem {
 	_, member := g.o.Priority[node]
 	fault := v.paths[node].fault
 	switch {
 	case g.o.Protection != arbiter.ProtectFence || !g.o.Member || !member || node == v.o.Node:
-		return ""
 	case slices.ContainsFunc(v.o.Nodes, func(n Node) bool { return n.Name == node && v.watched(g, n) }):
-		return ""
 	case v.o.Fencing[node] == nil:
-		return fmt.Sprintf("no fence device of %s is known here; name one under fencing.%s", node, node)
+		return api.Problem{
+			Code: problem.NoFenceDevice, Node: node,
+			What: fmt.Sprintf("no fence device of %s is known on %s", node, v.o.Node), Remedy: "name one under fencing." + node,
+		}
 	case fault != nil:
-		return fmt.Sprintf("no fence path to %s works (%v); repair it, then: solevip fence test %s", node, fault, node)
+		return api.Problem{
+			Code: problem.FencePathBroken, Node: node, What: fmt.Sprintf("no fence path to %s works (%v)", node, fault),
+			Remedy: "repair it, then", Command: problem.Solevip("fence", "test", node), RunOn: v.o.Node,
+		}
 	}
-	return ""
+	return api.Problem{}
 }
 
 // blocked says why nobody may take a group: its suspect must not be fenced, or the last fence of it
-// that ended, failed.
-func (v *view) blocked(g arbiter.Group) string {
+// that ended, failed. It is zero otherwise.
+func (v *view) blocked(g arbiter.Group) api.Problem {
 	if g.Suspect.IsZero() || g.Protection != arbiter.ProtectFence {
-		return ""
+		return api.Problem{}
 	}
-	if why := v.spared(g.Suspect.Node, g); why != "" {
+	if why := v.spared(g.Suspect.Node, g); !why.IsZero() {
 		return why
 	}
-	if why := claim.Stranded(v.record, g, v.pulses[g.Suspect.Node], v.now, v.o.TTL, v.o.Margin); why != "" {
+	if why := claim.WhyStranded(v.record, g, v.pulses[g.Suspect.Node], v.now, v.o.TTL, v.o.Margin); !why.IsZero() {
 		return why
 	}
 	for _, f := range slices.Backward(v.record.Fences) {
 		switch {
 		case f.Target != g.Suspect || f.State == arbiter.FenceOpen:
 		case f.State == arbiter.FenceFailed:
-			return fmt.Sprintf("%s is not proved off (%s: %s); mend its fence device, or, if it is certainly off: solevip fence confirm %s",
-				f.Target.Node, f.Outcome, f.Detail, f.Target.Node)
+			return api.Problem{
+				Code: problem.NotProvedOff, Node: f.Target.Node, What: fmt.Sprintf("%s is not proved off (%s: %s)", f.Target.Node, f.Outcome, f.Detail),
+				Remedy: "mend its fence device, or, if it is certainly off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
+			}
 		default:
-			return ""
+			return api.Problem{}
 		}
 	}
-	return ""
+	return api.Problem{}
 }
 
-// spared says why nobody may fence a group's suspect on a node, or "". A daemon that was just
+// spared says why nobody may fence a group's suspect on a node, if so. A daemon that was just
 // started may still answer for its former one.
-func (v *view) spared(node string, g arbiter.Group) string {
+func (v *view) spared(node string, g arbiter.Group) api.Problem {
 	p, patience := v.pulses[node], v.o.TTL
 	if p.Node.Boot.Space() != g.Suspect.Space() { // it waits for the end of that one's lease
 		patience += claim.TakeoverFrom(p.Node, v.o.TTL, v.o.Margin)
 	}
 	if p.Node.Boot.Follows(g.Suspect) && v.now < p.Began+patience {
-		return ""
+		return api.Problem{}
 	}
-	return claim.Spared(v.record, g, v.o.Node, v.now >= v.silentAt(node))
+	return claim.WhySpared(v.record, g, v.o.Node, v.now >= v.silentAt(node))
 }

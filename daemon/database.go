@@ -357,7 +357,7 @@ func (v *view) tellServers() string {
 	for _, g := range v.groups {
 		if g.keeper != nil {
 			name := g.nameIn(v.record)
-			out[name] = g.served(v.unreachable(g, v.record.Groups[name].Data.Writer))
+			out[name] = g.served(v.unreachable(g, v.record.Groups[name].Data.Writer).String())
 			if data := v.record.Groups[name].Data; data.IsOrdinary(v.o.Node) && !data.IsDetached() && out[name].Life != "" {
 				s := out[name]
 				s.Life, s.Note = "", ordinary

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Detach has the ledger agree that this node's server is an ordinary one, or is so no more.
@@ -120,8 +121,8 @@ func (v *view) detach(req api.DetachRequest) (detachment, error) {
 	return detachment{c, g.keeper}, nil
 }
 
-// detachWarnings name what a detach that was left half done does to this node's servers.
-func (v *view) detachWarnings() (out []string) {
+// halfDetached names what a detach that was left half done does to this node's servers.
+func (v *view) halfDetached() (out []api.Problem) {
 	for _, g := range v.groups {
 		data := v.record.Groups[g.nameIn(v.record)].Data
 		if !data.IsDetached() || !g.o.Member {
@@ -131,18 +132,22 @@ func (v *view) detachWarnings() (out []string) {
 		if g.keeper != nil {
 			r = g.keeper.Report()
 		}
-		var why string
+		var why, remedy string
 		switch writer := data.Writer == v.o.Node; {
 		case g.keeper == nil && !data.IsOrdinary(v.o.Node):
-			why = "still needs solevip to start; put database: back into the file, run solevip reload, then"
+			why, remedy = "still needs solevip to start", "put database: back into the file, run solevip reload, then"
 		case r.At == 0:
 		case writer && !r.Writable:
-			why = "takes no writes, and solevip doesn't open it; start it if it is down, then"
+			why, remedy = "takes no writes, and solevip doesn't open it", "start it if it is down, then"
 		case !writer && r.Writable:
-			why = "takes writes, although " + data.Writer + " is the writer; make it read-only, then"
+			why, remedy = "takes writes, although "+data.Writer+" is the writer", "make it read-only, then"
 		}
 		if why != "" {
-			out = append(out, fmt.Sprintf("the database of %s is detached, and the server on %s %s: solevip db detach %[1]s", g.o.Name, v.o.Node, why))
+			out = append(out, api.Problem{
+				Code: problem.DetachUnfinished, Group: g.o.Name, Node: v.o.Node,
+				What:   fmt.Sprintf("the database of %s is detached, and the server on %s %s", g.o.Name, v.o.Node, why),
+				Remedy: remedy, Command: problem.Solevip("db", "detach", g.o.Name), RunOn: v.o.Node,
+			})
 		}
 	}
 	return out

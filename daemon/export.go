@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // exportTime is how long a read of the ledger may take for a backup.
@@ -122,13 +123,13 @@ func (o *Options) witnesses(r arbiter.Record) (nodes []string) {
 }
 
 // moving warns of a ledger whose move isn't finished.
-func (v *view) moving() []string {
-	switch r := v.record; {
-	case r.Sealed():
-		return []string{fmt.Sprintf("%s sealed the ledger for a move, so there is no failover; run solevip ledger import with the new file, "+
-			"then restart the daemons with it, holders last. To call the move off: solevip ledger unseal", r.Seal.Operator)}
-	case r.Absent() != "":
-		return []string{r.WhyAbsent()}
+func (v *view) moving() []api.Problem {
+	if v.record.Sealed() {
+		// Unsealing is no Command: after the import it would leave two ledgers that give out groups.
+		return []api.Problem{{
+			Code: problem.LedgerSealed, What: v.record.Seal.Operator + " sealed the ledger for a move, so there is no failover",
+			Remedy: "run solevip ledger import with the new file, then restart the daemons with it, holders last. To call the move off: solevip ledger unseal",
+		}}
 	}
-	return nil
+	return present(v.record.AbsenceProblem())
 }

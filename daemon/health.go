@@ -74,7 +74,7 @@ func (d *Daemon) assess(now time.Duration, g *group) {
 		}
 		g.unfit, g.unfitCode = "", ""
 		d.log.Info("this node may hold the group again", "group", g.o.Name)
-		d.step(now, g, g.welcome(now, d.view(now).ended != "")...)
+		d.step(now, g, g.welcome(now, !d.view(now).ended.IsZero())...)
 		for _, r := range g.routers {
 			if !r.deaf && r.cut == nil {
 				d.route(now, r, vrrp.Started{})

@@ -7,9 +7,11 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -149,10 +151,13 @@ func (g *group) afterStuck(self string) string {
 }
 
 // stuckHooks warns of killed hooks that still exist.
-func (v *view) stuckHooks() (out []string) {
+func (v *view) stuckHooks() (out []api.Problem) {
 	for _, g := range v.groups {
 		if g.stuck != "" {
-			out = append(out, fmt.Sprintf("group %s: killed %s of a hook hangs in the kernel; %s", g.o.Name, g.stuck, g.afterStuck(v.o.Node)))
+			out = append(out, api.Problem{
+				Code: problem.HookStuck, Group: g.o.Name, Node: v.o.Node,
+				What: fmt.Sprintf("group %s: killed %s of a hook hangs in the kernel of %s", g.o.Name, g.stuck, v.o.Node), Remedy: g.afterStuck(v.o.Node),
+			})
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/claim"
 )
 
@@ -22,8 +23,8 @@ type kernelWorker struct {
 
 	ended chan struct{} // closed when run is done
 
-	surveyed func(moved []string, unreachable map[string][]string) // hears how the addresses stand; nil: nobody does
-	doubtful bool                                                  // some were unreachable
+	surveyed func(moved []string, unreachable map[string][]api.Problem) // hears how the addresses stand; nil: nobody does
+	doubtful bool                                                       // some were unreachable
 }
 
 // kernelJob is one thing to do to one group.

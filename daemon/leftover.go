@@ -1,13 +1,16 @@
 package daemon
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A daemon is killed while it holds a group, and the file that the next one begins with doesn't give
@@ -110,15 +113,17 @@ func (d *Daemon) dropLeftovers(now time.Duration) {
 }
 
 // unreturned warns of groups that this boot has by the ledger, and that nothing here gives back.
-func (v *view) unreturned() []string {
-	var out []string
+func (v *view) unreturned() (out []api.Problem) {
 	for name, g := range v.record.Groups {
 		if (g.Holder == v.o.Boot || g.Suspect == v.o.Boot) && !v.returns(name) {
-			out = append(out, "by the ledger "+v.o.Node+" still has group "+name+", and its file says otherwise, so no other node can take it: "+
-				"restore the group's former settings in the file and run solevip reload, then make the change")
+			out = append(out, api.Problem{
+				Code: problem.GroupNotInFile, Group: name, Node: v.o.Node,
+				What:   "by the ledger " + v.o.Node + " still has group " + name + ", and its file says otherwise, so no other node can take it",
+				Remedy: "restore the group's former settings in the file and run solevip reload, then make the change",
+			})
 		}
 	}
-	slices.Sort(out)
+	slices.SortFunc(out, func(a, b api.Problem) int { return cmp.Compare(a.Group, b.Group) })
 	return out
 }
 

@@ -152,8 +152,7 @@ func (d *Daemon) checkOncePerSecond(now time.Duration) {
 	d.closeForgotten(now)
 	d.tendCycles(now)
 	d.dropLeftovers(now)
-	d.dangers = d.view(now).dangers()
-	d.uncleared = d.dangers.report(d.uncleared, d.log, d.notices)
+	d.uncleared = d.view(now).dangers().report(d.uncleared, d.log, d.notices)
 	for _, g := range d.groups {
 		g.noteHolder(d.o.Node, d.o.Nodes)
 		if g.lacksLink() {

@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // maintenance is the ledger's, as this node saw it: the ledger has no clock, so its time is counted
@@ -43,6 +45,17 @@ func (m *maintenance) status(now time.Duration) *api.Maintenance {
 	}
 	return &api.Maintenance{
 		Operator: m.Operator, Reason: m.Reason, By: m.By, LeftMS: (m.until - now).Milliseconds(), At: wallTime(m.At),
+	}
+}
+
+// problem is zero unless something is held back now.
+func (m *maintenance) problem(now time.Duration) api.Problem {
+	if !m.On || now >= m.until {
+		return api.Problem{}
+	}
+	return api.Problem{
+		Code: problem.Maintenance, What: fmt.Sprintf("maintenance by %s (%s): nobody is fenced, and nothing that needs a fence is taken over", m.Operator, m.Reason),
+		Remedy: "to end it sooner", Command: problem.Solevip("maintenance", "off"),
 	}
 }
 

@@ -21,7 +21,7 @@ type notices struct {
 	fences []arbiter.Fence      // likewise
 	known  bool                 // a record came
 	old    bool                 // and the machines have seen it: what the ledger says from now on is new
-	ended  string
+	ended  api.Problem
 }
 
 func newNotices(o Options) *notices {
@@ -63,7 +63,7 @@ func (n *notices) group(v *view, g *group) {
 		Name: g.o.Name, Role: role, Epoch: in.Epoch, Holder: in.Holder.Node, Previous: in.Previous, Evidence: string(in.Evidence),
 	}
 	if f.Holder == v.o.Node || f.Holder == "" && in.Suspect.Node == v.o.Node {
-		f.Blocked = v.blocked(in) // every node sees it; the holder tells, or else the suspect
+		f.Blocked = v.blocked(in).String() // every node sees it; the holder tells, or else the suspect
 	}
 	if looked && was.Same(f) {
 		return
@@ -110,14 +110,14 @@ func (n *notices) state(v *view) {
 		return
 	}
 	for _, g := range v.groups {
-		n.send(n.Unprotected(time.Now(), g.o.Name, v.unprotected(g))...)
+		n.send(n.Unprotected(time.Now(), g.o.Name, problem.Texts(v.unprotected(g)))...)
 	}
 	if v.o.Ledger != nil {
 		n.send(n.Quorum(time.Now(), v.health.Quorum, v.health.Problem)...)
 	}
 	if v.ended != n.ended {
 		n.ended = v.ended
-		n.send(n.Alarm(time.Now(), "", v.o.Node+" has stopped holding and claiming groups: "+v.ended))
+		n.send(n.Alarm(time.Now(), "", v.o.Node+" has stopped holding and claiming groups: "+v.ended.String()))
 	}
 }
 

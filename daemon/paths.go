@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // paths are the last checks of the fence devices, by the node whose power they cut.
@@ -198,15 +199,17 @@ func (p path) status(now time.Duration, recorded map[string]arbiter.Device) []ap
 
 // unidentified names the nodes with devices that know whose power they cut, and that nobody has
 // looked at yet. What is wrong with a device comes first, and is said elsewhere.
-func (v *view) unidentified() []string {
-	var out []string
+func (v *view) unidentified() (out []api.Problem) {
 	for _, n := range v.o.Nodes {
 		known := func(h checked) bool {
 			_, recorded := v.record.Devices[n.Name][h.Device]
 			return h.Identity != "" && h.Err == nil && !recorded
 		}
 		if v.known && slices.ContainsFunc(v.paths[n.Name].checks, known) {
-			out = append(out, fmt.Sprintf("nobody has checked that the fence devices of %s cut %s; do it once, on any other member: solevip fence test %s", n.Name, n.Name, n.Name))
+			out = append(out, api.Problem{
+				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("nobody has checked that the fence devices of %s cut %[1]s", n.Name),
+				Remedy: "do it once, on any other member", Command: problem.Solevip("fence", "test", n.Name), RunOn: v.o.Node,
+			})
 		}
 	}
 	return out

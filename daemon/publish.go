@@ -1,8 +1,6 @@
 package daemon
 
 import (
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,8 +8,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/internal/lasterror"
-	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/findings"
 )
 
 // publisher collects what only this node knows, for the ledger: its findings, and the changes of
@@ -100,8 +97,8 @@ func (d *Daemon) publish(now time.Duration) {
 	}
 	p.lookedAt, p.dueAt = now, now+d.o.PublishEvery
 	p.unsure, p.changes = p.unsure.Append(arbiter.HistoryOf(p.changes...)), nil
-	findings := d.view(now).findings(d.alarms.shown(now), d.certificates, d.dangers)
-	c := arbiter.Publish{Node: d.o.Node, Findings: encodeFindings(findings, d.view(now).packedFailures()), History: p.unsure, Short: d.o.ShortHistory}
+	v := d.view(now)
+	c := arbiter.Publish{Node: d.o.Node, Findings: findings.Encode(d.findings(v), v.packedFailures(), d.o.Boot), History: p.unsure, Short: d.o.ShortHistory}
 	if c.History == "" && c.Findings == d.record.Findings[c.Node] || d.record.Readable(c) != nil {
 		return
 	}
@@ -115,47 +112,22 @@ func (d *Daemon) publish(now time.Duration) {
 }
 
 // findings are what the other nodes can't read from the ledger or see for themselves.
-func (v *view) findings(alarms []string, certificates []api.Certificate, dangers dangers) api.Findings {
+func (d *Daemon) findings(v *view) api.Findings {
 	f := api.Findings{Version: v.o.Version, CanFence: map[string]bool{}}
 	for node, p := range v.paths {
 		f.CanFence[node] = p.fault == nil
 	}
-	for x, why := range dangers {
-		switch x.kind {
-		case contestedKind:
-			f.Warnings = append(f.Warnings, x.String()+": "+why)
-		case databaseKind, serverDownKind, unprovedKind:
-			if why != "" {
-				f.Warnings = append(f.Warnings, fmt.Sprintf("database of %s: %s", x.group, why))
-			}
-		}
-	}
-	slices.Sort(f.Warnings)
-	f.Warnings = slices.Concat(v.refusedFile(), api.Status{Certificates: certificates}.Dangers(), f.Warnings, alarms, problem.Texts(v.localProblems()), v.o.Warnings, problem.Texts(v.o.Problems))
+	ownLedger := slices.DeleteFunc(slices.Clone(v.health.Problems), func(p api.Problem) bool { return p.Node != v.o.Node })
+	f.Problems = slices.Concat(ownLedger, certificateProblems(v.o.Node, d.certificates), v.groupProblems(v.databaseProblems, v.contests),
+		v.unreturned(), d.alarms.shown(v.now), v.localProblems(), v.fileProblems())
 	return f
 }
 
-// encodeFindings leaves out the warnings that don't fit into the ledger, and counts them.
-func encodeFindings(f api.Findings, failed *lasterror.Packed) string {
-	const mostWarnings = 10
-	all := f.Warnings
-	for n := min(len(all), mostWarnings); n >= 0; n-- {
-		f.Warnings, f.MoreWarnings = all[:n], len(all)-n
-		if b, err := json.Marshal(struct {
-			api.Findings
-			Failed *lasterror.Packed `json:"failed,omitempty"`
-		}{f, failed}); err == nil && len(b) <= arbiter.MaxFindings {
-			return string(b)
-		}
-	}
-	return ""
-}
-
-// decodeFindings returns nil for a node that has published none.
-func decodeFindings(text string) *api.Findings {
-	var f api.Findings
-	if text == "" || json.Unmarshal([]byte(text), &f) != nil {
+// findingsOf are those that a node has published. They are nil unless they are current: its present
+// boot wrote them, and still beats.
+func (v *view) findingsOf(node string) *api.Findings {
+	if _, beat := v.pulses[node]; !beat || v.record.Nodes[node].Fenced || v.now >= v.silentAt(node) {
 		return nil
 	}
-	return &f
+	return findings.Of(&v.record, node)
 }

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -11,21 +10,20 @@ import (
 
 // rivals names routers of another cluster that have the number of one of our virtual routers. Each
 // takes the other's adverts for its own: a group stays down here for as long as such a one is active.
-func (v *view) rivals() []string {
-	var out []string
+func (v *view) rivals() (out []api.Problem) {
 	for _, g := range v.groups {
-		for _, text := range v.rivalsOf(g) {
-			out = append(out, fmt.Sprintf("group %s: %s", g.o.Name, text))
+		for _, p := range v.rivalsOf(g) {
+			out = append(out, ofGroup(g.o.Name, "group "+g.o.Name, p))
 		}
 	}
 	return out
 }
 
-func (v *view) rivalsOf(g *group) (out []string) {
+func (v *view) rivalsOf(g *group) (out []api.Problem) {
 	for i, r := range g.routers {
 		h, at, heard := r.fsm.Last()
 		if heard && v.now < at+r.fsm.DownInterval() && v.isRival(h, g.o.Instances[i].Router.Addresses) {
-			out = append(out, api.RivalText(h.From, r.fsm.VRID(), h.Advert.Addresses))
+			out = append(out, api.Rival(h.From, r.fsm.VRID(), h.Advert.Addresses))
 		}
 	}
 	return out

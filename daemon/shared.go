@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // What must be the same on every node travels with each registration, as a text in the ledger, and
@@ -95,7 +96,7 @@ func short(value string) string {
 }
 
 // differences says key by key where another node's text differs from this node's facts.
-func differences(facts map[string]string, node, theirs string) []string {
+func differences(facts map[string]string, self, node, theirs string) []string {
 	first, rest, _ := strings.Cut(theirs, "\n")
 	detail := strings.TrimPrefix(first, "detail ")
 	if !slices.Contains(details, detail) {
@@ -111,14 +112,14 @@ func differences(facts map[string]string, node, theirs string) []string {
 	}
 	var out []string
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if says := difference(key, node, here, there); says != "" && !slices.Contains(out, says) {
+		if says := difference(key, self, node, here, there); says != "" && !slices.Contains(out, says) {
 			out = append(out, says)
 		}
 	}
 	return out
 }
 
-func difference(key, node string, here, there map[string]string) string {
+func difference(key, self, node string, here, there map[string]string) string {
 	mine, isHere := here[key]
 	their, isThere := there[key]
 	key = asInFile(key)
@@ -128,17 +129,18 @@ func difference(key, node string, here, there map[string]string) string {
 	case isHere && isThere && (strings.HasPrefix(mine, "#") || strings.HasPrefix(their, "#")):
 		return key + " differs"
 	case isHere && isThere:
-		return fmt.Sprintf("%s is %s here and %s on %s", key, mine, their, node)
+		return fmt.Sprintf("%s is %s on %s and %s on %s", key, mine, self, their, node)
 	case isHere:
-		return fmt.Sprintf("%s is only here", whole(key, there))
+		return fmt.Sprintf("%s is only on %s", whole(key, there), self)
 	}
 	return fmt.Sprintf("%s is only on %s", whole(key, here), node)
 }
 
 // asInFile writes the key of an instance as check does. The ledger counts instances from 1.
 func asInFile(key string) string {
-	group, number, _ := strings.Cut(key, ".instances.")
-	if n, err := strconv.Atoi(number); err == nil {
+	group, in := groupOf(key)
+	number, isInstance := strings.CutPrefix(key, group+".instances.")
+	if n, err := strconv.Atoi(number); in && isInstance && err == nil {
 		return fmt.Sprintf("%s.instances[%d]", group, n-1)
 	}
 	return key
@@ -174,35 +176,38 @@ type fileCheck struct {
 }
 
 // compared is the text that a node registered, and what is to be said of it.
-type compared struct{ text, warning string }
+type compared struct {
+	text    string
+	problem api.Problem
+}
 
-// warnings name the nodes that run with another file than this one.
-func (c *fileCheck) warnings(self string, nodes []Node, r arbiter.Record) []string {
-	var out []string
+// problems name the nodes that run with another file than this one.
+func (c *fileCheck) problems(self string, nodes []Node, r arbiter.Record) (out []api.Problem) {
 	for _, n := range nodes {
 		text := r.Nodes[n.Name].Shared
 		if n.Name == self || text == "" || r.Nodes[n.Name].Fenced || r.Expects(n.Name) {
 			continue
 		}
 		if c.compared[n.Name].text != text {
-			c.compared[n.Name] = compared{text, otherFile(differences(c.facts, n.Name, text), n.Name)}
+			c.compared[n.Name] = compared{text, otherFile(differences(c.facts, self, n.Name, text), self, n.Name)}
 		}
-		if w := c.compared[n.Name].warning; w != "" {
-			out = append(out, w)
-		}
+		out = append(out, present(c.compared[n.Name].problem)...)
 	}
 	return out
 }
 
-// otherFile is the warning for what was found, or "".
-func otherFile(found []string, node string) string {
+// otherFile is the problem that the differences are; it is zero without any.
+func otherFile(found []string, self, node string) api.Problem {
 	if len(found) == 0 {
-		return ""
+		return api.Problem{}
 	}
 	more := ""
 	if extra := len(found) - sharedShown; extra > 0 {
 		found, more = found[:sharedShown], fmt.Sprintf("; and %d more", extra)
 	}
-	return fmt.Sprintf("%s "+api.OtherFile+" than this node: %s%s; use the same file on every node, and on one after the other: solevip reload",
-		node, strings.Join(found, "; "), more)
+	return api.Problem{
+		Code: problem.OtherFile, Node: node,
+		What:   fmt.Sprintf("%s was started with another file than %s: %s%s", node, self, strings.Join(found, "; "), more),
+		Remedy: "use the same file on every node, and on one after the other", Command: problem.Solevip("reload"),
+	}
 }

@@ -26,26 +26,30 @@ func TestDifferencesAreTold(t *testing.T) {
 		want        []string
 	}{
 		"the same file": {},
-		"another value": {their: map[string]string{"ledger.ttl": "5s"}, want: []string{"ledger.ttl is 3s here and 5s on db2"}},
+		"another value": {their: map[string]string{"ledger.ttl": "5s"}, want: []string{"ledger.ttl is 3s on db1 and 5s on db2"}},
 		"a node only here": {
-			mine: map[string]string{"cluster.nodes.db3": "member 10.0.0.7"}, want: []string{"cluster.nodes.db3 is only here"},
+			mine: map[string]string{"cluster.nodes.db3": "member 10.0.0.7"}, want: []string{"cluster.nodes.db3 is only on db1"},
 		},
 		"a whole group only there is one line": {
 			mine: map[string]string{"groups.nfs.protection": "", "groups.nfs.priority.db1": ""}, want: []string{"groups.nfs is only on db2"},
 		},
 		"a key of a group": {
-			their: map[string]string{"groups.nfs.priority.db1": ""}, want: []string{"groups.nfs.priority.db1 is only here"},
+			their: map[string]string{"groups.nfs.priority.db1": ""}, want: []string{"groups.nfs.priority.db1 is only on db1"},
 		},
 		"a long value differs somewhere": {
 			mine: map[string]string{"groups.mysql.instances.1": long}, their: map[string]string{"groups.mysql.instances.1": long + "x"},
 			want: []string{"groups.mysql.instances[0] differs"},
+		},
+		"a group is named like a key": {
+			mine: map[string]string{"groups.instances.instances.1": long}, their: map[string]string{"groups.instances.instances.1": long + "x"},
+			want: []string{"groups.instances.instances[0] differs"},
 		},
 		"a long value is the same": {
 			mine: map[string]string{"groups.mysql.instances.1": long}, their: map[string]string{"groups.mysql.instances.1": long},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := differences(over(tt.mine), "db2", sharedText(over(tt.their)))
+			got := differences(over(tt.mine), "db1", "db2", sharedText(over(tt.their)))
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Error(diff)
 			}
@@ -66,7 +70,7 @@ func TestALargeFileIsToldInLessDetail(t *testing.T) {
 		groups       int
 		detail, want string
 	}{
-		{1, "all", "groups.g0.protection is fence here and lease on db2"},
+		{1, "all", "groups.g0.protection is fence on db1 and lease on db2"},
 		{40, "groups", "groups.g0 differs"},
 		{400, "sum", "groups differs"},
 	} {
@@ -82,10 +86,10 @@ func TestALargeFileIsToldInLessDetail(t *testing.T) {
 		if len(text) > sharedLimit || !strings.HasPrefix(text, "detail "+tt.detail+"\n") {
 			t.Errorf("%d groups: %d bytes, %.20q", tt.groups, len(text), text)
 		}
-		if diff := cmp.Diff([]string{tt.want}, differences(mine, "db2", text)); diff != "" {
+		if diff := cmp.Diff([]string{tt.want}, differences(mine, "db1", "db2", text)); diff != "" {
 			t.Errorf("%d groups: %s", tt.groups, diff)
 		}
-		if got := differences(mine, "db2", sharedText(mine)); len(got) > 0 {
+		if got := differences(mine, "db1", "db2", sharedText(mine)); len(got) > 0 {
 			t.Errorf("%d groups, the same file: %q", tt.groups, got)
 		}
 	}
@@ -93,7 +97,7 @@ func TestALargeFileIsToldInLessDetail(t *testing.T) {
 
 func TestATextThatIsNotUnderstoodSaysNothing(t *testing.T) {
 	for _, text := range []string{"", "detail none\n", "detail newer\nx y\n", "nonsense"} {
-		if got := differences(facts(), "db2", text); got != nil {
+		if got := differences(facts(), "db1", "db2", text); got != nil {
 			t.Errorf("%q: %q", text, got)
 		}
 	}
@@ -116,7 +120,7 @@ func TestNodesWithAnotherFileAreNamed(t *testing.T) {
 		{"now it has this node's", map[string]arbiter.Node{"db2": {Shared: same}}, 0},
 		{"this node is not compared with itself", map[string]arbiter.Node{"db1": {Shared: other}}, 0},
 	} {
-		if got := check.warnings("db1", nodes, arbiter.Record{Nodes: tt.nodes}); len(got) != tt.want {
+		if got := check.problems("db1", nodes, arbiter.Record{Nodes: tt.nodes}); len(got) != tt.want {
 			t.Errorf("%s: %q", tt.name, got)
 		}
 	}

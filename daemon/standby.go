@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // standbyOf is why a node must not have any group, or "".
@@ -17,11 +18,12 @@ func standbyOf(r arbiter.Record, node string) string {
 }
 
 // standby names the nodes that were taken out of service: a forgotten one is no backup.
-func (v *view) standby() []string {
-	var out []string
+func (v *view) standby() (out []api.Problem) {
 	for _, n := range v.o.Nodes {
 		if why := standbyOf(v.record, n.Name); why != "" {
-			out = append(out, fmt.Sprintf("%s, and takes nothing until: solevip node online %s", why, n.Name))
+			out = append(out, api.Problem{
+				Code: problem.NodeOnStandby, Node: n.Name, What: why, Remedy: "it takes nothing until", Command: problem.Solevip("node", "online", n.Name),
+			})
 		}
 	}
 	return out

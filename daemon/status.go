@@ -40,7 +40,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	for _, g := range d.groups {
 		s.Groups = append(s.Groups, v.groupStatus(g, s.Quorum))
 	}
-	s.Problems = d.ownProblems(v, s, l)
+	s.Problems = d.ownProblems(v, l)
 	s.Warnings = problem.Texts(s.Problems)
 	if d.o.Balancer != nil {
 		s.VirtualServers = d.o.Balancer.Status()
@@ -55,54 +55,79 @@ func (d *Daemon) status(now time.Duration) api.Status {
 }
 
 // ownProblems are all that this node finds itself.
-func (d *Daemon) ownProblems(v *view, s api.Status, l LedgerStatus) []api.Problem {
-	texts := problem.FromTexts
-	all := slices.Concat([]api.Problem{}, texts(d.o.Warnings...), d.o.Problems, texts(v.refusedFile()...), l.problems(), texts(v.moving()...), texts(d.alarms.shown(v.now)...))
-	if v.ended != "" {
-		all = append(all, texts(v.ended)...)
+func (d *Daemon) ownProblems(v *view, l LedgerStatus) []api.Problem {
+	all := slices.Concat(v.fileProblems(), l.problems(), v.moving(), d.alarms.shown(v.now), present(v.ended, d.maintenance.problem(v.now)),
+		v.groupProblems(v.obstacles, v.databaseProblems, v.contests), certificateProblems(d.o.Node, d.certificates),
+		v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
+		d.otherFiles.problems(d.o.Node, d.o.Nodes, d.record), v.localProblems())
+	own := make([]api.Problem, len(all)) // never null in JSON
+	for i, p := range all {
+		own[i], own[i].ReportedBy = p, d.o.Node
 	}
-	if m := s.Maintenance; m != nil {
-		all = append(all, texts(fmt.Sprintf("maintenance by %s (%s): nobody is fenced, and nothing that needs a fence is taken over; to end it sooner: solevip maintenance off", m.Operator, m.Reason))...)
+	return own
+}
+
+// present leaves out the problems that are zero.
+func present(all ...api.Problem) []api.Problem { return slices.DeleteFunc(all, api.Problem.IsZero) }
+
+// ofGroup makes a problem one of a group. Lead names the group, and is put before what is wrong.
+func ofGroup(group, lead string, p api.Problem) api.Problem {
+	p.Group, p.What = group, lead+": "+p.What
+	return p
+}
+
+// groupProblems are those that some finders have of any group, sorted by their sentences.
+func (v *view) groupProblems(finders ...func(*group) []api.Problem) (out []api.Problem) {
+	for _, g := range v.groups {
+		for _, find := range finders {
+			out = append(out, find(g)...)
+		}
 	}
-	all = append(all, texts(slices.Concat(s.Dangers(), v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
-		d.otherFiles.warnings(d.o.Node, d.o.Nodes, d.record))...)...)
-	all = append([]api.Problem{}, slices.Concat(all, v.localProblems())...)
-	for i := range all {
-		all[i].ReportedBy = d.o.Node
+	slices.SortStableFunc(out, func(a, b api.Problem) int { return cmp.Compare(a.What, b.What) })
+	return out
+}
+
+// databaseProblems are those of this node's server behind a group.
+func (v *view) databaseProblems(g *group) (out []api.Problem) {
+	if g.keeper == nil {
+		return nil
 	}
-	return all
+	for _, p := range problem.FromTexts(v.databaseStatus(g).Warnings...) {
+		out = append(out, ofGroup(g.o.Name, "database of "+g.o.Name, p))
+	}
+	return out
 }
 
 // problems are all of the ledger's, with and without a code.
 func (l LedgerStatus) problems() []api.Problem {
-	var first []api.Problem
-	if l.Problem != "" {
-		first = problem.FromTexts(l.Problem)
-	}
-	all := slices.Concat(first, l.Problems, problem.FromTexts(l.Warnings...))
 	// A ledger may fill the deprecated fields with the sentences of its problems.
 	coded := problem.Texts(l.Problems)
-	return slices.DeleteFunc(all, func(p api.Problem) bool {
-		return p.Code == problem.Other && !slices.Contains(l.Problems, p) && slices.Contains(coded, p.What)
-	})
+	plain := func(texts ...string) []api.Problem {
+		return problem.FromTexts(slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return text == "" || slices.Contains(coded, text) })...)
+	}
+	return slices.Concat(plain(l.Problem), l.Problems, plain(l.Warnings...))
 }
 
-// refusedFile warns that the last reload failed.
-func (v *view) refusedFile() []string {
+// fileProblems are those of the file that is in force, and that the last reload failed.
+func (v *view) fileProblems() []api.Problem {
+	out := slices.Concat(problem.FromTexts(v.o.Warnings...), v.o.Problems)
 	if refused := v.o.File.Refused; len(refused) > 0 {
-		return []string{fmt.Sprintf("%s is not in force as it is now, but as it was before: %s; correct it, then: solevip reload", v.o.File.File, refused[0])}
+		out = append(out, api.Problem{
+			Code: problem.FileRefused, Node: v.o.Node,
+			What:   fmt.Sprintf("on %s, %s is not in force as it is now, but as it was before: %s", v.o.Node, v.o.File.File, refused[0]),
+			Remedy: "correct it, then", Command: problem.Solevip("reload"), RunOn: v.o.Node,
+		})
 	}
-	return nil
+	return out
 }
 
 // localProblems are about this node's own machine and network. It publishes them for the others.
 func (v *view) localProblems() []api.Problem {
-	var texts []string
+	var out []api.Problem
 	if v.watchdog != nil {
-		texts = v.watchdog.warnings(v.o.Node, v.groups)
+		out = v.watchdog.problems(v.o.Node, v.groups)
 	}
-	out := problem.FromTexts(slices.Concat(texts, v.unheard(), v.unsent(), v.mismatches(), v.rivals(), v.outOfReach(), v.detachWarnings(), v.stuckHooks())...)
-	out = append(out, balancerProblems(v.o.Balancer)...)
+	out = slices.Concat(out, v.unheard(), v.unsent(), v.mismatches(), v.rivals(), v.outOfReach(), v.halfDetached(), v.stuckHooks(), balancerProblems(v.o.Balancer))
 	if v.o.Troubles != nil {
 		out = append(out, problem.FromTexts(v.o.Troubles()...)...)
 	}
@@ -113,11 +138,13 @@ func (v *view) localProblems() []api.Problem {
 }
 
 // barred names the nodes that wait for an operator's word.
-func (v *view) barred() []string {
-	var out []string
+func (v *view) barred() (out []api.Problem) {
 	for _, n := range v.o.Nodes {
 		if v.record.Nodes[n.Name].Barred {
-			out = append(out, fmt.Sprintf("%s was fenced and came back; it holds nothing until: solevip fence unfence %s", n.Name, n.Name))
+			out = append(out, api.Problem{
+				Code: problem.NodeBarred, Node: n.Name, What: n.Name + " was fenced and came back",
+				Remedy: "it holds nothing until", Command: problem.Solevip("fence", "unfence", n.Name),
+			})
 		}
 	}
 	return out
@@ -126,8 +153,7 @@ func (v *view) barred() []string {
 // unheard says why nothing moves though VRRP is silent: its word is a hint, and the ledger shows
 // that the holder is well. A holder that still fences or promotes sends no adverts, so it is left
 // out.
-func (v *view) unheard() []string {
-	var out []string
+func (v *view) unheard() (out []api.Problem) {
 	for _, g := range v.groups {
 		is := g.machine.View()
 		holder := is.Group.Holder.Node
@@ -136,8 +162,11 @@ func (v *view) unheard() []string {
 		}
 		for _, r := range g.routers {
 			if r.fsm.State() == vrrp.Waiting {
-				out = append(out, fmt.Sprintf("group %s stays where it is: %s renews, but its VRRP adverts are not heard here (%s); let IP protocol 112 through",
-					g.o.Name, holder, r.fsm.Why()))
+				out = append(out, api.Problem{
+					Code: problem.AdvertsUnheard, Group: g.o.Name, Node: v.o.Node,
+					What:   fmt.Sprintf("group %s stays where it is: %s renews, but its VRRP adverts are not heard on %s (%s)", g.o.Name, holder, v.o.Node, r.fsm.Why()),
+					Remedy: "let IP protocol 112 through",
+				})
 			}
 		}
 	}
@@ -145,7 +174,7 @@ func (v *view) unheard() []string {
 }
 
 func (v *view) machineStatus(n Node) api.Machine {
-	m := api.Machine{Name: n.Name, Role: "member", BeatAgeMS: -1, FencePathOK: v.paths.ok(n.Name), FencePaths: v.paths[n.Name].status(v.now, v.record.Devices[n.Name])}
+	m := api.Machine{Name: n.Name, Self: n.Name == v.o.Node, Role: "member", BeatAgeMS: -1, FencePathOK: v.paths.ok(n.Name), FencePaths: v.paths[n.Name].status(v.now, v.record.Devices[n.Name])}
 	if n.Arbiter {
 		m.Role = "arbiter"
 	}
@@ -162,7 +191,7 @@ func (v *view) machineStatus(n Node) api.Machine {
 		m.Silent = v.now >= v.silentAt(n.Name)
 		m.Boot = p.Node.Boot.Kernel + "/" + p.Node.Boot.Incarnation
 		if n.Name != v.o.Node && !m.Silent && !m.Fenced {
-			m.Findings, m.Unfit = decodeFindings(v.record.Findings[n.Name]), p.Node.AllUnfit()
+			m.Findings, m.Unfit = v.findingsOf(n.Name), p.Node.AllUnfit()
 		}
 	}
 	return m
@@ -172,16 +201,14 @@ func (v *view) groupStatus(g *group, quorum bool) api.Group {
 	s := api.Group{Name: g.o.Name, Protection: string(g.o.Protection), Addresses: g.o.Addresses, Members: g.members, Reads: g.o.Reads}
 	s.Checks, s.Database = g.checkStatus(), v.databaseStatus(g)
 	name := g.nameIn(v.record)
-	ledger := v.record.Groups[name]
+	ledger := v.agreed(g)
 	is := g.machine.View()
 	role, why := v.roleOf(g)
 	s.Role = role
 	s.SetReason(why)
 	if g.o.Member {
 		s.Up = is.Up
-		if name == g.o.Name {
-			ledger = is.Group
-		} else {
+		if name != g.o.Name {
 			s.KnownAs = name
 		}
 	}
@@ -199,7 +226,7 @@ func (v *view) groupStatus(g *group, quorum bool) api.Group {
 	}
 	s.Held = v.held(g, s.Holder, quorum)
 	s.Epoch, s.Suspect, s.Next = ledger.Epoch, ledger.Suspect.Node, ledger.Next
-	s.Unprotected, s.Blocked = v.unprotected(g), v.blocked(ledger)
+	s.Unprotected, s.Blocked = problem.Texts(v.unprotected(g)), v.blocked(ledger).String()
 	s.Contested, s.Instances = g.contested(), g.instances()
 	v.describeNetwork(g, &s)
 	s.Evidence, s.Previous = string(ledger.Evidence), ledger.Previous
@@ -241,19 +268,21 @@ func (v *view) upgrade() *api.Upgrade {
 
 // unrecorded warns of groups of which the ledger doesn't know the addresses. A holder records them
 // with its first beat after an upgrade, so whoever hasn't is down, or has another file.
-func (v *view) unrecorded() []string {
+func (v *view) unrecorded() (out []api.Problem) {
 	if !v.record.KnowsAddresses() {
 		return nil
 	}
-	var out []string
 	for _, name := range v.record.Unrecorded() {
 		g := v.record.Groups[name]
 		node := cmp.Or(g.Suspect.Node, g.Holder.Node)
 		if g.Suspect.IsZero() && v.renews(v.now, node) {
 			continue
 		}
-		out = append(out, fmt.Sprintf("the ledger doesn't know which addresses %s has, or had, as group %s, and until it does, no group can be taken that was free before; start %s, or, if it is certainly off: solevip fence confirm %s",
-			node, name, node, node))
+		out = append(out, api.Problem{
+			Code: problem.AddressesUnrecorded, Group: name, Node: node,
+			What:   fmt.Sprintf("the ledger doesn't know which addresses %s has, or had, as group %s, and until it does, no group can be taken that was free before", node, name),
+			Remedy: "start " + node + ", or, if it is certainly off", Command: problem.Solevip("fence", "confirm", node),
+		})
 	}
 	return out
 }

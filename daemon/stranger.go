@@ -100,12 +100,19 @@ func (g *group) contested() []api.Stranger {
 	return out
 }
 
-// contests are the dangers that strangers are.
-func (v *view) contests(g *group, out dangers) {
-	seen := api.Group{Name: g.o.Name, Up: g.machine.View().Up}
+// contestedBy says what a stranger means for a group on this node.
+func (v *view) contestedBy(g *group, s api.Stranger) api.Problem {
+	p := api.Group{Name: g.o.Name, Up: g.machine.View().Up}.Contest(s)
+	p.Node = v.o.Node
+	return p
+}
+
+// contests are the problems that a group's strangers are.
+func (v *view) contests(g *group) (out []api.Problem) {
 	for _, s := range g.contested() {
-		out[danger{g.o.Name, contestedKind, s.Address}] = seen.ContestedBy(s)
+		out = append(out, ofGroup(g.o.Name, "group "+g.o.Name+" is "+contestedKind, v.contestedBy(g, s)))
 	}
+	return out
 }
 
 const contestedKind = "contested"

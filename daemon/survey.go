@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -15,13 +14,33 @@ type Surveyor interface {
 	Survey() (moved []string, unreachable map[string][]string, err error)
 }
 
+// ProblemSurveyor is a [Surveyor] that gives its reasons as problems. It is preferred.
+type ProblemSurveyor interface {
+	SurveyProblems() (moved []string, unreachable map[string][]api.Problem, err error)
+}
+
+// surveyOf surveys by whichever method a kernel has. One that has none finds nothing.
+func surveyOf(k Kernel) (moved []string, unreachable map[string][]api.Problem, err error) {
+	switch k := k.(type) {
+	case ProblemSurveyor:
+		return k.SurveyProblems()
+	case Surveyor:
+		moved, texts, err := k.Survey()
+		unreachable = map[string][]api.Problem{}
+		for group, why := range texts {
+			unreachable[group] = problem.FromTexts(why...)
+		}
+		return moved, unreachable, err
+	}
+	return nil, nil, nil
+}
+
 // survey looks around after the kernel was put right.
 func (w *kernelWorker) survey() {
-	s, can := w.kernel.(Surveyor)
-	if !can || w.surveyed == nil {
+	if w.surveyed == nil {
 		return
 	}
-	moved, unreachable, err := s.Survey()
+	moved, unreachable, err := surveyOf(w.kernel)
 	if err != nil {
 		w.log.Warn("can't find out whether clients reach the addresses", "error", err)
 		return
@@ -33,7 +52,7 @@ func (w *kernelWorker) survey() {
 }
 
 // surveyed has the loop hear what a survey found.
-func (d *Daemon) surveyed(moved []string, unreachable map[string][]string) {
+func (d *Daemon) surveyed(moved []string, unreachable map[string][]api.Problem) {
 	d.post(func(now time.Duration) {
 		for _, name := range moved {
 			if g := d.byName[name]; g != nil && g.machine.View().Up {
@@ -50,22 +69,20 @@ func (d *Daemon) surveyed(moved []string, unreachable map[string][]string) {
 
 const unreachableKind = "out of reach"
 
-// astray are the dangers that addresses are up where no client gets an answer from them.
-func (v *view) astray(g *group, out dangers) {
-	if g.machine.View().Up {
-		for _, why := range g.unreachable {
-			out[danger{g.o.Name, unreachableKind, why}] = why
-		}
+// astray says which addresses of a group are up where no client gets an answer from them.
+func (g *group) astray() []api.Problem {
+	if len(g.unreachable) == 0 || !g.machine.View().Up {
+		return nil
 	}
+	return g.unreachable
 }
 
-// outOfReach is the same for the status.
-func (v *view) outOfReach() (all []string) {
+// outOfReach is the same of all groups, for the status.
+func (v *view) outOfReach() (all []api.Problem) {
 	for _, g := range v.groups {
-		if g.machine.View().Up {
-			for _, why := range g.unreachable {
-				all = append(all, fmt.Sprintf("group %s: %s", g.o.Name, why))
-			}
+		for _, p := range g.astray() {
+			p.Node = v.o.Node
+			all = append(all, ofGroup(g.o.Name, "group "+g.o.Name, p))
 		}
 	}
 	return all
@@ -73,11 +90,11 @@ func (v *view) outOfReach() (all []string) {
 
 // describeNetwork adds to a group's status what in the network keeps clients from it.
 func (v *view) describeNetwork(g *group, s *api.Group) {
-	s.Rivals = v.rivalsOf(g)
+	s.Rivals = problem.Texts(v.rivalsOf(g))
 	if !s.Up {
 		return
 	}
-	switch s.Unreachable = g.unreachable; {
+	switch s.Unreachable = problem.Texts(g.unreachable); {
 	case len(s.Unreachable) > 0:
 		spoil(s, problem.ReasonUnreachable, "up, but clients can't reach it")
 	case len(s.Contested) > 0:

@@ -1,6 +1,10 @@
 package daemon
 
-import "time"
+import (
+	"time"
+
+	"github.com/solevip/solevip/api"
+)
 
 // view is what this node knows at one moment. What it shows of nodes and groups, and what it
 // answers to operators, follows from that alone. It is for use at once: the loop goes on to change
@@ -12,13 +16,13 @@ type view struct {
 	roster
 	paths    paths
 	watchdog *watchdog
-	ended    string // why this node may do nothing more, or ""
+	ended    api.Problem // why this node may do nothing more, if so
 }
 
 func (d *Daemon) view(now time.Duration) *view {
-	ended := ""
+	var ended api.Problem
 	if d.session != nil {
-		ended = d.session.End()
+		ended = d.session.WhyEnded()
 	}
 	return &view{now, &d.o, d.ledger, d.roster, d.paths, d.watchdog, ended}
 }

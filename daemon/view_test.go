@@ -61,11 +61,11 @@ func TestAGroupIsBlockedByASuspectThatIsNotProvedOff(t *testing.T) {
 	v := viewOf(arbiter.Group{Epoch: 2, Holder: bootOf("db1"), Suspect: bootOf("db2")})
 	v.now = v.silentAt("db2")
 	in := v.record.Groups["db"]
-	if why := v.blocked(in); why != "" {
+	if why := v.blocked(in).String(); why != "" {
 		t.Errorf("before any fence: %q", why)
 	}
 	v.record.Fences = []arbiter.Fence{{Target: in.Suspect, State: arbiter.FenceFailed, Outcome: "unknown"}}
-	if why := v.blocked(in); !strings.Contains(why, "solevip fence confirm db2") {
+	if why := v.blocked(in).String(); !strings.Contains(why, "solevip fence confirm db2") {
 		t.Errorf("after one that failed: %q", why)
 	}
 }

@@ -230,7 +230,8 @@ func TestAMismatchIsShownWhileItLasts(t *testing.T) {
 			}
 		}
 		shown := func() bool {
-			const want = "group db, virtual router 50, configured otherwise on 10.0.0.1: the addresses differ: only there 10.0.0.101; only here 10.0.0.100"
+			const want = "group db, virtual router 50, configured otherwise on 10.0.0.1: the addresses differ: only there 10.0.0.101; only here 10.0.0.100" +
+				" (as db2 sees it); give both routers the same settings"
 			return slices.Contains(c.status("db2").Warnings, want)
 		}
 		speak(5 * time.Minute)

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Watchdog resets the machine unless it is fed, as package watchdog's devices do. Its methods are called
@@ -144,22 +145,24 @@ func (w *watchdog) reportEnd(log *slog.Logger) {
 	}
 }
 
-// warnings are what an operator should know of a node's own watchdog.
-func (w *watchdog) warnings(node string, groups []*group) []string {
-	var out []string
+// problems are what an operator should know of a node's own watchdog.
+func (w *watchdog) problems(node string, groups []*group) (out []api.Problem) {
 	v := w.View()
+	add := func(code problem.Code, what, remedy string) {
+		out = append(out, api.Problem{Code: code, Node: node, Device: v.Device.Name, What: "the watchdog of " + node + " " + what, Remedy: remedy})
+	}
 	if v.Trouble != "" {
-		out = append(out, "the watchdog of "+node+" does not work: "+v.Trouble)
+		add(problem.WatchdogBroken, "does not work: "+v.Trouble, "check the device, and that no other program has it open")
 	}
 	if v.Starved {
-		out = append(out, "the watchdog of "+node+" is "+v.Reason)
+		add(problem.WatchdogStarved, "is "+v.Reason, "it resets "+node+" unless that ends in time")
 	}
 	counts := func(g *group) bool { return g.protected() && g.o.Accept.Takes(arbiter.WatchdogAssumed) }
 	if v.Open && !v.Device.Hard && slices.ContainsFunc(groups, counts) {
-		out = append(out, fmt.Sprintf("the watchdog of %s (%s) stops with its kernel or its daemon: it is never evidence", node, v.Device.Name))
+		add(problem.WatchdogSoft, "("+v.Device.Name+") stops with its kernel or its daemon: it is never evidence", "use a hardware watchdog, or a fence device")
 	}
 	if v.Open && !v.Device.Stops {
-		out = append(out, fmt.Sprintf("the watchdog of %s can't be stopped (nowayout): %v after the daemon ends it resets the machine", node, v.Device.Timeout))
+		add(problem.WatchdogUnstoppable, fmt.Sprintf("can't be stopped (nowayout): %v after the daemon ends it resets the machine", v.Device.Timeout), "load its driver with nowayout=0")
 	}
 	return out
 }

@@ -1,5 +1,7 @@
 package vip
 
+import "github.com/solevip/solevip/internal/problem"
+
 // Nobody acknowledges an announcement. A router may ignore it, a switch may filter the address, and
 // a cloud may not have moved it. So the holder pings the gateway twice: from the virtual address,
 // and from its own. The reply to the first takes the way that clients' packets take. The second
@@ -10,7 +12,7 @@ type verification struct {
 	over    bool // it does, or there is no way to find out
 	missed  int  // rounds in which only the machine's own address got a reply
 	ignored int  // rounds without any reply
-	why     string
+	why     problem.Problem
 }
 
 // enoughRounds outlast a lost packet, and the second burst of announcements.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // verifier finds out whether gateways have learnt where the addresses are; see [verification]. It
@@ -56,8 +58,11 @@ func (k *Kernel) verify(up []*group, links map[string]link) (again []string) {
 			u.of.missed = 0
 			continue
 		}
-		u.of.why = fmt.Sprintf("%v is up on %s, but the gateway %v answers pings only from this node's own address: the network has not learnt where %[1]v is; "+
-			"clear the gateway's ARP or neighbour entry, and look for a filter at the switch port or in the cloud", u.IP(), name, gateway)
+		u.of.why = problem.Problem{
+			Code:   problem.GatewayStale,
+			What:   fmt.Sprintf("%v is up on %s, but the gateway %v answers pings only from the node's own address: the network has not learnt where %[1]v is", u.IP(), name, gateway),
+			Remedy: "clear the gateway's ARP or neighbour entry, and look for a filter at the switch port or in the cloud",
+		}
 		v.sent = append(v.sent, pingPair{u.group, u.of, v.ping(u.IP(), gateway, index), v.ping(netip.Addr{}, gateway, index)})
 	}
 	return again

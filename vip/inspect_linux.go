@@ -29,9 +29,11 @@ func Unroutable(addresses []Address) ([]string, error) {
 	for i, a := range addresses {
 		found, _ := l.find([]string{a.Interface}) // a missing interface is another finding
 		if on := found[a.Interface]; on.running && !a.KeepPrefix {
-			if out[i], err = l.noRoute(a, "would be", a.Interface, on.index); err != nil {
+			why, err := l.noRoute(a, "would be", a.Interface, on.index)
+			if err != nil {
 				return nil, err
 			}
+			out[i] = why.String()
 		}
 	}
 	return out, nil

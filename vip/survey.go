@@ -1,5 +1,7 @@
 package vip
 
+import "github.com/solevip/solevip/internal/problem"
+
 // Survey is how the addresses that are up stand to the network around them.
 type Survey struct {
 	// Moved are groups of which the neighbours must be told anew where the addresses are: these were
@@ -8,4 +10,6 @@ type Survey struct {
 	Moved []string
 	// Unreachable says, by group, which addresses clients can't reach, and why.
 	Unreachable map[string][]string
+	// Problems are the same, with codes.
+	Problems map[string][]problem.Problem
 }

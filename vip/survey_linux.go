@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // spot is where neighbours find an address.
@@ -21,7 +23,7 @@ type spot struct {
 func (k *Kernel) Survey() (Survey, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s := Survey{Unreachable: map[string][]string{}}
+	s := Survey{Unreachable: map[string][]string{}, Problems: map[string][]problem.Problem{}}
 	now := k.clock()
 	up := slices.DeleteFunc(k.sorted(), func(g *group) bool { return !g.permit.Valid(now) || now >= g.open || len(g.allowed) == 0 })
 	if len(up) == 0 {
@@ -37,8 +39,9 @@ func (k *Kernel) Survey() (Survey, error) {
 		}
 		for _, a := range g.allowed {
 			why, err := k.unreachable(g, a, links)
-			if why != "" {
-				s.Unreachable[g.name] = append(s.Unreachable[g.name], why)
+			if !why.IsZero() {
+				s.Unreachable[g.name] = append(s.Unreachable[g.name], why.String())
+				s.Problems[g.name] = append(s.Problems[g.name], why)
 			}
 			errs = append(errs, err)
 		}
@@ -71,11 +74,11 @@ func (g *group) missed(a Address) {
 	}
 }
 
-// unreachable says why clients can't reach an address that is up, or "".
-func (k *Kernel) unreachable(g *group, a Address, links map[string]link) (string, error) {
+// unreachable says why clients can't reach an address that is up, if so.
+func (k *Kernel) unreachable(g *group, a Address, links map[string]link) (problem.Problem, error) {
 	on := links[a.Interface]
 	if !on.running {
-		return "", nil
+		return problem.Problem{}, nil
 	}
 	if v := g.verified[a.subject()]; v != nil && v.fails() {
 		return v.why, nil
@@ -84,7 +87,7 @@ func (k *Kernel) unreachable(g *group, a Address, links map[string]link) (string
 	if name != a.Interface {
 		parent, err := k.links.find([]string{name})
 		if err != nil {
-			return "", err
+			return problem.Problem{}, err
 		}
 		ways = append(ways, parent[name].index)
 	}
@@ -99,18 +102,18 @@ func (g *group) below(name string) string {
 	return name
 }
 
-// noRoute says that none of some links leads to an address's network, or "". Of an address without
+// noRoute says that none of some links leads to an address's network, if so. Of an address without
 // a network nobody knows where its clients are.
-func (l *links) noRoute(a Address, verb, name string, ways ...int) (string, error) {
+func (l *links) noRoute(a Address, verb, name string, ways ...int) (problem.Problem, error) {
 	if a.Prefix.IsSingleIP() || perLink(a.IP()) {
-		return "", nil
+		return problem.Problem{}, nil
 	}
 	var there []string
 	for _, n := range l.networks {
 		switch {
 		case !slices.Contains(ways, n.index) || n.Addr().Is6() != a.IP().Is6():
 		case n.Contains(a.IP()):
-			return "", nil
+			return problem.Problem{}, nil
 		case !perLink(n.Addr()):
 			there = append(there, n.Prefix.String())
 		}
@@ -118,11 +121,11 @@ func (l *links) noRoute(a Address, verb, name string, ways ...int) (string, erro
 	for _, index := range ways { // one that came without an address, as routers advertise them
 		routes, err := l.routesBy(index, a.IP().Is6())
 		if err != nil {
-			return "", fmt.Errorf("list of routes: %w", err)
+			return problem.Problem{}, fmt.Errorf("list of routes: %w", err)
 		}
 		for _, r := range routes {
 			if to := prefixOf(r.Dst, a.IP().Is6()); r.Gw == nil && to.Contains(a.IP()) && !to.IsSingleIP() {
-				return "", nil
+				return problem.Problem{}, nil
 			}
 		}
 	}
@@ -130,8 +133,11 @@ func (l *links) noRoute(a Address, verb, name string, ways ...int) (string, erro
 	if len(there) > 0 {
 		have = strings.Join(there, " and ")
 	}
-	return fmt.Sprintf("%v %s on %s, which has %s: no route leads to clients in %v; give %s an address there, or correct the address in the file",
-		a.IP(), verb, name, have, a.Prefix.Masked(), name), nil
+	return problem.Problem{
+		Code:   problem.NoRouteToClients,
+		What:   fmt.Sprintf("%v %s on %s, which has %s: no route leads to clients in %v", a.IP(), verb, name, have, a.Prefix.Masked()),
+		Remedy: "give " + name + " an address there, or correct the address in the file",
+	}, nil
 }
 
 // routesBy lists the routes of a link. All addresses of a survey share one listing.

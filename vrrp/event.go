@@ -3,6 +3,8 @@ package vrrp
 import (
 	"fmt"
 	"net/netip"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Event is something that happened. The events of this package are all there are.
@@ -97,7 +99,10 @@ type Unwant struct{ Why string }
 type Send struct{ Priority uint8 }
 
 // Alarm is what an operator should look at. The same alarm about the same router is raised once a minute.
-type Alarm struct{ Text string }
+type Alarm struct {
+	Text    string // the sentence of Problem
+	Problem problem.Problem
+}
 
 // Mismatch says that another router of this virtual router is configured otherwise, or (Over) that it is no longer so.
 // [Machine.Mismatches] lists those that last.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // heard is an ADVERTISEMENT that was received (RFC 9568 sections 6.4 and 7.1).
@@ -79,7 +81,7 @@ func (m *Machine) heardInActive(e Heard) {
 		// To answer would be answered.
 		m.alarm(twinRouter, e.From, "another router adverts with our address %v at our priority %d", e.From, p)
 	case higher && m.cfg.Protected:
-		m.alarm(foreignRouter, e.From, "%v adverts this group at priority %d while we hold it (at %d): ignored; find out who it is", e.From, p, m.priority)
+		m.alarm(foreignRouter, e.From, "%v adverts this group at priority %d while we hold it (at %d): ignored", e.From, p, m.priority)
 	case higher || m.late():
 		why := activeRouter(e)
 		m.owing = false
@@ -90,7 +92,7 @@ func (m *Machine) heardInActive(e Heard) {
 		m.retreat(why)
 	default:
 		if m.cfg.Protected {
-			m.alarm(foreignRouter, e.From, "%v adverts this group at priority %d while we hold it (at %d): answered; find out who it is", e.From, p, m.priority)
+			m.alarm(foreignRouter, e.From, "%v adverts this group at priority %d while we hold it (at %d): answered", e.From, p, m.priority)
 		}
 		m.answer() // Adver_Timer runs on
 	}
@@ -150,6 +152,13 @@ const (
 	otherRouter
 )
 
+// problemOf has the code and the remedy of each kind.
+var problemOf = [...]problem.Problem{
+	foreignRouter: {Code: problem.ForeignRouter, Remedy: "find out who it is"},
+	twinRouter:    {Code: problem.TwinRouter},
+	otherRouter:   {Code: problem.AdvertMisrouted},
+}
+
 const (
 	alarmEvery = time.Minute
 	alarmsKept = 16 // sources are anybody's to invent: more are not remembered, and not raised
@@ -169,5 +178,7 @@ func (m *Machine) alarm(k kind, from netip.Addr, format string, args ...any) {
 		return
 	}
 	m.alarmed[c] = m.now
-	m.do(Alarm{fmt.Sprintf(format, args...)})
+	p := problemOf[k]
+	p.What = fmt.Sprintf(format, args...)
+	m.do(Alarm{Text: p.String(), Problem: p})
 }

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
@@ -313,9 +314,9 @@ func (k kernel) Sweep(keep []string) (kept []string, err error) {
 	return kept, err
 }
 
-func (k kernel) Survey() (moved []string, unreachable map[string][]string, err error) {
+func (k kernel) SurveyProblems() (moved []string, unreachable map[string][]api.Problem, err error) {
 	s, err := k.Kernel.Survey()
-	return s.Moved, s.Unreachable, err
+	return s.Moved, s.Problems, err
 }
 
 func (k kernel) Reconcile() (mended []string, err error) {

@@ -1,0 +1,147 @@
+// Package findings is the form in which a node's [api.Findings] are kept in the ledger. It decides
+// what is left out when they don't fit, and not what a node finds or whether it is still true.
+package findings
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/lasterror"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// stored has each problem once: its sentence in Warnings, where every release looks for it, and the
+// rest in the label with the same index. Older releases write neither Boot nor Labels.
+type stored struct {
+	Version         string            `json:"version"`
+	Boot            string            `json:"boot,omitempty"`
+	CanFence        map[string]bool   `json:"can_fence,omitempty"`
+	NoQuorumWithout []string          `json:"no_quorum_without,omitempty"`
+	Failed          *lasterror.Packed `json:"failed,omitempty"`
+	Warnings        []string          `json:"warnings,omitempty"`
+	Labels          []label           `json:"labels,omitempty"`
+	MoreWarnings    int               `json:"more_warnings,omitempty"`
+}
+
+// withLabels is the version of the ledger that the first release with labels knows.
+const withLabels = 3
+
+// Encode returns at most [arbiter.MaxFindings] bytes. It stores f.Problems, not f.Warnings, in the
+// room that the rest leaves. Long texts are shortened first; then the least urgent problems are
+// left out, and counted.
+func Encode(f api.Findings, failed *lasterror.Packed, by arbiter.Boot) string {
+	all := slices.Clone(f.Problems)
+	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(rank(a.Code), rank(b.Code)) })
+	bare := stored{Version: f.Version, Boot: digest(by), CanFence: f.CanFence, NoQuorumWithout: f.NoQuorumWithout, Failed: failed, MoreWarnings: len(all)}
+	bare.forgetFencePaths()
+	var s stored
+	for _, longest := range []int{math.MaxInt, 400, 200} {
+		if s = bare.with(all, longest); s.MoreWarnings == 0 {
+			break
+		}
+	}
+	if !s.fits() {
+		return ""
+	}
+	return s.String()
+}
+
+// rank puts first what keeps a group down, then what keeps clients from it.
+func rank(c problem.Code) int {
+	switch c {
+	case problem.PromoteFailed, problem.DemoteFailed:
+		return 0
+	case problem.HookStuck, problem.ServerDown, problem.NotSetUp, problem.AddressContested, problem.NoRouteToClients, problem.GatewayStale, problem.RivalRouter:
+		return 1
+	case problem.Other:
+		return 3
+	}
+	return 2
+}
+
+// forgetFencePaths makes room in a cluster of dozens of long names. Working paths go first: a path
+// that is not listed is unknown, so nobody relies on it.
+func (s *stored) forgetFencePaths() {
+	s.CanFence = maps.Clone(s.CanFence)
+	for _, works := range []bool{true, false} {
+		for _, node := range slices.Sorted(maps.Keys(s.CanFence)) {
+			if s.fits() {
+				return
+			}
+			if s.CanFence[node] == works {
+				delete(s.CanFence, node)
+			}
+		}
+	}
+}
+
+// with adds problems until one doesn't fit.
+func (s stored) with(all []api.Problem, longest int) stored {
+	for _, p := range all {
+		p.What, p.Remedy, p.Command = shorten(p.What, longest), shorten(p.Remedy, longest), strings.ToValidUTF8(p.Command, "?")
+		next := s
+		next.Warnings, next.Labels, next.MoreWarnings = append(s.Warnings, p.String()), append(s.Labels, labelOf(p)), s.MoreWarnings-1
+		if !next.fits() {
+			break
+		}
+		s = next
+	}
+	return s
+}
+
+// shorten cuts the middle out of a text: its start names the subject, and a program's error ends
+// with the cause. The result is valid UTF-8, so JSON keeps its length.
+func shorten(text string, longest int) string {
+	text = strings.ToValidUTF8(text, "?")
+	if len(text) <= longest {
+		return text
+	}
+	return strings.ToValidUTF8(text[:longest/2]+"…"+text[len(text)-longest/2:], "")
+}
+
+func (s stored) fits() bool { return len(s.String()) <= arbiter.MaxFindings }
+
+func (s stored) String() string {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(s) // strings and numbers always encode
+	return string(bytes.TrimSpace(b.Bytes()))
+}
+
+func digest(b arbiter.Boot) string {
+	sum := sha256.Sum256([]byte(b.Kernel + "/" + b.Incarnation))
+	return fmt.Sprintf("%x", sum[:4])
+}
+
+// Of returns what a node's registered boot has published. It is nil if there is nothing, or only
+// what a former boot left.
+func Of(r *arbiter.Record, node string) *api.Findings {
+	var s stored
+	n := r.Nodes[node]
+	if json.Unmarshal([]byte(r.Findings[node]), &s) != nil {
+		return nil
+	}
+	// An older release names no boot, and replaces its findings as soon as it has registered.
+	if older := s.Boot == "" && n.Knows < withLabels; !older && s.Boot != digest(n.Boot) {
+		return nil
+	}
+	f := api.Findings{Version: s.Version, CanFence: s.CanFence, NoQuorumWithout: s.NoQuorumWithout, Warnings: s.Warnings, MoreWarnings: s.MoreWarnings}
+	f.Problems = problem.FromTexts(s.Warnings...)
+	for i, text := range s.Warnings {
+		if len(s.Labels) == len(s.Warnings) {
+			f.Problems[i] = s.Labels[i].problem(text)
+		}
+		f.Problems[i].ReportedBy = node
+	}
+	return &f
+}
