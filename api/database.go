@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Database is what is known of the data behind a group.
@@ -31,6 +33,10 @@ type Database struct {
 	NoFailover string `json:"no_failover,omitempty"`
 	// Unread says that Writer is "" because the node has not reached the ledger since it started.
 	Unread bool `json:"unread,omitempty"`
+	// NoWrites is why no server is known to take writes. It is zero while the holder's does.
+	NoWrites Problem `json:"no_writes,omitzero"`
+	// Named says that Writer writes because of Entrusted, and has no partner yet.
+	Named bool `json:"named,omitempty"`
 }
 
 // Data says in one line who writes, and who has every acknowledged write; "" without a database.
@@ -49,10 +55,16 @@ func (g Group) Data() string {
 		return fmt.Sprintf("nobody writes; %s. Bring the newest data back, or: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
 	case !g.Held || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
+	case d.NoWrites.Code == problem.DatabaseUnreported || d.node(d.Writer).Unknown:
+		return d.Writer + " wrote last, and there is no fresh report from it"
 	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):
 		return fmt.Sprintf("nobody writes; %s wrote last, and its server is down", d.Writer)
+	case !d.NoWrites.IsZero():
+		return "nobody writes; " + d.NoWrites.What
 	case d.Partner == "":
 		return d.Writer + " writes, alone: no other node has all of its writes"
+	case d.node(d.Partner).Off || d.node(d.Partner).Unknown:
+		return fmt.Sprintf("%s writes; there is no fresh report from %s, so it can't take over now", d.Writer, d.Partner)
 	case !g.Paired() && (!d.node(d.Partner).Up || d.node(d.Partner).Why == ""):
 		return fmt.Sprintf("%s writes; the server of %s is down or has restarted, so it can't take over now", d.Writer, d.Partner)
 	case !g.Paired() && d.node(d.Partner).Complete:
@@ -76,7 +88,7 @@ func (d *Database) node(name string) DatabaseNode {
 // Paired reports whether the group's database has a writer, and a partner that may take over.
 func (g Group) Paired() bool {
 	d := g.Database
-	return d != nil && g.Held && d.Partner != "" && !slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool {
+	return d != nil && g.Held && d.NoWrites.IsZero() && d.Partner != "" && !slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool {
 		return n.Node == d.Writer && !n.Up || n.Node == d.Partner && !n.MayTakeOver
 	})
 }
@@ -88,6 +100,10 @@ type DatabaseNode struct {
 	MayTakeOver bool   `json:"may_take_over"`
 	Why         string `json:"why,omitempty"`  // not
 	Note        string `json:"note,omitempty"` // what is wrong there
+	// Off says that the node is proved off, and Unknown that it is silent, or was not heard yet. Up is
+	// false then, and the heartbeats are those of its last report.
+	Off     bool `json:"off,omitempty"`
+	Unknown bool `json:"unknown,omitempty"`
 	// Detached says that db detach ran on the node, and db init did not since.
 	Detached bool `json:"detached,omitempty"`
 	// Complete says that it is proved to have every acknowledged write, so a switchover may go there.
@@ -130,6 +146,14 @@ type DatabaseProblem struct {
 	Remedy string `json:"remedy,omitempty"`
 	Breaks bool   `json:"breaks,omitempty"` // the promise can't be kept while it lasts
 	Kept   bool   `json:"kept,omitempty"`   // it names what solevip removed from the server, and kept
+	Code   Code   `json:"code,omitempty"`   // absent from a daemon of an older release
+	// Command works when it is pasted on the server's node. Remedy then leads up to it.
+	Command string `json:"command,omitempty"`
+}
+
+// Advice is the remedy with its command.
+func (p DatabaseProblem) Advice() string {
+	return Problem{Remedy: p.Remedy, Command: p.Command}.Advice()
 }
 
 // DatabaseNodes is a [Node] that answers what operators ask of databases.

@@ -88,7 +88,7 @@ func (v *view) databaseDangers(g *group, r database.Report, out dangers) {
 	if !in.Writes() || !v.record.Current(in.Holder) || v.record.MayWrite(name, in.Data.Partner, partner.Life) != nil {
 		out[danger{g.o.Name, unprovedKind, ""}] = ""
 	}
-	kind, warnings := databaseKind, v.databaseWarnings(g, r)
+	kind, warnings := databaseKind, problem.Texts(v.databaseWarnings(g, r))
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
 	case !r.Up && v.now >= g.outage:

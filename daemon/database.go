@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -98,7 +97,7 @@ func (d *Daemon) tendDatabase(now time.Duration, g *group) {
 		return
 	}
 	if in := v.record.Groups[g.nameIn(v.record)]; in.Data.Partner != "" || in.Holder.IsZero() {
-		g.alone = never - lonely
+		g.alone = never - proof.PairingTime
 	} else {
 		g.alone = min(g.alone, now)
 	}
@@ -262,16 +261,10 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	if in.Writes() && in.Data.Partner != "" && v.now < v.silentAt(in.Data.Writer) {
 		s.NoFailover = v.noFailover(in.Data.Writer)
 	}
+	s.NoWrites = v.dataDown(g)
+	s.Named = s.Entrusted != "" && s.Partner == "" && in.Data.Epoch <= in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
-		n := v.record.Nodes[name]
-		told, _ := n.Server(g.nameIn(v.record))
-		side, verdict := v.proofOf(g).Side(name), v.proofOf(g).Verdict(name)
-		node := api.DatabaseNode{
-			Node: name, Up: told.Life != "" || told.Note == hasExtra || told.Note == ordinary, Detached: in.Data.IsOrdinary(name),
-			MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: told.Note,
-			Untrusted: name != in.Data.Writer && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
-		}
-		s.Nodes = append(s.Nodes, node)
+		s.Nodes = append(s.Nodes, v.databaseNode(g, name))
 	}
 	if g.keeper == nil {
 		return s
@@ -292,13 +285,37 @@ func (v *view) databaseStatus(g *group) *api.Database {
 		r.Problems = slices.Concat(r.Problems, drift())
 	}
 	for _, p := range r.Problems {
-		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Text: p.Text, Remedy: p.Remedy, Breaks: p.Breaks, Kept: p.Kept})
+		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Code: cmp.Or(p.Code, problem.Other), Text: p.Text, Remedy: p.Remedy, Command: p.Command, Breaks: p.Breaks, Kept: p.Kept})
 	}
 	if r.Extra != nil {
 		s.Server.Extra = cmp.Or(r.Extra.Detail, r.Extra.Positions)
 	}
-	s.Warnings = v.databaseWarnings(g, r)
+	s.Warnings = problem.Texts(v.databaseWarnings(g, r))
 	return s
+}
+
+// databaseNode is a member's server. The last report of a node that is off or silent is not shown as
+// current; only the heartbeats that it had stay, for an operator who must choose a copy.
+func (v *view) databaseNode(g *group, name string) api.DatabaseNode {
+	c := v.caseOf(g)
+	data, side, verdict := v.record.Groups[c.Group].Data, c.Side(name), c.Verdict(name)
+	told, _ := v.record.Nodes[name].Server(c.Group)
+	n := api.DatabaseNode{
+		Node: name, Up: side.Answers(told), Detached: data.IsOrdinary(name),
+		MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: told.Note,
+		Untrusted: name != data.Writer && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
+	}
+	switch {
+	case v.record.Nodes[name].Fenced:
+		n.Off, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
+	case v.now >= v.silentAt(name):
+		n.Unknown, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
+	case !c.Heard(name):
+		n.Unknown, n.Up, n.Note = true, false, ""
+	case side.FullDisk != "" && name != data.Writer && n.MayTakeOver:
+		n.MayTakeOver, n.Why = false, proof.FullDisk(name, side.FullDisk).What
+	}
+	return n
 }
 
 // unread reports whether the ledger may know a database although this node's record has none. A
@@ -307,46 +324,67 @@ func (v *view) unread(data arbiter.Data) bool {
 	return !data.Known() && v.record.Nodes[v.o.Node].Boot != v.o.Boot
 }
 
-// lonely is how long a writer may have no partner until people are told: after a move it has none for a
-// moment.
-const lonely = 20 * time.Second
-
-// databaseWarnings say what could cost writes, or keeps this node's server away.
-func (v *view) databaseWarnings(g *group, r database.Report) []string {
-	if v.record.Groups[g.nameIn(v.record)].Data.IsDetached() {
-		return nil
-	}
-	var out []string
-	in := v.record.Groups[g.nameIn(v.record)]
+// databaseWarnings say what could cost writes, or keeps this node's server away. They are
+// published, so no text has a number that changes by itself. What does not name the group.
+func (v *view) databaseWarnings(g *group, r database.Report) []problem.Problem {
+	c, self := v.caseOf(g), v.o.Node
+	in := v.record.Groups[c.Group]
 	switch { // db init mends what is wrong with the server, or names it
-	case v.unread(in.Data):
+	case in.Data.IsDetached() || c.Unread:
 		return nil
 	case !in.Data.Known():
-		return []string{"it is not set up yet; on the node that has the data, run solevip db init " + g.o.Name}
-	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != v.o.Node:
-		return []string{fmt.Sprintf("%s has no copy of the data yet; on %[1]s, run solevip db init %s", v.o.Node, g.o.Name)}
+		return []problem.Problem{c.Unnamed()}
+	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != self:
+		return []problem.Problem{c.NeedsCopy(self, self+" has no copy of the data yet")}
 	}
-	self := v.proofOf(g).Side(v.o.Node)
-	if self.Lacks != "" {
-		out = append(out, fmt.Sprintf("%s, so its server stays closed; bring the newest data back, or name the node with the best: "+
-			"solevip db accept-loss %s --to NODE --reason TEXT", self.Lacks, g.o.Name))
+	var out []problem.Problem
+	side := c.Side(self)
+	if side.Lacks != "" {
+		out = append(out, c.Outdated(side))
 	}
-	if in.Data.Writer != v.o.Node && self.Life != "" && !self.Trusted && in.Writes() {
-		out = append(out, fmt.Sprintf("%s; on %s, run solevip db init %s", proof.Untrusted(v.o.Node), v.o.Node, g.o.Name))
+	if in.Data.Writer != self && side.Life != "" && !side.Trusted && in.Writes() {
+		out = append(out, c.NeedsCopy(self, proof.Untrusted(self)))
 	}
-	if in.Holder == v.o.Boot && in.Writes() && v.now >= g.alone+lonely {
-		out = append(out, fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back; see solevip db status", v.o.Node))
+	if in.Holder == v.o.Boot && in.Writes() {
+		out = append(out, v.partnerWarnings(g, c)...)
+	}
+	if r.FullDisk != "" {
+		out = append(out, proof.FullDisk(self, r.FullDisk))
 	}
 	if r.Stop.Ordered {
-		return append(out, v.o.Node+": "+r.Stop.String())
+		return append(out, proof.Stopped(self, r.Stop.Undo))
 	}
 	if r.Extra != nil {
-		out = append(out, fmt.Sprintf("%s has transactions that the writer lacks, so it doesn't follow it; solevip db extra %s shows them, and solevip db rebuild %[2]s gives them up", v.o.Node, g.o.Name))
+		out = append(out, c.HasExtra(self))
 	}
 	for _, p := range r.Problems {
-		if p.Breaks || p.Warns {
-			out = append(out, strings.TrimSuffix(v.o.Node+": "+p.Text+"; "+p.Remedy, "; "))
+		if (p.Breaks || p.Warns) && (p.Code != problem.DiskLow || r.FullDisk == "") {
+			out = append(out, serverProblem(self, p))
 		}
+	}
+	return out
+}
+
+// partnerWarnings are the writer's, once it has had no proved partner for a while.
+func (v *view) partnerWarnings(g *group, c proof.Case) []problem.Problem {
+	partner := v.record.Groups[c.Group].Data.Partner
+	p := problem.Problem{Code: problem.NoPartner, Node: v.o.Node, Remedy: "to see why", Command: problem.Solevip("db", "status", g.o.Name)}
+	switch {
+	case v.now >= g.alone+proof.PairingTime:
+		p.What = fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back", v.o.Node)
+	case partner != "" && g.data.LongUnproved(v.now):
+		p.What = fmt.Sprintf("%s has not been proved able to take over for more than %v", partner, proof.PairingTime)
+	default:
+		return nil
+	}
+	return []problem.Problem{p}
+}
+
+// serverProblem is a problem of a node's server, as all nodes show it.
+func serverProblem(node string, p database.Problem) problem.Problem {
+	out := problem.Problem{Code: cmp.Or(p.Code, problem.Other), Node: node, What: node + ": " + p.Text, Remedy: p.Remedy, Command: p.Command}
+	if p.Command != "" {
+		out.RunOn = node
 	}
 	return out
 }
@@ -360,7 +398,7 @@ func (v *view) tellServers() string {
 			out[name] = g.served(v.unreachable(g, v.record.Groups[name].Data.Writer).String())
 			if data := v.record.Groups[name].Data; data.IsOrdinary(v.o.Node) && !data.IsDetached() && out[name].Life != "" {
 				s := out[name]
-				s.Life, s.Note = "", ordinary
+				s.Life, s.Note = "", problem.NoteDetached
 				out[name] = s
 			}
 		}
@@ -368,16 +406,13 @@ func (v *view) tellServers() string {
 	return arbiter.Servers(out)
 }
 
-// hasExtra is told of a server that can't follow the writer.
-const hasExtra = "it has transactions that the writer lacks"
-
 // served is the life of a group's server, with what others should know of it. One that can be nobody's partner tells none, so that
 // the next one has its turn.
 func (g *group) served(obstacle string) arbiter.Served {
 	r, s := g.keeper.Report(), g.keeper.Served(obstacle)
 	switch {
 	case r.Extra != nil:
-		s.Life, s.Note = "", hasExtra
+		s.Life, s.Note = "", problem.NoteExtra
 	case r.Stop.Ordered:
 		s.Note = r.Stop.String()
 	case r.Failed != "":

@@ -152,7 +152,3 @@ func (v *view) halfDetached() (out []api.Problem) {
 	}
 	return out
 }
-
-// ordinary is told of a server that was detached, and not set up again. Its unit might start it
-// writable, so it tells no life, and is nobody's partner.
-const ordinary = "it was detached; solevip db init sets it up again"

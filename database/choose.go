@@ -146,7 +146,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case serves:
 		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:
-		return nothing, "closed; this node wrote last"
+		return nothing, "it wrote last, and opens when its node holds the group"
 	}
 	what, why := m.replicate(now, g, s)
 	if what == follow && m.last == follow && !g.Sealed && g.mayRenew(r) && g.Data.Writer == m.takeOver.writer && now >= m.renewals.next {

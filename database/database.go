@@ -138,11 +138,24 @@ type Problem struct {
 	Code problem.Code
 	// Command works when it is pasted into a shell on the server's node; it may be empty.
 	Command string
+	// Verb is the one of solevip db that is the next step, such as "init". A server doesn't know its
+	// group, so the keeper makes Command of it.
+	Verb string
 }
 
 // Advice is the remedy with its command.
 func (p Problem) Advice() string {
+	p = p.of("GROUP")
+
 	return problem.Problem{Remedy: p.Remedy, Command: p.Command}.Advice()
+}
+
+// of is the problem with its command for a group.
+func (p Problem) of(group string) Problem {
+	if p.Verb != "" && p.Command == "" {
+		p.Command = problem.Solevip("db", p.Verb, group)
+	}
+	return p
 }
 
 // Extra is what this server has committed and the writer lacks.

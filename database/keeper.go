@@ -161,7 +161,7 @@ func (k *Keeper) Report() Report {
 		r.Problems = slices.Clone(r.Problems)
 		for i, p := range r.Problems {
 			if p.Breaks {
-				r.Problems[i].Remedy = ""
+				r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""
 			}
 		}
 	}

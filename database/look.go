@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -18,6 +19,10 @@ func (k *Keeper) look(ctx context.Context) State {
 	g := k.standing
 	k.mu.Unlock()
 	s := k.o.Server.Look(ctx)
+	s.Problems = slices.Clone(s.Problems) // the server may keep its list
+	for i, p := range s.Problems {
+		s.Problems[i] = p.of(k.o.Group)
+	}
 	var read reading
 	if k.prover != nil && s.Up && !s.Writable && g.Data.Writer != "" && g.Data.Writer != g.Self && !g.Data.IsDetached() {
 		read = k.read(ctx, k.prover, g)

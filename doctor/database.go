@@ -17,7 +17,7 @@ func databases(all []api.Group) (out []Finding) {
 			if p.Breaks {
 				level = Problem
 			}
-			out = append(out, Finding{level, "database of " + g.Name, p.Text, p.Remedy})
+			out = append(out, Finding{level, "database of " + g.Name, p.Text, p.Advice()})
 		}
 	}
 	return out

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // All that a rewind, a cut or a new copy removes is kept beside the data, as DATA-extra-NAME.
@@ -45,6 +46,7 @@ func (e Exchange) Kept() []database.Problem {
 		names = append(names, fmt.Sprintf("and %d more", len(paths)-keptShown))
 	}
 	return []database.Problem{{
+		Code:   problem.WritesKept,
 		Text:   "solevip kept what the writer may lack: " + strings.Join(names, ", "),
 		Remedy: "look whether any of it is needed, enter that at the writer, then delete it",
 		Kept:   true,

@@ -28,3 +28,5 @@ func Free(string) (uint64, float64, error)    { return 0, 0, errSystem }
 func Owner(string) (user, group int, e error) { return 0, 0, errSystem }
 func isMountPoint(string) bool                { return false }
 func ChownLike(string, string) error          { return errSystem }
+
+func roomOf(string) (room, error) { return room{}, errors.ErrUnsupported }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // logStatus has no row once the server has switched its log off. It needs the log's lock, which
@@ -82,6 +83,7 @@ func (b binlog) problems(f facts) []database.Problem {
 	out := mysqlbase.LogFilters(b.status, f.open())
 	if b.off {
 		p := database.Problem{
+			Code:   problem.NoLog,
 			Text:   "the server has switched its binary log off after an error: nothing is replicated, and no commit waits",
 			Remedy: "remove the cause that its error log names, and restart it",
 			Breaks: true, Gap: f.replica == nil,
@@ -93,6 +95,7 @@ func (b binlog) problems(f facts) []database.Problem {
 	}
 	if b.reset {
 		out = append(out, database.Problem{
+			Code:   problem.WritesLeftOut,
 			Text:   "the binary log was reset: it uses its GTIDs again, so a replica would leave out new writes",
 			Remedy: "solevip db rebuild on each other member",
 			Breaks: true, Gap: true,

@@ -139,7 +139,7 @@ func TestBrokenApplier(t *testing.T) {
 func text(state database.State) string {
 	var out []string
 	for _, p := range state.Problems {
-		out = append(out, p.Text+" -> "+p.Remedy)
+		out = append(out, p.Text+" -> "+p.Advice())
 	}
 	return strings.Join(out, "\n")
 }

@@ -56,7 +56,7 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 		b.awaitHeartbeat(0)
 		b.do(strings.Split(row.change, "; ")...)
 		got := b.problem(row.says)
-		if got.Text, got.Remedy = "", ""; got != row.want {
+		if got.Text, got.Remedy, got.Code = "", "", ""; got != row.want {
 			t.Errorf("%s: %+v", row.change, got)
 		}
 		if !row.want.Mendable {

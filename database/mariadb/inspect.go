@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Contents implements [database.Inspector].
@@ -25,7 +26,7 @@ func (s *Server) Received() uint64 { return s.exchange().Received() }
 func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
 	tables, err := s.host.MemoryTables(ctx, p)
 	if unfit := s.host.FitsCopy(ctx); unfit != nil {
-		tables = append(tables, database.Problem{Text: "this server can't receive a copy, which it may need after a crash: " + unfit.Error()})
+		tables = append(tables, database.Problem{Code: problem.CannotCopy, Text: "this server can't receive a copy, which it may need after a crash: " + unfit.Error()})
 	}
 	return slices.Concat(setup.Missing(s.programs()), s.unitCautions(ctx), tables), err
 }
@@ -50,8 +51,10 @@ func (s *Server) installationProblems(f facts) []database.Problem {
 
 func (s *Server) dropsOptions() database.Problem {
 	return database.Problem{
-		Text:   s.o.Unit + " doesn't pass $MYSQLD_OPTS on: a crashed writer needs a new copy, and scheduled events may run on a closed server",
-		Remedy: "systemctl edit " + s.o.Unit + ", and give it an ExecStart that runs mariadbd with $MYSQLD_OPTS",
+		Code:    problem.DatabaseUnit,
+		Text:    s.o.Unit + " doesn't pass $MYSQLD_OPTS on: a crashed writer needs a new copy, and scheduled events may run on a closed server",
+		Remedy:  "give it an ExecStart that runs mariadbd with $MYSQLD_OPTS",
+		Command: problem.Command("systemctl", "edit", s.o.Unit),
 	}
 }
 
@@ -65,6 +68,7 @@ func (s *Server) unitCautions(ctx context.Context) []database.Problem {
 	}
 	if setsOptions.MatchString(s.host.Unit().Property(ctx, "Environment")) {
 		return []database.Problem{{
+			Code:   problem.DatabaseUnit,
 			Text:   s.o.Unit + " sets MYSQLD_OPTS, and solevip replaces that: the server loses those options at its next start",
 			Remedy: "move them into the server's file",
 		}}

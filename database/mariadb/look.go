@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // lookTime is how long the whole of [Server.Look] may take, less a little to end what it gives up.
@@ -33,6 +34,15 @@ type facts struct {
 
 // Look implements [database.Server].
 func (s *Server) Look(ctx context.Context) database.State {
+	state := s.look(ctx)
+	s.mu.Lock()
+	set := s.last.set
+	s.mu.Unlock()
+	state.FullDisk = s.host.FullDisk(set)
+	return state
+}
+
+func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
 	defer cancel()
 	if s.host.Gone() {
@@ -56,7 +66,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	state := s.state(f)
 	if err != nil {
 		state.Unsure = "part of the state isn't known: " + err.Error()
-		state.Problems = append(state.Problems, database.Problem{Text: state.Unsure})
+		state.Problems = append(state.Problems, database.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
 	} else {
 		s.watchApplier(ctx, &state, f, log)
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
@@ -86,7 +96,7 @@ func (s *Server) fill(f facts, whole bool) facts {
 }
 
 func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MariaDB doesn't answer: " + err.Error(), Warns: true}}}
+	return database.State{Lag: -1, Problems: []database.Problem{{Code: problem.ServerDown, Text: "MariaDB doesn't answer: " + err.Error(), Warns: true}}}
 }
 
 // ask reads the facts in the order of their weight: a statement of somebody else may block the last
@@ -107,7 +117,8 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 		'log_slave_updates', 'sync_binlog', 'sync_relay_log', 'innodb_flush_log_at_trx_commit', 'expire_logs_days', 'binlog_expire_logs_seconds',
 		'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
 		'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
-		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id') OR variable_name LIKE 'replicate\_%'`); err != nil {
+		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id',
+		'log_bin_basename', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`); err != nil {
 		f.set = nil
 		return f, err
 	}
@@ -195,6 +206,7 @@ func (s *Server) addAnswers(out *database.State, f facts) {
 	}
 	if n := len(out.Answering); n > 1 {
 		out.Problems = append(out.Problems, database.Problem{
+			Code:   problem.Stranger,
 			Text:   fmt.Sprintf("%d replicas acknowledge commits, so that nobody knows which of them has the last one", n),
 			Remedy: "on all replicas but the partner: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
 			Breaks: true,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // The server takes the acknowledgement of any replica, and a replica that is cut off connects again
@@ -39,6 +40,7 @@ func (b bar) lifting() string {
 
 func (b bar) problem() database.Problem {
 	return database.Problem{
+		Code:   problem.Stranger,
 		Text:   "the replica " + b.login.String() + " is locked out: it acknowledged commits, which only the partner may",
 		Remedy: "switch rpl_semi_sync_slave_enabled off there; then here: SET sql_log_bin = 0; " + b.lifting(),
 		Warns:  true,

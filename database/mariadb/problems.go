@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // weight is what a wrong setting means for the partnership.
@@ -62,7 +63,7 @@ func (r rule) problem(f facts) database.Problem {
 	if r.file {
 		remedy = fmt.Sprintf("write %s = %s into the server's file and restart it", r.name, r.want)
 	}
-	p := database.Problem{Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.mends}
+	p := database.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.mends}
 	p.Breaks = r.weight == breaks || r.weight == breaksReplica && f.replica != nil
 	p.Warns = r.weight != notes && !p.Breaks
 	return p
@@ -88,20 +89,20 @@ func (f facts) timedOut() bool {
 
 func (s *Server) problems(f facts) []database.Problem {
 	var out []database.Problem
-	add := func(remedy, text string) {
-		out = append(out, database.Problem{Text: text, Remedy: remedy, Breaks: true})
+	add := func(code problem.Code, remedy, text string) {
+		out = append(out, database.Problem{Code: code, Text: text, Remedy: remedy, Breaks: true})
 	}
 	for _, r := range f.brokenRules() {
 		out = append(out, r.problem(f))
 	}
 	if f.timedOut() {
-		add("", "semi-synchronous replication is on and doesn't wait: a time-out ended it")
+		add(problem.CommitsDontWait, "", "semi-synchronous replication is on and doesn't wait: a time-out ended it")
 	}
 	if f.set["wsrep_on"] == "ON" {
-		add("remove wsrep_on from the server's file", "this is a Galera cluster, which has its own way to replicate; solevip can't manage it")
+		add(problem.UnsafeSetting, "remove wsrep_on from the server's file", "this is a Galera cluster, which has its own way to replicate; solevip can't manage it")
 	}
 	if f.inEngineLog() {
-		add("remove binlog_storage_engine from the server's file", "the binary log is kept inside InnoDB, where commits can't wait before others see them")
+		add(problem.UnsafeSetting, "remove binlog_storage_engine from the server's file", "the binary log is kept inside InnoDB, where commits can't wait before others see them")
 	}
 	out = append(out, s.host.Storage(f.set)...)
 	out = append(out, s.installationProblems(f)...)
@@ -145,6 +146,7 @@ func (c *session) powerful(ctx context.Context) ([]database.Problem, error) {
 		names = append(names, r["grantee"])
 	}
 	return []database.Problem{{
+		Code:   problem.WritableReplica,
 		Text:   "accounts that write to a replica, too, which then can't follow any more: " + mysqlbase.Few(names),
 		Remedy: "REVOKE SUPER, READ_ONLY ADMIN ON *.* FROM " + names[0],
 	}}, nil

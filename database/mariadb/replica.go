@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // replica is what the server says about its source; nil without one.
@@ -76,27 +77,37 @@ func (s *Server) replicaProblems(f facts) []database.Problem {
 	const rebuild = ", then solevip db rebuild"
 	marked := f.set["replicate_events_marked_for_skip"]
 	add(marked != "" && marked != "REPLICATE", database.Problem{
+		Code:   problem.WritesLeftOut,
 		Text:   "the replica doesn't take everything: replicate_events_marked_for_skip is " + marked,
 		Remedy: "remove replicate_events_marked_for_skip from the server's file" + rebuild, Breaks: true, Gap: true})
 	add(r["skip_counter"] != "0", database.Problem{
+		Code: problem.WritesLeftOut,
 		Text: "the replica skips writes: sql_slave_skip_counter is " + r["skip_counter"], Remedy: "solevip db rebuild", Breaks: true, Gap: true})
 	add(f.count("slave_skipped_errors") > 0 && f.set["slave_skip_errors"] != "OFF", database.Problem{
+		Code: problem.WritesLeftOut,
 		Text: "the replica has left out writes that it couldn't apply", Remedy: "remove slave_skip_errors from the server's file" + rebuild, Breaks: true, Gap: true})
 	add(r["using_gtid"] == "No", database.Problem{
+		Code: problem.ReplicationByHand,
 		Text: "the replica follows without GTIDs, so nobody can tell what it has received", Remedy: "solevip db rebuild", Breaks: true})
 	add(r["sql_delay"] != "0", database.Problem{
+		Code:   problem.Behind,
 		Text:   "the replica applies everything " + r["sql_delay"] + " s late, and can't take over sooner",
 		Remedy: "STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
 	add(r.limited(), database.Problem{
+		Code: problem.NotApplying,
 		Text: "the replica was started with UNTIL, and stops applying there", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})
 	add(r.paused(), database.Problem{ // a take-over starts it
+		Code: problem.NotApplying,
 		Text: "the replica's applier was stopped", Remedy: "START SLAVE SQL_THREAD", Mendable: true})
 	add(!r.receives() && !r.applies() && r.left(f.set["gtid_slave_pos"]), database.Problem{
+		Code: problem.NotApplying,
 		Text: "the replica was stopped before it had applied what it received, and throws the rest away when it starts", Remedy: "START SLAVE", Breaks: true})
 	add(f.waitsAsReplica(), database.Problem{
+		Code: problem.NotApplying,
 		Text: "this replica waits for a replica of its own, and applies nothing", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
 	for _, other := range f.others {
 		add(other.receives() || other.applies(), database.Problem{
+			Code:   problem.OtherSource,
 			Text:   "the replica also follows " + other["master_host"] + ", and gets writes that the writer lacks",
 			Remedy: fmt.Sprintf("STOP SLAVE %[1]s; RESET SLAVE %[1]s ALL", mysqlbase.Quote(other["connection_name"])), Breaks: true})
 	}
@@ -113,12 +124,13 @@ func (f facts) writerProblems() []database.Problem {
 	var out []database.Problem
 	if filters := f.filters(); len(filters) > 0 {
 		out = append(out, database.Problem{
+			Code:   problem.UnsafeSetting,
 			Text:   "this server can't follow another one, because it would leave out writes: " + strings.Join(filters, ", "),
 			Remedy: "remove that from the server's file and restart it", Warns: true,
 		})
 	}
 	for _, other := range f.others {
-		out = append(out, database.Problem{Text: "this server replicates from " + other["master_host"] + "; that doesn't move with the group"})
+		out = append(out, database.Problem{Code: problem.OtherSource, Text: "this server replicates from " + other["master_host"] + "; that doesn't move with the group"})
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // An administrator can skip a transaction between two looks, with sql_slave_skip_counter or a filter.
@@ -41,6 +42,7 @@ func (s *Server) watchApplier(ctx context.Context, out *database.State, f facts,
 	switch a := s.applier; {
 	case a.skipped:
 		out.Problems = append(out.Problems, database.Problem{
+			Code: problem.WritesLeftOut,
 			Text: "the replica has skipped transactions of the writer", Remedy: "solevip db rebuild", Breaks: true, Gap: true,
 		})
 	case a.searched != a.restarts:

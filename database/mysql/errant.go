@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A replica may have transactions that the writer lacks, and that change no client's data: a former
@@ -97,7 +98,9 @@ func (s *Server) errant(f facts) (unsure string, problems []database.Problem) {
 	case last.copy == f.copy && last.extra != "" && !last.harmless:
 		s.comparing.Found(s.o.Log, recompareEvery, s.recompare)
 		return "", []database.Problem{{
-			Text: "this replica has transactions that the writer lacks: " + last.extra, Remedy: "solevip db extra shows them; then solevip db rebuild", Breaks: true,
+			Code:   problem.ExtraTransactions,
+			Text:   "this replica has transactions that the writer lacks: " + last.extra,
+			Remedy: "solevip db rebuild gives them up; to see them first", Verb: "extra", Breaks: true,
 		}}
 	case last.copy != f.copy || last.own != f.own():
 		s.comparing.Found(s.o.Log, stuckAfter, s.recompare)

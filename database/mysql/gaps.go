@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Some gaps leave no setting behind. They show only as a difference between two looks.
@@ -54,7 +55,7 @@ func (g *gaps) problems(f facts) []database.Problem {
 	if g.copy != f.copy || time.Since(g.at) > gapShown {
 		return nil
 	}
-	return []database.Problem{{Text: g.text, Remedy: "solevip db rebuild on each replica that is affected", Breaks: true, Gap: true}}
+	return []database.Problem{{Code: problem.WritesLeftOut, Text: g.text, Remedy: "solevip db rebuild on each replica that is affected", Breaks: true, Gap: true}}
 }
 
 // gapBetween says what was left out between two looks, or "". The earlier one must have ended

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
@@ -22,6 +23,15 @@ const (
 
 // Look implements [database.Server].
 func (s *Server) Look(ctx context.Context) database.State {
+	state := s.look(ctx)
+	s.mu.Lock()
+	set := s.last.set
+	s.mu.Unlock()
+	state.FullDisk = s.host.FullDisk(set)
+	return state
+}
+
+func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := mysqlbase.Soon(ctx, lookTime)
 	defer cancel()
 	if s.host.Gone() {
@@ -90,7 +100,7 @@ func (s *Server) weigh(was, f facts) (unsure string, problems []database.Problem
 }
 
 func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Text: "MySQL doesn't answer: " + err.Error(), Warns: true}}}
+	return database.State{Lag: -1, Problems: []database.Problem{{Code: problem.ServerDown, Text: "MySQL doesn't answer: " + err.Error(), Warns: true}}}
 }
 
 // watch adds all other facts to the variables, and notes what was left out since an earlier look.
@@ -155,7 +165,7 @@ func (s *Server) blocked(f facts, err error) database.State {
 		state.Life = s.last.life()
 	}
 	state.Unsure = "part of the state isn't known: " + err.Error()
-	state.Problems = []database.Problem{{Text: state.Unsure}}
+	state.Problems = []database.Problem{{Code: problem.Unconfirmed, Text: state.Unsure}}
 	if state.Waits {
 		state.Problems[0].Remedy = blockedLogins
 	}

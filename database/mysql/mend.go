@@ -15,7 +15,7 @@ func (s *Server) Mend(ctx context.Context) error {
 		}
 		for _, r := range rules {
 			if p, broken := r.check(f); broken && p.Mendable {
-				err = errors.Join(err, c.Exec(ctx, p.Remedy))
+				err = errors.Join(err, c.Exec(ctx, r.statement()))
 			}
 		}
 		if f.isReplica() {

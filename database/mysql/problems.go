@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // harm is what a problem means for a take-over.
@@ -22,8 +23,8 @@ const (
 	gap         // and writes may be missing already
 )
 
-func (h harm) problem(text, remedy string) database.Problem {
-	return database.Problem{Text: text, Remedy: remedy, Warns: h == warns, Breaks: h >= breaks, Gap: h == gap}
+func (h harm) problem(code problem.Code, text, remedy string) database.Problem {
+	return database.Problem{Code: code, Text: text, Remedy: remedy, Warns: h == warns, Breaks: h >= breaks, Gap: h == gap}
 }
 
 // either is the first harm if a condition holds, and otherwise the second.
@@ -71,15 +72,17 @@ func (r rule) holds(f facts) bool {
 	return !known || strings.EqualFold(got, r.want)
 }
 
+func (r rule) statement() string { return "SET PERSIST " + r.name + " = " + r.want }
+
 func (r rule) text(f facts) string { return fmt.Sprintf("%s is %s: %s", r.name, f.set[r.name], r.why) }
 
 // check returns the problem of a setting that breaks the rule.
 func (r rule) check(f facts) (database.Problem, bool) {
 	h := either(f.isReplica(), r.replica, either(f.on("read_only"), min(r.open, warns), r.open))
 	if r.file {
-		return h.problem(r.text(f), removeOption(r.name)), !r.holds(f)
+		return h.problem(problem.UnsafeSetting, r.text(f), removeOption(r.name)), !r.holds(f)
 	}
-	p := h.problem(r.text(f), "SET PERSIST "+r.name+" = "+r.want)
+	p := h.problem(problem.UnsafeSetting, r.text(f), r.statement())
 	p.Mendable = h > noted
 	return p, !r.holds(f)
 }
@@ -106,7 +109,8 @@ func (s *Server) problems(f facts) []database.Problem {
 		s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.survey), missingPrograms())
 	if s.o.Control == "" {
 		for _, p := range unitProblems(s.o.Unit, s.host.DropInFile()) { // only the writer's stop acknowledges
-			out = append(out, either(f.on("read_only"), warns, breaks).problem(p.Text, p.Remedy))
+			p.Warns, p.Breaks = f.on("read_only"), !f.on("read_only")
+			out = append(out, p)
 		}
 	}
 	return out
@@ -115,7 +119,7 @@ func (s *Server) problems(f facts) []database.Problem {
 // logProblems finds a log that was switched off after an error, or leaves databases out.
 func (f facts) logProblems() (out []database.Problem) {
 	if f.logKnown && f.log == nil && f.on("log_bin") {
-		out = append(out, either(f.on("read_only"), breaks, gap).problem(
+		out = append(out, either(f.on("read_only"), breaks, gap).problem(problem.NoLog,
 			"the server has switched its binary log off after an error", "correct what its error log names, and restart it"))
 	}
 	return append(out, mysqlbase.LogFilters(f.log, !f.on("read_only"))...)
@@ -124,6 +128,7 @@ func (f facts) logProblems() (out []database.Problem) {
 // finding is a row in a table of problems.
 type finding struct {
 	is           bool
+	code         problem.Code
 	harm         harm
 	mendable     bool
 	text, remedy string
@@ -131,8 +136,11 @@ type finding struct {
 
 func problemsOf(findings []finding) (out []database.Problem) {
 	for _, row := range findings {
-		if p := row.harm.problem(row.text, row.remedy); row.is {
+		if p := row.harm.problem(row.code, row.text, row.remedy); row.is {
 			p.Mendable = row.mendable
+			if p.Code == problem.ReplicationByHand {
+				p.Verb = "init"
+			}
 			out = append(out, p)
 		}
 	}
@@ -147,28 +155,28 @@ func (f facts) problems() (out []database.Problem) {
 	}
 	for _, r := range waitRules { // [database.State.Waits] is false then, which ends the partnership
 		if f.on("rpl_semi_sync_source_enabled") && !r.holds(f) {
-			out = append(out, warns.problem(r.text(f), "SET GLOBAL "+r.name+" = "+r.want))
+			out = append(out, warns.problem(problem.CommitsDontWait, r.text(f), "SET GLOBAL "+r.name+" = "+r.want))
 		}
 	}
 	channels, running := f.otherChannels()
 	return append(out, problemsOf([]finding{
-		{f.set["gtid_mode"] != "ON" || f.set["rpl_semi_sync_source_enabled"] == "", breaks, false,
-			"GTIDs or the plugins for semi-synchronous replication are off", "solevip db init"},
-		{len(f.unpersisted) > 0, warns, false,
+		{f.set["gtid_mode"] != "ON" || f.set["rpl_semi_sync_source_enabled"] == "", problem.ReplicationByHand, breaks, false,
+			"GTIDs or the plugins for semi-synchronous replication are off", ""},
+		{len(f.unpersisted) > 0, problem.UnsafeSetting, warns, false,
 			"after a restart the server would accept writes, or replicate unchecked", strings.Join(f.unpersisted, "; ")},
-		{f.waits() && len(f.strangers) > 0, noted, true, "a replica that is not known as the partner acknowledges commits", ""},
-		{len(f.answering) > 1, warns, false,
+		{f.waits() && len(f.strangers) > 0, problem.Stranger, noted, true, "a replica that is not known as the partner acknowledges commits", ""},
+		{len(f.answering) > 1, problem.Stranger, warns, false,
 			"several replicas acknowledge commits, so nobody knows which of them has the last one",
 			"on all replicas but the partner: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
-		{len(channels) > 0, either(running && f.isReplica(), breaks, warns), false,
+		{len(channels) > 0, problem.OtherSource, either(running && f.isReplica(), breaks, warns), false,
 			"other replication channels write to this server even when it is closed: " + mysqlbase.Few(channels),
 			"STOP REPLICA FOR CHANNEL ...; RESET REPLICA ALL FOR CHANNEL ..."},
-		{len(f.filters) > 0 && !f.isReplica(), warns, false,
+		{len(f.filters) > 0 && !f.isReplica(), problem.UnsafeSetting, warns, false,
 			"as a replica this server would not take everything: " + mysqlbase.Few(f.filters), removeFilter},
 		// A writer that stops has it on, and its partner must take over.
-		{f.on("offline_mode"), either(f.isReplica(), breaks, warns), false,
+		{f.on("offline_mode"), problem.UnsafeSetting, either(f.isReplica(), breaks, warns), false,
 			"offline_mode is on: clients and replicas can't connect", "SET GLOBAL offline_mode = OFF"},
-		{f.accountsWait(), warns, false, "a change of accounts waits for the partner, which isn't connected", blockedLogins},
+		{f.accountsWait(), problem.CommitsWait, warns, false, "a change of accounts waits for the partner, which isn't connected", blockedLogins},
 	})...)
 }
 
@@ -187,17 +195,17 @@ func (s *Server) replicaProblems(f facts) []database.Problem {
 	_, member := s.roll.member(f.source())
 	delay := f.replica["sql_delay"]
 	return append(mysqlbase.ReplicaProblems(f.replica, "REPLICA"), problemsOf([]finding{
-		{!f.byOurAccount(), breaks, member,
-			"replication was set up by hand: it doesn't use the account " + mysqlbase.Account + " and SOURCE_AUTO_POSITION", "solevip db init"},
+		{!f.byOurAccount(), problem.ReplicationByHand, breaks, member,
+			"replication was set up by hand: it doesn't use the account " + mysqlbase.Account + " and SOURCE_AUTO_POSITION", ""},
 		// A delay may be meant to save data from a mistake, so only a human removes it.
-		{delay != "0", breaks, false,
+		{delay != "0", problem.Behind, breaks, false,
 			"SOURCE_DELAY is " + delay + " s: the replica can't take over sooner",
 			"STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
-		{f.on("rpl_semi_sync_source_enabled"), warns, true,
+		{f.on("rpl_semi_sync_source_enabled"), problem.NotApplying, warns, true,
 			"this replica waits for a replica of its own, and applies nothing", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
-		{f.applierPauses(), noted, true, "the applier was stopped, or is to stop (UNTIL)", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},
-		{f.displaced(), warns, true, "a copy of this server has connected to the writer with its server_uuid", "remove auto.cnf from the copy, and restart that"},
-		{!f.on("super_read_only"), noted, false,
+		{f.applierPauses(), problem.NotApplying, noted, true, "the applier was stopped, or is to stop (UNTIL)", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},
+		{f.displaced(), problem.Stranger, warns, true, "a copy of this server has connected to the writer with its server_uuid", "remove auto.cnf from the copy, and restart that"},
+		{!f.on("super_read_only"), problem.WritableReplica, noted, false,
 			"super_read_only is off: administrators can write to this replica", "SET GLOBAL super_read_only = ON"},
 	})...)
 }

@@ -103,8 +103,8 @@ func (in installation) missingSettings(p database.Plan) (statements []string) {
 		{name: "replica_net_timeout", want: "10"},
 	}, rules...)
 	for _, r := range want {
-		if p, broken := r.check(in.facts); broken && !r.file {
-			statements = append(statements, p.Remedy)
+		if !r.holds(in.facts) && !r.file {
+			statements = append(statements, r.statement())
 		}
 	}
 	return statements

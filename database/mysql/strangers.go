@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
@@ -165,6 +166,7 @@ func (s *Server) lastStranger() []database.Problem {
 		return nil
 	}
 	return []database.Problem{{
+		Code:   problem.Stranger,
 		Text:   s.dismissed.String() + " acknowledged commits in the partner's place, and was disconnected",
 		Remedy: "on that replica: SET PERSIST rpl_semi_sync_replica_enabled = OFF; START REPLICA. A copy of a member also needs its own server_uuid and server_id",
 		Warns:  true,
@@ -226,5 +228,5 @@ func (d *doubt) report(now time.Time) (string, []database.Problem) {
 	if now.Sub(d.first) < doubtLimit {
 		return text, nil
 	}
-	return text, []database.Problem{{Text: text, Breaks: true}}
+	return text, []database.Problem{{Code: problem.Unconfirmed, Text: text, Breaks: true}}
 }

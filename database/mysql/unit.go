@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // defaultUnit is mysqld.service where packages call it so, as Red Hat's do.
@@ -36,8 +37,9 @@ func unitProblems(name, path string) []database.Problem {
 		return nil
 	}
 	return []database.Problem{{
+		Code:   problem.DatabaseUnit,
 		Text:   name + " doesn't call solevip db leave, so a stop of the server can acknowledge writes that the partner lacks",
-		Remedy: "solevip db init writes " + path,
+		Remedy: "to write " + path, Verb: "init",
 		Breaks: true,
 	}}
 }

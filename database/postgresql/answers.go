@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // answers sort the writer's connections that have a partner's name.
@@ -117,16 +118,17 @@ const strangerRemedy = "stop it, or take application_name out of its primary_con
 func (a answers) problems() (out []database.Problem) {
 	for _, one := range a.impostors {
 		out = append(out, database.Problem{
+			Code: problem.Stranger,
 			Text: fmt.Sprintf("%v acknowledges commits under the partner's name, and is no member", one), Remedy: strangerRemedy,
 			// A partner that streams gets those commits a moment later.
 			Breaks: one.streaming && len(a.addresses()) == 0, Warns: true, Mendable: true,
 		})
 	}
 	for _, one := range a.strangers {
-		out = append(out, database.Problem{Text: fmt.Sprintf("%v has a partner's name, and is no member; commits don't wait for it", one), Remedy: strangerRemedy})
+		out = append(out, database.Problem{Code: problem.Stranger, Text: fmt.Sprintf("%v has a partner's name, and is no member; commits don't wait for it", one), Remedy: strangerRemedy})
 	}
 	if len(a.impostors) == 0 && !slices.Equal(a.shouldAwait(), a.awaited) {
-		out = append(out, database.Problem{Text: "the partner is getting a name that its older backups don't have", Mendable: true})
+		out = append(out, database.Problem{Code: problem.BeingMended, Text: "the partner is getting a name that its older backups don't have", Mendable: true})
 	}
 	return out
 }

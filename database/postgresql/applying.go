@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // targets are the settings at which a standby ends its recovery.
@@ -27,15 +28,17 @@ func (f facts) obstacle() (p database.Problem, is bool) {
 	const text = "the standby receives, and doesn't apply what it receives: "
 	switch delay := f.set["recovery_min_apply_delay"]; {
 	case f.row["paused"] == "t" && f.target() != "":
-		return database.Problem{Text: text + "it has reached its " + f.target()}, true
+		return database.Problem{Code: problem.NotApplying, Text: text + "it has reached its " + f.target()}, true
 	case f.row["paused"] == "t":
-		return database.Problem{Text: text + "it was paused, or a limit such as max_connections is lower than the writer's", Remedy: "SELECT pg_wal_replay_resume()"}, true
+		return database.Problem{Code: problem.NotApplying, Text: text + "it was paused, or a limit such as max_connections is lower than the writer's", Remedy: "SELECT pg_wal_replay_resume()"}, true
 	case len(delay) > len("999") && f.acknowledges(): // a second or more; other standbys may be behind on purpose
 		return database.Problem{
+			Code: problem.Behind,
 			Text: text + "recovery_min_apply_delay is " + delay + " ms", Remedy: "ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Warns: true,
 		}, true
 	case f.activity["blocked"] == "t" && f.set["max_standby_streaming_delay"] == "-1":
 		return database.Problem{
+			Code:   problem.NotApplying,
 			Text:   text + "a query is in its way, and max_standby_streaming_delay is -1",
 			Remedy: "end the query, or ALTER SYSTEM SET max_standby_streaming_delay = '30s'; SELECT pg_reload_conf()", Warns: true,
 		}, true
@@ -54,6 +57,7 @@ func (f facts) standbyProblems() (out []database.Problem) {
 	}
 	if name := f.target(); name != "" {
 		out = append(out, database.Problem{
+			Code:   problem.NotApplying,
 			Text:   name + " is set: the standby applies nothing beyond that",
 			Remedy: "remove " + name + " from its settings, and restart the server", Breaks: true,
 		})

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // insisting are the spellings of synchronous_commit by which a commit waits for the partner's disk.
@@ -74,7 +75,7 @@ func (s *Server) exemptProblems(ctx context.Context, c *session, f facts) (out [
 		if !slices.Contains(insisting, r["value"]) {
 			who := cmp.Or(r["who"], "all roles")
 			set = append(set, exemption{r["setrole"], r["setdatabase"], who})
-			out = append(out, database.Problem{Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.standby(), Warns: true})
+			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.standby(), Warns: true})
 		}
 	}
 	for one, p := range s.exemptions.update(all[0][0]["now"], set) {
@@ -88,6 +89,7 @@ func (s *Server) exemptProblems(ctx context.Context, c *session, f facts) (out [
 			s.exemptions.forget(one)
 		default:
 			out = append(out, database.Problem{
+				Code:   problem.CommitsDontWait,
 				Text:   fmt.Sprintf("%s sessions of %s still have its former synchronous_commit, and don't wait for the partner", r["n"], one.who),
 				Remedy: "SELECT pg_terminate_backend(unnest('{" + r["pids"] + "}'::int[]))", Breaks: !f.standby(), Warns: true,
 			})

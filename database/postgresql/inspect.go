@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Contents implements [database.Inspector]. People keep tables in the database postgres, so it counts.
@@ -37,6 +38,7 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 	}
 	for _, r := range spaces {
 		out = append(out, database.Problem{
+			Code:   problem.CannotCopy,
 			Text:   "no other node can get a copy while this server has the tablespace " + r["spcname"],
 			Remedy: "move its tables to pg_default, and drop it",
 		})
@@ -47,6 +49,7 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 	}
 	if len(names) > 0 {
 		out = append(out, database.Problem{
+			Code:   problem.UnsafeTables,
 			Text:   "under solevip, unlogged tables lose their rows at each restart and each switchover: " + strings.Join(names, ", "),
 			Remedy: "to keep the rows: ALTER TABLE " + first + " SET LOGGED",
 		})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // lookTime is how long the whole of [Server.Look] may take.
@@ -83,6 +84,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if !state.Up && (lowering || s.lowering.Load()) {
 		state = s.lookWhileLowering()
 	}
+	state.FullDisk = local.FullDisk(s.directories())
 	state.Copy = local.CopyID(s.file(controlFile)) // the server and pg_rewind write it in place
 	return state
 }
@@ -114,7 +116,7 @@ func (s *Server) look(ctx context.Context) database.State {
 		state.Answering, state.Unsure = a.addresses(), s.unsure(a, f.note.Doubt)
 		state.Problems = append(state.Problems, a.problems()...)
 		for _, slot := range f.leftSlots(a) {
-			state.Problems = append(state.Problems, database.Problem{Text: "the partner's former slot " + slot + " keeps the log for nobody", Mendable: true})
+			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the partner's former slot " + slot + " keeps the log for nobody", Mendable: true})
 		}
 	}
 	if err != nil {
@@ -127,7 +129,7 @@ func (s *Server) look(ctx context.Context) database.State {
 }
 
 func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Text: "PostgreSQL doesn't answer: " + err.Error(), Warns: true}}}
+	return database.State{Lag: -1, Problems: []database.Problem{{Code: problem.ServerDown, Text: "PostgreSQL doesn't answer: " + err.Error(), Warns: true}}}
 }
 
 func (f facts) standby() bool { return f.row["standby"] == "t" }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
-	leastFree   = 0.1 // part of the disk
 	keepLog     = 1024
 	leastLog    = 64 // MB of log that are kept
 	surveyEvery = 5 * time.Second
@@ -61,39 +61,42 @@ func (r rule) remedy() string {
 // problems are those of this server by itself. With an error some are missing.
 func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.Problem, error) {
 	var out []database.Problem
-	add := func(remedy, text string, args ...any) {
-		out = append(out, database.Problem{Text: fmt.Sprintf(text, args...), Remedy: remedy})
+	add := func(code problem.Code, remedy, text string, args ...any) {
+		out = append(out, database.Problem{Code: code, Text: fmt.Sprintf(text, args...), Remedy: remedy})
 	}
 	for _, r := range rules {
 		if got, known := f.set[r.name]; known && !slices.Contains(r.fine, got) {
 			out = append(out, database.Problem{
+				Code: problem.UnsafeSetting,
 				Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: r.remedy(),
 				Breaks: r.effect == breaks || r.effect == breaksWriter && !f.standby(), Warns: r.effect != noted, Mendable: r.mendable,
 			})
 		}
 	}
 	if !f.rewindable() {
-		add("ALTER SYSTEM SET wal_log_hints = on, and restart the server", "wal_log_hints is off, and so are checksums: a former writer can't come back without a new copy")
+		add(problem.UnsafeSetting, "ALTER SYSTEM SET wal_log_hints = on, and restart the server", "wal_log_hints is off, and so are checksums: a former writer can't come back without a new copy")
 	}
 	if mb, _ := strconv.Atoi(f.set["wal_keep_size"]); mb < leastLog {
-		add(fmt.Sprintf("ALTER SYSTEM SET wal_keep_size = '%dMB'; SELECT pg_reload_conf()", keepLog),
+		add(problem.LogKeptBriefly, fmt.Sprintf("ALTER SYSTEM SET wal_keep_size = '%dMB'; SELECT pg_reload_conf()", keepLog),
 			"wal_keep_size is %d MB: a standby that is away for a moment needs a new copy", mb)
 	}
 	if f.standby() {
 		out = append(out, f.standbyProblems()...)
 	} else if names := f.set["synchronous_standby_names"]; names != "" && f.awaited() == nil {
 		out = append(out, database.Problem{
+			Code:   problem.UnsafeSetting,
 			Text:   "synchronous_standby_names is " + quote(names) + ", and solevip didn't set that",
 			Remedy: "ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf()", Warns: true,
 		})
 	}
-	if room, part, err := local.Free(s.o.Data); err == nil && part < leastFree {
-		add("", "the disk of %s is nearly full: %d MB left", s.o.Data, room>>20)
-	}
+	out = append(out, local.LowDisks(s.directories())...)
 	exempt, err1 := s.exemptProblems(ctx, c, f)
 	mistakes, err2 := c.fileProblems(ctx, f)
 	return slices.Concat(out, exempt, mistakes, s.missingPrograms(), s.surveyed(ctx, c, f)), cmp.Or(err1, err2)
 }
+
+// directories are those in which the server writes. The log's may be a link to another disk.
+func (s *Server) directories() []string { return []string{s.o.Data, s.file("pg_wal")} }
 
 // rewindable reports whether pg_rewind can find the pages that changed.
 func (f facts) rewindable() bool {
@@ -136,6 +139,7 @@ func (c *session) survey(ctx context.Context, f facts) ([]database.Problem, erro
 			names = append(names, r["name"])
 		}
 		out = append(out, database.Problem{
+			Code:   problem.SlotKeepsLog,
 			Text:   "replication slots have no limit, so a standby that is away fills the disk: " + strings.Join(names, ", "),
 			Remedy: "ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf()",
 		})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // reload runs statements, and has the server read its files again. When it returns, each session's
@@ -54,7 +55,7 @@ func (c *session) fileProblems(ctx context.Context, f facts) ([]database.Problem
 		return nil, err
 	}
 	first := all[1][0]
-	p := database.Problem{Text: first["place"] + ": " + first["error"] + "; the server would not start again", Remedy: "correct that line", Warns: true}
+	p := database.Problem{Code: problem.BadServerFile, Text: first["place"] + ": " + first["error"] + "; the server would not start again", Remedy: "correct that line", Warns: true}
 	switch {
 	case first["blocks"] != "t":
 	case f.standby():

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // noArchive takes the place of restore_command until the server was compared with the writer. A
@@ -100,7 +101,7 @@ func (s *Server) archivePaused(f facts) []database.Problem {
 	if f.set["restore_command"] != noArchive || !s.reloadsRestoreCommand() || f.standby() && f.receiver["status"] != "streaming" {
 		return nil
 	}
-	return []database.Problem{{Text: "restore_command is still off; solevip switches it on again", Mendable: true}}
+	return []database.Problem{{Code: problem.BeingMended, Text: "restore_command is still off; solevip switches it on again", Mendable: true}}
 }
 
 // restoreCommand is the operator's, whether it is in force or not.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Server is the settings of one node's server.
@@ -88,7 +89,7 @@ func Problems(group string, here Server, peers []Server) []database.Problem {
 	for _, peer := range peers {
 		for _, d := range Compare(here, peer) {
 			remedy := "make them equal, or clients may fail after a move: solevip db init " + group + ", on the node that doesn't write"
-			out = append(out, database.Problem{Text: d.String(), Remedy: remedy})
+			out = append(out, database.Problem{Code: problem.SettingsDiffer, Text: d.String(), Remedy: remedy})
 		}
 		out = append(out, pending(peer)...)
 	}
@@ -99,6 +100,7 @@ func pending(s Server) (out []database.Problem) {
 	for _, set := range s.Settings {
 		if set.Pending {
 			out = append(out, database.Problem{
+				Code:   problem.RestartPending,
 				Text:   fmt.Sprintf("restart pending on %s: %s is %s, and is configured as %s", s.Node, shown(set.Name), shown(set.Value), shown(set.Next)),
 				Remedy: `see "Changing a setting" in docs/databases.md`,
 			})

@@ -24,3 +24,24 @@ const (
 	WritesLeftOut      Code = "database-writes-left-out"
 	UnsafeSetting      Code = "database-unsafe-setting"
 )
+
+// These are further faults that a node finds in its own server.
+const (
+	DiskLow                Code = "database-disk-low"
+	LogKeptBriefly         Code = "database-log-kept-briefly"
+	SlotKeepsLog           Code = "database-slot-keeps-log"
+	NoLog                  Code = "database-no-log"
+	UnsafeTables           Code = "database-unsafe-tables"
+	EventsOff              Code = "database-events-off"
+	WritableReplica        Code = "database-writable-replica"
+	OtherSource            Code = "database-other-source"
+	ReplicationByHand      Code = "database-replication-not-set-up"
+	DatabaseUnit           Code = "database-unit"
+	DatabaseProgramMissing Code = "database-program-missing"
+	CannotCopy             Code = "database-cannot-copy"
+	BadServerFile          Code = "database-bad-server-file"
+	SettingsDiffer         Code = "database-settings-differ"
+	RestartPending         Code = "database-restart-pending"
+	WritesKept             Code = "database-writes-kept"
+	BeingMended            Code = "database-being-mended"
+)

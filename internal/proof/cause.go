@@ -197,7 +197,7 @@ func (c Case) unable(s Side) cause {
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" has no copy yet")}
 	case data.IsOrdinary(s.Node):
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s server is detached")}
-	case s.Extra:
+	case s.Extra || !s.Reports && problem.ServerHasExtra(told.Note):
 		return cause{Problem: c.HasExtra(s.Node)}
 	case told.Life == "" && c.starting(s):
 		return cause{c.unreported(s), PairingTime}
@@ -210,7 +210,12 @@ func (c Case) unable(s Side) cause {
 }
 
 // Answers reports whether the server was up at its node's last beat.
-func (s Side) Answers(told arbiter.Served) bool { return told.Life != "" || s.Up }
+func (s Side) Answers(told arbiter.Served) bool {
+	if s.Reports {
+		return s.Up
+	}
+	return told.Life != "" || problem.ServerAnswers(told.Note)
+}
 
 // unusable is what keeps a server from serving in any role, or zero.
 func (c Case) unusable(s Side) problem.Problem {

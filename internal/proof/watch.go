@@ -48,6 +48,11 @@ func (w *Watch) Note(now time.Duration, c Case) {
 	w.proved = w.proved || partner != ""
 }
 
+// LongUnproved reports whether the holder has had no proved partner for [PairingTime].
+func (w Watch) LongUnproved(now time.Duration) bool {
+	return w.unproved.is && now >= w.unproved.since+PairingTime
+}
+
 // Down says why the database takes no writes; it is zero if the holder reports that it does.
 func (w Watch) Down(now time.Duration, c Case) problem.Problem { return w.stalled.shown(now, c.down()) }
 

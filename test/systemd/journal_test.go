@@ -26,6 +26,6 @@ func (s *site) checkJournal(node string, since time.Time, paired bool) {
 	forbid("notice..debug", "journalctl -p warning misses it", "level=WARN", "level=ERROR")
 	forbid("debug", "a second time stamp", ": time=")
 	if paired {
-		forbid("warning", "false advice", "run solevip db init")
+		forbid("warning", "false advice", "run solevip db init", "run: solevip db init")
 	}
 }

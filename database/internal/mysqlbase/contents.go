@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const ownSchemas = "('mysql', 'sys', 'information_schema', 'performance_schema', 'solevip')"
@@ -38,6 +39,7 @@ func (h *Host) MemoryTables(ctx context.Context, p database.Plan) ([]database.Pr
 		names = append(names, r["name"])
 	}
 	return []database.Problem{{
+		Code:   problem.UnsafeTables,
 		Text:   "MEMORY tables lose their rows at each restart, and a copy has them empty: " + Few(names),
 		Remedy: "to keep the rows: ALTER TABLE " + names[0] + " ENGINE = InnoDB",
 	}}, nil

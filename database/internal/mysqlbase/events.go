@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Scheduled events run on the writer alone. A replica disables all of them (SLAVESIDE_DISABLED, or
@@ -128,5 +129,5 @@ func (c *Session) Asleep(ctx context.Context) ([]database.Problem, error) {
 	if len(names) == 0 {
 		return nil, err
 	}
-	return []database.Problem{{Text: "scheduled events don't run on this writer: " + Few(names), Remedy: "ALTER EVENT " + names[0] + " ENABLE"}}, err
+	return []database.Problem{{Code: problem.EventsOff, Text: "scheduled events don't run on this writer: " + Few(names), Remedy: "ALTER EVENT " + names[0] + " ENABLE"}}, err
 }

@@ -3,12 +3,14 @@ package mysqlbase
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
@@ -17,7 +19,6 @@ const (
 	// LeastWait is the shortest time-out that counts as none.
 	LeastWait = 24 * time.Hour
 
-	leastFree = 0.1 // part of the disk
 	leastLogs = 24 * time.Hour
 )
 
@@ -25,12 +26,25 @@ const (
 func (h *Host) Storage(set map[string]string) (out []database.Problem) {
 	if left, known := LogsKept(set); known && left < leastLogs {
 		out = append(out, database.Problem{
+			Code:   problem.LogKeptBriefly,
 			Text:   fmt.Sprintf("binary logs are deleted after %v: a replica that is away for longer needs a new copy", left),
 			Remedy: "SET GLOBAL binlog_expire_logs_seconds = 604800, and the same in the server's file",
 		})
 	}
-	if room, part, err := local.Free(h.o.Data); err == nil && part < leastFree {
-		out = append(out, database.Problem{Text: fmt.Sprintf("the disk of %s is nearly full: %d MB left", h.o.Data, room>>20), Warns: true})
+	return append(out, local.LowDisks(h.directories(set))...)
+}
+
+// FullDisk is a directory of the data or the logs that has no room left, or "". Set are the
+// server's variables, as it last told them.
+func (h *Host) FullDisk(set map[string]string) string { return local.FullDisk(h.directories(set)) }
+
+// directories are those in which the server writes at each commit.
+func (h *Host) directories(set map[string]string) []string {
+	out := []string{h.o.Data}
+	for _, dir := range []string{filepath.Dir(set["log_bin_basename"]), filepath.Dir(set["relay_log_basename"]), set["innodb_log_group_home_dir"]} {
+		if filepath.IsAbs(dir) {
+			out = append(out, filepath.Clean(dir))
+		}
 	}
 	return out
 }
@@ -53,14 +67,14 @@ var filters = []string{"replicate_do_db", "replicate_ignore_db", "replicate_do_t
 func ReplicaProblems(r map[string]string, word string) []database.Problem {
 	var out []database.Problem
 	if text := r["last_sql_error"]; text != "" {
-		out = append(out, database.Problem{Text: "the replica can't apply what it received: " + text, Remedy: "solevip db rebuild, or mend it and START " + word + " SQL_THREAD", Breaks: true})
+		out = append(out, database.Problem{Code: problem.NotApplying, Text: "the replica can't apply what it received: " + text, Remedy: "solevip db rebuild, or mend it and START " + word + " SQL_THREAD", Breaks: true})
 	}
 	if text := r["last_io_error"]; text != "" {
-		out = append(out, database.Problem{Text: "the replica doesn't receive: " + text})
+		out = append(out, database.Problem{Code: problem.NotReceiving, Text: "the replica doesn't receive: " + text})
 	}
 	for _, name := range filters {
 		if r[name] != "" {
-			out = append(out, database.Problem{Text: "the replica doesn't take everything: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's file, then solevip db rebuild", Breaks: true, Gap: true})
+			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the replica doesn't take everything: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's file, then solevip db rebuild", Breaks: true, Gap: true})
 		}
 	}
 	return out
@@ -78,7 +92,7 @@ func LogFilters(status map[string]string, writer bool) []database.Problem {
 	var out []database.Problem
 	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
 		if status[name] != "" {
-			out = append(out, database.Problem{Text: "the log doesn't have everything: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true, Gap: writer})
+			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the log doesn't have everything: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true, Gap: writer})
 		}
 	}
 	return out
@@ -98,6 +112,7 @@ func (c *Session) OtherEngines(ctx context.Context) ([]database.Problem, error) 
 		names = append(names, r["name"]+" ("+r["engine"]+")")
 	}
 	return []database.Problem{{
+		Code:   problem.UnsafeTables,
 		Text:   "tables that aren't InnoDB can lose acknowledged writes: " + Few(names),
 		Remedy: "ALTER TABLE " + rows[0]["name"] + " ENGINE = InnoDB",
 		Warns:  true,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Unit is the server's service.
@@ -49,8 +50,9 @@ func (h *Host) UnitProblems() []database.Problem {
 	problems := h.Unit().Outdated(h.Unit().DropIn())
 	if unit.StartsAtBoot(h.socketUnit()) {
 		problems = append(problems, database.Problem{
-			Text:   h.socketUnit() + " is enabled: any client starts the server, even when it must stay stopped",
-			Remedy: "systemctl disable --now " + h.socketUnit(),
+			Code:    problem.DatabaseUnit,
+			Text:    h.socketUnit() + " is enabled: any client starts the server, even when it must stay stopped",
+			Command: problem.Command("systemctl", "disable", "--now", h.socketUnit()),
 		})
 	}
 	return problems

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Program is one that solevip runs beside the server.
@@ -19,7 +20,7 @@ type Program struct {
 func Missing(programs []Program) (out []database.Problem) {
 	for _, p := range programs {
 		if _, err := exec.LookPath(p.Path); err != nil {
-			out = append(out, database.Problem{Text: p.Path + " is missing: " + p.Without, Remedy: "install the package " + p.Packages})
+			out = append(out, database.Problem{Code: problem.DatabaseProgramMissing, Text: p.Path + " is missing: " + p.Without, Remedy: "install the package " + p.Packages})
 		}
 	}
 	return out

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Unit is a server's service.
@@ -71,8 +72,9 @@ func (u Unit) Outdated(path string) []database.Problem {
 		return nil
 	}
 	return []database.Problem{{
+		Code:   problem.DatabaseUnit,
 		Text:   fmt.Sprintf("the drop-in of %s is from an older release: a stop of the server counts as a crash", u.Name),
-		Remedy: "solevip db init writes the new one, without a restart",
+		Remedy: "to write the new one, without a restart", Verb: "init",
 	}}
 }
 
@@ -82,9 +84,10 @@ func (u Unit) Missing(path string) []database.Problem {
 		return nil
 	}
 	return []database.Problem{{
+		Code:   problem.DatabaseUnit,
 		Text:   u.Name + " lacks solevip's drop-in, so the server may start writable",
-		Remedy: "solevip db init on this node writes " + path,
-		Warns:  true,
+		Remedy: "to write " + path, Verb: "init",
+		Warns: true,
 	}}
 }
 

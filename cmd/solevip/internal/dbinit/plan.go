@@ -46,7 +46,7 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 	ask("the server's tables", func(ctx context.Context) error {
 		cautions, err := i.Server.Cautions(ctx, p)
 		for _, c := range cautions {
-			plan.Warnings = append(plan.Warnings, strings.TrimSuffix(c.Text+"; "+c.Remedy, "; "))
+			plan.Warnings = append(plan.Warnings, strings.TrimSuffix(c.Text+"; "+c.Advice(), "; "))
 		}
 		return err
 	})
