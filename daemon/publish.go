@@ -113,10 +113,7 @@ func (d *Daemon) publish(now time.Duration) {
 
 // findings are what the other nodes can't read from the ledger or see for themselves.
 func (d *Daemon) findings(v *view) api.Findings {
-	f := api.Findings{Version: v.o.Version, CanFence: map[string]bool{}}
-	for node, p := range v.paths {
-		f.CanFence[node] = p.fault == nil
-	}
+	f := api.Findings{Version: v.o.Version, CanFence: v.canFence(), NoQuorumWithout: v.noQuorumWithout()}
 	ownLedger := slices.DeleteFunc(slices.Clone(v.health.Problems), func(p api.Problem) bool { return p.Node != v.o.Node })
 	f.Problems = slices.Concat(ownLedger, certificateProblems(v.o.Node, d.certificates), v.groupProblems(v.databaseProblems, v.contests),
 		v.unreturned(), d.alarms.shown(v.now), v.localProblems(), v.fileProblems())

@@ -160,6 +160,20 @@ func whole(key string, other map[string]string) string {
 	return group
 }
 
+// sharedFile is what a node's text has of its file, by key.
+type sharedFile map[string]string
+
+// withholds reports whether the file is known not to let a node hold a group.
+func (f sharedFile) withholds(group, node string) bool {
+	switch f["detail"] {
+	case "all":
+		return f["groups."+group+".priority."+node] == ""
+	case "groups":
+		return f["groups."+group] == ""
+	}
+	return false
+}
+
 func sharedKeys(lines string) map[string]string {
 	out := map[string]string{}
 	for line := range strings.Lines(lines) {

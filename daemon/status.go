@@ -37,8 +37,11 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	if h, ok := d.o.Ledger.(Host); ok {
 		s.Served = h.Served()
 	}
+	j := d.judge(v, s.Quorum)
 	for _, g := range d.groups {
-		s.Groups = append(s.Groups, v.groupStatus(g, s.Quorum))
+		one := v.groupStatus(g, s.Quorum)
+		one.Verdict = j.verdict(g, &one)
+		s.Groups = append(s.Groups, one)
 	}
 	s.Problems = d.ownProblems(v, l)
 	s.Warnings = problem.Texts(s.Problems)

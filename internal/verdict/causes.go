@@ -38,6 +38,19 @@ func CannotFence(node, target, why string) problem.Problem {
 	return p
 }
 
+// OutOfReach is the cause for addresses that are up where clients get no answer, from the holder's problem.
+func OutOfReach(p problem.Problem) Cause {
+	p.What, p.ReportedBy = "clients can't reach it on "+p.Node, ""
+	return Cause{Problem: p}
+}
+
+// MayNotOpen is the cause for a member that the ledger would refuse a group's database.
+func MayNotOpen(group, node string, refusal error) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.NoPartner, Group: group, Node: node, What: refusal.Error(), Remedy: "to see what each server has", Command: problem.Solevip("db", "status", group),
+	}}
+}
+
 func noQuorum(self string) Cause {
 	return Cause{Problem: problem.Problem{
 		Code: problem.NoQuorum, Node: self, What: self + " has no quorum",
@@ -73,22 +86,11 @@ func onlyMember(g *Group) Cause {
 	}}
 }
 
-func unfitFor(g *Group, node, why string) obstacle {
-	o := obstacle{stage: stageFitness, after: " can't hold it: " + why}
-	o.Problem = problem.Problem{
-		Code: problem.NodeUnfit, Group: g.Name, Node: node, What: node + o.after,
-		Remedy: "mend that; for details", Command: problem.Solevip("status", g.Name), RunOn: node,
+func unfitFor(group, why string, nodes ...string) problem.Problem {
+	return problem.Problem{
+		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + " can't hold it: " + why,
+		Remedy: "mend that; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
-	return o
-}
-
-func failed(g *Group, node string, f Failure) obstacle {
-	o := obstacle{stage: stageFailure, before: f.Step + " fails on ", after: " (" + f.Detail + ")"}
-	o.Problem = problem.Problem{Code: f.Code, Group: g.Name, Node: node, What: o.before + node + o.after, Remedy: "mend that; the start is tried again by itself"}
-	if g.Held {
-		o.Remedy, o.Command, o.RunOn = "mend that, then", problem.Solevip("reload"), node
-	}
-	return o
 }
 
 // unreleased is why the suspect's own node can't have a group.

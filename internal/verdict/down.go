@@ -16,6 +16,8 @@ func (c *Cluster) whyDown(g *Group) Cause {
 		return Cause{Problem: c.Halted}
 	case able == "" && len(obstacles) > 0:
 		return stuck(g, obstacles)
+	case !g.Broken.IsZero() && !g.Broken.Passing && g.Fencer == "":
+		return g.Broken
 	case !c.Maintenance.IsZero() && g.Fence && former != "":
 		return unfenced(former, c.Maintenance)
 	case g.Fencer != "":

@@ -12,6 +12,7 @@ import "github.com/solevip/solevip/internal/problem"
 type Cluster struct {
 	Self   string
 	Quorum bool     // this node reaches the ledger; false where there is none
+	Joined bool     // and its record has this boot, so it is no old one
 	Voters []string // empty where the ledger is kept elsewhere
 	Nodes  map[string]Node
 	// Halted is why no group changes its holder, such as a seal.
@@ -68,18 +69,12 @@ type Group struct {
 // Member is a node that the file lets hold a group.
 type Member struct {
 	Name      string
-	OtherFile bool    // it was started with a file that does not give it the group
-	Data      Cause   // why its copy of the data may not be opened
-	Failure   Failure // of its last attempt to hold the group
+	OtherFile bool            // it was started with a file that does not give it the group
+	Data      Cause           // why its copy of the data may not be opened
+	Doubt     Cause           // why its database would not take over; the verdict's own causes come first
+	Failure   problem.Failure // of its last attempt to hold the group
 	// FitOnceAlone says that it is unfit only while the holder lives, as a writer is for its readers' addresses.
 	FitOnceAlone bool
-}
-
-// Failure is a start or a stop that failed.
-type Failure struct {
-	Code   problem.Code
-	Step   string // "the promote hook"
-	Detail string // "exit status 1: ..."
 }
 
 // Cause is a problem, and whether it can be expected to end by itself.

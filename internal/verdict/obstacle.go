@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // stage is how near a member is to holding a group: the checks before it have passed.
@@ -23,8 +25,9 @@ const (
 type obstacle struct {
 	Cause
 	stage stage
-	// Obstacles with the same words before and after the node are named together.
-	before, after string
+	// Members with the same reason to be unfit, or with the same failure, are named together.
+	unfit   string
+	failure problem.Failure
 }
 
 // againstHolding is why a member could not hold a group that was free.
@@ -46,9 +49,9 @@ func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
 	case !m.Data.IsZero():
 		return obstacle{stage: stageData, Cause: m.Data}
 	case unfit != "" && !m.FitOnceAlone:
-		return unfitFor(g, m.Name, unfit)
-	case m.Failure != Failure{}:
-		return failed(g, m.Name, m.Failure)
+		return obstacle{stage: stageFitness, unfit: unfit, Cause: Cause{Problem: unfitFor(g.Name, unfit, m.Name)}}
+	case !m.Failure.IsZero():
+		return obstacle{stage: stageFailure, failure: m.Failure, Cause: Cause{Problem: m.Failure.On(g.Name, m.Name)}}
 	}
 	return obstacle{}
 }
@@ -58,6 +61,14 @@ func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
 	if o := c.againstHolding(g, m); !o.IsZero() || g.VRRP {
 		return o
 	}
+	if o := c.againstClaiming(g, m); !o.IsZero() {
+		return o
+	}
+	return obstacle{stage: stageData, Cause: m.Doubt}
+}
+
+// againstClaiming is why a member would not win the lease, or not prove the holder off.
+func (c *Cluster) againstClaiming(g *Group, m Member) obstacle {
 	n := c.Nodes[m.Name]
 	can, checked := n.CanFence[g.Holder]
 	switch missing, spare := c.spareVote(g.Holder); {
@@ -115,16 +126,19 @@ func together(all []obstacle) Cause {
 
 // amongAlike words an obstacle for all members that have it.
 func (o obstacle) amongAlike(all []obstacle) string {
-	if o.after == "" {
-		return o.What
-	}
 	var nodes []string
 	for _, other := range all {
-		if other.before == o.before && other.after == o.after {
+		if other.unfit == o.unfit && other.failure == o.failure {
 			nodes = append(nodes, other.Node)
 		}
 	}
-	return o.before + listed(nodes) + o.after
+	switch {
+	case o.unfit != "":
+		return unfitFor(o.Group, o.unfit, nodes...).What
+	case !o.failure.IsZero():
+		return o.failure.On(o.Group, nodes...).What
+	}
+	return o.What
 }
 
 // listed joins names: "a, b and c".

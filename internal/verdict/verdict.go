@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Of is the verdict on a group.
@@ -14,10 +15,14 @@ func (c *Cluster) Of(g *Group) api.Verdict {
 		return c.ofVRRP(g)
 	case !c.Quorum:
 		return because(api.StateUnknown, "", noQuorum(c.Self))
+	case !c.Joined:
+		return because(api.StateUnknown, "", awaited(c.Self))
 	case g.Held && holder == IsAwaited:
 		return because(api.StateUnknown, "", awaited(g.Holder))
 	case !g.Held || holder != IsAlive:
 		return because(api.StateDown, "", c.whyDown(g))
+	case g.Broken.Code == problem.DatabaseUnreported:
+		return because(api.StateUnknown, "", g.Broken)
 	case !g.Broken.IsZero():
 		return because(api.StateDown, "", g.Broken)
 	}
@@ -62,7 +67,7 @@ func (c *Cluster) ofVRRP(g *Group) api.Verdict {
 		return because(api.StateDown, "", untaken(g, c.Self))
 	case !g.Broken.IsZero():
 		return because(api.StateDown, "", g.Broken)
-	case c.Quorum && c.Nodes[g.Holder].Presence == IsAlive:
+	case c.Quorum && c.Joined && c.Nodes[g.Holder].Presence == IsAlive:
 		return c.ofUp(g)
 	case g.Holder != c.Self && own.IsZero():
 		return api.Verdict{State: api.StateReady, UpOn: g.Holder, Successor: c.Self}

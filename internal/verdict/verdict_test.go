@@ -1,0 +1,159 @@
+package verdict
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// world is a sound cluster of two members and an arbiter, in which db1 holds orders.
+type world struct {
+	Cluster
+	Group
+}
+
+func sound() *world {
+	return &world{
+		Cluster{Self: "arb", Quorum: true, Joined: true, Voters: []string{"arb", "db1", "db2"}, Nodes: map[string]Node{
+			"arb": {Presence: IsAlive},
+			"db1": {Presence: IsAlive, CanFence: map[string]bool{"db2": true}},
+			"db2": {Presence: IsAlive, CanFence: map[string]bool{"db1": true}},
+		}},
+		Group{Name: "orders", Fence: true, Members: []Member{{Name: "db1"}, {Name: "db2"}}, Holder: "db1", Held: true},
+	}
+}
+
+// A change is one thing that is different from a sound cluster.
+type change func(*world)
+
+func node(name string, edit func(*Node)) change {
+	return func(w *world) {
+		n := w.Nodes[name]
+		edit(&n)
+		w.Nodes[name] = n
+	}
+}
+
+func is(name string, p Presence) change { return node(name, func(n *Node) { n.Presence = p }) }
+
+func unfit(name, why string) change {
+	return node(name, func(n *Node) { n.Unfit = map[string]string{"orders": why} })
+}
+
+func hookFails(member int) change {
+	return func(w *world) {
+		w.Members[member].Failure = problem.Failure{Step: problem.StepPromote, Detail: "exit status 1: no"}
+	}
+}
+
+func vrrpOn(self string) change {
+	return func(w *world) {
+		w.Cluster, w.VRRP, w.Fence = Cluster{Self: self, Nodes: map[string]Node{self: {Presence: IsAlive}}}, true, false
+	}
+}
+
+func free(w *world)         { w.Holder, w.Held = "", false }
+func takenByDB2(w *world)   { w.Holder, w.Suspect, w.Held = "db2", "db1", false }
+func noPath(w *world)       { w.Nodes["db2"].CanFence["db1"] = false }
+func neverChecked(w *world) { delete(w.Nodes["db2"].CanFence, "db1") }
+func leased(w *world)       { w.Fence = false }
+func maintenance(w *world) {
+	w.Maintenance = problem.Problem{Code: problem.Maintenance, What: "maintenance is on", Remedy: "end it"}
+}
+func sealed(w *world) {
+	w.Halted = problem.Problem{Code: problem.LedgerSealed, What: "it is sealed", Remedy: "go on"}
+}
+
+func third(w *world) {
+	w.Members = append(w.Members, Member{Name: "db3"})
+	w.Nodes["db3"] = Node{Presence: IsAlive, CanFence: map[string]bool{"db1": true}}
+}
+
+var (
+	behind = Cause{Problem: problem.Problem{Code: problem.NoPartner, What: "db2's server is 40 s behind", Remedy: "look"}}
+	dead   = Cause{Problem: problem.Problem{Code: problem.ServerDown, What: "db1's server is down", Remedy: "start it"}}
+)
+
+const (
+	ready      = "✓ orders is up on db1; db2 can take over"
+	noFailover = "! orders is up on db1; no failover is possible: "
+	down       = "✕ orders is down: "
+)
+
+var verdicts = []struct {
+	changes []change
+	code    problem.Code
+	want    string
+}{
+	{nil, "", ready},
+	{[]change{leased, noPath, maintenance}, "", ready},
+	{[]change{noPath, func(w *world) { w.Watched = true }}, "", ready},
+	{[]change{third, noPath}, "", "✓ orders is up on db1; db3 can take over"},
+	{[]change{unfit("db2", "db1 serves the readers"), func(w *world) { w.Members[1].FitOnceAlone = true }}, "", ready},
+
+	{[]change{is("db2", IsSilent)}, problem.NodeSilent, noFailover + "db2 is silent"},
+	{[]change{node("db2", func(n *Node) { n.Presence, n.FencedFor = IsFenced, "its demote hook failed" })}, problem.NodeFenced, noFailover + "db2 was fenced, and is off (its demote hook failed)"},
+	{[]change{is("db2", IsAwaited)}, problem.NotHeardYet, noFailover + "no beat of db2 was seen yet"},
+	{[]change{node("db2", func(n *Node) { n.Standby = "ann: patches" })}, problem.NodeOnStandby, noFailover + "db2 is on standby (ann: patches)"},
+	{[]change{node("db2", func(n *Node) { n.Barred = true })}, problem.NodeBarred, noFailover + "db2 was fenced and came back"},
+	{[]change{func(w *world) { w.Members[1].OtherFile = true }}, problem.OtherFile, noFailover + "db2 was started with a file that does not give it the group"},
+	{[]change{func(w *world) { w.Members[1].Data = behind }}, problem.NoPartner, noFailover + behind.What},
+	{[]change{func(w *world) { w.Members[1].Doubt = behind }}, problem.NoPartner, noFailover + behind.What},
+	{[]change{unfit("db2", "check pg is bad")}, problem.NodeUnfit, noFailover + "db2 can't hold it: check pg is bad"},
+	{[]change{hookFails(1)}, problem.PromoteFailed, noFailover + "the promote hook fails on db2 (exit status 1: no)"},
+	{[]change{is("arb", IsSilent)}, problem.NoSpareVote, noFailover + "arb is silent, so without db1 there would be no quorum"},
+	{[]change{func(w *world) { w.Voters = []string{"db1", "db2"} }}, problem.NoSpareVote, noFailover + "without db1 there would be no quorum"},
+	{[]change{node("db2", func(n *Node) { n.NoQuorumWithout = []string{"db1"} })}, problem.NoSpareVote, noFailover + "without db1, db2 would reach no majority of the ledger"},
+	{[]change{sealed}, problem.LedgerSealed, noFailover + "it is sealed"},
+	{[]change{maintenance, third}, problem.Maintenance, noFailover + "maintenance is on"},
+	{[]change{noPath}, problem.FencePathBroken, noFailover + "db2 can't fence db1"},
+	{[]change{neverChecked}, problem.FencePathUnchecked, noFailover + "db2 has not reported a check of its fence path to db1"},
+	{[]change{neverChecked, node("db1", func(n *Node) { n.Watchdog = true })}, problem.NoFenceDevice, noFailover + "the watchdog of db1 is no proof, and db2 has no fence path to it"},
+	{[]change{third, noPath, is("db3", IsSilent)}, problem.FencePathBroken, noFailover + "db2 can't fence db1; db3 is silent"},
+	{[]change{func(w *world) { w.Members = w.Members[:1] }}, problem.OnlyMember, noFailover + "db1 is its only member"},
+
+	{[]change{free, hookFails(0), hookFails(1)}, problem.PromoteFailed, down + "the promote hook fails on db1 and db2 (exit status 1: no)"},
+	{[]change{hookFails(0), hookFails(1), func(w *world) { w.Held = false }}, problem.PromoteFailed, down + "the promote hook fails on db1 and db2 (exit status 1: no)"},
+	{[]change{free, unfit("db1", "check pg is bad"), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db1 and db2 can't hold it: check pg is bad"},
+	{[]change{free, is("db1", IsSilent), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db2 can't hold it: check pg is bad; db1 is silent"},
+	{[]change{func(w *world) { w.Broken = dead }}, problem.ServerDown, down + dead.What},
+	{[]change{free, func(w *world) { w.Broken = dead }}, problem.ServerDown, down + dead.What},
+	{[]change{takenByDB2, func(w *world) {
+		w.Blocked = problem.Problem{Code: problem.NotProvedOff, What: "db1 is not proved off", Remedy: "look"}
+	}}, problem.NotProvedOff, down + "db1 is not proved off"},
+	{[]change{is("db1", IsSilent), maintenance}, problem.Maintenance, down + "db1 may still have it up, and is not fenced during the maintenance"},
+	{[]change{is("db1", IsSilent), sealed}, problem.LedgerSealed, down + "it is sealed"},
+	{[]change{free, is("db2", IsSilent), func(w *world) { w.Suspect, w.FormerBoot = "db1", true }}, problem.NotProvedOff, down + "a former boot of db1 may still have it up; db2 is silent"},
+	{[]change{is("db1", IsSilent)}, problem.UnderWay, down + "its holder db1 is silent; db2 is about to take over"},
+	{[]change{is("db1", IsSilent), takenByDB2}, problem.UnderWay, down + "db1 may still have it up; db2 takes it once that is ruled out"},
+	{[]change{is("db1", IsSilent), takenByDB2, func(w *world) { w.Fencer = "db2" }}, problem.UnderWay, down + "db2 is fencing db1"},
+	{[]change{func(w *world) { w.Held, w.Next = false, "db2" }}, problem.UnderWay, down + "it is moving from db1 to db2"},
+	{[]change{free, hookFails(0)}, problem.UnderWay, down + "no member has taken it yet"},
+
+	{[]change{func(w *world) { w.Quorum = false }}, problem.NoQuorum, "? can't tell whether orders is up: arb has no quorum"},
+	{[]change{func(w *world) { w.Joined = false }}, problem.NotHeardYet, "? can't tell whether orders is up: no beat of arb was seen yet"},
+	{[]change{is("db1", IsAwaited)}, problem.NotHeardYet, "? can't tell whether orders is up: no beat of db1 was seen yet"},
+
+	{[]change{vrrpOn("db2")}, "", ready},
+	{[]change{vrrpOn("db2"), unfit("db2", "check web is bad")}, problem.NodeUnfit, noFailover + "db2 can't hold it: check web is bad"},
+	{[]change{vrrpOn("db1")}, problem.VRRPUnknown, "? orders is up on db1; VRRP does not tell whether a backup is ready; ask one"},
+	{[]change{vrrpOn("db2"), free, unfit("db2", "check web is bad")}, problem.NodeUnfit, down + "db2 can't hold it: check web is bad"},
+	{[]change{vrrpOn("arb"), free, func(w *world) { w.Deaf = true }}, problem.VRRPUnknown, "? can't tell whether orders is up: arb receives no adverts of it; ask a member"},
+	{[]change{noPath, is("arb", IsSilent), func(w *world) { w.VRRP, w.Self = true, "db1" }}, "", ready},
+}
+
+func TestVerdicts(t *testing.T) {
+	for _, row := range verdicts {
+		w := sound()
+		for _, change := range row.changes {
+			change(w)
+		}
+		g := api.Group{Name: w.Name, Verdict: w.Of(&w.Group)}
+		if got, cause := g.Headline(), g.Verdict.Cause; got != row.want || cause.Code != row.code {
+			t.Errorf("got  %s (%s)\nwant %s (%s)", got, cause.Code, row.want, row.code)
+		} else if task := row.code != "" && row.code != problem.VRRPUnknown; task != (cause.Remedy != "") {
+			t.Errorf("%s has the remedy %q", got, cause.Remedy)
+		}
+	}
+}
