@@ -65,6 +65,8 @@ type Maintenance struct {
 // MaintenanceAnswer is what came of a request.
 type MaintenanceAnswer struct {
 	Changed bool `json:"changed"` // false: there was none to end
+	// Warning names a node whose groups stay down until the maintenance that was just begun ends.
+	Warning Problem `json:"warning,omitzero"`
 }
 
 // MaintenanceRequest begins or ends a maintenance.

@@ -80,5 +80,40 @@ func (q *requests) Maintenance(ctx context.Context, req api.MaintenanceRequest) 
 	case err != nil:
 		return none, disagreement(err)
 	}
-	return api.MaintenanceAnswer{Changed: true}, nil
+	a := api.MaintenanceAnswer{Changed: true}
+	if req.On { // it has begun, whether or not the loop answers
+		a.Warning, _ = decide(ctx, q.withView, func(v *view) (api.Problem, error) { return v.heldBack(), nil })
+	}
+	return a, nil
+}
+
+// heldBack names a node whose groups wait for its fence, or will do so when its lease ends. It is
+// zero if there is none.
+func (v *view) heldBack() api.Problem {
+	for _, n := range v.o.Nodes {
+		var names []string
+		late := n.Name != v.o.Node && v.now > v.pulses[n.Name].At+v.ttl/2
+		for _, g := range v.groups {
+			in := v.record.Groups[g.nameIn(v.record)]
+			if in.Protection == arbiter.ProtectFence && (in.Suspect.Node == n.Name || in.Holder.Node == n.Name && late) {
+				names = append(names, g.o.Name)
+			}
+		}
+		if len(names) == 0 {
+			continue
+		}
+		p := api.Problem{
+			Code: problem.Maintenance, Node: n.Name, Group: names[0], Remedy: "to let it be fenced", Command: problem.Solevip("maintenance", "off"),
+			What: n.Name + " has not released " + names[0],
+		}
+		if late {
+			p.What = n.Name + " does not beat, and had " + names[0]
+		}
+		if len(names) > 1 {
+			p.Group, p.What = "", fmt.Sprintf("%s and %d more", p.What, len(names)-1)
+		}
+		p.What += ", which no other node takes over during the maintenance"
+		return p
+	}
+	return api.Problem{}
 }

@@ -83,3 +83,23 @@ func TestSwitchoverWorksDuringMaintenance(t *testing.T) {
 		c.want("shots", c.tape.count("db1 shoots")+c.tape.count("db2 shoots"), 0)
 	})
 }
+
+func TestMaintenanceWarnsOfAHolderThatIsDeadAlready(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.held()
+		warning := func() api.Problem {
+			a, err := c.machine["db2"].running.Maintenance(t.Context(), api.MaintenanceRequest{On: true, ForMS: 3_600_000, Operator: "ann", Reason: "new switches"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return a.Warning
+		}
+		c.want("while the holder beats", warning(), api.Problem{})
+		c.kill("db1")
+		time.Sleep(takeover * 2 / 3)
+		c.want("before its lease has ended", warning().String(),
+			"db1 does not beat, and had db, which no other node takes over during the maintenance; to let it be fenced: solevip maintenance off")
+		time.Sleep(2 * takeover)
+		c.want("long after", warning().Node, "db1")
+	})
+}
