@@ -95,7 +95,7 @@ func (v *view) databaseProblems(g *group) (out []api.Problem) {
 	if g.keeper == nil {
 		return nil
 	}
-	for _, p := range problem.FromTexts(v.databaseStatus(g).Warnings...) {
+	for _, p := range v.databaseWarnings(g, g.keeper.Report()) {
 		out = append(out, ofGroup(g.o.Name, "database of "+g.o.Name, p))
 	}
 	return out
