@@ -20,6 +20,12 @@ func ReadOnly(h http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/status", h)
 	mux.Handle("GET /v1/watch", h)
+	mux.HandleFunc(extraPath, func(w http.ResponseWriter, _ *http.Request) {
+		reply(w, http.StatusForbidden, &Error{
+			What: "permission denied: only root may read the rows and statements of a database",
+			Hint: "run this command as root; solevip db status shows the positions and the tables",
+		})
+	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		reply(w, http.StatusForbidden, &Error{What: "permission denied: members of group solevip may only read the status", Hint: "run this command as root"})
 	})

@@ -211,7 +211,7 @@ func refusal(resp *http.Response) error {
 	}
 	e := &Error{}
 	if json.NewDecoder(resp.Body).Decode(e) != nil || e.What == "" {
-		e = &Error{What: "the daemon answered " + resp.Status}
+		e = &Error{What: "the daemon answered " + resp.Status, noRoute: resp.StatusCode == http.StatusNotFound}
 	}
 	return printable.Copy(e)
 }

@@ -130,7 +130,7 @@ type DatabaseServer struct {
 	LagMS    int64             `json:"lag_ms"`  // behind the writer; negative when unknown
 	Doing    string            `json:"doing,omitempty"`
 	Failed   string            `json:"failed,omitempty"`
-	Extra    string            `json:"extra,omitempty"` // what it has and the writer lacks
+	Extra    string            `json:"extra,omitempty"` // what it has and the writer lacks; [Client.Extra] has the rows
 	Problems []DatabaseProblem `json:"problems,omitempty"`
 	// AnswersHeld says that clients of the group's addresses get no answers, because commits wait
 	// for a silent partner.

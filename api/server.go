@@ -42,6 +42,8 @@ type Error struct {
 	Hint string `json:"hint,omitempty"`
 	// Unconfirmed says that the request will be carried out if the operator confirms it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+
+	noRoute bool // the daemon is older than the request
 }
 
 func (e *Error) Error() string { return e.What }
@@ -120,6 +122,9 @@ func Handler(n Node) http.Handler {
 	}
 	if v, ok := n.(Voucher); ok {
 		vouchRoutes(mux, v)
+	}
+	if e, ok := n.(ExtraNode); ok {
+		extraRoute(mux, e)
 	}
 	if d, ok := n.(DatabaseNodes); ok {
 		databaseRoutes(mux, d)

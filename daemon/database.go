@@ -288,7 +288,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Code: cmp.Or(p.Code, problem.Other), Text: p.Text, Remedy: p.Remedy, Command: p.Command, Breaks: p.Breaks, Kept: p.Kept})
 	}
 	if r.Extra != nil {
-		s.Server.Extra = cmp.Or(r.Extra.Detail, r.Extra.Positions)
+		s.Server.Extra = describeExtra(r.Extra, v.o.Node, g.o.Name)
 	}
 	s.Warnings = problem.Texts(v.databaseWarnings(g, r))
 	return s

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Copies gets a copy of a group's data from another node.
@@ -61,12 +62,7 @@ func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Reb
 
 // Vouch has the ledger trust this node's copy of a group's data as it is.
 func (q *requests) Vouch(ctx context.Context, req api.VouchRequest) error {
-	keeper, err := decide(ctx, q.withView, func(v *view) (*database.Keeper, error) {
-		if g := v.byName[req.Group]; g != nil && g.keeper != nil {
-			return g.keeper, nil
-		}
-		return nil, &api.Error{What: fmt.Sprintf("%s has no database for a group %q", v.o.Node, req.Group), Hint: "see solevip db status"}
-	})
+	keeper, err := q.keeperNamed(ctx, req.Group)
 	if err != nil {
 		return err
 	}
@@ -75,4 +71,40 @@ func (q *requests) Vouch(ctx context.Context, req api.VouchRequest) error {
 	}
 	q.o.Log.Warn("an operator vouched for this node's copy of the data", "group", req.Group, "operator", req.Operator)
 	return nil
+}
+
+// describeExtra is what everybody may know of the transactions that the writer lacks.
+func describeExtra(e *database.Extra, node, group string) string {
+	if e.Rows.IsZero() {
+		return placeExtra(e)
+	}
+	return fmt.Sprintf("%s; as root on %s, %s shows the rows", placeExtra(e), node, problem.Solevip("db", "extra", group))
+}
+
+func placeExtra(e *database.Extra) string {
+	return fmt.Sprintf("%s (positions: %s)", e.Detail, e.Positions)
+}
+
+// Extra shows the rows and statements that the status leaves out. Only the control socket asks.
+func (q *requests) Extra(ctx context.Context, req api.ExtraRequest) (a api.ExtraAnswer, err error) {
+	keeper, err := q.keeperNamed(ctx, req.Group)
+	if err != nil {
+		return a, err
+	}
+	if extra := keeper.Report().Extra; extra != nil && !extra.Rows.IsZero() {
+		a.Extra = placeExtra(extra) + ": " + extra.Rows.Reveal()
+	}
+	for _, quote := range keeper.Quotes() {
+		a.Messages = append(a.Messages, quote.About+": "+quote.Message.Reveal())
+	}
+	return a, nil
+}
+
+func (q *requests) keeperNamed(ctx context.Context, group string) (*database.Keeper, error) {
+	return decide(ctx, q.withView, func(v *view) (*database.Keeper, error) {
+		if g := v.byName[group]; g != nil && g.keeper != nil {
+			return g.keeper, nil
+		}
+		return nil, &api.Error{What: fmt.Sprintf("%s has no database for a group %q", v.o.Node, group), Hint: "see solevip db status"}
+	})
 }

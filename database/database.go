@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -134,6 +135,8 @@ type Problem struct {
 	Mendable bool
 	// Kept says that it names what solevip removed from the server, and kept beside the data.
 	Kept bool
+	// Private is the server's own message, where that may quote rows or statements. Text never does.
+	Private private.Text
 	// Code names the kind of fault; docs/problems.md lists the codes.
 	Code problem.Code
 	// Command works when it is pasted into a shell on the server's node; it may be empty.
@@ -161,7 +164,9 @@ func (p Problem) of(group string) Problem {
 // Extra is what this server has committed and the writer lacks.
 type Extra struct {
 	Positions string // in the words of the server
-	Detail    string
+	Detail    string // how many, and in which tables; everybody may read it
+	// Rows are the first of their rows or statements.
+	Rows private.Text
 	// Unacknowledged says that the former writer sent them all, and that its partner never confirmed one.
 	// The keeper sets it for a [Renewer].
 	Unacknowledged bool

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"reflect"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,6 +92,7 @@ type Keeper struct {
 	missedAt uint64 // [arbiter.Data.Distrusts] when that was first seen
 	recalled string // what an earlier process could not tell the ledger; it becomes missed
 	lacking  lacking
+	quote    Quote  // of the last step that failed with one
 	gist     string // of the facts that were announced last
 }
 
@@ -156,9 +156,9 @@ func (k *Keeper) Report() Report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := k.report
+	r.Problems = k.pointToQuotes(r.Problems)
 	if g := k.standing; g.Data.Writer != g.Self && g.side(g.Data.Writer).Lacks != "" { // nothing may advise a new copy
 		r.Failed, r.Extra, r.Doing = "", nil, "keep these data: "+g.Data.Writer+" may lack writes that they have"
-		r.Problems = slices.Clone(r.Problems)
 		for i, p := range r.Problems {
 			if p.Breaks {
 				r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""

@@ -24,12 +24,12 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 	}
 	if s := k.look(ctx); !s.Up {
 		if err := k.withPrograms(ctx, k.start); err != nil {
-			return err
+			return k.keepQuote(err)
 		}
 		k.look(ctx) // or it would count as down when the ledger opens it, and the group be given up
 	}
 	if err := k.open(ctx, epoch); err != nil {
-		return err
+		return k.keepQuote(err)
 	}
 	now := k.o.Clock()
 	k.mu.Lock()

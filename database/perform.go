@@ -58,7 +58,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		log.Warn("taking a new copy", "writer", g.Data.Writer)
 		err = k.withPrograms(ctx, func(ctx context.Context) error { return k.renew(ctx, g) })
 	}
-	k.done(what, err, log)
+	k.done(what, k.keepQuote(err), log)
 }
 
 // start starts the server in the role that the ledger gives it.

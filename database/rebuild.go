@@ -74,7 +74,7 @@ func (k *Keeper) rebuild(ctx context.Context, from io.Reader, began Standing) er
 		return err
 	}
 	if err := k.withPrograms(ctx, func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) }); err != nil {
-		return err
+		return k.keepQuote(err)
 	}
 	return k.trustNewCopy(ctx, began)
 }

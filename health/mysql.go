@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -90,7 +91,7 @@ func (p MySQL) ask(ctx context.Context, db *sql.DB) error {
 	}
 	rows, err := db.QueryContext(ctx, p.query)
 	if err != nil {
-		return fmt.Errorf("query: %w", err)
+		return mysqlQueryError(err)
 	}
 	defer rows.Close()
 	columns, err := rows.Columns()
@@ -98,7 +99,10 @@ func (p MySQL) ask(ctx context.Context, db *sql.DB) error {
 		return fmt.Errorf("query: %w", err)
 	}
 	if len(columns) == 0 || !rows.Next() {
-		return errors.Join(errors.New("the query returned no row"), rows.Err())
+		if err := rows.Err(); err != nil {
+			return mysqlQueryError(err)
+		}
+		return errors.New("the query returned no row")
 	}
 	values := make([]any, len(columns))
 	for i := range values {
@@ -108,7 +112,18 @@ func (p MySQL) ask(ctx context.Context, db *sql.DB) error {
 		return fmt.Errorf("query: %w", err)
 	}
 	if got := string(*values[0].(*sql.RawBytes)); p.expect != "" && got != p.expect {
-		return fmt.Errorf("the query returned %.40q, not %q", got, p.expect)
+		return unexpected(got, p.expect)
 	}
 	return nil
+}
+
+// mysqlNamesOnly are the errors whose messages hold no values: missing rights, databases, tables
+// and columns, and a server that is not ready, closed or locked.
+var mysqlNamesOnly = []uint16{1044, 1046, 1047, 1049, 1053, 1054, 1142, 1143, 1146, 1205, 1227, 1290, 1317}
+
+func mysqlQueryError(err error) error {
+	if e, refused := errors.AsType[*mysql.MySQLError](err); refused && !slices.Contains(mysqlNamesOnly, e.Number) {
+		return refusedQuery(fmt.Sprintf("error %d", e.Number))
+	}
+	return fmt.Errorf("query: %w", err)
 }

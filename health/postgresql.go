@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -67,7 +68,7 @@ func (p PostgreSQL) probe(ctx context.Context) error {
 	}
 	got, err := firstValue(ctx, c, p.o.Query)
 	if err == nil && p.o.Expect != "" && got != p.o.Expect {
-		return fmt.Errorf("the query returned %.40q, not %q", got, p.o.Expect)
+		return unexpected(got, p.o.Expect)
 	}
 	return err
 }
@@ -80,10 +81,24 @@ func firstValue(ctx context.Context, c *pgconn.PgConn, query string) (value stri
 		value = string(rows.Values()[0])
 	}
 	if _, err := rows.Close(); err != nil {
-		return "", fmt.Errorf("query: %w", err)
+		return "", postgresQueryError(err)
 	}
 	if !found {
 		return "", errors.New("the query returned no row")
 	}
 	return value, nil
+}
+
+// postgresNamesOnly is as [mysqlNamesOnly]. The class 08 is that of a pooler without a server.
+var postgresNamesOnly = []string{"08006", "08P01", "25006", "3F000", "42501", "42703", "42883", "42P01", "55P03", "57014", "57P01", "57P03"}
+
+func postgresQueryError(err error) error {
+	switch e, refused := errors.AsType[*pgconn.PgError](err); {
+	case !refused || slices.Contains(postgresNamesOnly, e.Code):
+		return fmt.Errorf("query: %w", err)
+	case e.Code == "42601":
+		return refusedQuery("syntax error")
+	default:
+		return refusedQuery("SQLSTATE " + e.Code)
+	}
 }

@@ -48,6 +48,8 @@ type Command struct {
 	// KeepChildren leaves alone what a program that ended in time left running in its group:
 	// for hooks, which may start a service. Otherwise, and when a signal ended it, all of it is killed.
 	KeepChildren bool
+	// Quiet keeps the program's output out of the error. The result has it all the same.
+	Quiet bool
 }
 
 // Result is how a program ended by itself.
@@ -276,7 +278,7 @@ func (r *run) result(ctx context.Context, c Command) (Result, error) {
 	if ctx.Err() != nil {
 		cause = fmt.Errorf("killed: %w", context.Cause(ctx))
 	}
-	if last := res.LastLine(); last != "" {
+	if last := res.LastLine(); last != "" && !c.Quiet {
 		return res, fmt.Errorf("run %s: %w (last line: %s)", c.Path, cause, last)
 	}
 	return res, fmt.Errorf("run %s: %w", c.Path, cause)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // Complete implements [database.Server]. The receiver stops only when the applier is known to work:
@@ -93,15 +94,15 @@ func (c *session) applied(ctx context.Context) error {
 		case !r.left(now["at"]):
 			return true, nil
 		case r["slave_sql_running"] == "No":
-			return true, fmt.Errorf("the replica can't apply what it received (%s of %s): %s", now["at"], r["gtid_io_pos"], r.whyStopped())
+			return true, fmt.Errorf("the replica can't apply what it received (%s of %s): %w", now["at"], r["gtid_io_pos"], r.whyStopped())
 		}
 		return false, fmt.Errorf("the replica has applied %s of %s: %s", now["at"], r["gtid_io_pos"], r["slave_sql_running_state"])
 	})
 }
 
-func (r replica) whyStopped() string {
+func (r replica) whyStopped() error {
 	if text := r["last_sql_error"]; text != "" {
-		return text
+		return private.Attach(errors.New(text), mysqlbase.ApplierMessage(r))
 	}
-	return "its applier was stopped"
+	return errors.New("its applier was stopped")
 }

@@ -4,11 +4,13 @@ package mariadb
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // TestOnlyTheRelayLogHasIt: the partner's applier was stopped while it acknowledged.
@@ -121,10 +123,13 @@ func TestBrokenApplier(t *testing.T) {
 	a.do("INSERT INTO shop.orders VALUES (1000000, 'a')", "INSERT INTO shop.orders VALUES (1000001, 'a')")
 	must(t, a.Kill(a.ctx()))
 	_, err := b.Complete(b.ctx())
-	if err == nil || !strings.Contains(err.Error(), "Duplicate entry '1000000'") {
+	if err == nil || !strings.Contains(private.Of(err).Reveal(), "Duplicate entry '1000000'") {
 		t.Fatalf("complete with a broken applier: %v", err)
 	}
-	if !strings.Contains(text(b.look()), "Duplicate entry") {
+	if public := fmt.Sprintf("%v %+v", err, b.look()); strings.Contains(public, "'1000000'") || strings.Count(public, "error 1062 (Duplicate entry) on table shop.orders") < 2 {
+		t.Errorf("everybody reads: %s", public)
+	}
+	if !strings.Contains(b.problem("Duplicate entry").Private.Reveal(), "'1000000'") {
 		t.Error("the state doesn't say so")
 	}
 	b.do("SET sql_log_bin = 0", "DELETE FROM shop.orders")

@@ -10,12 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -61,18 +62,14 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		args = []string{"--defaults-file=" + file}
 	}
 	args = append(args, "--backup", "--stream=mbstream", "--user="+s.o.User, "--socket="+s.o.Socket, "--datadir="+row["datadir"], "--target-dir="+filepath.Join(dir, "target"))
-	var r proc.Result
-	err = meanwhile(time.Second, func() error { s.freeBackup(ctx); return nil }, func() (err error) {
-		r, err = proc.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out})
-		return err
+	err = meanwhile(time.Second, func() error { s.freeBackup(ctx); return nil }, func() error {
+		return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out}, backupsOwn, s.o.Password)
 	})
 	switch {
 	case out.Err != nil:
 		return fmt.Errorf("send the copy: %w", out.Err)
 	case err != nil:
-		return fmt.Errorf("copy the data: %w", err)
-	case r.Code != 0:
-		return fmt.Errorf("copy the data: mariadb-backup ended with status %d: %s", r.Code, mask.Secrets(r.LastLine(), []string{s.o.Password}))
+		return fmt.Errorf("copy the data: mariadb-backup: %w", err)
 	}
 	return out.Close()
 }
@@ -137,10 +134,7 @@ func (s *Server) receive(ctx context.Context, dir string, from *local.Unframed) 
 	case from.Err != io.EOF:
 		return h, errors.New("the copy isn't whole")
 	}
-	r, err := proc.Run(ctx, proc.Command{Path: prepare, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + dir}, Env: proc.Env()})
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("status %d: %s", r.Code, r.LastLine())
-	}
+	err = tool.Run(ctx, proc.Command{Path: prepare, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + dir}, Env: proc.Env()}, backupsOwn)
 	if err != nil {
 		return h, fmt.Errorf("prepare the copy: %w", err)
 	}
@@ -160,3 +154,6 @@ func dropLinks(dir string) error {
 		return os.Remove(path)
 	})
 }
+
+// backupsOwn matches mariadb-backup's own messages. InnoDB's between them may dump a damaged page.
+var backupsOwn = regexp.MustCompile(`^(\[\d+\] |\S*maria(db-)?backup: )`)

@@ -7,16 +7,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
 
 const (
-	extraLines  = 20   // of SQL that an error shows
+	extraLines  = 20   // of SQL that db extra shows
 	extraEvents = 5000 // that are read of a log
 )
 
@@ -25,6 +28,9 @@ type logged struct {
 	file       string
 	from, to   string // positions in it
 	statements []string
+	tables     []string
+	count      int  // of transactions
+	partial    bool // more may follow that were not read
 }
 
 // extra describes transactions of this server's log that a log with the other state lacks. All of
@@ -36,20 +42,25 @@ func (s *Server) extra(ctx context.Context, c *session, which, theirs position) 
 		out.Detail = "they can't be shown: " + err.Error()
 		return out
 	}
-	var lines []string
+	var lines, tables []string
+	count, partial := 0, false
 	for _, p := range parts {
-		lines = append(lines, p.statements...)
+		lines, tables = append(lines, p.statements...), append(tables, p.tables...)
+		count, partial = count+p.count, partial || p.partial
 	}
 	if len(lines) > extraLines {
 		lines = append(lines[:extraLines], fmt.Sprintf("... and %d more", len(lines)-extraLines))
+	}
+	out.Rows, out.Detail = private.New(strings.Join(lines, "; ")), database.DescribeExtra(count, tables)
+	if partial {
+		out.Detail = "at least " + out.Detail
 	}
 	file, err := s.saveExtra(ctx, parts)
 	if err != nil {
 		s.o.Log.Warn("the extra transactions aren't saved", "err", err)
 	} else {
-		lines = append(lines, "all of it is in "+file)
+		out.Detail += "; all of it is in " + file
 	}
-	out.Detail = strings.Join(lines, "; ")
 	return out
 }
 
@@ -73,7 +84,7 @@ func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, er
 		}
 		if part := extraOf(events, theirs); part.from != "" {
 			if part.file = name; len(events) == extraEvents { // more may follow
-				part.to = files[i]["file_size"]
+				part.to, part.partial = files[i]["file_size"], true
 			}
 			out = append([]logged{part}, out...)
 		}
@@ -111,17 +122,29 @@ func extraOf(events []map[string]string, theirs position) (out logged) {
 			if extra = !theirs.has(g); extra && out.from == "" {
 				out.from = e["pos"]
 			}
+			if extra {
+				out.count++
+			}
 		}
 		if !extra {
 			continue
 		}
 		out.to = e["end_log_pos"]
+		if _, table, named := strings.Cut(e["info"], "("); named && e["event_type"] == "Table_map" {
+			out.tables = append(out.tables, strings.TrimSuffix(table, ")"))
+		}
 		if text := strings.TrimSpace(e["info"]); (e["event_type"] == "Annotate_rows" || e["event_type"] == "Query") && text != "COMMIT" {
 			out.statements = append(out.statements, text)
+			if table := mysqlbase.TableOf(usedDatabase.ReplaceAllString(text, "")); table != "" && e["event_type"] == "Query" {
+				out.tables = append(out.tables, table)
+			}
 		}
 	}
 	return out
 }
+
+// usedDatabase matches what the server puts before a statement in its list of events.
+var usedDatabase = regexp.MustCompile("^use `[^`]*`; ")
 
 // saveExtra writes them as SQL, once.
 func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) {
@@ -150,13 +173,10 @@ func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) 
 	defer os.Remove(path + ".new")
 	defer out.Close()
 	for _, p := range parts {
-		r, err := proc.Run(ctx, proc.Command{Path: program, Env: proc.Env(), Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",
-			"--start-position=" + p.from, "--stop-position=" + p.to, filepath.Join(filepath.Dir(row["logs"]), p.file)}})
-		if err == nil && r.Code != 0 {
-			err = errors.New(r.LastLine())
-		}
+		err := tool.Run(ctx, proc.Command{Path: program, Env: proc.Env(), Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",
+			"--start-position=" + p.from, "--stop-position=" + p.to, filepath.Join(filepath.Dir(row["logs"]), p.file)}}, nil)
 		if err != nil {
-			return "", fmt.Errorf("read %s: %w", p.file, err)
+			return "", fmt.Errorf("mariadb-binlog %s: %w", p.file, err)
 		}
 	}
 	return path, errors.Join(out.Close(), os.Rename(path+".new", path))

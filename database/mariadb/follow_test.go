@@ -5,6 +5,7 @@ package mariadb
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -29,10 +30,12 @@ func TestExtraTransactions(t *testing.T) {
 	for range 2 {
 		err = a.Follow(a.ctx(), b.peer, true)
 		var extra *database.Extra
-		if !errors.As(err, &extra) || !strings.Contains(extra.Detail, "VALUES (1000000, 'administrator')") || strings.Contains(extra.Detail, "shop.orders VALUES (?") {
+		if !errors.As(err, &extra) || !strings.Contains(extra.Rows.Reveal(), "VALUES (1000000, 'administrator')") || strings.Contains(extra.Rows.Reveal(), "shop.orders VALUES (?") {
 			t.Fatalf("%v", err)
 		}
-		t.Log(err)
+		if strings.Contains(fmt.Sprintf("%v %+v", err, *extra), "administrator") || !strings.Contains(extra.Detail, "1 transaction, with changes in shop.orders;") {
+			t.Errorf("everybody reads: %v", err)
+		}
 		_, file, _ := strings.Cut(extra.Detail, "all of it is in ")
 		if all, err := os.ReadFile(file); !strings.Contains(string(all), "@2='administrator'") || strings.Contains(string(all), "@2='a'") {
 			t.Errorf("%v: %s", err, all)

@@ -24,7 +24,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/test/mariadbd"
 	"github.com/solevip/solevip/test/ports"
 )
@@ -90,7 +90,7 @@ var template = sync.OnceValues(func() (string, error) {
 		"CREATE TABLE shop.orders (id BIGINT PRIMARY KEY, who VARCHAR(20)) ENGINE = InnoDB"))
 	c.Close()
 	if err == nil {
-		err = mysqlbase.Run(ctx, s.o.Control, "stop")
+		err = tool.Control(ctx, s.o.Control, "stop")
 	}
 	for _, f := range []string{"binlog.*", "*.pid", "ib_buffer_pool"} {
 		files, _ := filepath.Glob(filepath.Join(data, f))

@@ -34,7 +34,7 @@ func TestRenew(t *testing.T) {
 	}
 	must(t, a.Kill(a.ctx()))
 	extra, _ := errors.AsType[*database.Extra](third.Follow(third.ctx(), b.peer, false))
-	if extra == nil || !strings.Contains(extra.Detail, "'first'") || !third.IsTail(*extra, state.Position) {
+	if extra == nil || !strings.Contains(extra.Rows.Reveal(), "'first'") || !third.IsTail(*extra, state.Position) {
 		t.Fatalf("after %s: %v", state.Position, extra)
 	}
 	if third.IsTail(database.Extra{Positions: extra.Positions + ",0-3-9"}, state.Position) {

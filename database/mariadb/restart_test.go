@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
 )
 
 // TestSetupThatEndsHalfWay: until the last step, the server takes writes, also after a restart.
@@ -49,7 +49,7 @@ func TestSetupThatEndsHalfWay(t *testing.T) {
 	}
 	must(t, last.Undo(a.ctx()))
 	must(t, a.host.Stop(a.ctx()))
-	must(t, mysqlbase.Run(a.ctx(), a.o.Control, "start"))
+	must(t, tool.Control(a.ctx(), a.o.Control, "start"))
 	a.await("it starts by itself", func() bool { return a.look().Up })
 	if !a.look().Writable || a.get("SELECT @@log_bin") != "1" {
 		t.Error("it starts closed, or without the new settings")

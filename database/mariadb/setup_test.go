@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
 )
 
 // newPlain is a server as somebody installed it, which reads its settings from a directory.
@@ -69,7 +69,7 @@ func TestSetup(t *testing.T) {
 			t.Errorf("%s: %+v", n.name, state)
 		}
 		must(t, n.Kill(n.ctx()))
-		must(t, mysqlbase.Run(n.ctx(), n.o.Control, "start"))
+		must(t, tool.Control(n.ctx(), n.o.Control, "start"))
 		n.await("it starts by itself", func() bool { return n.look().Up })
 		if n.look().Writable {
 			t.Errorf("%s is open after a start", n.name)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
 )
 
 // options are those with which a server starts closed: read_only, without the events that could
@@ -72,7 +73,7 @@ func (s *Server) launch(ctx context.Context, role database.Role) error {
 				return err
 			}
 		}
-		if err := mysqlbase.Run(ctx, s.o.Control, append([]string{"start"}, options(role)...)...); err != nil {
+		if err := tool.Control(ctx, s.o.Control, append([]string{"start"}, options(role)...)...); err != nil {
 			return err
 		}
 		return s.host.ComesUp(ctx)

@@ -3,11 +3,14 @@ package mysql
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // idleTime is how long an applier that is to stop may go on with what it has received.
@@ -62,7 +65,7 @@ func (s *Server) applyAll(ctx context.Context, c session) error {
 			err := c.Exec(ctx, "START REPLICA SQL_THREAD FOR CHANNEL ''") // this drops the condition
 			return err != nil, err
 		case r["replica_sql_running"] != "Yes":
-			return true, fmt.Errorf("the replica can't apply what it received (%s): %s", left, c.applierError(ctx, r))
+			return true, fmt.Errorf("the replica can't apply what it received (%s): %w", left, c.applierError(ctx, r))
 		}
 		return false, fmt.Errorf("the replica hasn't applied %s yet", left)
 	})
@@ -73,21 +76,36 @@ func (c session) unapplied(ctx context.Context, r map[string]string) (string, er
 }
 
 // applierError says why the applier stopped. The replica's status only points to the worker.
-func (c session) applierError(ctx context.Context, r map[string]string) string {
-	worker, _ := c.value(ctx, "(SELECT MAX(last_error_message) FROM performance_schema.replication_applier_status_by_worker WHERE channel_name = '')")
-	return cmp.Or(worker, r["last_sql_error"], "its applier was stopped")
+func (c session) applierError(ctx context.Context, r map[string]string) error {
+	why, _ := c.failure(ctx, failure{}, r) // without the worker's row it has the status's error
+	why.addTo(r)
+	return private.Attach(errors.New(cmp.Or(r["last_sql_error"], "its applier was stopped")), mysqlbase.ApplierMessage(r))
 }
 
 // failure is why the applier stopped, and at which transaction.
-type failure struct{ text, gtid string }
+type failure struct {
+	row  map[string]string // of the worker, or else the replica's status; nil without a failure
+	gtid string
+}
+
+// addTo puts the failure into a replica's status.
+func (f failure) addTo(status map[string]string) {
+	if f.row != nil {
+		mysqlbase.TakeApplierError(status, f.row)
+	}
+}
 
 // failure also returns an earlier one while its transaction isn't applied: each new attempt clears
 // the error for a moment.
 func (c session) failure(ctx context.Context, earlier failure, r map[string]string) (failure, error) {
 	if r["last_sql_error"] != "" {
-		worker, err := c.Row(ctx, `SELECT last_error_message, applying_transaction FROM performance_schema.replication_applier_status_by_worker
+		worker, err := c.Row(ctx, `SELECT last_error_number, last_error_message, applying_transaction FROM performance_schema.replication_applier_status_by_worker
 			WHERE channel_name = '' AND last_error_number <> 0 ORDER BY last_error_timestamp LIMIT 1`)
-		return failure{cmp.Or(worker["last_error_message"], r["last_sql_error"]), worker["applying_transaction"]}, err
+		why := failure{worker, worker["applying_transaction"]}
+		if worker["last_error_message"] == "" {
+			why.row = maps.Clone(r)
+		}
+		return why, err
 	}
 	if _, named := parseSet(earlier.gtid); !named || earlier.gtid == "" || r == nil {
 		return failure{}, nil

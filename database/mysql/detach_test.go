@@ -5,7 +5,7 @@ package mysql
 import (
 	"testing"
 
-	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
 )
 
 func TestDetachedServersAreOrdinary(t *testing.T) {
@@ -41,7 +41,7 @@ func (n *node) detach(writer bool) {
 func (n *node) restartsAs(writable bool) {
 	n.t.Helper()
 	must(n.t, n.Kill(n.ctx))
-	must(n.t, mysqlbase.Run(n.ctx, n.o.Control, "start"))
+	must(n.t, tool.Control(n.ctx, n.o.Control, "start"))
 	if s := n.look(); s.Writable != writable || s.Waits {
 		n.t.Fatalf("%s after a restart: %+v", n.peer.Node, s)
 	}

@@ -15,31 +15,42 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
 
-// extraWords is how much of the SQL a message shows.
+// extraWords is how much of the SQL db extra shows.
 const extraWords = 150
 
 // describe shows transactions that the writer lacks. All of them are saved beside the data.
-func (s *Server) describe(ctx context.Context, c session, set string) string {
+func (s *Server) describe(ctx context.Context, c session, set string) *database.Extra {
+	out := &database.Extra{Positions: set}
 	path := s.extraFile(fmt.Sprintf("%08x.sql", crc32.ChecksumIEEE([]byte(set))))
 	if _, err := os.Stat(path); err != nil {
 		if err := s.saveExtra(ctx, c, set, path); err != nil {
-			return fmt.Sprintf("%s can't be shown: %v", set, err)
+			out.Detail = "they can't be shown: " + err.Error()
+			return out
 		}
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return fmt.Sprintf("%s can't be shown: %v", set, err)
+		out.Detail = "they can't be shown: " + err.Error()
+		return out
 	}
 	defer file.Close()
-	text := summary(file)
+	text, tables := summary(file)
 	if text == "" {
-		return set + " changes no data, or is no longer in the binary log"
+		out.Detail = "they change no data, or are no longer in the binary log"
+		return out
 	}
-	return text + "; all of it is in " + path
+	out.Rows, out.Detail = private.New(text), "all of it is in "+path
+	if all, counted := parseSet(set); counted { // a set with tags isn't
+		out.Detail = database.DescribeExtra(int(all.size()), tables) + "; " + out.Detail
+	}
+	return out
 }
 
 func (s *Server) extraFile(name string) string { return local.KeptPath(s.o.Data, name) }
@@ -61,12 +72,8 @@ func (s *Server) saveExtra(ctx context.Context, c session, set, path string) err
 	defer os.Remove(out.Name())
 	defer out.Close()
 	args := slices.Concat([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, s.savedTails(), logs)
-	r, err := proc.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out})
-	if err != nil {
-		return err
-	}
-	if r.Code != 0 {
-		return fmt.Errorf("mysqlbinlog: %s", r.LastLine())
+	if err := tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out}, nil); err != nil {
+		return fmt.Errorf("mysqlbinlog: %w", err)
 	}
 	return errors.Join(out.Close(), os.Rename(out.Name(), path))
 }
@@ -96,16 +103,22 @@ var framing = regexp.MustCompile(`^(#|/\*|SET |DELIMITER |BEGIN|COMMIT|ROLLBACK|
 // credentials matches the rest of a statement from where a password's hash may follow.
 var credentials = regexp.MustCompile(`IDENTIFIED .*`)
 
-// summary is the beginning of the statements and rows in mysqlbinlog's output, on one line.
-func summary(from io.Reader) string {
+// tableMap matches the line with which mysqlbinlog names the table of the rows that follow.
+var tableMap = regexp.MustCompile("^#\\d{6} +[\\d:]+ server id \\d+ +end_log_pos \\d+ [^\t]*\tTable_map: `([^`]+)`\\.`([^`]+)`")
+
+// summary is the beginning of the statements and rows in mysqlbinlog's output, on one line, and their tables.
+func summary(from io.Reader) (text string, tables []string) {
 	var words []string
 	for lines := bufio.NewScanner(from); lines.Scan(); {
+		if name := tableMap.FindStringSubmatch(lines.Text()); name != nil {
+			tables = append(tables, name[1]+"."+name[2])
+		}
 		if line, row := strings.CutPrefix(lines.Text(), "### "); row || !framing.MatchString(line) {
 			words = append(words, strings.Fields(fmt.Sprintf("%.200s", credentials.ReplaceAllString(line, "...")))...)
 		}
 		if len(words) > extraWords {
-			return strings.Join(words[:extraWords], " ") + " ..."
+			return strings.Join(words[:extraWords], " ") + " ...", tables
 		}
 	}
-	return strings.Join(words, " ")
+	return strings.Join(words, " "), tables
 }

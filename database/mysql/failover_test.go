@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // The writer dies while its partner is behind and a commit waits. It returns without a new copy.
@@ -232,10 +233,18 @@ func TestProblems(t *testing.T) {
 	fails(t, err, "shop.old (MyISAM)")
 	a.await("the status names the table", func() bool { a.tables.Expire(); return strings.Contains(fmt.Sprint(found(a)), "shop.old") })
 
-	b.do("SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (1, '')", "SET sql_log_bin = 1")
-	must(t, <-a.order(1))
+	b.do("SET GLOBAL super_read_only = OFF", "SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (424242, '')", "SET sql_log_bin = 1")
+	must(t, <-a.order(424242))
 	_, err = b.Complete(b.ctx)
-	fails(t, err, "Duplicate entry")
+	fails(t, err, "error 1062 (Duplicate entry) on table shop.orders")
+	if public := fmt.Sprintf("%v %+v", err, b.look()); strings.Contains(public, "'424242'") {
+		t.Errorf("everybody reads: %s", public)
+	}
+	for _, message := range []private.Text{private.Of(err), b.problem("Duplicate entry").Private} {
+		if !strings.Contains(message.Reveal(), "'424242'") {
+			t.Errorf("root reads: %s", message.Reveal())
+		}
+	}
 }
 
 // A replica on which an administrator wrote is refused, and gets a copy. Its binary logs are outside

@@ -76,7 +76,7 @@ func (s *Server) compare(ctx context.Context, c, there session, f facts) error {
 	case source["server_uuid"] == f.set["server_uuid"]:
 		return errors.New("the writer and this server have the same server_uuid: a new copy is needed: solevip db rebuild")
 	case is.extra != "" && !is.harmless:
-		return &database.Extra{Positions: is.extra, Detail: s.describe(ctx, c, is.extra)}
+		return s.describe(ctx, c, is.extra)
 	case purged != "":
 		return errors.New(needsCopy)
 	}

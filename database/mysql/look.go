@@ -133,9 +133,7 @@ func (s *Server) watch(ctx context.Context, was, f facts) (facts, error) {
 	if f.failure, err = c.failure(ctx, was.failure, f.replica); err != nil {
 		return f, err
 	}
-	if f.failure.text != "" {
-		f.replica["last_sql_error"] = f.failure.text
-	}
+	f.failure.addTo(f.replica)
 	f.oldestLog = s.oldestLog(f)
 	gap, err := c.gapBetween(ctx, was, f)
 	if err != nil {

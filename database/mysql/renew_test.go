@@ -30,6 +30,9 @@ func TestRenew(t *testing.T) {
 	if extra == nil || !third.IsTail(*extra, fork) || a.IsTail(*extra, fork) {
 		t.Fatalf("after %s: %v", fork, extra)
 	}
+	if !strings.Contains(extra.Rows.Reveal(), "@1=424242") || strings.Contains(extra.Error(), "=424242") || !strings.Contains(extra.Detail, "1 transaction, with changes in shop.orders;") {
+		t.Errorf("everybody reads %q, and root %q", extra, extra.Rows.Reveal())
+	}
 
 	var stream bytes.Buffer
 	must(t, b.Send(b.ctx, &stream))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/tool"
 )
 
 // Environment is empty: the server starts alike in every role, with the settings that it persisted.
@@ -42,7 +43,7 @@ func (s *Server) launch(ctx context.Context) error {
 	if s.o.Control == "" {
 		return s.host.StartUnit(ctx)
 	}
-	if err := mysqlbase.Run(ctx, s.o.Control, "start", "--super-read-only=ON", "--skip-replica-start=ON"); err != nil {
+	if err := tool.Control(ctx, s.o.Control, "start", "--super-read-only=ON", "--skip-replica-start=ON"); err != nil {
 		return err
 	}
 	return s.host.ComesUp(ctx)

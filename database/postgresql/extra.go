@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/private"
 )
 
 // mayDiscard says why a tail must wait for a person, or nil: its commits waited for a partner, and
@@ -50,24 +51,25 @@ func (l logs) waitedForWriter(ctx context.Context, t *tail, f facts) error {
 	return nil
 }
 
-const extraRows = 20 // that an error shows
+const extraRows = 20 // that db extra shows
 
 // extra describes the tail.
 func (l logs) extra(ctx context.Context, t *tail, why error) error {
 	if !t.known {
 		return &database.Extra{Positions: "up to " + t.to.String(), Detail: why.Error() + "; a copy of the writer's data settles that: solevip db rebuild"}
 	}
-	var rows []string
-	for line, err := range l.rows(ctx, t) {
+	var rows, tables []string
+	for row, err := range l.rows(ctx, t) {
 		if err != nil || len(rows) == extraRows {
 			rows = append(rows, "... and more")
 			break
 		}
-		rows = append(rows, line)
+		if rows = append(rows, row.line); row.table != "" {
+			tables = append(tables, row.table)
+		}
 	}
-	out := &database.Extra{Positions: fmt.Sprintf("%s to %s", t.from, t.to), Detail: fmt.Sprintf("%v; %d transactions", why, len(t.commits))}
-	if len(rows) > 0 {
-		out.Detail += ", with these rows: " + strings.Join(rows, "; ")
+	return &database.Extra{
+		Positions: fmt.Sprintf("%s to %s", t.from, t.to), Detail: fmt.Sprintf("%v; %s", why, database.DescribeExtra(len(t.commits), tables)),
+		Rows: private.New(strings.Join(rows, "; ")),
 	}
-	return out
 }

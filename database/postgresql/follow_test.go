@@ -112,8 +112,11 @@ func TestExtra(t *testing.T) {
 			for range 2 {
 				must(t, a.Start(a.ctx(), database.Replica))
 				extra, is := errors.AsType[*database.Extra](a.Follow(a.ctx(), b.peer, true))
-				if !is || !strings.Contains(extra.Detail, "1000077") || !strings.Contains(extra.Detail, row.why) {
+				if !is || !strings.Contains(extra.Rows.Reveal(), "1000077") || !strings.Contains(extra.Detail, row.why) {
 					t.Fatalf("it follows with %+v", extra)
+				}
+				if strings.Contains(extra.Error(), "1000077") || !strings.Contains(extra.Detail, "with changes in postgres.public.orders") {
+					t.Errorf("everybody reads: %v", extra)
 				}
 				if a.get("SELECT count(*) FROM public.orders WHERE id = 1000077") != "1" {
 					t.Fatal("the row is gone")

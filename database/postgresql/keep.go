@@ -44,11 +44,11 @@ func (l logs) writeRows(ctx context.Context, t *tail, to io.Writer) error {
 	if !t.whole() {
 		fmt.Fprintln(to, "# Some began before the first of these WAL files, and their earlier rows are missing here.")
 	}
-	for line, err := range l.rows(ctx, t) {
+	for row, err := range l.rows(ctx, t) {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(to, line)
+		fmt.Fprintln(to, row.line)
 	}
 	return nil
 }

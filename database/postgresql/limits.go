@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -191,7 +192,7 @@ func limitLines(p database.Plan) string {
 func (s *Server) launchWithLimits(ctx context.Context) error {
 	// A start that systemd has begun has its own overrides, and its server may be reading them now.
 	if s.o.Control == "" && s.unitState(ctx) == "activating" {
-		err := run(ctx, "systemctl", "start", s.o.Unit)
+		err := tool.Control(ctx, "systemctl", "start", s.o.Unit)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)

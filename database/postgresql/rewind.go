@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
-	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -177,12 +178,14 @@ func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
 }
 
 func rewound(ctx context.Context, command proc.Command, password string) error {
-	r, err := proc.Run(ctx, command)
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("pg_rewind: %s", mask.Secrets(r.LastLine(), []string{password}))
+	if err := tool.Run(ctx, command, rewindsOwn, password); err != nil {
+		return fmt.Errorf("pg_rewind: %w", err)
 	}
-	return err
+	return nil
 }
+
+// rewindsOwn matches pg_rewind's own messages. The server that it starts writes its log between them.
+var rewindsOwn = regexp.MustCompile(`^pg_rewind: `)
 
 // putAside copies the server's own files to where a rewind doesn't reach.
 func (s *Server) putAside() error {

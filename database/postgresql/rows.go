@@ -16,9 +16,15 @@ import (
 // blocksAtOnce is how many of a table's blocks one question reads.
 const blocksAtOnce = 64
 
+// tailRow is a row that a tail wrote or deleted.
+type tailRow struct {
+	table string // "" for a table that can't be read
+	line  string // the table, and the row's values
+}
+
 // rows yields a line for each row that a tail's commits wrote or deleted. A row that they changed
 // again appears only as it is now. A table that the server refuses to read gets a line, too.
-func (l logs) rows(ctx context.Context, t *tail) iter.Seq2[string, error] {
+func (l logs) rows(ctx context.Context, t *tail) iter.Seq2[tailRow, error] {
 	writes := map[table][]write{}
 	for _, tx := range t.commits {
 		for _, w := range tx.writes {
@@ -28,17 +34,17 @@ func (l logs) rows(ctx context.Context, t *tail) iter.Seq2[string, error] {
 	tables := slices.SortedFunc(maps.Keys(writes), func(a, b table) int {
 		return cmp.Or(strings.Compare(a.database, b.database), strings.Compare(a.file, b.file))
 	})
-	return func(yield func(string, error) bool) {
+	return func(yield func(tailRow, error) bool) {
 		for _, at := range tables {
 			more := true
-			err := l.rowsOf(ctx, at, writes[at], func(line string) bool {
-				more = yield(line, nil)
+			err := l.rowsOf(ctx, at, writes[at], func(row tailRow) bool {
+				more = yield(row, nil)
 				return more
 			})
 			if _, refused := errors.AsType[*pgconn.PgError](err); refused {
-				more = yield("those of a table that can't be read: "+err.Error(), nil)
+				more = yield(tailRow{line: "those of a table that can't be read: " + err.Error()}, nil)
 			} else if err != nil {
-				yield("", err)
+				yield(tailRow{}, err)
 				return
 			}
 			if !more {
@@ -48,7 +54,7 @@ func (l logs) rows(ctx context.Context, t *tail) iter.Seq2[string, error] {
 	}
 }
 
-func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(string) bool) error {
+func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(tailRow) bool) error {
 	r, err := l.here.row(ctx, "SELECT datname FROM pg_database WHERE oid = "+at.database)
 	if err != nil || r == nil || at.catalog() {
 		return err // one of the server's own
@@ -75,7 +81,7 @@ func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(s
 	for _, w := range writes {
 		if w.deleted == "" {
 			writers[w.block] = append(writers[w.block], w.xid)
-		} else if !yield(fmt.Sprintf("%s, deleted at ctid (%s,%s)", label, w.block, w.deleted)) {
+		} else if !yield(tailRow{label, fmt.Sprintf("%s, deleted at ctid (%s,%s)", label, w.block, w.deleted)}) {
 			return nil
 		}
 	}
@@ -92,7 +98,7 @@ func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(s
 			return err
 		}
 		for _, row := range rows {
-			if !yield(label + " " + row["text"]) {
+			if !yield(tailRow{label, label + " " + row["text"]}) {
 				return nil
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,8 +12,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/proc"
 )
 
 // postmaster is the server's first process, whether it answers or hangs. It is zero where none
@@ -84,7 +83,7 @@ func (s *Server) prepare(ctx context.Context, role database.Role) error {
 func (s *Server) launch(ctx context.Context) error {
 	var err error
 	if s.o.Control != "" {
-		err = run(ctx, s.o.Control, "start")
+		err = tool.Control(ctx, s.o.Control, "start")
 	} else {
 		err = s.startUnit(ctx)
 	}
@@ -188,17 +187,4 @@ func listens(socket string) bool {
 		conn.Close()
 	}
 	return err == nil || errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
-}
-
-// run runs a program that may leave the server behind.
-func run(ctx context.Context, program string, args ...string) error {
-	path, err := exec.LookPath(program)
-	if err != nil {
-		return err
-	}
-	r, err := proc.Run(ctx, proc.Command{Path: path, Args: args, Env: proc.Env(), KeepChildren: true})
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%s %s: status %d: %s", filepath.Base(path), args[0], r.Code, r.LastLine())
-	}
-	return err
 }

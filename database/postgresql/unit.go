@@ -6,6 +6,7 @@ import (
 	"os/exec"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/proc"
 )
@@ -27,7 +28,7 @@ KillMode=mixed
 func (s *Server) startUnit(ctx context.Context) error {
 	state := s.unitState(ctx)
 	if state == "activating" {
-		if err := run(ctx, "systemctl", "start", s.o.Unit); err == nil && s.postmaster().Runs() {
+		if err := tool.Control(ctx, "systemctl", "start", s.o.Unit); err == nil && s.postmaster().Runs() {
 			return nil
 		}
 		state = s.unitState(ctx)
@@ -36,9 +37,9 @@ func (s *Server) startUnit(ctx context.Context) error {
 		return err
 	}
 	if state == "active" && !s.postmaster().Runs() { // the unit has not noticed the end of its server
-		return run(ctx, "systemctl", "restart", s.o.Unit)
+		return tool.Control(ctx, "systemctl", "restart", s.o.Unit)
 	}
-	return run(ctx, "systemctl", "start", s.o.Unit)
+	return tool.Control(ctx, "systemctl", "start", s.o.Unit)
 }
 
 // unitState is the service's ActiveState, or "" when systemd doesn't tell.

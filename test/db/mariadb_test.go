@@ -180,7 +180,7 @@ func (mariaDB) say(what phrase) []string {
 		waitOff:      {"SET GLOBAL rpl_semi_sync_master_enabled = OFF"},
 		waitBriefly:  {"SET GLOBAL rpl_semi_sync_master_timeout = 1000"},
 		slowWrite:    {"UPDATE shop.odd SET id = id + SLEEP(60)"},
-		secretWrite:  {"INSERT INTO shop.odd VALUES (77)"},
+		secretWrite:  {"INSERT INTO shop.odd VALUES (" + secretValue + ")"},
 		purgeLogs:    {"FLUSH BINARY LOGS", "DO SLEEP(3)", "PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY"}, // a log stays until its checkpoint
 
 		copyByHand:      {"CHANGE MASTER TO master_host = '" + lab.Nodes[0].Addr.String() + "', master_user = 'reader', master_use_gtid = slave_pos", "START SLAVE"},

@@ -228,7 +228,7 @@ func (p postgreSQL) say(what phrase) []string {
 		waitOff:     {"ALTER SYSTEM SET synchronous_standby_names = ''", "SELECT pg_reload_conf()"},
 		waitBriefly: {"ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()"}, // it has no time-out
 		slowWrite:   {"BEGIN", "INSERT INTO shop.odd VALUES (2)", "SELECT pg_sleep(60)"},
-		secretWrite: {"INSERT INTO shop.odd VALUES (77)"},
+		secretWrite: {"INSERT INTO shop.odd VALUES (" + secretValue + ")"},
 		purgeLogs: {"ALTER SYSTEM SET wal_keep_size = 0", "ALTER SYSTEM SET max_slot_wal_keep_size = 0", "SELECT pg_reload_conf()", "SELECT pg_switch_wal()", "CHECKPOINT",
 			"SELECT pg_sleep(1)", "SELECT pg_switch_wal()", "CHECKPOINT"}, // the checkpointer reads the settings a little later
 

@@ -5,7 +5,6 @@ package db_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -125,6 +124,7 @@ var scenarios = []scenario{
 		b.more(300)
 		b.must(b.PowerOff(writer))
 		b.refuses(partner, "uplicate")
+		b.onlyRootReads(partner, "Duplicate entry '1'")
 		b.say(partner, mendReplica)
 	}},
 	{name: "13 writer isolated, its clients still connected", short: true, befall: func(b *bed, writer, partner string) {
@@ -244,9 +244,7 @@ var scenarios = []scenario{
 		b.writeSecretly(writer)
 		b.must(b.PowerOn(writer))
 		b.tells(writer, "rebuild")
-		if out := b.mustAsk(writer, "db", "extra", group); !strings.Contains(out, "77") {
-			b.t.Errorf("the administrator's row isn't shown:\n%s", out)
-		}
+		b.onlyRootReads(writer, secretValue)
 		b.mustAsk(writer, "db", "rebuild", group)
 	}},
 	{name: "27 old writer returns after the logs are gone", befall: func(b *bed, writer, partner string) {

@@ -37,8 +37,10 @@ func TestClientTimeOuts(t *testing.T) {
 
 			b.must(b.Cut(lab.Between(writer, partner)...))
 			b.tells(writer, "answers held back")
+			b.await("the oldest commit has waited a second", func() bool { return b.oldestWait(writer) >= time.Second })
 			b.must(b.Heal())
 			b.flows("with the partner back")
+			b.await("no commit waits for long", func() bool { return b.oldestWait(writer) == 0 })
 			b.must(b.by.paired(b))
 
 			b.must(b.Cut(b.FromPeers(writer)...))
@@ -133,4 +135,12 @@ func retries(ctx context.Context, db *sql.DB, id int64) (err error) {
 		time.Sleep(pause)
 	}
 	return ctx.Err()
+}
+
+// oldestWait is how long a commit on a node has waited for the partner, or negative without an answer.
+func (b *bed) oldestWait(node string) time.Duration {
+	if server := b.standing(node).Server; server != nil {
+		return time.Duration(server.OldestWaitMS) * time.Millisecond
+	}
+	return -1
 }

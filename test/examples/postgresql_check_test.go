@@ -39,6 +39,8 @@ func TestPostgreSQLHealthCheck(t *testing.T) {
 	ask(options{Query: "SELECT 1 < 2;", Expect: "t"}, "")
 	ask(options{Query: "SELECT 1, 2", Expect: "2"}, `returned "1", not "2"`)
 	ask(options{Query: "SELECT 1 WHERE false"}, "no row")
+	ask(options{Query: "SELECT 's3cr3t'", Expect: "1"}, "another value")
+	ask(options{Query: "SELECT 's3cr3t'::text::int"}, "SQLSTATE 22P02")
 	ask(options{Query: "SELEKT"}, "syntax error")
 	ask(options{DSN: "user=s3cr3t password=s3cr3t"}, "does not exist")
 	ask(options{DSN: "password='s3cr3t"}, "no connection string")

@@ -67,7 +67,7 @@ var filters = []string{"replicate_do_db", "replicate_ignore_db", "replicate_do_t
 func ReplicaProblems(r map[string]string, word string) []database.Problem {
 	var out []database.Problem
 	if text := r["last_sql_error"]; text != "" {
-		out = append(out, database.Problem{Code: problem.NotApplying, Text: "the replica can't apply what it received: " + text, Remedy: "solevip db rebuild, or mend it and START " + word + " SQL_THREAD", Breaks: true})
+		out = append(out, database.Problem{Code: problem.NotApplying, Text: "the replica can't apply what it received: " + text, Remedy: "solevip db rebuild, or mend it and START " + word + " SQL_THREAD", Private: ApplierMessage(r), Breaks: true})
 	}
 	if text := r["last_io_error"]; text != "" {
 		out = append(out, database.Problem{Code: problem.NotReceiving, Text: "the replica doesn't receive: " + text})

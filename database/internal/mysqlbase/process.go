@@ -3,15 +3,12 @@ package mysqlbase
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
-	"os/exec"
-	"path/filepath"
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/proc"
 )
 
 // Find is the process of the server, whether it answers or hangs. It is zero where none runs.
@@ -95,7 +92,7 @@ func (h *Host) Stop(ctx context.Context) error {
 	p := h.Find()
 	var err error
 	if h.o.Control != "" {
-		err = Run(ctx, h.o.Control, "stop")
+		err = tool.Control(ctx, h.o.Control, "stop")
 	} else {
 		err = h.Unit().Stop(ctx)
 	}
@@ -124,17 +121,4 @@ func (h *Host) ComesUp(ctx context.Context) error {
 		}
 		return false, errors.New("the server doesn't listen yet")
 	})
-}
-
-// Run runs a program that may leave the server behind.
-func Run(ctx context.Context, program string, args ...string) error {
-	path, err := exec.LookPath(program)
-	if err != nil {
-		return err
-	}
-	r, err := proc.Run(ctx, proc.Command{Path: path, Args: args, Env: proc.Env(), KeepChildren: true})
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%s %s: status %d: %s", filepath.Base(path), args[0], r.Code, r.LastLine())
-	}
-	return err
 }

@@ -223,6 +223,7 @@ func read(ctx context.Context, from *sql.Conn, query string, args ...any) ([]map
 		for i, name := range columns {
 			row[strings.ToLower(name)] = values[i].String
 		}
+		withholdErrors(row)
 		out = append(out, row)
 	}
 	return out, rows.Err()

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -15,11 +16,11 @@ func (h *Host) Unit() unit.Unit { return unit.Named(h.o.Unit) }
 // StartUnit starts the service, and returns when the server listens or has ended.
 func (h *Host) StartUnit(ctx context.Context) error {
 	// Starts that "db role" refused count against the unit's limit. If this fails, so does the start.
-	_ = Run(ctx, "systemctl", "reset-failed", h.o.Unit)
+	_ = tool.Control(ctx, "systemctl", "reset-failed", h.o.Unit)
 	if err := h.Unit().MayStart(); err != nil {
 		return err
 	}
-	if err := Run(ctx, "systemctl", "start", h.o.Unit); err != nil {
+	if err := tool.Control(ctx, "systemctl", "start", h.o.Unit); err != nil {
 		return err
 	}
 	return h.ComesUp(ctx) // a start that its condition skipped is no error to systemctl
@@ -32,13 +33,13 @@ func (h *Host) socketUnit() string { return strings.TrimSuffix(h.o.Unit, ".servi
 // its sockets and its clients.
 func (h *Host) DisableSocket(ctx context.Context) []database.Step {
 	socket := h.socketUnit()
-	is := func(what string) bool { return Run(ctx, "systemctl", what, "--quiet", socket) == nil }
+	is := func(what string) bool { return tool.Control(ctx, "systemctl", what, "--quiet", socket) == nil }
 	if h.o.Control != "" || !is("is-active") && !is("is-enabled") {
 		return nil
 	}
 	return []database.Step{{
 		Text: "disable " + socket + ": with it any client would start a server that must stay stopped",
-		Do:   func(ctx context.Context) error { return Run(ctx, "systemctl", "disable", "--now", socket) },
+		Do:   func(ctx context.Context) error { return tool.Control(ctx, "systemctl", "disable", "--now", socket) },
 	}}
 }
 

@@ -1,0 +1,58 @@
+// Package tool runs programs whose output may quote a server's log, its statements or its rows. It
+// keeps that output out of error messages, and knows no kind of server.
+package tool
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+
+	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/proc"
+)
+
+// causes are the system's words for the usual failures. They hold no data.
+var causes = regexp.MustCompile(`No space left on device|Disk quota exceeded|Read-only file system|Input/output error|Permission denied|` +
+	`No such file or directory|Too many open files|Cannot allocate memory|Address already in use|Connection refused|command not found`)
+
+// Run fails unless the program ends with status 0. The last line of its output is attached to the
+// error as private text. The error itself has that line only if harmless matches it; harmless may be nil.
+func Run(ctx context.Context, c proc.Command, harmless *regexp.Regexp, secrets ...string) error {
+	c.Quiet = true
+	r, err := proc.Run(ctx, c)
+	if err == nil && r.Code == 0 {
+		return nil
+	}
+	if err == nil {
+		err = fmt.Errorf("status %d", r.Code)
+	}
+	line := mask.Secrets(r.LastLine(), secrets)
+	if harmless != nil && harmless.MatchString(line) {
+		return fmt.Errorf("%w: %s", err, line)
+	}
+	if cause := causes.FindString(line); cause != "" {
+		err = fmt.Errorf("%w: %s", err, cause)
+	}
+	return private.Attach(err, private.New(line))
+}
+
+// Control runs systemctl, or the operator's program in its place. It may leave the server behind.
+func Control(ctx context.Context, program string, args ...string) error {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		return err
+	}
+	var harmless *regexp.Regexp
+	if program == "systemctl" { // it points to the server's journal, and doesn't quote it
+		harmless = anyLine
+	}
+	if err := Run(ctx, proc.Command{Path: path, Args: args, Env: proc.Env(), KeepChildren: true}, harmless); err != nil {
+		return fmt.Errorf("%s %s: %w", filepath.Base(path), args[0], err)
+	}
+	return nil
+}
+
+var anyLine = regexp.MustCompile(`.`)

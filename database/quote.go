@@ -1,0 +1,77 @@
+package database
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Quote is the message of a server or a program that may hold rows or statements.
+type Quote struct {
+	About   string // what the status says in its place
+	Message private.Text
+}
+
+// Quotes are the messages that the report leaves out: those of its problems, and that of the last
+// step that failed with one. That stays after a success, because the history still names the failure.
+func (k *Keeper) Quotes() (out []Quote) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.report.Problems {
+		if !p.Private.IsZero() {
+			out = append(out, Quote{p.Text, p.Private})
+		}
+	}
+	if !k.quote.Message.IsZero() {
+		out = append(out, k.quote)
+	}
+	return out
+}
+
+// keepQuote remembers an error's private text, and has the error say how root reads it.
+func (k *Keeper) keepQuote(err error) error {
+	message := private.Of(err)
+	if message.IsZero() {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.quote = Quote{"the last such failure: " + err.Error(), message}
+	return fmt.Errorf("%w (%s)", err, k.whereQuoted())
+}
+
+// pointToQuotes is a copy in which each problem with private text says how root reads it.
+func (k *Keeper) pointToQuotes(problems []Problem) []Problem {
+	problems = slices.Clone(problems)
+	for i, p := range problems {
+		if !p.Private.IsZero() {
+			problems[i].Text += " (" + k.whereQuoted() + ")"
+		}
+	}
+	return problems
+}
+
+func (k *Keeper) whereQuoted() string {
+	return fmt.Sprintf("as root on %s, %s shows the whole message", k.o.Boot.Node, problem.Solevip("db", "extra", k.o.Group))
+}
+
+// DescribeExtra is an [Extra.Detail]: how many transactions there are, and some tables that they changed.
+func DescribeExtra(transactions int, tables []string) string {
+	text := fmt.Sprintf("%d transactions", transactions)
+	if transactions == 1 {
+		text = "1 transaction"
+	}
+	tables = slices.Compact(slices.Sorted(slices.Values(tables)))
+	if len(tables) > shownTables {
+		tables = append(tables[:shownTables], "...")
+	}
+	if len(tables) > 0 {
+		text += ", with changes in " + strings.Join(tables, ", ")
+	}
+	return text
+}
+
+const shownTables = 5
