@@ -56,7 +56,7 @@ func (f Failure) On(group string, nodes ...string) Problem {
 	}
 	first, last := nodes[0], len(nodes)-1
 	where := join(strings.Join(nodes[:last], ", "), " and ", nodes[last])
-	p := Problem{Group: group, Node: first, What: f.Step.String() + " fails on " + where}
+	p := Problem{Code: PromoteFailed, Group: group, Node: first, What: f.Step.String() + " fails on " + where}
 	if f.Detail != "" {
 		p.What += " (" + f.Detail + ")"
 	}
@@ -64,7 +64,7 @@ func (f Failure) On(group string, nodes ...string) Problem {
 		p.Code, p.Remedy = DemoteFailed, "repair that, and the next attempt finishes the stop"
 		return p
 	}
-	p.Code, p.Remedy = PromoteFailed, "repair that; the next good start on "+first+" clears the error, and so does this command there"
+	p.Remedy = "repair that; the next good start on "+first+" clears the error, and so does this command there"
 	p.Command, p.RunOn = Solevip("reload"), first
 	return p
 }

@@ -38,8 +38,10 @@ func Check(root string) ([]string, error) {
 		out = append(out, imports(f)...)
 		out = append(out, purity(f)...)
 		out = append(out, permits(f)...)
+		out = append(out, problemLiterals(f)...)
 	}
 	out = append(out, comments(files)...)
+	out = append(out, unusedCodes(files)...)
 	slices.Sort(out)
 	return out, nil
 }
