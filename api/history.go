@@ -41,14 +41,16 @@ func (c Change) Down() string {
 }
 
 // Cause is why the groups moved, and what failed on the way.
-func (c Change) Cause() string {
-	switch c.Failures {
+func (c Change) Cause() string { return withAttempts(c.Why, c.Failures, c.Failure) }
+
+func withAttempts(why string, failures int, last string) string {
+	switch failures {
 	case 0:
-		return c.Why
+		return why
 	case 1:
-		return fmt.Sprintf("%s; one attempt failed (%s)", c.Why, c.Failure)
+		return fmt.Sprintf("%s; one attempt failed (%s)", why, last)
 	}
-	return fmt.Sprintf("%s; %d attempts failed (the last on %s)", c.Why, c.Failures, c.Failure)
+	return fmt.Sprintf("%s; %d attempts failed (the last on %s)", why, failures, last)
 }
 
 // Text is a change on one line, to follow the names of its groups.
@@ -60,6 +62,33 @@ func (c Change) Text() string {
 		return fmt.Sprintf("came back up on %s, down for %s: %s", c.To, c.Down(), c.Cause())
 	}
 	return fmt.Sprintf("moved from %s to %s, down for %s: %s", c.From, c.To, c.Down(), c.Cause())
+}
+
+// Outage says that groups are down, as far as the asked node has watched it. Groups that went down
+// alike share one, with the earliest time and the most attempts.
+type Outage struct {
+	// Ongoing is always true. It tells an outage from a [Change] where both are in one list.
+	Ongoing bool      `json:"ongoing"`
+	Since   time.Time `json:"since"` // by the wall clock of the asked node
+	// Partial says that the asked daemon started later: the outage may be older, with more attempts.
+	Partial bool     `json:"partial,omitempty"`
+	Groups  []string `json:"groups"`
+	From    string   `json:"from"` // "" for a group that was never up
+	Why     string   `json:"why"`
+	// Failures counts the holders since that never brought it up. Failure is the last one's reason.
+	Failures int    `json:"failures,omitempty"`
+	Failure  string `json:"failure,omitempty"`
+}
+
+// Cause is why the groups went down, and what has failed since.
+func (o Outage) Cause() string { return withAttempts(o.Why, o.Failures, o.Failure) }
+
+// Text is an outage on one line, to follow the names of its groups.
+func (o Outage) Text() string {
+	if o.From == "" {
+		return "not up yet: " + o.Cause()
+	}
+	return fmt.Sprintf("went down on %s, still down: %s", o.From, o.Cause())
 }
 
 // Took is a number of milliseconds for people.

@@ -26,6 +26,8 @@ type Status struct {
 	OtherLedger bool `json:"other_ledger,omitempty"`
 	// History lists the latest changes of holder, newest first.
 	History []Change `json:"history,omitempty"`
+	// Outages still last, so they are not in History. There are none without a quorum.
+	Outages []Outage `json:"outages,omitempty"`
 	// VirtualServers are those that this node runs, as holder or as backup.
 	VirtualServers []VirtualServer `json:"virtual_servers,omitempty"`
 	// Upgrade says which version of the ledger is in force, while the nodes are upgraded; null when
@@ -269,6 +271,10 @@ type SwitchoverAnswer struct {
 	To     string `json:"to"` // the same as From when it was the holder already
 	Epoch  uint64 `json:"epoch"`
 	TookMS int64  `json:"took_ms"` // until the addresses were up again
+	// Evidence says why From is harmless: "released", unless it could not stop the group, or failed.
+	Evidence string `json:"evidence,omitempty"`
+	// Unclean says what failed when From stopped the group; "" if nothing did.
+	Unclean string `json:"unclean,omitempty"`
 }
 
 // ConfirmRequest is an operator's word that a node is dead.

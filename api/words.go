@@ -83,5 +83,8 @@ func (f Fence) Text() string {
 	if f.Method != "" {
 		text += " (" + f.Method + ")"
 	}
+	if f.Group != "" && f.Reason != "" {
+		text += "; on " + f.Target + ", " + f.Reason
+	}
 	return text
 }

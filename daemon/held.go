@@ -1,10 +1,11 @@
 package daemon
 
 import (
-	"encoding/json"
+	"cmp"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/findings"
 	"github.com/solevip/solevip/internal/lasterror"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
@@ -68,10 +69,10 @@ type lastErrors struct {
 	others map[string]unpacked       // by node
 }
 
-// unpacked is what a node has published.
+// unpacked is what a boot has published.
 type unpacked struct {
 	findings string
-	of       arbiter.Boot
+	boot     arbiter.Boot
 	groups   map[string]lasterror.Last
 }
 
@@ -99,37 +100,57 @@ func (l *lastErrors) note(g *group) (news bool) {
 func (v *view) packedFailures() *lasterror.Packed {
 	l := v.lastErrors
 	if l.packed == nil {
-		l.packed = lasterror.Pack(v.o.Boot.String(), v.inFile, l.own)
+		l.packed = lasterror.Pack(v.inFile, l.own)
 	}
 	return l.packed
 }
 
 // failuresOn are a node's last errors by group. Nothing is known of a silent or fenced node.
 func (v *view) failuresOn(node string) map[string]lasterror.Last {
-	l, n, text := v.lastErrors, v.record.Nodes[node], v.record.Findings[node]
-	switch {
-	case l == nil:
+	switch n := v.record.Nodes[node]; {
+	case v.lastErrors == nil:
 		return nil
 	case node == v.o.Node:
-		return l.own
+		return v.lastErrors.own
 	case n.Fenced || v.now >= v.silentAt(node):
 		return nil
+	default:
+		return v.publishedFailures(n.Boot)
 	}
-	if was := l.others[node]; was.findings != text || was.of != n.Boot {
-		l.others[node] = unpacked{text, n.Boot, v.publishedFailures(n.Boot)}
-	}
-	return l.others[node].groups
 }
 
 // publishedFailures are the last errors of a boot by group, whatever has become of it since.
 func (v *view) publishedFailures(b arbiter.Boot) map[string]lasterror.Last {
-	var f struct {
-		Failed *lasterror.Packed `json:"failed"`
+	known := v.lastErrors.others[b.Node]
+	if text := v.record.Findings[b.Node]; text != known.findings || b != known.boot {
+		known = unpacked{text, b, findings.Failures(text, b).Unpack(v.inFile)}
+		v.lastErrors.others[b.Node] = known
 	}
-	if json.Unmarshal([]byte(v.record.Findings[b.Node]), &f) != nil || f.Failed == nil || f.Failed.Boot != b.String() {
-		return nil
+	return known.groups
+}
+
+// whyUnclean says what failed when a group's suspect stopped it, or is "". A node that has lost the
+// group already, or can't remove its addresses, makes no release: only its findings tell.
+func (v *view) whyUnclean(group string, suspect arbiter.Boot) string {
+	return cmp.Or(v.record.Groups[group].Unclean.Of(suspect.Node), v.publishedFailures(suspect)[group].Stop.Past())
+}
+
+// explained is a command with what the ledger should keep for people: why a fence is needed.
+func (v *view) explained(c arbiter.Command) arbiter.Command {
+	if intent, is := c.(arbiter.Intent); is && v.record.KnowsUnclean() {
+		intent.Why = arbiter.Brief(v.whyUnclean(intent.Group, intent.Suspect))
+		return intent
 	}
-	return f.Failed.Unpack(v.inFile)
+	return c
+}
+
+// failureProblems are a node's last errors. Groups that fail alike share a problem.
+func (v *view) failureProblems(node string) []problem.Problem {
+	out := lasterror.Problems(node, v.failuresOn(node))
+	for i := range out {
+		out[i].ReportedBy = node
+	}
+	return out
 }
 
 // failedStep is the step of a group's last start, or else of its last stop, that failed on a node.

@@ -3,16 +3,17 @@ package daemon
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
-// Every member times each outage of its groups on its own clock, so the figures don't depend on
-// synchronised clocks. The member that ends the outage publishes them, after the addresses are up.
+// Every node times each outage on its own clock, so the figures don't depend on synchronised clocks.
+// While it lasts, each shows what it has seen. The member that ends the outage publishes its figures,
+// after the addresses are up.
 
 // sighting is a group as this node sees it at one moment.
 type sighting struct {
@@ -22,6 +23,10 @@ type sighting struct {
 	pulse claim.Pulse // of the holder
 	// suspectRuns says that the suspect is still its node's registered boot.
 	suspectRuns bool
+	// formerRuns says the same of the holder in the sighting before.
+	formerRuns bool
+	// unclean is why the node that lost the group last could not stop it, or "".
+	unclean arbiter.Unclean
 }
 
 // stopwatch times the outages of one group.
@@ -39,7 +44,9 @@ type stopwatch struct {
 type outage struct {
 	arbiter.Change
 	began, taken, cleared time.Duration
-	claimed               bool // a take was seen
+	claimed               bool   // a take was seen
+	since                 int64  // began by the wall clock, in Unix milliseconds
+	failedWith            string // Failure without its node
 }
 
 // see notes a sighting. It returns a change when the group has just come up under a new epoch.
@@ -91,7 +98,7 @@ func (w *stopwatch) begin(was, is sighting, silent bool) {
 	o := &outage{began: is.now}
 	o.From = was.group.Holder.Node
 	switch {
-	case silent || is.group.Holder != was.group.Holder && !is.released():
+	case silent || is.group.Holder != was.group.Holder && !is.released(o.From):
 		o.began, o.Partial = was.pulse.At, was.pulse.At == was.pulse.Began
 	case was.group.Next != "":
 		o.DemoteMS = (is.now - w.askedAt).Milliseconds()
@@ -103,12 +110,13 @@ func (w *stopwatch) begin(was, is sighting, silent bool) {
 func (o *outage) advance(was, is sighting) {
 	taken := is.group.Epoch != was.group.Epoch
 	switch holder := was.group.Holder; {
+	case holder.IsZero() && taken && is.group.Holder.IsZero(): // one record has the take and the release
+		o.fail(is.group.Previous, is)
 	case holder.IsZero() || holder == is.group.Holder && !taken:
 	case o.Why == "":
 		o.Why = is.whyLeft(holder.Node)
 	default:
-		o.Failures++
-		o.Failure = holder.Node + ": " + is.whyLeft(holder.Node)
+		o.fail(holder.Node, is)
 	}
 	if taken {
 		o.claimed, o.taken = true, is.now
@@ -129,31 +137,98 @@ func (o *outage) end(is sighting) *arbiter.Change {
 	return &o.Change
 }
 
-// released reports whether the last holder gave the group up itself. After a failed demote hook
-// it remains the suspect.
-func (s sighting) released() bool {
-	if s.group.Suspect.IsZero() {
-		return s.group.Evidence == arbiter.Released
+// fail counts a holder that never brought the group up.
+func (o *outage) fail(node string, is sighting) {
+	o.Failures++
+	o.failedWith = is.whyLeft(node)
+	o.Failure = node + ": " + o.failedWith
+}
+
+// released reports whether a node gave the group up itself. After a failed demote hook it remains
+// the suspect, and after a failed fence another node does.
+func (s sighting) released(node string) bool {
+	switch g := s.group; {
+	case g.Unclean.Of(node) != "":
+		return true
+	case g.Suspect.IsZero():
+		return g.Evidence == arbiter.Released
+	case g.Suspect.Node != node:
+		return g.Previous == node && s.formerRuns
 	}
 	return s.group.Holder.IsZero() && s.suspectRuns
 }
 
-// whyLeft is why a node is no longer the holder.
+// whyLeft is why a node is no longer the holder, and what failed when it stopped the group.
 func (s sighting) whyLeft(node string) string {
 	g := s.group
-	switch to, planned := strings.CutPrefix(g.Why, "it moves to "); {
+	why, unclean := node+" was fenced or confirmed dead", s.unclean.Of(node)
+	switch to, alsoFailed := plannedMove(g); {
 	case node == "":
 		return "first start"
-	case s.released() && planned:
-		return "switchover to " + to
-	case s.released():
-		return cmp.Or(g.Why, node+" released it")
+	case s.released(node) && to != "":
+		why, unclean = "switchover to "+to, cmp.Or(unclean, alsoFailed)
+	case s.released(node):
+		why = cmp.Or(g.Why, node+" released it")
 	case !g.Holder.IsZero():
-		return node + " stopped responding"
+		why = node + " stopped responding"
 	case !g.Suspect.IsZero() || g.Evidence == arbiter.NewBoot:
-		return node + " restarted"
+		why = node + " restarted"
 	}
-	return node + " was fenced or confirmed dead"
+	if unclean == "" || unclean == why {
+		return why
+	}
+	return why + "; on " + node + ", " + unclean
+}
+
+// plannedMove is the node that a group's last release was for, or "". Before version 3 of the ledger
+// only the release's reason has that, and why it was dirty.
+func plannedMove(g arbiter.Group) (to, unclean string) {
+	if g.MovedTo != "" {
+		return g.MovedTo, ""
+	}
+	return problem.LegacyMove(g.Why)
+}
+
+// outages are those that still last, newest first. Groups that went down alike share one.
+func (v *view) outages(groups []api.Group, quorum bool) []api.Outage {
+	if !quorum {
+		return nil
+	}
+	type cause struct{ from, why, failure string }
+	var out []api.Outage
+	place := map[cause]int{}
+	for _, s := range groups {
+		o := v.byName[s.Name].stopwatch.outage
+		if o == nil || s.Held {
+			continue
+		}
+		one := api.Outage{
+			Ongoing: true, Since: time.UnixMilli(o.since).UTC(), Partial: o.Partial,
+			From: o.From, Why: cmp.Or(o.Why, v.whyNotLeft(o.From)), Failures: int(o.Failures), Failure: o.Failure,
+		}
+		key := cause{one.From, one.Why, o.failedWith}
+		if _, known := place[key]; !known {
+			place[key], out = len(out), append(out, one)
+		}
+		all := &out[place[key]]
+		if one.Since.Before(all.Since) {
+			all.Since, all.Partial = one.Since, one.Partial
+		}
+		if one.Failures > all.Failures {
+			all.Failures, all.Failure = one.Failures, one.Failure
+		}
+		all.Groups = append(all.Groups, s.Name)
+	}
+	slices.SortStableFunc(out, func(a, b api.Outage) int { return b.Since.Compare(a.Since) })
+	return out
+}
+
+// whyNotLeft is why a group is down whose holder the ledger still names.
+func (v *view) whyNotLeft(holder string) string {
+	if v.now >= v.silentAt(holder) {
+		return holder + " stopped responding"
+	}
+	return holder + " holds it, but its addresses are not up"
 }
 
 // historyStatus is a history for people, newest first.

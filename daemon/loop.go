@@ -97,6 +97,7 @@ func (d *Daemon) deliver(now time.Duration) {
 		d.step(now, g, seen)
 		d.tendDatabase(now, g)
 	}
+	d.publisher.watch(d.view(now), was)
 	d.stoodBy = standbyOf(d.record, d.o.Node)
 	d.closeForgotten(now)
 	d.notices.delivered()

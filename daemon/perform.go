@@ -25,7 +25,7 @@ func (d *Daemon) perform(now time.Duration, g *group, a claim.Action) {
 	g.logDecision(now, a, d.log)
 	switch a := a.(type) {
 	case claim.Propose:
-		d.propose(a.Command, func(now time.Duration, p claim.Proposed) {
+		d.propose(d.view(now).explained(a.Command), func(now time.Duration, p claim.Proposed) {
 			g.logRefusal(p, d.log)
 			d.step(now, g, p)
 		})

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/findings"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // publisher collects what only this node knows, for the ledger: its findings, and the changes of
@@ -32,13 +34,19 @@ type groupSet struct {
 	names []string
 }
 
-// see times a group after each step of its machine.
+// see times a group after each step of its machine, or as [publisher.watch] says.
 func (p *publisher) see(v *view, g *group) {
-	if !v.known || !g.protected() || v.o.PublishEvery == 0 {
+	if !v.known || g.o.Protection == arbiter.ProtectVRRP || v.o.PublishEvery == 0 {
 		return
 	}
 	in := v.record.Groups[g.o.Name]
 	is := sighting{now: v.now, group: in, pulse: v.pulses[in.Holder.Node], suspectRuns: v.record.Current(in.Suspect)}
+	if former := g.stopwatch.last.group.Holder; former != in.Holder {
+		is.formerRuns = v.record.Current(former)
+	}
+	if is.unclean = in.Unclean; !in.Suspect.IsZero() {
+		is.unclean = arbiter.Unclean{Node: in.Suspect.Node, Why: v.whyUnclean(g.o.Name, in.Suspect)}
+	}
 	mine := in.Holder == v.o.Boot
 	if mine {
 		is.up = g.machine.Serves(v.now)
@@ -48,6 +56,24 @@ func (p *publisher) see(v *view, g *group) {
 	if c := g.stopwatch.see(is, max(v.ttl, is.pulse.Node.TTL())); c != nil && mine {
 		c.At, c.Groups = time.Now().UnixMilli(), []string{g.o.Name}
 		p.add(*c)
+	}
+	if o := g.stopwatch.outage; o != nil && o.since == 0 {
+		o.since = time.Now().Add(o.began - v.now).UnixMilli()
+		if o.Partial && in.At > 0 && (in.Holder.IsZero() || !in.Suspect.IsZero()) { // it is older than this daemon
+			o.since = min(o.since, in.At)
+		}
+	}
+}
+
+// watch times the groups that this node may not hold, whose machines take no steps. It looks at
+// all of them with each of this node's beats, and in between at those that a record has changed.
+func (p *publisher) watch(v *view, was arbiter.Record) {
+	beaten := was.Nodes[v.o.Node].Beat != v.record.Nodes[v.o.Node].Beat
+	downChanged := !maps.EqualFunc(was.Nodes, v.record.Nodes, func(a, b arbiter.Node) bool { return a.Down == b.Down })
+	for _, g := range v.groups {
+		if !g.o.Member && (beaten || downChanged || v.record.Groups[g.o.Name] != g.stopwatch.last.group) {
+			p.see(v, g)
+		}
 	}
 }
 
@@ -126,5 +152,9 @@ func (v *view) findingsOf(node string) *api.Findings {
 	if _, beat := v.pulses[node]; !beat || v.record.Nodes[node].Fenced || v.now >= v.silentAt(node) {
 		return nil
 	}
-	return findings.Of(&v.record, node)
+	f := findings.Of(&v.record, node)
+	if failed := v.failureProblems(node); f != nil {
+		f.Problems, f.Warnings = append(failed, f.Problems...), append(problem.Texts(failed), f.Warnings...)
+	}
+	return f
 }

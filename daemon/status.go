@@ -45,6 +45,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	}
 	s.Problems = d.ownProblems(v, l)
 	s.Warnings = problem.Texts(s.Problems)
+	s.Outages = v.outages(s.Groups, s.Quorum)
 	if d.o.Balancer != nil {
 		s.VirtualServers = d.o.Balancer.Status()
 	}
@@ -62,7 +63,7 @@ func (d *Daemon) ownProblems(v *view, l LedgerStatus) []api.Problem {
 	all := slices.Concat(v.fileProblems(), l.problems(), v.moving(), d.alarms.shown(v.now), present(v.ended, d.maintenance.problem(v.now)),
 		v.groupProblems(v.obstacles, v.databaseProblems, v.contests), certificateProblems(d.o.Node, d.certificates),
 		v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
-		d.otherFiles.problems(d.o.Node, d.o.Nodes, d.record), v.localProblems())
+		d.otherFiles.problems(d.o.Node, d.o.Nodes, d.record), v.failureProblems(d.o.Node), v.localProblems())
 	own := make([]api.Problem, len(all)) // never null in JSON
 	for i, p := range all {
 		own[i], own[i].ReportedBy = p, d.o.Node

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 )
 
@@ -142,7 +143,7 @@ func (d *Daemon) claimContested(ctx context.Context, req api.SwitchoverRequest) 
 		}
 	}
 	began := time.Now()
-	r, err := d.client.waitMoved(ctx, req.Group, 0, limit)
+	r, err := d.client.waitMoved(ctx, req.Group, 0, limit, func(arbiter.Record) error { return nil })
 	if err != nil {
 		return a, true, &api.Error{What: fmt.Sprintf("%s was not claimed: %v", req.Group, err), Hint: "see the reason in solevip status " + req.Group}
 	}

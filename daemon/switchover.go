@@ -3,11 +3,13 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -39,38 +41,116 @@ func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api
 		}
 		return api.SwitchoverAnswer{}, disagreement(err)
 	}
-	r, err := d.client.waitMoved(ctx, req.Group, p.from.Epoch, p.limit)
-	g := r.Groups[req.Group]
-	answer := api.SwitchoverAnswer{
-		Group: req.Group, From: p.from.Holder.Node, To: g.Holder.Node, Epoch: g.Epoch, TookMS: time.Since(began).Milliseconds(),
+	seen := progress{move: p, group: req.Group}
+	r, err := d.client.waitMoved(ctx, req.Group, p.from.Epoch, p.limit, seen.note)
+	answer := seen.answer(r, time.Since(began))
+	if err == nil && answer.To == p.to {
+		return answer, nil
+	}
+	if g := r.Groups[req.Group]; g.Epoch <= p.from.Epoch {
+		d.later(takeBack)
+	}
+	_ = d.withView(ctx, seen.complete) // without it, the error has what the records said
+	return answer, seen.failure(r, answer, err)
+}
+
+// progress is what the records have said of a planned move. Later attempts overwrite it there.
+type progress struct {
+	move
+	group    string
+	unclean  string           // what failed when the former holder stopped the group
+	evidence arbiter.Evidence // why it is harmless
+	endedAt  time.Time        // when the target was seen not to get the group
+	declined string           // why not
+}
+
+// fallbackTime is how long a switchover whose target has failed waits to tell who has the group.
+const fallbackTime = 2 * time.Second
+
+var errDeclined = errors.New("its target did not take it")
+
+// note takes the newest record. It ends the wait soon after the target has failed.
+func (p *progress) note(r arbiter.Record) error {
+	g, from := r.Groups[p.group], p.from.Holder
+	left := g.Epoch > p.from.Epoch || g.Holder.IsZero()
+	if !left {
+		return nil
+	}
+	movedTo, unclean := plannedMove(g)
+	if p.evidence == "" {
+		p.unclean = cmp.Or(p.unclean, g.Unclean.Of(from.Node), unclean)
+		if g.Suspect != from {
+			p.evidence = g.Evidence
+		}
 	}
 	switch {
-	case err == nil && g.Holder.Node == p.to:
-		return answer, nil
-	case err == nil:
-		return answer, &api.Error{
-			What: fmt.Sprintf("%s did not take %s: %s; %s has it now, at epoch %d", p.to, req.Group, declined(r, req.Group, p.to), g.Holder.Node, g.Epoch),
-			Hint: "fix that first; the log of " + p.to + " has the details",
-		}
-	case g.Epoch <= p.from.Epoch:
-		d.later(takeBack)
-		return answer, &api.Error{
-			What: fmt.Sprintf("the switchover of %s to %s was not done: %v", req.Group, p.to, err),
-			Hint: "see the reasons in solevip status on both nodes; the request is being cancelled",
-		}
+	case !p.endedAt.IsZero() && time.Since(p.endedAt) >= fallbackTime:
+		return errDeclined
+	case !p.endedAt.IsZero() || g.Holder.Node == p.to || g.Next == p.to:
+		return nil
+	case g.Epoch == p.from.Epoch || g.Previous != p.to: // it never had the group
+	case movedTo == p.to: // it made no release
+		p.declined = "it stopped responding"
+	default:
+		p.declined = g.Why
 	}
-	return answer, &api.Error{
-		What: fmt.Sprintf("%s left %s, and no node has it up yet: %v; last report of %s: %s", req.Group, p.from.Holder.Node, err, p.to, declined(r, req.Group, p.to)),
-		Hint: "see the reasons in solevip status on both nodes",
+	p.endedAt = time.Now()
+	return nil
+}
+
+// complete adds what only the nodes' findings and beats tell.
+func (p *progress) complete(v *view) {
+	p.unclean = cmp.Or(p.unclean, v.failuresOn(p.from.Holder.Node)[p.group].Stop.Past())
+	g := v.byName[p.group]
+	switch {
+	case p.declined != "" || g == nil:
+	case v.now >= v.silentAt(p.to):
+		p.declined = "it stopped responding"
+	case v.record.Groups[p.group].Epoch > p.from.Epoch+1:
+		p.declined = cmp.Or(v.failedStep(p.group, p.to).Past(), v.whyUnfit(g, p.to))
+	default:
+		p.declined = v.whyUnfit(g, p.to)
 	}
 }
 
-// declined is why a node didn't take a group that was moved to it, as far as the ledger knows.
-func declined(r arbiter.Record, group, node string) string {
-	if g := r.Groups[group]; g.Previous == node && g.Why != "" {
-		return g.Why
+func (p *progress) answer(r arbiter.Record, took time.Duration) api.SwitchoverAnswer {
+	g := r.Groups[p.group]
+	for _, f := range r.Fences {
+		if f.Target == p.from.Holder && f.Group == p.group && f.Epoch > p.from.Epoch {
+			p.unclean = cmp.Or(p.unclean, f.Reason)
+		}
 	}
-	return cmp.Or(r.Nodes[node].WhyUnfit(group), "it gave no reason")
+	return api.SwitchoverAnswer{
+		Group: p.group, From: p.from.Holder.Node, To: g.Holder.Node, Epoch: g.Epoch, TookMS: took.Milliseconds(),
+		Evidence: string(p.evidence), Unclean: p.unclean,
+	}
+}
+
+// failure is the error of a move that did not end on its target. The wait ended with err.
+func (p *progress) failure(r arbiter.Record, a api.SwitchoverAnswer, err error) error {
+	g := r.Groups[p.group]
+	declined := fmt.Sprintf("%s did not take %s: %s", p.to, p.group, cmp.Or(p.declined, "it gave no reason"))
+	e := &api.Error{Hint: "fix that first; the log of " + p.to + " has the details"}
+	switch {
+	case err == nil:
+		e.What = fmt.Sprintf("%s; %s has it now, at epoch %d", declined, g.Holder.Node, g.Epoch)
+	case !p.endedAt.IsZero():
+		e.What = declined + "; no node has it up yet"
+		e.Hint = "the members go on trying; to see whether one succeeds: " + problem.Solevip("status", p.group)
+	case g.Epoch <= p.from.Epoch:
+		e.What = fmt.Sprintf("the switchover of %s to %s was not done: %v", p.group, p.to, err)
+		e.Hint = "the request is being cancelled; see " + problem.Solevip("status", p.group)
+	case !g.Suspect.IsZero():
+		e.What = fmt.Sprintf("%s left %s, and no node has it up yet: %v; %s is not proved harmless", p.group, a.From, err, g.Suspect.Node)
+		e.Hint = "see " + problem.Solevip("status", p.group)
+	default:
+		e.What = fmt.Sprintf("%s left %s, and no node has it up yet: %v; %s is still starting it", p.group, a.From, err, p.to)
+		e.Hint = "see " + problem.Solevip("status", p.group)
+	}
+	if a.Unclean = p.unclean; a.Cost() != "" {
+		e.What += "; " + a.Cost()
+	}
+	return e
 }
 
 // move is a planned move that can be asked for.
@@ -203,7 +283,8 @@ func (v *view) target(g *group, to string) (arbiter.Group, string, error) {
 }
 
 // waitMoved waits until a node has the group up at a newer epoch, and returns what the ledger said last.
-func (c *client) waitMoved(ctx context.Context, group string, epoch uint64, limit time.Duration) (arbiter.Record, error) {
+// Each record that it looks at goes to note, whose error ends the wait.
+func (c *client) waitMoved(ctx context.Context, group string, epoch uint64, limit time.Duration, note func(arbiter.Record) error) (arbiter.Record, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not done after %v", limit))
 	defer cancel()
 	// It waits for hooks and for the ledger, so a short pause between looks costs nothing that a
@@ -213,8 +294,12 @@ func (c *client) waitMoved(ctx context.Context, group string, epoch uint64, limi
 	for {
 		r := c.newest()
 		g := r.Groups[group]
+		err := note(r)
 		if g.Epoch > epoch && r.Up(group) {
 			return r, nil
+		}
+		if err != nil {
+			return r, err
 		}
 		if g.Epoch == epoch && !g.Holder.IsZero() && g.Next == "" {
 			return r, fmt.Errorf("%s keeps it, because its service could not be demoted in time", g.Holder.Node)

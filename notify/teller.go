@@ -142,6 +142,9 @@ func fenceEvent(f api.Fence) Event {
 	default:
 		e.Text = fmt.Sprintf("%s could not fence %s%s (%s): %s", by, f.Target, method, f.Outcome, f.Detail)
 	}
+	if f.Group != "" && f.Reason != "" {
+		e.Text += fmt.Sprintf("; on %s, %s", f.Target, f.Reason)
+	}
 	if f.State == "off" && e.Outcome == "" {
 		e.Outcome = "off"
 	}

@@ -22,10 +22,16 @@ func (c change) Who() string { return listedOf(c.Groups, c.Times) }
 // recent is how many changes are shown.
 const recent = 10
 
-// changes are the latest moves, fences, and nodes that fell silent. What happened to several groups
-// together, or over and over, is one change.
+// changes are the outages that last, the latest moves, fences, and nodes that fell silent. What
+// happened to several groups together, or over and over, is one change.
 func changes(s api.Status, now time.Time) []change {
 	var all []change
+	down := map[string]bool{}
+	for _, o := range s.Outages {
+		for _, name := range o.Groups {
+			down[name] = true
+		}
+	}
 	for _, c := range s.History {
 		all = append(all, change{newMoment(c.At, now), slices.Clone(c.Groups), c.Text(), c.Count})
 	}
@@ -36,7 +42,7 @@ func changes(s api.Status, now time.Time) []change {
 		}
 	}
 	for _, g := range s.Groups {
-		if at := newMoment(g.Since, now); !at.IsZero() && !inHistory(s, g) {
+		if at := newMoment(g.Since, now); !at.IsZero() && !down[g.Name] && !inHistory(s, g) {
 			all = append(all, change{at, []string{g.Name}, passed(g), 1})
 		}
 	}
@@ -45,6 +51,9 @@ func changes(s api.Status, now time.Time) []change {
 	}
 	slices.SortStableFunc(all, func(a, b change) int { return b.At.Compare(a.At.Time) })
 	var out []change
+	for _, o := range s.Outages { // first, however old
+		out = append(out, change{moment{o.Since, span(now.Sub(o.Since)), now.UTC()}, slices.Clone(o.Groups), o.Text(), len(o.Groups)})
+	}
 	for _, c := range all {
 		last := len(out) - 1
 		if last < 0 || out[last].Text != c.Text || len(c.Groups) > 0 && slices.Contains(out[last].Groups, c.Groups[0]) {

@@ -145,3 +145,13 @@ func Of(r *arbiter.Record, node string) *api.Findings {
 	}
 	return &f
 }
+
+// Failures returns the last errors in a node's stored findings. It is nil if there are none, or
+// another boot wrote them.
+func Failures(text string, by arbiter.Boot) *lasterror.Packed {
+	var s stored
+	if json.Unmarshal([]byte(text), &s) != nil || s.Boot != digest(by) {
+		return nil
+	}
+	return s.Failed
+}

@@ -1,7 +1,7 @@
 // Package lasterror packs the failed starts and stops of a member's groups, so that they fit into
 // its findings in the ledger, and unpacks them on the other nodes.
 //
-// Groups that fail alike share one entry. The package decides nothing, and words no problem.
+// Groups that fail alike share one entry. The package decides nothing.
 package lasterror
 
 import (
@@ -26,8 +26,6 @@ func (l Last) First() problem.Failure { return cmp.Or(l.Start, l.Stop) }
 
 // Packed is the failures of one member, as they are published.
 type Packed struct {
-	// Boot is the member's, so that nothing of a former boot is taken as current.
-	Boot string `json:"boot"`
 	// File identifies the list of groups that the entries' Bits refer to.
 	File    string  `json:"file,omitempty"`
 	Entries []entry `json:"entries"`
@@ -51,14 +49,14 @@ const (
 
 // Pack returns nil when nothing failed. File names the groups of the member's file. Where the
 // errors differ too much to fit, the rarer ones of a step are shown by one example.
-func Pack(boot string, file []string, failed map[string]Last) *Packed {
+func Pack(file []string, failed map[string]Last) *Packed {
 	all := entriesOf(failed)
 	if len(all) == 0 {
 		return nil
 	}
 	list := newList(file)
 	for own := min(len(all), mostEntries); own >= 0; own-- {
-		if p := list.pack(boot, slices.Concat(all[:own], examples(all[own:]))); p.fits() {
+		if p := list.pack(slices.Concat(all[:own], examples(all[own:]))); p.fits() {
 			return p
 		}
 	}
@@ -67,7 +65,7 @@ func Pack(boot string, file []string, failed map[string]Last) *Packed {
 		all[i].Detail = printable.Shorten(all[i].Detail, 80)
 	}
 	for ; len(all) > 0; all = all[:len(all)-1] {
-		if p := list.pack(boot, all); p.fits() {
+		if p := list.pack(all); p.fits() {
 			return p
 		}
 	}
@@ -137,6 +135,9 @@ func (e entry) failure(group string) problem.Failure {
 // Unpack returns the failures by group. File names the groups of the reader's file. If the member
 // has other groups, its entries of many groups can't be read, and are left out.
 func (p *Packed) Unpack(file []string) map[string]Last {
+	if p == nil {
+		return nil
+	}
 	out := map[string]Last{}
 	list := newList(file)
 	for _, e := range p.Entries {

@@ -23,8 +23,8 @@ func newList(file []string) list {
 	return list{names, hex.EncodeToString(sum[:6])}
 }
 
-func (l list) pack(boot string, entries []entry) *Packed {
-	p := &Packed{Boot: boot}
+func (l list) pack(entries []entry) *Packed {
+	p := &Packed{}
 	for _, e := range entries {
 		if len(strings.Join(e.Groups, " ")) > longestNames {
 			p.File, e.Bits, e.Groups = l.id, l.bits(e.Groups), nil

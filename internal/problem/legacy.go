@@ -1,5 +1,7 @@
 package problem
 
+import "strings"
+
 // This is the only file that reads sentences: those that older nodes wrote into the ledger.
 
 // These are a beat's notes on a database server that is up and tells no life. Nodes of ledger
@@ -14,3 +16,14 @@ func ServerAnswers(note string) bool { return note == NoteExtra || note == NoteD
 
 // ServerHasExtra reports whether an older node's note means that its server can't follow the writer.
 func ServerHasExtra(note string) bool { return note == NoteExtra }
+
+// LegacyMove reads the reason of a release in a ledger of version 2: the node that a planned move
+// was for, or "", and why the release was dirty, if it says so.
+func LegacyMove(why string) (to, unclean string) {
+	rest, planned := strings.CutPrefix(why, "it moves to ")
+	if !planned {
+		return "", ""
+	}
+	to, unclean, _ = strings.Cut(rest, "; ")
+	return to, unclean
+}
