@@ -46,9 +46,12 @@ func OutOfReach(p problem.Problem) Cause {
 
 // MayNotOpen is the cause for a member that the ledger would refuse a group's database.
 func MayNotOpen(group, node string, refusal error) Cause {
-	return Cause{Problem: problem.Problem{
-		Code: problem.NoPartner, Group: group, Node: node, What: refusal.Error(), Remedy: "to see what each server has", Command: problem.Solevip("db", "status", group),
-	}}
+	p := problem.Of(refusal, problem.NoPartner)
+	p.Group, p.Node = group, node
+	if p.Advice() == "" {
+		p.Remedy, p.Command = "to see what each server has", problem.Solevip("db", "status", group)
+	}
+	return Cause{Problem: p}
 }
 
 func noQuorum(self string) Cause {
