@@ -229,6 +229,9 @@ const (
 	ExitCantTell = 1 // no daemon, no quorum, or no way to know
 	ExitNotHeld  = 2 // some group isn't held
 	ExitUsage    = 3
+	// ExitNoFailover says that some group is up, but no other member can take over. Only
+	// --require-failover gives it.
+	ExitNoFailover = 4
 )
 
 // ExitCode is the exit code that a status stands for.
@@ -247,6 +250,23 @@ func (s Status) ExitCode() int {
 		}
 	}
 	return code
+}
+
+// FailoverExitCode is the exit code of `solevip status --require-failover`. It is 0 only if every
+// verdict is ready. What is known to be wrong comes before what is unknown.
+func (s Status) FailoverExitCode() int {
+	some := func(is func(State) bool) bool {
+		return slices.ContainsFunc(s.Groups, func(g Group) bool { return is(g.Verdict.State) })
+	}
+	switch held := s.ExitCode(); {
+	case held == ExitNotHeld || some(func(x State) bool { return x == StateDown }):
+		return ExitNotHeld
+	case some(func(x State) bool { return x == StateNoFailover }):
+		return ExitNoFailover
+	case held == ExitCantTell || some(func(x State) bool { return x != StateReady }):
+		return ExitCantTell
+	}
+	return ExitHeld
 }
 
 // Protected reports whether any group is in the ledger, or the nodes keep one for other clusters alone.

@@ -42,7 +42,7 @@ func (s Status) Dangers() []string {
 func (n Machine) State() string {
 	w, is := n.Watchdog, n.registration()
 	switch {
-	case w == nil || !w.Armed:
+	case w == nil || !w.Armed || n.Silent || n.Fenced: // its last word is not current
 		return is
 	case w.Evidence:
 		return fmt.Sprintf("%s, watchdog of %v armed", is, time.Duration(w.TimeoutMS)*time.Millisecond)
@@ -54,18 +54,20 @@ func (n Machine) registration() string {
 	switch {
 	case n.Fenced:
 		return "fenced, off"
+	case n.Silent && n.Standby != "":
+		return "silent, on standby"
+	case n.Silent:
+		return "silent"
 	case n.Standby != "":
 		return "on standby"
 	case n.Barred:
 		return "waits to be unfenced"
 	case n.BeatAgeMS < 0:
 		return "never seen"
-	case n.Silent:
-		return "silent"
 	case n.Voter != nil && !*n.Voter:
-		return "registered, no vote"
+		return "online, no vote"
 	}
-	return "registered"
+	return "online"
 }
 
 // Text is a fence on a line: for which group or operator, and how it ended, if it did.

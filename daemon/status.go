@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/tasks"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -55,6 +56,7 @@ func (d *Daemon) status(now time.Duration) api.Status {
 	for _, f := range slices.Backward(d.record.Fences) {
 		s.Fences = append(s.Fences, fenceStatus(f))
 	}
+	s.Problems = tasks.Complete(s)
 	return s
 }
 

@@ -53,7 +53,7 @@ await recorded on db1 fence test db2
 await recorded on db2 fence test db1
 await epoch on db2 switchover db --to db2
 await epoch on db2 switchover db --to db1
-await "db1 and db2 can be fenced" on db2 status
+await "db2 can take over" on db2 status
 await "switchover to db1" on db2 history
 
 prompt watch >"$tmp/watch"

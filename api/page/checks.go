@@ -21,11 +21,12 @@ func (c check) Of() string { return listed(c.Groups) }
 func checks(s api.Status) []check {
 	marks := map[string]mark{"good": yes, "bad": no}
 	var out []check
+	index := map[api.Check]int{}
 	for _, g := range s.Groups {
 		for _, c := range g.Checks {
-			i := slices.IndexFunc(out, func(x check) bool { return x.Check == c })
-			if i < 0 {
-				i = len(out)
+			i, seen := index[c]
+			if !seen {
+				i, index[c] = len(out), len(out)
 				out = append(out, check{Check: c, mark: cmp.Or(marks[c.State], unknown)})
 			}
 			out[i].Groups = append(out[i].Groups, g.Name)

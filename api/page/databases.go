@@ -2,7 +2,7 @@ package page
 
 import "github.com/solevip/solevip/api"
 
-// database is the data behind a group: good while another node has every acknowledged write, too.
+// database is the data behind a group: its mark is never better than the group's verdict.
 type database struct {
 	api.Group
 	mark
@@ -14,9 +14,9 @@ func databases(s api.Status) []database {
 		if g.Database == nil {
 			continue
 		}
-		is := no
-		if g.Paired() && g.Database.NoFailover == "" {
-			is = yes
+		is := markOf(g.Verdict.State)
+		if is == yes && !g.Paired() {
+			is = todo
 		}
 		out = append(out, database{g, is})
 	}

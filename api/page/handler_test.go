@@ -113,7 +113,7 @@ func TestDaemonThatHangsLeavesNoOldTruth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{status: orders()}
 		h := Handler("db2", n)
-		if w := ask(t, h, http.MethodGet, "/"); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "mysql is held") {
+		if w := ask(t, h, http.MethodGet, "/"); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "mysql is up on db1") {
 			t.Fatalf("%d: %s", w.Code, w.Body)
 		}
 		n.hangs = true

@@ -31,7 +31,7 @@ func render(v view) []byte {
 	return w.page.Bytes()
 }
 
-// answers are the four that the page begins with.
+// answers are what the page begins with.
 func (w *writer) answers(v view) {
 	now := v.Now.UTC()
 	w.print(`<header>
@@ -39,10 +39,10 @@ func (w *writer) answers(v view) {
 <p>as <b>%s</b> sees it at <time datetime="%s">%s UTC</time></p>
 </header>
 `, cmp.Or(v.Cluster, "solevip"), v.Node, now.Format(time.RFC3339), now.Format(time.TimeOnly))
-	w.answer("held", v.Held, func() { list(w, "", v.Bundles, w.bundle, "\n") })
+	list(w, "<section id=\"verdicts\">\n", v.Lines, w.line, "</section>\n")
+	w.answer("human", v.Human, func() { list(w, "<ol>\n", v.Tasks, w.task, "</ol>\n") })
 	w.answer("quorum", v.Quorum, func() {})
 	w.answer("fencing", v.Fencing, func() { list(w, "<ul>\n", v.Targets, w.target, "</ul>\n") })
-	w.answer("human", v.Human, func() { list(w, "<ol>\n", v.Tasks, w.task, "</ol>\n") })
 }
 
 // details are the sections below the answers. One that has nothing to show is left out.
@@ -52,7 +52,7 @@ func (w *writer) details(v view) {
 	}
 	if v.Protected() {
 		w.section("nodes", "Nodes", func() {
-			list(w, "<table>\n<tr><th>node<th>last beat<th>state\n", v.Nodes, w.node, "</table>\n")
+			list(w, "<table>\n<tr><th>node<th>last beat<th>state\n", v.Nodes, func(n api.Machine) { w.node(v.Status, n) }, "</table>\n")
 			for _, why := range v.Unfit {
 				w.print("<p>%s</p>\n", why)
 			}
@@ -101,12 +101,17 @@ func (w *writer) section(id, title string, body func()) {
 }
 
 func (w *writer) answer(id string, a answer, body func()) {
-	w.print("<section id=\"%s\">\n<h2 class=\"%s\">", id, a.Class)
+	w.print("<section id=\"%s\">\n", id)
+	w.heading(a)
+	body()
+	w.print("</section>\n")
+}
+
+func (w *writer) heading(a answer) {
+	w.print(`<h2 class="%s">`, a.Class)
 	w.sign(a.mark)
 	w.print(" <span>%s</span></h2>\n", a.Text)
 	w.optional("<p>%s</p>\n", a.More)
-	body()
-	w.print("</section>\n")
 }
 
 func (w *writer) sign(m mark) { w.print(`<i class="%s">%s</i>`, m.Class, m.Sign) }
@@ -118,27 +123,30 @@ func (w *writer) item(m mark, name string) {
 	w.print(" <b>%s</b>", name)
 }
 
-func (w *writer) bundle(b bundle) {
-	if b.Folded {
-		w.print("\n<details><summary>")
-		w.sign(b.mark)
-		w.print(" <b>%s groups</b> <span>%s</span>", len(b.Groups), b.Who)
-		w.optional(`<span class="why">%s</span>`, b.Why)
-		w.print("</summary>")
-		defer w.print("</details>")
+func (w *writer) line(l line) {
+	w.heading(l.answer)
+	switch len(l.Groups) {
+	case 0:
+	case 1:
+		w.print("<p>")
+		w.group(l.Groups[0])
+		w.print("</p>\n")
+	default:
+		w.print("<details><summary>%s groups</summary>\n", len(l.Groups))
+		list(w, "<ul>\n", l.Groups, func(g group) {
+			w.print("<li><b>%s</b> ", g.Name)
+			w.group(g)
+			w.print("</li>\n")
+		}, "</ul></details>\n")
 	}
-	list(w, "\n<ul class=\"groups\">\n", b.Groups, w.group, "</ul>")
 }
 
 func (w *writer) group(g group) {
-	w.item(g.mark, g.Name)
-	w.print(" <span>%s</span>", g.Who)
+	w.print("<span>%s</span>", g.At())
+	w.optional(" <b>%s</b>", g.Moving())
 	if !g.Since.IsZero() {
-		w.print(` <time datetime="%s">for %s, since&nbsp;%s</time>`, g.Since.ISO(), g.Since.Ago, g.Since.Clock())
+		w.print(` <time datetime="%s">last change %s ago, %s</time>`, g.Since.ISO(), g.Since.Ago, g.Since.Clock())
 	}
-	w.optional(" <small>%s</small>", g.At())
-	w.optional(`<span class="why">%s</span>`, g.Why)
-	w.print("</li>\n")
 }
 
 func (w *writer) target(t target) {
@@ -148,6 +156,7 @@ func (w *writer) target(t target) {
 		w.optional(": %s", t.Cause)
 		w.print("</small>")
 	}
+	w.optional("\n<small>%s</small>", t.Unchecked)
 	for _, p := range t.FencePaths {
 		says := cmp.Or(brief(p.Error), "no answer")
 		if p.OK {
@@ -160,9 +169,11 @@ func (w *writer) target(t target) {
 	w.print("</li>\n")
 }
 
-func (w *writer) task(t task) {
-	w.print("<li>%s", t.Text)
-	w.optional(`<pre tabindex="0">%s</pre>`, t.Command)
+func (w *writer) task(t Task) {
+	w.print("<li>%s", t.Lead(t.RunOn))
+	if t.Command != "" {
+		w.print(`<div class="command"><small>on %s</small><pre tabindex="0">%s</pre></div>`, cmp.Or(t.RunOn, "any node"), t.Command)
+	}
 	w.print("</li>\n")
 }
 
@@ -178,12 +189,12 @@ func (w *writer) change(c change) {
 	}
 }
 
-func (w *writer) node(n api.Machine) {
+func (w *writer) node(s api.Status, n api.Machine) {
 	w.print("<tr><td><b>%s</b>", n.Name)
 	if n.Role == "arbiter" {
 		w.print(" <small>arbiter</small>")
 	}
-	w.print("<td>%s<td>%s\n", beat(n.BeatAgeMS), n.State())
+	w.print("<td>%s<td>%s\n", beat(n.BeatAgeMS), NodeState(s, n))
 }
 
 func (w *writer) served(s api.Served) {

@@ -1,8 +1,8 @@
 // Package page shows a node's status to people, in a browser, and to load balancers.
 //
-// It owns one page, which answers in the order in which somebody who was just woken asks: is every group held, is there
-// a quorum, can every member be fenced, what needs a human. Nothing that is asked of it changes anything, and all that
-// it says comes from one [api.Status]. It listens nowhere: cmd serves it beside the metrics.
+// It owns one page, which answers in the order in which somebody who was just woken asks: is each group up and would
+// it survive a failure, what needs a human, is there a quorum, can every member be fenced. No request changes anything, and all
+// that it says comes from one [api.Status]. It listens nowhere: cmd serves it beside the metrics.
 package page
 
 import (

@@ -6,34 +6,23 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
-// peerTasks are the problems that other nodes have published, and that this node doesn't have itself.
-func peerTasks(s api.Status) []task {
-	var out []task
-	var warnings []string
-	on := map[string][]string{} // the nodes, by warning
+// reporters names the other nodes that have published a problem, by its sentence.
+func reporters(s api.Status) map[string][]string {
+	out := map[string][]string{}
 	for _, n := range s.Nodes {
 		if n.Findings == nil {
 			continue
 		}
-		for _, target := range s.Nodes {
-			if can, checked := n.Findings.CanFence[target.Name]; checked && !can && needsFence(s) && len(blocked(s, target.Name)) == 0 {
-				out = append(out, cannotFence(n.Name, target.Name))
-			}
+		texts := problem.Texts(n.Findings.Problems)
+		if texts == nil {
+			texts = n.Findings.Warnings
 		}
-		for _, text := range n.Findings.Warnings {
-			if on[text] == nil && !slices.Contains(s.Warnings, text) {
-				warnings = append(warnings, text)
-			}
-			on[text] = append(on[text], n.Name)
+		for _, text := range texts {
+			out[text] = append(out[text], n.Name)
 		}
-		if more := n.Findings.MoreWarnings; more > 0 {
-			out = append(out, task{fmt.Sprintf("%s has %d more %s. Run there:", n.Name, more, plural(more, "warning", "warnings")), "solevip status"})
-		}
-	}
-	for _, text := range warnings {
-		out = append(out, split(s, "on "+listed(on[text])+": "+text))
 	}
 	return out
 }
@@ -52,14 +41,18 @@ func checkedBy(s api.Status, node string, result bool) []string {
 	return out
 }
 
-// unfit says which groups the other nodes can't take. That is no task: with some health checks it
-// is the normal state of a backup.
+// unfit says which groups the nodes can't take. That is no task while another member can: with some
+// health checks it is the normal state of a backup.
 func unfit(s api.Status) []string {
 	var out []string
 	for _, n := range s.Nodes {
 		groups := map[string][]string{} // by reason
 		for _, g := range s.Groups {
-			if why := n.Unfit[g.Name]; why != "" && n.Standby == "" {
+			why := n.Unfit[g.Name]
+			if n.Name == s.Node && g.Role == "fault" {
+				why = g.Reason
+			}
+			if why != "" && n.Standby == "" {
 				groups[why] = append(groups[why], g.Name)
 			}
 		}

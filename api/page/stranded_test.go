@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestAWriterThatIsBackNamesTheCommandBesideABrokenFencePath(t *testing.T) {
@@ -14,9 +15,9 @@ func TestAWriterThatIsBackNamesTheCommandBesideABrokenFencePath(t *testing.T) {
 			Node: "db2", Quorum: true, Nodes: []api.Machine{{Name: "db1", FencePathOK: &pathOK}, {Name: "db2"}},
 			Groups: []api.Group{{Name: "orders", Protection: "fence", Suspect: "db1", Blocked: "db1 is back: " + confirm, Database: &api.Database{}}},
 		}
-		s.Warnings = s.Dangers()
-		if got := tasks(s); !slices.ContainsFunc(got, func(x task) bool { return x.Command == confirm }) {
-			t.Errorf("fence path works: %v; the tasks are %q", pathOK, got)
+		s.Groups[0].Verdict = down(api.Problem{Code: problem.WriterStranded, Node: "db1", What: "db1 is back", Remedy: "if no other copy runs", Command: confirm})
+		if got := Summarize(completed(s), three).Todo; !slices.ContainsFunc(got, func(x Task) bool { return x.Command == confirm }) {
+			t.Errorf("fence path works: %v; the tasks are %v", pathOK, got)
 		}
 	}
 }

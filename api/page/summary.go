@@ -1,6 +1,7 @@
 package page
 
 import (
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -8,10 +9,16 @@ import (
 
 // Summary is the top of the page as plain text, so that a terminal can show the same.
 type Summary struct {
-	// Headlines answer whether the groups are held, whether there is a quorum, whether the members
-	// can be fenced, and whether something needs a human.
+	// Verdicts has a line for each group, the worst first. Of many groups, those with the same verdict
+	// share a line.
+	Verdicts []Headline
+	// Human answers whether something needs a human, Quorum whether there is one, and Fencing whether
+	// the members can be fenced.
+	Human, Quorum, Fencing Headline
+	// Headlines are the worst of the Verdicts, Quorum, Fencing and Human.
 	Headlines []Headline
-	Tasks     []string // each ends with the command to type, if there is one
+	Todo      []Task   // the worst first
+	Tasks     []string // the same, each on one line; it ends with the command to type, if there is one
 	Unfit     []string // which nodes can't take which groups, and why
 	Changes   []string // the newest first, each with its age
 }
@@ -22,18 +29,18 @@ type Headline struct {
 	Sign, Text string
 }
 
+func (a answer) headline() Headline { return Headline{a.Class, a.Sign, a.Text} }
+
 // Summarize returns what the page says of a status.
 func Summarize(s api.Status, now time.Time) Summary {
 	v := newView(s, now)
-	out := Summary{Unfit: v.Unfit}
-	for _, a := range []answer{v.Held, v.Quorum, v.Fencing, v.Human} {
-		out.Headlines = append(out.Headlines, Headline{a.Class, a.Sign, a.Text})
+	out := Summary{Human: v.Human.headline(), Quorum: v.Quorum.headline(), Fencing: v.Fencing.headline(), Todo: v.Tasks, Unfit: v.Unfit}
+	for _, l := range v.Lines {
+		out.Verdicts = append(out.Verdicts, l.headline())
 	}
+	out.Headlines = []Headline{out.Verdicts[0], out.Quorum, out.Fencing, out.Human}
 	for _, t := range v.Tasks {
-		if t.Command != "" {
-			t.Text += " " + t.Command
-		}
-		out.Tasks = append(out.Tasks, t.Text)
+		out.Tasks = append(out.Tasks, strings.TrimSpace(t.Lead(s.Node)+" "+t.Command))
 	}
 	for _, c := range v.Changes {
 		if len(c.Groups) > 0 {

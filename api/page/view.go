@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/tasks"
 )
 
 // mark is an answer at a glance. Each has a sign of its own, so that colour never is the only one.
@@ -21,7 +22,9 @@ var (
 )
 
 // rank orders marks, the worst first.
-func rank(m mark) int { return slices.Index([]mark{no, unknown, todo, yes, none}, m) }
+func rank(m mark) int { return slices.Index([]mark{no, todo, unknown, yes, none}, m) }
+
+func (m mark) bad() bool { return m == no || m == todo }
 
 // answer is a mark in words, and a sentence more, if there is one.
 type answer struct {
@@ -35,13 +38,12 @@ type view struct {
 	Now    time.Time
 	Silent string // why the daemon said nothing: then neither does the page
 
-	Held    answer
-	Bundles []bundle
+	Lines   []line
+	Human   answer
+	Tasks   []Task
 	Quorum  answer
 	Fencing answer
 	Targets []target
-	Human   answer
-	Tasks   []task
 	Changes []change
 	Checks  []check
 	Unfit   []string
@@ -50,34 +52,28 @@ type view struct {
 }
 
 func newView(s api.Status, now time.Time) view {
-	v := view{Status: s, Now: now, Quorum: quorum(s), Tasks: tasks(s), Changes: changes(s, now), Checks: checks(s), Databases: databases(s)}
-	var groups []group
-	for _, g := range s.Groups {
-		groups = append(groups, newGroup(s, g, now))
+	s = tasks.Filled(s)
+	v := view{
+		Status: s, Now: now, Lines: lines(s, now), Tasks: tasksOf(s), Quorum: quorum(s),
+		Changes: changes(s, now), Checks: checks(s), Unfit: unfit(s), Databases: databases(s),
 	}
-	slices.SortStableFunc(groups, func(a, b group) int { return rank(a.mark) - rank(b.mark) })
-	v.Held, v.Bundles = held(groups), bundles(groups)
-	v.Unfit = unfit(s)
 	v.Fencing, v.Targets = fencing(s)
-	if len(groups) == 0 && len(s.VirtualServers) > 0 {
-		v.Held.More = "" // it is about arbiters
-	}
-	switch len(v.Tasks) {
-	case 0:
-		v.Human = answer{mark: yes, Text: "Nothing needs a human"}
-	case 1:
-		v.Human = answer{mark: todo, Text: "One thing needs a human"}
-	default:
-		v.Human = answer{mark: todo, Text: fmt.Sprintf("%d things need a human", len(v.Tasks))}
-	}
+	v.Human = v.human()
 	return v
 }
 
-// Title is what the browser's tab shows: the worst of the answers.
+// Title is what the browser's tab shows: the worst verdict. Beside a green one it counts the tasks.
 func (v view) Title() string {
-	worst := slices.MinFunc([]answer{v.Held, v.Quorum, v.Fencing, v.Human}, func(a, b answer) int { return rank(a.mark) - rank(b.mark) })
+	name := cmp.Or(v.Cluster, v.Node)
 	if v.Silent != "" {
-		worst = answer{mark: unknown, Text: "No answer from " + v.Node}
+		return fmt.Sprintf("%s No answer from %s – %s", unknown.Sign, v.Node, name)
 	}
-	return fmt.Sprintf("%s %s – %s", worst.Sign, worst.Text, cmp.Or(v.Cluster, v.Node))
+	worst := v.Lines[0].answer
+	switch {
+	case worst.mark == none:
+		worst = slices.MinFunc([]answer{v.Quorum, v.Human}, func(a, b answer) int { return rank(a.mark) - rank(b.mark) })
+	case worst.mark == yes && len(v.Tasks) > 0:
+		worst.Text += fmt.Sprintf(" (%d %s)", len(v.Tasks), plural(len(v.Tasks), "task", "tasks"))
+	}
+	return fmt.Sprintf("%s %s – %s", worst.Sign, brief(worst.Text), name)
 }

@@ -61,6 +61,8 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 	holding := claiming
 	holding.History = []api.Change{{At: "3", Groups: old.Groups, Count: 1, From: "db2", To: "db1", Why: "db2 stopped responding", DownMS: 4000}, old}
 	holding.Groups = group("holder", "holding", true)
+	claiming.Groups[0].Verdict = api.Verdict{State: api.StateDown, Passing: true, Cause: api.Problem{What: "db1 has claimed it", Remedy: "wait"}}
+	holding.Groups[0].Verdict = api.Verdict{State: api.StateReady, UpOn: "db1", Successor: "db2"}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	root, out, talk := newRoot(), &until{text: "holding", end: cancel}, &strings.Builder{}
@@ -77,9 +79,11 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 	}
 	want := []string{
 		"quorum, ledger led by arb",
+		"✕ mysql is down: db1 has claimed it",
 		"mysql: not held, holder db1 (not up), epoch 7; db1 is claiming: promoting",
 		"fence of db2 by db1 for mysql epoch 7: off, power-off-verified (ipmi)",
 		"fence of db1 by db2 for mysql epoch 6: begins",
+		"✓ mysql is up on db1; db2 can take over",
 		"mysql: held, holder db1, epoch 7; db1 is holder: holding",
 		"mysql moved from db2 to db1, down for 4.0 s: db2 stopped responding",
 	}

@@ -26,11 +26,11 @@ func TestFromNothingToAProtectedAddress(t *testing.T) {
 	s.boot("db2", "10.0.0.6", "10.1.0.6")
 	s.boot("arb", "10.0.0.7", "")
 	s.followREADME(dist)
-	s.eventually(`ssh root@arb solevip status | grep -A 9 'db1 and db2 can be fenced' | grep 'Nothing needs a human'`)
+	s.eventually(`ssh root@arb solevip status | grep -A 1 '^✓ orders is up on db.; db. can take over' | grep 'Nothing needs a human'`)
 	s.eventually(`ssh root@arb solevip history | grep 'switchover to db'`)
 
 	// On a terminal, status has colours, and switchover asks.
-	s.eventually(`script -qec 'ssh root@db1 solevip status' /dev/null | grep -F '[32m✓ orders is held'`)
+	s.eventually(`script -qec 'ssh root@db1 solevip status' /dev/null | grep -F '[32m✓ orders is up on db'`)
 	s.eventually(`echo orders | script -qec 'ssh root@db1 solevip switchover' /dev/null | grep 'orders: db. -> db.'`)
 
 	holder := s.status("db1").Groups[0].Holder

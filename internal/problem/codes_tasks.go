@@ -1,0 +1,4 @@
+package problem
+
+// MoreProblems says that a node has found more problems than it can publish.
+const MoreProblems Code = "more-problems"

@@ -1,0 +1,127 @@
+package tasks
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// Running reports whether a node beats, so that what it has published is current.
+func Running(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced }
+
+// published are the problems that other nodes found. An older node publishes only sentences.
+func published(s api.Status) []api.Problem {
+	var out []api.Problem
+	for _, n := range s.Nodes {
+		f := n.Findings
+		if f == nil || n.Name == s.Node || !Running(n) {
+			continue
+		}
+		found := f.Problems
+		if len(found) == 0 {
+			found = problem.FromTexts(f.Warnings...)
+		}
+		for _, p := range found {
+			p.ReportedBy = n.Name
+			out = append(out, p)
+		}
+		if f.MoreWarnings > 0 {
+			out = append(out, api.Problem{
+				Code: problem.MoreProblems, Node: n.Name, What: fmt.Sprintf("%s has more problems than fit into the ledger (%d more)", n.Name, f.MoreWarnings),
+				Remedy: "to see them all", Command: problem.Solevip("status"), RunOn: n.Name,
+			})
+		}
+	}
+	return out
+}
+
+// fencePaths are the problems of members whose last check of another's fence devices failed.
+func fencePaths(s api.Status) []api.Problem {
+	if !slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Protection == "fence" }) {
+		return nil
+	}
+	var out []api.Problem
+	for _, target := range s.Nodes {
+		if target.FencePathOK != nil && !*target.FencePathOK {
+			out = append(out, verdict.CannotFence(s.Node, target.Name, whyBroken(target.FencePaths)))
+		}
+		for _, n := range s.Nodes {
+			if n.Findings == nil || !Running(n) {
+				continue
+			}
+			if can, checked := n.Findings.CanFence[target.Name]; checked && !can {
+				out = append(out, verdict.CannotFence(n.Name, target.Name, ""))
+			}
+		}
+	}
+	return out
+}
+
+func whyBroken(paths []api.FencePath) string {
+	var causes []string
+	for _, p := range paths {
+		if p.Error != "" {
+			causes = append(causes, p.Cause())
+		}
+	}
+	return strings.Join(causes, ", ")
+}
+
+// absent are the problems of the nodes that don't beat.
+func absent(s api.Status) []api.Problem {
+	if !s.Protected() || s.OtherLedger { // nobody beats, or this node can't see it
+		return nil
+	}
+	var out []api.Problem
+	for _, n := range s.Nodes {
+		switch {
+		case n.Name == s.Node || Running(n):
+		case n.Fenced:
+			out = append(out, verdict.Fenced(n.Name, fencedFor(s, n.Name)))
+		case !s.Quorum: // no beat is agreed, so every node seems silent
+		case FencerOf(s, n.Name) == "" || len(BlockedBy(s, n.Name)) > 0:
+			out = append(out, verdict.Silent(n.Name))
+		}
+	}
+	return out
+}
+
+// fencedFor is the reason of the last fence that proved a node off; "" if none is known.
+func fencedFor(s api.Status, node string) string {
+	for _, f := range s.Fences {
+		if f.Target == node && f.Evidence != "" {
+			return f.Reason
+		}
+	}
+	return ""
+}
+
+// FencerOf is the node that is fencing another one now, or "".
+func FencerOf(s api.Status, node string) string {
+	for _, f := range s.Fences {
+		if f.State == "open" && f.Target == node {
+			return f.By
+		}
+	}
+	return ""
+}
+
+// BlockedBy names the groups that nobody may take, because the last fence of a node that does not
+// beat has failed.
+func BlockedBy(s api.Status, node string) []string {
+	_, failed := s.LastFailed(node)
+	if !failed || slices.ContainsFunc(s.Nodes, func(n api.Machine) bool { return n.Name == node && Running(n) }) {
+		return nil
+	}
+	var out []string
+	for _, g := range s.Groups {
+		if g.Blocked != "" && g.Suspect == node {
+			out = append(out, g.Name)
+		}
+	}
+	return out
+}

@@ -1,0 +1,98 @@
+// Package tasks makes one list of what is wrong in a cluster: from the problems that the nodes found,
+// the state of the nodes, and the verdicts. Each cause is in it once, and the worst comes first.
+//
+// It is pure, and it reads only an [api.Status]. It finds no problem and gives no verdict itself,
+// except for a daemon that is too old to do so.
+package tasks
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Complete returns the problems of the whole cluster, never nil. The status must have its verdicts,
+// and as its problems those that the node found itself.
+func Complete(s api.Status) []api.Problem {
+	causes := causesOf(s)
+	var l list
+	// The first words for a cause are kept, and the node that found a problem knows most about it.
+	reported := map[subject]bool{}
+	for _, p := range slices.Concat(s.Problems, published(s)) {
+		if !causes.shared(p) {
+			reported[subjectOf(p)] = true
+			l.add(p)
+		}
+	}
+	for _, p := range slices.Concat(fencePaths(s), absent(s)) {
+		l.add(p)
+	}
+	for _, g := range s.Groups {
+		if p := g.Verdict.Cause; p.Remedy != "" && (p.Group == "" || !reported[subjectOf(p)]) {
+			l.add(p)
+		}
+	}
+	all := withoutConsequences(l.problems())
+	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(causes.severity(a), causes.severity(b)) })
+	return all
+}
+
+// withoutConsequences leaves out what only follows from another problem of the same node.
+func withoutConsequences(all []api.Problem) []api.Problem {
+	has := map[subject]bool{}
+	for _, p := range all {
+		has[subject{code: p.Code, node: p.Node}] = true
+	}
+	return slices.DeleteFunc(all, func(p api.Problem) bool {
+		also := func(code api.Code) bool { return has[subject{code: code, node: p.Node}] }
+		switch p.Code {
+		case problem.NodeSilent, problem.FencePathBroken:
+			return also(problem.NotProvedOff) && also(problem.NodeSilent)
+		case problem.NoSpareVote:
+			return also(problem.NodeSilent) || also(problem.NodeFenced)
+		case problem.NotHeardYet:
+			return also(problem.NodeSilent)
+		}
+		return false
+	})
+}
+
+// Task is a problem, with what the verdicts say of it.
+type Task struct {
+	api.Problem
+	// Groups are those whose verdict has it as the cause.
+	Groups []string
+	// OnlyGroups says that it concerns those alone, and not the cluster.
+	OnlyGroups bool
+	// Passing says that it is expected to end by itself.
+	Passing bool
+}
+
+// Of returns the problems of a complete status as tasks.
+func Of(s api.Status) []Task {
+	causes := causesOf(s)
+	var out []Task
+	for _, p := range s.Problems {
+		c := causes.of(p)
+		out = append(out, Task{Problem: p, Groups: c.groups, OnlyGroups: c.ofGroups, Passing: causes.severity(p) == passing})
+	}
+	return out
+}
+
+// For returns those problems of a complete status that concern one group, or the whole cluster.
+func For(s api.Status, group string) []api.Problem {
+	causes := causesOf(s)
+	out := []api.Problem{}
+	for _, p := range s.Problems {
+		switch c := causes.of(p); {
+		case p.Group == "" && c.ofGroups && slices.Contains(c.groups, group):
+			i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == group })
+			out = append(out, s.Groups[i].Verdict.Cause) // its command is for this group
+		case p.Group == "" && !c.ofGroups, p.Group == group:
+			out = append(out, p)
+		}
+	}
+	return out
+}

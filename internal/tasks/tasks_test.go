@@ -1,0 +1,147 @@
+package tasks
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// cluster is three groups that are well on db1, as db2 sees them.
+func cluster() api.Status {
+	s := api.Status{Node: "db2", Quorum: true, Nodes: []api.Machine{{Name: "db1", Role: "member"}, {Name: "db2", Role: "member"}, {Name: "arb", Role: "arbiter"}}}
+	for _, name := range []string{"a", "b", "c"} {
+		s.Groups = append(s.Groups, api.Group{Name: name, Protection: "fence", Holder: "db1", Held: true, Verdict: api.Verdict{State: api.StateReady}})
+	}
+	return s
+}
+
+func judge(s *api.Status, group int, state api.State, cause api.Problem) {
+	s.Groups[group].Verdict = api.Verdict{State: state, Cause: cause}
+}
+
+func promoteFails(group, node, what string) api.Problem {
+	return api.Problem{Code: problem.PromoteFailed, Group: group, Node: node, What: what, Remedy: "mend it"}
+}
+
+func unprotected(group string, code api.Code) api.Problem {
+	return api.Problem{Code: code, Group: group, Node: "db1", What: "group " + group + " is unprotected", ReportedBy: "db2"}
+}
+
+func brief(all []api.Problem) (out []string) {
+	for _, p := range all {
+		out = append(out, fmt.Sprintf("%s [%s] by %q: %s", p.Code, p.Group, p.ReportedBy, p.What))
+	}
+	return out
+}
+
+func TestComplete(t *testing.T) {
+	for name, row := range map[string]struct {
+		change func(*api.Status)
+		want   []string
+	}{
+		"all is well": {func(*api.Status) {}, nil},
+		"a silent node is one task for all groups": {func(s *api.Status) {
+			s.Nodes[0].Silent = true
+			judge(s, 0, api.StateNoFailover, verdict.Silent("db1"))
+			judge(s, 1, api.StateNoFailover, verdict.Silent("db1"))
+		}, []string{`node-silent [] by "": db1 is silent`}},
+		"a silent arbiter is not also a missing vote": {func(s *api.Status) {
+			s.Nodes[2].Silent = true
+			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.NoSpareVote, Node: "arb", What: "no spare vote", Remedy: "start it"})
+		}, []string{`node-silent [] by "": arb is silent`}},
+		"without a quorum silence proves nothing": {func(s *api.Status) { s.Quorum, s.Nodes[0].Silent = false, true }, nil},
+		"a node that is being fenced is no task": {func(s *api.Status) {
+			s.Nodes[0].Silent, s.Fences = true, []api.Fence{{Target: "db1", By: "db2", State: "open"}}
+		}, nil},
+		"a fenced node has the reason of its fence, and what it published is stale": {func(s *api.Status) {
+			s.Nodes[0].Fenced, s.Nodes[0].Findings = true, &api.Findings{Warnings: []string{"old"}, CanFence: map[string]bool{"db2": false}}
+			s.Fences = []api.Fence{{Target: "db1", State: "off", Evidence: "power-off-verified", Reason: "it smokes"}}
+		}, []string{`node-fenced [] by "": db1 was fenced, and is off (it smokes)`}},
+		"a node that is not proved off is one task": {func(s *api.Status) {
+			s.Nodes[0].Silent, s.Nodes[0].FencePathOK = true, new(false)
+			judge(s, 0, api.StateDown, api.Problem{Code: problem.NotProvedOff, Node: "db1", What: "db1 is not proved off", Remedy: "confirm it"})
+		}, []string{`not-proved-off [] by "": db1 is not proved off`}},
+		"a peer can't fence": {func(s *api.Status) {
+			s.Nodes[0].Findings = &api.Findings{CanFence: map[string]bool{"db2": false}}
+		}, []string{`fence-path-broken [] by "": db1 can't fence db2`}},
+		"a path that several groups need is named without them": {func(s *api.Status) {
+			s.Nodes[0].FencePathOK = new(false)
+			s.Problems = []api.Problem{unprotected("a", problem.FencePathBroken), unprotected("b", problem.FencePathBroken)}
+		}, []string{`fence-path-broken [] by "": db2 can't fence db1`}},
+		"or they are counted": {func(s *api.Status) {
+			s.Problems = []api.Problem{unprotected("a", problem.NoFenceDevice), unprotected("b", problem.NoFenceDevice)}
+		}, []string{`no-fence-device [] by "db2": group a is unprotected (2 groups have this problem)`}},
+		"older peers publish sentences, and different ones all stay": {func(s *api.Status) {
+			s.Nodes[0].Findings = &api.Findings{Warnings: []string{"x", "y"}}
+			s.Nodes[2].Findings = &api.Findings{Warnings: []string{"y"}, MoreWarnings: 4}
+		}, []string{`other [] by "db1": x`, `other [] by "db1": y`, `more-problems [] by "": arb has more problems than fit into the ledger (4 more)`}},
+		"a member's own report replaces the verdict's": {func(s *api.Status) {
+			s.Nodes[0].Findings = &api.Findings{Problems: []api.Problem{promoteFails("a", "db1", "in detail")}, Warnings: []string{"in detail; mend it"}}
+			judge(s, 0, api.StateDown, promoteFails("a", "db1", "the hook fails"))
+		}, []string{`promote-failed [a] by "db1": in detail`}},
+		"unless several groups have that cause": {func(s *api.Status) {
+			s.Problems = []api.Problem{promoteFails("a", "db2", "for a"), promoteFails("b", "db2", "for b")}
+			judge(s, 0, api.StateDown, promoteFails("a", "db2", "the hook fails"))
+			judge(s, 1, api.StateDown, promoteFails("b", "db2", "the hook fails"))
+		}, []string{`promote-failed [] by "": the hook fails`}},
+		"the worst comes first, and what passes last": {func(s *api.Status) {
+			s.Problems = problem.FromTexts("x")
+			judge(s, 0, api.StateDown, api.Problem{Code: problem.UnderWay, Group: "a", What: "moving", Remedy: "wait"})
+			s.Groups[0].Verdict.Passing = true
+			judge(s, 1, api.StateNoFailover, promoteFails("b", "db2", "no failover"))
+			judge(s, 2, api.StateDown, promoteFails("c", "db2", "down"))
+		}, []string{`promote-failed [c] by "": down`, `promote-failed [b] by "": no failover`, `other [] by "": x`, `under-way [a] by "": moving`}},
+		"a cause without a remedy is no task": {func(s *api.Status) {
+			judge(s, 0, api.StateUnknown, api.Problem{Code: problem.VRRPUnknown, What: "VRRP does not tell"})
+		}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := cluster()
+			row.change(&s)
+			got := Complete(s)
+			if diff := cmp.Diff(row.want, brief(got)); diff != "" || got == nil {
+				t.Errorf("nil: %v\n%s", got == nil, diff)
+			}
+		})
+	}
+}
+
+func TestAGroupGetsItsOwnProblemsAndTheClusters(t *testing.T) {
+	s := cluster()
+	s.Nodes[2].Silent = true
+	s.Problems = []api.Problem{{Code: problem.Other, Group: "c", What: "only c"}}
+	judge(&s, 0, api.StateDown, promoteFails("a", "db2", "the hook fails"))
+	judge(&s, 1, api.StateDown, promoteFails("b", "db2", "the hook fails"))
+	s.Problems = Complete(s)
+	const silent = `node-silent [] by "": arb is silent`
+	for group, want := range map[string][]string{"b": {`promote-failed [b] by "": the hook fails`, silent}, "c": {`other [c] by "": only c`, silent}} {
+		if diff := cmp.Diff(want, brief(For(s, group))); diff != "" {
+			t.Errorf("%s:\n%s", group, diff)
+		}
+	}
+}
+
+func TestAnOlderDaemonEarnsNoGreen(t *testing.T) {
+	s := cluster()
+	s.Warnings = []string{"x"}
+	for i := range s.Groups {
+		s.Groups[i].Verdict = api.Verdict{}
+	}
+	s.Groups[1].Held = false
+	filled := Filled(s)
+	if v := filled.Groups[0].Verdict; v.State != api.StateUnknown || v.UpOn != "db1" || filled.Groups[1].Verdict.State != api.StateDown {
+		t.Errorf("the groups are %+v", filled.Groups)
+	}
+	if want := []string{`other [b] by "": db1 has claimed it, and does not have it up`, `other [] by "db2": x`}; !slices.Equal(brief(filled.Problems), want) {
+		t.Errorf("the problems are %q", brief(filled.Problems))
+	}
+	if s.Groups[0].Verdict.State != "" {
+		t.Error("the daemon's own answer was changed")
+	}
+}
