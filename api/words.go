@@ -52,6 +52,10 @@ func (n Machine) State() string {
 
 func (n Machine) registration() string {
 	switch {
+	case n.Self && n.Fenced:
+		return "running, but declared dead"
+	case n.Self && (n.Silent || n.BeatAgeMS < 0):
+		return "running, but not renewing"
 	case n.Fenced:
 		return "fenced, off"
 	case n.Silent && n.Standby != "":
