@@ -1,0 +1,146 @@
+package proof
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// site is a pair that serves, as any node sees it.
+type site struct {
+	Pair
+	group               arbiter.Group
+	off, silent, unseen []string
+	older               bool // the nodes' release
+	note                string
+}
+
+func serving() site {
+	data := arbiter.Data{Writer: "db1", Epoch: 3, Partner: "db2", Life: "life", Serial: 7, Copies: "db1=db1 db2=db2"}
+	return site{Pair: well(), group: arbiter.Group{Epoch: 3, Holder: arbiter.Boot{Node: "db1"}, Data: data}}
+}
+
+func (s site) seen() Case {
+	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": s.group}}
+	for _, side := range []Side{s.Writer, s.Partner} {
+		told, knows := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}, arbiter.Version
+		if s.older {
+			knows--
+		} else if side.Reports {
+			told.Facts = side.Facts.String()
+		}
+		r.Nodes[side.Node] = arbiter.Node{
+			Boot: arbiter.Boot{Node: side.Node}, Knows: knows, Fenced: slices.Contains(s.off, side.Node),
+			Servers: arbiter.Servers(map[string]arbiter.Served{"db": told}),
+		}
+	}
+	alive := func(node string) bool { return !slices.Contains(s.silent, node) }
+	heard := func(node string) bool { return !slices.Contains(s.unseen, node) }
+	known := Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return s.Obstacle }}
+	return Case{Known: known, Name: "orders", Members: []string{"db1", "db2"}, Heard: heard}
+}
+
+func (s *site) alone()         { s.group.Data.Partner, s.group.Data.Life, s.Writer.Waits = "", "", false }
+func (s *site) crash(of *Side) { of.Facts, of.Life = Facts{}, "" }
+
+// causeRow is a change to a pair that serves. Passes says that the cause needs no human at first.
+type causeRow struct {
+	change func(*site)
+	code   problem.Code
+	what   string
+	passes bool
+}
+
+func (row causeRow) check(t *testing.T, ask func(Watch, time.Duration, Case) problem.Problem) {
+	s, w := serving(), Watch{}
+	w.Note(0, s.seen())
+	row.change(&s)
+	w.Note(time.Second, s.seen())
+	if first := ask(w, 2*time.Second, s.seen()); first.Code == problem.DatabaseSettling != row.passes {
+		t.Errorf("at first: %s: %v", first.Code, first)
+	}
+	w.Note(time.Minute, s.seen())
+	got := ask(w, time.Minute, s.seen())
+	if got.Code != row.code || !strings.Contains(got.What, row.what) || strings.Contains(got.What, "orders") {
+		t.Errorf("%s: %v; want %s: %s", got.Code, got, row.code, row.what)
+	}
+	if strings.Contains(got.Command, "accept-loss") || strings.Contains(got.Command, "rebuild") {
+		t.Errorf("a command gives up data: %s", got.Command)
+	}
+}
+
+func TestWhyADatabaseTakesNoWrites(t *testing.T) {
+	for name, row := range map[string]causeRow{
+		"it writes":                          {func(*site) {}, "", "", false},
+		"it writes alone":                    {(*site).alone, "", "", false},
+		"it writes as it did before db init": {func(s *site) { s.group.Data, s.Writer.Beating = arbiter.Data{}, false }, "", "", false},
+		"an older release says that it's up": {func(s *site) { s.older = true }, "", "", false},
+		"nobody ran db init":                 {func(s *site) { s.group = arbiter.Group{} }, problem.NotSetUp, "not set up", false},
+		"the ledger is from a backup":        {func(s *site) { s.group = arbiter.Group{Data: arbiter.Data{Former: "db1"}} }, problem.DatabaseRestored, "db1 wrote last", false},
+		"the report may be from before boot": {func(s *site) { s.unseen = []string{"db1"} }, problem.DatabaseUnreported, "db1", false},
+		"the daemon has not looked yet":      {func(s *site) { s.Writer = Side{Node: "db1"} }, problem.DatabaseUnreported, "db1", false},
+		"the server has crashed":             {func(s *site) { s.crash(&s.Writer) }, problem.ServerDown, "db1's server is down", false},
+		"the server is being stopped":        {func(s *site) { s.Writer.Stopped = true }, problem.ServerStopped, "on purpose", false},
+		"the server has restarted":           {func(s *site) { s.Writer.Open = false }, problem.ServerClosed, "db1's server is closed", true},
+		"its data are older":                 {func(s *site) { s.Writer.Lacks = "db1 lacks writes" }, problem.DatabaseOutdated, "db1 lacks writes", false},
+		"a heartbeat fits on the full disk":  {func(s *site) { s.Writer.FullDisk = "/data" }, problem.DiskFull, "/data on db1", false},
+		"the full disk ended the server":     {func(s *site) { s.crash(&s.Writer); s.Writer.FullDisk = "/wal" }, problem.DiskFull, "/wal on db1", false},
+		"writes hang":                        {func(s *site) { s.Writer.Beating = false }, problem.WritesHang, "db1", true},
+		"commits wait":                       {func(s *site) { s.Writer.Beating, s.Writer.Answered = false, false }, problem.CommitsWait, "wait for db2", true},
+		"commits wait for a full disk": {func(s *site) { s.Writer.Beating, s.Writer.Unanswered, s.Partner.FullDisk = false, true, "/data" },
+			problem.DiskFull, "wait for a partner, and the disk of /data on db2", true},
+		"the only copy is off":      {func(s *site) { s.alone(); s.off = []string{"db1"} }, problem.DatabaseWriterGone, "only db1 has all writes, and it is off", false},
+		"both copies are gone":      {func(s *site) { s.silent = []string{"db1", "db2"} }, problem.DatabaseWriterGone, "only db1 and db2", false},
+		"the partner can take over": {func(s *site) { s.off = []string{"db1"} }, problem.DatabaseSettling, "", true},
+	} {
+		t.Run(name, func(t *testing.T) { row.check(t, Watch.Down) })
+	}
+}
+
+func TestWhyNoPartnerCanTakeOver(t *testing.T) {
+	for name, row := range map[string]causeRow{
+		"it can":                    {func(*site) {}, "", "", false},
+		"it is behind":              {func(s *site) { s.Partner.Applied = 60 }, problem.Behind, "db2's server is 40 s behind", true},
+		"its server has crashed":    {func(s *site) { s.crash(&s.Partner) }, problem.ServerDown, "db2's server is down", false},
+		"its server has restarted":  {func(s *site) { s.Partner.Life = "second" }, problem.ServerRestarted, "db2", true},
+		"a move restarts it":        {func(s *site) { s.alone(); s.crash(&s.Partner); s.group.Epoch++ }, problem.ServerDown, "db2", true},
+		"it is off":                 {func(s *site) { s.off = []string{"db2"} }, problem.NodeFenced, "db2 is off", false},
+		"it is silent":              {func(s *site) { s.silent = []string{"db2"} }, problem.NodeSilent, "db2 is silent", false},
+		"its disk is full":          {func(s *site) { s.Partner.FullDisk = "/data" }, problem.DiskFull, "/data on db2", false},
+		"it has a filter":           {func(s *site) { s.Partner.Breaks, s.Partner.BreaksCode = "a filter", problem.WritesLeftOut }, problem.WritesLeftOut, "db2: a filter", false},
+		"it has no copy":            {func(s *site) { s.alone(); s.Partner.NotSetUp = true }, problem.NeedsCopy, "db2 has no copy yet", false},
+		"its copy is not trusted":   {func(s *site) { s.alone(); s.group.Data.Copies = "db1=db1" }, problem.NeedsCopy, "db2 needs a new copy", false},
+		"it has more":               {func(s *site) { s.alone(); s.Partner.Extra, s.Partner.Life = true, "" }, problem.ExtraTransactions, "db2", false},
+		"an older release has more": {func(s *site) { s.alone(); s.older, s.note, s.Partner.Life = true, problem.NoteExtra, "" }, problem.ExtraTransactions, "db2", false},
+		"it doesn't receive":        {func(s *site) { s.alone(); s.Partner.Receiving = false }, problem.NotReceiving, "db2 doesn't receive", true},
+		"the pairing never comes":   {(*site).alone, problem.NoPartner, "no partner yet", true},
+		"it can't fence":            {func(s *site) { s.Partner.Obstacle = "no path" }, problem.FencePathBroken, "db2 can't fence db1", false},
+		"it is on standby":          {func(s *site) { s.Obstacle = "db2 is on standby" }, problem.NodeUnfit, "standby", false},
+		"the database is detached":  {func(s *site) { s.alone(); s.group.Data.DetachedBy = "ann" }, problem.Detached, "detached", false},
+		"the writer is closed":      {func(s *site) { s.Writer.Open = false }, problem.ServerClosed, "db1", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			row.check(t, func(w Watch, now time.Duration, c Case) problem.Problem {
+				node, why := w.Successor(now, c)
+				if why.IsZero() && node != "db2" {
+					t.Errorf("no cause, and the successor is %q", node)
+				}
+				return why
+			})
+		})
+	}
+}
+
+func TestEveryReasonHasACode(t *testing.T) {
+	for _, s := range scenarios {
+		p := well()
+		s.change(&p)
+		if v := Judge(p); v.Code == "" || v.Node == "" {
+			t.Errorf("%s: %+v", s.name, v.Reason)
+		}
+	}
+}
