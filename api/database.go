@@ -35,7 +35,8 @@ type Database struct {
 	Unread bool `json:"unread,omitempty"`
 	// NoWrites is why no server is known to take writes. It is zero while the holder's does.
 	NoWrites Problem `json:"no_writes,omitzero"`
-	// Named says that Writer writes because of Entrusted, and has no partner yet.
+	// Named says that Entrusted still matters: Writer is not opened yet, or it writes alone in the
+	// first epoch after an operator gave up other data.
 	Named bool `json:"named,omitempty"`
 }
 

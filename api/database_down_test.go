@@ -44,3 +44,11 @@ func TestThePartnersLineSaysWhatIsProved(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOpenServerThatTakesNoWritesIsNoWriter(t *testing.T) {
+	nodes := []DatabaseNode{{Node: "db1", Up: true}, {Node: "db2", Up: true, MayTakeOver: true}}
+	g := Group{Held: true, Holder: "db1", Database: &Database{Writer: "db1", Partner: "db2", Nodes: nodes, NoWrites: Problem{What: "the disk is full"}}}
+	if got := g.Data(); got != "nobody writes; the disk is full" || g.Paired() {
+		t.Errorf("paired %v: %s", g.Paired(), got)
+	}
+}

@@ -262,7 +262,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 		s.NoFailover = v.noFailover(in.Data.Writer)
 	}
 	s.NoWrites = v.dataDown(g)
-	s.Named = s.Entrusted != "" && s.Partner == "" && in.Data.Epoch <= in.Data.GivenUp+1
+	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
 	for _, name := range slices.Sorted(maps.Keys(g.o.Priority)) {
 		s.Nodes = append(s.Nodes, v.databaseNode(g, name))
 	}
@@ -348,9 +348,6 @@ func (v *view) databaseWarnings(g *group, r database.Report) []problem.Problem {
 	if in.Holder == v.o.Boot && in.Writes() {
 		out = append(out, v.partnerWarnings(g, c)...)
 	}
-	if r.FullDisk != "" {
-		out = append(out, proof.FullDisk(self, r.FullDisk))
-	}
 	if r.Stop.Ordered {
 		return append(out, proof.Stopped(self, r.Stop.Undo))
 	}
@@ -358,7 +355,7 @@ func (v *view) databaseWarnings(g *group, r database.Report) []problem.Problem {
 		out = append(out, c.HasExtra(self))
 	}
 	for _, p := range r.Problems {
-		if (p.Breaks || p.Warns) && (p.Code != problem.DiskLow || r.FullDisk == "") {
+		if p.Breaks || p.Warns {
 			out = append(out, serverProblem(self, p))
 		}
 	}

@@ -142,7 +142,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case !s.Up && !serves && g.undecided():
 		return nothing, "it starts when it is known who writes next"
 	case !s.Up:
-		return start, "it is down"
+		return start, "it doesn't answer, so solevip starts it"
 	case serves:
 		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:

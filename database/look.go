@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -19,10 +19,7 @@ func (k *Keeper) look(ctx context.Context) State {
 	g := k.standing
 	k.mu.Unlock()
 	s := k.o.Server.Look(ctx)
-	s.Problems = slices.Clone(s.Problems) // the server may keep its list
-	for i, p := range s.Problems {
-		s.Problems[i] = p.of(k.o.Group)
-	}
+	s.Problems = s.problemsIn(k.o.Group)
 	var read reading
 	if k.prover != nil && s.Up && !s.Writable && g.Data.Writer != "" && g.Data.Writer != g.Self && !g.Data.IsDetached() {
 		read = k.read(ctx, k.prover, g)
@@ -48,6 +45,20 @@ func (k *Keeper) look(ctx context.Context) State {
 	}
 	k.announce()
 	return s
+}
+
+// problemsIn are the problems with their commands for a group, and with a full disk in place of one
+// that is nearly full. The server may keep its own list, so that stays as it is.
+func (s State) problemsIn(group string) (out []Problem) {
+	for _, p := range s.Problems {
+		if p.Code != problem.DiskLow || s.FullDisk == "" {
+			out = append(out, p.of(group))
+		}
+	}
+	if s.FullDisk != "" {
+		out = append(out, Problem{Code: problem.DiskFull, Text: "the disk of " + s.FullDisk + " is full", Remedy: proof.MakeRoom, Warns: true})
+	}
+	return out
 }
 
 // busyLooks is how many looks in a row a server may miss that is only busy.

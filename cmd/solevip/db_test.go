@@ -40,3 +40,37 @@ func TestOnlyAReplicaIsSafeToStopWithoutTheFile(t *testing.T) {
 		}
 	}
 }
+
+func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
+	off := api.Problem{What: "db2 is off", Remedy: "switch it on"}
+	crashed := api.Problem{What: "db1's server is down"}
+	for name, row := range map[string]struct {
+		change     func(*api.Group)
+		first, has string
+	}{
+		"well": {func(*api.Group) {},
+			"✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write, and may take over)", "db2 partner up yes"},
+		"the partner is off": {func(g *api.Group) {
+			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, off
+			g.Database.Partner, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}
+		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone)", "next: switch it on NODE ROLE SERVER CAN TAKE OVER db1 writer up - db2 replica off no"},
+		"the writer's server is down": {func(g *api.Group) {
+			g.Verdict, g.Database.NoWrites, g.Database.Nodes[0].Up = api.Verdict{State: api.StateDown, Cause: crashed}, crashed, false
+		}, "✕ orders is down: db1's server is down (nobody writes; db1 wrote last)", "db1 last writer down -"},
+		"an older daemon": {func(g *api.Group) { g.Verdict = api.Verdict{} },
+			"orders: db1 writes; db2 has every acknowledged write, and may take over", "db2 partner up yes"},
+	} {
+		nodes := []api.DatabaseNode{{Node: "db1", Up: true}, {Node: "db2", Up: true, MayTakeOver: true, Complete: true}}
+		g := api.Group{
+			Name: "orders", Held: true, Holder: "db1", Verdict: api.Verdict{State: api.StateReady, UpOn: "db1", Successor: "db2"},
+			Database: &api.Database{Writer: "db1", Partner: "db2", Entrusted: "uid 0: db init", Nodes: nodes},
+		}
+		row.change(&g)
+		var out strings.Builder
+		printDatabase(&out, "arb", g)
+		first, rest, _ := strings.Cut(out.String(), "\n")
+		if first != row.first || !strings.Contains(strings.Join(strings.Fields(rest), " "), row.has) || strings.Contains(rest, "uid 0") {
+			t.Errorf("%s:\n%s", name, &out)
+		}
+	}
+}

@@ -75,6 +75,8 @@ func (c Case) down() cause {
 		return cause{Problem: c.Unnamed()}
 	case !holder.Reports:
 		return cause{c.serverDown(holder), restartTime}
+	case holder.Stopped && holder.Up && holder.FullDisk == "": // its unit hands the group over first
+		return cause{c.unusable(holder), restartTime}
 	case !c.unusable(holder).IsZero():
 		return cause{Problem: c.unusable(holder)}
 	case !holder.Open:
@@ -84,7 +86,16 @@ func (c Case) down() cause {
 	case holder.Waits && (!holder.Answered || holder.Unanswered):
 		return cause{c.waiting(holder), restartTime}
 	}
-	return cause{c.lookAt(problem.WritesHang, holder.Node, with(fmt.Sprintf("writes hang on %s's server", holder.Node), holder.Unsure)), restartTime}
+	return cause{c.hanging(holder), restartTime}
+}
+
+// hanging is the problem of an open writer that commits no heartbeat, and waits for nobody.
+func (c Case) hanging(writer Side) problem.Problem {
+	what := fmt.Sprintf("writes hang on %s's server", writer.Node)
+	if told, _ := c.Record.Nodes[writer.Node].Server(c.Group); told.Committed.Epoch != c.group().Epoch {
+		what = writer.Node + "'s server is open, and has committed no heartbeat yet"
+	}
+	return c.lookAt(problem.WritesHang, writer.Node, with(what, writer.Unsure))
 }
 
 // unheld is why no server is open while no node has the addresses up. Where the data are not in the

@@ -78,11 +78,14 @@ func (c Case) HasExtra(node string) problem.Problem {
 	}
 }
 
+// MakeRoom is the remedy for a full disk.
+const MakeRoom = "make room there, but delete none of the server's logs by hand"
+
 // FullDisk is the problem of a server that has no room left in a directory.
 func FullDisk(node, dir string) problem.Problem {
 	return problem.Problem{
 		Code: problem.DiskFull, Node: node, What: fmt.Sprintf("the disk of %s on %s is full", dir, node),
-		Remedy: "make room there, but delete none of the server's logs by hand",
+		Remedy: MakeRoom,
 	}
 }
 
