@@ -4,7 +4,6 @@ package problem
 const (
 	DatabaseSettling   Code = "database-settling"
 	DatabaseUnreported Code = "database-unreported"
-	DatabaseRestored   Code = "database-ledger-restored"
 	DatabaseOutdated   Code = "database-outdated"
 	DatabaseWriterGone Code = "database-writer-gone"
 	ServerStopped      Code = "database-server-stopped"

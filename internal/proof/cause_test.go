@@ -80,7 +80,7 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"it writes as it did before db init": {func(s *site) { s.group.Data, s.Writer.Beating = arbiter.Data{}, false }, "", "", false},
 		"an older release says that it's up": {func(s *site) { s.older = true }, "", "", false},
 		"nobody ran db init":                 {func(s *site) { s.group = arbiter.Group{} }, problem.NotSetUp, "not set up", false},
-		"the ledger is from a backup":        {func(s *site) { s.group = arbiter.Group{Data: arbiter.Data{Former: "db1"}} }, problem.DatabaseRestored, "db1 wrote last", false},
+		"the ledger is from a backup":        {func(s *site) { s.group = arbiter.Group{Data: arbiter.Data{Former: "db1"}} }, problem.WriterUnknown, "db1 wrote last", false},
 		"the report may be from before boot": {func(s *site) { s.unseen = []string{"db1"} }, problem.DatabaseUnreported, "db1", false},
 		"the daemon has not looked yet":      {func(s *site) { s.Writer = Side{Node: "db1"} }, problem.DatabaseUnreported, "db1", false},
 		"the server has crashed":             {func(s *site) { s.crash(&s.Writer) }, problem.ServerDown, "db1's server is down", false},

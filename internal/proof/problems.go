@@ -25,7 +25,7 @@ func (c Case) unreported(s Side) problem.Problem {
 func (c Case) Unnamed() problem.Problem {
 	if former := c.group().Data.Former; former != "" {
 		return problem.Problem{
-			Code: problem.DatabaseRestored, What: fmt.Sprintf("the ledger comes from a backup, by which %s wrote last, and others may have written since", former),
+			Code: problem.WriterUnknown, What: fmt.Sprintf("the ledger comes from a backup, by which %s wrote last, and others may have written since", former),
 			Remedy: "name the node with the newest data: " + c.acceptLoss(),
 		}
 	}
