@@ -40,7 +40,7 @@ func (k *Keeper) keepQuote(err error) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.quote = Quote{"the last such failure: " + err.Error(), message}
-	return fmt.Errorf("%w (%s)", err, k.whereQuoted())
+	return fmt.Errorf("%w; %s", err, k.whereQuoted())
 }
 
 // pointToQuotes is a copy in which each problem with private text says how root reads it.
@@ -48,7 +48,7 @@ func (k *Keeper) pointToQuotes(problems []Problem) []Problem {
 	problems = slices.Clone(problems)
 	for i, p := range problems {
 		if !p.Private.IsZero() {
-			problems[i].Text += " (" + k.whereQuoted() + ")"
+			problems[i].Text += "; " + k.whereQuoted()
 		}
 	}
 	return problems
