@@ -58,6 +58,7 @@ func scraped(t *testing.T, n Node, c *Counters) []string {
 
 var whole = api.Status{
 	Node: "db1", Cluster: "orders", Quorum: true, Leader: "arb", Warnings: []string{"a", "b"},
+	Problems:     []api.Problem{{Code: "node-silent", Node: "arb"}, {Code: "not-proved-off", Node: "db2"}, {Code: "node-silent", Node: "db2"}},
 	Maintenance:  &api.Maintenance{LeftMS: 90_000},
 	Certificates: []api.Certificate{{Section: "cluster.tls", Ends: "2027-01-01T00:00:00Z"}, {Section: "ledger.etcd.tls"}},
 	Nodes: []api.Machine{
@@ -71,7 +72,8 @@ var whole = api.Status{
 	Groups: []api.Group{
 		{Name: "mysql", Protection: "fence", Role: "claiming", Holder: "db1", Epoch: 1 << 32, Suspect: "db2", DeadlineMS: 2400,
 			Unprotected: []string{"no fence path to db2 works"}, Blocked: "db2 is not proved off",
-			Checks: []api.Check{{Name: "disk", State: "bad"}},
+			Verdict: api.Verdict{State: api.StateDown, Cause: api.Problem{Code: "not-proved-off", Node: "db2"}},
+			Checks:  []api.Check{{Name: "disk", State: "bad"}},
 			Database: &api.Database{Writer: "db1", Partner: "db2", Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Extra: "x",
 				Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
 		{Name: "web", Protection: "vrrp", Role: "arbiter"},

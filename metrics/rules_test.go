@@ -124,3 +124,40 @@ func TestAWriterWithoutAProvedPartnerIsAlone(t *testing.T) {
 		}
 	}
 }
+
+// TestAVerdictPagesOnceForTheCluster finds no other page for what a verdict says, and each code that
+// an alert names in the list of codes.
+func TestAVerdictPagesOnceForTheCluster(t *testing.T) {
+	var file rules
+	b, err := os.ReadFile(rulesFile)
+	if err == nil {
+		err = yaml.Unmarshal(b, &file)
+	}
+	codes, readErr := os.ReadFile("../docs/problems.md")
+	if err != nil || readErr != nil {
+		t.Fatal(err, readErr)
+	}
+	inVerdict := regexp.MustCompile(`solevip_(group_(verdict|held|blocked|unprotected)|ledger_quorum|node_beat_age|database_(alone|paired))`)
+	var pages []string
+	for _, r := range file.Groups[0].Rules {
+		for _, m := range regexp.MustCompile(`code[=!~]+"(.*?)"`).FindAllStringSubmatch(r.Expr, -1) {
+			for code := range strings.SplitSeq(m[1], "|") {
+				if !bytes.Contains(codes, []byte("\n| `"+code+"` |")) {
+					t.Errorf("%s: %s is no code", r.Alert, code)
+				}
+			}
+		}
+		if r.Labels["severity"] != "page" || !inVerdict.MatchString(r.Expr) {
+			continue
+		}
+		pages = append(pages, r.Alert)
+		for part := range strings.SplitSeq(r.Expr, " or ") {
+			if !strings.HasPrefix(part, "max by (cluster, group) (") {
+				t.Errorf("%s pages for each node: %s", r.Alert, part)
+			}
+		}
+	}
+	if want := []string{"SolevipGroupDown", "SolevipNoFailover"}; !slices.Equal(pages, want) {
+		t.Errorf("%v page for a verdict, want %v", pages, want)
+	}
+}

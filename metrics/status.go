@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math"
@@ -30,6 +31,7 @@ var (
 	quorum    = desc("solevip_ledger_quorum", "1 while this node can have something agreed. Not shown without a ledger.")
 	leader    = desc("solevip_ledger_leader", "1 for the node that leads the ledger, as this node sees it.", "leader")
 	warnings  = desc("solevip_warnings", "Warnings of this node, as in solevip status -o json.")
+	problems  = desc("solevip_problems", "Problems in the cluster that this node knows of, by code.", "code")
 	pause     = desc("solevip_maintenance_remaining_seconds", "How long nobody is fenced automatically; 0 without a maintenance.")
 	certEnds  = desc("solevip_certificate_expiration_timestamp_seconds", "When this node's certificate of a section of the file ends, or its authority's, if that is before.", "section")
 
@@ -45,6 +47,8 @@ var (
 	servedBeat = desc("solevip_served_beat_age_seconds", "Time since an arbiter saw the beat of a node of a cluster that it serves change.", "served", "node")
 
 	groupInfo     = desc("solevip_group_info", "What the group is; always 1.", "group", "protection")
+	groupVerdict  = desc("solevip_group_verdict", "1 for the verdict on the group: whether it is up, and another member can take over.", "group", "verdict")
+	groupCause    = desc("solevip_group_verdict_cause", "1 for the code of the cause and the node that it is about, while the verdict is not ready.", "group", "verdict", "code", "node")
 	groupRole     = desc("solevip_group_role", "1 for the role that this node has in the group.", "group", "role")
 	groupUp       = desc("solevip_group_up", "1 while the group's addresses are up on this node.", "group")
 	groupHeld     = desc("solevip_group_held", "1 when the group's holder has the addresses up, and this node can know it: a quorum, nobody suspected, a holder that beats. Not shown for protection vrrp on an arbiter.", "group")
@@ -58,8 +62,9 @@ var (
 )
 
 var (
-	roles  = []string{"holder", "backup", "claiming", "fault", "arbiter"}
-	states = []string{"good", "bad", "unknown"}
+	roles    = []string{"holder", "backup", "claiming", "fault", "arbiter"}
+	states   = []string{"good", "bad", "unknown"}
+	verdicts = []string{string(api.StateReady), string(api.StateNoFailover), string(api.StateDown), string(api.StateUnknown)}
 )
 
 // Describe names nothing: which gauges there are depends on the status.
@@ -110,6 +115,7 @@ func (g gauges) status(s api.Status) {
 	g.value(nodeInfo, 1, s.Node)
 	g.virtualServers(s.VirtualServers)
 	g.value(warnings, float64(len(s.Warnings)))
+	g.problems(s.Problems)
 	left := 0.0
 	if s.Maintenance != nil {
 		left = seconds(s.Maintenance.LeftMS)
@@ -138,6 +144,24 @@ func (g gauges) status(s api.Status) {
 				g.value(servedBeat, seconds(n.BeatAgeMS), c.Cluster, n.Name)
 			}
 		}
+	}
+}
+
+func (g gauges) problems(all []api.Problem) {
+	counts := map[api.Code]int{}
+	for _, p := range all {
+		counts[p.Code]++
+	}
+	for code, n := range counts {
+		g.value(problems, float64(n), string(code))
+	}
+}
+
+func (g gauges) verdict(group string, v api.Verdict) {
+	state := string(cmp.Or(v.State, api.StateUnknown))
+	g.one(groupVerdict, verdicts, state, group)
+	if v.Cause.Code != "" {
+		g.value(groupCause, 1, group, state, string(v.Cause.Code), v.Cause.Node)
 	}
 }
 
@@ -178,6 +202,7 @@ func (g gauges) machine(n api.Machine, ledger bool) {
 
 func (g gauges) group(x api.Group) {
 	g.value(groupInfo, 1, x.Name, x.Protection)
+	g.verdict(x.Name, x.Verdict)
 	g.one(groupRole, roles, x.Role, x.Name)
 	g.truth(groupUp, x.Up, x.Name)
 	if !x.Unknown() {

@@ -1,16 +1,30 @@
 # Alerts for Prometheus on solevip's metrics; docs/monitoring.md says what to do about each.
 # "page" wakes somebody: addresses are down, or would not move when they must. "ticket" can wait for the morning.
+# A group's verdict pages, once for the cluster. Its causes, such as a silent node, are tickets.
 # The times assume a scrape every 15 s or less. A state must last 30 s to page: a planned move, a reload or an election may show in one scrape.
 groups:
   - name: solevip
     rules:
-      - alert: SolevipGroupNotHeld
-        expr: max by (cluster, group) (solevip_group_held) == 0
+      # Without a quorum no node has a verdict, and no group is held.
+      - alert: SolevipGroupDown
+        expr: max by (cluster, group) (solevip_group_verdict{verdict="down"}) == 1 or max by (cluster, group) (solevip_group_held) == 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "nobody has {{ $labels.group }} up"
-          description: "Its addresses are down. solevip status {{ $labels.group }} on any node says why."
+          summary: "{{ $labels.group }} is down"
+          description: "Clients get no service. solevip status {{ $labels.group }} on any node says why, and what to type."
+      # What an operator chose does not page: a standby, a maintenance, a detached database, a single member.
+      - alert: SolevipNoFailover
+        expr: >-
+          max by (cluster, group) (
+            solevip_group_verdict_cause{verdict="no-failover", code!~"node-on-standby|maintenance|database-detached|only-member"}
+            unless on (cluster, node) solevip_node_standby == 1
+          )
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.group }} is up, but no failover is possible"
+          description: "It would not survive the failure of its holder. solevip status {{ $labels.group }} on any node says why, and what to type."
       - alert: SolevipGroupHeldTwice
         expr: sum by (cluster, group) (solevip_group_up and on (instance, group) solevip_group_info{protection!="vrrp"}) > 1
         for: 30s
@@ -18,31 +32,24 @@ groups:
         annotations:
           summary: "two nodes say that they have {{ $labels.group }} up"
           description: "It must never last: scrapes a moment apart may see a move on both sides. Compare solevip_group_epoch; the lower one is to be stopped."
-      - alert: SolevipGroupBlocked
-        expr: max by (cluster, group) (solevip_group_blocked) == 1
-        for: 30s
-        labels: {severity: page}
-        annotations:
-          summary: "{{ $labels.group }} is blocked: its former holder could not be proved off"
-          description: "Mend the fence device; or, if the machine is certainly off, solevip fence confirm NODE --reason."
       - alert: SolevipGroupUnprotected
-        expr: max by (cluster, group, instance) (solevip_group_unprotected) == 1
+        expr: max by (cluster, group, instance) (solevip_group_unprotected) == 1 unless on (cluster, group) solevip_group_verdict_cause{code="fence-path-broken"}
         for: 3m
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} could not take {{ $labels.group }} over"
           description: "No fence path to a peer works. solevip fence status there shows which device, and why."
       - alert: SolevipNoQuorum
         expr: solevip_ledger_quorum == 0
         for: 30s
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
           description: "It claims nothing, and what it holds ends at its deadline. Bring more nodes, or etcd, back."
       - alert: SolevipNodeSilent
         expr: min by (cluster, node) (solevip_node_beat_age_seconds) > 30 unless max by (cluster, node) (solevip_node_standby) == 1
         for: 30s
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.node }} does not beat"
           description: "Nobody saw it renew for half a minute. What it held has moved or is blocked; the next failure may not be survived."
@@ -103,7 +110,7 @@ groups:
       - alert: SolevipDatabaseAlone
         expr: min by (cluster, group) (solevip_database_alone) == 1
         for: 1m
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "only one node has all writes of {{ $labels.group }}"
           description: "If it fails, the addresses stay down. solevip db status says what keeps the other node away."
