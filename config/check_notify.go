@@ -254,6 +254,17 @@ func (c Config) NotifiedBy(node string) []Notify {
 	return out
 }
 
+// Notifiers names the nodes that have an entry, see [Config.NotifiedBy].
+func (c Config) Notifiers(n Notify) []string {
+	var out []string
+	for _, node := range c.Cluster.Nodes {
+		if c.concerns(n, node) {
+			out = append(out, node.Name)
+		}
+	}
+	return out
+}
+
 var instanceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,31}$`)
 
 // nameInstances completes the names of a group's instances, which only notifications use.

@@ -14,7 +14,7 @@ type Notify struct {
 	// Nodes are those that tell; empty: all.
 	Nodes []string `mapstructure:"nodes" computed:"every node" hint:"write nodes: [db1]"`
 	// Events are the kinds that are told; empty: all.
-	Events []string `mapstructure:"events" computed:"every event" oneof:"role fence blocked unblocked unprotected protected alarm maintenance quorum-lost quorum" hint:"write events: [role, blocked]"`
+	Events []string `mapstructure:"events" computed:"every event" oneof:"role fence blocked unblocked unprotected protected alarm maintenance quorum-lost quorum down no-failover recovered" hint:"write events: [role, blocked]"`
 	// Roles are those that are told of the event role; empty: all.
 	Roles []string `mapstructure:"roles" computed:"every role" oneof:"holder backup claiming fault stopped" hint:"write roles: [holder, fault]"`
 }

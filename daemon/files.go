@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/notify"
 )
 
 // groupFile is a group's file in the run directory: for scripts that want the epoch, and for the
@@ -63,10 +64,11 @@ type fileWriter struct {
 	wake   chan struct{}
 	groups groupDir // run's own
 
-	mu       sync.Mutex
-	waiting  map[string]groupFile
-	handover *handoverFile     // nil: none waits
-	failed   map[string]string // group: the error that was logged last
+	mu        sync.Mutex
+	waiting   map[string]groupFile
+	handover  *handoverFile              // nil: none waits
+	incidents map[string]notify.Incident // nil: none wait
+	failed    map[string]string          // group: the error that was logged last
 
 	ended chan struct{} // closed when run is done
 }
@@ -95,6 +97,16 @@ func (w *fileWriter) put(f groupFile) {
 func (w *fileWriter) putHandover(h handover, written func(error)) {
 	w.mu.Lock()
 	w.handover = &handoverFile{h, written}
+	w.mu.Unlock()
+	w.begin()
+}
+
+func incidentsPath(runDir string) string { return filepath.Join(runDir, "incidents.json") }
+
+// putIncidents keeps what was notified of the verdicts, for the next process.
+func (w *fileWriter) putIncidents(open map[string]notify.Incident) {
+	w.mu.Lock()
+	w.incidents = open
 	w.mu.Unlock()
 	w.begin()
 }
@@ -136,8 +148,8 @@ func (w *fileWriter) run(ctx context.Context) {
 
 func (w *fileWriter) flush() {
 	w.mu.Lock()
-	waiting, last := w.waiting, w.handover
-	w.waiting, w.handover = make(map[string]groupFile, len(waiting)), nil
+	waiting, last, incidents := w.waiting, w.handover, w.incidents
+	w.waiting, w.handover, w.incidents = make(map[string]groupFile, len(waiting)), nil, nil
 	w.mu.Unlock()
 	var first error
 	defer w.groups.close()
@@ -152,6 +164,11 @@ func (w *fileWriter) flush() {
 			w.log.Error("group file not written", "group", group, "error", text)
 		}
 		w.failed[group] = text
+	}
+	if incidents != nil {
+		if err := writeFile(incidentsPath(w.dir), incidents); err != nil {
+			w.log.Warn("file of incidents not written; after a restart a notification may be repeated, or lack its all-clear", "error", err)
+		}
 	}
 	if last == nil {
 		return

@@ -165,6 +165,7 @@ func (d *Daemon) checkOncePerSecond(now time.Duration) {
 		d.ledger.note(d.o.Ledger.Status(), d.log)
 	}
 	d.notices.state(d.view(now))
+	d.notifyVerdicts(now)
 	d.watchers.wake()
 }
 

@@ -1,6 +1,9 @@
 package daemon
 
 import (
+	"cmp"
+	"encoding/json"
+	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -8,6 +11,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
 	"github.com/solevip/solevip/notify"
 )
 
@@ -17,11 +21,12 @@ type notices struct {
 	*notify.Teller
 	tell func(notify.Event) // never blocks
 
-	groups map[string]api.Group // as last looked at
-	fences []arbiter.Fence      // likewise
-	known  bool                 // a record came
-	old    bool                 // and the machines have seen it: what the ledger says from now on is new
-	ended  api.Problem
+	groups  map[string]api.Group // as last looked at
+	fences  []arbiter.Fence      // likewise
+	known   bool                 // a record came
+	old     bool                 // and the machines have seen it: what the ledger says from now on is new
+	ended   api.Problem
+	judgeAt time.Duration // when the verdicts are looked at next
 }
 
 func newNotices(o Options) *notices {
@@ -29,7 +34,28 @@ func newNotices(o Options) *notices {
 		return nil
 	}
 	life := strconv.FormatInt(time.Now().UnixMilli(), 36)
-	return &notices{Teller: notify.NewTeller(o.Cluster, o.Node, life), tell: o.Notify, groups: map[string]api.Group{}}
+	n := &notices{Teller: notify.NewTeller(o.Cluster, o.Node, life), tell: o.Notify, groups: map[string]api.Group{}}
+	n.Resume(readIncidents(o))
+	return n
+}
+
+// readIncidents reads what a former process notified of the verdicts on this file's groups. Without
+// that, an incident that lasts is only sent again.
+func readIncidents(o Options) map[string]notify.Incident {
+	var all map[string]notify.Incident
+	if o.RunDir == "" {
+		return nil
+	}
+	if b, err := os.ReadFile(incidentsPath(o.RunDir)); err != nil || json.Unmarshal(b, &all) != nil {
+		return nil
+	}
+	open := map[string]notify.Incident{}
+	for _, g := range o.Groups {
+		if incident, is := all[g.Name]; is {
+			open[g.Name] = incident
+		}
+	}
+	return open
 }
 
 // know takes over what a former process told: a successor is no news.
@@ -120,6 +146,61 @@ func (n *notices) state(v *view) {
 		n.send(n.Alarm(time.Now(), "", v.o.Node+" has stopped holding and claiming groups: "+v.ended.String()))
 	}
 }
+
+// judgePause is the least time between two looks at the verdicts, for each group.
+const judgePause = 2 * time.Millisecond
+
+// notifyVerdicts looks at the same verdicts as the status. A daemon that is about to end doesn't.
+func (d *Daemon) notifyVerdicts(now time.Duration) {
+	n := d.notices
+	if n == nil || now < n.judgeAt || d.stopping || d.leaving != nil {
+		return
+	}
+	n.judgeAt = now + time.Duration(len(d.groups))*judgePause
+	v := d.view(now)
+	all, self := v.witnesses(), []notify.Witness{{Node: d.o.Node}}
+	j := d.judge(v, v.health.Quorum)
+	judged := make([]notify.Judged, 0, len(d.groups))
+	for _, g := range d.groups {
+		if g.left {
+			continue
+		}
+		s := v.groupStatus(g, v.health.Quorum)
+		one := notify.Judged{Group: s.Name, Epoch: s.Epoch, Verdict: j.verdict(g, &s), Witnesses: all, StartDelay: g.o.StartDelay}
+		if g.o.Protection == arbiter.ProtectVRRP { // each node has its own view of it
+			one.Witnesses = self
+		}
+		judged = append(judged, one)
+	}
+	events := n.Verdicts(time.Now(), now, judged)
+	if len(events) > 0 && d.files != nil {
+		d.files.putIncidents(n.Incidents())
+	}
+	n.send(events...)
+}
+
+// witnesses are the nodes that beat and know of verdicts. Members come first, since an arbiter may
+// be far from the mail server.
+func (v *view) witnesses() []notify.Witness {
+	var members, arbiters []notify.Witness
+	for _, n := range v.o.Nodes {
+		in := v.record.Nodes[n.Name]
+		switch w := (notify.Witness{Node: n.Name, Boot: in.Boot.Kernel}); {
+		case v.presence(n.Name) != verdict.IsAlive || n.Name != v.o.Node && in.Knows < firstWithVerdicts:
+		case n.Arbiter:
+			arbiters = append(arbiters, w)
+		default:
+			members = append(members, w)
+		}
+	}
+	byName := func(a, b notify.Witness) int { return cmp.Compare(a.Node, b.Node) }
+	slices.SortFunc(members, byName)
+	slices.SortFunc(arbiters, byName)
+	return append(members, arbiters...)
+}
+
+// firstWithVerdicts is the version of the ledger that came with the first release that has verdicts.
+const firstWithVerdicts = 3
 
 // alarm tells of one about a group that wasn't there before.
 func (n *notices) alarm(group, text string) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/health"
 )
@@ -167,5 +168,50 @@ func TestVRRPIsNotifiedToo(t *testing.T) {
 			"db2 notifies claiming: db2 is claiming db (epoch 1)",
 			"db2 notifies holder: db2 holds db (epoch 1)",
 		)
+	})
+}
+
+func TestAVerdictIsNotifiedOnceAndHasItsAllClear(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		seen := 0
+		after := func(what string, want ...string) {
+			t.Helper()
+			time.Sleep(50 * time.Second)
+			all := c.tape.ordered("verdict from")
+			c.compare(what, all[seen:], want)
+			seen = len(all)
+		}
+		c.publishing()
+		if _, err := c.switchover("db1", "db2"); err != nil {
+			t.Fatal(err)
+		}
+		after("a start and a switchover")
+		c.kill("db2")
+		after("a crash", "verdict from db1: no-failover: db is up on db1; no failover is possible: db2 was fenced")
+		c.replace("db1")
+		after("a reload of the sender")
+		c.kill("db1")
+		c.start("db1")
+		c.machine["db2"].boot++
+		c.machine["db2"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
+		c.start("db2")
+		after("the node's return, while the sender is killed and started", "verdict from db1: recovered: db is up on db1; db2 can take over")
+		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerUnknown })
+		time.Sleep(time.Minute)
+		after("a device that both nodes know of", "verdict from db2: no-failover: db is up on db1; no failover is possible: db2 can't fence db1")
+		c.kill("db1")
+		after("a fence that fails", "verdict from db2: down: db is down: db1 is not proved off")
+	})
+}
+
+func TestANodeThatIsNoMemberLeavesAVerdictToTheFirstNode(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.alter = func(node string, o *daemon.Options) {
+			o.PublishEvery, o.Groups[0].Member = ttl, node == "db1"
+			o.Groups[0].Priority = map[string]uint8{"db1": priorities["db1"]}
+		}
+		c.held()
+		time.Sleep(time.Minute)
+		c.compare("the verdict", c.tape.ordered("verdict from"), []string{"verdict from db1: no-failover: db is up on db1; no failover is possible: db1 is its only member"})
 	})
 }

@@ -1,4 +1,4 @@
-// Package notify says what is told to people and programs after something changed: roles, fences, alarms.
+// Package notify says what is told to people and programs after something changed: roles, verdicts, fences, alarms.
 //
 // It owns what an event is, which facts make one ([Teller]), in which order and how often a target is told
 // ([Lane]), and how an event reads: as a sentence, as JSON, as keepalived writes it. Nothing waits for a
@@ -32,6 +32,10 @@ const (
 	Maintenance Kind = "maintenance" // shots are held back, or no longer
 	QuorumLost  Kind = "quorum-lost" // this node doesn't reach a majority of the ledger
 	QuorumBack  Kind = "quorum"      //
+
+	Down       Kind = "down"        // the verdict on a group is that it is down, and that has lasted
+	NoFailover Kind = "no-failover" // or that it is up, and no other member can take over
+	Recovered  Kind = "recovered"   // the end of both
 )
 
 // Role is a node's part in a group, in the words of the status.
@@ -68,10 +72,21 @@ type Event struct {
 	On       bool   `json:"on,omitempty"`      // of a maintenance
 	Operator string `json:"operator,omitempty"`
 	Reason   string `json:"reason,omitempty"`
+	// Verdict is set in the events down, no-failover and recovered. In the first two, Reason is its
+	// cause, and the other fields are those of an [api.Problem].
+	Verdict api.State `json:"verdict,omitempty"`
+	Code    api.Code  `json:"code,omitempty"`
+	Remedy  string    `json:"remedy,omitempty"`
+	Command string    `json:"command,omitempty"`
+	RunOn   string    `json:"run_on,omitempty"`
 	// Text is the event as a sentence.
 	Text string `json:"text"`
 	// Instances are the group's virtual routers, in the order of the file.
 	Instances []api.Instance `json:"instances,omitempty"`
+
+	verdict   api.Verdict
+	witnesses []Witness // see [Event.Mine]
+	also      []string  // more groups with the same verdict, see [Policy.Join]
 }
 
 // about is what an event is the newest word of: an end replaces its beginning.
@@ -84,6 +99,8 @@ func (e Event) about() string {
 		kind = Unprotected
 	case QuorumBack:
 		kind = QuorumLost
+	case NoFailover, Recovered:
+		kind = Down
 	case Fenced, Alarm: // each has a word of its own
 		return e.Key
 	}
@@ -93,7 +110,7 @@ func (e Event) about() string {
 // Grave reports whether somebody should look now.
 func (e Event) Grave() bool {
 	switch e.Kind {
-	case Blocked, Unprotected, Alarm, QuorumLost:
+	case Blocked, Unprotected, Alarm, QuorumLost, Down, NoFailover:
 		return true
 	case RoleChanged:
 		return e.Role == Fault
@@ -115,6 +132,7 @@ func (e Event) Word() string {
 const (
 	longestText      = 600
 	longestReason    = 300
+	longestCommand   = 200
 	longestName      = 64
 	instancesWritten = 16 // of those in one line of JSON
 )
@@ -139,7 +157,10 @@ const LongestLine = 4096
 // fit cuts the texts of an event.
 func (e Event) fit() Event {
 	e.Text, e.Reason = cut(e.Text, longestText), cut(e.Reason, longestReason)
-	for _, s := range []*string{&e.Operator, &e.Outcome, &e.Target, &e.Holder, &e.Previous} {
+	if e.Remedy = cut(e.Remedy, longestReason); cut(e.Command, longestCommand) != e.Command {
+		e.Command, e.RunOn = "", "" // a part of a command is another command
+	}
+	for _, s := range []*string{&e.RunOn, &e.Operator, &e.Outcome, &e.Target, &e.Holder, &e.Previous} {
 		*s = cut(*s, longestName)
 	}
 	return e

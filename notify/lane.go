@@ -11,6 +11,8 @@ type Policy struct {
 	Limit int // events that wait at most; beyond, the oldest is dropped
 	// Newest: of the events that wait about the same thing, only the newest is told.
 	Newest bool
+	// Join: groups that got the same verdict at once take the room of one event. Only a [Letter] shows them all.
+	Join   bool
 	Batch  int           // events in one delivery at most; 0 means 1
 	Gather time.Duration // how long the first waits for company
 	Pause  time.Duration // between two deliveries
@@ -59,12 +61,26 @@ func NewLane(p Policy) *Lane { return &Lane{p: p} }
 
 // Put adds an event, and reports how many others were dropped for it.
 func (l *Lane) Put(now time.Duration, e Event) (dropped int) {
+	if l.p.Join && l.join(e) {
+		return 0
+	}
 	if i := slices.IndexFunc(l.waiting, func(i item) bool { return i.event.about() == e.about() }); i >= 0 && l.p.Newest {
 		e.Was = l.waiting[i].event.Was // as the target knows it
 		l.waiting = slices.Delete(l.waiting, i, i+1)
 	}
 	l.waiting = append(l.waiting, item{e, now})
 	return l.shed()
+}
+
+// join adds an event's group to an event that waits, if there is one with the same verdict.
+func (l *Lane) join(e Event) bool {
+	for i := range l.waiting {
+		if earlier := &l.waiting[i].event; e.joins(*earlier) {
+			earlier.also = append(earlier.also, e.Group)
+			return true
+		}
+	}
+	return false
 }
 
 // shed drops the oldest beyond the limit.

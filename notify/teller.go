@@ -18,6 +18,7 @@ type Teller struct {
 	fences              map[api.Fence]bool // that are known; nil before the first look
 	failed              map[string]api.Fence
 	quorum, lost        bool
+	verdicts
 }
 
 // NewTeller is for one life of a node's daemon: life is different for each, so that no key comes twice.
@@ -25,6 +26,7 @@ func NewTeller(cluster, node, life string) *Teller {
 	return &Teller{
 		cluster: cluster, node: node, life: life,
 		groups: map[string]api.Group{}, unprotected: map[string]string{}, failed: map[string]api.Fence{},
+		verdicts: verdicts{incidents: map[string]Incident{}, watches: map[string]*watch{}},
 	}
 }
 
@@ -50,7 +52,7 @@ func (t *Teller) Group(at time.Time, g api.Group) []Event {
 	var out []Event
 	if g.Role != was.Role || g.Role == Holder && g.Epoch != was.Epoch {
 		e := about
-		e.Kind, e.Text = RoleChanged, t.roleText(g)
+		e.Kind, e.Text = RoleChanged, e.roleText(t.node)
 		out = append(out, t.event(at, e))
 	}
 	about.Role, about.Was = "", ""
@@ -68,24 +70,29 @@ func (t *Teller) Group(at time.Time, g api.Group) []Event {
 }
 
 // roleText is a role as a sentence.
-func (t *Teller) roleText(g api.Group) string {
+func (e Event) roleText(node string) string {
 	epoch := ""
-	if g.Epoch > 0 {
-		epoch = fmt.Sprintf(" (epoch %d)", g.Epoch)
+	if e.Epoch > 0 {
+		epoch = fmt.Sprintf(" (epoch %d)", e.Epoch)
 	}
 	switch {
-	case g.Role == Holder && g.Previous != "" && g.Previous != t.node && g.Evidence != "":
-		return fmt.Sprintf("%s holds %s%s; before it, %s: %s", t.node, g.Name, epoch, g.Previous, g.Evidence)
-	case g.Role == Holder:
-		return fmt.Sprintf("%s holds %s%s", t.node, g.Name, epoch)
-	case g.Role == Claiming:
-		return fmt.Sprintf("%s is claiming %s%s: %s", t.node, g.Name, epoch, g.Reason)
-	case g.Role == Stopped:
-		return fmt.Sprintf("%s has no daemon on %s any more: it ended", g.Name, t.node)
-	case g.Role == Fault:
-		return fmt.Sprintf("%s may not hold %s: %s", t.node, g.Name, g.Reason)
+	case e.tookOver(node):
+		return fmt.Sprintf("%s holds %s%s; before it, %s: %s", node, e.Group, epoch, e.Previous, e.Evidence)
+	case e.Role == Holder:
+		return fmt.Sprintf("%s holds %s%s", node, e.Group, epoch)
+	case e.Role == Claiming:
+		return fmt.Sprintf("%s is claiming %s%s: %s", node, e.Group, epoch, e.Reason)
+	case e.Role == Stopped:
+		return fmt.Sprintf("%s has no daemon on %s any more: it ended", e.Group, node)
+	case e.Role == Fault:
+		return fmt.Sprintf("%s may not hold %s: %s", node, e.Group, e.Reason)
 	}
-	return fmt.Sprintf("%s is a backup for %s%s: %s", t.node, g.Name, epoch, g.Reason)
+	return fmt.Sprintf("%s is a backup for %s%s: %s", node, e.Group, epoch, e.Reason)
+}
+
+// tookOver reports whether a node has got the group from another one.
+func (e Event) tookOver(node string) bool {
+	return e.Role == Holder && e.Previous != "" && e.Previous != node && e.Evidence != ""
 }
 
 // Ended tells which of this node's fences ended since the last look. At the first look nothing is new. A fence

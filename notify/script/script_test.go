@@ -43,6 +43,8 @@ func TestScriptIsToldTheEvent(t *testing.T) {
 	want := `2 holder --mine
 SOLEVIP_AT=2026-03-01T12:00:00Z
 SOLEVIP_CLUSTER=orders
+SOLEVIP_CODE=
+SOLEVIP_COMMAND=
 SOLEVIP_EPOCH=8
 SOLEVIP_EVENT=role
 SOLEVIP_EVIDENCE=released
@@ -55,13 +57,27 @@ SOLEVIP_OPERATOR=
 SOLEVIP_OUTCOME=
 SOLEVIP_PREVIOUS=db1
 SOLEVIP_REASON=
+SOLEVIP_REMEDY=
 SOLEVIP_ROLE=holder
+SOLEVIP_RUN_ON=
 SOLEVIP_TARGET=
 SOLEVIP_TEXT=db2 holds mysql
+SOLEVIP_VERDICT=
 SOLEVIP_WAS=backup
 `
 	if got := read(); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
+	}
+}
+
+func TestScriptIsToldTheVerdict(t *testing.T) {
+	p, read := program(t, "n.sh", `echo "$1|$SOLEVIP_VERDICT|$SOLEVIP_CODE|$SOLEVIP_REMEDY|$SOLEVIP_COMMAND|$SOLEVIP_RUN_ON" >"$OUT"`)
+	e := notify.Event{Kind: notify.Down, Verdict: "down", Code: "node-silent", Remedy: "start it", Command: "systemctl start solevip", RunOn: "db1"}
+	if err := New(p, Options{Timeout: time.Minute}).Deliver(t.Context(), []notify.Event{e}, 0); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := read(), "down|down|node-silent|start it|systemctl start solevip|db1\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

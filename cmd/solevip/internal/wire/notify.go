@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -84,8 +85,10 @@ func (w *Wiring) routes(n config.Notify) ([]courier.Route, error) {
 	for _, k := range n.Events {
 		kinds = append(kinds, notify.Kind(k))
 	}
+	notifiers := w.Conf.Notifiers(n)
+	mine := func(e notify.Event) bool { return e.Mine(notifiers...) }
 	for i, r := range routes {
-		routes[i].Wants = all(courier.Only(kinds...), courier.About(n.Groups...), roles(n.Roles), r.Wants)
+		routes[i].Wants = all(courier.Only(kinds...), courier.About(n.Groups...), roles(n.Roles), mine, r.Wants)
 	}
 	return routes, err
 }
@@ -166,7 +169,7 @@ func (w *Wiring) mailRoutes(m *config.NotifyMail) ([]courier.Route, error) {
 	for _, to := range m.To {
 		t, err := mail.New(mail.Options{
 			Server: m.Server, Encryption: mail.Encryption(m.TLS), CA: ca, ServerName: m.ServerName,
-			From: strings.ReplaceAll(m.From, "{node}", w.Node), To: to,
+			From: strings.ReplaceAll(m.From, "{node}", cmp.Or(w.Node, "node")), To: to,
 			Username: m.Username, Password: m.Password.Reveal(), HELO: m.HELO, Timeout: m.Timeout,
 		})
 		if err != nil {
