@@ -119,8 +119,8 @@ func (s *story) cycle() {
 	}
 	g := s.ledger.Groups["g"]
 	state := fmt.Sprintf("holder %v, suspect %v", g.Holder, g.Suspect)
-	if why := claim.Stranded(s.ledger, g, c.pulses[g.Suspect.Node], s.now, ttl, margin); why != "" {
-		state = "blocked: " + why
+	if why := claim.WhyStranded(s.ledger, g, c.pulses[g.Suspect.Node], s.now, ttl, margin); !why.IsZero() {
+		state = "blocked " + coded(why.Code, why.String())
 	}
 	if state != c.said {
 		c.said = state

@@ -35,11 +35,6 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 // cycleWaits is after how many takeover times a power cycle should have begun.
 const cycleWaits = 3
 
-// Stranded is the sentence of [WhyStranded], or "".
-func Stranded(r arbiter.Record, g arbiter.Group, writer Pulse, now, ttl, margin time.Duration) string {
-	return WhyStranded(r, g, writer, now, ttl, margin).String()
-}
-
 // WhyStranded says why a database waits for a human although its last writer is back, and what to
 // type. It is zero otherwise, and while a member can be expected to bring the evidence. Every node
 // comes to the same answer.
