@@ -22,6 +22,9 @@ import (
 func (c *cluster) publishingWithArbiter() (stop func()) {
 	c.alter = func(_ string, o *daemon.Options) {
 		o.PublishEvery, o.Nodes = ttl, append(o.Nodes, daemon.Node{Name: "arb", Arbiter: true})
+		for i := range o.Groups {
+			o.Groups[i].Promote = o.Groups[0].Promote
+		}
 	}
 	o := daemon.Options{
 		Node: "arb", Arbiter: true, TTL: ttl, Margin: margin, Clock: c.clock, PublishEvery: ttl,
@@ -83,12 +86,12 @@ func TestAStartThatFailsEverywhereIsShownSteadilyOnEveryNode(t *testing.T) {
 		c.about("the switchover", (c.now() - asked).Milliseconds(), 2*time.Second, commits)
 
 		proposals, epoch := c.tape.count("ledger db2: publish"), c.db("arb").Epoch
-		for range 400 {
+		for range 130 {
 			for _, node := range []string{"db1", "db2", "arb"} {
 				c.want("failures on "+node, c.failsOn(node, problem.PromoteFailed, "bad directive"), "db1 db2")
 				c.want("outages on "+node, len(c.status(node).Outages), 1)
 			}
-			time.Sleep(300 * time.Millisecond)
+			time.Sleep(900 * time.Millisecond)
 		}
 		c.want("proposals while the group bounces", c.tape.count("ledger db2: publish"), proposals)
 		c.want("it did bounce", c.db("arb").Epoch > epoch+5, true)
@@ -222,5 +225,72 @@ func TestAnOutageWhoseFenceFailsIsListedOnTheArbiter(t *testing.T) {
 			c.want("outage", all[0].Text(), "went down on db1, still down: db1 stopped responding")
 			c.about("its beginning", crashed.Sub(all[0].Since).Milliseconds(), beat/2, beat/2+commits)
 		}
+	})
+}
+
+func TestManyGroupsThatFailAlikeAreAllExplained(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		for i := range 120 {
+			c.shared = append(c.shared, fmt.Sprintf("customer-%03d-orders", i))
+		}
+		c.hook = func(_ context.Context, _, stage string, f hook.Facts) error {
+			if stage == "promote" && f.Group != "db" {
+				return errors.New("no unit " + f.Group)
+			}
+			return nil
+		}
+		defer c.publishingWithArbiter()()
+		time.Sleep(2 * time.Second)
+		proposals := c.tape.count("ledger db2: publish")
+		for range 4 {
+			s := c.status("arb")
+			for _, g := range s.Groups[1:] {
+				c.want("cause", g.Verdict.Cause.What, "the promote hook fails on db1 and db2 (no unit "+g.Name+")")
+			}
+			if t.Failed() {
+				t.FailNow()
+			}
+			time.Sleep(700 * time.Millisecond)
+		}
+		c.want("proposals", c.tape.count("ledger db2: publish"), proposals)
+	})
+}
+
+// During an upgrade the ledger has no fields for them, and the release's reason says both.
+func TestAMoveAndItsFailedStopAreKnownInVersion2(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.busy(100)
+		c.publishing()
+		c.ledger.mu.Lock()
+		c.ledger.rec.Version = 2
+		c.ledger.mu.Unlock()
+		time.Sleep(2 * beat)
+		a, err := c.switchover("db2", "db2")
+		c.want("answer", fmt.Sprintln(a.Unclean, err), busyUnmount+" <nil>\n")
+		c.want("history", c.lastChange("db2", 2).Why, "switchover to db2; on db1, "+busyUnmount)
+		c.ledger.mu.Lock()
+		defer c.ledger.mu.Unlock()
+		g := c.ledger.rec.Groups["db"]
+		c.want("fields of version 3", g.MovedTo+g.Unclean.Why+c.ledger.rec.Fences[0].Reason, "")
+	})
+}
+
+func TestASwitchoverEndsSoonWhenItsTargetDies(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.hook = func(_ context.Context, node, stage string, _ hook.Facts) error {
+			if node == "db2" && stage == "promote" {
+				time.Sleep(2 * time.Second)
+			}
+			return nil
+		}
+		c.publishing()
+		failed := make(chan error, 1)
+		go func() {
+			_, err := c.switchover("db1", "db2")
+			failed <- err
+		}()
+		time.Sleep(time.Second)
+		c.kill("db2")
+		c.says(<-failed, "db2 did not take db: it stopped responding")
 	})
 }

@@ -157,8 +157,3 @@ func (v *view) failureProblems(node string) []problem.Problem {
 func (v *view) failedStep(group, node string) problem.Failure {
 	return v.failuresOn(node)[group].First()
 }
-
-// lastFailure is [view.failedStep] as a problem; zero for none.
-func (v *view) lastFailure(group, node string) problem.Problem {
-	return v.failedStep(group, node).On(group, node)
-}

@@ -153,7 +153,7 @@ func (s sighting) released(node string) bool {
 	case g.Suspect.IsZero():
 		return g.Evidence == arbiter.Released
 	case g.Suspect.Node != node:
-		return g.Previous == node && s.formerRuns
+		return g.Holder.IsZero() && s.formerRuns
 	}
 	return s.group.Holder.IsZero() && s.suspectRuns
 }

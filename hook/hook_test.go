@@ -76,3 +76,15 @@ func TestHookThatEverybodyMayChangeIsRefused(t *testing.T) {
 		t.Error("accepted")
 	}
 }
+
+func TestTheDetailOfAFailureIsShortAndPrintable(t *testing.T) {
+	for want, h := range map[string]Hook{
+		`exit status 7: no \a`: {Path: script(t, `printf 'first\n\033[31mno \007\n'; exit 7`)},
+		"timed out after 50ms": {Path: script(t, "exec sleep 1000"), Timeout: 50 * time.Millisecond},
+	} {
+		f, _ := errors.AsType[failure](Run(t.Context(), h, "demote", facts))
+		if got := f.Detail(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

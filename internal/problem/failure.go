@@ -64,7 +64,7 @@ func (f Failure) On(group string, nodes ...string) Problem {
 		p.Code, p.Remedy = DemoteFailed, "repair that, and the next attempt finishes the stop"
 		return p
 	}
-	p.Remedy = "repair that; the next good start on " + first + " clears the error, and so does this command there"
+	p.Remedy = "repair that; the error is shown until a start succeeds, or until you run on " + first
 	p.Command, p.RunOn = Solevip("reload"), first
 	return p
 }

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+)
+
+func TestAnOutageThatLastsDoesNotLookLikeAChange(t *testing.T) {
+	now := time.Now()
+	s := api.Status{
+		History: []api.Change{{At: "then", Groups: []string{"db"}, Count: 1, To: "db1", Why: "first start"}},
+		Outages: []api.Outage{{Ongoing: true, Since: now.Add(-42 * time.Second), Groups: []string{"db"}, From: "db1", Why: "switchover to db2", Failures: 3, Failure: "db2: no"}},
+	}
+	var text strings.Builder
+	if err := printHistory(&text, s, now); err != nil {
+		t.Fatal(err)
+	}
+	row := strings.Join(strings.Fields(strings.Split(text.String(), "\n")[1]), " ")
+	if !strings.HasPrefix(row, "still down db db1 - - 42.0 s") || !strings.HasSuffix(row, "switchover to db2; 3 attempts failed (the last on db2: no)") {
+		t.Errorf("the first row is %q", row)
+	}
+
+	var entries []map[string]any
+	b, _ := json.Marshal(historyEntries(s))
+	if err := json.Unmarshal(b, &entries); err != nil || len(entries) != 2 || entries[0]["ongoing"] != true || entries[1]["to"] != "db1" {
+		t.Fatalf("%s, %v", b, err)
+	}
+	for _, finished := range []string{"at", "to", "epoch", "down_ms"} {
+		if _, has := entries[0][finished]; has {
+			t.Errorf("the outage has %q", finished)
+		}
+	}
+}
