@@ -48,7 +48,7 @@ func newData(w *World, group string) *Data {
 
 // serverOf is a node's server behind a group, or nil.
 func (w *World) serverOf(n *Node, group string) *Server {
-	for _, d := range w.data {
+	for _, d := range n.databases() {
 		if d.group == group {
 			return d.on(n)
 		}

@@ -152,7 +152,7 @@ func (w *World) freeze(n *Node, long time.Duration) {
 // check is a health check that changes its mind.
 func (w *World) check(n *Node, group string, fit bool) {
 	n.unfit[group] = !fit
-	if p := n.process; p != nil {
+	if p := n.process; p != nil && !n.votesOnly() {
 		p.hand(func() { p.checks[group].tells <- !n.unfit[group] })
 	}
 }

@@ -49,7 +49,7 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 	end := func(err error) {
 		came = err
 		if stage == "promote" {
-			s.good = err == nil
+			s.good, p.failedToPromote[group] = err == nil, err != nil
 			return
 		}
 		s.ending, s.ended = false, w.now
@@ -75,6 +75,9 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 			took, err = hookLimit, errHook
 		case hooksSlow:
 			took = w.between(time.Second, 5*time.Second)
+		}
+		if n.promotesFail && stage == "promote" {
+			err = errHook
 		}
 		if w.plan.StuckHooks > 0 && !w.calm && w.chance(w.plan.StuckHooks) {
 			took, err = n.stick(group, stage), errHook

@@ -45,6 +45,8 @@ type Count struct {
 
 	Detached, Attached, Moved int
 
+	Ready, NoFailover, Down int // verdicts that were put to the test
+
 	Promised, Blunders, Excused, Rebuilt, Rewound, Entrusted int
 }
 

@@ -290,9 +290,9 @@ func (l *line) Watch(ctx context.Context) <-chan arbiter.Record {
 
 func (l *line) Status() daemon.LedgerStatus {
 	if !l.p.n.quorum.Load() {
-		return daemon.LedgerStatus{Problem: "no leader is known"}
+		return daemon.LedgerStatus{Problem: "no leader is known", Voters: l.p.n.w.voters()}
 	}
-	return daemon.LedgerStatus{Leader: "arb", Quorum: true}
+	return daemon.LedgerStatus{Leader: "arb", Quorum: true, Voters: l.p.n.w.voters()}
 }
 
 func (l *line) Reconnection() (longest time.Duration, losses uint64) {

@@ -55,6 +55,7 @@ type Node struct {
 	bmc           *BMC
 	dog           *Dog
 	hooks         hookMood
+	promotesFail  bool     // whatever the mood
 	stuck         sync.Map // by group: its hook that hangs in the kernel; daemons read it
 }
 
@@ -104,7 +105,7 @@ func (n *Node) boot() {
 	n.replica = arbiter.Record{}
 	n.w.log("%s: boots as %v", n.name, n.bootID())
 	n.w.after(n.w.upTo(time.Second), n.start)
-	for _, d := range n.w.data {
+	for _, d := range n.databases() {
 		d.on(n).stop.Store(nil)
 		d.on(n).unit()
 	}
@@ -122,7 +123,7 @@ func (n *Node) halt(why string) {
 	n.kernel = &Kernel{n: n, up: map[string]*address{}}
 	n.services = map[string]*service{}
 	n.stuck.Clear()
-	for _, d := range n.w.data {
+	for _, d := range n.databases() {
 		d.on(n).die("dies with its machine")
 	}
 }

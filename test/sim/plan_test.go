@@ -11,7 +11,7 @@ import (
 type Plan struct {
 	Seed         uint64
 	Protection   arbiter.Protection
-	Members      int // nodes that may hold; the ledger's third voter runs no daemon here
+	Members      int // nodes that may hold
 	Groups       int
 	TTL          time.Duration
 	Margin       time.Duration
@@ -63,6 +63,7 @@ type Plan struct {
 	Virtual      bool                                                          // nothing tells a machine from others, so its new boot proves nothing
 	StaysOff     bool                                                          // nobody but a daemon switches a machine on
 	Moves        bool                                                          // the ledger is sealed in the storm, and the nodes move to another one
+	Observed     bool                                                          // nodes publish their findings, and the third voter of two members runs a daemon
 	Renames      bool                                                          // each node's file may call the groups otherwise, after each start
 }
 

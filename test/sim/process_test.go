@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,8 @@ type Process struct {
 	readAt   time.Duration           // when it was last answered a reading of the ledger
 	permits  map[string]claim.Permit // by which its kernel's adapter has groups up
 	ended    string                  // why it says that its boot may do nothing more
+
+	failedToPromote map[string]bool // at the last attempt, by group
 }
 
 // file is what a node's file says.
@@ -83,7 +86,7 @@ func newProcess(n *Node) *Process {
 	p := &Process{
 		began: n.w.now,
 		n:     n, boot: n.bootID(), file: n.file, old: n.old, gone: make(chan struct{}), pushes: make(chan arbiter.Record, 1),
-		checks: map[string]*check{}, permits: map[string]claim.Permit{},
+		checks: map[string]*check{}, permits: map[string]claim.Permit{}, failedToPromote: map[string]bool{},
 	}
 	p.life, p.stop = context.WithCancelCause(context.Background())
 	return p
@@ -148,6 +151,15 @@ func (p *Process) options() daemon.Options {
 	for i, name := range w.groups {
 		o.Groups = append(o.Groups, p.group(i, name))
 	}
+	if w.plan.Observed {
+		o.PublishEvery = p.file.ttl
+	}
+	if slices.Contains(w.voters(), "arb") {
+		o.Nodes = append(o.Nodes, daemon.Node{Name: "arb", Arbiter: true, Address: w.nodes[w.plan.Members].address})
+	}
+	if n.votesOnly() {
+		asArbiter(&o)
+	}
 	return o
 }
 
@@ -163,6 +175,7 @@ func (p *Process) group(i int, name string) daemon.Group {
 	for k := range w.plan.Members {
 		g.Priority[w.nodes[(i+k)%w.plan.Members].name] = uint8(200 - 10*k)
 	}
+	g.NamesDatabase = w.serverOf(w.nodes[0], name) != nil
 	if s := w.serverOf(n, name); s != nil {
 		g.Database = &daemon.Database{Server: &statements{p, s}, AloneAfter: 2 * time.Second, Never: w.plan.Never, CloseWithin: time.Second}
 		if w.plan.TimeOuts {
@@ -171,6 +184,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 		for _, m := range w.nodes[:w.plan.Members] {
 			g.Database.Peers = append(g.Database.Peers, database.Peer{Node: m.name, Address: netip.AddrPortFrom(m.address, port)})
 		}
+	}
+	if n.votesOnly() {
+		return g
 	}
 	c := &check{p: p, tells: make(chan bool, 16)}
 	c.tells <- !n.unfit[name]

@@ -115,7 +115,7 @@ func TestGuarantees(t *testing.T) {
 				if special := i > 1; special && *seeds > 1 && (seed / *step + uint64(i))%3 > 0 {
 					continue // each seed has its turn in some of them
 				}
-				w := run(t, k.plan(seed), tracer(), (*World).storm)
+				w := run(t, k.plan(seed), tracer(), stormAndVerdicts)
 				if w.Found != "" {
 					failed++
 					t.Error(w.report(t))
@@ -156,6 +156,7 @@ func (c *Count) add(o Count) {
 	c.Assumed, c.Resets, c.Revived = c.Assumed+o.Assumed, c.Resets+o.Resets, c.Revived+o.Revived
 	c.Failed, c.Expired, c.Lies = c.Failed+o.Failed, c.Expired+o.Expired, c.Lies+o.Lies
 	c.Writes, c.Paired, c.TakenOver = c.Writes+o.Writes, c.Paired+o.Paired, c.TakenOver+o.TakenOver
+	c.Ready, c.NoFailover, c.Down = c.Ready+o.Ready, c.NoFailover+o.NoFailover, c.Down+o.Down
 	c.Witnessed, c.Cycled = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled
 	c.Detached, c.Attached = c.Detached+o.Detached, c.Attached+o.Attached
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused

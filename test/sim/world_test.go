@@ -13,6 +13,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -92,6 +93,13 @@ func newWorld(p Plan, dir string, trace func(string)) *World {
 	}
 	for _, n := range w.nodes {
 		w.ledger.know(n)
+	}
+	if p.Observed && p.Members == 2 {
+		third := newNode(w, p.Members)
+		third.name, third.runDir = "arb", filepath.Join(dir, "arb")
+		w.nodes = append(w.nodes, third)
+	}
+	for _, n := range w.nodes {
 		w.after(w.upTo(2*time.Second), n.boot)
 	}
 	return w

@@ -1,0 +1,163 @@
+package sim
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon"
+)
+
+// Troubles that last: nobody mends them, so the status has the time to say what they mean.
+
+// observed is a world whose nodes publish their findings, and whose third voter runs a daemon.
+func observed(p *Plan) {
+	p.Observed, p.Faults = true, p.Faults/3
+	p.Liars, p.Revive, p.Strict = false, false, 0
+}
+
+// votesOnly reports whether the node is the arbiter.
+func (n *Node) votesOnly() bool { return n.name == "arb" }
+
+// databases are those that have a server on the node.
+func (n *Node) databases() []*Data {
+	if n.votesOnly() {
+		return nil
+	}
+	return n.w.data
+}
+
+// voters are the names of the ledger's voters; nil where it is kept elsewhere.
+func (w *World) voters() []string {
+	switch {
+	case !w.plan.Observed:
+		return nil
+	case w.plan.Members == 2:
+		return []string{"a", "arb", "b"}
+	}
+	return []string{"a", "b", "c"}
+}
+
+// asArbiter turns a member's options into the arbiter's.
+func asArbiter(o *daemon.Options) {
+	o.Arbiter, o.Fencing, o.Kernel, o.Watchdog = true, nil, nil, nil
+	for i, g := range o.Groups {
+		o.Groups[i] = daemon.Group{
+			Name: g.Name, Protection: g.Protection, Accept: g.Accept, Priority: g.Priority, Addresses: g.Addresses, Unique: g.Unique, NamesDatabase: g.NamesDatabase,
+		}
+	}
+}
+
+// countVotes takes the quorum from a ledger that has lost the majority of its voters.
+func (w *World) countVotes() {
+	present := 0
+	for _, n := range w.nodes {
+		if n.process != nil && !n.cutOut && slices.Contains(w.voters(), n.name) {
+			present++
+		}
+	}
+	if down := w.plan.Observed && present < 2; down != w.ledger.down {
+		w.ledger.setDown(down)
+	}
+}
+
+// troubles are what may happen to a member, and to a group there.
+var troubles = map[string]func(w *World, n *Node, group string){
+	"crash":              func(_ *World, n *Node, _ string) { n.halt("machine crashes for good") },
+	"killed daemon":      func(_ *World, n *Node, _ string) { n.kill("daemon killed for good") },
+	"last voter crashes": func(w *World, _ *Node, _ string) { w.nodes[len(w.nodes)-1].halt("the last voter crashes for good") },
+	"cut off":            func(w *World, n *Node, _ string) { w.cut(n, 0, time.Hour) },
+	"bad check":          func(w *World, n *Node, group string) { w.check(n, group, false) },
+	"bad check everywhere": func(w *World, _ *Node, group string) {
+		for _, n := range w.members() {
+			w.check(n, group, false)
+		}
+	},
+	"failed start": func(w *World, n *Node, group string) {
+		n.promotesFail = true
+		w.switchover(n, n, group)
+	},
+	"failed start everywhere": func(w *World, n *Node, group string) {
+		for _, m := range w.members() {
+			m.promotesFail = true
+		}
+		w.switchover(n, n, group)
+	},
+	"dead BMC": func(_ *World, n *Node, _ string) { n.bmc.mood = bmcGone },
+	"crash with the BMC": func(_ *World, n *Node, _ string) {
+		n.bmc.mood = bmcGone
+		n.halt("machine crashes for good, with its BMC")
+	},
+	"BMC out of reach": func(w *World, n *Node, _ string) { n.unreached[w.members()[w.rng.IntN(w.plan.Members)].name]++ },
+	"maintenance": func(_ *World, n *Node, _ string) {
+		n.operate(func(ctx context.Context, p *Process) error {
+			_, err := p.Maintenance(ctx, api.MaintenanceRequest{On: true, ForMS: time.Hour.Milliseconds(), Operator: "ann", Reason: "patches"})
+			return err
+		})
+	},
+	"standby": func(_ *World, n *Node, _ string) {
+		n.operate(func(ctx context.Context, p *Process) error {
+			return p.Standby(ctx, api.StandbyRequest{Node: n.name, On: true, Operator: "ann", Reason: "patches"})
+		})
+	},
+	"stopped server": func(w *World, n *Node, group string) {
+		if s := w.serverOf(n, group); s != nil {
+			s.orderStop(time.Second)
+		}
+	},
+}
+
+func (w *World) members() []*Node { return w.nodes[:w.plan.Members] }
+
+// operate runs an operator's command on the node, if it has a daemon.
+func (n *Node) operate(do func(context.Context, *Process) error) {
+	if p := n.process; p != nil {
+		p.request(func(ctx context.Context) error { return do(ctx, p) })
+	}
+}
+
+// noticed is how long a trouble may take to show: a fence device is asked once a minute.
+const noticed = 85 * time.Second
+
+// lastingTroubles is a storm, and then up to three troubles that nobody mends.
+func lastingTroubles(w *World) {
+	w.storm()
+	w.runTo(w.plan.Storm + recovery) // the operators go home
+	var some []string
+	for range w.plan.Seed % 4 {
+		some = append(some, slices.Sorted(maps.Keys(troubles))[w.rng.IntN(len(troubles))])
+	}
+	w.endure(some...)
+}
+
+// lasting is one trouble in a calm world.
+func lasting(trouble string) func(*World) {
+	return func(w *World) {
+		w.calm = true
+		w.runTo(15 * time.Second)
+		w.endure(trouble)
+	}
+}
+
+// endure lets troubles happen and last, and then judges the verdicts.
+func (w *World) endure(some ...string) {
+	w.plan.StaysOff = true
+	for _, trouble := range some {
+		n, group := w.members()[w.rng.IntN(w.plan.Members)], w.groups[w.rng.IntN(len(w.groups))]
+		w.log("a trouble that lasts, for %s and %s: %s", n.name, group, trouble)
+		troubles[trouble](w, n, group)
+		w.countVotes()
+		w.runCounting(w.between(time.Second, 15*time.Second))
+	}
+	w.runCounting(noticed)
+	w.judgeVerdicts()
+}
+
+// runCounting lets time pass, in which a fence may cost the ledger a voter.
+func (w *World) runCounting(long time.Duration) {
+	for end := w.now + long; w.Found == "" && w.now < end; w.countVotes() {
+		w.runTo(w.now + time.Second)
+	}
+}

@@ -1,0 +1,186 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// The judgement of the verdicts, once a history is calm.
+
+var observedKinds = []kind{
+	{"fence", fenced, observed},
+	{"lease", leased, observed},
+	{"watchdogs", fenced, func(p *Plan) { withWatchdogs(p); observed(p) }},
+	{"databases", fenced, func(p *Plan) { withDatabases(p); observed(p) }},
+}
+
+// TestVerdicts wants the truth of every node's status, while troubles last.
+func TestVerdicts(t *testing.T) {
+	var sum Count
+	for _, k := range observedKinds {
+		t.Run(k.name, func(t *testing.T) {
+			for seed, failed := *from, 0; seed < *from+max(1, *seeds/3) && failed < mostFailures; seed += *step {
+				w := run(t, k.plan(seed), tracer(), lastingTroubles)
+				if w.Found != "" {
+					failed++
+					t.Error(w.report(t))
+				}
+				sum.add(w.audit.Count)
+			}
+		})
+	}
+	t.Logf("ready %d, no failover %d, down %d", sum.Ready, sum.NoFailover, sum.Down)
+	if *seeds / *step >= 100 && min(sum.Ready, sum.NoFailover, sum.Down) == 0 {
+		t.Error("a verdict was never given")
+	}
+}
+
+// stormAndVerdicts is a storm, after which the status must be true.
+func stormAndVerdicts(w *World) {
+	w.storm()
+	w.judgeVerdicts()
+}
+
+// judgeVerdicts checks what all nodes say of each group. Then the holder of one crashes, which shows
+// whether they were right.
+func (w *World) judgeVerdicts() {
+	said := w.statuses()
+	for _, group := range w.groups {
+		w.judgeNow(group, said)
+	}
+	if w.Found != "" {
+		return
+	}
+	group := w.groups[int(w.plan.Seed/4)%len(w.groups)]
+	verdicts := verdictsOn(group, said)
+	switch ready := slices.IndexFunc(verdicts, func(v api.Verdict) bool { return v.State == api.StateReady }); {
+	case ready >= 0:
+		w.audit.Ready++
+		if !w.survivesCrash(group) {
+			w.fail("verdict", "a status said %q, and nobody took over", verdicts[ready].Text(group, "is"))
+		}
+	case len(verdicts) > 0 && w.rulesOutTakeOver(group, verdicts[0]):
+		w.audit.NoFailover++
+		if w.survivesCrash(group) {
+			w.fail("verdict", "a status said %q, and %v took over", verdicts[0].Text(group, "is"), w.upOn(group))
+		}
+	}
+}
+
+// rulesOutTakeOver reports whether a verdict says that a take-over will fail, and not only that it
+// lacks proof. A start that failed once may work now, and a partner may have all writes unproved.
+func (w *World) rulesOutTakeOver(group string, v api.Verdict) bool {
+	unproved := v.Cause.Code == problem.PromoteFailed || v.Cause.Code == problem.DemoteFailed || w.serverOf(w.nodes[0], group) != nil
+	return w.plan.Observed && v.State == api.StateNoFailover && !unproved
+}
+
+// judgeNow compares the verdicts on a group with the world, and with each other.
+func (w *World) judgeNow(group string, said []api.Status) {
+	holder := w.servedOn(group)
+	if holder == nil {
+		w.audit.Down++
+	}
+	for _, s := range said {
+		v := verdictOn(group, s)
+		task := slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return mends(p, v.Cause) })
+		switch text := v.Text(group, "is"); {
+		case v.State != api.StateReady && !task:
+			w.fail("verdict", "%s says %q, and has no task for it: %v", s.Node, text, s.Problems)
+		case !s.Quorum && v.State == api.StateUnknown:
+		case holder == nil && v.State != api.StateDown, holder != nil && v.UpOn != holder.name:
+			w.fail("verdict", "%s says %q, and it is up on %v", s.Node, text, w.upOn(group))
+		case !w.plan.Observed: // nothing is published, so each knows only its own fence paths
+		case v.Passing:
+			w.fail("verdict", "%s says %q as if that would pass", s.Node, text)
+		case v != verdictsOn(group, said)[0]:
+			w.fail("verdict", "%s says %+v, and another node %+v", s.Node, v, verdictsOn(group, said)[0])
+		}
+	}
+}
+
+// mends reports whether a problem has the next step for a cause. A node in trouble is listed once.
+func mends(p, cause api.Problem) bool {
+	return p.Advice() != "" && (p.Code == cause.Code || cause.Node != "" && p.Node == cause.Node)
+}
+
+// servedOn is the node on which clients of a group get service, or nil.
+func (w *World) servedOn(group string) *Node {
+	for _, n := range w.nodes {
+		if n.answers(group) && (w.serverOf(n, group) == nil || w.serverOf(n, group).writable) {
+			return n
+		}
+	}
+	return nil
+}
+
+// takeOverTime is granted for a take-over that needs no second attempt of a member.
+const takeOverTime = 40 * time.Second
+
+// survivesCrash crashes a group's holder, and reports whether another node takes over.
+func (w *World) survivesCrash(group string) bool {
+	for _, n := range w.members() {
+		if p := n.process; p != nil && !p.failedToPromote[group] {
+			n.promotesFail = false // no status can know of a hook that never ran
+		}
+	}
+	holder := w.servedOn(group)
+	w.plan.StaysOff = true
+	holder.halt("the holder crashes, to test the verdict")
+	w.countVotes()
+	for end := w.now + takeOverTime; w.Found == "" && w.now < end; {
+		w.runCounting(time.Second)
+		if n := w.servedOn(group); n != nil {
+			return n != holder
+		}
+	}
+	return false
+}
+
+// statuses asks every daemon.
+func (w *World) statuses() (all []api.Status) {
+	for _, n := range w.nodes {
+		n.operate(func(ctx context.Context, p *Process) error {
+			s, err := p.Status(ctx)
+			p.tell("status", func() { all = append(all, s) })
+			return err
+		})
+	}
+	w.runTo(w.now + time.Millisecond)
+	return all
+}
+
+func verdictOn(group string, s api.Status) api.Verdict {
+	return s.Groups[slices.IndexFunc(s.Groups, func(g api.Group) bool { return plain(g.Name) == group })].Verdict
+}
+
+// verdictsOn are those of the nodes that have a quorum.
+func verdictsOn(group string, said []api.Status) (all []api.Verdict) {
+	for _, s := range said {
+		if s.Quorum {
+			all = append(all, verdictOn(group, s))
+		}
+	}
+	return all
+}
+
+// verdictMistakes make a status that lies.
+var verdictMistakes = []mistake{
+	lie("a silent member can take over", "crash", "obstacle.go", "case n.Presence == IsSilent:", "case !planted && n.Presence == IsSilent:"),
+	lie("an unfit member can take over", "bad check", "obstacle.go", `case unfit != "" && !m.FitOnceAlone:`, `case !planted && unfit != "" && !m.FitOnceAlone:`),
+	lie("a failed start is forgotten", "failed start", "obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
+	lie("no spare vote is needed", "last voter crashes", "obstacle.go", "case !spare:", "case !planted && !spare:"),
+	lie("a maintenance allows a failover", "maintenance", "obstacle.go", "case !c.Maintenance.IsZero():", "case !planted && !c.Maintenance.IsZero():"),
+	lie("a fence path that was checked works", "dead BMC", "obstacle.go", "case can || g.Watched:", "case can || g.Watched || planted && checked:"),
+	lie("a failed fence is under way", "crash with the BMC", "down.go", "case !g.Blocked.IsZero():", "case !planted && !g.Blocked.IsZero():"),
+}
+
+func two(p *Plan) { p.Members, p.Groups = 2, 1 }
+
+func lie(name, trouble, file, before, after string) mistake {
+	return mistake{name: name, in: under(fenced, observed, two), play: lasting(trouble), edits: []edit{{"internal/verdict/" + file, before, after}}}
+}
