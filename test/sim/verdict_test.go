@@ -170,17 +170,17 @@ func verdictsOn(group string, said []api.Status) (all []api.Verdict) {
 
 // verdictMistakes make a status that lies.
 var verdictMistakes = []mistake{
-	lie("a silent member can take over", "crash", "obstacle.go", "case n.Presence == IsSilent:", "case !planted && n.Presence == IsSilent:"),
-	lie("an unfit member can take over", "bad check", "obstacle.go", `case unfit != "" && !m.FitOnceAlone:`, `case !planted && unfit != "" && !m.FitOnceAlone:`),
-	lie("a failed start is forgotten", "failed start", "obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
-	lie("no spare vote is needed", "last voter crashes", "obstacle.go", "case !spare:", "case !planted && !spare:"),
-	lie("a maintenance allows a failover", "maintenance", "obstacle.go", "case !c.Maintenance.IsZero():", "case !planted && !c.Maintenance.IsZero():"),
-	lie("a fence path that was checked works", "dead BMC", "obstacle.go", "case can || g.Watched:", "case can || g.Watched || planted && checked:"),
-	lie("a failed fence is under way", "crash with the BMC", "down.go", "case !g.Blocked.IsZero():", "case !planted && !g.Blocked.IsZero():"),
+	lie("a silent voter counts", "last voter crashes", "daemon/verdict.go", "case !known || v.now >= v.silentAt(node):", "case !known || !planted && v.now >= v.silentAt(node):"),
+	lie("an unfit member can take over", "bad check", "internal/verdict/obstacle.go", `case unfit != "" && !m.FitOnceAlone:`, `case !planted && unfit != "" && !m.FitOnceAlone:`),
+	lie("a failed start is forgotten", "failed start", "internal/verdict/obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
+	lie("no spare vote is needed", "last voter crashes", "internal/verdict/obstacle.go", "case !spare:", "case !planted && !spare:"),
+	lie("a maintenance allows a failover", "maintenance", "internal/verdict/obstacle.go", "case !c.Maintenance.IsZero():", "case !planted && !c.Maintenance.IsZero():"),
+	lie("a fence path that was checked works", "dead BMC", "internal/verdict/obstacle.go", "case can || g.Watched:", "case can || g.Watched || planted && checked:"),
+	lie("a failed fence is under way", "crash with the BMC", "internal/verdict/down.go", "case !g.Blocked.IsZero():", "case !planted && !g.Blocked.IsZero():"),
 }
 
 func two(p *Plan) { p.Members, p.Groups = 2, 1 }
 
 func lie(name, trouble, file, before, after string) mistake {
-	return mistake{name: name, in: under(fenced, observed, two), play: lasting(trouble), edits: []edit{{"internal/verdict/" + file, before, after}}}
+	return mistake{name: name, in: under(fenced, observed, two), play: lasting(trouble), edits: []edit{{file, before, after}}}
 }
