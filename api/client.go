@@ -211,7 +211,7 @@ func refusal(resp *http.Response) error {
 	}
 	e := &Error{}
 	if json.NewDecoder(resp.Body).Decode(e) != nil || e.What == "" {
-		e = &Error{What: "the daemon answered " + resp.Status, noRoute: resp.StatusCode == http.StatusNotFound}
+		e = &Error{What: "the daemon answered " + resp.Status}
 	}
 	return printable.Copy(e)
 }
@@ -222,6 +222,11 @@ func call[T any](ctx context.Context, c *Client, method, path string, in any) (T
 	if err != nil {
 		return out, err
 	}
+	return decode[T](c, resp)
+}
+
+// decode reads an answer, and closes it.
+func decode[T any](c *Client, resp *http.Response) (out T, _ error) {
 	defer resp.Body.Close()
 	if err := refusal(resp); err != nil {
 		return out, err

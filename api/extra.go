@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 )
 
@@ -42,9 +41,14 @@ func extraRoute(mux *http.ServeMux, n ExtraNode) {
 // Extra asks for the rows and statements that the status leaves out. An older daemon has them in its
 // status, so its answer is empty.
 func (c *Client) Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error) {
-	a, err := ask[ExtraAnswer](ctx, c, extraPath, r)
-	if e, refused := errors.AsType[*Error](err); refused && e.noRoute {
-		return a, nil
+	ctx, cancel := c.attended(ctx)
+	defer cancel()
+	resp, err := c.do(ctx, http.MethodPost, extraPath, r)
+	if err != nil {
+		return ExtraAnswer{}, err
 	}
-	return a, err
+	if resp.StatusCode == http.StatusNotFound {
+		return ExtraAnswer{}, resp.Body.Close()
+	}
+	return decode[ExtraAnswer](c, resp)
 }

@@ -42,8 +42,6 @@ type Error struct {
 	Hint string `json:"hint,omitempty"`
 	// Unconfirmed says that the request will be carried out if the operator confirms it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
-
-	noRoute bool // the daemon is older than the request
 }
 
 func (e *Error) Error() string { return e.What }
