@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Node is what the handler asks; package daemon implements it.
@@ -45,6 +46,9 @@ type Error struct {
 }
 
 func (e *Error) Error() string { return e.What }
+
+// Problem is the same in the form of the status. A refusal has no code of its own.
+func (e *Error) Problem() Problem { return Problem{Code: problem.Other, What: e.What, Remedy: e.Hint} }
 
 // maxBody bounds a request's body.
 const maxBody = 64 << 10

@@ -12,7 +12,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/solevip/solevip/internal/input"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // Files says what becomes of the files that a configuration names: secrets, certificates, hooks.
@@ -83,7 +82,8 @@ type KeyError struct {
 func (e KeyError) Error() string { return e.Key + ": " + e.Err.Error() }
 func (e KeyError) Unwrap() error { return e.Err }
 
-// AgentProblem is something that a fence agent finds wrong.
+// AgentProblem is something that a fence agent finds wrong. It has the fields of agent.Problem, and
+// becomes a [Problem] at the option's place in the file.
 type AgentProblem struct {
 	Option string // empty: the agent itself, which may be missing on this machine
 	What   string
@@ -91,14 +91,6 @@ type AgentProblem struct {
 	Doubt  bool // allowed, and yet doubtful
 	// Known are the agent's options, where this isn't one.
 	Known []string
-}
-
-// Problem is the same without the option.
-func (p AgentProblem) Problem() problem.Problem {
-	if p.Doubt {
-		return problem.Problem{Code: problem.FileDoubtful, What: p.What, Remedy: p.Hint}
-	}
-	return problem.Problem{Code: problem.FileMistake, What: p.What, Remedy: p.Hint}
 }
 
 // Load reads the file at a path. A mistake in it is told as [Errors]; any other error is about

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Addresses judges the node's own address, the interfaces of those that move, and whether these are where nobody should have
@@ -15,15 +17,15 @@ func (m Machine) Addresses(n Node) []Finding {
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(n.links(), n.Tracked)))) {
 		about := "interface " + name
-		switch fault := m.link(name).Fault; {
-		case fault == nil:
-			out = append(out, Finding{OK, about, "is up", ""})
+		switch down := m.link(name).Fault; {
+		case down == nil:
+			out = append(out, passed(about, "is up"))
 		case slices.Contains(n.Untracked, name):
-			out = append(out, Finding{Warning, about, fault.Error() + "; it is not tracked, so no group moves for that",
-				"unless a hook brings it up: ip link set " + name + " up, and see the cable"})
+			out = append(out, fault(Warning, problem.InterfaceDown, about, down.Error()+"; it is not tracked, so no group moves for that",
+				"unless a hook brings it up: ip link set "+name+" up, and see the cable"))
 		default:
-			out = append(out, Finding{Problem, about, fault.Error(), "a node whose interface is down holds nothing: ip link set " + name +
-				" up, and see the cable; if a hook brings it up, write track_interface: false"})
+			out = append(out, fault(Problem, problem.InterfaceDown, about, down.Error(), "a node whose interface is down holds nothing: ip link set "+name+
+				" up, and see the cable; if a hook brings it up, write track_interface: false"))
 		}
 	}
 	// A daemon whose run directory is another one, or was deleted, has its addresses up all the same.
@@ -33,8 +35,8 @@ func (m Machine) Addresses(n Node) []Finding {
 			if daemon || v.Address.Is6() && v.Address.IsLinkLocalUnicast() && l != v.Link {
 				continue // the daemon's to say; or another one, of another link
 			}
-			out = append(out, Finding{Problem, "address " + v.Address.String(), fmt.Sprintf("is on %s, and no daemon is here to take it away", l),
-				"it is for solevip alone: remove it from the machine's own network configuration, and then: ip address del " + v.Address.String() + " dev " + l})
+			out = append(out, fault(Problem, problem.AddressUnmanaged, "address "+v.Address.String(), fmt.Sprintf("is on %s, and no daemon is here to take it away", l),
+				"it is for solevip alone: remove it from the machine's own network configuration, and then: ip address del "+v.Address.String()+" dev "+l))
 		}
 	}
 	return out
@@ -44,10 +46,10 @@ func (m Machine) Addresses(n Node) []Finding {
 func (m Machine) own(n Node) Finding {
 	about := "address " + n.Address.String()
 	if by := m.on(n.Address); len(by) > 0 {
-		return Finding{OK, about, fmt.Sprintf("this is %s, by %s", n.Name, by[0]), ""}
+		return passed(about, fmt.Sprintf("this is %s, by %s", n.Name, by[0]))
 	}
-	return Finding{Problem, about, fmt.Sprintf("is the address of %s, and on no interface of this machine", n.Name),
-		fmt.Sprintf("correct cluster.nodes.%s.address; or give this node's name with --node", n.Name)}
+	return fault(Problem, problem.OwnAddressMissing, about, fmt.Sprintf("is the address of %s, and on no interface of this machine", n.Name),
+		fmt.Sprintf("correct cluster.nodes.%s.address; or give this node's name with --node", n.Name))
 }
 
 // on are the links that have an address.

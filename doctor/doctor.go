@@ -11,33 +11,6 @@ import (
 	"slices"
 )
 
-// Level says how much a finding matters.
-type Level string
-
-// The levels. Unknown is what could not be looked at: neither good nor bad.
-const (
-	OK      Level = "ok"
-	Unknown Level = "unknown"
-	Warning Level = "warning" // it works, until something else happens
-	Problem Level = "problem" // the node can't do its part
-)
-
-// Finding is one thing that was looked at.
-type Finding struct {
-	Level  Level  `json:"level"`
-	About  string `json:"about"` // such as "interface eth0"
-	What   string `json:"what"`
-	Remedy string `json:"remedy,omitempty"`
-}
-
-// Text is what was found, and what to do about it.
-func (f Finding) Text() string {
-	if f.Remedy == "" {
-		return f.What
-	}
-	return f.What + "; " + f.Remedy
-}
-
 // Node is what the file asks of the machine.
 type Node struct {
 	Name    string

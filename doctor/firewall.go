@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // filter is a table of nftables, as far as it matters here.
@@ -153,15 +155,15 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 		}
 	}
 	if len(unproved) > 0 && strings.Contains(m.read("proc/net/ip_tables_names"), "filter") {
-		out = append(out, Finding{Unknown, "firewall", "the rules of iptables-legacy", "see that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"})
+		out = append(out, unchecked("firewall", "the rules of iptables-legacy", "see that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"))
 	}
 	switch {
 	case len(out) > 0:
 		return joinDrops(out)
 	case len(unproved) > 0:
-		return []Finding{{Unknown, "firewall", "not seen to pass in both directions: " + strings.Join(unproved, " and "), "no rule on this node was found to be the cause"}}
+		return []Finding{unchecked("firewall", "not seen to pass in both directions: "+strings.Join(unproved, " and "), "no rule on this node was found to be the cause")}
 	}
-	return []Finding{{OK, "firewall", "test packets passed between this node and the others, in both directions", ""}}
+	return []Finding{passed("firewall", "test packets passed between this node and the others, in both directions")}
 }
 
 // concerns reports whether a node's packets pass the table, and it isn't our own guard.
@@ -184,7 +186,7 @@ func (t filter) obstacles(kind traffic) (out []Finding) {
 	}
 	if t.closed != "" && !t.lets(kind.matches) {
 		what := fmt.Sprintf("chain %s of table %s %s drops what no rule lets in, and none speaks of %s", t.closed, t.family, t.name, kind.name)
-		out = append(out, Finding{level, "firewall", what, kind.remedy})
+		out = append(out, fault(level, problem.FirewallRule, "firewall", what, kind.remedy))
 	}
 	if kind.tried == Warning && !slices.ContainsFunc(t.accepts, kind.matches) { // no reply came, and the drop has no exception
 		level = Problem
@@ -193,7 +195,7 @@ func (t filter) obstacles(kind traffic) (out []Finding) {
 		vague := strings.Contains(r.text, unread) || strings.Contains(r.text, "port @")
 		if !vague && kind.matches(strings.ReplaceAll(r.text, "sport", "dport")) {
 			what := fmt.Sprintf("chain %s of table %s %s has a rule against %s: %s", r.chain, t.family, t.name, kind.name, r.text)
-			out = append(out, Finding{level, "firewall", what, removeRule})
+			out = append(out, fault(level, problem.FirewallRule, "firewall", what, removeRule))
 		}
 	}
 	return out

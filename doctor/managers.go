@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // rivals are programs that move addresses, too, as the kernel calls them (15 characters at most).
@@ -26,22 +28,22 @@ func (m Machine) Managers(n Node) []Finding {
 		switch {
 		case !daemon && !rival:
 		case p.hidden:
-			out = append(out, Finding{Unknown, about, fmt.Sprintf("runs (pid %d), perhaps in another network", p.pid), "ask as root"})
+			out = append(out, unchecked(about, fmt.Sprintf("runs (pid %d), perhaps in another network", p.pid), "ask as root"))
 		case daemon:
-			out = append(out, Finding{Warning, about, fmt.Sprintf("a daemon runs (pid %d), and not in the run directory that was asked", p.pid), "name its --run-dir; if that was deleted, restart the daemon"})
+			out = append(out, fault(Warning, problem.NoDaemon, about, fmt.Sprintf("a daemon runs (pid %d), and not in the run directory that was asked", p.pid), "name its --run-dir; if that was deleted, restart the daemon"))
 		case p.name == "keepalived" && m.listed(n) != "":
-			out = append(out, Finding{Problem, about, fmt.Sprintf("has %s, too (/%s)", m.listed(n), keepalivedFile), "two managers of one address undo each other's work, or have it up twice: systemctl disable --now keepalived"})
+			out = append(out, fault(Problem, problem.OtherManager, about, fmt.Sprintf("has %s, too (/%s)", m.listed(n), keepalivedFile), "two managers of one address undo each other's work, or have it up twice: systemctl disable --now keepalived"))
 		default:
-			out = append(out, Finding{Warning, about, fmt.Sprintf("moves addresses, too (pid %d)", p.pid), "see that it has none of this node's, and none of its virtual routers"})
+			out = append(out, fault(Warning, problem.OtherManager, about, fmt.Sprintf("moves addresses, too (pid %d)", p.pid), "see that it has none of this node's, and none of its virtual routers"))
 		}
 	}
 	if len(out) == 0 && len(n.Virtual) > 0 {
-		out = append(out, Finding{OK, "programs", "nothing else that runs here moves addresses", ""})
+		out = append(out, passed("programs", "nothing else that runs here moves addresses"))
 	}
 	for _, p := range running {
 		if m.Daemon && p.daemon() && m.ordinary(p.pid) {
-			out = append(out, Finding{Warning, "priority", "the daemon has no real-time priority: on a busy machine it may renew too late",
-				"give it CAP_SYS_NICE or LimitRTPRIO=10; where a container or the kernel refuses real time all the same, a higher CPUWeight"})
+			out = append(out, fault(Warning, problem.UnitSetting, "priority", "the daemon has no real-time priority: on a busy machine it may renew too late",
+				"give it CAP_SYS_NICE or LimitRTPRIO=10; where a container or the kernel refuses real time all the same, a higher CPUWeight"))
 		}
 	}
 	runs := func(name string) bool {
@@ -52,8 +54,8 @@ func (m Machine) Managers(n Node) []Finding {
 		out = append(out, m.configured(m.link(name), networkd, manager)...)
 	}
 	if n.Rules && networkd && !isNo(m.systemd("networkd.conf")["Network.ManageForeignRoutingPolicyRules"]) {
-		out = append(out, Finding{Warning, "rules", "systemd-networkd removes those that it didn't make whenever it is started or reloaded",
-			"write ManageForeignRoutingPolicyRules=no below [Network] into /etc/systemd/networkd.conf, and restart systemd-networkd"})
+		out = append(out, fault(Warning, problem.OtherManager, "rules", "systemd-networkd removes those that it didn't make whenever it is started or reloaded",
+			"write ManageForeignRoutingPolicyRules=no below [Network] into /etc/systemd/networkd.conf, and restart systemd-networkd"))
 	}
 	return out
 }
@@ -128,12 +130,12 @@ func (m Machine) configured(l Link, networkd, manager bool) []Finding {
 			}
 		}
 		if keep := network["Network.KeepConfiguration"]; !isYes(keep) {
-			return []Finding{{Warning, about, "systemd-networkd takes away what it didn't configure whenever it is started or reloaded, as by an update",
-				fmt.Sprintf("write KeepConfiguration=yes below [Network] into /etc/systemd/network/%s.d/solevip.conf, and then: networkctl reload", path.Base(file))}}
+			return []Finding{fault(Warning, problem.OtherManager, about, "systemd-networkd takes away what it didn't configure whenever it is started or reloaded, as by an update",
+				fmt.Sprintf("write KeepConfiguration=yes below [Network] into /etc/systemd/network/%s.d/solevip.conf, and then: networkctl reload", path.Base(file)))}
 		}
-		return []Finding{{OK, about, "systemd-networkd leaves alone what it didn't configure", ""}}
+		return []Finding{passed(about, "systemd-networkd leaves alone what it didn't configure")}
 	case manager && isYes(device["device.managed"]):
-		return []Finding{{OK, about, "NetworkManager takes away what it didn't configure only when a connection is activated anew; it is put back at once", ""}}
+		return []Finding{passed(about, "NetworkManager takes away what it didn't configure only when a connection is activated anew; it is put back at once")}
 	}
 	return nil
 }

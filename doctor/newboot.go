@@ -1,6 +1,10 @@
 package doctor
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
+)
 
 // NewBoot is what a new boot of this machine proves about the one before, by the groups that ask for proof.
 type NewBoot struct {
@@ -20,13 +24,13 @@ func (n NewBoot) Judge() []Finding {
 	case len(n.Undecided)+len(n.Decided) == 0:
 		return nil
 	case len(n.Undecided) == 0:
-		return []Finding{{OK, about, "what its new boot proves is decided by each group's accept", ""}}
+		return []Finding{passed(about, "what its new boot proves is decided by each group's accept")}
 	case n.Virtual:
-		return []Finding{{Warning, about, "is virtual, and may be started on another host while it runs on, " + after,
-			"write accept for " + groups + ": with new-boot if the hypervisor never does that, or proves the old host off first, else without"}}
+		return []Finding{fault(Warning, problem.NewBootUndecided, about, "is virtual, and may be started on another host while it runs on, "+after,
+			"write accept for "+groups+": with new-boot if the hypervisor never does that, or proves the old host off first, else without")}
 	case !n.Known:
-		return []Finding{{Warning, about, "has no number in its firmware that no other has, or it can't be read here, " + after,
-			"write accept for " + groups + ": with new-boot if nobody starts another machine as this node while it may run"}}
+		return []Finding{fault(Warning, problem.NewBootUndecided, about, "has no number in its firmware that no other has, or it can't be read here, "+after,
+			"write accept for "+groups+": with new-boot if nobody starts another machine as this node while it may run")}
 	}
-	return []Finding{{OK, about, "can be told from other machines, so its new boot frees what the old one had", ""}}
+	return []Finding{passed(about, "can be told from other machines, so its new boot frees what the old one had")}
 }

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"net/netip"
 	"slices"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Adverts is the result of sending test packets to other members the way that adverts take.
@@ -23,23 +25,25 @@ func (a Adverts) Judge() []Finding {
 	const remedy = "let IP protocol 112 through on both nodes and between them; where the network has no multicast, write unicast: true"
 	switch {
 	case errors.Is(a.Err, fs.ErrPermission):
-		return []Finding{{Unknown, "adverts", "not tried " + a.Way + ": permission denied", "ask as root"}}
+		return []Finding{unchecked("adverts", "not tried "+a.Way+": permission denied", "ask as root")}
 	case a.Err != nil:
-		return []Finding{{Problem, "adverts", a.Err.Error(), ""}}
+		return []Finding{fault(Problem, problem.AdvertSocket, "adverts", a.Err.Error(), "")}
 	}
 	var out []Finding
 	for _, m := range a.Members {
 		about := "adverts " + m
 		switch {
 		case slices.Contains(a.Replied, m):
-			out = append(out, Finding{OK, about, "a test packet and its reply passed " + a.Way, ""})
+			out = append(out, passed(about, "a test packet and its reply passed "+a.Way))
 		case a.Unsent != nil:
-			out = append(out, Finding{Problem, about, fmt.Sprintf("can't be sent %s: %v", a.Way, a.Unsent), "let IP protocol 112 out of this node, and check its routes"})
+			out = append(out, fault(Problem, problem.AdvertsUnsent, about, fmt.Sprintf("can't be sent %s: %v", a.Way, a.Unsent), "let IP protocol 112 out of this node, and check its routes"))
+			continue // that says nothing about the member
 		case slices.Contains(a.Running, m):
-			out = append(out, Finding{Problem, about, fmt.Sprintf("%s runs, but doesn't reply to test packets %s", m, a.Way), remedy})
+			out = append(out, fault(Problem, problem.AdvertsUnanswered, about, fmt.Sprintf("%s runs, but doesn't reply to test packets %s", m, a.Way), remedy))
 		default:
-			out = append(out, Finding{Warning, about, fmt.Sprintf("%s doesn't reply to test packets %s", m, a.Way), "start this release of solevip there; if it runs, " + remedy})
+			out = append(out, fault(Warning, problem.AdvertsUnanswered, about, fmt.Sprintf("%s doesn't reply to test packets %s", m, a.Way), "start this release of solevip there; if it runs, "+remedy))
 		}
+		out[len(out)-1].Node = m
 	}
 	return out
 }
@@ -55,17 +59,19 @@ type Callback struct {
 }
 
 // Judge says whether the peer reaches this node.
-func (c Callback) Judge() Finding {
+func (c Callback) Judge() Finding { return c.judge().of(c.Peer) }
+
+func (c Callback) judge() Finding {
 	about := "peer " + c.Peer
 	switch {
 	case c.Err != nil:
-		return Finding{Unknown, about, "can't tell whether it reaches this node: " + c.Err.Error(), "run solevip doctor there"}
+		return unchecked(about, "can't tell whether it reaches this node: "+c.Err.Error(), "run solevip doctor there")
 	case c.Failure == "":
-		return Finding{OK, about, "connects to this node, too", ""}
+		return passed(about, "connects to this node, too")
 	case c.Refused && !c.Daemon:
-		return Finding{Unknown, about, "can't tell whether it reaches this node, because no daemon listens here", "start it, and ask again"}
+		return unchecked(about, "can't tell whether it reaches this node, because no daemon listens here", "start it, and ask again")
 	}
-	return Finding{Problem, about, "can't connect to this node: " + c.Failure, fmt.Sprintf("let TCP port %d in from %s", c.Port, c.Peer)}
+	return fault(Problem, problem.PortBlocked, about, "can't connect to this node: "+c.Failure, fmt.Sprintf("let TCP port %d in from %s", c.Port, c.Peer))
 }
 
 // Port is the result of connecting to a port that a database needs on another member.
@@ -77,23 +83,15 @@ type Port struct {
 }
 
 // Judge says whether the port is open.
-func (p Port) Judge() Finding {
+func (p Port) Judge() Finding { return p.judge().of(p.Peer) }
+
+func (p Port) judge() Finding {
 	about, open := "peer "+p.Peer, fmt.Sprintf("let TCP port %d through between the members", p.Address.Port())
 	switch {
 	case p.Err == nil:
-		return Finding{OK, about, fmt.Sprintf("accepts connections for %s at %v", p.Purpose, p.Address), ""}
+		return passed(about, fmt.Sprintf("accepts connections for %s at %v", p.Purpose, p.Address))
 	case p.Refused:
-		return Finding{Warning, about, fmt.Sprintf("refuses connections for %s at %v", p.Purpose, p.Address), "if something listens there, " + open}
+		return fault(Warning, problem.PortBlocked, about, fmt.Sprintf("refuses connections for %s at %v", p.Purpose, p.Address), "if something listens there, "+open)
 	}
-	return Finding{Problem, about, fmt.Sprintf("can't be reached for %s: %v", p.Purpose, p.Err), open}
-}
-
-// Worst is the highest level among findings; Unknown if there are none.
-func Worst(found []Finding) Level {
-	for _, level := range []Level{Problem, Warning, Unknown, OK} {
-		if slices.ContainsFunc(found, func(f Finding) bool { return f.Level == level }) {
-			return level
-		}
-	}
-	return Unknown
+	return fault(Problem, problem.PortBlocked, about, fmt.Sprintf("can't be reached for %s: %v", p.Purpose, p.Err), open)
 }

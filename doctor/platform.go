@@ -3,6 +3,8 @@ package doctor
 import (
 	"fmt"
 	"slices"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // kubeLink is where kube-proxy in IPVS mode puts the addresses of all services, on every node.
@@ -13,9 +15,9 @@ func (m Machine) Platform(n Node) []Finding {
 	var out []Finding
 	for _, name := range n.links() {
 		if m.link(name).InfiniBand {
-			out = append(out, Finding{Problem, "interface " + name,
+			out = append(out, fault(Problem, problem.Unsupported, "interface "+name,
 				"is IP over InfiniBand, which solevip doesn't support: it announces no move there, and the guard doesn't stop ARP replies",
-				"put the addresses on an Ethernet interface"})
+				"put the addresses on an Ethernet interface"))
 		}
 	}
 	if len(n.Virtual) == 0 || m.link(kubeLink).Index == 0 {
@@ -24,8 +26,8 @@ func (m Machine) Platform(n Node) []Finding {
 	const remedy = "use a NodePort, or run kube-proxy in iptables or nftables mode"
 	for _, v := range n.Virtual {
 		if slices.Contains(m.on(v.Address), kubeLink) {
-			return append(out, Finding{Problem, "program kube-proxy", fmt.Sprintf("puts %v on %s of every node, and solevip removes it again", v.Address, kubeLink), remedy})
+			return append(out, fault(Problem, problem.OtherManager, "program kube-proxy", fmt.Sprintf("puts %v on %s of every node, and solevip removes it again", v.Address, kubeLink), remedy))
 		}
 	}
-	return append(out, Finding{Warning, "program kube-proxy", "runs in IPVS mode, in which a virtual address must not be the external address of a service", "if one is, " + remedy})
+	return append(out, fault(Warning, problem.OtherManager, "program kube-proxy", "runs in IPVS mode, in which a virtual address must not be the external address of a service", "if one is, "+remedy))
 }

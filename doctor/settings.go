@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Settings judges those of the kernel (sysctl) that keep an address from being reached, or take others away with it.
@@ -15,7 +17,7 @@ func (m Machine) Settings(n Node) []Finding {
 	for _, link := range n.links() {
 		found := m.settingsOf(m.link(link), n)
 		if len(found) == 0 {
-			found = []Finding{{OK, "sysctl " + link, "nothing keeps its addresses from being reached", ""}}
+			found = []Finding{passed("sysctl "+link, "nothing keeps its addresses from being reached")}
 		}
 		out = append(out, found...)
 	}
@@ -26,7 +28,7 @@ func (m Machine) settingsOf(l Link, n Node) []Finding {
 	var out []Finding
 	dotted := strings.ReplaceAll(l.Name, ".", "/") // as sysctl(8) wants it
 	add := func(level Level, name, value, what string) {
-		out = append(out, Finding{level, "sysctl " + l.Name, what, fmt.Sprintf("sysctl -w net.%s=%s, and write it into /etc/sysctl.d", name, value)})
+		out = append(out, fault(level, problem.KernelSetting, "sysctl "+l.Name, what, fmt.Sprintf("sysctl -w net.%s=%s, and write it into /etc/sysctl.d", name, value)))
 	}
 	var four, six, kept, strange bool
 	for _, v := range n.Virtual {

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/solevip/solevip/api"
 )
@@ -20,8 +19,7 @@ func contested(all []api.Group) []Finding {
 				more[m]++
 				continue
 			}
-			what, remedy, _ := strings.Cut(g.ContestedBy(s), "; ")
-			first[m] = Finding{Problem, "group " + g.Name, what, remedy}
+			first[m] = Of(Problem, "group "+g.Name, g.Contest(s))
 			found = append(found, m)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // systemdDirs hold the files of systemd's parts, the first with the most say; see logind.conf(5).
@@ -66,13 +68,13 @@ func (m Machine) PowerKey(n Node) []Finding {
 	}
 	does := m.systemd("logind.conf")["Login.HandlePowerKey"]
 	if does == "ignore" {
-		return []Finding{{OK, "power button", "does nothing but cut the power", ""}}
+		return []Finding{passed("power button", "does nothing but cut the power")}
 	}
 	if does == "" {
 		does = "poweroff"
 	}
-	return []Finding{{Warning, "power button", "begins an orderly shutdown (HandlePowerKey is " + does + "), which takes too long for a fence by a BMC that presses it, or for ever",
-		"write HandlePowerKey=ignore into /etc/systemd/logind.conf, restart systemd-logind, and try it from another member: solevip fence test " + n.Name + " --shoot"}}
+	return []Finding{fault(Warning, problem.PowerButton, "power button", "begins an orderly shutdown (HandlePowerKey is "+does+"), which takes too long for a fence by a BMC that presses it, or for ever",
+		"write HandlePowerKey=ignore into /etc/systemd/logind.conf, restart systemd-logind, and try it from another member: solevip fence test "+n.Name+" --shoot")}
 }
 
 // unitRule is what a setting of the daemon's unit must not be.
@@ -112,12 +114,12 @@ func Unit(show string, n Node, stop time.Duration) []Finding {
 	unit := map[string]string{}
 	settings(unit, show)
 	if unit["LoadState"] != "loaded" {
-		return []Finding{{Warning, about, "there is no unit solevip.service: nobody starts the daemon at boot, or again when it ends", "install packaging/solevip.service, unless something else does"}}
+		return []Finding{fault(Warning, problem.UnitSetting, about, "there is no unit solevip.service: nobody starts the daemon at boot, or again when it ends", "install packaging/solevip.service, unless something else does")}
 	}
 	var out []Finding
 	for _, r := range unitRules {
 		if value, set := unit[r.key]; set && value != "" && r.wrong(value) {
-			out = append(out, Finding{Warning, about, r.what + " (" + r.key + " is " + value + ")", r.remedy()})
+			out = append(out, fault(Warning, problem.UnitSetting, about, r.what+" ("+r.key+" is "+value+")", r.remedy()))
 		}
 	}
 	rights := "CapabilityBoundingSet"
@@ -126,15 +128,15 @@ func Unit(show string, n Node, stop time.Duration) []Finding {
 	}
 	for _, c := range []string{"cap_net_admin", "cap_net_raw"} {
 		if has, set := unit[rights]; set && len(n.Virtual) > 0 && !slices.Contains(strings.Fields(has), c) {
-			out = append(out, Finding{Problem, about, "the daemon may not change the network (" + rights + " lacks " + c + ")", "add " + strings.ToUpper(c) + " to it"})
+			out = append(out, fault(Problem, problem.UnitSetting, about, "the daemon may not change the network ("+rights+" lacks "+c+")", "add "+strings.ToUpper(c)+" to it"))
 		}
 	}
 	if allows := span(unit["TimeoutStopUSec"]); allows > 0 && allows < stop {
-		out = append(out, Finding{Warning, about, "the daemon is killed before its demote hooks and the release are done (TimeoutStopUSec is " + unit["TimeoutStopUSec"] + ")",
-			"write TimeoutStopSec=" + strconv.Itoa(int(stop.Seconds()+1))})
+		out = append(out, fault(Warning, problem.UnitSetting, about, "the daemon is killed before its demote hooks and the release are done (TimeoutStopUSec is "+unit["TimeoutStopUSec"]+")",
+			"write TimeoutStopSec="+strconv.Itoa(int(stop.Seconds()+1))))
 	}
 	if len(out) == 0 {
-		out = append(out, Finding{OK, about, "solevip.service is as it should be", ""})
+		out = append(out, passed(about, "solevip.service is as it should be"))
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // The functions here look at the network for commands that run beside the daemon, or before it.
@@ -17,6 +18,12 @@ import (
 
 // Unroutable says for each address why this machine could not answer clients in its network, or "".
 func Unroutable(addresses []Address) ([]string, error) {
+	reasons, err := WhyUnroutable(addresses)
+	return problem.Texts(reasons), err
+}
+
+// WhyUnroutable is [Unroutable] with codes and remedies; the problem is zero where there is none.
+func WhyUnroutable(addresses []Address) ([]problem.Problem, error) {
 	l, err := dialLinks()
 	if err != nil {
 		return nil, err
@@ -25,7 +32,7 @@ func Unroutable(addresses []Address) ([]string, error) {
 	if _, err := l.list(func(subject) bool { return false }); err != nil {
 		return nil, err
 	}
-	out := make([]string, len(addresses))
+	out := make([]problem.Problem, len(addresses))
 	for i, a := range addresses {
 		found, _ := l.find([]string{a.Interface}) // a missing interface is another finding
 		if on := found[a.Interface]; on.running && !a.KeepPrefix {
@@ -33,7 +40,7 @@ func Unroutable(addresses []Address) ([]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			out[i] = why.String()
+			out[i] = why
 		}
 	}
 	return out, nil

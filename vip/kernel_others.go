@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Kernel exists on Linux only; elsewhere it can't be opened.
@@ -19,6 +20,9 @@ func Open(Options) (*Kernel, error) { return nil, errNotLinux }
 
 // Try fails: see Kernel.
 func Try() (owned bool, err error) { return false, errNotLinux }
+
+// WhyUnroutable fails: see Kernel.
+func WhyUnroutable([]Address) ([]problem.Problem, error) { return nil, errNotLinux }
 
 // Unroutable fails: see Kernel.
 func Unroutable([]Address) ([]string, error) { return nil, errNotLinux }

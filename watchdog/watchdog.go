@@ -13,6 +13,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Watchdog is one device. It is closed at first. Its methods are called one at a time.
@@ -119,8 +121,12 @@ func (w *Watchdog) canOpen() (nowayout bool, err error) {
 	least, known := w.driver.attribute(w.path, "min_timeout")
 	var seconds int
 	if _, err := fmt.Sscan(least, &seconds); !known || err != nil || time.Duration(seconds)*time.Second > w.timeout {
-		return true, fmt.Errorf("watchdog %s: its driver can't stop it again (nowayout), and does not say that it can take as little as %v (min_timeout %q): it is not armed; load the driver with nowayout=0",
-			w.path, w.timeout, least)
+		return true, problem.Problem{
+			Code: problem.WatchdogUnstoppable,
+			What: fmt.Sprintf("watchdog %s: its driver can't stop it again (nowayout), and does not say that it can take as little as %v (min_timeout %q): it is not armed",
+				w.path, w.timeout, least),
+			Remedy: "load the driver with nowayout=0",
+		}
 	}
 	return true, nil
 }
@@ -129,9 +135,10 @@ func (w *Watchdog) canOpen() (nowayout bool, err error) {
 func opening(path string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EBUSY):
-		return fmt.Errorf("watchdog %s: another program has it: give systemd's RuntimeWatchdogSec or the watchdog daemon another device: %w", path, err)
+		return problem.Remedied(fmt.Errorf("watchdog %s: another program has it (%w)", path, err), problem.WatchdogBroken,
+			"give systemd's RuntimeWatchdogSec or the watchdog daemon another device")
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("watchdog %s: no driver is loaded for it (wdctl lists the devices there are): %w", path, err)
+		return problem.Remedied(fmt.Errorf("watchdog %s: no driver is loaded for it (%w)", path, err), problem.WatchdogBroken, "load one; wdctl lists the devices there are")
 	}
 	return fmt.Errorf("watchdog %s: %w", path, err)
 }

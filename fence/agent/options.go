@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Problem is something wrong with an option, or with one that is missing.
@@ -20,13 +22,19 @@ type Problem struct {
 	Known []string
 }
 
-func (p Problem) String() string {
-	text := p.What + "; " + p.Hint
-	if p.Option != "" {
-		text = "option " + p.Option + ": " + text
+// Problem is the same with a code; What names the option.
+func (p Problem) Problem() problem.Problem {
+	out := problem.Problem{Code: problem.FileMistake, What: p.What, Remedy: p.Hint}
+	if p.Doubt {
+		out.Code = problem.FileDoubtful
 	}
-	return text
+	if p.Option != "" {
+		out.What = "option " + p.Option + ": " + p.What
+	}
+	return out
 }
+
+func (p Problem) String() string { return p.Problem().String() }
 
 const boolean = "boolean"
 

@@ -62,6 +62,42 @@ func TestDoctorTriesTheFirewall(t *testing.T) {
 	doctor("db1", `^problem +adverts db2 +db2 runs, but`, `^problem +peer db2 +its daemon runs, but`, `^unknown +firewall`)
 }
 
+// saysOf runs doctor once, and wants a single line about another node, and none about a firewall.
+func (c *cluster) saysOf(on, node, pattern string) {
+	c.t.Helper()
+	out, _ := exec.Command("ip", "netns", "exec", c.Namespace(on), solevip,
+		"doctor", "-c", c.ConfigFile(), "--node", on, "--run-dir", c.RunDir(on), "--state-dir", c.t.TempDir()).CombinedOutput()
+	lines := regexp.MustCompile(`(?m)^\w+ +(\w+ `+node+`|firewall) .*`).FindAllString(string(out), -1)
+	if len(lines) != 1 || !regexp.MustCompile(pattern).MatchString(lines[0]) {
+		c.t.Errorf("doctor on %s has not one line of %s, like %q:\n%s", on, node, pattern, out)
+	}
+}
+
+func TestDoctorKnowsTheLedger(t *testing.T) {
+	t.Parallel()
+	for name, up := range map[string]func(*testing.T) *cluster{
+		"built in": func(t *testing.T) *cluster { return newCluster(t) },
+		"arbiters": func(t *testing.T) *cluster { return newCluster(t, func(o *lab.Options) { o.Remote = true }) },
+		"etcd":     func(t *testing.T) *cluster { return newClusterOnEtcd(t).cluster },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := up(t)
+			holder, backup := "db1", "db2"
+			if c.holder() != holder {
+				holder, backup = backup, holder
+			}
+			c.stopDaemon(backup) // it still counts as beating when doctor begins
+			c.saysOf(holder, backup, `^warning +peer .*(no daemon runs there|its machine is up).* systemctl start solevip$`)
+			c.must(c.Start(backup))
+			c.whole()
+			c.must(c.PowerOff(holder))
+			c.answers(backup)
+			c.saysOf(backup, holder, `^problem +peer .* was fenced, and is off \(by `+backup+`: it stopped responding\)`)
+		})
+	}
+}
+
 const doctorsPair = `
 cluster: {nodes: {lb1: {address: 192.0.2.1}, lb2: {address: 192.0.2.2}}}
 groups:

@@ -82,11 +82,9 @@ func (e etcds) healthy(i int) {
 	}
 }
 
-// TestLedgerOnEtcd runs the same nodes with a ledger that three etcd servers keep. A switchover and a
-// crash go as with the embedded one; while a majority of the servers answers, whatever happens to
-// them moves nothing.
-func TestLedgerOnEtcd(t *testing.T) {
-	t.Parallel()
+// newClusterOnEtcd brings up a cluster that holds the VIP, and the servers of its ledger.
+func newClusterOnEtcd(t *testing.T) etcds {
+	t.Helper()
 	for _, tool := range []string{"etcd", "etcdctl"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("needs %s (test/setup.sh unpacks it): %v", tool, err)
@@ -109,6 +107,16 @@ func TestLedgerOnEtcd(t *testing.T) {
 		e.start(i)
 	}
 	c.whole()
+	return e
+}
+
+// TestLedgerOnEtcd runs the same nodes with a ledger that three etcd servers keep. A switchover and a
+// crash go as with the embedded one; while a majority of the servers answers, whatever happens to
+// them moves nothing.
+func TestLedgerOnEtcd(t *testing.T) {
+	t.Parallel()
+	e := newClusterOnEtcd(t)
+	c := e.cluster
 	// How brief it is depends on etcd's disks and elections, so it is a figure and not a limit.
 	before := c.epoch(c.holder())
 	c.tookOver(c.play(lab.SwitchedOver, 0), before, "released")

@@ -136,8 +136,12 @@ func (r Runner) watch(interrupt context.Context, label string, s database.Step) 
 
 // brief is the beginning of a step's text. The plan has all of it.
 func brief(text string) string {
-	if i := strings.IndexAny(text, ";:"); i > 0 {
-		return text[:i] + " ..."
+	const most = 72 // bytes
+	if len(text) <= most {
+		return text
+	}
+	if blank := strings.LastIndexByte(text[:most], ' '); blank > 0 {
+		return text[:blank] + " ..."
 	}
 	return text
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/doctor"
@@ -76,6 +75,9 @@ func (e *exam) ownGroups() []config.Group {
 	return slices.DeleteFunc(slices.Clone(e.Conf.Groups), func(g config.Group) bool { return !g.MayHold(e.Node) })
 }
 
+// sent reports whether the test packets left this node.
+func (p *advertPath) sent() bool { return p.err == nil && p.trial.Unsent == nil }
+
 func (p *advertPath) unicast() bool { return len(p.options.Peers) > 0 }
 
 func (e *exam) judgeAdverts(p *advertPath) []doctor.Finding {
@@ -90,16 +92,9 @@ func (e *exam) judgeAdverts(p *advertPath) []doctor.Finding {
 		if slices.Contains(p.trial.Replied, e.EchoName(m)) {
 			a.Replied = append(a.Replied, m)
 		}
-		if u := e.status.Upgrade; e.beats(m) && (u == nil || !slices.Contains(u.WaitsFor, m)) {
+		if u := e.status.Upgrade; doctor.Beats(e.status, m) && (u == nil || !slices.Contains(u.WaitsFor, m)) {
 			a.Running = append(a.Running, m)
 		}
 	}
 	return a.Judge()
-}
-
-// beats reports whether the ledger shows that a node's daemon runs.
-func (e *exam) beats(node string) bool {
-	return e.status.Quorum && slices.ContainsFunc(e.status.Nodes, func(n api.Machine) bool {
-		return n.Name == node && n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced
-	})
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // OtherLedger warns that a file names another ledger than the one that a state directory belongs
@@ -20,7 +21,7 @@ func OtherLedger(file, stateDir string, conf config.Config) config.Errors {
 	if doubt == nil || !doubt.Certain() {
 		return nil
 	}
-	p := config.Problem{File: file, Key: "ledger", What: doubt.What(), Hint: doubt.Remedy()}
+	p := config.Problem{Code: problem.OtherLedger, File: file, Key: "ledger", Section: "ledger", What: doubt.What(), Hint: doubt.Remedy()}
 	if note.Seal != "" {
 		p.Hint = "finish the move: solevip ledger import with this file, then restart the daemons, holders last"
 	}
@@ -33,7 +34,7 @@ func (e *exam) lookAtLedger() (found []doctor.Finding) {
 		return nil
 	}
 	for _, p := range OtherLedger(e.Flags.Config, e.Flags.StateDir, e.Conf) {
-		found = append(found, doctor.Finding{Level: doctor.Problem, About: "ledger", What: p.What, Remedy: p.Hint})
+		found = append(found, doctor.Finding{Level: doctor.Problem, Code: p.Code, About: "ledger", What: p.What, Remedy: p.Hint})
 	}
 	return found
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Misdirected are the fence devices that cut another node than the file says, as the daemon that runs
@@ -32,6 +33,7 @@ func Misdirected(ctx context.Context, file string, is reload.InForce) (all []con
 		for _, p := range n.FencePaths {
 			if p.Cuts != "" {
 				all = append(all, config.Problem{
+					Code: problem.FileMistake, Section: "fencing",
 					File: file, Key: "fencing." + n.Name, What: fmt.Sprintf("%s cuts %s, not %s", p.Device, p.Cuts, n.Name), Hint: "correct its address",
 				})
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip"
 	"github.com/solevip/solevip/vrrp"
 )
@@ -26,8 +27,7 @@ func (p *advertPath) otherRouters() (active []string, rivals []doctor.Finding) {
 		case slices.ContainsFunc(r.Addresses, listed):
 			active = append(active, r.group)
 		default:
-			what, remedy, _ := strings.Cut(api.RivalText(h.From, r.VRID, h.Advert.Addresses), "; ")
-			rivals = append(rivals, doctor.Finding{Level: doctor.Problem, About: "group " + r.group, What: what, Remedy: remedy})
+			rivals = append(rivals, doctor.Of(doctor.Problem, "group "+r.group, api.Rival(h.From, r.VRID, h.Advert.Addresses)))
 		}
 	}
 	return active, rivals
@@ -54,7 +54,7 @@ func (e *exam) lookAtNeighbours(ctx context.Context, paths []*advertPath) (out [
 	defer cancel()
 	found, err := vip.WhoHas(ctx, free)
 	if err != nil {
-		out = append(out, doctor.Finding{Level: doctor.Unknown, About: "addresses", What: "can't tell whether other machines have them: " + firstLineOf(err)})
+		out = append(out, doctor.Finding{Level: doctor.Unknown, Code: problem.NotChecked, About: "addresses", What: "can't tell whether other machines have them: " + firstLineOf(err)})
 	}
 	for _, a := range free {
 		if s, taken := found[a.Key]; taken {
@@ -66,7 +66,7 @@ func (e *exam) lookAtNeighbours(ctx context.Context, paths []*advertPath) (out [
 
 func takenAddress(a netip.Addr, mac, link string) doctor.Finding {
 	return doctor.Finding{
-		Level: doctor.Problem, About: "address " + a.String(),
+		Level: doctor.Problem, Code: problem.AddressContested, About: "address " + a.String(),
 		What:   fmt.Sprintf("another machine has it (MAC address %s, on %s), and no advert for it was heard within %v", mac, link, listenTime),
 		Remedy: "take the address away there, unless that machine is a member of the group",
 	}
@@ -87,12 +87,12 @@ func (e *exam) lookAtHeldAddresses(ctx context.Context) (out []doctor.Finding) {
 	defer cancel()
 	found, err := vip.WhoHas(ctx, held)
 	if err != nil {
-		return []doctor.Finding{{Level: doctor.Unknown, About: "addresses", What: "can't tell whether their holders answer: " + firstLineOf(err)}}
+		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "addresses", What: "can't tell whether their holders answer: " + firstLineOf(err)}}
 	}
 	for _, a := range held {
 		if _, answers := found[a.Key]; !answers {
 			out = append(out, doctor.Finding{
-				Level: doctor.Problem, About: "address " + a.IP().String(), What: fmt.Sprintf("%s holds it, but nobody answers for it on %s", holders[a.Key], a.Interface),
+				Level: doctor.Problem, Code: problem.AddressUnanswered, About: "address " + a.IP().String(), What: fmt.Sprintf("%s holds it, but nobody answers for it on %s", holders[a.Key], a.Interface),
 				Remedy: "check the VLAN of both nodes, and ARP inspection or port security at the switch",
 			})
 		}

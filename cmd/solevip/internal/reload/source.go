@@ -257,11 +257,7 @@ func (s *Source) mistakes(err error) []string {
 	if bad, ok := errors.AsType[config.Errors](err); ok {
 		return s.brief(linesOf(bad), 0)
 	}
-	text := err.Error()
-	if remedy, ok := hint.Of(err); ok {
-		text += "; " + remedy
-	}
-	return s.brief([]string{strings.ReplaceAll(text, "\n", "; ")}, 0)
+	return s.brief([]string{strings.ReplaceAll(hint.Problem(err).String(), "\n", "; ")}, 0)
 }
 
 func linesOf(all config.Errors) (lines []string) {

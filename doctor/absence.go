@@ -1,0 +1,231 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// Contact is how far a trial got at another node. The furthest of all its paths counts.
+type Contact int
+
+// The contacts, in order.
+const (
+	NotTried       Contact = iota
+	NoAnswer               // nothing came back
+	MachineAnswers         // on a port that says nothing about the daemon
+	NobodyListens          // a port of the daemon refused the connection
+	PortAccepts            // a port of the daemon took the connection, as the kernel does for a frozen process
+	DaemonAnswers
+)
+
+// Other is another node of the cluster, with all that the trials showed of it.
+type Other struct {
+	Name    string
+	Contact Contact
+	Refuses string    // the address at which nobody listens
+	Paths   []Finding // of each path that was tried
+	Fence   Fence     // zero if no device was checked
+}
+
+// Standing is what is to be said of another node, once the ledger and all trials are put together.
+type Standing struct {
+	Node string
+	// Findings replace those of its paths and of its fence devices.
+	Findings []Finding
+	// Summary is the code of the finding that says why the node is out of service; "" if it serves.
+	Summary api.Code
+	// Excused says that the ledger explains why its paths fail, so they prove nothing of a firewall.
+	Excused bool
+	// Gone says that its daemon did not answer.
+	Gone bool
+}
+
+// Beats reports whether the ledger shows that a node's daemon runs.
+func Beats(s api.Status, node string) bool {
+	n, known := inLedger(s, node)
+	return known && beats(n)
+}
+
+// Absent reports whether the ledger shows that a node's daemon does not take part.
+func Absent(s api.Status, node string) bool {
+	n, known := inLedger(s, node)
+	return known && !beats(n)
+}
+
+func beats(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced }
+
+// inLedger is a node as the ledger has it now. Without a quorum, that is not known.
+func inLedger(s api.Status, node string) (_ api.Machine, known bool) {
+	i := slices.IndexFunc(s.Nodes, func(n api.Machine) bool { return n.Name == node })
+	if i < 0 || !s.Quorum || !s.Protected() {
+		return api.Machine{}, false
+	}
+	return s.Nodes[i], true
+}
+
+// Judge has one finding for a node that is off, silent, stopped or on standby. Only a node that runs
+// keeps a finding for each path. The status is zero where no daemon runs.
+func (o Other) Judge(s api.Status) Standing {
+	n, known := inLedger(s, o.Name)
+	absent := known && !beats(n)
+	var sum Finding
+	// The trials are younger than the ledger, so an answer counts first.
+	switch {
+	case known && !absent && n.Standby == "", !known && (o.Contact == NotTried || o.Contact >= PortAccepts):
+		return Standing{Node: o.Name, Findings: slices.Concat(o.Paths, o.fence())}
+	case known && !absent:
+		return o.running(o.line(Warning, said(s, standby(n))))
+	case o.Contact == DaemonAnswers:
+		return o.running(o.apart(n))
+	case o.Contact == PortAccepts:
+		sum = o.hangs()
+	case n.Standby != "" && !n.Fenced:
+		sum = o.resting(n)
+	case o.Contact >= MachineAnswers:
+		sum = o.stopped(n, known)
+	case n.Fenced:
+		sum = o.line(Problem, fenced(s, o.Name))
+	case known:
+		sum = o.silent(n)
+	default:
+		sum = o.unanswered()
+	}
+	if cycle := said(s, api.Problem{Code: problem.NodeLeftOff, Node: o.Name}); cycle.What != "" && o.Contact <= NoAnswer {
+		sum.What += "; " + cycle.What
+	}
+	out := Standing{Node: o.Name, Findings: []Finding{sum}, Summary: sum.Code, Excused: known, Gone: true}
+	// A device that fails matters until the node is proved off. One that works is news only on a first look.
+	if quoted := o.Fence.Off && o.Contact == NoAnswer; o.Fence.Fails && sum.Code != problem.NodeFenced || !known && !quoted {
+		out.Findings = append(out.Findings, o.fence()...)
+	}
+	return out
+}
+
+func (o Other) line(level Level, p api.Problem) Finding {
+	return Of(level, "peer "+o.Name, p).of(o.Name)
+}
+
+func (o Other) fence() []Finding {
+	if o.Fence.Node == "" {
+		return nil
+	}
+	return []Finding{o.Fence.Judge()}
+}
+
+// running is for a node whose daemon runs, and does not serve. A path that fails is still news.
+func (o Other) running(sum Finding) Standing {
+	failed := slices.DeleteFunc(slices.Concat(o.Paths, o.fence()), func(f Finding) bool { return f.Level == OK })
+	return Standing{Node: o.Name, Findings: append([]Finding{sum}, failed...), Summary: sum.Code}
+}
+
+// fenced says who proved a node off, and why.
+func fenced(s api.Status, node string) api.Problem {
+	i := slices.IndexFunc(s.Fences, func(f api.Fence) bool { return f.Target == node && f.State == "off" })
+	if i < 0 {
+		return said(s, verdict.Fenced(node, ""))
+	}
+	f := s.Fences[i]
+	by := f.By
+	if f.Operator != "" {
+		by = "operator " + f.Operator
+	}
+	p := verdict.Fenced(node, "by "+by+": "+cmp.Or(f.Reason, "it stopped responding"))
+	p.Remedy = verdict.Fenced(node, f.Reason).Remedy
+	return p
+}
+
+// said is a problem in the words of the status, if that has it.
+func said(s api.Status, p api.Problem) api.Problem {
+	if i := slices.IndexFunc(s.Problems, func(q api.Problem) bool { return q.Code == p.Code && q.Node == p.Node }); i >= 0 {
+		return s.Problems[i]
+	}
+	return p
+}
+
+func standby(n api.Machine) api.Problem {
+	return api.Problem{
+		Code: problem.NodeOnStandby, Node: n.Name, What: fmt.Sprintf("%s is on standby (%s)", n.Name, n.Standby),
+		Remedy: "it takes nothing until", Command: problem.Solevip("node", "online", n.Name),
+	}
+}
+
+// resting is a node on standby that does not beat. An operator took it out, so it is no problem.
+func (o Other) resting(n api.Machine) Finding {
+	p := standby(n)
+	p.What, p.Remedy = p.What+", and is silent", "when the work is done, start the machine and its daemon, then"
+	if o.Contact >= MachineAnswers {
+		p.Remedy = "when the work is done, start its daemon, then"
+	}
+	return o.line(Warning, p)
+}
+
+// apart is a daemon that answers this node, and does not beat.
+func (o Other) apart(n api.Machine) Finding {
+	p := api.Problem{
+		Code: problem.NodeSilent, What: "its daemon answers, but does not beat in the ledger",
+		Remedy: "if that lasts, see there why", Command: problem.Solevip("doctor"), RunOn: o.Name,
+	}
+	if n.Fenced {
+		p.What = "was fenced; its daemon answers, but has not registered a new boot"
+	}
+	return o.line(Warning, p)
+}
+
+func (o Other) hangs() Finding {
+	return o.line(Problem, api.Problem{
+		Code: problem.DaemonHangs, What: "is silent: its daemon accepts connections, but does not answer",
+		Remedy: "see there why", Command: problem.Solevip("doctor"), RunOn: o.Name,
+	})
+}
+
+// stopped is a machine that is up, and shows no sign of a daemon.
+func (o Other) stopped(n api.Machine, known bool) Finding {
+	p := api.Problem{Code: problem.DaemonStopped, What: "no daemon runs there: nobody listens at " + o.Refuses, Remedy: "start it"}
+	if known {
+		p.Remedy, p.Command, p.RunOn = "start it there", problem.Command("systemctl", "start", "solevip"), o.Name
+	}
+	if o.Contact == MachineAnswers {
+		p.What, p.Remedy = "its machine is up, but its daemon is silent", "if it runs, solevip doctor there says why; otherwise start it there"
+	}
+	if n.Fenced {
+		p.What = "was fenced, and is on again; " + p.What
+	}
+	return o.line(Warning, p)
+}
+
+// silent is a node that does not beat, and of which nothing else was heard. Nothing proves it off.
+func (o Other) silent(n api.Machine) Finding {
+	p, level := verdict.Silent(o.Name), Problem
+	if n.BeatAgeMS < 0 {
+		p.What = o.Name + " has never joined the cluster"
+	}
+	switch {
+	case o.Fence.Off:
+		p.What, p.Remedy, p.Command, p.RunOn = p.What+", and its fence device says that it is off", "find out why, then switch the machine on", "", ""
+	case o.Contact == NotTried: // this node needs no path to it
+		level = Warning
+	default:
+		p.What += ", and answers on no path"
+	}
+	return o.line(level, p)
+}
+
+// unanswered is a node that answers on no path, while no ledger says why.
+func (o Other) unanswered() Finding {
+	p := api.Problem{
+		Code: problem.PeerUnreachable, What: "answers on no path, and this node can't read the reason from a ledger",
+		Remedy: "check that the machine is up and runs solevip; if it does, check its address in the file and the network between the two",
+	}
+	switch {
+	case o.Fence.Off:
+		p.What, p.Remedy = "answers on no path, and its fence device says that it is off", "find out why, then switch the machine on"
+	case len(o.Paths) == 1:
+		return o.Paths[0]
+	}
+	return o.line(Worst(o.Paths), p)
+}

@@ -1,0 +1,33 @@
+package problem
+
+// Only doctor looks for these.
+const (
+	NotChecked        Code = "not-checked"
+	NoDaemon          Code = "no-daemon"
+	DaemonStopped     Code = "daemon-stopped"
+	DaemonHangs       Code = "daemon-hangs"
+	OtherRelease      Code = "other-release"
+	UpgradeWaits      Code = "upgrade-waits"
+	OtherLedger       Code = "other-ledger"
+	FileChanged       Code = "file-changed"
+	PeerUnreachable   Code = "peer-unreachable"
+	PeerRejects       Code = "peer-rejects"
+	PortBlocked       Code = "port-blocked"
+	AdvertsUnanswered Code = "adverts-unanswered"
+	FenceDeviceFails  Code = "fence-device-fails"
+	FirewallRule      Code = "firewall-rule"
+	AddressUnanswered Code = "address-unanswered"
+	AddressUnmanaged  Code = "address-unmanaged"
+	OwnAddressMissing Code = "own-address-missing"
+	InterfaceDown     Code = "interface-down"
+	OtherManager      Code = "other-manager"
+	KernelSetting     Code = "kernel-setting"
+	Unsupported       Code = "platform-unsupported"
+	ClockSlewed       Code = "clock-slewed"
+	StateDiskFull     Code = "state-disk-full"
+	StateDiskSlow     Code = "state-disk-slow"
+	StateInMemory     Code = "state-in-memory"
+	NewBootUndecided  Code = "new-boot-undecided"
+	PowerButton       Code = "power-button"
+	UnitSetting       Code = "unit-setting"
+)
