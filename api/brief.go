@@ -2,75 +2,37 @@ package api
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
-// causes are why a device could not prove a node off: what its error has in it, and what that means to an operator.
-// The first that matches counts, so that what a human can mend comes before what follows from it.
-var causes = []struct {
-	says  *regexp.Regexp
-	means string
-}{
-	{regexp.MustCompile(`refuses the user name, password`), "wrong user name, password or rights"},
-	{regexp.MustCompile(`certificate isn't trusted`), "its certificate isn't trusted"},
-	{regexp.MustCompile(`accepts none of the cipher suites`), "no cipher suite in common"},
-	{regexp.MustCompile(`has no free session`), "it has no free session"},
-	{regexp.MustCompile(`may cut another machine`), "it may cut another machine"},
-	{regexp.MustCompile(`said off while its node was running`), "it said off while the node was running"},
-	{regexp.MustCompile(`it says off, and may not know`), "it says off, and may not know"},
-	{regexp.MustCompile(`it is still starting`), "it is still starting"},
-	{regexp.MustCompile(`the right to fence was lost`), "called off"},
-	{regexp.MustCompile(`not off [0-9.]+[mµ]?s after the command`), "it says on"},
-	{regexp.MustCompile(`no answer|time limit|silence after the command`), "no answer"},
-	{regexp.MustCompile(`says neither on nor off`), "it says neither on nor off"},
-}
+// FenceCause is why one level of fence devices proved nothing: the device, a code, and a few words.
+type FenceCause = problem.FenceCause
 
-// causeLimit is how much of an error is shown that isn't among the causes, in characters.
-const causeLimit = 80
-
-// cause is an error of a fence device in a few words.
-func cause(text string) string {
-	for _, c := range causes {
-		if c.says.MatchString(text) {
-			return c.means
-		}
-	}
-	if runes := []rune(text); len(runes) > causeLimit {
-		return string(runes[:causeLimit]) + "…"
-	}
-	return text
-}
-
-var (
-	// levelBegins is where a fence's detail comes to the next level.
-	levelBegins = regexp.MustCompile(`(?:^|; )level [0-9]+: `)
-	// action is what a device was asked for; its name stands before it.
-	action = regexp.MustCompile(` (?:status|off|on)$`)
-)
+// FenceCauses lists one [FenceCause] for each level that failed. Its method All returns them.
+type FenceCauses = problem.FenceCauses
 
 // Cause is why a fence failed, in a few words for each level: "ipmi 10.1.0.5: no answer". Detail has all of it.
 func (f Fence) Cause() string {
-	var out []string
-	for _, level := range levelBegins.Split(f.Detail, -1) {
-		device, text, found := strings.Cut(level, ": ")
-		switch {
-		case level == "":
-		case found:
-			out = append(out, action.ReplaceAllString(device, "")+": "+cause(text))
-		default:
-			out = append(out, cause(level))
-		}
+	if f.Causes == "" { // an older daemon answered
+		return problem.LegacyFenceCauses(f.Detail).String()
 	}
-	return strings.Join(slices.Compact(out), "; ")
+	return f.Causes.String()
 }
 
 // Cause is why a check of a device failed, in a few words.
-func (p FencePath) Cause() string { return p.Device + ": " + cause(p.Error) }
+func (p FencePath) Cause() string {
+	if p.Code == "" { // an older daemon answered
+		return problem.LegacyFenceCause(p.Level, p.Device, p.Error).String()
+	}
+	return p.Device + ": " + p.Why
+}
 
-// Brief is a text of the status, with a few words instead of all that fence devices said.
+// Brief is a text of the status, with a few words instead of all that fence devices said. Only
+// the texts of an older daemon need it.
 func (s Status) Brief(text string) string {
 	for _, f := range s.Fences {
 		if f.State == "failed" && f.Detail != "" {

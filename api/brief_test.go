@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -65,5 +66,16 @@ func TestSettledFencesAreNoNews(t *testing.T) {
 	}
 	if strings.Join(got, " ") != "db1 db2 db3" {
 		t.Errorf("news are %v", got)
+	}
+}
+
+func TestCausesAreAnArrayInJSON(t *testing.T) {
+	const causes = `"causes":[{"level":2,"device":"pdu","code":"of-a-later-release","what":"it is on fire"}]`
+	var f api.Fence
+	if err := json.Unmarshal([]byte(`{"detail":"level 1: x: no answer",`+causes+`}`), &f); err != nil || f.Cause() != "pdu: it is on fire" {
+		t.Fatalf("%q, %v", f.Cause(), err)
+	}
+	if text, err := json.Marshal(f); err != nil || !strings.Contains(string(text), causes) {
+		t.Errorf("%s, %v", text, err)
 	}
 }

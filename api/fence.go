@@ -11,6 +11,10 @@ type FencePath struct {
 	Cuts       string `json:"cuts,omitempty"`     // the node whose machine that is, if it is another's
 	Error      string `json:"error,omitempty"`
 	CheckAgeMS int64  `json:"check_age_ms"`
+	// Code is why the check failed, Why the same in a few words, and Remedy the next step.
+	Code   Code   `json:"code,omitempty"`
+	Why    string `json:"why,omitempty"`
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // FenceTestRequest asks for a node's fence devices to be read.

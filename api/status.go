@@ -221,6 +221,10 @@ type Fence struct {
 	// Times is how many attempts failed alike, if there were several: the first at First, the last at At.
 	Times int    `json:"times,omitempty"`
 	First string `json:"first,omitempty"`
+	// Causes says for each level why a fence failed. Code and Remedy are those of the first.
+	Causes FenceCauses `json:"causes,omitempty"`
+	Code   Code        `json:"code,omitempty"`
+	Remedy string      `json:"remedy,omitempty"`
 }
 
 // Exit codes of `solevip status`, by what they say.

@@ -133,6 +133,7 @@ type Cycled struct {
 	Rival  Rival    `json:"rival,omitzero"` // for CycleAbandoned
 	Method string   `json:"method,omitempty"`
 	Detail string   `json:"detail,omitempty"`
+	Causes string   `json:"causes,omitempty"` // of a cut that failed, from [Record.CausesToRecord]
 	At     int64    `json:"at,omitempty"`
 }
 
@@ -256,6 +257,7 @@ func (c Cycled) apply(r Record) (Record, error) {
 	n := r.Nodes[c.Target]
 	f, open := r.OpenCycle(c.Target)
 	f.State, f.Outcome, f.Method, f.Detail, f.At = FenceFailed, "unknown", c.Method, c.Detail, c.At
+	f.Causes = c.Causes
 	switch {
 	case !n.Cycle.Owed || n.Cycle.Serial != c.Seen:
 		return r, refuse(Stale, "the power cycle of %s changed since it was read (%d, now %d)", c.Target, c.Seen, n.Cycle.Serial)

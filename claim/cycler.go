@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Cycler brings evidence about the last writer of a database, when no node takes the group and so
@@ -245,11 +246,13 @@ func (c *Cycler) report(s Situation) Action {
 		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
 	default:
 		e.Off, e.Outcome, e.Detail = false, "unknown", fmt.Sprintf("the device says off, and %s went on beating", node)
+		e.Causes = problem.ListFenceCauses(problem.NewFenceCause(0, e.Method, problem.FenceFalseOff, ""))
 	}
+	causes := s.Record.CausesToRecord(e.Causes)
 	if !e.Commanded {
-		return Propose{arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleUntouched, Method: e.Method, Detail: e.Detail}}
+		return Propose{arbiter.Cycled{Boot: c.Self, Target: node, Seen: n.Cycle.Serial, End: arbiter.CycleUntouched, Method: e.Method, Detail: e.Detail, Causes: causes}}
 	}
-	return Propose{arbiter.Report{Boot: c.Self, Target: e.Suspect, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail}}
+	return Propose{arbiter.Report{Boot: c.Self, Target: e.Suspect, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail, Causes: causes}}
 }
 
 // outwaits reports whether an old result is kept, because the ledger is back and the wait after its

@@ -64,6 +64,7 @@ type Fenced struct {
 	Outcome   string // off, not-off, unknown
 	Method    string
 	Detail    string
+	Causes    problem.FenceCauses // why it is not off
 }
 
 // Revived is what came of a [Revive].

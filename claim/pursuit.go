@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -84,7 +85,7 @@ func (p *pursuit) ended(now time.Duration, e Fenced) {
 	}
 	if !e.Off {
 		p.misses++
-		p.retryAt, p.failure = now+backoff(p.misses), e.Outcome+": "+e.Detail
+		p.retryAt, p.failure = now+backoff(p.misses), cmp.Or(e.Causes.String(), e.Outcome+": "+e.Detail)
 	}
 }
 
@@ -111,6 +112,7 @@ func (p *pursuit) report(known *facts, open arbiter.Fence) Action {
 	}
 	return Propose{arbiter.Report{
 		Boot: known.cfg.Self, Target: e.Suspect, Group: open.Group, Epoch: open.Epoch, Method: e.Method, Outcome: e.Outcome, Detail: e.Detail,
+		Causes: known.rec.CausesToRecord(e.Causes),
 	}}
 }
 

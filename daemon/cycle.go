@@ -108,7 +108,7 @@ func (v *view) leftOff() (out []api.Problem) {
 }
 
 func outcomeOfFence(target arbiter.Boot, r fence.Result) claim.Fenced {
-	return claim.Fenced{Suspect: target, Off: r.Outcome == fence.Off, Commanded: r.Commanded, Outcome: r.Outcome.String(), Method: r.Method, Detail: r.Detail}
+	return claim.Fenced{Suspect: target, Off: r.Outcome == fence.Off, Commanded: r.Commanded, Outcome: r.Outcome.String(), Method: r.Method, Detail: r.Detail, Causes: r.Causes}
 }
 
 // mayCut reads the ledger afresh, and then asks the loop, right before a command to cut the power.

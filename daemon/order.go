@@ -136,7 +136,7 @@ func (d *Daemon) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	c.Result = fence.Run(ctx, plan, shot, guard, log)
 	c.took = time.Since(began)
 	d.fenced(shot.Target, c.Result, c.took)
-	d.client.conclude(ctx, c.report(o))
+	d.client.conclude(ctx, c.report(o, d.client.newest()))
 	d.post(func(time.Duration) { delete(d.orders, o.Target) })
 	if thenOn && c.Outcome == fence.Off {
 		c.on = d.client.thenOn(ctx, plan, shot, o, c.Result, log)
@@ -154,11 +154,11 @@ type carried struct {
 }
 
 // report is what the ledger is to know of a shot.
-func (c carried) report(o arbiter.Order) arbiter.Command {
+func (c carried) report(o arbiter.Order, r arbiter.Record) arbiter.Command {
 	if c.Outcome == fence.Off {
 		return arbiter.Clear{Boot: o.Boot, Suspect: o.Target, Evidence: arbiter.PowerOffVerified, Method: c.Method, Detail: c.Detail}
 	}
-	return arbiter.Report{Boot: o.Boot, Target: o.Target, Method: c.Method, Outcome: c.Outcome.String(), Detail: c.Detail}
+	return arbiter.Report{Boot: o.Boot, Target: o.Target, Method: c.Method, Outcome: c.Outcome.String(), Detail: c.Detail, Causes: r.CausesToRecord(c.Causes)}
 }
 
 func (c carried) answer(node string) (api.FenceOffAnswer, error) {

@@ -19,7 +19,8 @@ import (
 type paths map[string]path
 
 type path struct {
-	fault  error // why no level works
+	fault  error        // why no level works
+	causes fence.Causes // the same, with codes and in a few words
 	checks []checked
 }
 
@@ -81,7 +82,8 @@ func (c *client) check(ctx context.Context, plan *fence.Plan, look fence.Shot) [
 	isOff := levelsOff(checks)
 	for i, h := range checks {
 		if wasOff[h.Level] && isOff[h.Level] {
-			checks[i].Err = fmt.Errorf("it says off, and %s is running: the device controls another machine, or reports a wrong state", look.Target)
+			checks[i].Err = problem.Mark(problem.FenceFalseOff,
+				fmt.Errorf("it says off, and %s is running: the device controls another machine, or reports a wrong state", look.Target))
 		}
 	}
 	return checks
@@ -142,7 +144,7 @@ func busy(checks []fence.Health) bool {
 }
 
 func newPath(now time.Duration, checks []fence.Health) path {
-	p := path{fault: fence.Fault(checks)}
+	p := path{fault: fence.Fault(checks), causes: fence.FaultCauses(checks)}
 	for _, h := range checks {
 		p.checks = append(p.checks, checked{h, now})
 	}
@@ -189,6 +191,8 @@ func (p path) status(now time.Duration, recorded map[string]arbiter.Device) []ap
 			Level: c.Level, Device: c.Device, OK: c.Ready(), Power: c.Power.String(), Identity: c.Identity,
 			Recorded: recorded[c.Device].Identity, Cuts: fence.Cuts(c.Err), CheckAgeMS: (now - c.at).Milliseconds(),
 		}
+		cause := c.Cause()
+		s.Code, s.Why, s.Remedy = cause.Code, cause.What, cause.Remedy()
 		if c.Err != nil {
 			s.Error = c.Err.Error()
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -160,12 +161,12 @@ func (d *Daemon) fence(g *group, a claim.Fence) {
 	d.task(func(context.Context) {
 		defer stop(nil)
 		done := claim.Fenced{Suspect: a.Suspect, Outcome: fence.Unknown.String(), Detail: "no fence device is configured for " + a.Suspect.Node}
+		done.Causes = problem.ListFenceCauses(problem.FenceCause{Code: problem.NoFenceDevice, What: done.Detail})
 		if plan != nil {
 			began := time.Now()
 			r := fence.Run(ctx, plan, shot, guard, d.o.Log.With("component", "fence"))
 			d.fenced(shot.Target, r, time.Since(began))
-			done.Off, done.Outcome = r.Outcome == fence.Off, r.Outcome.String()
-			done.Method, done.Detail, done.Commanded = r.Method, r.Detail, r.Commanded
+			done = outcomeOfFence(a.Suspect, r)
 		}
 		d.post(func(now time.Duration) { d.step(now, g, done) })
 	})

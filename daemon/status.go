@@ -322,7 +322,10 @@ func fenceStatus(f arbiter.Fence) api.Fence {
 	if f.Evidence == arbiter.OperatorAttested && f.Operator == "" { // an attestation is no order, and has no device
 		f.Operator, f.Reason = strings.TrimPrefix(f.Method, "operator "), f.Detail
 	}
+	why := f.Why()
+	first := why.First()
 	return api.Fence{
+		Code: first.Code, Remedy: first.Remedy(), Causes: why,
 		Target: f.Target.Node, Boot: f.Target.Kernel, By: f.By.Node, Group: f.Group, Epoch: f.Epoch, Method: f.Method,
 		Outcome: f.Outcome, Evidence: string(f.Evidence), Detail: f.Detail, Operator: f.Operator, Reason: f.Reason,
 		State: string(f.State), At: wallTime(f.At), Times: f.Times, First: wallTime(f.First),

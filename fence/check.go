@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,7 +29,7 @@ func Fault(checks []Health) error {
 	faults := map[int]error{} // by level, of its first device that isn't ready
 	for _, h := range slices.Backward(checks) {
 		if !h.Ready() {
-			faults[h.Level] = fmt.Errorf("%s: %v (power %v)", h.Device, h.Err, h.Power)
+			faults[h.Level] = fmt.Errorf("%s: %v (power %v)", h.Device, cmp.Or(h.Err, errUnclear), h.Power)
 		}
 	}
 	for _, h := range checks {

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Cut is [Run] for a power cycle, which gets no second attempt. So when something else switches the
@@ -24,6 +26,7 @@ func ReadOff(ctx context.Context, p *Plan, s Shot) Result {
 	defer done()
 	r := newRunner(p, s, slog.New(slog.DiscardHandler))
 	res := Result{Err: errors.New("no device proves anything without a command")}
+	cause := problem.NewFenceCause(0, "", problem.FenceNoResult, res.Err.Error())
 	for _, l := range p.levels {
 		if slices.ContainsFunc(l.devices, (*lane).needsCommand) {
 			continue
@@ -34,11 +37,13 @@ func ReadOff(ctx context.Context, p *Plan, s Shot) Result {
 			res.Detail = fmt.Sprintf("found off: read twice, %v apart", p.budgets.Confirm)
 			return res
 		}
+		cause = l.cause(ctx, res.Err)
 		if r.worst() == NotOff {
 			break
 		}
 	}
 	res.Outcome, res.Detail, res.Steps = r.worst(), oneLine([]error{res.Err}), r.steps
+	res.Causes = problem.ListFenceCauses(cause)
 	return res
 }
 
@@ -51,9 +56,9 @@ func (r *runner) readTwice(ctx context.Context, l level) error {
 	case err != nil:
 		return err
 	case !off:
-		return fmt.Errorf("%s: not off", r.notOff(l))
+		return &deviceError{device: r.notOff(l), err: errStillOn}
 	case !r.plan.trusts(l.number):
-		return fmt.Errorf("%s: %w", l.names(), ErrNotBelieved)
+		return &deviceError{device: l.names(), err: ErrNotBelieved}
 	}
 	return r.confirm(ctx, l)
 }

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Outcome is what is known of a node's power after a fence. Only Off is evidence.
@@ -154,13 +156,13 @@ var (
 	// ErrNoStatus is the status of a device that can't read power.
 	ErrNoStatus = errors.New("this device has no way to read the power")
 	// ErrRevoked wraps the guard's error: this node may not shoot any more.
-	ErrRevoked = errors.New("the right to fence was lost")
+	ErrRevoked = problem.Mark(problem.FenceCalledOff, errors.New("the right to fence was lost"))
 	// ErrOtherMachine is a device that doesn't say any more what it said when its machine was known.
-	ErrOtherMachine = errors.New("the device may cut another machine")
+	ErrOtherMachine = problem.Mark(problem.FenceOtherMachine, errors.New("the device may cut another machine"))
 	// ErrNotBelieved is a level that was off while its node was running; see [Plan.Distrust].
-	ErrNotBelieved = errors.New("it said off while its node was running, and still does: it cuts another machine, or lies")
+	ErrNotBelieved = problem.Mark(problem.FenceFalseOff, errors.New("it said off while its node was running, and still does: it cuts another machine, or lies"))
 	// ErrBusy is the check of devices that a fence is using.
-	ErrBusy = errors.New("a fence is using the devices")
+	ErrBusy = problem.Mark(problem.FenceCalledOff, errors.New("a fence is using the devices"))
 )
 
 // Level is devices that must all be off, say the two outlets of a machine with two supplies.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Guesser is a Device that may say off when it doesn't know the power. Its off counts only as the
@@ -17,7 +19,7 @@ type Guesser interface {
 }
 
 // ErrGuess is the off of a [Guesser] that follows no command of ours.
-var ErrGuess = errors.New("it says off, and may not know; see for yourself whether the machine has power")
+var ErrGuess = problem.Mark(problem.FenceMayGuess, errors.New("it says off, and may not know; see for yourself whether the machine has power"))
 
 // obeyed is the last command to switch off that a [Guesser] accepted. It was on until then: one that says
 // off is not commanded.
@@ -39,7 +41,7 @@ func (r *runner) believe(d *lane) error {
 	defer r.plan.mu.Unlock()
 	last, commanded := r.plan.obeyed[d]
 	if !commanded || last.boot != r.shot.Boot || time.Since(last.at) > r.plan.budgets.Total+betweenAttempts {
-		return fmt.Errorf("%s: %w (%s)", d.Name(), ErrGuess, g.Guesses())
+		return &deviceError{device: d.Name(), err: fmt.Errorf("%w (%s)", ErrGuess, g.Guesses())}
 	}
 	last.at = time.Now() // for as long as the other supply of the machine keeps the attempts going
 	r.plan.obeyed[d] = last

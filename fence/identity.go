@@ -65,7 +65,7 @@ func (r *runner) identify(ctx context.Context, l level) error {
 		says, err := d.identity(ctx, r.shot)
 		if err != nil {
 			r.note(l, d, ActionIdentity, at, err.Error())
-			return fmt.Errorf("%s: %w", d.Name(), err)
+			return &deviceError{device: d.Name(), err: err}
 		}
 		if says != "" {
 			r.note(l, d, ActionIdentity, at, says)

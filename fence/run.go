@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Action is what was done to a device.
@@ -45,6 +47,8 @@ type Result struct {
 	Steps     []Step
 	// Err is why it isn't off; nil when Outcome is Off. [ErrRevoked] when the guard said no.
 	Err error
+	// Causes has the same for programs, by level.
+	Causes Causes
 }
 
 // Run fences one node. The guard returns nil while this node may shoot: it is asked right before
@@ -61,6 +65,7 @@ func (r *runner) run(ctx context.Context) Result {
 	defer cancel()
 	var res Result
 	var failed []error
+	var causes []Cause
 	for _, l := range p.levels {
 		res.Method = l.method()
 		detail, err := r.level(ctx, l)
@@ -70,12 +75,13 @@ func (r *runner) run(ctx context.Context) Result {
 			return res
 		}
 		failed = append(failed, fmt.Errorf("level %d: %w", l.number, err))
+		causes = append(causes, l.cause(ctx, err))
 		if ctx.Err() != nil || errors.Is(err, ErrRevoked) {
 			break
 		}
 		r.log.Warn("fence level failed", "level", l.number, "devices", l.names(), "err", err)
 	}
-	res.Err = errors.Join(failed...)
+	res.Err, res.Causes = errors.Join(failed...), problem.ListFenceCauses(causes...)
 	res.Outcome, res.Detail, res.Steps, res.Commanded = r.worst(), oneLine(failed), r.steps, r.commanded
 	r.log.Error("node is not fenced", "outcome", res.Outcome, "detail", res.Detail)
 	return res
@@ -130,7 +136,7 @@ func (r *runner) level(ctx context.Context, l level) (string, error) {
 		return "", err
 	}
 	if off && !r.plan.trusts(l.number) {
-		return "", fmt.Errorf("%s: %w", l.names(), ErrNotBelieved)
+		return "", &deviceError{device: l.names(), err: ErrNotBelieved}
 	}
 	if off && readBefore {
 		return fmt.Sprintf("already off: read twice, %v apart", apart), nil
@@ -166,7 +172,7 @@ func (r *runner) read(ctx context.Context, l level) (bool, error) {
 		case err != nil:
 			return false, err
 		case power == PowerUnknown:
-			return false, fmt.Errorf("%s: the answer says neither on nor off", d.Name())
+			return false, &deviceError{device: d.Name(), err: errUnclear}
 		case power == PowerOn:
 			r.noteOn(d)
 		case power == PowerOff:
@@ -179,7 +185,9 @@ func (r *runner) read(ctx context.Context, l level) (bool, error) {
 	return all, nil
 }
 
-var errOnAgain = errors.New("was off, but not when read again")
+var errOnAgain = problem.Mark(problem.FenceStillOn, errors.New("was off, but not when read again"))
+
+var errStillOn = problem.Mark(problem.FenceStillOn, errors.New("not off"))
 
 // confirm reads a level that was off again, after the pause.
 func (r *runner) confirm(ctx context.Context, l level) error {
@@ -232,7 +240,7 @@ func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error
 		}
 		switch {
 		case err == nil && !off:
-			err = fmt.Errorf("%s: not off %v after the command", r.notOff(l), since(shot))
+			err = &deviceError{device: r.notOff(l), err: fmt.Errorf("%w %v after the command", errStillOn, since(shot))}
 			seen = err
 		case err == nil:
 			if err = r.confirm(ctx, l); err == nil {
@@ -308,7 +316,7 @@ func (r *runner) status(ctx context.Context, l level, d *lane) (PowerState, erro
 	}
 	if err != nil {
 		r.note(l, d, ActionStatus, at, err.Error())
-		return PowerUnknown, fmt.Errorf("%s status: %w", d.Name(), err)
+		return PowerUnknown, &deviceError{d.Name(), ActionStatus, err}
 	}
 	r.note(l, d, ActionStatus, at, power.String()+remark(d.Device))
 	return power, nil
@@ -333,7 +341,7 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 	switch {
 	case err != nil:
 		r.note(l, d, a, at, err.Error())
-		return fmt.Errorf("%s %s: %w", d.Name(), a, err)
+		return &deviceError{d.Name(), a, err}
 	case trustsAck(d.Device):
 		r.acked[d] = true
 		r.note(l, d, a, at, "acknowledged")

@@ -278,10 +278,29 @@ func (r *run) result(ctx context.Context, c Command) (Result, error) {
 	if ctx.Err() != nil {
 		cause = fmt.Errorf("killed: %w", context.Cause(ctx))
 	}
+	err := fmt.Errorf("run %s: %w", c.Path, cause)
 	if last := res.LastLine(); last != "" && !c.Quiet {
-		return res, fmt.Errorf("run %s: %w (last line: %s)", c.Path, cause, last)
+		return res, &outputError{err, last}
 	}
-	return res, fmt.Errorf("run %s: %w", c.Path, cause)
+	return res, err
+}
+
+// outputError is an error with the last line that the program wrote.
+type outputError struct {
+	err  error
+	last string
+}
+
+func (e *outputError) Error() string { return fmt.Sprintf("%v (last line: %s)", e.err, e.last) }
+
+func (e *outputError) Unwrap() error { return e.err }
+
+// WithoutOutput returns an error of [Run] without what the program wrote, which may hold a secret.
+func WithoutOutput(err error) error {
+	if e, is := errors.AsType[*outputError](err); is {
+		return e.err
+	}
+	return err
 }
 
 // Env is the environment that programs get: PATH as the daemon has it, a plain locale, and facts

@@ -30,6 +30,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/mask"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -153,7 +154,7 @@ func (d *Device) accepted(res proc.Result) error {
 var idle = regexp.MustCompile(`(?im)^success: already off`)
 
 // errIdle is the success of an agent that guesses: to it the machine was off by then.
-var errIdle = errors.New("the agent switched nothing off: it took the machine for off already")
+var errIdle = problem.Mark(problem.FenceMayGuess, errors.New("the agent switched nothing off: it took the machine for off already"))
 
 // CanStart asks the agent's metadata.
 func (d *Device) CanStart() error {
@@ -194,7 +195,7 @@ func (d *Device) Validate(ctx context.Context) error {
 
 func (d *Device) run(ctx context.Context, s fence.Shot, action string) (proc.Result, error) {
 	if err := proc.Check(d.agent.path); err != nil {
-		return proc.Result{}, err
+		return proc.Result{}, problem.Mark(problem.FenceUnusable, err)
 	}
 	res, err := proc.Run(ctx, proc.Command{
 		Path:    d.agent.path,
@@ -202,10 +203,13 @@ func (d *Device) run(ctx context.Context, s fence.Shot, action string) (proc.Res
 		Stdin:   d.input(action, s.Target),
 		Timeout: d.limit(action),
 	})
-	if err != nil {
-		return res, d.killed(res, err)
+	if err == nil {
+		return res, nil
 	}
-	return res, nil
+	if err = d.killed(res, err); ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
+		err = problem.Mark(problem.FenceProgramFailed, err)
+	}
+	return res, err
 }
 
 // limit is how long one run may take.
@@ -263,9 +267,9 @@ var noise = regexp.MustCompile(`(?m)^[0-9-]+ [0-9:,]+ (ERROR|WARNING): (validate
 func (d *Device) failed(res proc.Result) error {
 	res.Output = noise.ReplaceAll([]byte(d.scrub(string(res.Output))), nil) // before it is shortened
 	if last := res.LastLine(); last != "" {
-		return fmt.Errorf("exit status %d: %s", res.Code, last)
+		return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d: %s", res.Code, last))
 	}
-	return fmt.Errorf("exit status %d", res.Code)
+	return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d", res.Code))
 }
 
 // scrub removes the secrets from a text of the agent's.
@@ -280,15 +284,5 @@ func (d *Device) killed(res proc.Result, err error) error {
 	if output := string(res.Output); d.scrub(output) == output {
 		return err
 	}
-	text, _, _ := strings.Cut(err.Error(), " (last line: ")
-	return quietError{text, err}
+	return proc.WithoutOutput(err)
 }
-
-// quietError says less than its cause, and yet is what the cause is.
-type quietError struct {
-	text  string
-	cause error
-}
-
-func (e quietError) Error() string        { return e.text }
-func (e quietError) Is(target error) bool { return errors.Is(e.cause, target) }

@@ -35,11 +35,11 @@ const (
 
 // Errors that callers tell apart.
 var (
-	ErrAuth        = errors.New("the BMC refuses the user name, password or privilege")
-	ErrUnreachable = errors.New("no answer from the BMC")
-	ErrCipher      = errors.New("the BMC accepts none of the cipher suites")
-	ErrStarting    = errors.New("the BMC says off, and that it is still starting: it may not know yet")
-	ErrFull        = errors.New("the BMC has no free session; other programs keep them")
+	ErrAuth        = problem.Mark(problem.FenceLoginRefused, errors.New("the BMC refuses the user name, password or privilege"))
+	ErrUnreachable = problem.Mark(problem.FenceNoAnswer, errors.New("no answer from the BMC"))
+	ErrCipher      = problem.Mark(problem.FenceNoCipher, errors.New("the BMC accepts none of the cipher suites"))
+	ErrStarting    = problem.Mark(problem.FenceStarting, errors.New("the BMC says off, and that it is still starting: it may not know yet"))
+	ErrFull        = problem.Mark(problem.FenceNoSession, errors.New("the BMC has no free session; other programs keep them"))
 )
 
 // Options name a BMC and how to log in.

@@ -17,6 +17,7 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
@@ -246,6 +247,9 @@ func (d *Device) explain(ctx context.Context, err error) error {
 		return fmt.Errorf("%w at %s: %w", ErrUnreachable, d.address, context.Cause(ctx))
 	case ctx.Err() != nil:
 		return fmt.Errorf("ipmi session with %s: %w", d.address, context.Cause(ctx))
+	}
+	if _, refused := types.IsResponseError(err); refused {
+		return problem.Mark(problem.FenceRequestRefused, errors.New(flat(err)))
 	}
 	return errors.New(flat(err))
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // chassis is what matters here of a Chassis resource.
@@ -57,7 +58,7 @@ func (e *errand) power(s system) (fence.PowerState, error) {
 			e.remark.Store(&text)
 			return fence.PowerOn, nil
 		default:
-			return fence.PowerUnknown, fmt.Errorf("%s: PowerState %q says neither on nor off", c.path, c.PowerState)
+			return fence.PowerUnknown, unclear(c.path, c.PowerState)
 		}
 	}
 	if err := e.started(s); err != nil {
@@ -67,7 +68,7 @@ func (e *errand) power(s system) (fence.PowerState, error) {
 }
 
 // ErrStarting says that the BMC may not know the power yet.
-var ErrStarting = errors.New("the BMC says off, and that it is still starting: it may not know yet")
+var ErrStarting = problem.Mark(problem.FenceStarting, errors.New("the BMC says off, and that it is still starting: it may not know yet"))
 
 // started is nil unless the BMC says that it starts. OpenBMC calls system and chassis off until it has found
 // out. A BMC that doesn't show its state is one that has none to show.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/web"
 )
 
@@ -53,9 +54,9 @@ func (e *errand) explain(err error) error {
 	case isLost && e.ctx.Err() != nil:
 		return fmt.Errorf("redfish request to %s: %w", e.address, context.Cause(e.ctx))
 	case isLost && errors.Is(err, web.ErrRedirect):
-		return err
+		return problem.Mark(problem.FenceRequestRefused, err)
 	case isLost && errors.Is(err, web.ErrOldTLS):
-		return fmt.Errorf("the BMC at %s: %w", e.address, lost.err)
+		return problem.Mark(problem.FenceNoCipher, fmt.Errorf("the BMC at %s: %w", e.address, lost.err))
 	case isLost:
 		if err := untrusted(lost.err); err != nil {
 			return err
@@ -94,7 +95,7 @@ func (e *errand) get(path string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("GET %s: the answer isn't the JSON that is wanted: %w", path, err)
+		return problem.Mark(problem.FenceUnclear, fmt.Errorf("GET %s: the answer isn't the JSON that is wanted: %w", path, err))
 	}
 	return nil
 }
@@ -158,7 +159,7 @@ func (e *errand) refused(request string, resp *http.Response) error {
 	if r.code == http.StatusUnauthorized || r.code == http.StatusForbidden {
 		return fmt.Errorf("%w (user %s): %s", ErrAuth, e.username, r)
 	}
-	return r
+	return problem.Mark(problem.FenceRequestRefused, r)
 }
 
 // said is the message of an error response (DSP0266 §8.6).

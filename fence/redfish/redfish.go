@@ -38,11 +38,11 @@ const (
 
 // Errors that callers tell apart.
 var (
-	ErrAuth        = errors.New("the BMC refuses the user name, password or privilege")
-	ErrUnreachable = errors.New("no answer from the BMC")
-	ErrUntrusted   = errors.New("the BMC's certificate isn't trusted")
+	ErrAuth        = problem.Mark(problem.FenceLoginRefused, errors.New("the BMC refuses the user name, password or privilege"))
+	ErrUnreachable = problem.Mark(problem.FenceNoAnswer, errors.New("no answer from the BMC"))
+	ErrUntrusted   = problem.Mark(problem.FenceUntrusted, errors.New("the BMC's certificate isn't trusted"))
 	// ErrSystem says that the machine that is meant isn't behind this BMC, or can't be told from others.
-	ErrSystem = errors.New("not the system that is meant")
+	ErrSystem = problem.Mark(problem.FenceOtherMachine, errors.New("not the system that is meant"))
 )
 
 // Options name a BMC, how to log in, and which of its systems is meant.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // system is what matters here of a ComputerSystem resource.
@@ -36,13 +37,17 @@ func (s system) power() (fence.PowerState, error) {
 	switch {
 	case s.Status.State == "Absent":
 		// An empty slot of a chassis reads Off; where the machine went it doesn't say.
-		return fence.PowerUnknown, fmt.Errorf("%s is absent: its power says nothing about a machine", s.path)
+		return fence.PowerUnknown, problem.Mark(problem.FenceUnclear, fmt.Errorf("%s is absent: its power says nothing about a machine", s.path))
 	case s.PowerState == "Off":
 		return fence.PowerOff, nil
 	case slices.Contains(on, s.PowerState):
 		return fence.PowerOn, nil
 	}
-	return fence.PowerUnknown, fmt.Errorf("%s: PowerState %q says neither on nor off", s.path, s.PowerState)
+	return fence.PowerUnknown, unclear(s.path, s.PowerState)
+}
+
+func unclear(path, state string) error {
+	return problem.Mark(problem.FenceUnclear, fmt.Errorf("%s: PowerState %q says neither on nor off", path, state))
 }
 
 // can says why a system can't be asked for a kind of reset, or nil.
@@ -197,7 +202,7 @@ func (e *errand) reset(s system, kind string, to fence.PowerState, allowed func(
 		if power, _ := e.power(s); power == to {
 			return nil // some BMCs offer only what makes sense in the present state
 		}
-		return err
+		return problem.Mark(problem.FenceRequestRefused, err)
 	}
 	body, err := json.Marshal(map[string]string{"ResetType": kind})
 	if err != nil {

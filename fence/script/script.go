@@ -9,6 +9,7 @@ package script
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -64,7 +65,7 @@ func (d *Device) Name() string { return "script " + d.o.Path }
 // Status asks the program, after [Device.Check].
 func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, error) {
 	if err := d.Check(); err != nil {
-		return fence.PowerUnknown, err
+		return fence.PowerUnknown, problem.Mark(problem.FenceUnusable, err)
 	}
 	res, err := d.run(ctx, s, "status")
 	switch {
@@ -103,7 +104,7 @@ func (d *Device) order(ctx context.Context, s fence.Shot, action string) error {
 
 func (d *Device) run(ctx context.Context, s fence.Shot, action string) (proc.Result, error) {
 	args := append(append([]string{}, d.o.Args...), action)
-	return proc.Run(ctx, proc.Command{
+	res, err := proc.Run(ctx, proc.Command{
 		Path: d.o.Path,
 		Args: args,
 		Env: proc.Env(
@@ -114,12 +115,16 @@ func (d *Device) run(ctx context.Context, s fence.Shot, action string) (proc.Res
 		),
 		Timeout: d.o.Timeout,
 	})
+	if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
+		err = problem.Mark(problem.FenceProgramFailed, err)
+	}
+	return res, err
 }
 
 // failed is an exit status with the program's last word.
 func failed(res proc.Result) error {
 	if last := res.LastLine(); last != "" {
-		return fmt.Errorf("exit status %d: %s", res.Code, last)
+		return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d: %s", res.Code, last))
 	}
-	return fmt.Errorf("exit status %d", res.Code)
+	return problem.Mark(problem.FenceProgramFailed, fmt.Errorf("exit status %d", res.Code))
 }

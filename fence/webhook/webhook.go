@@ -181,12 +181,12 @@ func (d *Device) Status(ctx context.Context, s fence.Shot) (fence.PowerState, er
 		return fence.PowerUnknown, err
 	}
 	if len(body) > bodyLimit {
-		return fence.PowerUnknown, fmt.Errorf("status answer: more than %d bytes", bodyLimit)
+		return fence.PowerUnknown, problem.Mark(problem.FenceUnclear, fmt.Errorf("status answer: more than %d bytes", bodyLimit))
 	}
 	off, err := d.isOff.Match(body)
 	switch {
 	case err != nil:
-		return fence.PowerUnknown, fmt.Errorf("status answer: %w", err)
+		return fence.PowerUnknown, problem.Mark(problem.FenceUnclear, fmt.Errorf("status answer: %w", err))
 	case off:
 		return fence.PowerOff, nil
 	}
@@ -219,16 +219,34 @@ func (d *Device) send(ctx context.Context, r request, action string, s fence.Sho
 func (d *Device) exchange(c *http.Client, req *http.Request) ([]byte, error) {
 	resp, err := c.Do(req)
 	if err != nil {
-		return nil, web.WithoutURL(err)
+		return nil, unanswered(web.WithoutURL(err))
 	}
 	defer c.CloseIdleConnections()
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		return nil, fmt.Errorf("answer %s: %q", mask.Secrets(resp.Status, d.secrets), web.Said(resp.Body, d.secrets, errorLimit))
+		code := problem.FenceRequestRefused
+		if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
+			code = problem.FenceLoginRefused
+		}
+		return nil, problem.Mark(code, fmt.Errorf("answer %s: %q", mask.Secrets(resp.Status, d.secrets), web.Said(resp.Body, d.secrets, errorLimit)))
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, bodyLimit+1))
 	if err != nil {
-		return nil, fmt.Errorf("answer: %w", err)
+		return nil, problem.Mark(problem.FenceNoAnswer, fmt.Errorf("answer: %w", err))
 	}
 	return body, nil
+}
+
+// unanswered marks the error of a request that got no answer.
+func unanswered(err error) error {
+	code := problem.FenceNoAnswer
+	switch _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); {
+	case untrusted:
+		code = problem.FenceUntrusted
+	case errors.Is(err, web.ErrOldTLS):
+		code = problem.FenceNoCipher
+	case errors.Is(err, web.ErrRedirect):
+		code = problem.FenceRequestRefused
+	}
+	return problem.Mark(code, err)
 }

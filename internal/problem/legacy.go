@@ -1,8 +1,71 @@
 package problem
 
-import "strings"
+// This is the only file that reads sentences of this program: those that nodes of an older release
+// wrote, or that were written while such a node shared the ledger. The patterns match what was
+// released, and don't follow later changes of the words.
 
-// This is the only file that reads sentences: those that older nodes wrote into the ledger.
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// legacyFenceCodes say what a device's error had in it. The first that matches counts.
+var legacyFenceCodes = []struct {
+	says *regexp.Regexp
+	code Code
+}{
+	{regexp.MustCompile(`refuses the user name, password`), FenceLoginRefused},
+	{regexp.MustCompile(`certificate isn't trusted`), FenceUntrusted},
+	{regexp.MustCompile(`accepts none of the cipher suites`), FenceNoCipher},
+	{regexp.MustCompile(`has no free session`), FenceNoSession},
+	{regexp.MustCompile(`may cut another machine`), FenceOtherMachine},
+	{regexp.MustCompile(`said off while its node was running`), FenceFalseOff},
+	{regexp.MustCompile(`it says off, and may not know`), FenceMayGuess},
+	{regexp.MustCompile(`it is still starting`), FenceStarting},
+	{regexp.MustCompile(`the right to fence was lost`), FenceCalledOff},
+	{regexp.MustCompile(`not off [0-9.]+[mµ]?s after the command`), FenceStillOn},
+	{regexp.MustCompile(`no answer|time limit|silence after the command`), FenceNoAnswer},
+	{regexp.MustCompile(`says neither on nor off`), FenceUnclear},
+	{regexp.MustCompile(`^exit status [0-9]`), FenceProgramFailed},
+}
+
+// LegacyFenceCause returns the cause in the error text of one device.
+func LegacyFenceCause(level int, device, text string) FenceCause {
+	for _, row := range legacyFenceCodes {
+		if row.says.MatchString(text) {
+			return NewFenceCause(level, device, row.code, text)
+		}
+	}
+	return NewFenceCause(level, device, Other, text)
+}
+
+var (
+	// levelBegins is where a fence's detail comes to the next level.
+	levelBegins = regexp.MustCompile(`(?:^|; )level ([0-9]+): `)
+	// deviceAction is what a device was asked for; its name stands before it.
+	deviceAction = regexp.MustCompile(` (?:status|off|on)$`)
+)
+
+// LegacyFenceCauses returns the causes in the detail of a failed fence.
+func LegacyFenceCauses(detail string) FenceCauses {
+	var all []FenceCause
+	numbers := levelBegins.FindAllStringSubmatch(detail, -1)
+	for i, part := range levelBegins.Split(detail, -1) {
+		level := 0
+		if i > 0 {
+			level, _ = strconv.Atoi(numbers[i-1][1])
+		}
+		switch device, text, found := strings.Cut(part, ": "); {
+		case part == "":
+		case found:
+			all = append(all, LegacyFenceCause(level, deviceAction.ReplaceAllString(device, ""), text))
+		default:
+			all = append(all, LegacyFenceCause(level, "", part))
+		}
+	}
+	return ListFenceCauses(all...)
+}
 
 // These are a beat's notes on a database server that is up and tells no life. Nodes of ledger
 // version 2 send no facts, and read these words, so the words must stay.

@@ -416,7 +416,7 @@ func (w *Wiring) Fencing(ctx context.Context) (map[string]*fence.Plan, error) {
 			for _, d := range devices {
 				made, err := w.device(ctx, d)
 				if w.doWithout("a fence device of "+f.Node, err) {
-					made, err = unmade{err}, nil
+					made, err = unmade{problem.Mark(problem.FenceUnusable, err)}, nil
 				}
 				if err != nil {
 					return nil, fmt.Errorf("fencing of %s: %w", f.Node, err)
