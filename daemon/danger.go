@@ -215,8 +215,7 @@ func (v *view) unprotected(g *group) (out []api.Problem) {
 // unreachable says why a group could not be taken over from a node; it is zero if it could.
 func (v *view) unreachable(g *group, node string) api.Problem {
 	_, member := g.o.Priority[node]
-	fault := v.paths[node].fault
-	switch {
+	switch causes := v.paths[node].causes; {
 	case g.o.Protection != arbiter.ProtectFence || !g.o.Member || !member || node == v.o.Node:
 	case slices.ContainsFunc(v.o.Nodes, func(n Node) bool { return n.Name == node && v.watched(g, n) }):
 	case v.o.Fencing[node] == nil:
@@ -224,10 +223,11 @@ func (v *view) unreachable(g *group, node string) api.Problem {
 			Code: problem.NoFenceDevice, Node: node,
 			What: fmt.Sprintf("no fence device of %s is known on %s", node, v.o.Node), Remedy: "name one under fencing." + node,
 		}
-	case fault != nil:
+	case causes != "":
+		first := causes.First()
 		return api.Problem{
-			Code: problem.FencePathBroken, Node: node, What: fmt.Sprintf("no fence path to %s works (%v)", node, fault),
-			Remedy: "repair it, then", Command: problem.Solevip("fence", "test", node), RunOn: v.o.Node,
+			Code: problem.FencePathBroken, Node: node, Device: first.Device, What: fmt.Sprintf("no fence path to %s works (%v)", node, causes),
+			Remedy: cmp.Or(first.Remedy(), "repair it") + ", then", Command: problem.Solevip("fence", "test", node), RunOn: v.o.Node,
 		}
 	}
 	return api.Problem{}
@@ -249,9 +249,11 @@ func (v *view) blocked(g arbiter.Group) api.Problem {
 		switch {
 		case f.Target != g.Suspect || f.State == arbiter.FenceOpen:
 		case f.State == arbiter.FenceFailed:
+			causes := f.Why()
+			first := causes.First()
 			return api.Problem{
-				Code: problem.NotProvedOff, Node: f.Target.Node, What: fmt.Sprintf("%s is not proved off (%s: %s)", f.Target.Node, f.Outcome, f.Detail),
-				Remedy: "mend its fence device, or, if it is certainly off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
+				Code: problem.NotProvedOff, Node: f.Target.Node, Device: first.Device, What: fmt.Sprintf("%s is not proved off (%v)", f.Target.Node, causes),
+				Remedy: cmp.Or(first.Remedy(), "wait for the next attempt") + ", or, if " + f.Target.Node + " is certainly off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
 			}
 		default:
 			return api.Problem{}

@@ -80,13 +80,13 @@ func TestFenceAndBlockAreNotifiedOnce(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.notices = len(c.tape.ordered("db1 notifies", "db2 notifies")) - 1
 		c.notified("the fence path",
-			"db2 notifies unprotected: db is unprotected: no fence path to db1 works (bmc db1: no route to host (power unknown)); repair it, then: solevip fence test db1")
+			"db2 notifies unprotected: db is unprotected: no fence path to db1 works (bmc db1: no route to host); repair the fence device, then: solevip fence test db1")
 		c.kill("db1")
 		time.Sleep(5 * time.Minute) // it is tried again and again
 		c.notified("the fence that fails",
 			"db2 notifies claiming: db2 is claiming db (epoch 2)",
 			"db2 notifies fence: db2 could not fence db1 by bmc db1 (unknown): level 1: bmc db1 status: no route to host",
-			"db2 notifies blocked: db is blocked: db1 is not proved off (unknown: level 1: bmc db1 status: no route to host); mend its fence device, or, if it is certainly off: solevip fence confirm db1",
+			"db2 notifies blocked: db is blocked: db1 is not proved off (bmc db1: no route to host); repair the fence device, or, if db1 is certainly off: solevip fence confirm db1",
 		)
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
 		c.await("db2 binds db epoch 2", time.Minute)

@@ -82,8 +82,8 @@ func (c *client) check(ctx context.Context, plan *fence.Plan, look fence.Shot) [
 	isOff := levelsOff(checks)
 	for i, h := range checks {
 		if wasOff[h.Level] && isOff[h.Level] {
-			checks[i].Err = problem.Mark(problem.FenceFalseOff,
-				fmt.Errorf("it says off, and %s is running: the device controls another machine, or reports a wrong state", look.Target))
+			checks[i].Err = fmt.Errorf("%w: the device controls another machine, or reports a wrong state",
+				api.Problem{Code: problem.FenceFalseOff, What: "it says off, and " + look.Target + " is running"})
 		}
 	}
 	return checks

@@ -27,6 +27,7 @@ var fenceCodes = []fenceCode{
 	{FenceUnclear, "it says neither on nor off", "check what the fence device answers when it is asked for the power"},
 	{FenceNoAnswer, "no answer", "check the fence device's power, network and address"},
 	{FenceDeviceError, "", "repair the fence device"},
+	{Other, "", "repair the fence device"}, // an older node's text that is not known here
 	{FenceNoResult, "", ""},
 	{NoFenceDevice, "", "name a fence device under fencing in the file"},
 }
@@ -63,7 +64,11 @@ func rowOf(code Code) fenceCode {
 }
 
 // FenceCauseOf returns the cause that an error was marked with, by [Mark]; false if there is none.
+// A [Problem] with the code of a cause keeps its own words.
 func FenceCauseOf(level int, device string, err error) (FenceCause, bool) {
+	if p, is := errors.AsType[Problem](err); is && rowOf(p.Code).words != "" {
+		return FenceCause{level, device, p.Code, p.What}, true
+	}
 	for _, row := range fenceCodes {
 		if m := findMark(err, row.code); m != nil {
 			return NewFenceCause(level, device, row.code, Of(m, row.code).What), true
