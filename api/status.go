@@ -58,6 +58,8 @@ type Certificate struct {
 	Section string `json:"section"` // of the file: cluster.tls, ledger.tls, ledger.etcd.tls, metrics.tls
 	Ends    string `json:"ends"`    // RFC 3339; with its authority's, where that ends before
 	Warning string `json:"warning,omitempty"`
+	// Problem is Warning with its code and remedy.
+	Problem Problem `json:"problem,omitzero"`
 }
 
 // Configuration is the file that a daemon works with.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Status describes the virtual servers. Weights and counters are those of the table.
@@ -87,17 +88,26 @@ func (e Entry) addTo(s *api.RealServer) {
 }
 
 // Warnings names lost quorums, failed real servers, and removed services that still drain.
-func (p *Planner) Warnings() (all []string) {
+func (p *Planner) Warnings() []string { return problem.Texts(p.Problems()) }
+
+// Problems is [Planner.Warnings] with codes.
+func (p *Planner) Problems() (all []problem.Problem) {
 	for _, v := range p.servers {
 		if !v.quorate && !v.Starting() {
-			all = append(all, Event{Server: v}.String())
+			all = append(all, problem.Problem{Code: problem.VirtualServerNoQuorum, Device: v.Name, What: Event{Server: v}.String(), Remedy: "repair its real servers"})
 		}
 		if down := v.down(); len(down) > 0 {
-			all = append(all, fmt.Sprintf("virtual server %s has real servers that are down: %s", v.Name, strings.Join(down, ", ")))
+			all = append(all, problem.Problem{
+				Code: problem.RealServerDown, Device: v.Name, Remedy: "repair them",
+				What: fmt.Sprintf("virtual server %s has real servers that are down: %s", v.Name, strings.Join(down, ", ")),
+			})
 		}
 	}
 	for _, o := range p.retired {
-		all = append(all, fmt.Sprintf("service %v is no longer in the file; its connections drain for at most %v", o.Key, o.Drain))
+		all = append(all, problem.Problem{
+			Code: problem.ServiceDraining, Device: fmt.Sprint(o.Key),
+			What: fmt.Sprintf("service %v is no longer in the file; its connections drain for at most %v", o.Key, o.Drain),
+		})
 	}
 	return all
 }

@@ -145,7 +145,7 @@ func reachedAt(c *x509.Certificate, addresses []string) error {
 // sign makes a key and a certificate for it, which ends with the authority's at the latest.
 func sign(tmpl, ca *x509.Certificate, caKey *ecdsa.PrivateKey) (der []byte, key *ecdsa.PrivateKey, err error) {
 	if end := endOf(ca, ""); !time.Now().Before(end.At) {
-		return nil, nil, errors.New(end.over())
+		return nil, nil, end.over()
 	}
 	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		return nil, nil, fmt.Errorf("key: %w", err)

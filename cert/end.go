@@ -2,12 +2,15 @@ package cert
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Notice is how long before a certificate's end people are told.
@@ -19,27 +22,42 @@ type End struct {
 	At     time.Time
 	Remedy string
 	Fault  string // what keeps a renewal from being used; "" when nothing does
+	// FaultProblem is Fault with its code and remedy; set both with [End.Faulty].
+	FaultProblem problem.Problem
+}
+
+// Faulty returns the end with what keeps a certificate from being used.
+func (e End) Faulty(what, remedy string) End {
+	e.FaultProblem = problem.Problem{Code: problem.CertificateUnusable, What: what, Remedy: remedy}
+	e.Fault = e.FaultProblem.String()
+	return e
 }
 
 // Warning is what people should know now, with what to run; "" while there is time.
-func (e End) Warning(now time.Time) string {
+func (e End) Warning(now time.Time) string { return e.Problem(now).String() }
+
+// Problem is [End.Warning] with a code; the zero value while there is time.
+func (e End) Problem(now time.Time) problem.Problem {
 	day, left := e.At.Format(time.DateOnly), e.At.Sub(now)
+	p := problem.Problem{Code: problem.CertificateEnding, Remedy: e.Remedy}
 	switch days := int(left / (24 * time.Hour)); {
 	case e.Fault != "":
-		return e.Fault
+		return cmp.Or(e.FaultProblem, problem.Problem{Code: problem.CertificateUnusable, What: e.Fault})
 	case left > Notice:
-		return ""
+		return problem.Problem{}
 	case left <= 0:
 		return e.over()
 	case days == 0:
-		return fmt.Sprintf("%s ends within a day, on %s; %s", e.Of, day, e.Remedy)
+		p.What = fmt.Sprintf("%s ends within a day, on %s", e.Of, day)
 	default:
-		return fmt.Sprintf("%s ends on %s, in %d days; %s", e.Of, day, days, e.Remedy)
+		p.What = fmt.Sprintf("%s ends on %s, in %d days", e.Of, day, days)
 	}
+	return p
 }
 
-func (e End) over() string {
-	return fmt.Sprintf("%s ended on %s, and no new connection is made with it; %s", e.Of, e.At.Format(time.DateOnly), e.Remedy)
+func (e End) over() problem.Problem {
+	what := fmt.Sprintf("%s ended on %s, and no new connection is made with it", e.Of, e.At.Format(time.DateOnly))
+	return problem.Problem{Code: problem.CertificateInvalid, What: what, Remedy: e.Remedy}
 }
 
 // endOf is the end of one certificate, which may have been read from a file.
@@ -89,7 +107,7 @@ func (t *TLS) End() End {
 	defer t.mu.Unlock()
 	end := t.end
 	if t.unused != nil && time.Since(t.since) > settled {
-		end.Fault = fmt.Sprintf("the new certificate is not used, and the one before ends on %s: %v; put both files there anew", end.At.Format(time.DateOnly), t.unused)
+		return end.Faulty(fmt.Sprintf("the new certificate is not used, and the one before ends on %s: %v", end.At.Format(time.DateOnly), t.unused), "put both files there anew")
 	}
 	return end
 }
@@ -99,12 +117,12 @@ var ErrOver = errors.New("a certificate is not valid now")
 
 // over has no time of day in its text, unlike its cause: so that a repetition is known as one.
 type over struct {
-	text  string
-	cause error
+	problem problem.Problem
+	cause   error
 }
 
-func (o over) Error() string   { return o.text }
-func (o over) Unwrap() []error { return []error{ErrOver, o.cause} }
+func (o over) Error() string   { return o.problem.String() }
+func (o over) Unwrap() []error { return []error{ErrOver, o.problem, o.cause} }
 
 // Explain says what to run where a handshake, or the first read after it, failed because of a certificate's end: this node's, or the
 // other side's; or because of another authority. Any other error stays as it is.
@@ -117,7 +135,8 @@ func (t *TLS) Explain(err error) error {
 		return over{end.over(), err}
 	}
 	if err = t.ended(err, now); !errors.Is(err, ErrOver) && otherAuthority(err) {
-		return fmt.Errorf("%w; the two have different authorities: run solevip cert init only once, issue all certificates there, and give every node that ca.crt", err)
+		return problem.Remedied(err, problem.CertificateUnusable,
+			"the two have different authorities: run solevip cert init only once, issue all certificates there, and give every node that ca.crt")
 	}
 	return err
 }
@@ -145,7 +164,10 @@ func (t *TLS) ended(err error, now time.Time) error {
 	case !t.signed(bad.Cert): // x509 checks the dates first, and renewing would not help
 		return fmt.Errorf("the certificate is not valid now, and the authority in %s did not sign it: %w", t.files.CA, err)
 	case now.Before(bad.Cert.NotBefore):
-		return over{fmt.Sprintf("the certificate of %s begins on %s: set the clocks right", bad.Cert.Subject.CommonName, bad.Cert.NotBefore.Format(time.RFC3339)), err}
+		return over{problem.Problem{
+			Code: problem.CertificateInvalid, Remedy: "set the clocks right",
+			What: fmt.Sprintf("the certificate of %s begins on %s", bad.Cert.Subject.CommonName, bad.Cert.NotBefore.Format(time.RFC3339)),
+		}, err}
 	}
 	return over{endOf(bad.Cert, "").over(), err}
 }

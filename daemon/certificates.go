@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -47,7 +48,9 @@ func watchCertificates(ctx context.Context, read func() []api.Certificate, log *
 func certificateProblems(node string, all []api.Certificate) (out []api.Problem) {
 	for _, c := range all {
 		if c.Warning != "" {
-			out = append(out, api.Problem{Code: problem.Other, Node: node, What: c.Section + ": " + c.Warning})
+			p := cmp.Or(c.Problem, api.Problem{Code: problem.Other, What: c.Warning})
+			p.Node, p.Device, p.What = node, c.Section, c.Section+": "+p.What
+			out = append(out, p)
 		}
 	}
 	return out

@@ -159,9 +159,9 @@ func (n *Node) notePaths(ctx context.Context, peers map[string]introduction) {
 		leader, _ = n.helloBy(ctx, to) // without an answer there is no report
 	}
 	n.book.Round(time.Now(), reports, to.leader, leader.Paths)
-	if all := n.book.Warnings(); len(all) > 0 && n.said.ok("paths") {
-		for _, text := range all {
-			n.log.Warn("a connection between two nodes fails", "problem", text)
+	if all := n.book.Problems(); len(all) > 0 && n.said.ok("paths") {
+		for _, p := range all {
+			n.log.Warn("a connection between two nodes fails", "problem", p.String())
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // How a node comes to take part.
@@ -35,7 +36,7 @@ func (n *Node) admit(ctx context.Context) {
 	for ctx.Err() == nil {
 		again, err := n.admitStep(ctx)
 		if err != nil && ctx.Err() == nil {
-			n.setProblem(err.Error())
+			n.setProblem(problem.Of(err, problem.LedgerDiskFailed))
 			again = n.timing.Pace
 		}
 		wire.Pause(ctx, nil, again)
@@ -60,7 +61,7 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	votes := r != nil && n.isVoter(r) && !n.isLost()
 	_, waits := n.ballot.state()
 	if votes && leader != "" && waits == "" {
-		n.setProblem("")
+		n.setProblem(problem.Problem{})
 	}
 	had := n.marks.all() // logs grow while the others are asked
 	began := time.Now()
@@ -72,7 +73,10 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	}
 	switch {
 	case votes && waits != "":
-		return pace, errors.New(waits)
+		return pace, problem.Problem{
+			Code: problem.LedgerDiskPutBack, Node: n.opt.Self, What: waits,
+			Remedy: "start the daemon there, or, if that disk is lost for good, begin the ledger anew with solevip ledger import",
+		}
 	case votes && leader == n.opt.Self: // so that it soon knows whom it doesn't reach
 		rest := pace - time.Since(began) // a dead node must not make a stranded one wait twice
 		n.rescue(ctx, r, peers)
@@ -98,13 +102,16 @@ func (n *Node) admitStep(ctx context.Context) (time.Duration, error) {
 	case r == nil, formed != nil && formed.Leads && (n.isLost() || !n.votes(formed)):
 		return pace, n.seekAdmission(ctx, r, formed, errs)
 	case n.isLost():
-		return pace, fmt.Errorf("%s; no leader is known to ask%s", n.lostText(""), because(errs))
+		return pace, n.outside("", "no leader is known to ask"+because(errs))
 	}
 	if found, _ := n.leader.get(); found != "" { // it can't connect to this node, and the status warns of that
-		n.setProblem("")
+		n.setProblem(problem.Problem{})
 		return pace, nil
 	}
-	return pace, fmt.Errorf("the ledger has no leader: a majority of %s must be up and reach each other%s", strings.Join(nodeNames(n.opt.Peers), ", "), because(errs))
+	return pace, problem.Problem{
+		Code: problem.NoQuorum, What: "the ledger has no leader" + because(errs),
+		Remedy: fmt.Sprintf("a majority of %s must be up and reach each other", strings.Join(nodeNames(n.opt.Peers), ", ")),
+	}
 }
 
 // votes says whether this disk is a voter in a peer's configuration.
@@ -169,13 +176,16 @@ func (n *Node) hello(ctx context.Context) (map[string]introduction, map[string]e
 	return peers, errs
 }
 
-// because lists what went wrong with which peer, for people.
+// because lists what went wrong with which peer, for people: " (arb: connection refused)".
 func because(errs map[string]error) string {
-	var b strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(errs)) {
-		fmt.Fprintf(&b, "; %s: %v", name, errs[name])
+	if len(errs) == 0 {
+		return ""
 	}
-	return b.String()
+	var texts []string
+	for _, name := range slices.Sorted(maps.Keys(errs)) {
+		texts = append(texts, name+": "+wire.Explain(errs[name]).String())
+	}
+	return " (" + strings.Join(texts, "; ") + ")"
 }
 
 // join starts with an empty log in a ledger that lists this disk.
@@ -188,6 +198,9 @@ func (n *Node) join(ledger string) error {
 	if err := n.startRaft(nil); err != nil {
 		return err
 	}
+	if !n.isLost() {
+		n.setProblem(problem.Problem{})
+	}
 	n.log.Info("joined the ledger", "ledger", ledger, "id", string(n.store.id()))
 	return nil
 }
@@ -195,14 +208,13 @@ func (n *Node) join(ledger string) error {
 // form brings the first configuration about. Nobody among the peers has a ledger.
 func (n *Node) form(peers map[string]introduction, errs map[string]error) error {
 	if len(errs) > 0 {
-		return fmt.Errorf("no ledger yet: to form it, all nodes must be up at once; waiting for %s%s",
-			strings.Join(slices.Sorted(maps.Keys(errs)), ", "), because(errs))
+		return notFormed("to form it, all nodes must be up at once", "waiting for %s%s", strings.Join(slices.Sorted(maps.Keys(errs)), ", "), because(errs))
 	}
 	names := nodeNames(n.opt.Peers)
 	want := []string{string(n.store.id())}
 	for name, i := range peers {
 		if !slices.Equal(i.Nodes, names) {
-			return fmt.Errorf("no ledger yet: %s's file lists the nodes %v, and here they are %v: use the same file on every node", name, i.Nodes, names)
+			return notFormed("use the same file on every node", "%s's file lists the nodes %v, and %s's lists %v", name, i.Nodes, n.opt.Self, names)
 		}
 		want = append(want, i.ID)
 	}
@@ -218,10 +230,12 @@ func (n *Node) form(peers map[string]introduction, errs map[string]error) error 
 		}
 	}
 	if !slices.Equal(mine, want) {
-		return fmt.Errorf("no ledger yet: this node agreed to form it with the disks %v, and now they are %v: stop all nodes, move the raft directory away on each, and start them again", mine, want)
+		return notFormed("stop all nodes, move the raft directory away on each, and start them again",
+			"%s agreed to form it with the disks %v, and now they are %v", n.opt.Self, mine, want)
 	}
-	for _, i := range peers {
-		if !slices.Equal(i.Pledge, mine) {
+	for _, name := range slices.Sorted(maps.Keys(peers)) {
+		if !slices.Equal(peers[name].Pledge, mine) {
+			n.setProblem(notFormed("if this lasts, see the status on "+name, "%s answers, and has not agreed to form it", name))
 			return nil // it hasn't pledged yet, or pledged to other disks and says so itself
 		}
 	}
@@ -233,20 +247,30 @@ func (n *Node) form(peers map[string]introduction, errs map[string]error) error 
 	if err := n.store.setLedger(ledger); err != nil { // only now: it says that the log has begun
 		return err
 	}
+	n.setProblem(problem.Problem{})
 	n.log.Info("ledger formed", "ledger", ledger, "disks", mine)
 	return nil
 }
 
-// lostText says that the disk is lost, and what that means.
-func (n *Node) lostText(other string) string {
-	known := "doesn't list this node"
-	if other != "" {
-		known = "knows this node by another disk (" + other + ")"
-	}
+func notFormed(remedy, format string, args ...any) problem.Problem {
+	return problem.Problem{Code: problem.LedgerNotFormed, What: "no ledger yet: " + fmt.Sprintf(format, args...), Remedy: remedy}
+}
+
+// outside is the problem of a disk that has no vote. The ledger may know the node by another disk,
+// and progress says how far its admission has come.
+func (n *Node) outside(other, progress string) problem.Problem {
+	self := n.opt.Self
 	if other == "" && n.isUnlisted() {
-		return fmt.Sprintf("the ledger doesn't list this node, so it doesn't vote: it waits for solevip cluster add %s, on any node", n.opt.Self)
+		return notAdded(self)
 	}
-	return fmt.Sprintf("the ledger %s, so %s is new here: it doesn't vote until the leader has admitted it, which needs a majority of the ledger's own nodes", known, n.store.id())
+	known := "doesn't list " + self
+	if other != "" {
+		known = fmt.Sprintf("knows %s by another disk (%s)", self, other)
+	}
+	return problem.Problem{
+		Code: problem.LedgerDiskNew, Node: self, Remedy: "keep a majority of the ledger's own nodes up",
+		What: fmt.Sprintf("the ledger %s, so %s doesn't vote until the leader has admitted it: %s", known, n.store.id(), progress),
+	}
 }
 
 // seekAdmission asks the leader to take this disk in.
@@ -258,7 +282,7 @@ func (n *Node) seekAdmission(ctx context.Context, r *raft.Raft, formed *introduc
 	n.lost, n.unlisted = true, other == "" && !formed.has(id)
 	n.mu.Unlock()
 	if fresh {
-		n.log.Warn("this node doesn't vote", "reason", n.lostText(other))
+		n.log.Warn("this node doesn't vote", "reason", n.outside(other, "it asks for that now").String())
 	}
 	leader := formed.Leader
 	if formed.Leads {
@@ -266,7 +290,7 @@ func (n *Node) seekAdmission(ctx context.Context, r *raft.Raft, formed *introduc
 	}
 	l := n.linkTo(leader)
 	if l == nil {
-		return fmt.Errorf("%s; no leader is known to ask%s", n.lostText(other), because(errs))
+		return n.outside(other, "no leader is known to ask"+because(errs))
 	}
 	ask := admission{ID: id}
 	if r != nil {
@@ -276,9 +300,9 @@ func (n *Node) seekAdmission(ctx context.Context, r *raft.Raft, formed *introduc
 	defer cancel()
 	var got admitted
 	if err := l.Call(ctx, wire.AskReadmit, ask, &got); err != nil {
-		return fmt.Errorf("%s; the leader's answer: %w", n.lostText(other), err)
+		return n.outside(other, "it has asked the leader"+because(map[string]error{leader: err}))
 	}
-	n.setProblem(n.lostText(other) + "; the leader " + leader + " is admitting it")
+	n.setProblem(n.outside(other, "the leader "+leader+" is admitting it"))
 	if r == nil {
 		return n.join(got.Ledger)
 	}
@@ -295,19 +319,19 @@ func (n *Node) noteAdmitted() {
 	n.log.Info("admitted to the ledger again", "id", string(n.store.id()))
 }
 
-// setProblem notes what keeps the node from its part; "" says that nothing does. Elections and
+// setProblem notes what keeps the node from its part; the zero value says that nothing does. Elections and
 // staggered starts pass by themselves, so the log hears of a problem only after a while.
-func (n *Node) setProblem(text string) {
+func (n *Node) setProblem(p problem.Problem) {
 	n.mu.Lock()
 	now := time.Now()
-	if n.problem == "" {
+	if n.problem.IsZero() {
 		n.troubled = now
 	}
-	n.problem = text
+	n.problem = p
 	lasted := now.Sub(n.troubled)
 	n.mu.Unlock()
-	if text != "" && lasted >= 4*n.timing.Heartbeat && n.said.ok("problem") {
-		n.log.Warn("this node cannot take full part in the ledger", "problem", text)
+	if !p.IsZero() && lasted >= 4*n.timing.Heartbeat && n.said.ok("problem") {
+		n.log.Warn("this node cannot take full part in the ledger", "problem", p.String())
 	}
 }
 

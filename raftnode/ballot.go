@@ -188,7 +188,7 @@ func (b *ballot) judge(self string, log end, heard []voter, missing []string) {
 		b.least, b.waits = best(heard), ""
 	case b.least != end{}: // it was told before, and that still holds
 	default:
-		b.waits = fmt.Sprintf("%s's disk was put back to an older copy, or lost writes: its log ends at entry %d and had %d. So %s doesn't vote until %s answers: start the daemon there, or, if that disk is lost for good, begin the ledger anew with solevip ledger import",
+		b.waits = fmt.Sprintf("%s's disk was put back to an older copy, or lost writes: its log ends at entry %d and had %d. So %s doesn't vote until %s answers",
 			self, log.Index, b.had, self, strings.Join(missing, " and "))
 	}
 }

@@ -93,7 +93,7 @@ func TestAVoterThatForgotDoesNotVote(t *testing.T) {
 		c.net.Heal()
 
 		c.until("the arbiter says what it waits for", 10*time.Second, func() bool {
-			return strings.Contains(c.nodes["arb"].Status().Problem, "So arb doesn't vote until a answers: start the daemon there")
+			return strings.Contains(c.nodes["arb"].Status().Problem, "So arb doesn't vote until a answers; start the daemon there")
 		})
 		c.until("so does the other node", 10*time.Second, func() bool {
 			return strings.Contains(c.nodes["b"].Status().Problem, "arb: arb's disk was put back to an older copy")
@@ -260,7 +260,7 @@ func TestNobodyIsSuspectedForWhatWasWrittenSince(t *testing.T) {
 				for _, name := range []string{"a", "arb"} {
 					n := c.nodes[name]
 					n.mu.Lock()
-					problem := n.problem
+					problem := n.problem.String()
 					n.mu.Unlock()
 					if strings.Contains(problem, errForgot.Error()) {
 						t.Fatalf("%s after %v: %s", name, time.Since(began), problem)

@@ -14,6 +14,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // report is what a member said when it was asked for its status.
@@ -120,7 +122,7 @@ func (r *roster) note(reports []report) {
 
 // absentees warns of members that are of no use to the quorum. It takes the endpoints' reports,
 // and returns those of the other members.
-func (l *Ledger) absentees(ctx context.Context, listed []report) (others []report, warnings []string) {
+func (l *Ledger) absentees(ctx context.Context, listed []report) (others []report, warnings []problem.Problem) {
 	r := &l.roster
 	i := slices.IndexFunc(listed, func(got report) bool { return got.fault() == "" })
 	if i >= 0 {
@@ -204,20 +206,25 @@ func (r *roster) keepOnly(links []*link) {
 }
 
 // warnings has one for each URL that has failed for long enough.
-func (r *roster) warnings(listed, others []report) (out []string) {
+func (r *roster) warnings(listed, others []report) (out []problem.Problem) {
 	all := slices.Concat(listed, others)
 	absent := slices.DeleteFunc(slices.Clone(all), func(got report) bool { return r.misses[got.url] < missesToWarn })
 	for _, got := range absent {
 		m := r.memberAt(got.url)
 		if m == nil || slices.ContainsFunc(all, func(o report) bool { return r.memberAt(o.url) == m && o.fault() == "" }) {
-			out = append(out, fmt.Sprintf("etcd's endpoint %s %s; start its member, or correct ledger.etcd.endpoints", got.url, got.fault()))
+			out = append(out, problem.Problem{
+				Code: problem.EtcdEndpointUnreachable, Device: got.url,
+				What: fmt.Sprintf("etcd's endpoint %s %s", got.url, got.fault()), Remedy: "start its member, or correct ledger.etcd.endpoints",
+			})
 			continue
 		}
 		parts := []string{fmt.Sprintf("etcd's member %s (%s) %s", r.name(m.ID), got.url, got.fault())}
 		if !m.IsLearner {
 			parts = append(parts, r.risk(absent))
 		}
-		out = append(out, strings.Join(append(parts, "see etcdctl endpoint health --cluster"), "; "))
+		out = append(out, problem.Problem{
+			Code: problem.EtcdMemberUnreachable, Device: got.url, What: strings.Join(parts, "; "), Remedy: "see etcdctl endpoint health --cluster",
+		})
 	}
 	return out
 }
@@ -240,5 +247,5 @@ func (r *roster) risk(absent []report) string {
 	case spare == 0:
 		return fmt.Sprintf("%d of %d members are left, so the next failure there takes all protected addresses down", left, voters)
 	}
-	return fmt.Sprintf("only %d of %d members work, as far as this node sees, and etcd needs a majority", left, voters)
+	return fmt.Sprintf("only %d of %d members are reached, and etcd needs a majority", left, voters)
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const quickSurveys = 100 * time.Millisecond
@@ -123,7 +124,7 @@ func TestWhatIsSaidOfMembers(t *testing.T) {
 		{"slow answers now and then", "abc", []string{"a", "", "a"}, ""},
 		{"one of three", "abc", []string{"a", "a"}, "member a (a) doesn't answer; 2 of 3 members are left, so the next failure"},
 		{"one of five", "abcde", []string{"a", "a"}, "4 of 5 members are left, so etcd can lose 1 more"},
-		{"two of three", "abc", []string{"ab", "ab"}, "only 1 of 3 members work"},
+		{"two of three", "abc", []string{"ab", "ab"}, "only 1 of 3 members are reached"},
 		{"a learner has no vote", "abcL", []string{"L", "L"}, "member L (L) doesn't answer; see"},
 		{"an endpoint of no member", "abc", []string{"x", "x"}, "endpoint x doesn't answer; start its member, or correct"},
 	} {
@@ -143,7 +144,7 @@ func TestWhatIsSaidOfMembers(t *testing.T) {
 			}
 			r.note(reports)
 		}
-		if got := strings.Join(r.warnings(reports, nil), "\n"); !strings.Contains(got, row.want) || row.want == "" && got != "" {
+		if got := strings.Join(problem.Texts(r.warnings(reports, nil)), "\n"); !strings.Contains(got, row.want) || row.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", row.name, got, row.want)
 		}
 	}
@@ -250,6 +251,6 @@ func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
 		}
 		_, err := l.Read(ctx)
 		s := l.Status()
-		return err == nil && !s.Quorum && s.Problem == fullProblem
+		return err == nil && !s.Quorum && s.Problem == fullProblem.String()
 	})
 }

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // unreadableError says that the keys are not a ledger that this program can read.
@@ -21,7 +22,8 @@ type unreadableError struct{ error }
 func (e *unreadableError) Unwrap() error { return e.error }
 
 func (l *Ledger) unreadable(cause error) error {
-	return &unreadableError{fmt.Errorf("ledger at %s: %w; see what wrote it with etcdctl get --prefix, upgrade this node, or remove the key", l.prefix, cause)}
+	return &unreadableError{problem.Remedied(fmt.Errorf("ledger at %s: %w", l.prefix, cause), problem.LedgerUnreadable,
+		"see what wrote it with etcdctl get --prefix, upgrade "+l.opt.Self+", or remove the key")}
 }
 
 // after is the view after an answer's changes. That a newer version is in force explains whatever can't be read.
@@ -77,7 +79,7 @@ func between(n int) time.Duration { return min(5*time.Millisecond<<min(n, 5), 10
 
 func withHint(err error) error {
 	if h := hint(err); h != "" {
-		return fmt.Errorf("%w (%s)", err, h)
+		return problem.Remedied(err, problem.EtcdRefuses, h)
 	}
 	return err
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A verified fence, a registration and a confirmation can each change all groups, and can't be split. So etcd
@@ -22,7 +24,7 @@ const (
 type requestLimit struct {
 	accepted int
 	tried    time.Time
-	warning  string
+	warning  problem.Problem
 }
 
 // largestRequest is the size of a transaction that changes all groups, rounded up.
@@ -33,22 +35,25 @@ func (v *view) largestRequest(prefix string) (size int) {
 	return (size/requestStep + 1) * requestStep
 }
 
-// sizeWarning says that etcd may refuse the largest transaction, or "".
-func (l *Ledger) sizeWarning(ctx context.Context) string {
+// sizeWarning says that etcd may refuse the largest transaction, if so.
+func (l *Ledger) sizeWarning(ctx context.Context) problem.Problem {
 	v, r := l.lastExact(), &l.requests
 	if v == nil || time.Since(r.tried) < retryRequest {
 		return r.warning
 	}
 	size := v.largestRequest(l.prefix)
 	if size <= max(defaultRequest, r.accepted) {
-		r.warning = ""
-		return ""
+		r.warning = problem.Problem{}
+		return r.warning
 	}
 	r.tried = time.Now()
 	if err := l.tryRequest(ctx, size); err == nil {
-		r.accepted, r.warning = size, ""
+		r.accepted, r.warning = size, problem.Problem{}
 	} else if tooLarge(err) {
-		r.warning = fmt.Sprintf("etcd refuses a request as large as all groups together, so a failover may not complete; start its members with --max-request-bytes=%d", 2*size)
+		r.warning = problem.Problem{
+			Code: problem.EtcdRequestLimit, What: "etcd refuses a request as large as all groups together, so a failover may not complete",
+			Remedy: fmt.Sprintf("start its members with --max-request-bytes=%d", 2*size),
+		}
 	}
 	return r.warning
 }

@@ -8,6 +8,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 const (
@@ -16,16 +18,17 @@ const (
 	// keptRevisions is how much history compaction leaves: some 20 minutes of three nodes' beats.
 	keptRevisions = 5000
 
-	freeSpace   = "run etcdctl compact REVISION, etcdctl defrag on each member, then etcdctl alarm disarm"
-	fullProblem = "etcd is full (NOSPACE) and accepts no writes, so no lease is renewed; " + freeSpace
+	freeSpace = "run etcdctl compact REVISION, etcdctl defrag on each member, then etcdctl alarm disarm"
 )
 
-// spaceWarning says that a member will soon be full, or "". The text changes only in steps of
+var fullProblem = problem.Problem{Code: problem.EtcdFull, What: "etcd is full (NOSPACE) and accepts no writes, so no lease is renewed", Remedy: freeSpace}
+
+// spaceWarning says that a member will soon be full, if so. The text changes only in steps of
 // 10 %, because each new text is logged.
-func (o *Options) spaceWarning(s *clientv3.StatusResponse) string {
+func (o *Options) spaceWarning(s *clientv3.StatusResponse) problem.Problem {
 	quota := cmp.Or(s.DbSizeQuota, o.Quota, defaultQuota)
 	if quota < 0 { // etcd runs without one
-		return ""
+		return problem.Problem{}
 	}
 	of := fmt.Sprintf("of its quota of %d MiB", quota>>20)
 	if s.DbSizeQuota == 0 && o.Quota == 0 {
@@ -39,24 +42,26 @@ func (o *Options) spaceWarning(s *clientv3.StatusResponse) string {
 	// The quota applies to the file. Compaction frees pages in it, and only a defrag shrinks it.
 	switch used := s.DbSizeInUse * 10 / quota * 10; {
 	case used >= 70:
-		return fmt.Sprintf("etcd uses over %d%% %s, %s; %s", used, of, danger, remedy)
+		return problem.Problem{Code: problem.EtcdFilling, What: fmt.Sprintf("etcd uses over %d%% %s, %s", used, of, danger), Remedy: remedy}
 	case s.DbSize*10/quota >= 9:
-		return fmt.Sprintf("etcd's database file takes over 90%% %s, %s; run etcdctl defrag on one member at a time", of, danger)
+		return problem.Problem{
+			Code: problem.EtcdFilling, What: fmt.Sprintf("etcd's database file takes over 90%% %s, %s", of, danger), Remedy: "run etcdctl defrag on one member at a time",
+		}
 	}
-	return ""
+	return problem.Problem{}
 }
 
 // compact discards old revisions of a dedicated etcd, and returns a warning if etcd refuses. Every
 // node does it, so it needs no coordination. Nothing that is agreed depends on old revisions.
-func (l *Ledger) compact(ctx context.Context) (warning string) {
+func (l *Ledger) compact(ctx context.Context) problem.Problem {
 	v := l.lastExact() // nil after a restore: then the history may help an operator
 	if !l.opt.Dedicated || v == nil {
-		return ""
+		return problem.Problem{}
 	}
 	keep := cmp.Or(l.opt.keep, keptRevisions)
 	upTo := (v.rev/keep - 1) * keep // the same on all nodes
 	if upTo <= 0 || upTo == l.compacted {
-		return ""
+		return problem.Problem{}
 	}
 	c, err := l.ends.pick().open(ctx)
 	if err == nil {
@@ -68,9 +73,12 @@ func (l *Ledger) compact(ctx context.Context) (warning string) {
 	case err == nil, errors.Is(err, rpctypes.ErrCompacted):
 		l.compacted = upTo
 	case permanent(err):
-		return fmt.Sprintf("etcd refuses to be compacted (%v); start it with --auto-compaction-retention=1h and remove ledger.etcd.dedicated", err)
+		return problem.Problem{
+			Code: problem.EtcdNotCompacted, What: fmt.Sprintf("etcd refuses to be compacted (%v)", err),
+			Remedy: "start it with --auto-compaction-retention=1h and remove ledger.etcd.dedicated",
+		}
 	default:
 		l.log.Debug("etcd not compacted; will retry", "err", err)
 	}
-	return ""
+	return problem.Problem{}
 }

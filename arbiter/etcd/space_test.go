@@ -28,7 +28,7 @@ func TestSpaceWarning(t *testing.T) {
 		{"no quota", 9000, 9000, -1, 0, ""},
 	} {
 		o := Options{Quota: row.configured << 20}
-		got := o.spaceWarning(&clientv3.StatusResponse{DbSize: row.file << 20, DbSizeInUse: row.used << 20, DbSizeQuota: row.reported << 20})
+		got := o.spaceWarning(&clientv3.StatusResponse{DbSize: row.file << 20, DbSizeInUse: row.used << 20, DbSizeQuota: row.reported << 20}).String()
 		if !strings.Contains(got, row.want) || row.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", row.name, got, row.want)
 		}

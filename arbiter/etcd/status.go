@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Status is a node's view of the ledger, for people and for metrics. It decides nothing.
@@ -27,6 +28,8 @@ type Status struct {
 	Problem string
 	// Warnings are what an operator should know about this etcd.
 	Warnings []string
+	// Problems are those of Problem and Warnings with their codes, in that order.
+	Problems []problem.Problem
 	// WentBack says that the ledger must be confirmed before this node acts on it.
 	WentBack bool
 	Ledger   string   // the ledger's id
@@ -40,8 +43,8 @@ type Status struct {
 type survey struct {
 	leader   string
 	versions []string
-	problems []string
-	warnings []string
+	problems []problem.Problem
+	warnings []problem.Problem
 	seats    []arbiter.Seat
 	full     bool // etcd still answers reads then
 }
@@ -50,7 +53,7 @@ type survey struct {
 func (l *Ledger) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Status{Warnings: slices.Clone(l.survey.warnings), Versions: slices.Clone(l.survey.versions), WentBack: l.wentBack != ""}
+	s := Status{Warnings: problem.Texts(l.survey.warnings), Versions: slices.Clone(l.survey.versions), WentBack: l.wentBack != ""}
 	if l.newest != nil {
 		s.Ledger, s.Index = l.newest.meta.ID, l.newest.index()
 	}
@@ -60,25 +63,45 @@ func (l *Ledger) Status() Status {
 	if answered {
 		s.Leader = l.survey.leader
 	}
-	switch {
-	case l.life.Err() != nil:
-		s.Problem = "closed"
-	case s.WentBack:
-		s.Problem = fmt.Sprintf("the ledger was rolled back or replaced: %s. Was etcd restored or emptied? When no node has anything up any more, confirm it: solevip ledger confirm", l.wentBack)
-	case l.trouble != nil:
-		s.Problem = l.trouble.Error()
-	case !answered:
-		s.Problem = "etcd doesn't answer: see whether a majority of its members runs and can be reached from here"
-	case errors.Is(l.refusal, rpctypes.ErrNoSpace) && !l.survey.full:
-		s.Problem = fullProblem
-	case l.refusal != nil && !l.survey.full:
-		s.Problem = fmt.Sprintf("etcd refuses writes, so no lease is renewed: %v", withHint(l.refusal))
-	case len(l.survey.problems) > 0:
-		s.Problem = strings.Join(l.survey.problems, "; ")
-	case l.doubt:
-		s.Problem = "etcd didn't answer the last request in time; see etcdctl endpoint status --cluster"
-	}
+	grave := l.grave(answered)
+	s.Problem, s.Problems = strings.Join(problem.Texts(grave), "; "), slices.Concat(grave, l.survey.warnings)
 	return s
+}
+
+// grave returns what keeps this node from the ledger, or endangers it. The first match wins. The lock is held.
+func (l *Ledger) grave(answered bool) []problem.Problem {
+	var p problem.Problem
+	switch _, unreadable := errors.AsType[*unreadableError](l.trouble); {
+	case l.life.Err() != nil:
+		p = problem.Problem{Code: problem.NoQuorum, What: "closed"}
+	case l.wentBack != "":
+		p = problem.Problem{
+			Code: problem.LedgerRolledBack, What: "the ledger was rolled back or replaced: " + l.wentBack,
+			Remedy: "if etcd was restored or emptied, wait until no node has anything up, then run solevip ledger confirm with a --reason",
+		}
+	case unreadable:
+		p = problem.Of(l.trouble, problem.LedgerUnreadable)
+	case l.trouble != nil && (permanent(l.trouble) || hint(l.trouble) != ""):
+		p = problem.Of(l.trouble, problem.EtcdRefuses)
+	case l.trouble != nil || !answered:
+		p = problem.Problem{
+			Code: problem.NoQuorum, What: "etcd doesn't answer", Remedy: "see whether a majority of its members runs, and can be reached from " + l.opt.Self,
+		}
+		if l.trouble != nil {
+			p.What += fmt.Sprintf(" (%v)", l.trouble)
+		}
+	case errors.Is(l.refusal, rpctypes.ErrNoSpace) && !l.survey.full:
+		p = fullProblem
+	case l.refusal != nil && !l.survey.full:
+		p = problem.Of(fmt.Errorf("etcd refuses writes, so no lease is renewed: %w", withHint(l.refusal)), problem.EtcdRefuses)
+	case len(l.survey.problems) > 0:
+		return l.survey.problems
+	case l.doubt:
+		p = problem.Problem{Code: problem.NoQuorum, What: "etcd didn't answer the last request in time", Remedy: "see etcdctl endpoint status --cluster"}
+	default:
+		return nil
+	}
+	return []problem.Problem{p}
 }
 
 // noteWrite keeps why etcd refuses writes. Reads go on then, and its status may be kept from this user.
@@ -149,8 +172,10 @@ func (l *Ledger) oversee(ctx context.Context) {
 	}
 }
 
-const deniedWarning = "etcd denies this user its status, so its quota and its version are not watched; " +
-	"upgrade etcd 3.6 to 3.6.12 or later, and until then monitor etcd_mvcc_db_total_size_in_bytes"
+var deniedWarning = problem.Problem{
+	Code: problem.EtcdStatusDenied, What: "etcd denies this user its status, so its quota and its version are not watched",
+	Remedy: "upgrade etcd 3.6 to 3.6.12 or later, and until then monitor etcd_mvcc_db_total_size_in_bytes",
+}
 
 // inspect asks every member for its version, size, alarms and leader, and compacts when it is due.
 func (l *Ledger) inspect(ctx context.Context) {
@@ -179,27 +204,28 @@ func (l *Ledger) inspect(ctx context.Context) {
 				continue
 			}
 			if e != rpctypes.ErrNoLeader.Error() { // absentees names that member
-				s.problems = append(s.problems, "etcd says "+e)
+				s.problems = append(s.problems, problem.Problem{Code: problem.EtcdAlarm, What: "etcd says " + e, Remedy: "see etcdctl alarm list"})
 			}
 		}
 	}
 	s.warnings = append(s.warnings, l.compact(ctx), l.sizeWarning(ctx))
-	s.warnings = slices.DeleteFunc(s.warnings, func(text string) bool { return text == "" })
+	s.warnings = slices.DeleteFunc(s.warnings, problem.Problem.IsZero)
 	s.leader = l.roster.name(leader)
 	if ctx.Err() != nil { // what was cut short says nothing of etcd
 		return
 	}
-	for _, list := range []*[]string{&s.versions, &s.problems, &s.warnings} {
-		slices.Sort(*list)
+	s.versions = slices.Compact(slices.Sorted(slices.Values(s.versions)))
+	for _, list := range []*[]problem.Problem{&s.problems, &s.warnings} {
+		slices.SortFunc(*list, func(a, b problem.Problem) int { return cmp.Compare(a.What, b.What) })
 		*list = slices.Compact(*list)
 	}
 	l.mu.Lock()
 	was := l.survey
 	l.survey = s
 	l.mu.Unlock()
-	for _, text := range append(s.problems, s.warnings...) {
-		if !slices.Contains(was.problems, text) && !slices.Contains(was.warnings, text) {
-			l.log.Warn("etcd needs attention", "what", text)
+	for _, p := range slices.Concat(s.problems, s.warnings) {
+		if !slices.Contains(was.problems, p) && !slices.Contains(was.warnings, p) {
+			l.log.Warn("etcd needs attention", "what", p.String())
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // release is a version of the etcd server.
@@ -56,20 +58,20 @@ var flaws = []flaw{
 }
 
 // flawsOf are the known bugs of a version. One that can't be read is a warning too.
-func flawsOf(version string) (problems, warnings []string) {
+func flawsOf(version string) (problems, warnings []problem.Problem) {
 	r, err := parseRelease(version)
 	if err != nil {
-		return nil, []string{err.Error()}
+		return nil, []problem.Problem{problem.Of(err, problem.EtcdRelease)}
 	}
 	for _, f := range flaws {
 		if r.before(f.first) || !r.before(f.fixed) {
 			continue
 		}
-		text := fmt.Sprintf("etcd %s: %s; upgrade to 3.5.23, 3.6.12 or later", version, f.what)
+		p := problem.Problem{Code: problem.EtcdRelease, What: fmt.Sprintf("etcd %s: %s", version, f.what), Remedy: "upgrade to 3.5.23, 3.6.12 or later"}
 		if f.data {
-			problems = append(problems, text)
+			problems = append(problems, p)
 		} else {
-			warnings = append(warnings, text)
+			warnings = append(warnings, p)
 		}
 	}
 	return problems, warnings

@@ -3,7 +3,6 @@ package remote
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -196,62 +195,4 @@ func (l *Ledger) openFeed(ctx context.Context) {
 		}
 		wire.Pause(ctx, nil, pause)
 	}
-}
-
-// Status is this node's view of the ledger, for people.
-type Status struct {
-	Leader string // the arbiter's name, "" when unknown
-	// Quorum says that a proposal would be agreed now, as far as this node can tell. It decides nothing.
-	Quorum  bool
-	Problem string // what keeps this node from the ledger, or ""
-	// Warnings are further things that an operator should know.
-	Warnings []string
-	Index    uint64 // of the newest record this node knows
-	// Seats are the listed arbiters as this node reaches them itself.
-	Seats []arbiter.Seat
-}
-
-// Status tells how the arbiters are reached.
-func (l *Ledger) Status() Status {
-	l.mu.Lock()
-	to, doubt, other, refused := l.to, l.doubt, l.other, l.refused
-	l.mu.Unlock()
-	s := Status{Seats: l.seats()}
-	if r, known := l.feed.Record(); known {
-		s.Index = r.Index
-	}
-	if to != nil {
-		if v := to.view(); v.beacon.Leads {
-			s.Leader = v.name
-		} else {
-			s.Leader = v.beacon.Leader
-		}
-		s.Quorum = !doubt
-	}
-	if other != nil && to == nil {
-		s.Problem = other.Error()
-		return s
-	}
-	if refused != nil {
-		s.Quorum, s.Problem = false, refused.Error()
-		return s
-	}
-	s.Warnings = append(s.Warnings, strainWarnings[l.strain()]...)
-	var slow string
-	for _, p := range l.posts {
-		v := p.view()
-		if !v.lit {
-			s.Warnings = append(s.Warnings, fmt.Sprintf("arbiter %s is not reached: %s", p.address, v.why))
-		}
-		if v.heartbeat > 0 && slow == "" {
-			slow = tooSlow(l.o.TTL, v.heartbeat)
-		}
-	}
-	if slow != "" {
-		s.Warnings = append(s.Warnings, slow)
-	}
-	if to == nil {
-		s.Problem = "no reachable arbiter knows a leader: a majority of them must be up and reach each other"
-	}
-	return s
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // memory is which ledger this node has been part of. Arbiters that were made anew, or others, know
@@ -56,8 +57,8 @@ func (m *memory) is(ledger string) error {
 		return nil
 	case "":
 	default:
-		return fmt.Errorf("%w: %s, and this node has been part of %s: correct the list of arbiters; if their ledger was lost, stop all daemons and restore a backup with solevip ledger import",
-			ErrOtherLedger, ledger, m.ledger)
+		return problem.Remedied(fmt.Errorf("%w: %s, not %s", ErrOtherLedger, ledger, m.ledger), problem.OtherLedger,
+			"correct the list of arbiters, or, if their ledger was lost, stop all daemons and restore a backup with solevip ledger import")
 	}
 	if m.path == "" {
 		m.ledger = ledger

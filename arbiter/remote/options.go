@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Options are what a node needs to have its ledger with arbiters.
@@ -83,12 +84,16 @@ const (
 )
 
 // tooSlow says that an election of the arbiters may cost a lease of this ttl.
-func tooSlow(ttl, heartbeat time.Duration) string {
-	if room := ttl - ttl/4 - timingMargin; room < electionTakes*heartbeat {
-		return fmt.Sprintf("an election of the arbiters takes up to %v (%d heartbeats of %v), and a lease of this cluster has %v left for it: give the arbiters a ledger.ttl of %v or less, or this cluster a longer one",
-			electionTakes*heartbeat, electionTakes, heartbeat, max(room, 0).Round(time.Millisecond), ttl)
+func tooSlow(ttl, heartbeat time.Duration) problem.Problem {
+	room := ttl - ttl/4 - timingMargin
+	if room >= electionTakes*heartbeat {
+		return problem.Problem{}
 	}
-	return ""
+	return problem.Problem{
+		Code: problem.ArbitersTooSlow, Remedy: fmt.Sprintf("give the arbiters a ledger.ttl of %v or less, or this cluster a longer one", ttl),
+		What: fmt.Sprintf("an election of the arbiters takes up to %v (%d heartbeats of %v), and a lease of this cluster has %v left for it",
+			electionTakes*heartbeat, electionTakes, heartbeat, max(room, 0).Round(time.Millisecond)),
+	}
 }
 
 // ErrOtherLedger says that the arbiters keep another ledger than the one this node was part of.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // post is one arbiter, as this node sees it.
@@ -27,9 +28,10 @@ type post struct {
 	mu        sync.Mutex
 	name      string        // as its certificate has it, "" before it was reached
 	heartbeat time.Duration // of the arbiters' ledger
+	greeted   bool          // a connection was made since why, which is then out of date
 	beacon    wire.Beacon   // the last that came
 	heard     time.Time     // when it came; zero when the connection is lost
-	why       string        // it is lost
+	why       error         // the last attempt failed; nil while it is heard, and before the first
 	conn      net.Conn      // the newest one, or nil
 	ignored   time.Time     // when the last request was sent that it didn't answer in time
 	voted     time.Time     // when it was last seen to be heard, and to know a leader
@@ -49,7 +51,8 @@ func (p *post) beat() time.Duration {
 
 // view is a copy of what is known of the arbiter.
 type view struct {
-	name, why string
+	name      string
+	why       problem.Problem // it isn't lit
 	heartbeat time.Duration
 	beacon    wire.Beacon
 	lit       bool
@@ -63,7 +66,7 @@ const seatTime = 4 * time.Second
 func (p *post) view() view {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := view{name: p.name, why: p.why, heartbeat: p.heartbeat, beacon: p.beacon}
+	v := view{name: p.name, why: problem.Problem{What: "no answer"}, heartbeat: p.heartbeat, beacon: p.beacon}
 	heard, _ := p.link.Heard()
 	silent := time.Since(heard)
 	v.litFor = p.heartbeat + 2*p.beacon.Every - silent
@@ -72,8 +75,8 @@ func (p *post) view() view {
 		p.voted = time.Now()
 	}
 	v.seated = !p.voted.IsZero() && time.Since(p.voted) < seatTime+2*p.beacon.Every
-	if !p.heard.IsZero() && !v.lit {
-		v.why = fmt.Sprintf("silent for %v", silent.Round(10*time.Millisecond))
+	if p.why != nil && !p.greeted {
+		v.why = wire.Explain(p.why)
 	}
 	return v
 }
@@ -115,8 +118,8 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 		err := p.link.Stream(ctx, wire.AskWatch, func(raw json.RawMessage, r *arbiter.Record) error { return l.heard(p, raw, r) })
 		p.mu.Lock()
 		served, crowded := !p.heard.IsZero(), p.beacon.Every > 0
-		first := served || p.why == ""
-		p.heard, p.why = time.Time{}, fmt.Sprint(err)
+		first := served || p.why == nil
+		p.heard, p.why, p.greeted = time.Time{}, err, false
 		p.mu.Unlock()
 		if last, _ := p.link.Heard(); served && time.Since(last) < leastPatience {
 			p.unreached.Store(true) // a connection that worked was broken, which is no sign of a busy arbiter
@@ -153,7 +156,7 @@ func (l *Ledger) heard(p *post, raw json.RawMessage, r *arbiter.Record) error {
 		l.feed.Agreed(*r)
 	}
 	p.mu.Lock()
-	p.beacon, p.heard, p.why = b, time.Now(), ""
+	p.beacon, p.heard, p.why = b, time.Now(), nil
 	p.mu.Unlock()
 	l.choose()
 	return nil
@@ -166,7 +169,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 	p.unreached.Store(true)
 	raw, err := l.o.Dial(ctx, p.address)
 	if err != nil {
-		return nil, fmt.Errorf("connect to arbiter %s: %w", p.address, err)
+		return nil, &wire.ConnectError{Peer: "arbiter " + p.address, Err: err}
 	}
 	p.unreached.Store(false)
 	select {
@@ -175,7 +178,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 	}
 	c, open := l.conns.Add(raw)
 	if !open {
-		return nil, fmt.Errorf("connect to arbiter %s: %w", p.address, net.ErrClosed)
+		return nil, &wire.ConnectError{Peer: "arbiter " + p.address, Err: net.ErrClosed}
 	}
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	defer func() {
@@ -184,7 +187,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 		}
 		if err != nil {
 			c.Close()
-			err = fmt.Errorf("connect to arbiter %s: %w", p.address, l.o.TLS.Explain(err))
+			err = &wire.ConnectError{Peer: "arbiter " + p.address, Err: l.o.TLS.Explain(err)}
 		}
 	}()
 	tc := tls.Client(raw, l.o.TLS.Client)
@@ -202,7 +205,7 @@ func (l *Ledger) dial(ctx context.Context, p *post) (_ net.Conn, err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.name, p.heartbeat, p.conn = name, w.Heartbeat, c
+	p.name, p.heartbeat, p.conn, p.greeted = name, w.Heartbeat, c, true
 	return c, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // strain is what the arbiter that is asked said last about its load.
@@ -198,8 +199,14 @@ func (l *Ledger) noteAgreed(cmd arbiter.Command, sent time.Time) {
 	}
 }
 
-// strainWarnings say what each level means for this cluster.
-var strainWarnings = map[wire.Strain][]string{
-	wire.Busy:       {"the arbiters are at their capacity, so a failover can take a quarter of the ttl longer: move some clusters to other arbiters"},
-	wire.Overloaded: {"the arbiters are overloaded, so leases are renewed half as often and an election there can end them: move some clusters to other arbiters"},
+// strainProblems say what each level means for this cluster.
+var strainProblems = map[wire.Strain]problem.Problem{
+	wire.Busy: {
+		Code: problem.ArbitersOverloaded, Remedy: "move some clusters to other arbiters",
+		What: "the arbiters are at their capacity, so a failover can take a quarter of the ttl longer",
+	},
+	wire.Overloaded: {
+		Code: problem.ArbitersOverloaded, Remedy: "move some clusters to other arbiters",
+		What: "the arbiters are overloaded, so leases are renewed half as often and an election there can end them",
+	},
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/balance"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Kernel is IPVS, as package ipvs offers it.
@@ -67,7 +68,7 @@ type Director struct {
 
 type snapshot struct {
 	servers  []api.VirtualServer
-	warnings []string
+	problems []api.Problem
 }
 
 // refreshPause is how often the table is read when nothing happens. The kernel updates its
@@ -121,7 +122,10 @@ func (d *Director) SetHeld(group string, held bool) {
 func (d *Director) Status() []api.VirtualServer { return d.shown.Load().servers }
 
 // Warnings returns what an operator should look at.
-func (d *Director) Warnings() []string { return slices.Clone(d.shown.Load().warnings) }
+func (d *Director) Warnings() []string { return problem.Texts(d.shown.Load().problems) }
+
+// Problems is [Director.Warnings] with codes.
+func (d *Director) Problems() []api.Problem { return slices.Clone(d.shown.Load().problems) }
 
 func (d *Director) loop(ctx context.Context) {
 	tick := time.NewTicker(refreshPause)
@@ -151,11 +155,11 @@ func (d *Director) pass(ctx context.Context) {
 	table, errs := d.updateTable(held)
 	d.scheduleChecks(ctx, held)
 	d.reportEvents(held)
-	warnings := d.planner.Warnings()
+	problems := d.planner.Problems()
 	if d.reportFailure(append(errs, errSync)); d.failure != "" {
-		warnings = append(warnings, d.failure)
+		problems = append(problems, api.Problem{Code: problem.BalancingFailed, What: d.failure})
 	}
-	d.shown.Store(&snapshot{d.planner.Status(table, held), warnings})
+	d.shown.Store(&snapshot{d.planner.Status(table, held), problems})
 }
 
 // updateTable returns the table as it is afterwards. The state is saved first, so that a crash

@@ -90,3 +90,12 @@ func LegacyMove(why string) (to, unclean string) {
 	to, unclean, _ = strings.Cut(rest, "; ")
 	return to, unclean
 }
+
+// RaftContradiction is a voter's answer to a leader whose log differs from its own. Raft's transport
+// carries errors only as text, and older leaders look for these words, so the words must stay.
+const RaftContradiction = "this node's log entry differs from the leader's: one of the voters was put back to an older copy"
+
+// IsRaftContradiction reports whether a peer answered with [RaftContradiction].
+func IsRaftContradiction(err error) bool {
+	return err != nil && strings.Contains(err.Error(), RaftContradiction)
+}

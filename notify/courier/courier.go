@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/notify"
 )
 
@@ -70,12 +71,18 @@ func (o *Office) Tell(e notify.Event) {
 }
 
 // Troubles says whom the last delivery to failed, and why.
-func (o *Office) Troubles() []string {
-	var out []string
+func (o *Office) Troubles() []string { return problem.Texts(o.Problems()) }
+
+// Problems is [Office.Troubles] with codes.
+func (o *Office) Problems() []problem.Problem {
+	var out []problem.Problem
 	for _, r := range o.routes {
 		r.mu.Lock()
 		if r.trouble != "" {
-			out = append(out, fmt.Sprintf("notifications don't reach %s: %s", r.Target.Name(), r.trouble))
+			out = append(out, problem.Problem{
+				Code: problem.NotificationFailed, Device: r.Target.Name(),
+				What: fmt.Sprintf("notifications don't reach %s: %s", r.Target.Name(), r.trouble), Remedy: "repair the target, or correct it in the file",
+			})
 		}
 		r.mu.Unlock()
 	}

@@ -166,7 +166,7 @@ func TestFailuresAreRepeatedInOrderAndLoggedOnce(t *testing.T) {
 		o.Tell(role("a", 1))
 		o.Tell(role("a", 2))
 		time.Sleep(time.Second)
-		if got := strings.Join(o.Troubles(), "; "); got != "notifications don't reach test: connection refused" {
+		if got := strings.Join(o.Troubles(), "; "); got != "notifications don't reach test: connection refused; repair the target, or correct it in the file" {
 			t.Errorf("troubles: %q", got)
 		}
 		time.Sleep(time.Minute)

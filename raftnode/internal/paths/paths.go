@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Path is what a node reports of its connections to another one.
@@ -33,7 +35,7 @@ type Book struct {
 	mu       sync.Mutex
 	nodes    map[string]*node
 	since    map[fault]time.Time
-	warnings []string
+	problems []problem.Problem
 }
 
 type node struct {
@@ -147,22 +149,22 @@ func (b *Book) Round(now time.Time, answers map[string]Report, leader string, re
 		all[leader] = relayed
 	}
 	since := map[fault]time.Time{}
-	b.warnings = nil
+	b.problems = nil
 	for f, from := range faults(all) {
 		since[f] = cmp.Or(b.since[f], now)
 		if now.Sub(since[f]) >= b.lasting {
-			b.warnings = append(b.warnings, f.explain(from, leader))
+			b.problems = append(b.problems, f.explain(from, leader))
 		}
 	}
 	b.since = since
-	slices.Sort(b.warnings)
+	slices.SortFunc(b.problems, func(p, q problem.Problem) int { return cmp.Compare(p.What, q.What) })
 }
 
-// Warnings describe the faults that have lasted, as of the last round.
-func (b *Book) Warnings() []string {
+// Problems are the faults that have lasted, as of the last round.
+func (b *Book) Problems() []problem.Problem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.warnings
+	return b.problems
 }
 
 // fault is an address at which a running node doesn't answer.
@@ -193,15 +195,19 @@ func faults(reports map[string]Report) map[fault][]string {
 	return out
 }
 
-func (f fault) explain(from []string, leader string) string {
-	callers := strings.Join(from, " and ")
-	text := fmt.Sprintf("%s runs, but can't be reached at %s from %s", f.node, f.address, callers)
+func (f fault) explain(from []string, leader string) problem.Problem {
+	p := problem.Problem{
+		Code: problem.VoterUnreachable, Node: f.node, Device: f.address,
+		What:   fmt.Sprintf("%s runs, but can't be reached at %s from %s", f.node, f.address, strings.Join(from, " and ")),
+		Remedy: "check the firewalls, and its address in the file. For more, on " + from[0], Command: problem.Solevip("doctor"), RunOn: from[0],
+	}
 	switch {
 	case f.former != "":
-		return fmt.Sprintf("%s; its former address %s is used instead. If the new one is right, put the file on %s and run solevip reload there; else correct it",
-			text, f.former, f.node)
+		p.What += fmt.Sprintf("; its former address %s is used instead", f.former)
+		p.Remedy = fmt.Sprintf("correct the new one, or, if it is right, put the file on %s and run there", f.node)
+		p.Command, p.RunOn = problem.Solevip("reload"), f.node
 	case slices.Contains(from, leader):
-		text += ", so it doesn't count for the quorum"
+		p.What += ", so it doesn't count for the quorum"
 	}
-	return fmt.Sprintf("%s. Check the firewalls, and its address in the file; solevip doctor on %s says more", text, from[0])
+	return p
 }

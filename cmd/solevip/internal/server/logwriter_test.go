@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // stuck is a pipe whose reader can be stopped.
@@ -123,20 +124,20 @@ func TestLogGoesOnWhenItCanBeWrittenAgain(t *testing.T) {
 				to := &faulty{room: row.room, fault: row.fault}
 				w := newLogWriter(to)
 				defer w.Close()
-				o := daemon.Options{Troubles: func() []string { return []string{"another"} }}
+				o := daemon.Options{Inspect: func() []problem.Problem { return problem.FromTexts("another") }}
 				w.warn(&o)
-				if got := o.Troubles(); len(got) != 1 {
+				if got := problem.Texts(o.Inspect()); len(got) != 1 {
 					t.Errorf("it warns of %q before anything was written", got)
 				}
 				fmt.Fprintln(w, "the first line")
 				fmt.Fprintln(w, "the second line")
 				time.Sleep(time.Hour)
-				if got := o.Troubles(); len(got) != 2 || !strings.HasPrefix(got[0], "the log has not been written since 2000-01-01 ") || !strings.Contains(got[0], row.says) {
+				if got := problem.Texts(o.Inspect()); len(got) != 2 || !strings.HasPrefix(got[0], "the log has not been written since 2000-01-01 ") || !strings.Contains(got[0], row.says) {
 					t.Errorf("it warns of %q", got)
 				}
 				to.mend()
 				time.Sleep(2 * logRetry)
-				if got := o.Troubles(); len(got) != 1 {
+				if got := problem.Texts(o.Inspect()); len(got) != 1 {
 					t.Errorf("it still warns of %q", got)
 				}
 				want := fmt.Sprintf("the first line\nsolevip: the log stood still for 1h0m0s before the line above: %v\nthe second line\n", row.fault)
@@ -160,3 +161,5 @@ func TestLogThatCannotBeWrittenDoesNotHoldUpTheEnd(t *testing.T) {
 		}
 	})
 }
+
+func (w *logWriter) trouble() string { return strings.Join(problem.Texts(w.problems()), "") }

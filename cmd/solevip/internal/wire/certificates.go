@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // The sections of the file that name a certificate of this node.
@@ -32,21 +32,23 @@ func CertificateEnd(section string, t config.TLS) cert.End {
 	if section != EtcdTLS {
 		own, err := loadCertificate(section, t)
 		if err != nil {
-			return cert.End{Fault: err.Error()}
+			p := problem.Of(err, problem.CertificateUnusable)
+			return cert.End{}.Faulty(p.What, p.Advice())
 		}
 		return own.End()
 	}
 	pair, err := input.KeyPair(t.Cert, t.Key)
 	if err != nil {
-		return cert.End{Fault: fmt.Sprintf("etcd can't know this node: %v; put both files there anew", err)}
+		return cert.End{}.Faulty(fmt.Sprintf("etcd can't be shown the node's certificate: %v", err), "put both files there anew")
 	}
 	return cert.End{Of: "the certificate " + t.Cert, At: pair.Leaf.NotAfter, Remedy: "renew it where it was made, and put both files there: no restart is needed"}
 }
 
 // CertificateWarning says what is to be done about a certificate before long.
 func CertificateWarning(section string, t config.TLS) error {
-	if text := CertificateEnd(section, t).Warning(time.Now()); text != "" {
-		return errors.New(text)
+	if p := CertificateEnd(section, t).Problem(time.Now()); !p.IsZero() {
+		p.Device = section
+		return p
 	}
 	return nil
 }
@@ -76,7 +78,8 @@ func (w *Wiring) certificates() []api.Certificate {
 }
 
 func CertificateStatus(section string, end cert.End) api.Certificate {
-	c := api.Certificate{Section: section, Warning: end.Warning(time.Now())}
+	p := end.Problem(time.Now())
+	c := api.Certificate{Section: section, Warning: p.String(), Problem: p}
 	if !end.At.IsZero() {
 		c.Ends = end.At.UTC().Format(time.RFC3339)
 	}

@@ -46,7 +46,10 @@ var (
 
 func (l etcdLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Warnings: s.Warnings, Seats: s.Seats}
+	if s.Problem != "" { // it may join several, which would then be shown twice
+		s.Problem = s.Problems[0].String()
+	}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Problems: s.Problems, Seats: s.Seats}
 }
 
 func (l etcdLedger) Clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/metrics"
 )
 
@@ -33,7 +34,7 @@ groups:
 		t.Fatalf("%q, want %q: %v", names, want, err)
 	}
 
-	o := daemon.Options{Troubles: func() []string { return []string{"another"} }}
+	o := daemon.Options{Inspect: func() []problem.Problem { return problem.FromTexts("another") }}
 	w.stale.show(&o)
 	for _, c := range checks {
 		c.Options().Stale(errors.New("why"))
@@ -41,7 +42,7 @@ groups:
 	checks[1].Options().Stale(nil)
 	checks[3].Options().Stale(nil)
 	want := []string{"check link eth0 cannot run and keeps its last result: why", "check own of web cannot run and keeps its last result: why", "another"}
-	if got := o.Troubles(); !slices.Equal(got, want) {
+	if got := problem.Texts(o.Inspect()); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

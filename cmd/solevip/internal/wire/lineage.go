@@ -13,11 +13,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // How a daemon keeps to the ledger that its state directory belongs to.
@@ -41,11 +43,11 @@ type belonging struct {
 	note      lineage.Note
 	doubt     *lineage.Doubt // nil: the file's ledger is open
 	ledger    daemon.Arbiter
-	unsaved   bool                   // the last write of the note failed
-	used      bool                   // the state directory has taken part in a ledger
-	remembers bool                   // a backend had left its memory of a ledger there at the start
-	astray    atomic.Pointer[string] // says that the file's addresses lead to another ledger; nil: nothing does
-	raftID    func() string          // of the open embedded ledger
+	unsaved   bool                        // the last write of the note failed
+	used      bool                        // the state directory has taken part in a ledger
+	remembers bool                        // a backend had left its memory of a ledger there at the start
+	astray    atomic.Pointer[api.Problem] // says that the file's addresses lead to another ledger; nil: nothing does
+	raftID    func() string               // of the open embedded ledger
 }
 
 // belong gives the daemon the file's ledger if the state directory belongs to it, or else a [refusedLedger].
@@ -71,16 +73,12 @@ func (w *Wiring) belong(ctx context.Context, o *daemon.Options) (err error) {
 		return err
 	}
 	b.used = b.note.Backend != "" || lineage.HasTraces(w.Flags.StateDir)
-	others := o.Troubles
-	o.Troubles = func() (all []string) {
-		if others != nil {
-			all = others()
+	Inspect(o, func() []api.Problem {
+		if p := b.astray.Load(); p != nil {
+			return []api.Problem{*p}
 		}
-		if text := b.astray.Load(); text != nil {
-			all = append(all, *text)
-		}
-		return all
-	}
+		return nil
+	})
 	if b.doubt != nil {
 		o.Ledger, o.LedgerChanged = b.ledger, true
 		return nil
@@ -114,7 +112,7 @@ func (b *belonging) judge(ctx context.Context) error {
 	case b.doubt == nil:
 		return nil
 	}
-	refused := &refusedLedger{doubt: b.doubt}
+	refused := &refusedLedger{node: b.w.Node, doubt: b.doubt}
 	refused.because(why)
 	b.ledger = refused
 	b.log.Error("this node takes no group and fences nobody", "why", refused.what(), "remedy", b.doubt.Remedy())
@@ -177,8 +175,7 @@ func (b *belonging) warnAstray(why error) {
 		return
 	}
 	what := fmt.Sprintf("%s belongs to another ledger than the one at %s, which %v", b.w.Flags.StateDir, b.addresses, why)
-	text := what + "; " + lineage.Remedy
-	if b.astray.Swap(&text) == nil {
+	if b.astray.Swap(&api.Problem{Code: problem.OtherLedger, What: what, Remedy: lineage.Remedy}) == nil {
 		b.log.Error("this node takes no group and fences nobody", "why", what, "remedy", lineage.Remedy)
 	}
 }

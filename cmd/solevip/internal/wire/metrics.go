@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/metrics"
 )
 
@@ -41,15 +42,12 @@ func (w *Wiring) metricsPort() (net.Listener, error) {
 
 // openMetrics begins to listen and to count. What goes wrong is a warning: a cluster whose nodes are
 // not watched is better than none.
-func (w *Wiring) openMetrics() (warning string) {
+func (w *Wiring) openMetrics() {
 	w.counters = metrics.NewCounters(w.advertCounts)
 	var err error
-	if w.metrics, err = w.metricsPort(); err == nil {
-		return ""
+	if w.metrics, err = w.metricsPort(); err != nil {
+		w.lack(problem.MetricsNotServed, "no metrics are served", err)
 	}
-	warning = fmt.Sprintf("no metrics are served: %v; mend it, then: solevip reload", err)
-	w.log.Error(warning)
-	return warning
 }
 
 // ServeMetrics answers scrapes, and whoever wants to look, until the undo stack ends it.

@@ -50,7 +50,8 @@ func (w *Wiring) notifications(o *daemon.Options) error {
 		office.Close(ctx)
 		return nil
 	})
-	o.Notify, o.Troubles = office.Tell, office.Troubles
+	o.Notify = office.Tell
+	Inspect(o, office.Problems)
 	return nil
 }
 

@@ -5,14 +5,17 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // refusedLedger stands in for a ledger that the state directory doesn't belong to. It shows no
 // record and agrees to nothing, so the daemon takes no protected group and fences nobody.
 type refusedLedger struct {
+	node  string
 	doubt *lineage.Doubt
 	found atomic.Pointer[error] // what the last look at the file's ledger came to
 }
@@ -26,7 +29,8 @@ func (l *refusedLedger) what() string {
 }
 
 func (l *refusedLedger) Status() daemon.LedgerStatus {
-	return daemon.LedgerStatus{Other: l.doubt.Certain(), Problem: fmt.Sprintf("this node takes no part: %s; %s", l.what(), l.doubt.Remedy())}
+	p := api.Problem{Code: problem.OtherLedger, Node: l.node, What: l.node + " takes no part: " + l.what(), Remedy: l.doubt.Remedy()}
+	return daemon.LedgerStatus{Other: l.doubt.Certain(), Problem: p.String(), Problems: []api.Problem{p}}
 }
 
 func (l *refusedLedger) err() error {

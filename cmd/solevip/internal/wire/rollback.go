@@ -6,10 +6,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter/etcd"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // away is what keeps groups away from this machine; nothing for whoever only looks.
@@ -29,15 +31,18 @@ func (w *Wiring) doWithout(what string, err error) bool {
 	if err == nil || !w.isBack() {
 		return false
 	}
-	w.lack("does without "+what, err)
+	w.lack(problem.PartMissing, "the daemon does without "+what, err)
 	return true
 }
 
 // lack has the log and the status say how the daemon gets by.
-func (w *Wiring) lack(how string, err error) {
-	text := fmt.Sprintf("the daemon %s: %v; correct it, then: solevip reload", how, err)
-	w.log.Error(text)
-	w.lacks = append(w.lacks, text)
+func (w *Wiring) lack(code api.Code, how string, err error) {
+	p := api.Problem{
+		Code: code, Node: w.Node, What: fmt.Sprintf("%s: %v", how, err),
+		Remedy: "mend it, then", Command: problem.Solevip("reload"), RunOn: w.Node,
+	}
+	w.log.Error(p.String())
+	w.lacks = append(w.lacks, p)
 }
 
 // unmade is a fence device that can't be made. Its level must not count as proof without it.
@@ -73,7 +78,7 @@ func (w *Wiring) tlsFiles(section string, t config.TLS) config.TLS {
 			return t
 		}
 	}
-	w.lack("uses the files of "+section+" as they were", unfit)
+	w.lack(problem.PartMissing, "the daemon uses the files of "+section+" as they were", unfit)
 	return was
 }
 

@@ -51,7 +51,7 @@ type Wiring struct {
 	stale   staleChecks
 
 	endings   []ending
-	lacks     []string // what the daemon does without
+	lacks     []api.Problem // what the daemon does without
 	agents    *agents
 	belonging *belonging     // nil without a ledger
 	vip       *vip.Kernel    // nil on an arbiter
@@ -84,11 +84,9 @@ func (w *Wiring) Options(ctx context.Context) (daemon.Options, error) {
 		o.Watchdog, o.WatchdogTimeout = newDog(*self.Watchdog, w.log), self.Watchdog.Timeout
 	}
 	for _, p := range w.Conf.Warnings {
-		o.Warnings = append(o.Warnings, p.String())
+		o.Problems = append(o.Problems, p.Problem())
 	}
-	if warning := w.openMetrics(); warning != "" {
-		o.Warnings = append(o.Warnings, warning)
-	}
+	w.openMetrics()
 	o.Observer, o.Hook = w.counters, w.away().RunHook
 	for _, n := range w.Conf.Cluster.Nodes {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: n.Name, Arbiter: n.Role == config.Arbiter, Address: n.Address, Watchdog: n.Watchdog != nil, Adverts: w.adverts(n.Name)})
@@ -133,7 +131,7 @@ func (w *Wiring) Options(ctx context.Context) (daemon.Options, error) {
 	if err := w.balancing(&o); err != nil {
 		return o, err
 	}
-	o.Warnings = append(o.Warnings, w.lacks...)
+	o.Problems = append(o.Problems, w.lacks...)
 	return o, nil
 }
 
@@ -199,7 +197,7 @@ type ledger struct{ *raftnode.Node }
 
 func (l ledger) Status() daemon.LedgerStatus {
 	s := l.Node.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Voters: s.Voters, Warnings: s.Strangers, Seats: s.Seats}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Voters: s.Voters, Problems: s.Problems, Seats: s.Seats}
 }
 
 // AddNode implements daemon.Members.

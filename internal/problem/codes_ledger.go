@@ -1,0 +1,31 @@
+package problem
+
+// These are found by the ledger: embedded Raft, remote arbiters, or etcd.
+const (
+	LedgerNotFormed         Code = "ledger-not-formed"
+	LedgerImportWaits       Code = "ledger-import-waits"
+	LedgerRolledBack        Code = "ledger-rolled-back"
+	LedgerUnreadable        Code = "ledger-unreadable"
+	LedgerCopiesDiffer      Code = "ledger-copies-differ"
+	LedgerDiskFailed        Code = "ledger-disk-failed"
+	LedgerDiskNew           Code = "ledger-disk-new"
+	LedgerDiskPutBack       Code = "ledger-disk-put-back"
+	NodeNotAdded            Code = "node-not-added"
+	NodeJoining             Code = "node-joining"
+	VoterNotInFile          Code = "voter-not-in-file"
+	VoterUnreachable        Code = "voter-unreachable"
+	ArbiterUnreachable      Code = "arbiter-unreachable"
+	ArbitersOverloaded      Code = "arbiters-overloaded"
+	ArbitersRefuse          Code = "arbiters-refuse"
+	ArbitersTooSlow         Code = "arbiters-too-slow"
+	EtcdMemberUnreachable   Code = "etcd-member-unreachable"
+	EtcdEndpointUnreachable Code = "etcd-endpoint-unreachable"
+	EtcdFull                Code = "etcd-full"
+	EtcdFilling             Code = "etcd-filling"
+	EtcdRefuses             Code = "etcd-refuses"
+	EtcdAlarm               Code = "etcd-alarm"
+	EtcdRelease             Code = "etcd-release"
+	EtcdStatusDenied        Code = "etcd-status-denied"
+	EtcdRequestLimit        Code = "etcd-request-limit"
+	EtcdNotCompacted        Code = "etcd-not-compacted"
+)
