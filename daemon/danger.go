@@ -227,7 +227,7 @@ func (v *view) unreachable(g *group, node string) api.Problem {
 		first := causes.First()
 		return api.Problem{
 			Code: problem.FencePathBroken, Node: node, Device: first.Device, What: fmt.Sprintf("no fence path to %s works (%v)", node, causes),
-			Remedy: cmp.Or(first.Remedy(), "repair it") + ", then", Command: problem.Solevip("fence", "test", node), RunOn: v.o.Node,
+			Remedy: cmp.Or(first.Remedy(node), "repair it") + ", then", Command: problem.Solevip("fence", "test", node), RunOn: v.o.Node,
 		}
 	}
 	return api.Problem{}
@@ -253,7 +253,7 @@ func (v *view) blocked(g arbiter.Group) api.Problem {
 			first := causes.First()
 			return api.Problem{
 				Code: problem.NotProvedOff, Node: f.Target.Node, Device: first.Device, What: fmt.Sprintf("%s is not proved off (%v)", f.Target.Node, causes),
-				Remedy: cmp.Or(first.Remedy(), "wait for the next attempt") + ", or, if " + f.Target.Node + " is certainly off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
+				Remedy: cmp.Or(first.Remedy(f.Target.Node), "wait for the next attempt") + ", or, if " + f.Target.Node + " is certainly off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
 			}
 		default:
 			return api.Problem{}

@@ -184,7 +184,7 @@ func (p paths) ok(node string) *bool {
 }
 
 // status is the last check of each device, beside what the ledger has of the node's devices.
-func (p path) status(now time.Duration, recorded map[string]arbiter.Device) []api.FencePath {
+func (p path) status(now time.Duration, node string, recorded map[string]arbiter.Device) []api.FencePath {
 	var out []api.FencePath
 	for _, c := range p.checks {
 		s := api.FencePath{
@@ -192,7 +192,7 @@ func (p path) status(now time.Duration, recorded map[string]arbiter.Device) []ap
 			Recorded: recorded[c.Device].Identity, Cuts: fence.Cuts(c.Err), CheckAgeMS: (now - c.at).Milliseconds(),
 		}
 		cause := c.Cause()
-		s.Code, s.Why, s.Remedy = cause.Code, cause.What, cause.Remedy()
+		s.Code, s.Why, s.Remedy = cause.Code, cause.What, cause.Remedy(node)
 		if c.Err != nil {
 			s.Error = c.Err.Error()
 		}

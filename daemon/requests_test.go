@@ -622,7 +622,7 @@ func TestDeviceThatIsOffWhileItsNodeRunsProvesNothing(t *testing.T) {
 		c.kill("db1")
 		time.Sleep(time.Minute)
 		c.want("db2 up", c.upOn("db2"), false)
-		c.says(errors.New(c.db("db2").Reason), "said off while its node was running")
+		c.says(errors.New(c.db("db2").Reason), "said off while the node was running")
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
 		c.await("db2 binds db epoch", time.Minute)
 	})

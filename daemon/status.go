@@ -180,7 +180,7 @@ func (v *view) unheard() (out []api.Problem) {
 }
 
 func (v *view) machineStatus(n Node) api.Machine {
-	m := api.Machine{Name: n.Name, Self: n.Name == v.o.Node, Role: "member", BeatAgeMS: -1, FencePathOK: v.paths.ok(n.Name), FencePaths: v.paths[n.Name].status(v.now, v.record.Devices[n.Name])}
+	m := api.Machine{Name: n.Name, Self: n.Name == v.o.Node, Role: "member", BeatAgeMS: -1, FencePathOK: v.paths.ok(n.Name), FencePaths: v.paths[n.Name].status(v.now, n.Name, v.record.Devices[n.Name])}
 	if n.Arbiter {
 		m.Role = "arbiter"
 	}
@@ -325,7 +325,7 @@ func fenceStatus(f arbiter.Fence) api.Fence {
 	why := f.Why()
 	first := why.First()
 	return api.Fence{
-		Code: first.Code, Remedy: first.Remedy(), Causes: why,
+		Code: first.Code, Remedy: first.Remedy(f.Target.Node), Causes: why,
 		Target: f.Target.Node, Boot: f.Target.Kernel, By: f.By.Node, Group: f.Group, Epoch: f.Epoch, Method: f.Method,
 		Outcome: f.Outcome, Evidence: string(f.Evidence), Detail: f.Detail, Operator: f.Operator, Reason: f.Reason,
 		State: string(f.State), At: wallTime(f.At), Times: f.Times, First: wallTime(f.First),

@@ -54,6 +54,9 @@ func causeOf(level int, device string, err error) Cause {
 	if other, is := errors.AsType[*otherNode](err); is {
 		return Cause{Level: level, Device: device, Code: problem.FenceOtherMachine, What: other.what()}
 	}
+	if errors.Is(err, ErrOtherMachine) { // the two identities are what the operator must compare
+		return Cause{Level: level, Device: device, Code: problem.FenceOtherMachine, What: err.Error()}
+	}
 	if c, marked := problem.FenceCauseOf(level, device, err); marked {
 		return c
 	}

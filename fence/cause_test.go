@@ -67,7 +67,7 @@ func TestACheckOfARealDeviceHasItsCode(t *testing.T) {
 	} {
 		plan := built(fence.NewPlan([]fence.Level{{row.device}}, fence.Budgets{}))
 		got := fence.FaultCauses(fence.Check(t.Context(), plan, fence.Shot{Target: "a"})).First()
-		if got.Code != row.want || !strings.HasPrefix(got.What, row.says) || got.Device != row.device.Name() || got.Remedy() == "" {
+		if got.Code != row.want || !strings.HasPrefix(got.What, row.says) || got.Device != row.device.Name() || got.Remedy("a") == "" {
 			t.Errorf("%s: %#v, want %s", row.device.Name(), got, row.want)
 		}
 	}

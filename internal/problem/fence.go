@@ -12,24 +12,24 @@ import (
 // The order matters where an error has several: what a human can mend comes before what follows from it.
 var fenceCodes = []fenceCode{
 	{FenceCalledOff, "called off", ""},
-	{FenceLoginRefused, "wrong user name, password or rights", "correct the fence device's login in the file, and reload"},
-	{FenceUntrusted, "its certificate isn't trusted", "give the fence device's authority or fingerprint in the file, and reload"},
+	{FenceLoginRefused, "wrong user name, password or rights", "correct the fence device's login under fencing.NODE, and reload"},
+	{FenceUntrusted, "its certificate isn't trusted", "give the fence device's authority or fingerprint under fencing.NODE, and reload"},
 	{FenceNoCipher, "no cipher suite in common", "enable a safe cipher suite on the fence device, or update its firmware"},
 	{FenceNoSession, "it has no free session", "end other programs' sessions on the fence device"},
-	{FenceOtherMachine, "it may cut another machine", "correct the fence device's address in the file, and reload"},
+	{FenceOtherMachine, "it may cut another machine", "correct the fence device's address under fencing.NODE, and reload"},
 	{FenceFalseOff, "it said off while the node was running", "check which machine the fence device controls"},
 	{FenceMayGuess, "it says off, and may not know", "see for yourself whether the machine has power"},
 	{FenceStarting, "it is still starting", "wait until the fence device has started"},
 	{FenceUnusable, "", "repair the fence device's program or files"},
 	{FenceProgramFailed, "", "mend the fence program or its options"},
-	{FenceRequestRefused, "", "check the fence device's settings, and its entry in the file"},
+	{FenceRequestRefused, "", "check the fence device's settings, and fencing.NODE in the file"},
 	{FenceStillOn, "it says on", "find out why the fence device does not cut the power"},
 	{FenceUnclear, "it says neither on nor off", "check what the fence device answers when it is asked for the power"},
 	{FenceNoAnswer, "no answer", "check the fence device's power, network and address"},
 	{FenceDeviceError, "", "repair the fence device"},
 	{Other, "", "repair the fence device"}, // an older node's text that is not known here
 	{FenceNoResult, "", ""},
-	{NoFenceDevice, "", "name a fence device under fencing in the file"},
+	{NoFenceDevice, "", "name a fence device under fencing.NODE"},
 }
 
 type fenceCode struct {
@@ -77,8 +77,10 @@ func FenceCauseOf(level int, device string, err error) (FenceCause, bool) {
 	return FenceCause{}, false
 }
 
-// Remedy is the next step; "" where none is needed.
-func (c FenceCause) Remedy() string { return rowOf(c.Code).remedy }
+// Remedy is the next step, given the node that the device fences; "" where none is needed.
+func (c FenceCause) Remedy(node string) string {
+	return strings.ReplaceAll(rowOf(c.Code).remedy, "NODE", node)
+}
 
 // String is the device and the cause: "ipmi 10.1.0.5: no answer".
 func (c FenceCause) String() string { return join(c.Device, ": ", c.What) }
