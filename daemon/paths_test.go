@@ -20,7 +20,7 @@ func TestPathsKeepTheLastCheck(t *testing.T) {
 		t.Error("a path that doesn't work is not noted")
 	}
 	p.note("db2", p["db2"].proved(time.Minute, 1), log)
-	s := p["db2"].status(2*time.Minute, nil)
+	s := p["db2"].status(2*time.Minute, "db2", nil)
 	if ok := p.ok("db2"); !*ok || len(s) != 1 || s[0].Power != fence.PowerOff.String() || s[0].Error != "" || s[0].CheckAgeMS != 60_000 {
 		t.Errorf("after a fence that worked: %+v", s)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestTwoOfThreeFormNoLedger(t *testing.T) {
@@ -340,6 +341,41 @@ func TestAStreamForAFormerDiskIsRefused(t *testing.T) {
 		}
 		if !strings.Contains(err.Error(), "not "+other+"/former") {
 			t.Error(err)
+		}
+	})
+}
+
+func TestProblemsHaveCodesAndNameAPeerOnce(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startSettled()
+		c.stop("b")
+		c.stop("c")
+		time.Sleep(5 * time.Second)
+		s := c.nodes["a"].Status()
+		if len(s.Problems) != 1 || s.Problems[0].Code != problem.NoQuorum || s.Problems[0].String() != s.Problem || s.Problems[0].Remedy == "" {
+			t.Fatalf("%#v", s.Problems)
+		}
+		if what := s.Problems[0].What; !strings.HasPrefix(what, "the ledger has no leader (b: ") || strings.Contains(what, " to b") {
+			t.Error(what)
+		}
+	})
+}
+
+// The peer has agreed to form the ledger with another disk, so it will not agree with this one.
+func TestNoConnectionErrorIsShownOfAPeerThatAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a", "b")
+		defer c.stopAll()
+		c.isolate("b")
+		c.start("a", "b")
+		if err := c.nodes["b"].store.setPledge([]string{"a/other", "b/other"}); err != nil {
+			t.Fatal(err)
+		}
+		c.until("a waits for b", 5*time.Second, func() bool { return strings.Contains(c.nodes["a"].Status().Problem, "waiting for b (b: ") })
+		c.net.Heal()
+		time.Sleep(5 * time.Second)
+		if all := c.nodes["a"].Status().Problems; len(all) != 1 || all[0].Code != problem.LedgerNotFormed || !strings.Contains(all[0].What, "b answers") {
+			t.Errorf("%#v", all)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func TestALedgerThatOutgrowsEtcdsRequestsWarns(t *testing.T) {
 	e := startEtcd(t, debianEtcd(t))
 	l := withThousands(t, e)
 	e.until("a warning", func(ctx context.Context) bool {
-		return strings.Contains(askSize(ctx, l).warning, "--max-request-bytes=")
+		return strings.Contains(askSize(ctx, l).warning.String(), "--max-request-bytes=")
 	})
 }
 
