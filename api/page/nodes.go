@@ -77,15 +77,17 @@ func spareVote(s api.Status) (spare, known bool) {
 	switch {
 	case slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Verdict.Cause.Code == problem.NoSpareVote }):
 		return false, true
-	case voters > 0:
-		return 2*(running-1) > voters, true
+	case voters > 0 && 2*(running-1) <= voters:
+		return false, true
+	case slices.ContainsFunc(s.Problems, missesVoter):
+		return false, false
 	}
-	// The ledger is kept elsewhere. A verdict vouches for it, unless one of its servers is in trouble.
+	// Where the ledger is kept elsewhere, only a verdict vouches for it.
 	ready := func(g api.Group) bool { return g.Protection != "vrrp" && g.Verdict.State == api.StateReady }
-	return true, slices.ContainsFunc(s.Groups, ready) && !slices.ContainsFunc(s.Problems, ofLedger)
+	return true, voters > 0 || slices.ContainsFunc(s.Groups, ready)
 }
 
-// ofLedger reports whether a problem is that of a ledger's server outside the cluster.
-func ofLedger(p api.Problem) bool {
-	return p.Code == problem.NoSpareVote
+// missesVoter reports whether a problem takes a vote away that the beats of the nodes don't show.
+func missesVoter(p api.Problem) bool {
+	return slices.Contains([]api.Code{problem.VoterUnreachable, problem.ArbiterUnreachable, problem.EtcdMemberUnreachable, problem.EtcdEndpointUnreachable}, p.Code)
 }

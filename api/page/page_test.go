@@ -248,3 +248,14 @@ func TestNothingNeedsAHumanOnlyWhereAllIsGreen(t *testing.T) {
 		}
 	}
 }
+
+func TestALedgerKeptElsewhereIsGreenOnlyWithAllItsServers(t *testing.T) {
+	s := orders()
+	for i := range s.Nodes {
+		s.Nodes[i].Voter = nil
+	}
+	whole, hurt := Summarize(completed(s), three), Summarize(completed(s, api.Problem{Code: problem.EtcdMemberUnreachable}), three)
+	if whole.Quorum.Class != "yes" || hurt.Quorum.Class == "yes" {
+		t.Errorf("with all servers: %v; without one: %v", whole.Quorum, hurt.Quorum)
+	}
+}
