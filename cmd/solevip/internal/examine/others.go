@@ -117,18 +117,28 @@ func (e *exam) knock(ctx context.Context, t *trials) map[string]doctor.Contact {
 
 // standings put together, for each other node, the ledger, its paths and its fence devices.
 func (e *exam) standings(t *trials, paths []doctor.Finding, fences []doctor.Fence) (out []doctor.Standing) {
-	for _, n := range e.Conf.Cluster.Nodes {
-		if n.Name == e.Node {
-			continue
-		}
-		o := doctor.Other{Name: n.Name, Contact: e.contact(t, n.Name), Refuses: t.refusing(n.Name)}
-		o.Paths = slices.DeleteFunc(slices.Clone(paths), func(f doctor.Finding) bool { return f.Node != n.Name })
-		if i := slices.IndexFunc(fences, func(f doctor.Fence) bool { return f.Node == n.Name }); i >= 0 {
+	for _, name := range e.otherNodes() {
+		o := doctor.Other{Name: name, Contact: e.contact(t, name), Refuses: t.refusing(name)}
+		o.Paths = slices.DeleteFunc(slices.Clone(paths), func(f doctor.Finding) bool { return f.Node != name })
+		if i := slices.IndexFunc(fences, func(f doctor.Fence) bool { return f.Node == name }); i >= 0 {
 			o.Fence = fences[i]
 		}
 		out = append(out, o.Judge(e.status))
 	}
 	return out
+}
+
+// otherNodes are those of the file and of the daemon. A file with a mistake has none.
+func (e *exam) otherNodes() (names []string) {
+	for _, n := range e.Conf.Cluster.Nodes {
+		names = append(names, n.Name)
+	}
+	for _, n := range e.status.Nodes {
+		if !slices.Contains(names, n.Name) {
+			names = append(names, n.Name)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == e.Node })
 }
 
 // refusing is an address of a node at which nobody listens, or "".
