@@ -37,10 +37,10 @@ typed() {
 
 # svg draws the output of a terminal.
 svg() {
-	tr -d '\r' | fold -s -w 140 | sed -E 's/&/\&amp;/g; s/</\&lt;/g; s/\x1b\[0m/<\/tspan>/g; s/\x1b\[(1;)?([0-9]+)m/<tspan class="c\2">/g' | awk '
+	tr -d '\r' | fold -s -w 150 | sed -E 's/&/\&amp;/g; s/</\&lt;/g; s/\x1b\[0m/<\/tspan>/g; s/\x1b\[(1;)?([0-9]+)m/<tspan class="c\2">/g' | awk '
 		{ text = text sprintf("<text x=\"16\" y=\"%d\" xml:space=\"preserve\">%s</text>\n", 10 + 20 * NR, $0) }
 		END {
-			printf "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"1214\" viewBox=\"0 0 1214 %d\">\n", 30 + 20 * NR
+			printf "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"1298\" viewBox=\"0 0 1298 %d\">\n", 30 + 20 * NR
 			print "<style>text{font:14px Menlo,Consolas,\"DejaVu Sans Mono\",monospace;fill:#e6edf3;white-space:pre}"
 			print ".c31{fill:#ff7b72}.c32{fill:#56d364}.c33{fill:#e3b341}.c34{fill:#79c0ff}</style>"
 			print "<rect width=\"100%\" height=\"100%\" rx=\"8\" fill=\"#161b22\"/>\n" text "</svg>"
@@ -68,5 +68,5 @@ sleep 5 # so that the ages in the pictures are not all zero
 # Chromium does not start as root with its sandbox.
 ip netns exec solevip-$name-db2 "$browser" --headless --no-sandbox --disable-gpu --disable-quic --no-first-run --no-proxy-server \
 	--disable-background-networking --disable-component-update --disable-sync --user-data-dir="$tmp/browser" \
-	--hide-scrollbars --window-size=780,962 --screenshot="$out/page.png" http://127.0.0.1:9420 >"$tmp/log" 2>&1 || { cat "$tmp/log"; exit 1; }
+	--hide-scrollbars --window-size=780,984 --screenshot="$out/page.png" http://127.0.0.1:9420 >"$tmp/log" 2>&1 || { cat "$tmp/log"; exit 1; }
 ls -1 docs/pictures/*
