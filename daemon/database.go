@@ -364,17 +364,24 @@ func (v *view) databaseWarnings(g *group, r database.Report) []problem.Problem {
 
 // partnerWarnings are the writer's, once it has had no proved partner for a while.
 func (v *view) partnerWarnings(g *group, c proof.Case) []problem.Problem {
-	partner := v.record.Groups[c.Group].Data.Partner
-	p := problem.Problem{Code: problem.NoPartner, Node: v.o.Node, Remedy: "to see why", Command: problem.Solevip("db", "status", g.o.Name)}
-	switch {
-	case v.now >= g.alone+proof.PairingTime:
-		p.What = fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back", v.o.Node)
-	case partner != "" && g.data.LongUnproved(v.now):
-		p.What = fmt.Sprintf("%s has not been proved able to take over for more than %v", partner, proof.PairingTime)
-	default:
+	if v.now >= g.alone+proof.PairingTime {
+		return []problem.Problem{{
+			Code: problem.NoPartner, Node: v.o.Node, Remedy: "to see why", Command: problem.Solevip("db", "status", g.o.Name),
+			What: fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back", v.o.Node),
+		}}
+	}
+	// Without writes there is no proof, and that has a cause of its own.
+	if v.record.Groups[c.Group].Data.Partner == "" || !g.data.LongUnproved(v.now) || !g.data.Down(v.now, c).IsZero() {
 		return nil
 	}
-	return []problem.Problem{p}
+	partner, why := g.data.Successor(v.now, c)
+	switch {
+	case partner != "": // it was proved just now
+		return nil
+	case why.Code == problem.Behind:
+		why.What = why.Node + "'s server stays too far behind to take over"
+	}
+	return []problem.Problem{why}
 }
 
 // serverProblem is a problem of a node's server, as all nodes show it.

@@ -1,5 +1,10 @@
 package problem
 
+import "strings"
+
+// OfDatabase reports whether a code is about the database behind a group.
+func (c Code) OfDatabase() bool { return strings.HasPrefix(string(c), "database-") }
+
 // These say why a database takes no writes, or why its partner can't take over.
 const (
 	DatabaseSettling   Code = "database-settling"

@@ -68,6 +68,9 @@ func (row causeRow) check(t *testing.T, ask func(Watch, time.Duration, Case) pro
 	if got.Code != row.code || !strings.Contains(got.What, row.what) || strings.Contains(got.What, "orders") {
 		t.Errorf("%s: %v; want %s: %s", got.Code, got, row.code, row.what)
 	}
+	if got.Code == problem.DiskFull && got.Group != "orders" {
+		t.Errorf("it would be listed beside the node's own report: %+v", got)
+	}
 	if strings.Contains(got.Command, "accept-loss") || strings.Contains(got.Command, "rebuild") {
 		t.Errorf("a command gives up data: %s", got.Command)
 	}

@@ -6,6 +6,15 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
+// ofGroup names the group as the subject, unless the problem is a node's or the ledger's. Then it
+// is recognised as the one that the server's own node reports.
+func (c Case) ofGroup(p problem.Problem) problem.Problem {
+	if p.Code.OfDatabase() {
+		p.Group = c.Name
+	}
+	return p
+}
+
 // lookAt is a problem whose details only the server's own node has.
 func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
 	return problem.Problem{Code: code, Node: node, What: what, Remedy: "for details, on " + node, Command: problem.Solevip("db", "status", c.Name), RunOn: node}

@@ -54,7 +54,9 @@ func (w Watch) LongUnproved(now time.Duration) bool {
 }
 
 // Down says why the database takes no writes; it is zero if the holder reports that it does.
-func (w Watch) Down(now time.Duration, c Case) problem.Problem { return w.stalled.shown(now, c.down()) }
+func (w Watch) Down(now time.Duration, c Case) problem.Problem {
+	return c.ofGroup(w.stalled.shown(now, c.down()))
+}
 
 // Successor names the partner that is proved to have every acknowledged write. Why is zero only if
 // that one can take over.
@@ -63,5 +65,5 @@ func (w Watch) Successor(now time.Duration, c Case) (node string, why problem.Pr
 	if w.proved && cause.Code == problem.ServerDown && c.Side(cause.Node).Reports { // no move or start explains it
 		cause.patience = 0
 	}
-	return node, w.unproved.shown(now, cause)
+	return node, c.ofGroup(w.unproved.shown(now, cause))
 }
