@@ -144,6 +144,17 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 			"problem group a and 1 more: db1 can't fence db2 (dead); repair the fence device of db2, then: solevip fence test db2",
 			"warning peer db2: db2 can't fence db1 (dead); repair the fence device of db1, then: solevip fence test db1")
 	})
+	t.Run("the quorum and a certificate have their own lines", func(t *testing.T) {
+		lost := api.Problem{Code: problem.NoQuorum, What: "etcd doesn't answer", Remedy: "start it"}
+		ends := api.Problem{Code: problem.CertificateEnding, Device: "ledger.etcd.tls", What: "it ends", Remedy: "renew it"}
+		s := with(well, api.Verdict{State: api.StateUnknown, Cause: api.Problem{Code: problem.NoQuorum, Node: "db1"}}, "a")
+		s.Quorum, s.Problems = false, []api.Problem{own(lost, ""), own(ends, "")}
+		s.Certificates = []api.Certificate{{Section: ends.Device, Warning: ends.String(), Problem: ends}}
+		says(t, Daemon(s, "1", nil), "problem daemon: has no quorum: nothing is claimed, and a holder stops at its deadline; etcd doesn't answer; start it...")
+		if got := Certificates(s.Certificates); got[0].Code != ends.Code || got[0].Remedy != ends.Remedy {
+			t.Errorf("got %+v", got)
+		}
+	})
 	t.Run("a finding has the code and the command", func(t *testing.T) {
 		s := well
 		s.Problems = []api.Problem{

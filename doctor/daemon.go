@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,6 +31,9 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 	case s.Protected() && !s.Quorum:
 		out[0] = fault(Problem, problem.NoQuorum, about, "has no quorum: nothing is claimed, and a holder stops at its deadline",
 			"a majority of the ledger's nodes must run and reach each other: see the lines about the peers")
+		if why := whyNoQuorum(s); why.Advice() != "" {
+			out[0].What, out[0].Remedy = out[0].What+"; "+why.What, why.Advice()+"; see the lines about the peers"
+		}
 	case s.Protected() && s.Leader == "": // etcd may keep that from its user
 		out[0].What += "; quorum"
 	case s.Protected():
@@ -48,6 +52,16 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 		))
 	}
 	return append(out, rest...)
+}
+
+// whyNoQuorum is the ledger's own account; zero if it has none.
+func whyNoQuorum(s api.Status) api.Problem {
+	for _, p := range s.Problems {
+		if p.Code == problem.NoQuorum && p.ReportedBy == s.Node {
+			return p
+		}
+	}
+	return api.Problem{}
 }
 
 // mayHaveOtherFile reports whether some node may have another file. A text without a code may say so.
@@ -98,7 +112,7 @@ func Certificates(all []api.Certificate) []Finding {
 		if c.Warning == "" {
 			out = append(out, passed(about, "is good until "+c.Ends))
 		} else {
-			out = append(out, fault(Warning, problem.Other, about, c.Warning, ""))
+			out = append(out, Of(Warning, about, cmp.Or(c.Problem, api.Problem{Code: problem.Other, What: c.Warning})))
 		}
 	}
 	return out

@@ -80,7 +80,12 @@ func (r report) saidElsewhere(p api.Problem) bool {
 	own, other := p.ReportedBy == r.Node, r.standing(p.Node)
 	switch p.Code {
 	case problem.NoQuorum:
-		return p.Node == r.Node && p.ReportedBy == ""
+		return !r.Quorum && (own || p.ReportedBy == "")
+	case problem.VoterUnreachable:
+		blocked := func(f Finding) bool { return f.Code == problem.PortBlocked }
+		return other.Gone || slices.ContainsFunc(r.others, func(o Standing) bool {
+			return (o.Node == p.Node || p.Node == r.Node) && slices.ContainsFunc(o.Findings, blocked)
+		})
 	case problem.AddressContested:
 		return own
 	case problem.FenceUnverified:
@@ -88,7 +93,8 @@ func (r report) saidElsewhere(p api.Problem) bool {
 	case problem.FencePathBroken:
 		return other.Summary == problem.NodeFenced || own && has(other.Findings, p)
 	}
-	return r.absence(p) || own && (slices.Contains(r.told, p.String()) || ofServer(r.Groups, p))
+	certificate := slices.ContainsFunc(r.Certificates, func(c api.Certificate) bool { return c.Section == p.Device && c.Warning != "" })
+	return r.absence(p) || own && (certificate || slices.Contains(r.told, p.String()) || ofServer(r.Groups, p))
 }
 
 // has reports whether some finding is about the same problem.
