@@ -99,8 +99,9 @@ func (o Other) Judge(s api.Status) Standing {
 		sum.What += "; " + cycle.What
 	}
 	out := Standing{Node: o.Name, Findings: []Finding{sum}, Summary: sum.Code, Excused: known, Gone: true}
-	// A device that fails matters until the node is proved off. One that works is news only on a first look.
-	if quoted := o.Fence.Off && o.Contact == NoAnswer; o.Fence.Fails && sum.Code != problem.NodeFenced || !known && !quoted {
+	// A device that fails matters until the node is proved off. One that works is shown only if it was
+	// asked just now, for lack of a daemon, and the summary does not quote it.
+	if quoted := o.Fence.Off && o.Contact == NoAnswer; o.Fence.Fails && sum.Code != problem.NodeFenced || s.Node == "" && !quoted {
 		out.Findings = append(out.Findings, o.fence()...)
 	}
 	return out

@@ -73,7 +73,7 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 		{"frozen", silent, PortAccepts, on, true, []string{"problem peer db2: is silent: its daemon accepts connections, but does not answer..."}},
 		{"on standby, and switched off", seenFrom(api.Machine{Silent: true, Standby: "ann: disks"}), NoAnswer, off, true,
 			[]string{"warning peer db2: db2 is on standby (ann: disks), and is silent; when the work is done, start the machine and its daemon, then: solevip node online db2"}},
-		{"without a quorum, the ledger is old news", stale, NoAnswer, Fence{}, false, []string{"problem peer db2: answers on no path, and this node can't read the reason..."}},
+		{"without a quorum, the ledger is old news", stale, NoAnswer, on, false, []string{"problem peer db2: answers on no path, and this node can't read the reason..."}},
 		{"without a daemon, the device tells", api.Status{}, NoAnswer, off, false, []string{"problem peer db2: answers on no path, and its fence device says that it is off..."}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
