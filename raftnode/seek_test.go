@@ -123,7 +123,7 @@ func TestAHolderRenewsByAnyPathThatIsLeft(t *testing.T) {
 		calm    bool // no election is needed
 	}{
 		"nobody can connect to it":          {func(c walled) { c.close("a") }, closed, true},
-		"it can't connect to the leader":    {func(c walled) { c.drop("a", "arb") }, "arb runs, but can't be reached at arb:7420 from a. Check", true},
+		"it can't connect to the leader":    {func(c walled) { c.drop("a", "arb") }, "arb runs, but can't be reached at arb:7420 from a; check", true},
 		"it can connect to a follower only": {func(c walled) { c.close("a"); c.part("a", "arb") }, closed, true},
 		"its link to the leader is cut":     {func(c walled) { c.part("a", "arb") }, "runs, but can't be reached at", false},
 		"nobody can connect to the leader":  {func(c walled) { c.close("arb") }, "arb runs, but can't be reached at arb:7420 from a and b, so", false},

@@ -83,7 +83,7 @@ func (l *Ledger) grave(answered bool) []problem.Problem {
 		p = problem.Of(l.trouble, problem.LedgerUnreadable)
 	case l.trouble != nil && (permanent(l.trouble) || hint(l.trouble) != ""):
 		p = problem.Of(l.trouble, problem.EtcdRefuses)
-	case l.trouble != nil || !answered:
+	case !answered || l.trouble != nil && !errors.Is(l.trouble, context.Canceled): // a caller that gave up says nothing of etcd
 		p = problem.Problem{
 			Code: problem.NoQuorum, What: "etcd doesn't answer", Remedy: "see whether a majority of its members runs, and can be reached from " + l.opt.Self,
 		}
