@@ -57,11 +57,11 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 		want    []string
 	}{
 		{"proved off, with its device gone, too", after(api.Fence{State: "off", Group: "db"}), NoAnswer, broken, true,
-			[]string{"problem peer db2: db2 was fenced, and is off (by db1: it stopped responding); find out why it failed, then switch the machine on"}},
+			[]string{"problem peer db2: db2 was fenced off, and is not back (by db1: it stopped responding); find out why it failed, then switch the machine on"}},
 		{"proved off for a reason", after(api.Fence{State: "off", Group: "db", Reason: "the demote hook failed"}), NoAnswer, off, true,
-			[]string{"problem peer db2: db2 was fenced, and is off (by db1: the demote hook failed); switch the machine on, and mend the cause"}},
+			[]string{"problem peer db2: db2 was fenced off, and is not back (by db1: the demote hook failed); switch the machine on, and mend the cause"}},
 		{"confirmed by an operator", after(api.Fence{State: "off", Operator: "ann", Reason: "pulled the plug"}), NotTried, Fence{}, true,
-			[]string{"problem peer db2: db2 was fenced, and is off (by operator ann: pulled the plug)..."}},
+			[]string{"problem peer db2: db2 was fenced off, and is not back (by operator ann: pulled the plug)..."}},
 		{"fenced, and booted since", fenced, NobodyListens, on, true, []string{"warning peer db2: was fenced, and is on again; no daemon runs there..."}},
 		{"silent is not off", silent, NoAnswer, on, true, []string{"problem peer db2: db2 is silent, and answers on no path; check that the machine is up..."}},
 		{"silent, and the device says off", silent, NoAnswer, off, true, []string{"problem peer db2: db2 is silent, and its fence device says that it is off..."}},
@@ -132,7 +132,7 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 		s.Problems = []api.Problem{off, own(verdict.CannotFence("db1", "db2", "dead"), "a"), own(api.Problem{Code: problem.FenceUnverified, Node: "db2", What: "test it"}, "")}
 		others := []Standing{Other{Name: "db2", Contact: NoAnswer}.Judge(s)}
 		says(t, Cluster(s, "1", nil, others), daemon, "warning group a: a is up on db1; no failover is possible: see peer db2")
-		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced, and is off; find out...")
+		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced off, and is not back; find out...")
 	})
 	t.Run("a fence path is a problem only where it is needed", func(t *testing.T) {
 		broken := verdict.CannotFence("db2", "db1", "dead")

@@ -19,7 +19,7 @@ func Silent(node string) problem.Problem {
 
 // Fenced is the problem of a node that was proved off. The reason may be "".
 func Fenced(node, why string) problem.Problem {
-	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced, and is off", Remedy: "find out why it failed, then switch the machine on"}
+	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced off, and is not back", Remedy: "find out why it failed, then switch the machine on"}
 	if why != "" {
 		p.What, p.Remedy = p.What+" ("+why+")", "switch the machine on, and mend the cause"
 	}

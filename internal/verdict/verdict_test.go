@@ -93,7 +93,7 @@ var verdicts = []struct {
 	{[]change{unfit("db2", "db1 serves the readers"), func(w *world) { w.Members[1].FitOnceAlone = true }}, "", ready},
 
 	{[]change{is("db2", IsSilent)}, problem.NodeSilent, noFailover + "db2 is silent"},
-	{[]change{node("db2", func(n *Node) { n.Presence, n.FencedFor = IsFenced, "its demote hook failed" })}, problem.NodeFenced, noFailover + "db2 was fenced, and is off (its demote hook failed)"},
+	{[]change{node("db2", func(n *Node) { n.Presence, n.FencedFor = IsFenced, "its demote hook failed" })}, problem.NodeFenced, noFailover + "db2 was fenced off, and is not back (its demote hook failed)"},
 	{[]change{is("db2", IsAwaited)}, problem.NotHeardYet, noFailover + "no beat of db2 was seen yet"},
 	{[]change{node("db2", func(n *Node) { n.Standby = "ann: patches" })}, problem.NodeOnStandby, noFailover + "db2 is on standby (ann: patches)"},
 	{[]change{node("db2", func(n *Node) { n.Barred = true })}, problem.NodeBarred, noFailover + "db2 was fenced and came back"},

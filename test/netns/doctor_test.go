@@ -93,7 +93,7 @@ func TestDoctorKnowsTheLedger(t *testing.T) {
 			c.whole()
 			c.must(c.PowerOff(holder))
 			c.answers(backup)
-			c.saysOf(backup, holder, `^problem +peer .* was fenced, and is off \(by `+backup+`: it stopped responding\)`)
+			c.saysOf(backup, holder, `^problem +peer .* was fenced off, and is not back \(by `+backup+`: it stopped responding\)`)
 		})
 	}
 }
