@@ -1,8 +1,6 @@
 package daemon
 
 import (
-	"slices"
-
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -24,16 +22,4 @@ func balancerProblems(b Balancer) []api.Problem {
 	default:
 		return problem.FromTexts(b.Warnings()...)
 	}
-}
-
-// stillServers are virtual servers without what every connection changes.
-func stillServers(all []api.VirtualServer) []api.VirtualServer {
-	all = slices.Clone(all)
-	for i, v := range all {
-		all[i].RealServers = nil
-		for _, r := range v.RealServers {
-			all[i].RealServers = append(all[i].RealServers, api.RealServer{Address: r.Address, State: r.State, Weight: r.Weight})
-		}
-	}
-	return all
 }

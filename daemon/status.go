@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/substance"
 	"github.com/solevip/solevip/internal/tasks"
 	"github.com/solevip/solevip/vrrp"
 )
@@ -363,7 +364,7 @@ func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
 		}
 		began := time.Now()
 		s, err := d.Status(ctx)
-		key := substance(s)
+		key := substance.Of(s)
 		time.AfterFunc(min(3*time.Since(began), maxWatchRest), func() { <-d.watching })
 		if err != nil {
 			return err

@@ -1,4 +1,6 @@
-package daemon
+// Package substance tells whether a status has changed in more than its ages and counters. It
+// judges nothing of what a status means.
+package substance
 
 import (
 	"encoding/json"
@@ -19,8 +21,8 @@ func stillDatabase(d *api.Database) *api.Database {
 	return &still
 }
 
-// substance is a status without what changes by itself, to compare two.
-func substance(s api.Status) string {
+// Of is a status without what changes by itself, to compare two.
+func Of(s api.Status) string {
 	s.Nodes, s.Groups = slices.Clone(s.Nodes), slices.Clone(s.Groups)
 	for i := range s.Nodes {
 		s.Nodes[i].BeatAgeMS = min(s.Nodes[i].BeatAgeMS, 0)
@@ -51,4 +53,16 @@ func substance(s api.Status) string {
 		panic(err) // a Status is plain values
 	}
 	return string(b)
+}
+
+// stillServers are virtual servers without what every connection changes.
+func stillServers(all []api.VirtualServer) []api.VirtualServer {
+	all = slices.Clone(all)
+	for i, v := range all {
+		all[i].RealServers = nil
+		for _, r := range v.RealServers {
+			all[i].RealServers = append(all[i].RealServers, api.RealServer{Address: r.Address, State: r.State, Weight: r.Weight})
+		}
+	}
+	return all
 }
