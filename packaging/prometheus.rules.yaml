@@ -32,6 +32,20 @@ groups:
         annotations:
           summary: "two nodes say that they have {{ $labels.group }} up"
           description: "It must never last: scrapes a moment apart may see a move on both sides. Compare solevip_group_epoch; the lower one is to be stopped."
+      # Deprecated: SolevipGroupDown pages for this. The name stays for routes and silences that use it.
+      - alert: SolevipGroupNotHeld
+        expr: max by (cluster, group) (solevip_group_held) == 0
+        for: 30s
+        labels: {severity: ticket}
+        annotations:
+          summary: "nobody has {{ $labels.group }} up"
+          description: "Its addresses are down. solevip status {{ $labels.group }} on any node says why."
+      - alert: SolevipGroupBlocked
+        expr: max by (cluster, group) (solevip_group_blocked) == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} is blocked: its former holder could not be proved off"
+          description: "Mend the fence device; or, if the machine is certainly off, solevip fence confirm NODE --reason."
       - alert: SolevipGroupUnprotected
         expr: max by (cluster, group, instance) (solevip_group_unprotected) == 1 unless on (cluster, group) solevip_group_verdict_cause{code="fence-path-broken"}
         for: 3m
