@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // A node that lost its state directory comes back as another incarnation on the same kernel, and
@@ -33,12 +35,9 @@ func (r Record) Outlived(b Boot) bool {
 	return !b.IsZero() && n.Boot != b && n.Boot.Kernel == b.Kernel && !n.Fenced
 }
 
-// ofFormer begins the details of an operator's word on a former daemon, whose machine runs.
-const ofFormer = "only its former daemon: "
-
 // OfFormer reports whether nobody's power was cut: an operator vouched for a former daemon alone.
 func (f Fence) OfFormer() bool {
-	return f.Evidence == OperatorAttested && strings.HasPrefix(f.Detail, ofFormer)
+	return f.Evidence == OperatorAttested && problem.AttestsFormer(f.Detail)
 }
 
 // Succeed says that a boot answers from now on for what former daemons of its node had up. It is

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -321,7 +320,7 @@ func wallTime(ms int64) string {
 
 func fenceStatus(f arbiter.Fence) api.Fence {
 	if f.Evidence == arbiter.OperatorAttested && f.Operator == "" { // an attestation is no order, and has no device
-		f.Operator, f.Reason = strings.TrimPrefix(f.Method, "operator "), f.Detail
+		f.Operator, f.Reason = problem.Attestor(f.Method), f.Detail
 	}
 	why := f.Why()
 	first := why.First()

@@ -66,7 +66,7 @@ const seatTime = 4 * time.Second
 func (p *post) view() view {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := view{name: p.name, why: problem.Problem{What: "no answer"}, heartbeat: p.heartbeat, beacon: p.beacon}
+	v := view{name: p.name, why: problem.Problem{Code: problem.ArbiterUnreachable, What: "no answer"}, heartbeat: p.heartbeat, beacon: p.beacon}
 	heard, _ := p.link.Heard()
 	silent := time.Since(heard)
 	v.litFor = p.heartbeat + 2*p.beacon.Every - silent

@@ -99,3 +99,16 @@ const RaftContradiction = "this node's log entry differs from the leader's: one 
 func IsRaftContradiction(err error) bool {
 	return err != nil && strings.Contains(err.Error(), RaftContradiction)
 }
+
+// The ledger keeps an operator's word in the texts of a fence. Nodes of every version write and read
+// them so, and must come to the same record, so the words must stay.
+const (
+	AttestedBy     = "operator "                // begins the method, before the operator's name
+	AttestedFormer = "only its former daemon: " // begins the detail, if the machine runs
+)
+
+// Attestor is the operator in the method of an attested fence.
+func Attestor(method string) string { return strings.TrimPrefix(method, AttestedBy) }
+
+// AttestsFormer reports whether an attested fence's detail is about a former daemon alone.
+func AttestsFormer(detail string) bool { return strings.HasPrefix(detail, AttestedFormer) }

@@ -1,7 +1,11 @@
 package rules
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,4 +60,14 @@ func inMod(mod, path string) bool {
 		}
 	}
 	return false
+}
+
+// TestReadersOfSentences wants no file to stay excused after it has stopped reading sentences.
+func TestReadersOfSentences(t *testing.T) {
+	for name := range readsSentences {
+		file, err := parser.ParseFile(token.NewFileSet(), "../../"+name, nil, parser.SkipObjectResolution)
+		if err != nil || !slices.ContainsFunc(slices.Collect(ast.Preorder(file)), readsSentence) {
+			t.Errorf("%s reads no sentence (%v): take it out of readsSentences", name, err)
+		}
+	}
 }

@@ -1,6 +1,8 @@
 package daemon
 
 import (
+	"strings"
+
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -13,3 +15,15 @@ var (
 	listed   = []problem.Problem{{What: "no code"}}
 	unquoted = api.Problem{Code: problem.Used, Command: "solevip status " + words}
 )
+
+func reads(err error, g api.Group, text string) []any {
+	what, _, _ := strings.Cut(text, "; ")
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return []any{
+		what, line, g.Reason == "", strings.Contains(g.Name, "db"),
+		strings.Contains(err.Error(), "refused"),
+		strings.HasPrefix(strings.ToLower(g.Reason), "holding"),
+		g.Blocked == "no proof",
+		pattern.MatchString(g.Blocked),
+	}
+}
