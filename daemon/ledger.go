@@ -53,7 +53,7 @@ func (l *ledger) note(is LedgerStatus, log *slog.Logger) {
 	l.health = is
 	switch {
 	case was.Quorum && !is.Quorum:
-		log.Warn("no quorum: no group is claimed, and held addresses go down when the lease ends", "problem", is.Problem)
+		log.Warn("no quorum: no group is claimed, and held addresses go down when the lease ends", "problem", is.whyNoQuorum())
 	case is.Quorum && (!was.Quorum || was.Leader != is.Leader):
 		log.Info("quorum", "leader", is.Leader)
 	}

@@ -139,7 +139,7 @@ func (n *notices) state(v *view) {
 		n.send(n.Unprotected(time.Now(), g.o.Name, problem.Texts(v.unprotected(g)))...)
 	}
 	if v.o.Ledger != nil {
-		n.send(n.Quorum(time.Now(), v.health.Quorum, v.health.Problem)...)
+		n.send(n.Quorum(time.Now(), v.health.Quorum, v.health.whyNoQuorum())...)
 	}
 	if v.ended != n.ended {
 		n.ended = v.ended

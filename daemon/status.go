@@ -114,6 +114,14 @@ func (l LedgerStatus) problems() []api.Problem {
 	return slices.Concat(plain(l.Problem), l.Problems, plain(l.Warnings...))
 }
 
+// whyNoQuorum is the sentence of the first problem, or "".
+func (l LedgerStatus) whyNoQuorum() string {
+	if all := l.problems(); len(all) > 0 {
+		return all[0].String()
+	}
+	return ""
+}
+
 // fileProblems are those of the file that is in force, and that the last reload failed.
 func (v *view) fileProblems() []api.Problem {
 	out := slices.Concat(problem.FromTexts(v.o.Warnings...), v.o.Problems)

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Ledger is one linearizable record, as Raft or etcd give it, behind a network that delays, loses
@@ -290,7 +291,7 @@ func (l *line) Watch(ctx context.Context) <-chan arbiter.Record {
 
 func (l *line) Status() daemon.LedgerStatus {
 	if !l.p.n.quorum.Load() {
-		return daemon.LedgerStatus{Problem: "no leader is known", Voters: l.p.n.w.voters()}
+		return daemon.LedgerStatus{Problems: []problem.Problem{{Code: problem.NoQuorum, What: "no leader is known"}}, Voters: l.p.n.w.voters()}
 	}
 	return daemon.LedgerStatus{Leader: "arb", Quorum: true, Voters: l.p.n.w.voters()}
 }

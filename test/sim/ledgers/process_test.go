@@ -231,7 +231,7 @@ type raftLedger struct {
 
 func (l raftLedger) Status() daemon.LedgerStatus {
 	s := l.Node.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Voters: s.Voters, Problems: s.Problems, Seats: s.Seats}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Voters: s.Voters, Problems: s.Problems, Seats: s.Seats}
 }
 
 func (l raftLedger) Propose(ctx context.Context, c arbiter.Command) (arbiter.Record, error) {
@@ -254,7 +254,7 @@ type remoteLedger struct {
 
 func (l remoteLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Problems: s.Problems, Seats: s.Seats}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problems: s.Problems, Seats: s.Seats}
 }
 
 func (l remoteLedger) Propose(ctx context.Context, c arbiter.Command) (arbiter.Record, error) {

@@ -46,10 +46,7 @@ var (
 
 func (l etcdLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
-	if s.Problem != "" { // it may join several, which would then be shown twice
-		s.Problem = s.Problems[0].String()
-	}
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Problems: s.Problems, Seats: s.Seats}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problems: s.Problems, Seats: s.Seats}
 }
 
 func (l etcdLedger) Clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error) {

@@ -30,7 +30,7 @@ func (l *refusedLedger) what() string {
 
 func (l *refusedLedger) Status() daemon.LedgerStatus {
 	p := api.Problem{Code: problem.OtherLedger, Node: l.node, What: l.node + " takes no part: " + l.what(), Remedy: l.doubt.Remedy()}
-	return daemon.LedgerStatus{Other: l.doubt.Certain(), Problem: p.String(), Problems: []api.Problem{p}}
+	return daemon.LedgerStatus{Other: l.doubt.Certain(), Problems: []api.Problem{p}}
 }
 
 func (l *refusedLedger) err() error {

@@ -46,7 +46,7 @@ var (
 
 func (l remoteLedger) Status() daemon.LedgerStatus {
 	s := l.Ledger.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Problems: s.Problems, Seats: s.Seats}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problems: s.Problems, Seats: s.Seats}
 }
 
 // Served implements daemon.Host.

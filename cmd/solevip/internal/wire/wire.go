@@ -197,7 +197,7 @@ type ledger struct{ *raftnode.Node }
 
 func (l ledger) Status() daemon.LedgerStatus {
 	s := l.Node.Status()
-	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Problem: s.Problem, Voters: s.Voters, Problems: s.Problems, Seats: s.Seats}
+	return daemon.LedgerStatus{Leader: s.Leader, Quorum: s.Quorum, Voters: s.Voters, Problems: s.Problems, Seats: s.Seats}
 }
 
 // AddNode implements daemon.Members.
