@@ -19,8 +19,17 @@ func (c *cluster) wellFormed(s api.Status) {
 			c.t.Errorf("%s has %#v", s.Node, p)
 		}
 	}
+	// The list has each cause once: a fence that failed stands for the broken path to its target.
+	listed := problem.Texts(s.Problems)
+	for _, g := range s.Groups {
+		if slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return p.Code == problem.NotProvedOff && p.Node == g.Suspect }) {
+			for _, why := range g.Unprotected {
+				listed = append(listed, "group "+g.Name+" is unprotected: "+why)
+			}
+		}
+	}
 	for _, text := range s.Warnings {
-		if !slices.Contains(problem.Texts(s.Problems), text) {
+		if !slices.Contains(listed, text) {
 			c.t.Errorf("a warning of %s is none of its problems: %s", s.Node, text)
 		}
 	}
