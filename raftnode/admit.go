@@ -261,7 +261,10 @@ func notFormed(remedy, format string, args ...any) problem.Problem {
 func (n *Node) outside(other, progress string) problem.Problem {
 	self := n.opt.Self
 	if other == "" && n.isUnlisted() {
-		return notAdded(self)
+		return problem.Problem{
+			Code: problem.NodeNotAdded, Node: self, What: "the ledger doesn't list " + self + ", so it doesn't vote",
+			Remedy: "it waits for", Command: problem.Solevip("cluster", "add", self),
+		}
 	}
 	known := "doesn't list " + self
 	if other != "" {
