@@ -170,7 +170,7 @@ func (w *writer) target(t target) {
 }
 
 func (w *writer) task(t Task) {
-	w.print("<li>%s", t.Lead(t.RunOn))
+	w.print("<li>%s", t.Lead())
 	if t.Command != "" {
 		w.print(`<div class="command"><small>on %s</small><pre tabindex="0">%s</pre></div>`, cmp.Or(t.RunOn, "any node"), t.Command)
 	}

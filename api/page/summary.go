@@ -40,7 +40,7 @@ func Summarize(s api.Status, now time.Time) Summary {
 	}
 	out.Headlines = []Headline{out.Verdicts[0], out.Quorum, out.Fencing, out.Human}
 	for _, t := range v.Tasks {
-		out.Tasks = append(out.Tasks, strings.TrimSpace(t.Lead(s.Node)+" "+t.Command))
+		out.Tasks = append(out.Tasks, strings.TrimSpace(t.Lead()+" "+t.CommandAt(s.Node)))
 	}
 	for _, c := range v.Changes {
 		if len(c.Groups) > 0 {

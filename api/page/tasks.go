@@ -16,15 +16,21 @@ type Task struct {
 	Passing bool   // it is expected to end by itself
 }
 
-// Lead is the text before the command, for a reader who is logged in on a node.
-func (t Task) Lead(node string) string {
-	switch {
-	case t.Command == "":
+// Lead is the text before the command.
+func (t Task) Lead() string {
+	if t.Command == "" {
 		return t.Text
-	case t.RunOn == "" || t.RunOn == node:
-		return t.Text + ":"
 	}
-	return t.Text + " (on " + t.RunOn + "):"
+	return t.Text + ":"
+}
+
+// CommandAt is the command for a reader who is logged in on a node. If it must run on another one, a
+// comment of the shell says so.
+func (t Task) CommandAt(node string) string {
+	if t.Command == "" || t.RunOn == "" || t.RunOn == node {
+		return t.Command
+	}
+	return t.Command + "  # on " + t.RunOn
 }
 
 // tasksOf words the problems of a status, in their order.

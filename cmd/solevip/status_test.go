@@ -11,7 +11,7 @@ import (
 func TestOnATerminalACommandHasALineOfItsOwn(t *testing.T) {
 	var out strings.Builder
 	printTasks(&out, "arb", []page.Task{{Text: "it is broken; then", Command: "solevip fence test db1", RunOn: "db2"}, {Text: "no command"}}, true)
-	if want := "warning: it is broken; then (on db2):\n    solevip fence test db1\nwarning: no command\n"; out.String() != want {
+	if want := "warning: it is broken; then:\n    solevip fence test db1  # on db2\nwarning: no command\n"; out.String() != want {
 		t.Errorf("got %q", out.String())
 	}
 }
