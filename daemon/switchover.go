@@ -59,6 +59,7 @@ type progress struct {
 	move
 	group    string
 	unclean  string           // what failed when the former holder stopped the group
+	released bool             // it made a release for this move, perhaps a dirty one
 	evidence arbiter.Evidence // why it is harmless
 	endedAt  time.Time        // when the target was seen not to get the group
 	declined string           // why not
@@ -78,6 +79,8 @@ func (p *progress) note(r arbiter.Record) error {
 	}
 	movedTo, unclean := plannedMove(g)
 	if p.evidence == "" {
+		earlier, _ := plannedMove(p.from)
+		p.released = p.released || movedTo == p.to && earlier != p.to
 		p.unclean = cmp.Or(p.unclean, g.Unclean.Of(from.Node), unclean)
 		if g.Suspect != from {
 			p.evidence = g.Evidence
@@ -120,10 +123,14 @@ func (p *progress) answer(r arbiter.Record, took time.Duration) api.SwitchoverAn
 			p.unclean = cmp.Or(p.unclean, f.Reason)
 		}
 	}
-	return api.SwitchoverAnswer{
+	a := api.SwitchoverAnswer{
 		Group: p.group, From: p.from.Holder.Node, To: g.Holder.Node, Epoch: g.Epoch, TookMS: took.Milliseconds(),
 		Evidence: string(p.evidence), Unclean: p.unclean,
 	}
+	if p.released && p.evidence != "" && p.evidence != arbiter.Released { // an older node gives no reason
+		a.Unclean = cmp.Or(a.Unclean, "it could not stop the group")
+	}
+	return a
 }
 
 // failure is the error of a move that did not end on its target. The wait ended with err.
@@ -147,7 +154,7 @@ func (p *progress) failure(r arbiter.Record, a api.SwitchoverAnswer, err error) 
 		e.What = fmt.Sprintf("%s left %s, and no node has it up yet: %v; %s is still starting it", p.group, a.From, err, p.to)
 		e.Hint = "see " + problem.Solevip("status", p.group)
 	}
-	if a.Unclean = p.unclean; a.Cost() != "" {
+	if a.Unclean = cmp.Or(p.unclean, a.Unclean); a.Cost() != "" {
 		e.What += "; " + a.Cost()
 	}
 	return e

@@ -138,3 +138,19 @@ func TestADaemonLeavesWhenNothingIsCutOff(t *testing.T) {
 		t.Errorf("at rest: %q", why)
 	}
 }
+
+// A node of an older release does not say why its release was dirty.
+func TestAHolderThatReleasedIsNotSaidToHaveFallenSilent(t *testing.T) {
+	from := arbiter.Group{Epoch: 3, Holder: bootOf("db1")}
+	for why, want := range map[string]string{"it moves to db2": "it could not stop the group", "": "it stopped responding"} {
+		after := arbiter.Group{Epoch: 4, Holder: bootOf("db2"), Previous: "db1", Why: why, Evidence: arbiter.PowerOffVerified}
+		r := arbiter.Record{Version: 2, Groups: map[string]arbiter.Group{"db": after}}
+		p := progress{move: move{from: from, to: "db2"}, group: "db"}
+		if err := p.note(r); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.answer(r, time.Second).Cost(); !strings.HasSuffix(got, "because "+want) {
+			t.Errorf("after the release %q: %s", why, got)
+		}
+	}
+}
