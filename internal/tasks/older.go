@@ -21,7 +21,10 @@ func Filled(s api.Status) api.Status {
 		for _, text := range s.Warnings {
 			s.Problems = append(s.Problems, api.Problem{Code: problem.Other, What: s.Brief(text), ReportedBy: s.Node})
 		}
-		s.Problems = Complete(s)
+		// The warning of a blocked group has no code, but it is the task for that group's suspect.
+		s.Problems = slices.DeleteFunc(Complete(s), func(p api.Problem) bool {
+			return p.Code == problem.NodeSilent && len(BlockedBy(s, p.Node)) > 0
+		})
 	}
 	return s
 }

@@ -145,3 +145,16 @@ func TestAnOlderDaemonEarnsNoGreen(t *testing.T) {
 		t.Error("the daemon's own answer was changed")
 	}
 }
+
+func TestANodeThatAnOlderDaemonCannotProveOffIsOneTask(t *testing.T) {
+	s := cluster()
+	s.Warnings = []string{"group a is blocked"}
+	s.Fences = []api.Fence{{Target: "db1", State: "failed", Outcome: "unknown", Detail: "no answer"}}
+	for i := range s.Nodes {
+		s.Nodes[i].Silent = s.Nodes[i].Name == "db1"
+	}
+	s.Groups = []api.Group{{Name: "a", Protection: "fence", Suspect: "db1", Blocked: "db1 is not proved off"}}
+	if got, want := brief(Filled(s).Problems), []string{`other [] by "db2": group a is blocked`}; !slices.Equal(got, want) {
+		t.Errorf("the problems are %q", got)
+	}
+}
