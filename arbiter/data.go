@@ -95,7 +95,8 @@ func (d Data) mayWrite(group, node, life string) error {
 			Remedy: "name the node with the newest data: solevip db accept-loss " + group + " --to NODE --reason TEXT",
 		}
 	case d.Writer == "":
-		return problem.Problem{Code: problem.NotSetUp, What: "nobody said yet which node has the data", Remedy: "on that node", Command: problem.Solevip("db", "init", group)}
+		// It is no Command: on the wrong node it names an empty database.
+		return problem.Problem{Code: problem.NotSetUp, What: "nobody said yet which node has the data", Remedy: "on that node: " + problem.Solevip("db", "init", group)}
 	case d.Writer == node:
 		return nil
 	case d.IsDetached():

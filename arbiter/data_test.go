@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestANodeTellsOfItsServers(t *testing.T) {
@@ -145,5 +147,12 @@ func TestABeatThatQuotesAnOldOneRenewsNoReport(t *testing.T) {
 		if n := r.Nodes["db1"]; err != nil || n.ServersStale != beat.stale {
 			t.Errorf("after a beat that quotes %d: %+v, %v", beat.seen, n, err)
 		}
+	}
+}
+
+func TestDBInitIsNoCommandForAnyNode(t *testing.T) {
+	p := problem.Of(Record{}.MayWrite("db", "a", "a1"), problem.Other)
+	if p.Code != problem.NotSetUp || p.Command != "" || !strings.HasSuffix(p.Remedy, "solevip db init db") {
+		t.Errorf("the refusal is %#v", p)
 	}
 }
