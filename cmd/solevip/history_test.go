@@ -25,13 +25,16 @@ func TestAnOutageThatLastsDoesNotLookLikeAChange(t *testing.T) {
 	}
 
 	var entries []map[string]any
-	b, _ := json.Marshal(historyEntries(s))
+	b, _ := json.Marshal(historyEntries(s, now))
 	if err := json.Unmarshal(b, &entries); err != nil || len(entries) != 2 || entries[0]["ongoing"] != true || entries[1]["to"] != "db1" {
 		t.Fatalf("%s, %v", b, err)
 	}
-	for _, finished := range []string{"at", "to", "epoch", "down_ms"} {
-		if _, has := entries[0][finished]; has {
-			t.Errorf("the outage has %q", finished)
+	for field := range entries[1] {
+		if _, has := entries[0][field]; !has {
+			t.Errorf("the outage lacks %q, which scripts read in every entry", field)
 		}
+	}
+	if entries[0]["to"] != "" || entries[0]["down_ms"] != 42000.0 {
+		t.Errorf("the outage is %v", entries[0])
 	}
 }
