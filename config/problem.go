@@ -34,12 +34,10 @@ type Problem struct {
 // Section is a key at the top of the file, or of a group.
 type Section string
 
-// The sections of a group that name something on a machine.
+// The sections of a group whose problems a reload treats apart.
 const (
-	SectionChecks    Section = "checks"
-	SectionDatabase  Section = "database"
-	SectionHooks     Section = "hooks"
-	SectionInstances Section = "instances"
+	SectionDatabase Section = "database"
+	SectionHooks    Section = "hooks"
 )
 
 // ProblemOf is an error as a problem of a file, with the code and the remedy that it carries. One
