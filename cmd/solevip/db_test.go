@@ -54,6 +54,10 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, off
 			g.Database.Partner, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}
 		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone)", "next: switch it on NODE ROLE SERVER CAN TAKE OVER db1 writer up - db2 replica off no"},
+		"a command is for another node": {func(g *api.Group) {
+			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, api.Problem{What: "it was stopped", Remedy: "to start it", Command: "systemctl start mariadb", RunOn: "db2"}
+			g.Database.Partner = ""
+		}, "! orders is up on db1; no failover is possible: it was stopped (db1 writes, alone)", "next: to start it: systemctl start mariadb # on db2 NODE"},
 		"the writer's server is down": {func(g *api.Group) {
 			g.Verdict, g.Database.NoWrites, g.Database.Nodes[0].Up = api.Verdict{State: api.StateDown, Cause: crashed}, crashed, false
 		}, "✕ orders is down: db1's server is down (nobody writes; db1 wrote last)", "db1 last writer down -"},
