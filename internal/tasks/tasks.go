@@ -34,13 +34,26 @@ func Complete(s api.Status) []api.Problem {
 			l.add(p)
 		}
 	}
-	all := withoutConsequences(l.problems())
+	all := withoutConsequences(l.problems(), partnerless(s))
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(causes.severity(a), causes.severity(b)) })
 	return all
 }
 
-// withoutConsequences leaves out what only follows from another problem of the same node.
-func withoutConsequences(all []api.Problem) []api.Problem {
+// partnerless has the groups whose verdict says why the database has no partner, or takes no writes.
+func partnerless(s api.Status) map[string]bool {
+	out := map[string]bool{}
+	for _, g := range s.Groups {
+		switch code := g.Verdict.Cause.Code; {
+		case g.Verdict.Passing || code == problem.NoPartner:
+		case code.OfDatabase() || code == problem.NodeSilent || code == problem.NodeFenced:
+			out[g.Name] = true
+		}
+	}
+	return out
+}
+
+// withoutConsequences leaves out what only follows from another problem of the same node or database.
+func withoutConsequences(all []api.Problem, partnerless map[string]bool) []api.Problem {
 	has := map[subject]bool{}
 	for _, p := range all {
 		has[subject{code: p.Code, node: p.Node}] = true
@@ -54,6 +67,8 @@ func withoutConsequences(all []api.Problem) []api.Problem {
 			return also(problem.NodeSilent) || also(problem.NodeFenced)
 		case problem.NotHeardYet:
 			return also(problem.NodeSilent)
+		case problem.NoPartner:
+			return partnerless[p.Group]
 		}
 		return false
 	})

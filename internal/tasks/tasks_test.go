@@ -67,6 +67,11 @@ func TestComplete(t *testing.T) {
 			s.Nodes[0].Silent, s.Nodes[0].FencePathOK = true, new(false)
 			judge(s, 0, api.StateDown, api.Problem{Code: problem.NotProvedOff, Node: "db1", What: "db1 is not proved off", Remedy: "confirm it"})
 		}, []string{`not-proved-off [] by "": db1 is not proved off`}},
+		"a writer that is alone is no task beside the reason for that": {func(s *api.Status) {
+			s.Problems = []api.Problem{{Code: problem.NoPartner, Group: "a", Node: "db2", What: "a is alone"}, {Code: problem.NoPartner, Group: "b", Node: "db2", What: "b is alone"}}
+			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.ServerStopped, Group: "a", Node: "db1", What: "stopped", Remedy: "start it"})
+			judge(s, 1, api.StateNoFailover, api.Problem{Code: problem.NodeOnStandby, Node: "db1", What: "on standby", Remedy: "end that"})
+		}, []string{`database-server-stopped [a] by "": stopped`, `node-on-standby [] by "": on standby`, `database-no-partner [b] by "": b is alone`}},
 		"a peer can't fence": {func(s *api.Status) {
 			s.Nodes[0].Findings = &api.Findings{CanFence: map[string]bool{"db2": false}}
 		}, []string{`fence-path-broken [] by "": db1 can't fence db2`}},
