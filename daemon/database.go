@@ -356,7 +356,7 @@ func (v *view) databaseWarnings(g *group, r database.Report) []problem.Problem {
 	}
 	for _, p := range r.Problems {
 		if p.Breaks || p.Warns {
-			out = append(out, serverProblem(self, p))
+			out = append(out, c.Advised(serverProblem(self, p)))
 		}
 	}
 	return out

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
@@ -70,5 +72,61 @@ func TestAPartnerThatStaysUnprovedIsAWarning(t *testing.T) {
 	}
 	if len(said[0]) != 0 || len(said[1]) != 1 || !slices.Equal(said[1], said[2]) {
 		t.Errorf("at first, after a while, and after an hour: %q", said)
+	}
+}
+
+func TestAServersProblemHasANextStep(t *testing.T) {
+	v, g := pairedView(following)
+	v.beatAt(time.Second, "db1", "db2")
+	var r database.Report
+	r.Problems = []database.Problem{
+		{Code: problem.ServerDown, Text: "no answer", Warns: true},
+		{Code: problem.Unconfirmed, Text: "unread", Breaks: true},
+		{Code: problem.DiskFull, Text: "full", Remedy: "make room", Warns: true},
+	}
+	want := []string{
+		"db1: no answer; read the server's log, and on db1: solevip db status db",
+		"db1: unread; for details, on db1: solevip db status db",
+		"db1: full; make room",
+	}
+	if got := problem.Texts(v.databaseWarnings(g, r)); !slices.Equal(got, want) {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestTheVerdictOnReadersHeedsTheServers(t *testing.T) {
+	crash := func(v *view, node string) {
+		n := v.record.Nodes[node]
+		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Facts: proof.Facts{Serial: 1}.String()}})
+		v.record.Nodes[node] = n
+	}
+	for name, row := range map[string]struct {
+		change func(*view, *api.Group)
+		state  api.State
+		code   api.Code
+	}{
+		"both answer":                  {func(*view, *api.Group) {}, api.StateReady, ""},
+		"the partner's server is down": {func(v *view, _ *api.Group) { crash(v, "db2") }, api.StateDown, problem.ServerDown},
+		"the writer's server is down":  {func(v *view, _ *api.Group) { crash(v, "db1") }, api.StateNoFailover, problem.ServerDown},
+		"the lone writer is off": {func(v *view, s *api.Group) {
+			*s = api.Group{}
+			v.record.Groups["db"] = arbiter.Group{Epoch: 1, Data: arbiter.Data{Writer: "db3", Epoch: 1}}
+			writer, replica := v.record.Nodes["db3"], v.record.Nodes["db2"]
+			writer.Fenced, replica.Unfit = true, arbiter.Unfit(map[string]string{"readers": "db3 serves the readers of db"})
+			v.record.Nodes["db3"], v.record.Nodes["db2"] = writer, replica
+		}, api.StateDown, problem.DatabaseWriterGone},
+	} {
+		v, db := pairedView(following)
+		db.members = []string{"db1", "db2"}
+		o := Group{Name: "readers", Reads: "db", Protection: arbiter.ProtectLease, Member: true, Priority: map[string]uint8{"db1": 100, "db2": 100}}
+		readers := newGroup(0, o, claim.Config{Group: o.Name, Self: v.o.Boot, Protection: o.Protection, TTL: v.o.TTL})
+		readers.unfit = "another node serves the readers of db"
+		v.roster.add(readers)
+		s := api.Group{Holder: "db2", Held: true}
+		v.beatAt(time.Second, "db1", "db2")
+		row.change(v, &s)
+		if got := new(Daemon).judge(v, true).verdict(readers, &s); got.State != row.state || got.Cause.Code != row.code || got.Passing {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }

@@ -122,6 +122,9 @@ func (j *judge) verdict(g *group, s *api.Group) api.Verdict {
 		Watched: in.Accept.Takes(arbiter.WatchdogAssumed) && g.o.Accept.Takes(arbiter.WatchdogAssumed) && j.record.Nodes[s.Holder].Watchdog.Proves(),
 		Broken:  dataCause(j.dataDown(g)),
 	}
+	if of := j.byName[g.o.Reads]; of != nil && s.Held {
+		facts.Broken = dataCause(j.caseOf(of).Unreadable(s.Holder))
+	}
 	if p, is := j.astray[[2]string{s.Holder, g.o.Name}]; is && s.Held && facts.Broken.IsZero() {
 		facts.Broken = verdict.OutOfReach(p)
 	}
@@ -141,11 +144,8 @@ func (j *judge) verdict(g *group, s *api.Group) api.Verdict {
 
 // addData notes what a database has against a member.
 func (j *judge) addData(m *verdict.Member, g *group, s *api.Group) {
-	if of := j.byName[g.o.Reads]; of != nil { // the writer gets them when its partner is gone
-		m.FitOnceAlone = s.Held && m.Name == j.record.Groups[of.nameIn(j.record)].Data.Writer
-		if _, why := j.dataSuccessor(of); !m.FitOnceAlone && j.cluster.Nodes[m.Name].Unfit[g.o.Name] != "" {
-			m.Data = dataCause(why)
-		}
+	if of := j.byName[g.o.Reads]; of != nil {
+		j.addReadData(m, g, of, s.Held)
 		return
 	}
 	if !g.hasDatabase(j.record) || s.Held && m.Name == s.Holder {
@@ -163,6 +163,21 @@ func (j *judge) addData(m *verdict.Member, g *group, s *api.Group) {
 		m.Doubt = dataCause(why)
 	case successor == "":
 		m.Data = dataCause(why)
+	}
+}
+
+// addReadData is addData for the readers' addresses of a database. The writer gets them when its
+// partner is gone.
+func (j *judge) addReadData(m *verdict.Member, g, of *group, held bool) {
+	m.FitOnceAlone = held && m.Name == j.record.Groups[of.nameIn(j.record)].Data.Writer
+	if m.FitOnceAlone || j.cluster.Nodes[m.Name].Unfit[g.o.Name] == "" {
+		m.Doubt = dataCause(j.caseOf(of).Unreadable(m.Name))
+		return
+	}
+	_, why := j.dataSuccessor(of)
+	m.Data = dataCause(why)
+	if down := dataCause(j.dataDown(of)); m.Data.Passing && !down.IsZero() && !down.Passing { // nobody pairs while nobody writes
+		m.Data = down
 	}
 }
 

@@ -92,10 +92,22 @@ func (c Case) down() cause {
 // hanging is the problem of an open writer that commits no heartbeat, and waits for nobody.
 func (c Case) hanging(writer Side) problem.Problem {
 	what := fmt.Sprintf("writes hang on %s's server", writer.Node)
-	if told, _ := c.Record.Nodes[writer.Node].Server(c.Group); told.Committed.Epoch != c.group().Epoch {
+	if !c.committed(writer) {
 		what = writer.Node + "'s server is open, and has committed no heartbeat yet"
 	}
 	return c.lookAt(problem.WritesHang, writer.Node, with(what, writer.Unsure))
+}
+
+// committed reports whether the writer's daemon has committed a heartbeat in this epoch.
+func (c Case) committed(writer Side) bool {
+	told, _ := c.Record.Nodes[writer.Node].Server(c.Group)
+	return told.Committed.Epoch == c.group().Epoch
+}
+
+// untried reports whether the holder's first heartbeat has neither ended nor failed, as after a reload.
+func (c Case) untried() bool {
+	holder := c.Side(c.group().Holder.Node)
+	return !c.committed(holder) && holder.Unsure == ""
 }
 
 // unheld is why no server is open while no node has the addresses up. Where the data are not in the
@@ -237,6 +249,14 @@ func (c Case) unusable(s Side) problem.Problem {
 		return Stopped(s.Node, s.Start)
 	case !s.Up:
 		return c.serverDown(s)
+	}
+	return problem.Problem{}
+}
+
+// Unreadable is why a node's server answers no readers, or zero. It still does with a full disk.
+func (c Case) Unreadable(node string) problem.Problem {
+	if s := c.Side(node); s.Reports && !s.Up && !c.gone(node) && c.Heard(node) {
+		return c.ofGroup(c.unusable(s))
 	}
 	return problem.Problem{}
 }

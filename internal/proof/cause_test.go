@@ -16,6 +16,7 @@ type site struct {
 	group               arbiter.Group
 	off, silent, unseen []string
 	older               bool // the nodes' release
+	reloaded            bool // the daemons have committed no heartbeat yet
 	note                string
 }
 
@@ -28,6 +29,9 @@ func (s site) seen() Case {
 	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": s.group}}
 	for _, side := range []Side{s.Writer, s.Partner} {
 		told, knows := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}, arbiter.Version
+		if !s.reloaded {
+			told.Committed = arbiter.Heartbeat{Data: "D", Epoch: s.group.Epoch}
+		}
 		if s.older {
 			knows--
 		} else if side.Reports {
@@ -102,6 +106,19 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"the partner can take over": {func(s *site) { s.off = []string{"db1"} }, problem.DatabaseSettling, "", true},
 	} {
 		t.Run(name, func(t *testing.T) { row.check(t, Watch.Down) })
+	}
+}
+
+func TestAWriterIsNotDownBeforeItsFirstHeartbeat(t *testing.T) {
+	s, w := serving(), Watch{}
+	s.reloaded, s.Writer.Beating = true, false
+	w.Note(0, s.seen())
+	if first, later := w.Down(time.Second, s.seen()), w.Down(time.Minute, s.seen()); first.Code != problem.DatabaseUnreported || later.Code != problem.WritesHang {
+		t.Errorf("at first %s, and later %s", first.Code, later.Code)
+	}
+	s.Writer.Unsure = "no heartbeat: refused"
+	if failed := w.Down(time.Second, s.seen()); failed.Code != problem.DatabaseSettling {
+		t.Errorf("after a heartbeat has failed: %s", failed.Code)
 	}
 }
 

@@ -26,6 +26,19 @@ func (c Case) serverDown(s Side) problem.Problem {
 	return p
 }
 
+// Advised gives a next step to a server's problem that has none.
+func (c Case) Advised(p problem.Problem) problem.Problem {
+	if p.Advice() != "" {
+		return p
+	}
+	next := c.lookAt(p.Code, p.Node, "")
+	if p.Code == problem.ServerDown {
+		next = c.serverDown(c.Side(p.Node))
+	}
+	p.Remedy, p.Command, p.RunOn = next.Remedy, next.Command, next.RunOn
+	return p
+}
+
 func (c Case) unreported(s Side) problem.Problem {
 	return c.lookAt(problem.DatabaseUnreported, s.Node, s.Node+" has not reported on its server yet")
 }

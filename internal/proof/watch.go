@@ -55,7 +55,12 @@ func (w Watch) LongUnproved(now time.Duration) bool {
 
 // Down says why the database takes no writes; it is zero if the holder reports that it does.
 func (w Watch) Down(now time.Duration, c Case) problem.Problem {
-	return c.ofGroup(w.stalled.shown(now, c.down()))
+	why := c.down()
+	shown := w.stalled.shown(now, why)
+	if why.Code == problem.WritesHang && shown.Code == problem.DatabaseSettling && c.untried() {
+		shown.Code = problem.DatabaseUnreported // the server may well take writes
+	}
+	return c.ofGroup(shown)
 }
 
 // Successor names the partner that is proved to have every acknowledged write. Why is zero only if
