@@ -29,6 +29,8 @@ type cause struct {
 const (
 	// restartTime covers a server's start, and a commit's wait for a partner that has gone.
 	restartTime = 10 * time.Second
+	// openingTime covers a partner's applying what it has received, and its opening.
+	openingTime = 20 * time.Second
 	// PairingTime covers a replica's start, its first contact with the writer, and the pairing.
 	PairingTime = 20 * time.Second
 )
@@ -44,6 +46,14 @@ func (c Case) gone(node string) bool {
 // held reports whether a node that still beats has the group's addresses up.
 func (c Case) held() bool {
 	return c.Record.Up(c.Group) && !c.gone(c.group().Holder.Node)
+}
+
+// opening reports whether a node has claimed the group, and its server has not opened since.
+func (c Case) opening() bool {
+	in := c.group()
+	holder := c.Side(in.Holder.Node)
+	claimed := !in.Holder.IsZero() && in.Suspect.IsZero() && !c.gone(holder.Node) && !c.held()
+	return claimed && holder.Reports && !holder.Open && !c.committed(holder)
 }
 
 // starting reports whether a node's daemon has not looked at its server yet. One of an older

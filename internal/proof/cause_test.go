@@ -15,8 +15,9 @@ type site struct {
 	Pair
 	group               arbiter.Group
 	off, silent, unseen []string
-	older               bool // the nodes' release
-	reloaded            bool // the daemons have committed no heartbeat yet
+	older               bool   // the nodes' release
+	reloaded            bool   // the daemons have committed no heartbeat yet
+	down                string // the groups that their holders don't have up
 	note                string
 }
 
@@ -38,7 +39,7 @@ func (s site) seen() Case {
 			told.Facts = side.Facts.String()
 		}
 		r.Nodes[side.Node] = arbiter.Node{
-			Boot: arbiter.Boot{Node: side.Node}, Knows: knows, Fenced: slices.Contains(s.off, side.Node),
+			Boot: arbiter.Boot{Node: side.Node}, Knows: knows, Down: s.down, Fenced: slices.Contains(s.off, side.Node),
 			Servers: arbiter.Servers(map[string]arbiter.Served{"db": told}),
 		}
 	}
@@ -101,6 +102,9 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"commits wait":                       {func(s *site) { s.Writer.Beating, s.Writer.Answered = false, false }, problem.CommitsWait, "wait for db2", true},
 		"commits wait for a full disk": {func(s *site) { s.Writer.Beating, s.Writer.Unanswered, s.Partner.FullDisk = false, true, "/data" },
 			problem.DiskFull, "wait for a partner, and the disk of /data on db2", true},
+		"the holder's server does not open": {func(s *site) { s.down, s.reloaded, s.Writer.Open = "db", true, false },
+			problem.ServerClosed, "db1's server has not opened yet", true},
+		"it has closed for a move":  {func(s *site) { s.down, s.Writer.Open = "db", false }, problem.DatabaseSettling, "", true},
 		"the only copy is off":      {func(s *site) { s.alone(); s.off = []string{"db1"} }, problem.DatabaseWriterGone, "only db1 has all writes, and it is off", false},
 		"both copies are gone":      {func(s *site) { s.silent = []string{"db1", "db2"} }, problem.DatabaseWriterGone, "only db1 and db2", false},
 		"the partner can take over": {func(s *site) { s.off = []string{"db1"} }, problem.DatabaseSettling, "", true},

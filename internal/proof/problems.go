@@ -26,6 +26,15 @@ func (c Case) serverDown(s Side) problem.Problem {
 	return p
 }
 
+func (c Case) unopened() problem.Problem {
+	holder := c.Side(c.group().Holder.Node)
+	p := c.serverDown(holder)
+	if holder.Up {
+		p.Code, p.What = problem.ServerClosed, c.noted(holder, "%s's server has not opened yet")
+	}
+	return p
+}
+
 // Advised gives a next step to a server's problem that has none.
 func (c Case) Advised(p problem.Problem) problem.Problem {
 	if p.Advice() != "" {

@@ -11,6 +11,7 @@ import (
 type Watch struct {
 	epoch             uint64
 	stalled, unproved lasting
+	opening           lasting
 	proved            bool // a partner was proved in this epoch
 }
 
@@ -36,10 +37,12 @@ func (l lasting) shown(now time.Duration, c cause) problem.Problem {
 
 // Note takes how the database stands. Each holder begins anew, once it has the addresses up.
 func (w *Watch) Note(now time.Duration, c Case) {
-	if epoch := c.group().Epoch; epoch != w.epoch || !c.held() {
+	if epoch := c.group().Epoch; epoch != w.epoch {
 		*w = Watch{epoch: epoch}
 	}
+	w.opening.note(now, c.opening())
 	if !c.held() {
+		*w = Watch{epoch: w.epoch, opening: w.opening}
 		return
 	}
 	partner, _ := c.successor()
@@ -56,6 +59,9 @@ func (w Watch) LongUnproved(now time.Duration) bool {
 // Down says why the database takes no writes; it is zero if the holder reports that it does.
 func (w Watch) Down(now time.Duration, c Case) problem.Problem {
 	why := c.down()
+	if why.Code == problem.DatabaseSettling && c.opening() {
+		return c.ofGroup(w.opening.shown(now, cause{c.unopened(), openingTime}))
+	}
 	shown := w.stalled.shown(now, why)
 	if why.Code == problem.WritesHang && shown.Code == problem.DatabaseSettling && c.untried() {
 		shown.Code = problem.DatabaseUnreported // the server may well take writes
