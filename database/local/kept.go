@@ -56,9 +56,12 @@ func (e Exchange) Kept() []database.Problem {
 // oldData matches the names that [Exchange.KeepOld] gives.
 var oldData = regexp.MustCompile(`-extra-\d{8}-\d{6}b*$`)
 
+// IsOldData reports whether a directory has the name of old data that a new copy replaced.
+func IsOldData(path string) bool { return oldData.MatchString(path) }
+
 func describeKept(path string) string {
 	switch {
-	case oldData.MatchString(path):
+	case IsOldData(path):
 		return "old data that a new copy replaced"
 	case strings.HasSuffix(path, logsSuffix):
 		return "binary logs of the old data"

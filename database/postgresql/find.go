@@ -6,7 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/database/local"
 )
 
 // find fills in where Debian's packages and those of the PostgreSQL project have things.
@@ -31,10 +34,16 @@ func dataOf(unit string) string {
 	if version, is := strings.CutPrefix(unit, "postgresql-"); is {
 		return filepath.Join("/var/lib/pgsql", version, "data")
 	}
+	return onlyData("/var/lib/postgresql/*/*", "/var/lib/pgsql/data", "/var/lib/pgsql/*/data")
+}
+
+// onlyData is the one data directory that matches a pattern, or "". Old data that were kept beside
+// it belong to no server.
+func onlyData(patterns ...string) string {
 	var found []string
-	for _, pattern := range []string{"/var/lib/postgresql/*/*/PG_VERSION", "/var/lib/pgsql/data/PG_VERSION", "/var/lib/pgsql/*/data/PG_VERSION"} {
-		files, _ := filepath.Glob(pattern)
-		found = append(found, files...)
+	for _, pattern := range patterns {
+		files, _ := filepath.Glob(filepath.Join(pattern, "PG_VERSION"))
+		found = append(found, slices.DeleteFunc(files, func(file string) bool { return local.IsOldData(filepath.Dir(file)) })...)
 	}
 	if len(found) != 1 {
 		return ""

@@ -3,6 +3,8 @@
 package postgresql
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -87,6 +89,25 @@ func TestSetup(t *testing.T) {
 	for _, s := range steps {
 		if !strings.Contains(s.Text, "listen_addresses") {
 			t.Errorf("left to do: %s", s.Text)
+		}
+	}
+}
+
+func TestKeptDataAreNoSecondServer(t *testing.T) {
+	dir := t.TempDir()
+	for _, step := range []struct{ add, want string }{
+		{"main-extra-20261227-003719", ""},
+		{"main", filepath.Join(dir, "main")},
+		{"main-extra", ""},
+	} {
+		if err := os.Mkdir(filepath.Join(dir, step.add), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, step.add, "PG_VERSION"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := onlyData(dir + "/*"); got != step.want {
+			t.Errorf("with %s, the data are %q", step.add, got)
 		}
 	}
 }
