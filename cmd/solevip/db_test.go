@@ -61,6 +61,9 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		"the writer's server is down": {func(g *api.Group) {
 			g.Verdict, g.Database.NoWrites, g.Database.Nodes[0].Up = api.Verdict{State: api.StateDown, Cause: crashed}, crashed, false
 		}, "✕ orders is down: db1's server is down (nobody writes; db1 wrote last)", "db1 last writer down -"},
+		"it is blocked": {func(g *api.Group) {
+			g.Verdict, g.Blocked = api.Verdict{State: api.StateDown, Cause: off}, off.String()
+		}, "✕ orders is down: db2 is off (nobody writes; db1 wrote last)", "next: switch it on NODE"},
 		"an older daemon": {func(g *api.Group) { g.Verdict = api.Verdict{} },
 			"orders: db1 writes; db2 has every acknowledged write, and may take over", "db2 partner up yes"},
 	} {
