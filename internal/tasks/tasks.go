@@ -56,7 +56,7 @@ func partnerless(s api.Status) map[string]bool {
 func withoutConsequences(all []api.Problem, partnerless map[string]bool) []api.Problem {
 	has := map[subject]bool{}
 	for _, p := range all {
-		has[subject{code: p.Code, node: p.Node}] = true
+		has[subject{code: p.Code, node: p.Node}], has[subjectOf(p)] = true, true
 	}
 	return slices.DeleteFunc(all, func(p api.Problem) bool {
 		also := func(code api.Code) bool { return has[subject{code: code, node: p.Node}] }
@@ -67,6 +67,8 @@ func withoutConsequences(all []api.Problem, partnerless map[string]bool) []api.P
 			return also(problem.NodeSilent) || also(problem.NodeFenced)
 		case problem.NotHeardYet:
 			return also(problem.NodeSilent)
+		case problem.ServerDown:
+			return has[subject{problem.DiskFull, p.Group, p.Node}]
 		case problem.NoPartner:
 			return partnerless[p.Group]
 		}

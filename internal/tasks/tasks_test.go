@@ -72,6 +72,12 @@ func TestComplete(t *testing.T) {
 			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.ServerStopped, Group: "a", Node: "db1", What: "stopped", Remedy: "start it"})
 			judge(s, 1, api.StateNoFailover, api.Problem{Code: problem.NodeOnStandby, Node: "db1", What: "on standby", Remedy: "end that"})
 		}, []string{`database-server-stopped [a] by "": stopped`, `node-on-standby [] by "": on standby`, `database-no-partner [b] by "": b is alone`}},
+		"a server that hangs on its full disk is one task": {func(s *api.Status) {
+			s.Problems = []api.Problem{
+				{Code: problem.DiskFull, Group: "a", Node: "db2", What: "full"},
+				{Code: problem.ServerDown, Group: "a", Node: "db2", What: "a is down"}, {Code: problem.ServerDown, Group: "b", Node: "db2", What: "b is down"},
+			}
+		}, []string{`database-disk-full [a] by "": full`, `database-server-down [b] by "": b is down`}},
 		"a peer can't fence": {func(s *api.Status) {
 			s.Nodes[0].Findings = &api.Findings{CanFence: map[string]bool{"db2": false}}
 		}, []string{`fence-path-broken [] by "": db1 can't fence db2`}},
