@@ -81,8 +81,8 @@ func (g *group) astray() []api.Problem {
 func (v *view) outOfReach() (all []api.Problem) {
 	for _, g := range v.groups {
 		for _, p := range g.astray() {
-			p.Node = v.o.Node
-			all = append(all, ofGroup(g.o.Name, "group "+g.o.Name, p))
+			p.Group, p.Node = g.o.Name, v.o.Node
+			all = append(all, p)
 		}
 	}
 	return all

@@ -16,6 +16,8 @@ var (
 	unfenceable = []api.Code{
 		problem.FencePathBroken, problem.NoFenceDevice, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded,
 	}
+	// detailed problems name a device's error or an address, which a verdict does not.
+	detailed = []api.Code{problem.FencePathBroken, problem.NoRouteToClients, problem.GatewayStale}
 	// absences say no more of a node than that it is out of service.
 	absences = []api.Code{problem.NodeSilent, problem.NodeFenced, problem.NodeOnStandby, problem.NodeNotJoined, problem.NodeLeftOff, problem.NoSpareVote}
 )
@@ -42,8 +44,7 @@ func (r report) findings() []Finding {
 	var rest []api.Problem
 	disabled := map[subject]bool{}
 	for _, p := range r.Problems {
-		// The report of a broken fence path has the device's error, which a verdict lacks.
-		detail := p.Code == problem.FencePathBroken && p.ReportedBy != ""
+		detail := slices.Contains(detailed, p.Code) && p.ReportedBy != ""
 		switch s := (subject{p.Code, p.Node, p.Group}); {
 		case r.saidElsewhere(p):
 		case causes[s] && !detail:
