@@ -130,3 +130,20 @@ func TestTheVerdictOnReadersHeedsTheServers(t *testing.T) {
 		}
 	}
 }
+
+func TestADatabaseThatIsDownBehindItsAddressIsAnOutage(t *testing.T) {
+	v, g := pairedView(following)
+	v.byName = map[string]*group{"db": g}
+	n := v.record.Nodes["db1"]
+	n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Facts: proof.Facts{Serial: 1}.String()}})
+	v.record.Nodes["db1"] = n
+	for _, now := range []time.Duration{time.Minute, 2 * time.Minute} {
+		v.beatAt(now, "db1", "db2")
+		g.data.Note(now, v.caseOf(g))
+	}
+	s := api.Group{Name: "db", Holder: "db1", Held: true, Verdict: api.Verdict{State: api.StateDown, Cause: v.dataDown(g)}}
+	all := v.outages([]api.Group{s}, true)
+	if len(all) != 1 || all[0].From != "db1" || all[0].Why != s.Verdict.Cause.What || time.Since(all[0].Since) < 59*time.Second {
+		t.Errorf("the outages are %+v", all)
+	}
+}

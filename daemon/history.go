@@ -198,15 +198,11 @@ func (v *view) outages(groups []api.Group, quorum bool) []api.Outage {
 	var out []api.Outage
 	place := map[cause]int{}
 	for _, s := range groups {
-		o := v.byName[s.Name].stopwatch.outage
-		if o == nil || s.Held {
+		one, failedWith := v.outageOf(&s)
+		if !one.Ongoing {
 			continue
 		}
-		one := api.Outage{
-			Ongoing: true, Since: time.UnixMilli(o.since).UTC(), Partial: o.Partial,
-			From: o.From, Why: cmp.Or(o.Why, v.whyNotLeft(o.From)), Failures: int(o.Failures), Failure: o.Failure,
-		}
-		key := cause{one.From, one.Why, o.failedWith}
+		key := cause{one.From, one.Why, failedWith}
 		if _, known := place[key]; !known {
 			place[key], out = len(out), append(out, one)
 		}
@@ -221,6 +217,23 @@ func (v *view) outages(groups []api.Group, quorum bool) []api.Outage {
 	}
 	slices.SortStableFunc(out, func(a, b api.Outage) int { return b.Since.Compare(a.Since) })
 	return out
+}
+
+// outageOf is zero for a group that serves. A database may be down while its addresses are up.
+func (v *view) outageOf(s *api.Group) (one api.Outage, failedWith string) {
+	g := v.byName[s.Name]
+	o := g.stopwatch.outage
+	switch since, stalled := g.data.Stalled(); {
+	case !s.Held && o != nil:
+		return api.Outage{
+			Ongoing: true, Since: time.UnixMilli(o.since).UTC(), Partial: o.Partial,
+			From: o.From, Why: cmp.Or(o.Why, v.whyNotLeft(o.From)), Failures: int(o.Failures), Failure: o.Failure,
+		}, o.failedWith
+	case s.Held && stalled && s.Verdict.State == api.StateDown && !s.Verdict.Passing:
+		began := time.Now().Add(since - v.now).Round(time.Second).UTC()
+		return api.Outage{Ongoing: true, Since: began, Partial: since < v.pulses[s.Holder].Began+v.ttl, From: s.Holder, Why: s.Verdict.Cause.What}, ""
+	}
+	return api.Outage{}, ""
 }
 
 // whyNotLeft is why a group is down whose holder the ledger still names.

@@ -56,6 +56,9 @@ func (w Watch) LongUnproved(now time.Duration) bool {
 	return w.unproved.is && now >= w.unproved.since+PairingTime
 }
 
+// Stalled says since when the database takes no writes although its addresses are up.
+func (w Watch) Stalled() (since time.Duration, is bool) { return w.stalled.since, w.stalled.is }
+
 // Down says why the database takes no writes; it is zero if the holder reports that it does.
 func (w Watch) Down(now time.Duration, c Case) problem.Problem {
 	why := c.down()
