@@ -52,19 +52,22 @@ func partnerless(s api.Status) map[string]bool {
 	return out
 }
 
-// withoutConsequences leaves out what only follows from another problem of the same node or database.
+// withoutConsequences leaves out what only follows from another problem.
 func withoutConsequences(all []api.Problem, partnerless map[string]bool) []api.Problem {
-	has := map[subject]bool{}
+	has, anywhere := map[subject]bool{}, map[api.Code]bool{}
 	for _, p := range all {
-		has[subject{code: p.Code, node: p.Node}], has[subjectOf(p)] = true, true
+		has[subject{code: p.Code, node: p.Node}], has[subjectOf(p)], anywhere[p.Code] = true, true, true
 	}
 	return slices.DeleteFunc(all, func(p api.Problem) bool {
 		also := func(code api.Code) bool { return has[subject{code: code, node: p.Node}] }
 		switch p.Code {
 		case problem.NodeSilent, problem.FencePathBroken:
 			return also(problem.NotProvedOff) && also(problem.NodeSilent)
-		case problem.NoSpareVote:
-			return also(problem.NodeSilent) || also(problem.NodeFenced)
+		case problem.NoSpareVote: // it names no node where the ledger has too few voters
+			unreached := anywhere[problem.VoterUnreachable] || anywhere[problem.EtcdMemberUnreachable]
+			return also(problem.NodeSilent) || also(problem.NodeFenced) || unreached && p.Node != ""
+		case problem.NoQuorum:
+			return anywhere[problem.LedgerNotFormed]
 		case problem.NotHeardYet:
 			return also(problem.NodeSilent)
 		case problem.ServerDown:

@@ -55,6 +55,14 @@ func TestComplete(t *testing.T) {
 			s.Nodes[2].Silent = true
 			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.NoSpareVote, Node: "arb", What: "no spare vote", Remedy: "start it"})
 		}, []string{`node-silent [] by "": arb is silent`}},
+		"a voter that is not reached is not also a missing vote": {func(s *api.Status) {
+			s.Problems = []api.Problem{{Code: problem.VoterUnreachable, Node: "arb", What: "arb is not reached"}}
+			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.NoSpareVote, Node: "db2", What: "no majority", Remedy: "see why"})
+		}, []string{`voter-unreachable [] by "": arb is not reached`}},
+		"a ledger that is not formed is not also a missing quorum": {func(s *api.Status) {
+			s.Quorum, s.Problems = false, []api.Problem{{Code: problem.LedgerNotFormed, What: "no ledger yet"}}
+			judge(s, 0, api.StateUnknown, api.Problem{Code: problem.NoQuorum, Node: "db2", What: "no quorum", Remedy: "see why"})
+		}, []string{`ledger-not-formed [] by "": no ledger yet`}},
 		"without a quorum silence proves nothing": {func(s *api.Status) { s.Quorum, s.Nodes[0].Silent = false, true }, nil},
 		"a node that is being fenced is no task": {func(s *api.Status) {
 			s.Nodes[0].Silent, s.Fences = true, []api.Fence{{Target: "db1", By: "db2", State: "open"}}
