@@ -212,6 +212,19 @@ func (v *view) unprotected(g *group) (out []api.Problem) {
 	return out
 }
 
+// unreachableNodes has the problems of [view.unprotected] once for each node, whatever the group.
+func (v *view) unreachableNodes() (out []api.Problem) {
+	for _, n := range v.o.Nodes {
+		for _, g := range v.groups {
+			if why := v.unreachable(g, n.Name); !why.IsZero() {
+				out = append(out, why)
+				break
+			}
+		}
+	}
+	return out
+}
+
 // unreachable says why a group could not be taken over from a node; it is zero if it could.
 func (v *view) unreachable(g *group, node string) api.Problem {
 	_, member := g.o.Priority[node]

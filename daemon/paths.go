@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
 )
 
 // paths are the last checks of the fence devices, by the node whose power they cut.
@@ -134,6 +135,7 @@ func (d *Daemon) noteChecks(node string, checks []fence.Health) {
 	}
 	d.post(func(now time.Duration) {
 		d.paths.note(node, newPath(now, checks), d.log)
+		d.publisher.hurry() // the other nodes' verdicts wait for it
 		d.watchers.wake()
 	})
 }
@@ -209,7 +211,9 @@ func (v *view) unidentified() (out []api.Problem) {
 			_, recorded := v.record.Devices[n.Name][h.Device]
 			return h.Identity != "" && h.Err == nil && !recorded
 		}
-		if v.known && slices.ContainsFunc(v.paths[n.Name].checks, known) {
+		_, beat := v.pulses[n.Name]
+		away := beat && v.presence(n.Name) < verdict.IsAwaited // its test has to wait
+		if v.known && !away && slices.ContainsFunc(v.paths[n.Name].checks, known) {
 			out = append(out, api.Problem{
 				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("nobody has checked that the fence devices of %s cut %[1]s", n.Name),
 				Remedy: "do it once, on any other member", Command: problem.Solevip("fence", "test", n.Name), RunOn: v.o.Node,

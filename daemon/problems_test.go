@@ -62,3 +62,81 @@ func TestAProblemKeepsItsCodeOnTheOtherNodeUntilItsDaemonEnds(t *testing.T) {
 		}
 	})
 }
+
+// problemOf is the problem with a code that a node's status lists, or zero.
+func (c *cluster) problemOf(node string, code api.Code) api.Problem {
+	for _, p := range c.status(node).Problems {
+		if p.Code == code {
+			return p
+		}
+	}
+	return api.Problem{}
+}
+
+func TestEveryNodeSoonKnowsWhatAMemberFoundOfAFenceDevice(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		says := func(identity string) { c.machine["db1"].bmc.set(func(b *bmc) { b.says = identity }) }
+		test := func() {
+			if _, err := c.machine["db2"].running.FenceTest(t.Context(), api.FenceTestRequest{Node: "db1", Operator: "ann"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		says("uuid-1")
+		defer c.publishingWithArbiter()()
+		time.Sleep(3 * ttl)
+		c.want("who asks for a test", c.problemOf("arb", problem.FenceUnverified).ReportedBy, "db2")
+		test()
+		time.Sleep(2 * ttl)
+		c.want("after the test", c.problemOf("arb", problem.FenceUnverified), api.Problem{})
+
+		// A result that waited for the next regular publication would be late in one of these rounds.
+		for range 3 {
+			says("uuid-2")
+			test()
+			time.Sleep(ttl / 2)
+			c.want("verdict", c.status("arb").Groups[0].Verdict.Cause.Code, problem.FencePathBroken)
+			c.says(c.problemOf("arb", problem.FencePathBroken), "no fence path to db1 works (bmc db1: ")
+			says("uuid-1")
+			test()
+			time.Sleep(ttl / 2)
+			c.want("verdict", c.status("arb").Groups[0].Verdict.State, api.StateReady)
+		}
+	})
+}
+
+func TestAMemberThatLacksAnAddressIsNoSuccessor(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.publishing()
+		c.alter = func(_ string, o *daemon.Options) {
+			o.PublishEvery, o.Groups[0].Unique = ttl, []string{"10.0.0.100", "10.0.0.101"}
+		}
+		verdicts := func(want string) {
+			t.Helper()
+			time.Sleep(3 * ttl)
+			for _, node := range []string{"db1", "db2"} {
+				c.want(node, c.status(node).Groups[0].Headline(), want)
+			}
+		}
+		c.replace("db1")
+		verdicts("! db is up on db1; no failover is possible: the file of db2 does not give the group the address 10.0.0.101")
+		c.replace("db2")
+		verdicts("✓ db is up on db1; db2 can take over")
+
+		c.alter = func(_ string, o *daemon.Options) { o.PublishEvery = ttl } // the address is removed again
+		c.replace("db2")
+		c.replace("db1")
+		verdicts("✓ db is up on db1; db2 can take over")
+	})
+}
+
+func TestNobodyAsksToTestTheDeviceOfANodeThatIsOff(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.machine["db1"].bmc.set(func(b *bmc) { b.says = "uuid-1" })
+		c.held()
+		time.Sleep(ttl)
+		c.want("while it runs", c.problemOf("db2", problem.FenceUnverified).Node, "db1")
+		c.kill("db1")
+		time.Sleep(3 * takeover)
+		c.want("after its fence", c.problemOf("db2", problem.FenceUnverified), api.Problem{})
+	})
+}

@@ -141,8 +141,8 @@ func (d *Daemon) publish(now time.Duration) {
 func (d *Daemon) findings(v *view) api.Findings {
 	f := api.Findings{Version: v.o.Version, CanFence: v.canFence(), NoQuorumWithout: v.noQuorumWithout()}
 	ownLedger := slices.DeleteFunc(slices.Clone(v.health.Problems), func(p api.Problem) bool { return p.Node != v.o.Node })
-	f.Problems = slices.Concat(ownLedger, certificateProblems(v.o.Node, d.certificates), v.groupProblems(v.databaseProblems, v.contests),
-		v.unreturned(), d.alarms.shown(v.now), v.localProblems(), v.fileProblems(), v.unidentified())
+	f.Problems = slices.Concat(ownLedger, certificateProblems(v.o.Node, d.certificates), v.groupProblems(v.databaseProblems, v.contests, v.lackedAddresses),
+		v.unreturned(), d.alarms.shown(v.now), v.localProblems(), v.fileProblems(), v.unreachableNodes(), v.unidentified())
 	return f
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // street is where the nodes' neighbours are. One of them may have the address.
@@ -118,6 +119,9 @@ func TestStrangerAtTheFirstClaim(t *testing.T) {
 			t.Errorf("warnings: %s", w)
 		}
 		c.want("notifications", c.tape.count("db1 notifies alarm: group db is contested"), 1)
+		c.want("verdict", g.Headline(), "✕ db is down: another machine has one of its addresses, so it is not claimed")
+		c.want("it ends by itself", g.Verdict.Passing, false)
+		c.want("told to wait", c.problemOf("db1", problem.UnderWay), api.Problem{})
 		_, err := c.machine["db2"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", To: "db1", Force: true})
 		if err == nil || !strings.Contains(err.Error(), "only on the node that is to claim it") {
 			t.Errorf("asked of the other node: %v", err)

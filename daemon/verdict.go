@@ -12,13 +12,15 @@ import (
 // judge gives verdicts on groups. It gathers once what they have in common.
 type judge struct {
 	*view
-	cluster verdict.Cluster
-	astray  map[[2]string]api.Problem // why clients can't reach a group, by node and group
-	files   map[string]sharedFile     // of the nodes that were started with another one
+	cluster   verdict.Cluster
+	astray    map[[2]string]api.Problem // why clients can't reach a group, by node and group
+	lacks     map[[2]string]api.Problem // which address a member's file lacks, by the same keys
+	strangers map[[2]string]api.Problem // which address another machine has, by the same keys
+	files     map[string]sharedFile     // of the nodes that were started with another one
 }
 
 func (d *Daemon) judge(v *view, quorum bool) *judge {
-	j := &judge{view: v, astray: map[[2]string]api.Problem{}, files: map[string]sharedFile{}}
+	j := &judge{view: v, astray: map[[2]string]api.Problem{}, lacks: map[[2]string]api.Problem{}, strangers: map[[2]string]api.Problem{}, files: map[string]sharedFile{}}
 	j.cluster = verdict.Cluster{
 		Self: v.o.Node, Quorum: quorum, Joined: v.record.Nodes[v.o.Node].Boot == v.o.Boot, Voters: v.health.Voters, Nodes: map[string]verdict.Node{},
 		Maintenance: d.maintenance.problem(v.now),
@@ -44,7 +46,7 @@ func (j *judge) addNode(n Node) {
 		out.FencedFor = j.fencedFor(in.Boot)
 	case n.Name == j.o.Node:
 		out.CanFence, out.NoQuorumWithout, out.Unfit = j.canFence(), j.noQuorumWithout(), map[string]string{}
-		j.noteAstray(n.Name, j.outOfReach())
+		j.noteProblems(n.Name, slices.Concat(j.outOfReach(), j.groupProblems(j.lackedAddresses, j.contests)))
 		for _, g := range j.groups {
 			if g.unfit != "" {
 				out.Unfit[g.o.Name] = arbiter.Brief(g.unfit)
@@ -52,7 +54,7 @@ func (j *judge) addNode(n Node) {
 		}
 	case f != nil:
 		out.CanFence, out.NoQuorumWithout = f.CanFence, f.NoQuorumWithout
-		j.noteAstray(n.Name, f.Problems)
+		j.noteProblems(n.Name, f.Problems)
 		fallthrough
 	default:
 		out.Unfit = in.AllUnfit()
@@ -60,10 +62,16 @@ func (j *judge) addNode(n Node) {
 	j.cluster.Nodes[n.Name] = out
 }
 
-func (j *judge) noteAstray(node string, all []api.Problem) {
+// noteProblems keeps those of a node's problems that bear on a verdict.
+func (j *judge) noteProblems(node string, all []api.Problem) {
 	for _, p := range all {
-		if p.Code == problem.NoRouteToClients || p.Code == problem.GatewayStale {
+		switch p.ReportedBy = ""; p.Code {
+		case problem.NoRouteToClients, problem.GatewayStale:
 			j.astray[[2]string{node, p.Group}] = p
+		case problem.OtherFile:
+			j.lacks[[2]string{node, p.Group}] = p
+		case problem.AddressContested:
+			j.strangers[[2]string{node, p.Group}] = p
 		}
 	}
 }
@@ -136,7 +144,11 @@ func (j *judge) verdict(g *group, s *api.Group) api.Verdict {
 	}
 	for _, name := range g.members {
 		m := verdict.Member{Name: name, Failure: j.failedStep(g.o.Name, name), OtherFile: j.files[name].withholds(g.o.Name, name)}
+		m.Contest = j.strangers[[2]string{name, g.o.Name}]
 		j.addData(&m, g, s)
+		if p, is := j.lacks[[2]string{name, g.o.Name}]; is {
+			m.Doubt = verdict.Cause{Problem: p}
+		}
 		facts.Members = append(facts.Members, m)
 	}
 	return j.cluster.Of(&facts)

@@ -62,7 +62,7 @@ func rank(c problem.Code) int {
 		return 0
 	case problem.HookStuck, problem.ServerDown, problem.NotSetUp, problem.AddressContested, problem.NoRouteToClients, problem.GatewayStale, problem.RivalRouter:
 		return 1
-	case problem.Other:
+	case problem.Other, problem.FenceUnverified:
 		return 3
 	}
 	return 2

@@ -44,6 +44,12 @@ func OutOfReach(p problem.Problem) Cause {
 	return Cause{Problem: p}
 }
 
+// contested is the cause for a group that is not claimed, from a member's problem.
+func contested(p problem.Problem) Cause {
+	p.What = "another machine has one of its addresses, so it is not claimed"
+	return Cause{Problem: p}
+}
+
 // MayNotOpen is the cause for a member that the ledger would refuse a group's database.
 func MayNotOpen(group, node string, refusal error) Cause {
 	p := problem.Of(refusal, problem.NoPartner)

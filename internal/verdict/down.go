@@ -1,5 +1,7 @@
 package verdict
 
+import "slices"
+
 // whyDown is the cause for a group in the ledger that no node has up.
 func (c *Cluster) whyDown(g *Group) Cause {
 	able, obstacles := c.candidates(g)
@@ -30,6 +32,9 @@ func (c *Cluster) whyDown(g *Group) Cause {
 		return starting(g)
 	case former != "":
 		return lost(g, able)
+	}
+	if i := slices.IndexFunc(g.Members, func(m Member) bool { return !m.Contest.IsZero() }); i >= 0 {
+		return contested(g.Members[i].Contest)
 	}
 	return untaken(g, able)
 }

@@ -71,8 +71,9 @@ type Member struct {
 	Name      string
 	OtherFile bool            // it was started with a file that does not give it the group
 	Data      Cause           // why its copy of the data may not be opened
-	Doubt     Cause           // why its database would not take over; the verdict's own causes come first
+	Doubt     Cause           // why a take-over would not serve all clients; the verdict's own causes come first
 	Failure   problem.Failure // of its last attempt to hold the group
+	Contest   problem.Problem // its report that another machine has an address of the group
 	// FitOnceAlone says that it is unfit only while the holder lives, as a writer is for its readers' addresses.
 	FitOnceAlone bool
 }
