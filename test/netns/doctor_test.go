@@ -88,7 +88,7 @@ func TestDoctorKnowsTheLedger(t *testing.T) {
 				holder, backup = backup, holder
 			}
 			c.stopDaemon(backup) // it still counts as beating when doctor begins
-			c.saysOf(holder, backup, `^warning +peer .*(no daemon runs there|its machine is up).* systemctl start solevip$`)
+			c.saysOf(holder, backup, `^warning +peer .*(no daemon runs there|its machine is up).* systemctl start solevip  # on `+backup+`$`)
 			c.must(c.Start(backup))
 			c.whole()
 			c.must(c.PowerOff(holder))
