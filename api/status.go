@@ -138,17 +138,14 @@ type Group struct {
 	Role       string `json:"role"`       // of this node: holder, backup, claiming, fault, arbiter
 	Holder     string `json:"holder"`     // node; "" when nobody holds it or, under vrrp, when unknown
 	Epoch      uint64 `json:"epoch"`
-	// Verdict says whether it is up, and whether it would survive the failure of its holder.
-	Verdict Verdict `json:"verdict,omitzero"`
 	// Since is when Holder or Suspect last changed: RFC 3339, by the wall clock of the node that changed it; "" when unknown.
 	Since      string `json:"since,omitempty"`
 	Suspect    string `json:"suspect"`     // node that may still have the addresses up
 	DeadlineMS int64  `json:"deadline_ms"` // of this node's lease from now; 0 when it holds nothing
 	Reason     string `json:"reason"`      // the rule that matched, in words
-	// ReasonCode names that rule. ReasonParts is Reason in its parts, only if it has a next step.
-	ReasonCode  Code     `json:"reason_code,omitempty"`
-	ReasonParts Problem  `json:"reason_parts,omitzero"`
-	Addresses   []string `json:"addresses"`
+	// ReasonCode names that rule.
+	ReasonCode Code     `json:"reason_code,omitempty"`
+	Addresses  []string `json:"addresses"`
 	// Members are the nodes that may hold it by this node's file, first choice first.
 	Members []string `json:"members,omitempty"`
 	// KeptFor is the only member that may hold it, because its database is detached.
@@ -180,6 +177,10 @@ type Group struct {
 	Database *Database `json:"database,omitempty"`
 	// Instances are the group's virtual routers on this node, in the order of the file.
 	Instances []Instance `json:"instances,omitempty"`
+	// ReasonParts is Reason in its parts, only if it has a next step.
+	ReasonParts Problem `json:"reason_parts,omitzero"`
+	// Verdict says whether it is up, and whether it would survive the failure of its holder.
+	Verdict Verdict `json:"verdict,omitzero"`
 }
 
 // Same reports whether two views of a group are alike in all that people are notified of.
