@@ -49,6 +49,9 @@ func (l *list) add(p api.Problem) {
 		e = &entry{Problem: p, groups: map[string]bool{}}
 		l.entries, l.index[identityOf(p)] = append(l.entries, e), e
 	}
+	if e.Advice() == "" {
+		e.Remedy, e.Command, e.RunOn = p.Remedy, p.Command, p.RunOn
+	}
 	if p.Group != "" {
 		e.groups[p.Group] = true
 		e.namesGroup = e.namesGroup || e.Group != "" && p.Group != e.Group && p.What != e.What

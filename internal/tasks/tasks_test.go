@@ -177,3 +177,13 @@ func TestANodeThatAnOlderDaemonCannotProveOffIsOneTask(t *testing.T) {
 		t.Errorf("the problems are %q", got)
 	}
 }
+
+func TestACauseThatIsListedOnceKeepsItsNextStep(t *testing.T) {
+	s := cluster()
+	s.Quorum, s.Problems = false, []api.Problem{{Code: problem.NoQuorum, What: "closed"}}
+	judge(&s, 0, api.StateUnknown, api.Problem{Code: problem.NoQuorum, What: "no quorum", Remedy: "see why", Command: "solevip doctor", RunOn: "db2"})
+	want := []api.Problem{{Code: problem.NoQuorum, What: "closed", Remedy: "see why", Command: "solevip doctor", RunOn: "db2"}}
+	if got := Complete(s); !slices.Equal(got, want) {
+		t.Errorf("the problems are %#v", got)
+	}
+}
