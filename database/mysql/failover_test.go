@@ -63,7 +63,7 @@ func TestFailover(t *testing.T) {
 	must(t, b.Trim(b.ctx, fork))
 	b.start()
 	b.has("1,2")
-	fails(t, b.Follow(b.ctx, a.peer, true), "SET @1=2 ")
+	tellsRoot(t, b.Follow(b.ctx, a.peer, true), "SET @1=2 ")
 
 	// A node that has just booted may still see the ledger of an earlier failover.
 	must(t, <-a.order(3))
@@ -253,7 +253,7 @@ func TestRebuild(t *testing.T) {
 	a, b, _ := newPair(t, "log_bin = DIR/logs/bin")
 	b.do("STOP REPLICA", "SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders VALUES (77, 'by hand')", "FLUSH BINARY LOGS")
 	err := b.Follow(b.ctx, a.peer, true)
-	fails(t, err, "INSERT INTO `shop`.`orders` SET @1=77 @2='by hand'")
+	tellsRoot(t, err, "INSERT INTO `shop`.`orders` SET @1=77 @2='by hand'")
 	t.Log(err)
 	must(t, a.Unpair(a.ctx))
 	must(t, <-a.order(1))

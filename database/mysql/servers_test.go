@@ -188,6 +188,18 @@ func fails(t *testing.T, err error, says string) {
 	}
 }
 
+// tellsRoot wants extra transactions whose data are in the private text alone.
+func tellsRoot(t *testing.T, err error, data string) {
+	t.Helper()
+	extra, is := errors.AsType[*database.Extra](err)
+	if !is {
+		t.Fatalf("got %v, want extra transactions", err)
+	}
+	if strings.Contains(err.Error(), data) || !strings.Contains(extra.Rows.Reveal(), data) {
+		t.Fatalf("got %v, and for root %q; want %q for root alone", err, extra.Rows.Reveal(), data)
+	}
+}
+
 func (n *node) do(statements ...string) {
 	n.t.Helper()
 	must(n.t, n.with(n.ctx, func(c session, _ facts) error { return c.Do(n.ctx, statements...) }))
