@@ -65,7 +65,7 @@ const copiesLast = 25 * time.Second
 func (l *Ledger) send(p *Process, c arbiter.Command, sent time.Duration, back func(answer)) {
 	w, n := l.w, p.n
 	w.audit.proposes(p, c)
-	if l.away(n) || n.cutOut && !w.chance(3) || w.loses() {
+	if l.away(n) || n.cutOut && (!w.chance(3) || n.cutForGood) || w.loses() {
 		return // lost on the way there
 	}
 	l.carry(w.wire(), p, c, sent, back)

@@ -50,6 +50,7 @@ type Node struct {
 	unfit    map[string]bool // its health checks fail
 
 	cutIn, cutOut bool           // from, and to, the ledger
+	cutForGood    bool           // no command slips through
 	quorum        atomic.Bool    // what its ledger says of itself
 	unreached     map[string]int // nodes whose power device it doesn't reach
 	bmc           *BMC

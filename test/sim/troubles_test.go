@@ -68,8 +68,11 @@ var troubles = map[string]func(w *World, n *Node, group string){
 	"crash":              func(_ *World, n *Node, _ string) { n.halt("machine crashes for good") },
 	"killed daemon":      func(_ *World, n *Node, _ string) { n.kill("daemon killed for good") },
 	"last voter crashes": func(w *World, _ *Node, _ string) { w.nodes[len(w.nodes)-1].halt("the last voter crashes for good") },
-	"cut off":            func(w *World, n *Node, _ string) { w.cut(n, 0, time.Hour) },
-	"bad check":          func(w *World, n *Node, group string) { w.check(n, group, false) },
+	"cut off": func(w *World, n *Node, _ string) {
+		n.cutForGood = true
+		w.cut(n, 0, time.Hour)
+	},
+	"bad check": func(w *World, n *Node, group string) { w.check(n, group, false) },
 	"bad check everywhere": func(w *World, _ *Node, group string) {
 		for _, n := range w.members() {
 			w.check(n, group, false)

@@ -108,14 +108,28 @@ func mends(p, cause api.Problem) bool {
 	return p.Advice() != "" && (p.Code == cause.Code || cause.Node != "" && p.Node == cause.Node)
 }
 
-// servedOn is the node on which clients of a group get service, or nil.
-func (w *World) servedOn(group string) *Node {
+// openOn is the node that has a group up with its database open, or nil. Addresses that a dead daemon
+// left don't count: nobody can vouch for them.
+func (w *World) openOn(group string) *Node {
 	for _, n := range w.nodes {
-		if n.answers(group) && (w.serverOf(n, group) == nil || w.serverOf(n, group).writable) {
+		if s := w.serverOf(n, group); n.answers(group) && n.process != nil && (s == nil || s.writable) {
 			return n
 		}
 	}
 	return nil
+}
+
+// servedOn is the node on which clients of a group get service, or nil.
+func (w *World) servedOn(group string) *Node {
+	n := w.openOn(group)
+	if n == nil {
+		return nil
+	}
+	acknowledges := func(r *Server) bool { return r.acknowledges }
+	if s := w.serverOf(n, group); s != nil && s.waits && !slices.ContainsFunc(s.replicas(), acknowledges) {
+		return nil
+	}
+	return n
 }
 
 // takeOverTime is granted for a take-over that needs no second attempt of a member.
@@ -134,7 +148,7 @@ func (w *World) survivesCrash(group string) bool {
 	w.countVotes()
 	for end := w.now + takeOverTime; w.Found == "" && w.now < end; {
 		w.runCounting(time.Second)
-		if n := w.servedOn(group); n != nil {
+		if n := w.openOn(group); n != nil {
 			return n != holder
 		}
 	}
