@@ -176,7 +176,7 @@ func (i Init) status(ctx context.Context) (api.Status, api.Group, error) {
 func (i Init) unready(ctx context.Context, d *api.Database) error {
 	state := i.Server.Look(ctx)
 	switch other := d.Writer != "" && d.Writer != i.For.Node; {
-	case !state.Up && d.Server.Stopped:
+	case !state.Up && !d.Server.Up && d.Server.Stopped: // a start without the drop-in leaves the note of a stop
 		return final{errors.New("the server was stopped; start it with systemctl")}
 	case !state.Up && len(state.Problems) > 0:
 		return errors.New(state.Problems[0].Text)

@@ -21,6 +21,7 @@ type node struct {
 	follows                                             time.Duration // zero: never
 	partner, restored, restartsInVain                   bool
 	untrusted, keep                                     bool
+	stopNoted                                           bool // the unit has the note of a stop
 	overloaded, missesLook                              bool // an overloaded one misses the look after it has listed its databases
 	writer                                              string
 	entrust                                             func(*node) error
@@ -31,9 +32,9 @@ const never = 1000 * time.Hour
 
 func (n *node) is(from time.Duration) bool { return time.Since(n.began) >= from }
 
-func (n *node) Status(ctx context.Context) (api.Status, error) {
-	state := n.Look(ctx)
-	d := &api.Database{Writer: n.writer, Restored: n.restored, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1}}
+func (n *node) Status(context.Context) (api.Status, error) {
+	state := n.state()
+	d := &api.Database{Writer: n.writer, Restored: n.restored, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1, Stopped: n.stopNoted}}
 	if n.follows > 0 && n.is(n.follows) {
 		d.Server.LagMS = 0
 	}
@@ -74,6 +75,10 @@ func (n *node) Look(context.Context) database.State {
 		n.missesLook = false
 		return database.State{Lag: -1}
 	}
+	return n.state()
+}
+
+func (n *node) state() database.State {
 	return database.State{Up: n.is(n.up), Lag: -1, Writable: n.is(n.up) && (n.closed == 0 || !n.is(n.closed))}
 }
 
@@ -123,14 +128,16 @@ func TestInit(t *testing.T) {
 		node          node
 		did, err, out string
 	}{
-		"it waits for a server that restarts":    {node{up: 20 * time.Second}, "drop-in", "", "waiting for the server of orders"},
-		"a server that stays down ends it":       {node{up: never}, "", "it doesn't answer", ""},
-		"it waits for the ledger's version":      {node{version: 20 * time.Second}, "drop-in", "", "waiting for the ledger"},
-		"an old ledger ends it before any step":  {node{version: never}, "", "not yet seen: [arb]", ""},
-		"it ends only when the group is held":    {node{held: time.Minute}, "drop-in", "", "3. still at it after 55s: the group isn't held"},
-		"it says why the group isn't held":       {node{held: never}, "drop-in", "db2 can't be fenced", ""},
-		"without a record the server is as ever": {node{entrust: refuses}, "drop-in, undo drop-in", "refused", ""},
-		"a record in doubt keeps the drop-in":    {node{entrust: refuses, isolated: time.Second}, "drop-in", "nobody knows", ""},
+		"it waits for a server that restarts":       {node{up: 20 * time.Second}, "drop-in", "", "waiting for the server of orders"},
+		"a server that stays down ends it":          {node{up: never}, "", "it doesn't answer", ""},
+		"it waits for the ledger's version":         {node{version: 20 * time.Second}, "drop-in", "", "waiting for the ledger"},
+		"an old ledger ends it before any step":     {node{version: never}, "", "not yet seen: [arb]", ""},
+		"it ends only when the group is held":       {node{held: time.Minute}, "drop-in", "", "3. still at it after 55s: the group isn't held"},
+		"it says why the group isn't held":          {node{held: never}, "drop-in", "db2 can't be fenced", ""},
+		"without a record the server is as ever":    {node{entrust: refuses}, "drop-in, undo drop-in", "refused", ""},
+		"a record in doubt keeps the drop-in":       {node{entrust: refuses, isolated: time.Second}, "drop-in", "nobody knows", ""},
+		"a server that was stopped ends it":         {node{up: never, stopNoted: true}, "", "start it with systemctl", ""},
+		"an old note and a missed look are no stop": {node{stopNoted: true, missesLook: true}, "drop-in", "", ""},
 		"a lost answer is no failure": {
 			node{entrust: func(n *node) error { n.writer = "db1"; return errors.New("lost") }}, "drop-in", "", "  3. done",
 		},
