@@ -84,6 +84,7 @@ type Peer struct {
 
 // State is how a server stands.
 type State struct {
+	// Up says that it answers on a connection that solevip keeps. Logins may be slow or refused.
 	Up       bool
 	Writable bool // by clients
 	// Life is a text that changes when the server may have forgotten what it acknowledged as a replica. It holds
@@ -117,6 +118,13 @@ type State struct {
 	// FullDisk is a directory of the data or the log whose disk has no room left, or "". It is also
 	// set while the server is down.
 	FullDisk string
+	// Process is set while it isn't up.
+	Process Process
+	// Stall is set on a writer while a heartbeat is under way.
+	Stall Stall
+	// Commits changes whenever a write was committed, and never without one. It is "" where that
+	// isn't known.
+	Commits string
 }
 
 // Problem is something about a server that people should know.
