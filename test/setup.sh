@@ -10,7 +10,8 @@ needs="ip=iproute2 nft=nftables fence_ipmilan=fence-agents ping=iputils-ping ps=
 	keepalived=keepalived aiosmtpd=python3-aiosmtpd tcpdump=tcpdump tshark=tshark mariadbd=mariadb-server-core mariadb=mariadb-client-core
 	mariadb-backup=mariadb-backup mariadb-binlog=mariadb-client nova=python3-novaclient"
 # The same, but only unpacked here, in bin/tools: to install it would start a service.
-unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql"
+unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql pgbackrest=pgbackrest
+	pgbouncer=pgbouncer"
 # Only a run that has the lock changes bin/tools. One that was interrupted leaves bin/tools/deb.
 if [ "$(id -u)" = 0 ]; then
 	lock bin/tools

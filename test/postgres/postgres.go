@@ -15,6 +15,14 @@ import (
 // copied is the directory that [Remove] deletes.
 var copied string
 
+// copyDir has the copies of unpacked programs: [Owner] may be unable to reach the module.
+var copyDir = sync.OnceValues(func() (_ string, err error) {
+	if copied, err = os.MkdirTemp("/tmp", "pg"); err != nil {
+		return "", err
+	}
+	return copied, os.Chmod(copied, 0o755)
+})
+
 // Programs is the directory of initdb and the others: the one that SOLEVIP_POSTGRESQL names, the
 // newest installed one, or a copy of what test/setup.sh unpacked, which [Owner] may read. The test
 // must be two directories below the root of the module.
@@ -29,8 +37,7 @@ var Programs = sync.OnceValues(func() (string, error) {
 	if len(found) == 0 {
 		return "", errors.New("needs PostgreSQL: run test/setup.sh")
 	}
-	var err error
-	if copied, err = os.MkdirTemp("/tmp", "pg"); err != nil {
+	if _, err := copyDir(); err != nil {
 		return "", err
 	}
 	version := filepath.Base(filepath.Dir(filepath.Dir(slices.Max(found))))
@@ -41,7 +48,7 @@ var Programs = sync.OnceValues(func() (string, error) {
 	return filepath.Join(copied, "usr/lib/postgresql", version, "bin"), nil
 })
 
-// Remove deletes the copy that [Programs] made, if it made one.
+// Remove deletes the copies that this package made.
 func Remove() { os.RemoveAll(copied) }
 
 // Owner is the user that servers run as: they refuse root.
