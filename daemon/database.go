@@ -27,6 +27,8 @@ type Database struct {
 	Peers      []database.Peer
 	AloneAfter time.Duration
 	Never      bool
+	// DownAfter is how long no commit may end on a writer, until it hands over. Zero means 10 s.
+	DownAfter time.Duration
 	// CloseWithin is how long a planned move waits for transactions to end.
 	CloseWithin time.Duration
 	// Guard holds back answers to clients while commits wait for a silent partner. It may be nil.
@@ -55,7 +57,7 @@ func (d *Daemon) keeperOf(g *group) *database.Keeper {
 	k := database.NewKeeper(database.Options{
 		Group: g.o.Name, Boot: d.o.Boot, Server: g.o.Database.Server, AloneAfter: g.o.Database.AloneAfter, Never: g.o.Database.Never,
 		Guard: g.o.Database.Guard, Agree: d.agreeForKeeper(g), Clock: d.o.Clock, Log: d.o.Log.With("component", "database"),
-		Copy:    d.copyOf(g.o.Name),
+		Copy: d.copyOf(g.o.Name), DownAfter: g.o.Database.DownAfter,
 		Changed: func() { d.post(func(now time.Duration) { d.tendDatabase(now, g) }) },
 	})
 	if in := g.in(); in != nil {

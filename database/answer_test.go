@@ -67,7 +67,7 @@ func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
 		b.server.fails["complete"] = errHangs
 		want(t, b.after(time.Second/2), "server: complete")
 		b.server.missesLooks(time.Hour)
-		b.after(downLimit)
+		b.after(defaultDownAfter)
 		if why := b.Fault(); why != "" || b.Report().Up {
 			t.Errorf("before the limit the fault is %q, and the server is up: %v", why, b.Report().Up)
 		}
@@ -96,7 +96,7 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 				b.after(row.before)
 				began := time.Now()
 				err := b.Demote(t.Context(), 2*time.Second, true)
-				if kept := errors.Is(err, ErrKept); kept != (row.silent < downLimit) || time.Since(began) > downLimit+lookEvery {
+				if kept := errors.Is(err, ErrKept); kept != (row.silent < defaultDownAfter) || time.Since(began) > defaultDownAfter+lookEvery {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 				want(t, b.tape.take(), row.done...)

@@ -2,11 +2,10 @@ package database
 
 import "time"
 
-// downLimit is how long the server may be down, or hang, until another node should have the group. A
-// crashed server that comes back within it needs no move.
-const downLimit = 10 * time.Second
+// defaultDownAfter stands in for an [Options.DownAfter] of zero.
+const defaultDownAfter = 10 * time.Second
 
-// endLimit takes the place of downLimit while the server ends in order, which takes a large one
+// endLimit takes the place of down_after while the server ends in order, which takes a large one
 // minutes. A move would kill it, and its unit has tried one already.
 const endLimit = 5 * time.Minute
 
@@ -17,9 +16,9 @@ func (k *Keeper) Fault() string {
 	defer k.mu.Unlock()
 	r, serves := k.report, k.serves != 0
 	partner, paired := k.standing.member(k.standing.Data.Partner)
-	limit := downLimit
+	limit := k.o.DownAfter
 	if r.Stop.Ordered {
-		limit = endLimit
+		limit = max(limit, endLimit)
 	}
 	// Only a claim starts this server, and only a start shows whether the right data were put back.
 	mustStart := !r.Up && !serves && k.standing.undecided() && now-k.memory.down >= limit

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -23,6 +24,9 @@ type Options struct {
 	// alone. Never says that it doesn't: rather no writes than one copy.
 	AloneAfter time.Duration
 	Never      bool
+	// DownAfter is how long no commit may end on a writer, because of its server or its storage,
+	// until it hands over to its partner. Zero means 10 s.
+	DownAfter time.Duration
 	// Guard holds back answers to clients while commits wait for a silent partner. It may be nil,
 	// and needs a Server that is a [Meter].
 	Guard Guard
@@ -104,6 +108,7 @@ func NewKeeper(o Options) *Keeper {
 	if o.Changed == nil {
 		o.Changed = func() {}
 	}
+	o.DownAfter = cmp.Or(o.DownAfter, defaultDownAfter)
 	k := &Keeper{o: o, turn: make(chan struct{}, 1), kick: make(chan struct{}, 1), opened: make(chan struct{}, 1), late: time.NewTimer(0)}
 	k.late.Stop()
 	k.prover, _ = o.Server.(Prover)

@@ -385,7 +385,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 		b.server.state = State{}
 		b.server.fails["start"] = errors.New("recovering")
 		b.server.mu.Unlock()
-		b.after(downLimit - 2*time.Second)
+		b.after(defaultDownAfter - 2*time.Second)
 		if why := b.Fault(); why != "" {
 			t.Errorf("too early: %s", why)
 		}

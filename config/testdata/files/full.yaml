@@ -96,6 +96,7 @@ groups:
     database:
       kind: mariadb
       alone_after: never
+      down_after: 30s
       close_within: 20s
       hold_answers: false
       addresses: {db1: 10.2.0.5}
