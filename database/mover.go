@@ -1,0 +1,50 @@
+package database
+
+import (
+	"context"
+	"errors"
+)
+
+// Mover is a [Server] that can hand over without cutting off what has begun. A planned move calls:
+//
+//  1. WatchPartner and Unfinished, while the server is open, beside heartbeats and any step.
+//  2. Drain, as a step. Then [PartnerWatch.AwaitApplied] once more.
+//  3. [Server.Close] with patient. After an error in 2 or 3, [Server.Reopen] takes both back.
+type Mover interface {
+	// WatchPartner prepares to ask the partner's server. The caller closes the watch.
+	WatchPartner(ctx context.Context, partner Peer) (PartnerWatch, error)
+	// Unfinished lists the clients' work that a move waits for: each transaction that has written
+	// or locked a row, running or idle; a long statement that writes; a backup that the server can
+	// tell from a reader. It leaves out transactions that have only read, prepared ones, and
+	// solevip's own. It changes nothing, and the list is never a cached one.
+	Unfinished(ctx context.Context) ([]Work, error)
+	// Drain lets no new transaction write, and returns when those that had written have ended.
+	// It ends none of them. When ctx ends first, the error is that of [Work.Holds].
+	Drain(ctx context.Context) error
+}
+
+// PartnerWatch is a writer's way to ask its partner's server.
+type PartnerWatch interface {
+	// AwaitApplied returns as soon as the partner has applied all that the writer had committed at
+	// the call. It waits until ctx ends, and fails earlier only if the partner can't be asked.
+	AwaitApplied(ctx context.Context) error
+	Close()
+}
+
+// Work is something that a client has begun on the writer.
+type Work struct {
+	// ID stays while it lasts, and differs for the session's next transaction.
+	ID string
+	// Session is for people, such as "session 17 of app@10.0.0.7". It has no statement.
+	Session string
+	// Backup says that it is a backup, and no write.
+	Backup bool
+}
+
+// Holds is the reason why a move is refused while the work lasts.
+func (w Work) Holds() error {
+	if w.Backup {
+		return errors.New("a move would end the backup that runs in " + w.Session)
+	}
+	return errors.New("the transaction in " + w.Session + " doesn't end")
+}
