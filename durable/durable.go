@@ -14,7 +14,11 @@ import (
 // a crash half-way, the file is the old one or the new one.
 func WriteFile(path string, b []byte) error {
 	next := path + ".new"
-	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	// The directory may be another user's, who could have put a link there. O_EXCL follows none.
+	if info, err := os.Lstat(next); err == nil && !info.IsDir() {
+		_ = os.Remove(next) // if it stays, the next call fails
+	}
+	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}

@@ -30,3 +30,7 @@ func isMountPoint(string) bool                { return false }
 func ChownLike(string, string) error          { return errSystem }
 
 func roomOf(string) (room, error) { return room{}, errors.ErrUnsupported }
+
+const noFollow = 0
+
+func actAs(int, int, func() error) error { return errSystem }
