@@ -103,3 +103,16 @@ func (d *document) checkReads(c *Config, g *Group, path string) {
 		d.wrong(path, "needs the ledger, which says where the partner is, and a group with protection: vrrp has none", "write protection: lease: two readers' addresses do no harm to data")
 	}
 }
+
+// shortestLag is above the two heartbeats by which the reports of a sound pair may differ, also when halved.
+const shortestLag = 5 * time.Second
+
+func (d *document) checkMaxLag(g *Group, path string) {
+	switch {
+	case g.MaxLag == 0 || d.anyWrong(path):
+	case g.Reads == "":
+		d.wrong(path, "is only for a group with reads", "write it beside reads, in the group of the readers' addresses")
+	case g.MaxLag < shortestLag:
+		d.wrong(path, fmt.Sprintf("%v is below %v: the lag is measured in heartbeats, one a second", g.MaxLag, shortestLag), "write max_lag: 30s, or leave it out for no limit")
+	}
+}

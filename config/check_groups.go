@@ -39,6 +39,7 @@ func (d *document) checkGroups(c *Config) {
 		d.nameInstances(g, p)
 		d.checkDatabase(c, g, p+".database")
 		d.checkReads(c, g, p+".reads")
+		d.checkMaxLag(g, p+".max_lag")
 		d.checkHooks(c, g, p+".hooks")
 		d.checkChecks(c, g, p+".checks")
 		if g.Protection == ProtectFence && !d.anyWrong(p+".protection") {

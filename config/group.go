@@ -37,9 +37,11 @@ type Group struct {
 	Instances  []Instance    `mapstructure:"instances" required:"true" hint:"write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]"`
 	Database   *Database     `mapstructure:"database" short:"kind" hint:"write database: mariadb, database: mysql, or database: postgresql"`
 	// Reads names a group with a database: then this one's addresses are for readers, and on that one's partner.
-	Reads    string   `mapstructure:"reads"`
-	Hooks    Hooks    `mapstructure:"hooks"`
-	Announce Announce `mapstructure:"announce"`
+	Reads string `mapstructure:"reads"`
+	// MaxLag is how far that partner may be behind, until the writer serves the readers. Zero is no limit.
+	MaxLag   time.Duration `mapstructure:"max_lag" default:"0s" range:"0s-24h" json:",omitempty"`
+	Hooks    Hooks         `mapstructure:"hooks"`
+	Announce Announce      `mapstructure:"announce"`
 	// Checks say whether a node is fit to hold the group. Every member runs them.
 	Checks []Check `mapstructure:"checks" hint:"write checks: [{tcp: {address: \"127.0.0.1:3306\"}}]: a list, one kind in each"`
 	// VirtualServers balance the group's addresses over real servers.

@@ -29,6 +29,8 @@ groups:
   itself:
     instances: [{interface: eth0, vrid: 57, addresses: [10.0.0.107/24]}]
     reads: nobody
+    max_lag: 2s
   later:
     instances: [{interface: eth0, vrid: 54, addresses: [10.0.0.104/24]}]
     database: {kind: mariadb, alone_after: Newer}
+    max_lag: 30s

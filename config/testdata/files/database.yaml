@@ -14,6 +14,7 @@ groups:
     protection: lease
     instances: [{interface: eth0, vrid: 52, addresses: [10.0.0.102/24]}]
     reads: orders
+    max_lag: 30s
   archive:
     instances: [{interface: eth0, vrid: 51, addresses: [10.0.0.101/24]}]
     database: {kind: mariadb, port: 3307, control: /etc/solevip/archive, password_env: ARCHIVE_PASSWORD}

@@ -345,7 +345,7 @@ func (w *Wiring) group(ctx context.Context, g config.Group, arbiterNode bool) (d
 		Name: g.Name, Protection: arbiter.Protection(g.Protection), Accept: acceptOf(g), Member: !arbiterNode && g.MayHold(w.Node), Priority: map[string]uint8{},
 		Promote: hookOf(g.Hooks.Promote), Demote: hookOf(g.Hooks.Demote), Post: hookOf(g.Hooks.Post),
 		Announce:   announcements(g.Announce),
-		StartDelay: g.StartDelay, Reads: g.Reads, NamesDatabase: g.Database != nil, Fault: w.away().Fault(g.Name),
+		StartDelay: g.StartDelay, Reads: g.Reads, MaxLag: g.MaxLag, NamesDatabase: g.Database != nil, Fault: w.away().Fault(g.Name),
 	}
 	for _, m := range g.Members {
 		out.Priority[m] = g.Priority[m]

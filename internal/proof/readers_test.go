@@ -1,0 +1,50 @@
+package proof
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+func TestLagsForReaders(t *testing.T) {
+	writes := Facts{Up: true, Open: true, Data: "d", Applied: 100}
+	at := func(applied uint64) string { return Facts{Up: true, Data: "d", Applied: applied}.String() }
+	for name, row := range map[string]struct {
+		writer           Facts
+		partner          string
+		noLimit, silent  bool
+		leaves, staysOff bool // the readers, when they are on the partner, and when they are on the writer
+	}{
+		"caught up":                  {writer: writes, partner: at(99)},
+		"ahead of an older report":   {writer: writes, partner: at(101)},
+		"at half the limit":          {writer: writes, partner: at(85)},
+		"above half the limit":       {writer: writes, partner: at(84), staysOff: true},
+		"at the limit":               {writer: writes, partner: at(70), staysOff: true},
+		"above the limit":            {writer: writes, partner: at(69), leaves: true, staysOff: true},
+		"no limit":                   {writer: writes, partner: at(1), noLimit: true},
+		"its server is down":         {writer: writes, partner: Facts{}.String(), leaves: true, staysOff: true},
+		"it applied no heartbeat":    {writer: writes, partner: Facts{Up: true}.String(), leaves: true, staysOff: true},
+		"its daemon reports nothing": {writer: writes, staysOff: true},
+		"the writer is silent":       {writer: writes, partner: at(1), silent: true},
+		"the writer is closed":       {writer: Facts{Up: true, Data: "d", Applied: 100}, partner: at(1)},
+	} {
+		node := func(facts string) arbiter.Node {
+			return arbiter.Node{Servers: arbiter.Servers(map[string]arbiter.Served{"orders": {Life: "l", Facts: facts}})}
+		}
+		k := Known{
+			Record: arbiter.Record{
+				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Writer: "db1", Partner: "db2"}}},
+				Nodes:  map[string]arbiter.Node{"db1": node(row.writer.String()), "db2": node(row.partner)},
+			},
+			Group: "orders", Fresh: func(string) bool { return true }, Alive: func(string) bool { return !row.silent },
+		}
+		limit := 30 * time.Second
+		if row.noLimit {
+			limit = 0
+		}
+		if leaves, staysOff := k.LagsForReaders(limit, false), k.LagsForReaders(limit, true); leaves != row.leaves || staysOff != row.staysOff {
+			t.Errorf("%s: readers leave the partner: %v, want %v; stay on the writer: %v, want %v", name, leaves, row.leaves, staysOff, row.staysOff)
+		}
+	}
+}
