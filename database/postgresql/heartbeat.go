@@ -47,7 +47,7 @@ func (s *Server) quietly(ctx context.Context, do func(*session) error) error {
 		if err != nil {
 			return nil, err
 		}
-		err = c.do(ctx, "SET log_statement = none; SET log_min_duration_statement = -1; SET log_duration = off; SET application_name = "+quote(heartbeatSession))
+		err = c.do(ctx, "SET lock_timeout = 0; SET log_statement = none; SET log_min_duration_statement = -1; SET log_duration = off; SET application_name = "+quote(heartbeatSession))
 		if err != nil {
 			c.drop()
 		}
@@ -64,6 +64,8 @@ func (s *Server) quietly(ctx context.Context, do func(*session) error) error {
 // one commit.
 func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
 	err = s.quietly(ctx, func(c *session) error {
+		s.beating.Store(c.conn.PID())
+		defer s.beating.Store(0)
 		position, err = c.commitHeartbeat(ctx, h)
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -48,6 +49,7 @@ SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'dat
 SELECT status, conninfo FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
+	max(pid) FILTER (WHERE backend_type = 'checkpointer') AS checkpointer,
 	bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
 SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
 
@@ -84,6 +86,9 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if !state.Up && (lowering || s.lowering.Load()) {
 		state = s.lookWhileLowering()
 	}
+	if !state.Up {
+		state.Process = s.process()
+	}
 	state.FullDisk = local.FullDisk(s.directories())
 	state.Copy = local.CopyID(s.file(controlFile)) // the server and pg_rewind write it in place
 	return state
@@ -92,6 +97,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
 	defer cancel()
+	first := s.postmaster()
 	c, err := s.connect(ctx, "postgres") // a new one: sessions go on while the first process hangs
 	if err != nil {
 		if !s.runs() {
@@ -107,11 +113,19 @@ func (s *Server) look(ctx context.Context) database.State {
 	if err != nil {
 		return down(err)
 	}
+	var life *postmaster.Life
+	if f.set["restart_after_crash"] == "off" {
+		life = &postmaster.Life{First: first, Checkpointer: s.kernel().Child(f.activity["checkpointer"])}
+	}
+	s.endsAtCrash.Store(life)
 	state := f.state()
 	state.Problems, err = s.problems(ctx, c, f)
 	if f.standby() {
 		state.Acknowledges = state.Acknowledges && !s.outdated(ctx, f)
 	} else {
+		if r, _ := c.row(ctx, s.commits.Question(s.beating.Load())); r != nil {
+			state.Commits, state.Stall = s.commits.Read(r)
+		}
 		a := s.whoAnswers(ctx, f)
 		state.Answering, state.Unsure = a.addresses(), s.unsure(a, f.note.Doubt)
 		state.Problems = append(state.Problems, a.problems()...)

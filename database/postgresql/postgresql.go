@@ -35,6 +35,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/commits"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -81,6 +83,10 @@ type Server struct {
 	nameCheck  inquiry[nameCheck]
 	exemptions exemptions
 	dispelled  atomic.Uint64 // the [note.Doubt] that the partner has confirmed
+
+	commits     commits.Watch
+	beating     atomic.Uint32                   // the process that commits a heartbeat now, or 0
+	endsAtCrash atomic.Pointer[postmaster.Life] // as last seen; nil without restart_after_crash off
 
 	torn     torn
 	lowering atomic.Bool // see [Server.lowerLimits]

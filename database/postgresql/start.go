@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -14,27 +13,29 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 )
 
-// postmaster is the server's first process, whether it answers or hangs. It is zero where none
-// runs.
-func (s *Server) postmaster() local.Process {
-	text, err := os.ReadFile(s.file(pidFile))
-	if err != nil {
-		return local.Process{}
-	}
-	first, _, _ := strings.Cut(string(text), "\n")
-	id, _ := strconv.Atoi(first)
-	if p := local.ProcessOf(id); p.WorksIn(s.o.Data) { // after a power cut the number may be somebody else's
+func (s *Server) kernel() postmaster.Of      { return postmaster.Of(s.o.Data) }
+func (s *Server) postmaster() local.Process  { return s.kernel().First() }
+func (s *Server) processes() []local.Process { return s.kernel().All() }
+
+// process says whether a server that doesn't answer still runs.
+func (s *Server) process() database.Process {
+	switch p := s.kernel().Process(); {
+	case p == database.ProcessGone && listens(s.socket()): // see [errUnseen]
+		return database.ProcessUnknown
+	case p == database.ProcessRuns && s.crashed():
+		return database.ProcessGone
+	default:
 		return p
 	}
-	return local.Process{}
 }
 
-// processes are all of the server's. Those that wait for a client outlive the first one for a
-// moment.
-func (s *Server) processes() []local.Process {
-	return local.In(s.o.Data, "postgres", "postmaster")
+// crashed reports whether the server is about to end after a crash of one of its processes.
+func (s *Server) crashed() bool {
+	l := s.endsAtCrash.Load()
+	return l != nil && s.kernel().Crashed(*l)
 }
 
 func (s *Server) runs() bool { return s.postmaster().Runs() || len(s.processes()) > 0 }
@@ -42,6 +43,16 @@ func (s *Server) runs() bool { return s.postmaster().Runs() || len(s.processes()
 // Start implements [database.Server]. A standby keeps all that is in its log, whatever its role:
 // [Server.Follow] removes what it has too much.
 func (s *Server) Start(ctx context.Context, role database.Role) error {
+	// A crashed server ends by itself, and one that has just been started writes its pid file.
+	err := until(ctx, func() (bool, error) {
+		if s.crashed() || !s.postmaster().Runs() && s.kernel().Process() == database.ProcessRuns {
+			return false, errors.New("a process of the server is starting or ending")
+		}
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
 	if !s.postmaster().Runs() {
 		if err := s.prepare(ctx, role); err != nil {
 			return err

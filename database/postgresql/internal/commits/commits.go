@@ -1,0 +1,75 @@
+// Package commits finds out whether commits end on a PostgreSQL writer, and what one waits for. It
+// has the questions and reads their answers; the caller has the connection.
+package commits
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/solevip/solevip/database"
+)
+
+// Watch compares each answer with the one before. Its zero value is ready.
+type Watch struct {
+	mu       sync.Mutex
+	snapshot string // of the transactions that had ended
+	flushed  string // the end of the log on the disk
+	count    uint64 // of answers that showed a commit
+}
+
+// Only a transaction that writes has a number. The server's own counters include those that only
+// read, and its log also grows without a commit. Of many transactions the newest are enough.
+const question = `SELECT now::text AS snapshot, pg_current_wal_flush_lsn() AS flushed, EXISTS (
+	SELECT FROM (SELECT pg_snapshot_xip(was) UNION ALL SELECT generate_series(greatest(pg_snapshot_xmax(was)::text::bigint,
+		pg_snapshot_xmax(now)::text::bigint - 1000), pg_snapshot_xmax(now)::text::bigint - 1)::text::xid8) AS ended (id)
+	WHERE CASE WHEN pg_visible_in_snapshot(id, now) THEN pg_xact_status(id) = 'committed' END) AS committed,
+	a.state, a.wait_event_type AS kind, a.wait_event AS event,
+	CASE WHEN a.wait_event_type = 'Lock' THEN (SELECT min(pid) FROM unnest(pg_blocking_pids(a.pid)) AS pid) END AS blocker
+	FROM pg_current_snapshot() AS now CROSS JOIN coalesce(nullif('%s', '')::pg_snapshot, now) AS was
+	LEFT JOIN pg_stat_get_activity(%d) AS a ON true`
+
+// Question has one row for an answer. The heartbeat is the number of its process, or 0.
+func (w *Watch) Question(heartbeat uint32) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return fmt.Sprintf(question, w.snapshot, heartbeat)
+}
+
+// Read returns [database.State.Commits] and [database.State.Stall].
+func (w *Watch) Read(answer map[string]string) (string, database.Stall) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	advances := w.flushed != answer["flushed"]
+	w.snapshot, w.flushed = answer["snapshot"], answer["flushed"]
+	if answer["committed"] == "t" {
+		w.count++
+	}
+	return strconv.FormatUint(w.count, 10), stall(answer, advances)
+}
+
+// stall sorts the heartbeat's wait event. The first case that fits counts.
+func stall(r map[string]string, advances bool) database.Stall {
+	kind, event := r["kind"], r["event"]
+	forLog := kind == "LWLock" && strings.HasPrefix(event, "WAL") // its holder writes or syncs the log
+	switch {
+	case r["state"] == "" || r["state"] == "idle":
+		return database.Stall{}
+	case kind == "Lock" && r["blocker"] == "0":
+		return database.Stall{On: database.OnLock, Detail: "a prepared transaction holds a lock"}
+	case kind == "Lock" && r["blocker"] != "":
+		return database.Stall{On: database.OnLock, Detail: "the session with pid " + r["blocker"] + " holds a lock"}
+	case kind == "Lock":
+		return database.Stall{On: database.OnLock}
+	case event == "SyncRep":
+		return database.Stall{On: database.OnPartner}
+	case advances && (kind == "LWLock" || kind == "IPC"):
+		return database.Stall{On: database.OnQueue}
+	case kind == "IO" || forLog:
+		return database.Stall{On: database.OnStorage, Detail: "wait event " + event}
+	case event != "":
+		return database.Stall{On: database.OnServer, Detail: "wait event " + event}
+	}
+	return database.Stall{On: database.OnServer}
+}

@@ -1,0 +1,113 @@
+// Package postmaster reads what the kernel and the pid file say of a PostgreSQL server's processes.
+// It needs no connection, and neither starts nor ends anything.
+package postmaster
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+)
+
+// Of is the server that has this data directory.
+type Of string
+
+// pidFile returns the process number and the status that the postmaster has recorded.
+func (data Of) pidFile() (id int, status string, err error) {
+	text, err := os.ReadFile(filepath.Join(string(data), "postmaster.pid"))
+	lines := strings.Split(string(text), "\n")
+	id, _ = strconv.Atoi(lines[0])
+	if len(lines) > 7 {
+		status = strings.TrimSpace(lines[7])
+	}
+	return id, status, err
+}
+
+// First is the postmaster, whether it answers or hangs. It is zero where none runs.
+func (data Of) First() local.Process {
+	id, _, _ := data.pidFile()
+	return data.Child(strconv.Itoa(id))
+}
+
+// All are the server's processes. Those that wait for a client outlive the postmaster for a moment.
+func (data Of) All() []local.Process { return local.In(string(data), "postgres", "postmaster") }
+
+// Stopping reports whether the server was told to shut down. It lets nobody log in any more.
+func (data Of) Stopping() bool {
+	_, status, _ := data.pidFile()
+	return status == "stopping" && data.First().Runs()
+}
+
+// Stopped reports whether a signal has stopped the postmaster.
+func (data Of) Stopped() bool { return read(data.First()).state == "T" }
+
+// Process says whether the server runs. The children of a dead postmaster don't count: they end at
+// their next wait. A process without a child's title may be a postmaster that has no pid file yet.
+func (data Of) Process() database.Process {
+	if data.First().Runs() || slices.ContainsFunc(data.All(), untitled) {
+		return database.ProcessRuns
+	}
+	if _, _, err := data.pidFile(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return database.ProcessUnknown
+	}
+	return database.ProcessGone
+}
+
+// Child is the server's process with a number, or zero. After a power cut, or in a container, the
+// number may be somebody else's.
+func (data Of) Child(number string) local.Process {
+	id, _ := strconv.Atoi(number)
+	if p := local.ProcessOf(id); p.WorksIn(string(data)) {
+		return p
+	}
+	return local.Process{}
+}
+
+// Life is a postmaster and its checkpointer, which ends only at a crash or a shutdown.
+type Life struct{ First, Checkpointer local.Process }
+
+// Crashed reports whether the postmaster is ending all its children, because one of them crashed.
+// That takes seconds where one hangs or dumps core.
+func (data Of) Crashed(l Life) bool {
+	if l.Checkpointer == (local.Process{}) || l.Checkpointer.Runs() || !l.First.Runs() {
+		return false
+	}
+	_, status, _ := data.pidFile() // afterwards: a shutdown records itself before the checkpointer ends
+	return status == "ready"
+}
+
+// Knock is the instant at which a login begins, as the kernel counts it.
+type Knock struct {
+	at    ticks
+	first local.Process
+	used  ticks // of the processor, by the postmaster
+}
+
+// Knock is called just before a login.
+func (data Of) Knock() Knock {
+	first := data.First()
+	return Knock{uptime(), first, read(first).used}
+}
+
+// deafAfter is how long a postmaster may take to accept a connection.
+const deafAfter = ticks(2 * time.Second / tick)
+
+// Ignores reports whether the postmaster hangs, given a login that has had no answer yet. Each
+// accepted connection gets a process at once, and a slow login is slow in that process. A
+// postmaster that only waits for a processor doesn't hang.
+func (data Of) Ignores(k Knock) bool {
+	if k.at == 0 || uptime()-k.at < deafAfter || !k.first.Runs() {
+		return false
+	}
+	if now := read(k.first); now.state == "R" && now.used-k.used < deafAfter {
+		return false
+	}
+	return !slices.ContainsFunc(data.All(), func(p local.Process) bool { return read(p).born >= k.at })
+}

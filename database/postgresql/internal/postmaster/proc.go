@@ -1,0 +1,54 @@
+package postmaster
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database/local"
+)
+
+// ticks are the unit of times in /proc, which is the same on every machine.
+type ticks int64
+
+const tick = 10 * time.Millisecond
+
+// uptime is 0 where it isn't known.
+func uptime() ticks {
+	text, _ := os.ReadFile("/proc/uptime")
+	seconds, _, _ := strings.Cut(string(text), " ")
+	n, _ := strconv.ParseInt(strings.Replace(seconds, ".", "", 1), 10, 64)
+	return ticks(n)
+}
+
+// stat is zero for a process that has ended.
+type stat struct {
+	state      string
+	used, born ticks
+}
+
+func read(p local.Process) stat {
+	text := file(p, "stat")
+	fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:]) // 3 and later of proc(5)
+	if len(fields) < 20 {
+		return stat{}
+	}
+	number := func(field int) ticks {
+		n, _ := strconv.ParseInt(fields[field-3], 10, 64)
+		return ticks(n)
+	}
+	return stat{fields[0], number(14) + number(15), number(22)}
+}
+
+func file(p local.Process, name string) string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.ID, name))
+	return string(text)
+}
+
+// untitled is false of a child, which names its job, and of a process that is ending.
+func untitled(p local.Process) bool {
+	title := file(p, "cmdline")
+	return title != "" && !strings.HasPrefix(title, "postgres: ")
+}
