@@ -48,3 +48,10 @@ func (w Work) Holds() error {
 	}
 	return errors.New("the transaction in " + w.Session + " doesn't end")
 }
+
+// Flusher is a [Mover] whose close is shorter after work that it can do while it serves.
+type Flusher interface {
+	// Flush writes changed pages to the disk. It runs before the move looks, beside heartbeats and
+	// any step, and may take minutes. The move goes on when it fails or ctx ends.
+	Flush(ctx context.Context) error
+}
