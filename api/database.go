@@ -139,6 +139,17 @@ type DatabaseServer struct {
 	// OldestWaitMS is how long the oldest commit has waited for the partner. It counts whole seconds,
 	// so it is 0 on a healthy pair under any load.
 	OldestWaitMS int64 `json:"oldest_wait_ms"`
+	// Copying is how a copy or a rewind stands, while one is under way.
+	Copying Copying `json:"copying,omitzero"`
+}
+
+// Copying is how a copy or a rewind stands. A number that isn't known is left out.
+type Copying struct {
+	Phase          string `json:"phase"`                 // in words for people
+	Bytes          uint64 `json:"bytes,omitempty"`       // that are done in this phase
+	TotalBytes     uint64 `json:"total_bytes,omitempty"` // an estimate
+	BytesPerSecond uint64 `json:"bytes_per_second,omitempty"`
+	LeftMS         int64  `json:"left_ms,omitempty"` // of this phase
 }
 
 // DatabaseProblem is something about a server that people should know.

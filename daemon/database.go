@@ -277,6 +277,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 		OldestWaitMS: r.OldestWait.Milliseconds(), LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
 		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread,
 	}
+	s.Server.Copying = copyingStatus(r.Copying)
 	if r.Lag >= 0 {
 		s.Server.LagMS = r.Lag.Milliseconds()
 	}

@@ -60,6 +60,10 @@ func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Reb
 	return api.RebuildAnswer{From: p.from}, nil
 }
 
+func copyingStatus(c database.Copying) api.Copying {
+	return api.Copying{Phase: c.Phase, Bytes: c.Bytes, TotalBytes: c.Total, BytesPerSecond: c.Rate, LeftMS: c.Left.Milliseconds()}
+}
+
 // Vouch has the ledger trust this node's copy of a group's data as it is.
 func (q *requests) Vouch(ctx context.Context, req api.VouchRequest) error {
 	keeper, err := q.keeperNamed(ctx, req.Group)

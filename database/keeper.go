@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -57,6 +58,8 @@ type Report struct {
 	// OldestWait is how long the oldest commit has waited for the partner, in whole seconds. The time
 	// that its transaction took before the commit doesn't count.
 	OldestWait time.Duration
+	// Copying is how a copy or a rewind stands. Its Phase is "" while none is under way.
+	Copying Copying
 
 	made   made
 	own    proof.Facts // only while a step is chosen
@@ -76,6 +79,10 @@ type Keeper struct {
 	turns  atomic.Uint64 // that have ended
 
 	holder *holder // nil: answers are never held back
+
+	gauge      gauge.Gauge // of whoever has the turn
+	asking     gauge.Gauge // of a rebuild that doesn't have it yet
+	rebuilding sync.Mutex
 
 	mu       sync.Mutex
 	standing Standing
@@ -170,6 +177,7 @@ func (k *Keeper) Report() Report {
 			}
 		}
 	}
+	r.Copying = k.copying()
 	r.AnswersHeld, r.OldestWait = k.holder.holds(), k.oldestWait()
 	r.Serves, r.NotSetUp = k.serves != 0, r.NotSetUp && r.Failed != ""
 	return r
@@ -204,10 +212,8 @@ func (k *Keeper) Run(ctx context.Context) {
 			within := stepWithin
 			if what.isChore() {
 				within = chorePause
-			} else if what == renew {
-				within = renewWithin
 			}
-			ctx, stop := context.WithTimeout(ctx, within)
+			ctx, stop := gauge.Limit(ctx, within)
 			k.mu.Lock()
 			k.stop = stop
 			k.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -14,5 +15,6 @@ func (k *Keeper) withPrograms(ctx context.Context, do func(context.Context) erro
 	if stuck := proc.Stuck(subject); stuck != nil {
 		return fmt.Errorf("killed %s of an earlier step hangs in the kernel; repair the disk or mount that it waits for, or reboot %s", stuck.Processes, k.o.Boot.Node)
 	}
-	return do(proc.For(ctx, subject))
+	defer k.gauge.Clear()
+	return do(proc.For(gauge.With(ctx, &k.gauge), subject))
 }

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,19 +9,34 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/internal/proof"
 )
+
+// Copying is how a copy or a rewind stands. A number that isn't known is zero.
+type Copying struct {
+	Phase string // in words for people
+	// Bytes are done of Total, which is an estimate. Rate is in bytes a second.
+	Bytes, Total, Rate uint64
+	Left               time.Duration // of this phase
+}
 
 // Rebuild replaces this node's data by a copy. It refuses where that is what others would be copied from.
 //
 // Deprecated: it can't see a gap in the writer's log that ended after the copy began. Use [Keeper.RebuildFrom].
 func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
-	return k.rebuild(ctx, from, k.stands())
+	return k.rebuild(ctx, k.stands(), func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) })
 }
 
 // RebuildFrom replaces this node's data by a copy that get begins. It refuses where that is what
 // others would be copied from.
 func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, error)) error {
+	if !k.rebuilding.TryLock() {
+		return errRebuilding
+	}
+	defer k.rebuilding.Unlock()
+	defer k.asking.Clear()
+	gauge.Wait(gauge.With(ctx, &k.asking), preparing(k.stands()))
 	if writer := k.stands().side(k.stands().Data.Writer); writer.Gap && writer.Lacks == "" {
 		if err := k.endGap(ctx, get); err != nil {
 			return err
@@ -35,8 +51,23 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 		return err
 	}
 	defer stream.Close()
-	return k.rebuild(ctx, stream, began)
+	return k.rebuild(ctx, began, func(ctx context.Context) error {
+		k.asking.Clear()
+		gauge.Wait(ctx, preparing(began))
+		defer context.AfterFunc(ctx, func() { stream.Close() })() // a read that hangs ends, too
+		return k.o.Server.Replace(ctx, stream)
+	})
 }
+
+var errRebuilding = errors.New("another copy is under way on this node; solevip db status shows how far it is")
+
+// preparing is the phase before the first byte.
+func preparing(g Standing) string {
+	return g.Data.Writer + " prepares the copy (a checkpoint, or a local clone)"
+}
+
+// copying prefers the work that has the turn to a copy that is only asked for.
+func (k *Keeper) copying() Copying { return Copying(cmp.Or(k.gauge.Read(), k.asking.Read())) }
 
 // endGap begins a copy and throws it away. That ends the gap of a log that was reset. The copy itself
 // is of no use: it lacks whatever was left out after its beginning.
@@ -55,8 +86,8 @@ func (k *Keeper) stands() Standing {
 	return k.standing
 }
 
-// rebuild puts a copy in place that began when the group stood so.
-func (k *Keeper) rebuild(ctx context.Context, from io.Reader, began Standing) error {
+// rebuild has replace put a copy in place that began when the group stood so.
+func (k *Keeper) rebuild(ctx context.Context, began Standing, replace func(context.Context) error) error {
 	if err := k.take(ctx); err != nil {
 		return err
 	}
@@ -73,7 +104,12 @@ func (k *Keeper) rebuild(ctx context.Context, from io.Reader, began Standing) er
 	if err := g.whyNoCopy(); err != nil {
 		return err
 	}
-	if err := k.withPrograms(ctx, func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) }); err != nil {
+	err := k.withPrograms(ctx, func(ctx context.Context) error {
+		ctx, end := gauge.Guarded(ctx)
+		defer end()
+		return replace(ctx)
+	})
+	if err != nil {
 		return k.keepQuote(err)
 	}
 	return k.trustNewCopy(ctx, began)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/netip"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/gauge"
 )
 
 // Renewer is a [Server] that can only give up an applied commit by taking a new copy. A third
@@ -39,7 +41,6 @@ func (t *takeOver) note(g Standing) {
 const (
 	firstRenewPause = 10 * time.Second
 	lastRenewPause  = time.Hour
-	renewWithin     = 24 * time.Hour
 )
 
 // renewals is when the next copy may begin that nobody asked for.
@@ -77,6 +78,9 @@ func (k *Keeper) takeOver() takeOver {
 
 // renew replaces a third member's data by a copy of the writer's.
 func (k *Keeper) renew(ctx context.Context, g Standing) error {
+	ctx, end := gauge.Patient(ctx)
+	defer end()
+	gauge.Wait(ctx, preparing(g))
 	receiving, cancel := context.WithCancel(ctx) // a copy that has arrived is put in place
 	watched := make(chan struct{})
 	defer func() { cancel(); <-watched }()

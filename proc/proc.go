@@ -50,6 +50,10 @@ type Command struct {
 	KeepChildren bool
 	// Quiet keeps the program's output out of the error. The result has it all the same.
 	Quiet bool
+	// Tee also gets what Result.Output has, as it comes and whatever its length. It must not block.
+	Tee io.Writer
+	// Started is called with the program's process group once it runs. It must not block.
+	Started func(group int)
 }
 
 // Result is how a program ended by itself.
@@ -119,7 +123,7 @@ func (r *run) run(c Command) {
 	}
 	cmd.WaitDelay = outputGrace // for standard input
 	defer r.finishOutput(c.KeepChildren)
-	if r.err = r.connectOutput(cmd, c.Stdout); r.err != nil {
+	if r.err = r.connectOutput(cmd, c.Stdout, c.Tee); r.err != nil {
 		return
 	}
 	if r.err = ownGroup(cmd, c.User); r.err != nil {
@@ -132,6 +136,9 @@ func (r *run) run(c Command) {
 		return
 	}
 	r.started(cmd.Process.Pid)
+	if c.Started != nil {
+		c.Started(cmd.Process.Pid)
+	}
 	defer func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -155,8 +162,12 @@ func (r *run) run(c Command) {
 }
 
 // connectOutput leads the program's output to r.output, or its standard output to stdout.
-func (r *run) connectOutput(cmd *exec.Cmd, stdout io.Writer) (err error) {
-	if cmd.Stderr, err = r.fileFor(&r.output); err != nil {
+func (r *run) connectOutput(cmd *exec.Cmd, stdout, tee io.Writer) (err error) {
+	output := io.Writer(&r.output)
+	if tee != nil {
+		output = io.MultiWriter(output, tee)
+	}
+	if cmd.Stderr, err = r.fileFor(output); err != nil {
 		return err
 	}
 	cmd.Stdout = cmd.Stderr

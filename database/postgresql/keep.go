@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
 )
@@ -127,13 +128,7 @@ func writeFolder(ctx context.Context, dir string, files []keptFile) error {
 }
 
 // withoutDeadline is for work that takes longer than a step on a large server, and would begin anew
-// at each attempt. A caller that cancels in time still ends it.
+// at each attempt. A cancel still ends it, and so does a long time without an advance.
 func withoutDeadline(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(parent), rewindTime)
-	release := context.AfterFunc(parent, func() {
-		if errors.Is(parent.Err(), context.Canceled) {
-			cancel()
-		}
-	})
-	return ctx, func() { release(); cancel() }
+	return gauge.Patient(parent)
 }

@@ -98,14 +98,21 @@ func (s *Service) give(w http.ResponseWriter, r *http.Request) {
 	log.Warn("no copy was given", "error", err)
 }
 
+// headerLength is how many bytes are sent at once. The receiver checks a copy's header while the
+// server still prepares the rest.
+const headerLength = 4096
+
 // counted counts what is written.
 type counted struct {
-	to io.Writer
+	to http.ResponseWriter
 	n  int64
 }
 
 func (c *counted) Write(b []byte) (int, error) {
 	n, err := c.to.Write(b)
+	if flusher, can := c.to.(http.Flusher); can && c.n < headerLength {
+		flusher.Flush()
+	}
 	c.n += int64(n)
 	return n, err
 }

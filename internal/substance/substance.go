@@ -17,6 +17,7 @@ func stillDatabase(d *api.Database) *api.Database {
 	still, server := *d, *d.Server
 	server.Position, server.Waiting, server.LagMS = "", 0, min(server.LagMS, 0)
 	server.OldestWaitMS = min(server.OldestWaitMS, 1)
+	server.Copying = api.Copying{Phase: server.Copying.Phase}
 	still.Server = &server
 	return &still
 }

@@ -8,7 +8,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"sync/atomic"
 
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
@@ -20,16 +22,24 @@ var causes = regexp.MustCompile(`No space left on device|Disk quota exceeded|Rea
 
 // Run fails unless the program ends with status 0. The last line of its output is attached to the
 // error as private text. The error itself has that line only if harmless matches it; harmless may be nil.
+// The program's reads and writes count as an advance of the work that ctx belongs to.
 func Run(ctx context.Context, c proc.Command, harmless *regexp.Regexp, secrets ...string) error {
-	c.Quiet = true
+	var group atomic.Int64
+	last := &Lines{}
+	if lines, is := c.Tee.(*Lines); is {
+		last = lines
+	}
+	c.Quiet, c.Tee, c.Started = true, last, func(id int) { group.Store(int64(id)) }
+	stop := gauge.Watch(ctx, func() uint64 { return gauge.GroupWork(int(group.Load())) })
 	r, err := proc.Run(ctx, c)
+	stop()
 	if err == nil && r.Code == 0 {
 		return nil
 	}
 	if err == nil {
 		err = fmt.Errorf("status %d", r.Code)
 	}
-	line := mask.Secrets(r.LastLine(), secrets)
+	line := mask.Secrets(last.last(), secrets)
 	if harmless != nil && harmless.MatchString(line) {
 		return fmt.Errorf("%w: %s", err, line)
 	}

@@ -13,6 +13,7 @@ func TestOutputThatMayQuoteDataIsOnlyAttached(t *testing.T) {
 	for name, row := range map[string]struct{ script, shown, attached string }{
 		"a server's log":     {"echo 'DETAIL: Key (card)=(MARKER)'; exit 1", "status 1", "DETAIL: Key (card)=(MARKER)"},
 		"a killed program":   {"echo 'STATEMENT: MARKER'; kill -9 $$", "killed", "STATEMENT: MARKER"},
+		"a long output":      {"seq 100000; echo 'own: the end'; exit 1", "status 1: own: the end", ""},
 		"a usual cause":      {"echo 'MARKER: No space left on device'; exit 1", "status 1: No space left on device", "MARKER: No space left on device"},
 		"the program's word": {"echo 'own: bad password s3cr3t'; exit 2", "status 2: own: bad password ***", ""},
 	} {

@@ -21,8 +21,9 @@ type node struct {
 	follows                                             time.Duration // zero: never
 	partner, restored, restartsInVain                   bool
 	untrusted, keep                                     bool
-	stopNoted                                           bool // the unit has the note of a stop
-	overloaded, missesLook                              bool // an overloaded one misses the look after it has listed its databases
+	stopNoted                                           bool          // the unit has the note of a stop
+	overloaded, missesLook                              bool          // an overloaded one misses the look after it has listed its databases
+	copying                                             time.Duration // how long a copy takes
 	writer                                              string
 	entrust                                             func(*node) error
 	plan                                                database.Plan
@@ -39,6 +40,9 @@ func (n *node) Status(context.Context) (api.Status, error) {
 		d.Server.LagMS = 0
 	}
 	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.partner, Untrusted: n.untrusted}, {Node: "db2", MayTakeOver: true}}
+	if done := uint64(time.Since(n.began) / time.Second); n.copying > 0 {
+		d.Server.Copying = api.Copying{Phase: "receiving", Bytes: done << 30, TotalBytes: 5 << 40, BytesPerSecond: 1 << 30, LeftMS: 61000}
+	}
 	d.Unopened = n.writer != "" && !n.is(n.opened)
 	if !n.is(n.quorum) {
 		d.Writer = ""
@@ -65,6 +69,11 @@ func (n *node) Entrust(_ context.Context, r api.EntrustRequest) error {
 func (n *node) Rebuild(ctx context.Context, _ api.RebuildRequest) (api.RebuildAnswer, error) {
 	if n.Look(ctx).Writable {
 		return api.RebuildAnswer{}, errors.New("this server takes writes")
+	}
+	select {
+	case <-time.After(n.copying):
+	case <-ctx.Done():
+		return api.RebuildAnswer{}, ctx.Err()
 	}
 	n.did = append(n.did, "copy")
 	return api.RebuildAnswer{}, nil
@@ -155,6 +164,9 @@ func TestInit(t *testing.T) {
 		"a restart in vain is a failure":                    {node{restartsInVain: true}, "restart, undo restart", "doesn't have all", ""},
 		"a replica is named before it becomes the writer":   {node{closed: -time.Second, held: never}, "drop-in", "isn't held", "read-only or a replica"},
 		"the first plan shows the data":                     {node{}, "drop-in", "", "     db1 has: shop (3.0 MB), wiki (5.0 GB)\n  2. record that db1"},
+		"a copy of an hour shows bytes, rate and time left": {
+			node{writer: "db2", closed: time.Second, copying: time.Hour}, "drop-in, copy", "", "of about 5.00 TB (50 %), 1.0 GB/s, 1m1s left",
+		},
 		"the copy waits until the daemon has closed the server": {
 			node{writer: "db2", closed: 3 * time.Second}, "drop-in, copy", "", "     db2 has: shop (1.0 GB)\n  2. replace",
 		},

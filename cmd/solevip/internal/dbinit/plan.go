@@ -129,15 +129,10 @@ func printContents(w io.Writer, node string, all []database.Content) {
 	fmt.Fprintf(w, "     %s has: %s\n", node, strings.Join(names, ", "))
 }
 
-func sum(all []database.Content) (bytes uint64) {
-	for _, c := range all {
-		bytes += c.Bytes
-	}
-	return bytes
-}
-
 func size(bytes uint64) string {
 	switch {
+	case bytes >= 1<<40:
+		return fmt.Sprintf("%.2f TB", float64(bytes)/(1<<40))
 	case bytes >= 1<<30:
 		return fmt.Sprintf("%.1f GB", float64(bytes)/(1<<30))
 	case bytes >= 1<<20:

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ const (
 	lineEvery  = 5 * time.Second // between two progress lines
 	// grace is how long a step may go on after an interrupt. Most take less, and so end whole.
 	grace = 5 * time.Second
+	// endless is the limit of a step that the daemon limits. It writes its own progress lines.
+	endless = time.Duration(math.MaxInt64)
 )
 
 // Runner runs steps. Results go to Out, progress lines to Talk.
@@ -89,6 +92,9 @@ func (r Runner) watch(interrupt context.Context, label string, s database.Step) 
 	limit, lines := time.NewTimer(within), time.NewTicker(lineEvery)
 	defer limit.Stop()
 	defer lines.Stop()
+	if within == endless {
+		lines.Stop()
+	}
 	ended := make(chan error, 1)
 	go func() { ended <- s.Do(ctx) }()
 	var (
@@ -123,7 +129,7 @@ func (r Runner) watch(interrupt context.Context, label string, s database.Step) 
 			switch {
 			case s.Whole:
 				fmt.Fprintf(r.Talk, "%sinterrupted; this step is finished first, so that the server runs\n", label)
-			case s.Progress != nil: // it only waits
+			case s.Progress != nil || within == endless: // it only waits
 				cancel(context.Cause(interrupt))
 			default:
 				graceOver = time.After(grace)

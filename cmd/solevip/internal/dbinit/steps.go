@@ -80,31 +80,14 @@ func unheld(g api.Group, self string) error {
 	return nil
 }
 
-// replace is the step that has the daemon fetch a copy. It is limited by lack of progress.
+// replace is the step that has the daemon fetch a copy.
 func (i Init) replace(plan Plan) database.Step {
-	total := sum(plan.WriterDatabases)
-	// No bytes arrive while MySQL clones itself, or while a copy is prepared and started.
-	silence := 2 * time.Hour
-	if plan.WriterDatabases != nil {
-		silence = 15*time.Minute + time.Duration(total>>30)*time.Minute
-	}
-	var most uint64
 	return database.Step{
 		Text:   fmt.Sprintf("replace the data of this server by a copy of those of %s; unless it is empty, its old data are kept beside the data directory", plan.Writer),
-		Within: silence,
+		Within: endless,
 		Do: func(ctx context.Context) error {
-			_, err := i.Daemon.Rebuild(ctx, api.RebuildRequest{Group: i.For.Group})
+			_, err := Rebuild(ctx, i.Daemon, api.RebuildRequest{Group: i.For.Group}, i.Runner.Talk)
 			return err
-		},
-		Progress: func() (uint64, string) {
-			now := i.Server.Received()
-			switch most = max(most, now); {
-			case most == 0:
-				return 0, plan.Writer + " prepares the copy"
-			case now == 0:
-				return most + 1, "the server starts with the copy"
-			}
-			return now, size(now) + " received"
 		},
 	}
 }
