@@ -54,11 +54,18 @@ test: setup ## run all tests (root, for those with real packets)
 	$(GO) test -timeout 30m -p 4 $(OTHERS)
 
 # Each scenario is followed by one more crash. The table that docs/databases.md explains goes to bin/databases.md.
-test-db: setup ## play all scenarios of a database under load, beside keepalived (root)
+# "make test-db DB=postgresql PROFILE=production SCENARIO='power cut'" plays a part of them.
+PROFILE   ?= plain production $(if $(SCENARIO),,large)
+MEGABYTES ?= 5000
+PLAY_plain      = -parallel 3 -args -db.all
+PLAY_production = -parallel 2 -args -db.all -db.production
+PLAY_large      = -run TestLarge -args -db.megabytes=$(MEGABYTES)
+test-db: setup ## play all scenarios of a database under load: plain, in production, and with 5 GB (root)
 	@test/setup-mysql.sh
 	@rm -f bin/databases.md; mkdir -p bin
-	SOLEVIP_FIGURES=$(CURDIR)/bin/databases.md $(GO) test -timeout 3h -parallel 3 ./test/db -args -db.all; \
-		code=$$?; cat bin/databases.md; exit $$code
+	code=0; $(foreach profile,$(PROFILE),SOLEVIP_FIGURES=$(CURDIR)/bin/databases.md $(GO) test ./test/db -count 1 -timeout 6h \
+		$(or $(PLAY_$(profile)),$(error PROFILE is plain, production or large)) -db.kind="$(DB)" -db.scenario="$(SCENARIO)" || code=1;) \
+		cat bin/databases.md; exit $$code
 
 # Emulated processors are slow, so one package runs at a time. "make test-machines KERNELS=trixie" uses one kernel.
 KERNELS ?= bookworm trixie

@@ -43,8 +43,11 @@ type bed struct {
 	servers []string
 	judge   *lab.Observer
 	*load
-	from time.Time // of the fault that is judged
-	note string    // what the table says beside the figures
+	// production is nil in the plain profile.
+	production *production
+	size       int64     // bytes of data beside the clients' rows
+	from       time.Time // of the fault that is judged
+	note       string    // what the table says beside the figures
 }
 
 // manager is who decides which server takes writes.
@@ -68,20 +71,35 @@ type options struct {
 	answer time.Duration // how long clients wait for an answer: 5 s unless given
 	// postgresql or mysql is the kind of server, rather than mariadb.
 	postgresql, mysql bool
-	third             bool // db3 is a member, too
-	names             bool // the servers know all machines by name, and show names for addresses
-	archive           bool // PostgreSQL archives its log, and restores from the archive
+	third             bool  // db3 is a member, too
+	names             bool  // the servers know all machines by name, and show names for addresses
+	archive           bool  // PostgreSQL archives its log, and restores from the archive
+	production        bool  // backups, an archive, a pool at its limit and a further replica run beside the pair
+	size              int64 // bytes of data that the first server has before db init; they lie on a real disk
+}
+
+// kind is the name of the kind of server, as in solevip's file.
+func (o options) kind() string {
+	switch {
+	case o.postgresql:
+		return "postgresql"
+	case o.mysql:
+		return "mysql"
+	}
+	return "mariadb"
 }
 
 // engine is the kind of server, with the settings that the options and a manager ask for.
 func (o options) engine(by manager) engine {
 	switch {
+	case o.postgresql && o.production: // db init writes what the promise rests on
+		return postgreSQL{more: postgreSQL{}.optional(o), crowded: true}
 	case o.postgresql:
 		return postgreSQL{more: by.settings(postgreSQL{}) + postgreSQL{}.optional(o)}
 	case o.mysql:
-		return mySQL{mariaDB{more: by.settings(mySQL{}) + mySQL{}.optional(o)}}
+		return mySQL{mariaDB{more: by.settings(mySQL{}) + mySQL{}.optional(o), crowded: o.production}}
 	}
-	return mariaDB{more: by.settings(mariaDB{}) + mariaDB{}.optional(o)}
+	return mariaDB{more: by.settings(mariaDB{}) + mariaDB{}.optional(o), crowded: o.production}
 }
 
 // seed keeps the data of a new server, which every bed begins with.
@@ -96,7 +114,10 @@ var seeds = map[string]*seed{mariaDB{}.port(): {}, mySQL{}.port(): {}, postgreSQ
 
 // room is a directory in memory, if there is one: what a disk does is not judged, and many servers
 // share it here.
-func room() (string, error) {
+func room(o options) (string, error) {
+	if o.size > 0 {
+		return roomOnDisk(o.size)
+	}
 	for _, dir := range []string{"/dev/shm", "/tmp"} {
 		var fs syscall.Statfs_t
 		if syscall.Statfs(dir, &fs) == nil && int64(fs.Bavail)*fs.Bsize > 4<<30 {
@@ -108,16 +129,21 @@ func room() (string, error) {
 
 func newBed(t *testing.T, by manager, o options) *bed {
 	t.Helper()
+	skipUnlessChosen(t, o)
+	o.production = o.production || *inProduction
 	e := o.engine(by)
 	lo := lab.Options{Program: lab.Solevip, TTL: ttl, OwnDirs: []string{private}, Init: []string{private + "/server", "boot"},
 		Binary: solevip, Third: o.third, RealServers: true}
 	by.options(&lo, e, o)
+	if o.production && lo.Program != lab.Solevip {
+		t.Skip("the production profile is for solevip")
+	}
 	for _, err := range []error{lab.Available(lo.Program), e.missing()} {
 		if err != nil {
 			t.Skip(err)
 		}
 	}
-	dir, err := room()
+	dir, err := room(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +157,7 @@ func newBed(t *testing.T, by manager, o options) *bed {
 		t.Fatal(seed.err)
 	}
 	lo.Name, lo.Dir, lo.Switch = "d"+unique(), dir+"/lab", []string{solevipLab}
-	b := &bed{t: t, engine: e, by: by, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
+	b := &bed{t: t, engine: e, by: by, size: o.size, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
 	if b.Lab, err = lab.Create(t.Context(), lo); err != nil {
 		t.Fatal(err)
 	}
@@ -146,14 +172,23 @@ func newBed(t *testing.T, by manager, o options) *bed {
 	if o.names {
 		b.nameMachines()
 	}
+	if o.production {
+		b.newProduction(dir)
+	}
 	b.must(by.prepare(b))
 	b.judge, err = b.Observe(context.Background(), 20*time.Millisecond)
 	b.must(err)
 	b.must(b.Up())
+	if o.size > 0 {
+		b.fill(members[0])
+	}
 	b.must(by.pair(b))
 	b.shop()
 	b.flows("at the beginning")
 	b.must(by.paired(b))
+	if o.production {
+		b.startProduction()
+	}
 	b.more(500)
 	b.from = now()
 	return b
@@ -165,10 +200,16 @@ func (b *bed) install(node string) {
 	n, _ := lab.NodeNamed(node)
 	b.must(os.CopyFS(b.file(node, "data"), os.DirFS(seeds[b.engine.port()].dir)))
 	b.must(b.engine.furnish(b.Own(node, private), n))
+	if b.production != nil {
+		b.linkStore(node)
+	}
 }
 
 // close ends everything. Whatever failed, the story is told.
 func (b *bed) close() {
+	if b.production != nil {
+		b.production.end(b.t)
+	}
 	if b.load != nil {
 		b.load.end()
 	}
@@ -192,6 +233,11 @@ func (b *bed) must(err error) {
 	}
 }
 
+// patience is longer where there are data to copy.
+func (b *bed) patience() time.Duration {
+	return patience + time.Duration(b.size/gigabyte)*4*time.Minute
+}
+
 // file is one of a machine's own.
 func (b *bed) file(node string, name ...string) string {
 	return filepath.Join(append([]string{b.Own(node, private)}, name...)...)
@@ -202,7 +248,7 @@ func (b *bed) file(node string, name ...string) string {
 func (b *bed) do(node string, statements ...string) (out string, err error) {
 	db := b.local(node)
 	defer db.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), b.patience())
 	defer cancel()
 	conn, err := db.Conn(ctx)
 	if err != nil {
@@ -237,9 +283,9 @@ func (b *bed) await(what string, is func() bool) {
 }
 
 func (b *bed) awaited(what string, is func() bool) error {
-	for deadline := time.Now().Add(patience); !is(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(b.patience()); !is(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			return fmt.Errorf("not within %v: %s", patience, what)
+			return fmt.Errorf("not within %v: %s", b.patience(), what)
 		}
 	}
 	return nil
@@ -310,7 +356,7 @@ func (b *bed) rows(node string) rows {
 	b.t.Helper()
 	db := b.local(node)
 	defer db.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), b.patience())
 	defer cancel()
 	got, err := db.QueryContext(ctx, "SELECT id FROM shop.orders")
 	b.must(err)

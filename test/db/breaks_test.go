@@ -12,6 +12,9 @@ import (
 // then goes on without a log until it is restarted.
 func (b *bed) breakLog(writer string) (mend func()) {
 	b.t.Helper()
+	if b.production != nil {
+		b.production.logHasGap = true
+	}
 	b.say(writer, tolerateLogErrors)
 	inTheWay := b.file(writer, "data", "binlog.~rec~") // where the server notes the file that it is about to make
 	b.must(os.MkdirAll(inTheWay+"/full", 0o755))

@@ -4,6 +4,8 @@ package db_test
 
 import (
 	"flag"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,9 +13,22 @@ import (
 )
 
 var (
-	all     = flag.Bool("db.all", false, "play all scenarios, and crash the new writer after each")
-	stories = flag.Bool("db.stories", false, "tell what happened, also when nothing is wrong")
+	all      = flag.Bool("db.all", false, "play all scenarios, and crash the new writer after each")
+	onlyKind = flag.String("db.kind", "", "play with mariadb, mysql or postgresql only")
+	onlyName = flag.String("db.scenario", "", "play only the scenarios whose names have this text")
+	stories  = flag.Bool("db.stories", false, "tell what happened, also when nothing is wrong")
 )
+
+// chosen says that the flags have let a scenario through.
+var chosen atomic.Bool
+
+func skipUnlessChosen(t *testing.T, o options) {
+	t.Helper()
+	if *onlyKind != "" && *onlyKind != o.kind() || !strings.Contains(t.Name(), strings.ReplaceAll(*onlyName, " ", "_")) {
+		t.Skip("-db.kind or -db.scenario names others")
+	}
+	chosen.Store(true)
+}
 
 // TestScenarios plays them.
 func TestScenarios(t *testing.T) {
@@ -47,6 +62,10 @@ func (b *bed) play(s scenario) verdict {
 	b.whole()
 	writer = b.flows("in the end")
 	v := b.judged(writer)
+	if b.production != nil {
+		v.note += " " + b.judgeProduction(writer)
+		b.stays(writer, "while nothing befell it")
+	}
 	if *all {
 		next := lab.Other(writer)
 		if b.Third && b.standing(writer).Partner == third {

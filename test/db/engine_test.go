@@ -47,6 +47,8 @@ type engine interface {
 	// followAndAnswer has a started copy of the data replicate from the writer by hand, with an
 	// identity of its own, and acknowledge what it receives.
 	followAndAnswer(b *bed, writer string) []string
+	// backupTools are those of one bed in the production profile.
+	backupTools() backupTools
 	// refuses reports whether an error is the answer of a server that takes no writes, or that
 	// doesn't run.
 	refuses(err error) bool

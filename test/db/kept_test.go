@@ -109,8 +109,7 @@ func oldWriterMeetsArchive(b *bed, writer, partner string) {
 		b.must(os.Symlink(archive, b.file(node, "archive")))
 	}
 	b.diesWithTail(writer, partner)
-	file := b.say(partner, rotateLog)
-	b.await(file+" is archived", func() bool { _, err := os.Stat(filepath.Join(archive, file)); return err == nil })
+	b.archives(partner, b.say(partner, rotateLog))
 	b.whole()
 	b.tailIsKept(writer, partner)
 }

@@ -35,6 +35,7 @@ type load struct {
 	done    sync.WaitGroup
 	last    atomic.Int64 // numbers clients
 	eased   atomic.Bool  // clients write a tenth as often
+	pooled  atomic.Int64 // counts the writes that were acknowledged through PgBouncer
 	mu      sync.Mutex
 	acks    []ack
 	doubts  []int64             // rows whose write was sent, and got no answer
@@ -56,6 +57,7 @@ type client struct {
 	db     *sql.DB
 	past   bool
 	each   bool // a connection for each write
+	pooled bool // through PgBouncer, so each transaction may reach another server
 	server string
 	dial   time.Duration
 	answer time.Duration
@@ -69,8 +71,11 @@ func (b *bed) shop() {
 	ctx, stop := context.WithCancel(context.Background())
 	l := &load{stop: stop, read: map[int64]time.Time{}, refused: map[string]int{}}
 	b.load = l
-	for range clients {
-		l.start(ctx, b, client{dial: time.Second, answer: b.answer}, lab.VIP.String())
+	if b.hasPgBouncer() {
+		b.startPgBouncer()
+	}
+	for i := range clients {
+		l.start(ctx, b, client{pooled: b.hasPgBouncer() && i%2 == 1, dial: time.Second, answer: b.answer}, lab.VIP.String())
 	}
 	for range visitors {
 		l.start(ctx, b, client{each: true, dial: 200 * time.Millisecond, answer: time.Second}, lab.VIP.String())
@@ -86,10 +91,14 @@ func (b *bed) shop() {
 
 func (l *load) start(ctx context.Context, b *bed, c client, host string) {
 	first := l.last.Add(1) << 32
+	address := net.JoinHostPort(host, b.engine.port())
+	if c.pooled {
+		address = net.JoinHostPort("127.0.0.1", pgBouncerPort)
+	}
 	c.db = b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, c.dial)
 		defer cancel()
-		return b.Dial(ctx, "client", net.JoinHostPort(host, b.engine.port()))
+		return b.Dial(ctx, appHost, address)
 	})
 	c.db.SetMaxIdleConns(0)
 	l.done.Go(func() {
@@ -142,9 +151,9 @@ func (l *load) write(ctx context.Context, b *bed, c client, conn *sql.Conn, id *
 	limited, cancel := context.WithTimeout(ctx, c.answer)
 	defer cancel()
 	sent := now()
-	_, err := conn.ExecContext(limited, fmt.Sprintf("INSERT INTO orders VALUES (%d)", *id))
+	err := c.insert(limited, conn, *id)
 	got := now()
-	if err == nil || b.engine.refuses(err) {
+	if err == nil || b.engine.refuses(err) && !c.pooled {
 		l.see(sight{server: c.server, source: byWrites, open: err == nil, from: sent, to: got})
 	}
 	if err != nil {
@@ -158,10 +167,23 @@ func (l *load) write(ctx context.Context, b *bed, c client, conn *sql.Conn, id *
 	l.mu.Lock()
 	l.acks = append(l.acks, ack{id: *id, server: c.server, past: c.past, sent: sent, got: got})
 	l.mu.Unlock()
+	if c.pooled {
+		l.pooled.Add(1)
+	}
 	if c.past || *id%5 != 0 {
 		return nil
 	}
 	return l.look(limited, conn, *id>>32)
+}
+
+// insert commits a row. Behind a pool only the answer can name the server that took it.
+func (c *client) insert(ctx context.Context, conn *sql.Conn, id int64) error {
+	statement := fmt.Sprintf("INSERT INTO orders VALUES (%d)", id)
+	if c.pooled {
+		return conn.QueryRowContext(ctx, statement+" RETURNING current_setting('cluster_name')").Scan(&c.server)
+	}
+	_, err := conn.ExecContext(ctx, statement)
+	return err
 }
 
 // look reads the newest rows of the client's neighbour.

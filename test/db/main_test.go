@@ -76,6 +76,10 @@ func runAll(m *testing.M) int {
 		return 1
 	}
 	code := m.Run()
+	if *onlyKind+*onlyName != "" && !chosen.Load() {
+		fmt.Printf("no scenario has %q in its name and is played with %q: the databases are mariadb, mysql and postgresql\n", *onlyName, *onlyKind)
+		return 1
+	}
 	if err := tell(); err != nil {
 		fmt.Println("table:", err)
 		return 1

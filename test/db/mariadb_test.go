@@ -23,7 +23,10 @@ import (
 )
 
 // mariaDB is Debian's. more is added to the settings of both servers.
-type mariaDB struct{ more string }
+type mariaDB struct {
+	more    string
+	crowded bool // its connections are used up on purpose
+}
 
 func (mariaDB) missing() error {
 	for _, tool := range []string{"mariadbd", "mariadb", "mariadb-install-db", "mariadb-backup", "mariadb-binlog"} {
@@ -99,11 +102,17 @@ rpl_semi_sync_master_timeout = 31536000000
 slave_net_timeout = 10`
 }
 
-func (mariaDB) optional(o options) string {
+func (mariaDB) optional(o options) (settings string) {
 	if o.names {
-		return "\nskip_name_resolve = OFF"
+		settings += "\nskip_name_resolve = OFF"
 	}
-	return ""
+	if o.production {
+		settings += connectionLimit
+	}
+	if o.size > 0 {
+		settings += "\ninnodb_buffer_pool_size = 256M\nloose_innodb_log_file_size = 128M\nloose_innodb_redo_log_capacity = 128M"
+	}
+	return settings
 }
 
 func (mariaDB) readLog(b *bed, writer, dir string) []string {
@@ -139,7 +148,7 @@ func (mariaDB) aloneOptions() []string {
 	return []string{"--skip-networking", "--skip-slave-start", "--rpl-semi-sync-master-enabled=OFF"}
 }
 
-func (mariaDB) open(user string, dial dialer) *sql.DB {
+func (m mariaDB) open(user string, dial dialer) *sql.DB {
 	c := mysql.NewConfig()
 	c.User, c.DBName, c.Logger = user, "shop", &mysql.NopLogger{}
 	if user == "root" {
@@ -150,7 +159,7 @@ func (mariaDB) open(user string, dial dialer) *sql.DB {
 	if err != nil {
 		panic(err) // of a constant
 	}
-	return sql.OpenDB(connector)
+	return openDB(connector, user, m.crowded)
 }
 
 func (mariaDB) say(what phrase) []string {

@@ -59,7 +59,10 @@ func tablespaceOnTheWriterAlone(b *bed, writer, partner string) {
 }
 
 // postgreSQL is Debian's. more is added to the settings of both servers.
-type postgreSQL struct{ more string }
+type postgreSQL struct {
+	more    string
+	crowded bool // its connections are used up on purpose
+}
 
 func (postgreSQL) programs() string {
 	dir, _ := postgres.Programs() // missing reports the error
@@ -155,6 +158,12 @@ archive_mode = on
 archive_command = 'test -f /srv/archive/%f || { cp %p /srv/archive/%f.part && mv /srv/archive/%f.part /srv/archive/%f; }'
 restore_command = 'cp /srv/archive/%f %p 2>/dev/null'`
 	}
+	if o.production {
+		settings += pgBackRestSettings
+	}
+	if o.size > 0 {
+		settings += "\nshared_buffers = 256MB\nmax_wal_size = 1GB"
+	}
 	return settings
 }
 
@@ -192,7 +201,7 @@ func (postgreSQL) aloneOptions() []string {
 	return []string{"-c", "listen_addresses=", "-c", "synchronous_standby_names="}
 }
 
-func (postgreSQL) open(user string, dial dialer) *sql.DB {
+func (p postgreSQL) open(user string, dial dialer) *sql.DB {
 	c, err := pgx.ParseConfig("host=server sslmode=disable dbname=postgres")
 	if err != nil {
 		panic(err) // of a constant
@@ -204,7 +213,7 @@ func (postgreSQL) open(user string, dial dialer) *sql.DB {
 	c.RuntimeParams["search_path"] = "shop"
 	c.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"server"}, nil }
 	c.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }
-	return stdlib.OpenDB(*c)
+	return openDB(stdlib.GetConnector(*c), user, p.crowded)
 }
 
 func (p postgreSQL) say(what phrase) []string {

@@ -129,7 +129,7 @@ func (b *bed) refuses(node, why string) {
 
 // ask gives solevip a command on a machine.
 func (b *bed) ask(node string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(b.t.Context(), patience, fmt.Errorf("%v took more than %v", args, patience))
+	ctx, cancel := context.WithTimeoutCause(b.t.Context(), b.patience(), fmt.Errorf("%v took more than %v", args, b.patience()))
 	defer cancel()
 	return b.RunOn(ctx, node, slices.Concat([]string{b.Binary}, args, []string{"--run-dir", b.RunDir(node)})...)
 }

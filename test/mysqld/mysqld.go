@@ -38,7 +38,7 @@ func Root() (string, error) {
 	return root, nil
 }
 
-// Install makes mysqld and mysqlbinlog in a new directory, and puts that first in PATH.
+// Install makes mysqld and its client programs in a new directory, and puts that first in PATH.
 func Install(bin string) error {
 	root, err := Root()
 	if err != nil {
@@ -47,7 +47,7 @@ func Install(bin string) error {
 	if err := os.MkdirAll(bin+"/loader", 0o755); err != nil {
 		return err
 	}
-	server, reader := root+`/bin/mysqld "$@"`, root+`/bin/mysqlbinlog "$@"`
+	server, clients := root+`/bin/mysqld "$@"`, root+"/bin/"
 	if loader := first(root + "/usr/lib/*/ld-linux*"); loader != "" {
 		// An unpacked system needs its own libraries. The link gives the process the server's name.
 		if err := os.Symlink(loader, bin+"/loader/mysqld"); err != nil {
@@ -55,11 +55,13 @@ func Install(bin string) error {
 		}
 		with := fmt.Sprintf("--library-path %s %s/usr", filepath.Dir(loader), root)
 		server = fmt.Sprintf(`%s/loader/mysqld %s/sbin/mysqld "$@" --basedir=%s/usr`, bin, with, root)
-		reader = fmt.Sprintf(`%s %s/bin/mysqlbinlog "$@"`, loader, with)
+		clients = fmt.Sprintf("%s %s/bin/", loader, with)
 	}
-	return errors.Join(
+	for _, name := range []string{"mysql", "mysqlbinlog", "mysqldump"} {
+		err = errors.Join(err, os.WriteFile(bin+"/"+name, []byte("#!/bin/sh\nexec "+clients+name+" \"$@\"\n"), 0o755))
+	}
+	return errors.Join(err,
 		os.WriteFile(bin+"/mysqld", []byte("#!/bin/sh\nexec "+server+"\n"), 0o755),
-		os.WriteFile(bin+"/mysqlbinlog", []byte("#!/bin/sh\nexec "+reader+"\n"), 0o755),
 		os.Setenv("PATH", bin+":"+os.Getenv("PATH")))
 }
 

@@ -1,0 +1,154 @@
+//go:build linux
+
+package db_test
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/postgres"
+)
+
+const (
+	// connectionLimit is the setting of MariaDB and MySQL in production. PostgreSQL keeps its default.
+	connectionLimit = "\nmax_connections = 50"
+	// A greedy client gives up one connection at each turn, and takes all that are free a moment later.
+	// Only in that moment can another client get in.
+	greedyTurn, greedyMoment = 250 * time.Millisecond, 50 * time.Millisecond
+	// pgBouncerPort is on the clients' machine.
+	pgBouncerPort = "6432"
+)
+
+// isCrowded reports whether a server refused a login because its connections are used up.
+func isCrowded(err error) bool {
+	if answer, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return answer.Code == "53300"
+	}
+	answer, ok := errors.AsType[*mysql.MySQLError](err)
+	return ok && answer.Number == 1040
+}
+
+// insistent logs in again while the connections are used up.
+type insistent struct{ driver.Connector }
+
+func (c insistent) Connect(ctx context.Context) (driver.Conn, error) {
+	for {
+		conn, err := c.Connector.Connect(ctx)
+		if !isCrowded(err) || ctx.Err() != nil {
+			return conn, err
+		}
+		time.Sleep(greedyMoment / 2)
+	}
+}
+
+// openDB makes the test's own administrator insistent on a server that is crowded on purpose.
+func openDB(c driver.Connector, user string, crowded bool) *sql.DB {
+	if crowded && user == "root" {
+		c = insistent{c}
+	}
+	return sql.OpenDB(c)
+}
+
+// useUpConnections starts a client that holds every connection which a member's server gives it.
+func (b *bed) useUpConnections(node string) {
+	p := b.production
+	n, _ := lab.NodeNamed(node)
+	db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
+		return b.Dial(ctx, appHost, net.JoinHostPort(n.Addr.String(), b.engine.port()))
+	})
+	db.SetMaxIdleConns(0)
+	var held []*sql.Conn
+	release := func(n int) {
+		for _, conn := range held[:n] {
+			conn.Close()
+		}
+		held = slices.Delete(held, 0, n)
+	}
+	b.t.Cleanup(func() { p.stop(); p.done.Wait(); release(len(held)); db.Close() })
+	p.repeat("the greedy client of "+node, greedyTurn-greedyMoment, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, b.answer)
+		defer cancel()
+		release(min(1, len(held)))
+		time.Sleep(greedyMoment)
+		for {
+			conn, err := db.Conn(ctx)
+			if isCrowded(err) {
+				p.count(map[bool]achievement{true: writerRefused, false: partnerRefused}[b.lastWriter() == node])
+				return nil
+			}
+			if err != nil {
+				release(len(held)) // they ended with the server
+				return err
+			}
+			held = append(held, conn)
+		}
+	})
+}
+
+// lastWriter is the server that acknowledged the newest write.
+func (l *load) lastWriter() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.acks[len(l.acks)-1].server
+}
+
+// pgBouncerSettings give ten clients two connections, for one transaction at a time.
+const pgBouncerSettings = `[databases]
+postgres = host=%s user=app connect_query='SET search_path = shop'
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %s
+unix_socket_dir =
+auth_type = any
+pool_mode = transaction
+default_pool_size = 2
+ignore_startup_parameters = search_path
+server_connect_timeout = 1
+server_login_retry = 0.1
+tcp_user_timeout = 5000
+log_connections = 0
+log_disconnections = 0
+`
+
+// hasPgBouncer reports whether every other client goes through it.
+func (b *bed) hasPgBouncer() bool {
+	_, is := b.engine.(postgreSQL)
+	return is && b.production != nil
+}
+
+func (b *bed) startPgBouncer() {
+	b.t.Helper()
+	program, err := postgres.PgBouncer()
+	b.must(err)
+	b.must(os.WriteFile(b.file(appHost, "pgbouncer.ini"), fmt.Appendf(nil, pgBouncerSettings, lab.VIP, pgBouncerPort), 0o644))
+	b.production.repeat("PgBouncer", retryPause, func(ctx context.Context) error {
+		return b.runTool(ctx, appHost, program, "--user", postgres.Owner(), private+"/pgbouncer.ini")
+	})
+}
+
+// poolIsAtItsLimit waits until writes pass PgBouncer, and until clients queue there.
+func (b *bed) poolIsAtItsLimit() {
+	b.t.Helper()
+	if !b.hasPgBouncer() {
+		return
+	}
+	b.load.eased.Store(false)
+	before := b.load.pooled.Load()
+	b.await("writes are acknowledged through PgBouncer", func() bool { return b.load.pooled.Load() > before })
+	b.await("clients wait in PgBouncer", func() bool {
+		out, _ := b.RunOn(b.t.Context(), appHost, postgreSQL{}.programs()+"/psql", "-XAt", "-h127.0.0.1", "-p"+pgBouncerPort, "-Uapp", "-cSHOW CLIENTS", "pgbouncer")
+		return strings.Contains(out, "|waiting|")
+	})
+}
