@@ -16,7 +16,10 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 
 # What test/setup-NAME.sh gets for the tests, the slowest first.
-SETUPS := $(addprefix setup-,systemd mysql root machines clouds)
+SETUPS := $(addprefix setup-,systemd mysql root postgresql machines clouds)
+
+# Where test/setup-postgresql.sh puts the newest PostgreSQL.
+NEWEST := /var/cache/solevip/postgresql
 
 .PHONY: $(SETUPS) help build setup demo test test-db test-machines race sim fuzz bench lint install packages pictures clean
 
@@ -51,6 +54,7 @@ test: setup ## run all tests (root, for those with real packets)
 	$(GO) test -timeout 30m ./test/machines
 	$(GO) test -timeout 30m -count 1 -p 2 -parallel 2 ./test/systemd ./test/packages
 	@cat bin/figures.txt 2>/dev/null || true
+	[ ! -e $(NEWEST)/complete ] || SOLEVIP_POSTGRESQL=$(NEWEST)/bin $(GO) test -timeout 30m ./database/postgresql
 	$(GO) test -timeout 30m -p 4 $(OTHERS)
 
 # Each scenario is followed by one more crash. The table that docs/databases.md explains goes to bin/databases.md.

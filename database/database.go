@@ -141,6 +141,8 @@ type Problem struct {
 	Warns bool
 	// Mendable says that [Prover.Mend] corrects it.
 	Mendable bool
+	// LostByMove says that a move to this server loses something other than writes. A switchover is refused.
+	LostByMove bool
 	// Kept says that it names what solevip removed from the server, and kept beside the data.
 	Kept bool
 	// Private is the server's own message, where that may quote rows or statements. Text never does.

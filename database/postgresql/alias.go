@@ -75,8 +75,16 @@ func (s *Server) outdated(ctx context.Context, f facts) bool {
 	return check.outdated && check.source == source && check.name == who
 }
 
-// demandOf asks over a connection that is kept.
-func (s *Server) demandOf(ctx context.Context, source netip.AddrPort, life, who string) (demand, error) {
+func (s *Server) demandOf(ctx context.Context, source netip.AddrPort, life, who string) (d demand, err error) {
+	err = s.onWriter(ctx, source, func(there *session) error {
+		d, err = there.demand(ctx, life, who)
+		return err
+	})
+	return d, err
+}
+
+// onWriter asks over a connection that is kept.
+func (s *Server) onWriter(ctx context.Context, source netip.AddrPort, ask func(there *session) error) error {
 	if s.nameCheck.last().source != source {
 		drain(s.upstream)
 	}
@@ -88,8 +96,8 @@ func (s *Server) demandOf(ctx context.Context, source netip.AddrPort, life, who 
 		return login(ctx, password, database.Peer{Node: "the writer", Address: source})
 	})
 	if err != nil {
-		return demand{}, err
+		return err
 	}
 	defer there.keepIn(s.upstream)
-	return there.demand(ctx, life, who)
+	return ask(there)
 }

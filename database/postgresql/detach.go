@@ -71,13 +71,13 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 }
 
 // resetAtDetach are the settings of ALTER SYSTEM that harm a server which nobody looks after.
-var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "default_transaction_read_only", "restart_after_crash"}
+var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "synchronized_standby_slots", "default_transaction_read_only", "restart_after_crash"}
 
 // ownSettings are those of them that are set. A slot that solevip didn't make stays in use.
 func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
 	rows, err := c.rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+quote("%/"+settingsFile))
 	for _, r := range rows {
-		foreign := r["name"] == "primary_slot_name" && r["setting"] != "" && !strings.HasPrefix(r["setting"], slotPrefix)
+		foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slotPrefix)
 		if slices.Contains(resetAtDetach, r["name"]) && !foreign {
 			names = append(names, r["name"])
 		}

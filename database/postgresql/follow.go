@@ -11,9 +11,9 @@ import (
 
 // conninfo is how a standby connects to the writer. The server writes it into its log, so the
 // password is in a file. The writer ends the connection of a standby that is silent for 3 s: only
-// then it knows that it has no partner.
+// then it knows that it has no partner. The database is for the copying of logical slots.
 func conninfo(writer database.Peer, name string) string {
-	return fmt.Sprintf("host=%s port=%d user=%s passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
+	return fmt.Sprintf("host=%s port=%d user=%s dbname=postgres passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
 		writer.Address.Addr(), writer.Address.Port(), account, passwordFile, name)
 }
 

@@ -23,5 +23,5 @@ func (s *Server) Mend(ctx context.Context) error {
 	if s.archivePaused(f) != nil {
 		err = errors.Join(err, c.resumeArchive(ctx))
 	}
-	return errors.Join(err, c.insist(ctx))
+	return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f))
 }

@@ -1,4 +1,4 @@
-// Package postgresql drives the PostgreSQL server on this machine, 13 to 17, as a
+// Package postgresql drives the PostgreSQL server on this machine, 13 to 18, as a
 // [database.Server]. It owns the statements, their order within a step, and their time limits. It
 // doesn't decide when a step comes, and knows nothing of leases.
 //
@@ -81,6 +81,7 @@ type Server struct {
 
 	census     inquiry[census]
 	nameCheck  inquiry[nameCheck]
+	logical    inquiry[writersSlots]
 	exemptions exemptions
 	dispelled  atomic.Uint64 // the [note.Doubt] that the partner has confirmed
 

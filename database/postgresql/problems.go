@@ -92,7 +92,7 @@ func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.
 	out = append(out, local.LowDisks(s.directories())...)
 	exempt, err1 := s.exemptProblems(ctx, c, f)
 	mistakes, err2 := c.fileProblems(ctx, f)
-	return slices.Concat(out, exempt, mistakes, s.missingPrograms(), s.surveyed(ctx, c, f)), cmp.Or(err1, err2)
+	return slices.Concat(out, exempt, mistakes, s.missingPrograms(), s.surveyed(ctx, c, f), s.logicalProblems(ctx, c, f)), cmp.Or(err1, err2)
 }
 
 // directories are those in which the server writes. The log's may be a link to another disk.

@@ -2,9 +2,13 @@ package postgresql
 
 import (
 	"context"
+	"net/netip"
 	"strings"
+	"time"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/logical"
 )
 
 // A writer keeps a replication slot for each standby, so that one that was away for a while needs
@@ -102,4 +106,91 @@ func (s *Server) dropIdleSlots(ctx context.Context, c *session) {
 	if err != nil {
 		s.o.Log.Warn("unused replication slots not dropped; they keep WAL up to max_slot_wal_keep_size", "err", err)
 	}
+}
+
+// writersSlots are the logical slots that the writer had when it last answered.
+type writersSlots struct {
+	source netip.AddrPort
+	slots  []logical.Slot
+	lacked time.Time // since when this standby lacks one
+}
+
+// logicalWriter reads what a writer has of logical slots.
+func (c *session) logicalWriter(ctx context.Context, f facts) (w logical.Writer, err error) {
+	w.Prefix, w.Waits = slotPrefix, f.awaited() != nil
+	if w.Server, err = logical.Read(ctx, c.rows); err != nil {
+		return w, err
+	}
+	r, err := c.row(ctx, `SELECT slot_name FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid
+		WHERE sync_state = 'sync' AND starts_with(slot_name, `+quote(slotPrefix)+")")
+	w.PartnerSlot = r["slot_name"]
+	return w, err
+}
+
+// logicalStandby reads what a standby has of logical slots, and asks the writer for its own.
+func (s *Server) logicalStandby(ctx context.Context, c *session, f facts) (standby logical.Standby, lacked time.Time, err error) {
+	standby.Prefix = slotPrefix
+	if standby.Server, err = logical.Read(ctx, c.rows); err != nil || !f.follows().IsValid() {
+		return standby, lacked, err
+	}
+	own, known := standby, s.logical.last()
+	if f.receiver["status"] == "streaming" {
+		known = s.logical.ask(ctx, s, func(ctx context.Context) writersSlots { return s.writersSlots(ctx, f.follows(), own) })
+	}
+	if known.source == f.follows() {
+		standby.Writers, lacked = known.slots, known.lacked
+	}
+	return standby, lacked, nil
+}
+
+// writersSlots returns the former answer if the writer gives none.
+func (s *Server) writersSlots(ctx context.Context, source netip.AddrPort, own logical.Standby) writersSlots {
+	was := s.logical.last()
+	err := s.onWriter(ctx, source, func(there *session) (err error) {
+		own.Writers, err = logical.Slots(ctx, there.rows)
+		return err
+	})
+	switch {
+	case err != nil:
+		return was
+	case len(own.Missing()) == 0:
+		was.lacked = time.Time{}
+	case was.lacked.IsZero() || was.source != source:
+		was.lacked = time.Now()
+	}
+	return writersSlots{source, own.Writers, was.lacked}
+}
+
+// logicalProblems are left out when they can't be read: the promise doesn't rest on them.
+func (s *Server) logicalProblems(ctx context.Context, c *session, f facts) []database.Problem {
+	if f.set["wal_level"] != "logical" {
+		return nil
+	}
+	if f.standby() {
+		standby, lacked, _ := s.logicalStandby(ctx, c, f)
+		return standby.Problems(!lacked.IsZero() && time.Since(lacked) > logical.CopyTime)
+	}
+	writer, _ := c.logicalWriter(ctx, f)
+	return writer.Problems()
+}
+
+func (s *Server) mendLogical(ctx context.Context, c *session, f facts) error {
+	if f.set["wal_level"] != "logical" {
+		return nil
+	}
+	if !f.standby() {
+		writer, err := c.logicalWriter(ctx, f)
+		if err != nil || len(writer.Changes()) == 0 {
+			return err
+		}
+		return c.reload(ctx, writer.Changes()...)
+	}
+	standby, _, err := s.logicalStandby(ctx, c, f)
+	if err == nil && len(standby.Changes()) > 0 {
+		err = c.reload(ctx, standby.Changes()...)
+	}
+	if err != nil {
+		return err
+	}
+	return standby.Replace(ctx, c.rows)
 }

@@ -41,7 +41,7 @@ type session struct {
 	s    *Server // to which it is given back; nil for another machine's server
 }
 
-type row map[string]string
+type row = map[string]string
 
 // Close keeps the connection, if it is of use.
 func (c *session) Close() {

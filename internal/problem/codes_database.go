@@ -33,6 +33,7 @@ const (
 const (
 	DiskLow                Code = "database-disk-low"
 	LogKeptBriefly         Code = "database-log-kept-briefly"
+	SlotNotCopied          Code = "database-slot-not-copied"
 	SlotKeepsLog           Code = "database-slot-keeps-log"
 	NoLog                  Code = "database-no-log"
 	UnsafeTables           Code = "database-unsafe-tables"

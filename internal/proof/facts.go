@@ -52,6 +52,8 @@ type Facts struct {
 	Advancing    bool   `json:"advancing,omitempty"` // it applied a heartbeat within [Standstill]
 	Received     uint64 `json:"received,omitempty"`  // the newest heartbeat in its log
 
+	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
+	Loses string `json:"loses,omitempty"`
 	// Obstacle is why this node could not take the group from a silent writer, whatever its data.
 	Obstacle string `json:"obstacle,omitempty"`
 }

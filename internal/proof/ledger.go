@@ -71,5 +71,8 @@ func (k Known) ForMove(node string) Verdict {
 	if verdict.Level == Unproved && (older(node) || older(writer.Node) || ending) {
 		return Verdict{Level: Complete}
 	}
+	if loses := k.Side(node).Loses; verdict.Whole() && loses != "" && !ending {
+		return Verdict{Unproved, Reason{problem.SlotNotCopied, node, loses}}
+	}
 	return verdict
 }

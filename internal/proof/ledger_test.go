@@ -65,6 +65,12 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		"so does that of a writer which is being stopped": {
 			func(c *cluster) { c.stopped, c.Writer.Beating = true, false }, Unproved, Complete, "no heartbeat",
 		},
+		"a slot that the move would lose refuses only a switchover": {
+			func(c *cluster) { c.Partner.Loses = "it has no copy of a slot" }, Proved, Unproved, "",
+		},
+		"a stop can't wait for that slot": {
+			func(c *cluster) { c.Partner.Loses, c.stopped = "it has no copy of a slot", true }, Proved, Proved, "",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			data := arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "life", Serial: 7, Copies: "db1=db1 db2=db2"}

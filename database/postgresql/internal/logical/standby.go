@@ -1,0 +1,139 @@
+package logical
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// CopyTime is how long a standby may lack a new slot. An idle one looks for slots every 30 s.
+const CopyTime = time.Minute
+
+// Standby is a server that follows the writer.
+type Standby struct {
+	Server
+	// Prefix begins the names of solevip's physical slots.
+	Prefix string
+	// Writers are the slots of the writer.
+	Writers []Slot
+}
+
+// Missing are the writer's slots that should survive a move to this server, and would not.
+func (s Standby) Missing() []string {
+	return named(s.Writers, func(w Slot) bool {
+		return w.Failover && !has(s.Slots, w.Name, func(own Slot) bool { return own.Synced })
+	})
+}
+
+// superseded are the slots from this server's time as the writer that live on there. While one of
+// them exists, the server copies no slot at all.
+func (s Standby) superseded() []string {
+	return named(s.Slots, func(own Slot) bool {
+		return own.Failover && !own.Synced && !own.Active && has(s.Writers, own.Name, failsOver)
+	})
+}
+
+// off are the settings that keep the server from copying slots: by default, or because a file says so.
+func (s Standby) off(byDefault bool) []string {
+	return slices.DeleteFunc([]string{syncing, feedback}, func(name string) bool {
+		return s.settings[name].value != "off" || s.settings[name].isDefault != byDefault
+	})
+}
+
+// Changes switch the copying on where the writer has slots that ask for it.
+func (s Standby) Changes() []string {
+	out := s.Release(s.Prefix)
+	if len(named(s.Writers, failsOver)) == 0 || len(s.off(false)) > 0 {
+		return out
+	}
+	for _, name := range s.off(true) {
+		out = append(out, "ALTER SYSTEM SET "+name+" = on")
+	}
+	if now := s.settings[source].value; !strings.Contains(now, "dbname=") { // an earlier release wrote it
+		out = append(out, "ALTER SYSTEM SET "+source+" = "+quote(now+" dbname=postgres"))
+	}
+	return out
+}
+
+// Problems name the slots that are missing, or left over. Overdue says that some have been missing
+// for [CopyTime].
+func (s Standby) Problems(overdue bool) (out []database.Problem) {
+	if missing := s.Missing(); len(missing) > 0 {
+		remedy, passes := s.whyMissing()
+		out = append(out, database.Problem{
+			Code: problem.SlotNotCopied, Text: "it has no copy of these logical replication slots, so a move loses them: " + strings.Join(missing, ", "),
+			Remedy: remedy, Warns: overdue || !passes, LostByMove: true,
+		})
+	}
+	if len(s.Changes())+len(s.superseded()) > 0 {
+		out = append(out, database.Problem{Code: problem.SlotNotCopied, Text: "it isn't set up yet to copy the writer's logical replication slots", Mendable: true})
+	}
+	for _, name := range named(s.Slots, func(own Slot) bool { return !own.Synced && !own.Active }) {
+		if !slices.Contains(s.superseded(), name) {
+			out = append(out, database.Problem{
+				Code: problem.SlotKeepsLog, Text: "nobody reads its logical replication slot " + name + ", which keeps log and old rows",
+				Remedy: "if it is left from a move, run there: SELECT pg_drop_replication_slot(" + quote(name) + ")",
+			})
+		}
+	}
+	return out
+}
+
+// whyMissing says what to do about missing slots, and whether they may come by themselves.
+func (s Standby) whyMissing() (remedy string, passes bool) {
+	switch off := s.off(false); {
+	case len(off) > 0:
+		return "set " + strings.Join(off, " and ") + " to on there, and reload the server", false
+	case s.settings[ownSlot].value == "":
+		return "it needs a slot of its own on the writer: limit max_slot_wal_keep_size there, leave room in max_replication_slots, and restart this server", false
+	}
+	return "a copy is ready within 30 s after the slot's consumer has advanced; the server's log says what it waits for", true
+}
+
+// Replace puts copies of the writer's slots in the place of the superseded ones. A new copy is only
+// of use if it can keep all old rows that the writer's slot needs. So a temporary slot keeps those
+// meanwhile, and the copy is ready without waiting for its consumer.
+func (s Standby) Replace(ctx context.Context, query Query) error {
+	names := s.superseded()
+	if len(names) == 0 {
+		return nil
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		defer cancel()
+		_, _ = query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE active_pid = pg_backend_pid()") // or they end with the session
+	}()
+	for i, name := range names {
+		// Without it the copy only takes longer: the slot may be invalid, or there is no room for one more.
+		_, _ = query(ctx, fmt.Sprintf("SELECT pg_copy_logical_replication_slot(%s, 'solevip_keeps_rows_%d', true)", quote(name), i))
+		if _, err := query(ctx, "SELECT pg_drop_replication_slot("+quote(name)+")"); err != nil {
+			return err
+		}
+	}
+	if len(s.off(false)) > 0 {
+		return nil
+	}
+	return awaitCopies(ctx, query, names)
+}
+
+// awaitCopies asks for copies for two seconds. Those that take longer show among the problems.
+func awaitCopies(ctx context.Context, query Query, names []string) error {
+	for range 10 {
+		_, _ = query(ctx, "SELECT pg_sync_replication_slots()") // it is refused while the server's own worker runs
+		slots, err := Slots(ctx, query)
+		if err != nil || !slices.ContainsFunc(names, func(name string) bool { return !has(slots, name, failsOver) }) {
+			return err
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// logicalPair is a pair that can have logical slots. It reports whether its version copies them.
+func logicalPair(t *testing.T, more ...string) (a, b *node, copies bool) {
+	t.Helper()
+	a, b = newPair(t, append(more, "wal_level = logical")...)
+	version, err := strconv.Atoi(a.get("current_setting('server_version_num')"))
+	must(t, err)
+	return a, b, version >= 17_00_00
+}
+
+// slotProblem is the first one about logical slots that solevip can't mend. It mends the others,
+// as the keeper would.
+func (n *node) slotProblem() (found database.Problem) {
+	for _, p := range n.Look(n.ctx()).Problems {
+		switch {
+		case p.Code != problem.SlotNotCopied:
+		case p.Mendable:
+			must(n.t, n.Mend(n.ctx()))
+		case found.Text == "":
+			found = p
+		}
+	}
+	return found
+}
+
+// consume reads a slot to its end, and returns the numbers of the orders in it.
+func (n *node) consume(slot string) []string {
+	return strings.Fields(n.get(`SELECT coalesce(string_agg(substring(data FROM 'id\[bigint\]:(\d+)'), ' '), '')
+		FROM pg_logical_slot_get_changes('` + slot + `', NULL, NULL)`))
+}
+
+func (n *node) hasCopyOf(slot string) bool {
+	return n.get("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary AND slot_name = "+quote(slot)) == "1"
+}
+
+func TestASlotWithoutFailoverIsNamed(t *testing.T) {
+	a, b, _ := logicalPair(t)
+	if p := a.slotProblem(); p.Text != "" {
+		t.Fatalf("without a slot: %+v", p)
+	}
+	a.do("SELECT pg_create_logical_replication_slot('plain', 'test_decoding')")
+	if p := a.slotProblem(); !strings.HasSuffix(p.Text, ": plain") || p.Breaks || p.LostByMove {
+		t.Errorf("the writer reports %+v", p)
+	}
+	must(t, a.Close(a.ctx(), false))
+	b.takeOver()
+	must(t, a.Start(a.ctx(), database.Replica))
+	must(t, a.Follow(a.ctx(), b.peer, true))
+	must(t, a.Mend(a.ctx()))
+	left := func(p database.Problem) bool { return strings.Contains(p.Remedy, "pg_drop_replication_slot('plain')") }
+	if problems := a.Look(a.ctx()).Problems; !slices.ContainsFunc(problems, left) {
+		t.Errorf("the former writer dropped its slot, or doesn't name it: %+v", problems)
+	}
+}
+
+// The consumer reads nothing between the moves, so no copy can become ready by its progress.
+func TestAFailoverSlotSurvivesMoves(t *testing.T) {
+	writer, standby, copies := logicalPair(t)
+	if !copies {
+		t.Skip("needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
+	}
+	writer.do("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
+	standby.await("the standby misses the slot", func() bool { return standby.slotProblem().LostByMove })
+	standby.await("the slot is copied", func() bool {
+		writer.do("SELECT pg_log_standby_snapshot()")
+		writer.consume("cdc")
+		return standby.slotProblem().Text == ""
+	})
+	var want []string
+	for move := range 3 {
+		writer.slotProblem()
+		if gate, slot := writer.get("current_setting('synchronized_standby_slots')"), standby.get("current_setting('primary_slot_name')"); gate != slot {
+			t.Errorf("consumers wait for %q, and the partner has the slot %q", gate, slot)
+		}
+		want = append(want, strconv.Itoa(move))
+		writer.do(fmt.Sprintf("INSERT INTO public.orders VALUES (%d)", move))
+		must(t, writer.Close(writer.ctx(), true))
+		writer, standby = standby, writer
+		writer.takeOver()
+		must(t, standby.Start(standby.ctx(), database.Replica))
+		must(t, standby.Follow(standby.ctx(), writer.peer, true))
+		must(t, writer.Pair(writer.ctx(), standby.peer))
+		standby.await("the former writer has a copy", func() bool { return standby.slotProblem().Text == "" && standby.hasCopyOf("cdc") })
+	}
+	writer.slotProblem()
+	must(t, standby.Kill(standby.ctx()))
+	must(t, writer.Unpair(writer.ctx()))
+	writer.slotProblem() // or the consumer would wait for the dead partner
+	if got := writer.consume("cdc"); !slices.Equal(got, want) {
+		t.Errorf("the consumer gets the orders %v, want %v", got, want)
+	}
+}
+
+func TestAnOperatorsSettingsForSlotsStay(t *testing.T) {
+	a, b, copies := logicalPair(t, "hot_standby_feedback = off")
+	if !copies {
+		t.Skip("needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
+	}
+	a.do("SELECT pg_create_physical_replication_slot('far')", "ALTER SYSTEM SET synchronized_standby_slots = 'far'", "SELECT pg_reload_conf()",
+		"SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
+	b.await("the standby misses the slot", func() bool { return b.slotProblem().LostByMove })
+	must(t, a.Mend(a.ctx()))
+	must(t, b.Mend(b.ctx()))
+	if p := b.slotProblem(); !p.Warns || !strings.Contains(p.Remedy, "hot_standby_feedback") {
+		t.Errorf("the standby reports %+v", p)
+	}
+	if gate, feedback := a.get("current_setting('synchronized_standby_slots')"), b.get("current_setting('hot_standby_feedback')"); gate != "far" || feedback != "off" {
+		t.Errorf("synchronized_standby_slots is %q, and hot_standby_feedback %q", gate, feedback)
+	}
+}
