@@ -64,18 +64,24 @@ func unitOf(data string) string {
 }
 
 // programs is the directory of pg_rewind and the others. They must be of the server's version, so
-// those beside the program that last ran these data come first.
+// those beside the program that last ran these data come first. A new copy doesn't name that
+// program, so it is remembered.
 func (s *Server) programs() string {
 	if s.o.Programs != "" {
 		return s.o.Programs
 	}
+	text, _ := os.ReadFile(s.file("PG_VERSION"))
+	version := strings.TrimSpace(string(text))
 	started, _ := os.ReadFile(s.file("postmaster.opts")) // the program, then its quoted arguments
 	program, _, _ := strings.Cut(strings.TrimSpace(string(started)), ` "`)
 	if _, err := os.Stat(filepath.Join(filepath.Dir(program), "pg_rewind")); err == nil && filepath.IsAbs(program) {
+		s.programDirs.Store(version, filepath.Dir(program))
 		return filepath.Dir(program)
 	}
-	version, _ := os.ReadFile(s.file("PG_VERSION"))
-	return programsOf(strings.TrimSpace(string(version)))
+	if dir, known := s.programDirs.Load(version); known {
+		return dir.(string)
+	}
+	return programsOf(version)
 }
 
 func programsOf(version string) string {

@@ -89,6 +89,8 @@ type Server struct {
 	beating     atomic.Uint32                   // the process that commits a heartbeat now, or 0
 	endsAtCrash atomic.Pointer[postmaster.Life] // as last seen; nil without restart_after_crash off
 
+	programDirs sync.Map // by major version: see [Server.programs]
+
 	torn     torn
 	lowering atomic.Bool // see [Server.lowerLimits]
 }
