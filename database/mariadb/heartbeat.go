@@ -32,7 +32,7 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (str
 	if err != nil {
 		return "", err
 	}
-	if err := c.WriteHeartbeat(ctx, h); err != nil {
+	if err := s.host.WriteHeartbeat(ctx, c.Session, h); err != nil {
 		return "", err
 	}
 	after, err := c.commits(ctx)

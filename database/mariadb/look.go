@@ -46,7 +46,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
 	defer cancel()
 	if s.host.Gone() {
-		return down(errors.New("it doesn't run"))
+		return s.host.Down(errors.New("it doesn't run"))
 	}
 	log := s.knownLog()
 	f, err := s.ask(ctx)
@@ -54,8 +54,13 @@ func (s *Server) look(ctx context.Context) database.State {
 		f, err = s.ask(ctx) // a connection that was idle may have been ended
 	}
 	if f.set == nil {
-		return down(err)
+		return s.host.Down(err)
 	}
+	var stall database.Stall
+	if f.open() && f.threads != nil { // only from what the server says now
+		stall = s.host.Stall(mysqlbase.Activity{Threads: f.threads, Commits: f.commits(), LogIndex: f.set["log_bin_index"], FullDisk: s.host.FullDisk(f.set)})
+	}
+	commits := f.commits()
 	f = s.fill(f, err == nil)
 	if err == nil {
 		log, err = s.watchLog(ctx, f, log)
@@ -64,6 +69,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	}
 	s.tend(ctx, f)
 	state := s.state(f)
+	state.Stall, state.Commits = stall, commits
 	if err != nil {
 		state.Unsure = "part of the state isn't known: " + err.Error()
 		state.Problems = append(state.Problems, database.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
@@ -95,10 +101,6 @@ func (s *Server) fill(f facts, whole bool) facts {
 	return f
 }
 
-func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Code: problem.ServerDown, Text: "MariaDB doesn't answer: " + err.Error(), Warns: true}}}
-}
-
 // ask reads the facts in the order of their weight: a statement of somebody else may block the last
 // of them.
 func (s *Server) ask(ctx context.Context) (facts, error) {
@@ -118,16 +120,16 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 		'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
 		'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
 		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id',
-		'log_bin_basename', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`); err != nil {
+		'log_bin_basename', 'log_bin_index', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`); err != nil {
 		f.set = nil
 		return f, err
 	}
 	if f.counts, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
-		WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name = 'Slave_skipped_errors'`); err != nil {
+		WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Slave_skipped_errors', 'Binlog_snapshot_file', 'Binlog_snapshot_position')`); err != nil {
 		f.counts = nil
 		return f, err
 	}
-	if f.threads, err = c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time_ms, query_id, LEFT(info, 80) AS info
+	if f.threads, err = c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time, time_ms, query_id, LEFT(info, 80) AS info
 		FROM information_schema.processlist WHERE id <> CONNECTION_ID()`); err != nil {
 		return f, err
 	}
@@ -144,6 +146,14 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 
 // open reports whether clients can write.
 func (f facts) open() bool { return f.set["read_only"] == "OFF" }
+
+// commits is the place in the log of the last commit that has ended. The GTIDs advance earlier.
+func (f facts) commits() string {
+	if f.counts["binlog_snapshot_file"] == "" {
+		return ""
+	}
+	return f.counts["binlog_snapshot_file"] + ":" + f.counts["binlog_snapshot_position"]
+}
 
 // count is the value of a status variable.
 func (f facts) count(name string) int {

@@ -29,7 +29,7 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (str
 	if err := c.Exec(ctx, "SET SESSION binlog_transaction_compression = OFF"); err != nil {
 		return "", err
 	}
-	if err := c.WriteHeartbeat(ctx, h); err != nil {
+	if err := s.host.WriteHeartbeat(ctx, conn, h); err != nil {
 		return "", err
 	}
 	after, err := c.commits(ctx)

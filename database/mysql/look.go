@@ -35,14 +35,14 @@ func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := mysqlbase.Soon(ctx, lookTime)
 	defer cancel()
 	if s.host.Gone() {
-		return down(errors.New("it doesn't run"))
+		return s.host.Down(errors.New("it doesn't run"))
 	}
 	s.mu.Lock()
 	was := s.last // before the server is asked: looks may overtake each other
 	s.mu.Unlock()
 	f, err := s.variables(ctx)
 	if err != nil {
-		return down(err)
+		return s.host.Down(err)
 	}
 	whole, err := s.watch(ctx, was, f)
 	if err != nil {
@@ -57,6 +57,7 @@ func (s *Server) look(ctx context.Context) database.State {
 		state.Answering = whole.answering
 	}
 	if state.Writable {
+		state.Stall = s.host.Stall(mysqlbase.Activity{Threads: whole.threads, Commits: state.Commits, LogIndex: f.set["log_bin_index"], FullDisk: s.host.FullDisk(f.set)})
 		s.tendWriter(was, whole, stuck)
 	}
 	doubt, unconfirmed := s.weigh(was, whole)
@@ -97,10 +98,6 @@ func (s *Server) weigh(was, f facts) (unsure string, problems []database.Problem
 		s.doubt.raise(now, "commits ended while the wait was switched off")
 	}
 	return s.doubt.report(time.Now())
-}
-
-func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Code: problem.ServerDown, Text: "MySQL doesn't answer: " + err.Error(), Warns: true}}}
 }
 
 // watch adds all other facts to the variables, and notes what was left out since an earlier look.
@@ -176,7 +173,7 @@ func (f facts) state() database.State {
 	out := database.State{
 		Up: true, Writable: !f.on("read_only"), Life: f.life(), Copy: f.copy, Version: f.set["version"], Lag: -1,
 		Position: position(f.set["gtid_executed"], f.replica["source_uuid"]),
-		Waits:    f.waits(), Waiting: f.waiting(),
+		Waits:    f.waits(), Waiting: f.waiting(), Commits: f.set["gtid_executed"],
 	}
 	if f.replica == nil {
 		return out

@@ -33,15 +33,17 @@ func (h *Host) Heartbeats(ctx context.Context) (*Session, error) { return h.take
 // WriteHeartbeat commits the heartbeat row, and creates its table where that is missing. It keeps the
 // server's binlog_format, because readers of the log may understand no other. The caller finds out
 // whether the commit was logged and confirmed.
-func (c *Session) WriteHeartbeat(ctx context.Context, h database.Heartbeat) error {
-	err := c.writeHeartbeat(ctx, h)
+func (h *Host) WriteHeartbeat(ctx context.Context, c *Session, beat database.Heartbeat) (err error) {
+	h.stalls.begin(c.id)
+	defer func() { h.stalls.end(err) }()
+	err = c.writeHeartbeat(ctx, beat)
 	if !Missing(err) {
 		return err
 	}
 	if err := c.Do(ctx, createSchema, createHeartbeat); err != nil {
 		return err
 	}
-	return c.writeHeartbeat(ctx, h)
+	return c.writeHeartbeat(ctx, beat)
 }
 
 func (c *Session) writeHeartbeat(ctx context.Context, h database.Heartbeat) error {
@@ -84,6 +86,9 @@ func (h *Host) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) {
 	}
 	defer c.Close()
 	row, err := c.Row(ctx, "SELECT data, number FROM "+HeartbeatTable+" WHERE id = 1")
+	if Is(err, ErrLockWait) {
+		h.stalls.end(err)
+	}
 	if Missing(err) {
 		return database.Heartbeat{}, nil
 	} else if row == nil {

@@ -57,6 +57,8 @@ type Host struct {
 	meter meter
 	beat  *sql.DB // for heartbeats
 
+	stalls stalls
+
 	mu        sync.Mutex
 	process   local.Process            // the server, as it answered last
 	activated bool                     // systemd made the socket that answered last
@@ -103,6 +105,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 
 // Disconnect closes the connections. The server runs on.
 func (h *Host) Disconnect() {
+	h.stalls.holders.End()
 	h.work.Close()
 	h.watch.Close()
 	h.meter.pool.Close()

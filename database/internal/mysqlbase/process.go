@@ -7,8 +7,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Find is the process of the server, whether it answers or hangs. It is zero where none runs.
@@ -69,6 +71,16 @@ func (h *Host) listens() bool {
 
 // Gone reports whether the server certainly doesn't run.
 func (h *Host) Gone() bool { return h.Find() == (local.Process{}) && !h.listens() }
+
+// Down is the state of a server that doesn't answer, for a reason.
+func (h *Host) Down(why error) database.State {
+	state := database.State{Lag: -1, Process: database.ProcessRuns}
+	if h.Gone() {
+		state.Process = database.ProcessGone
+	}
+	state.Problems = []database.Problem{{Code: problem.ServerDown, Text: h.kind.Name + " doesn't answer: " + why.Error(), Warns: true}}
+	return state
+}
 
 // Kill ends the server at once.
 func (h *Host) Kill(ctx context.Context) error {

@@ -240,9 +240,14 @@ func (c *Session) Pairs(ctx context.Context, query string, args ...any) (map[str
 }
 
 // Is reports whether an error is one of the server's, by number.
-func Is(err error, number uint16) bool {
-	var e *mysql.MySQLError
-	return errors.As(err, &e) && e.Number == number
+func Is(err error, n uint16) bool { return number(err) == n }
+
+// number is that of the server's error, or 0.
+func number(err error) uint16 {
+	if e, is := errors.AsType[*mysql.MySQLError](err); is {
+		return e.Number
+	}
+	return 0
 }
 
 // Refused reports whether an error is any of the server's, and so none of the network's.

@@ -1,0 +1,218 @@
+package mysqlbase
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+const (
+	// failureLasts is how long a heartbeat's error explains the next attempts, which wait a second each.
+	failureLasts = 3 * time.Second
+	// slowestDisk is in bytes a second. A large commit gets the time to be synced at this rate.
+	slowestDisk = 5 << 20
+)
+
+// obstacles are the errors of a heartbeat that say what it waited for.
+var obstacles = map[uint16]database.Obstacle{
+	ErrLockWait: database.OnLock,
+	1213:        database.OnLock,    // a deadlock
+	3:           database.OnStorage, // error writing a file
+	1021:        database.OnStorage, // the disk is full
+	1026:        database.OnStorage, // error writing the log
+	1114:        database.OnStorage, // the table is full
+}
+
+// Activity is what a look has read of an open server.
+type Activity struct {
+	Threads  []map[string]string // the list of processes
+	Commits  string              // see [database.State.Commits]
+	LogIndex string              // the file that lists the binary logs
+	FullDisk string
+}
+
+// stalls follows the heartbeat, and the queue of commits from one look to the next.
+type stalls struct {
+	holders Survey
+
+	mu       sync.Mutex
+	session  string // of the heartbeat under way, or ""
+	failed   database.Obstacle
+	failedAt time.Time
+	holder   string // who holds the lock, or ""
+	commits  string
+	queued   []string // the sessions that were committing
+	log      logSize
+	syncedBy time.Time // until then the disk may be busy with what the log has got
+}
+
+type logSize struct {
+	file  string
+	bytes int64
+}
+
+// sizeOfLog is that of the newest binary log. The server would tell it only with the log's lock.
+func (h *Host) sizeOfLog(index string) logSize {
+	resolve := func(path string) string {
+		if filepath.IsAbs(path) {
+			return path
+		}
+		return filepath.Join(h.o.Data, path)
+	}
+	list, _ := os.ReadFile(resolve(index)) // without it, no commit counts as large
+	files := strings.TrimSpace(string(list))
+	newest := files[strings.LastIndexByte(files, '\n')+1:]
+	info, err := os.Stat(resolve(newest))
+	if err != nil || newest == "" {
+		return logSize{}
+	}
+	return logSize{newest, info.Size()}
+}
+
+// Stall says what the heartbeat waits for. Each look at an open server calls it.
+func (h *Host) Stall(a Activity) database.Stall {
+	stall := h.stalls.judge(time.Now(), a, h.sizeOfLog(a.LogIndex))
+	if stall.On == database.OnLock {
+		h.stalls.holders.Found(h.o.Log, time.Second, h.findHolder)
+	}
+	return stall
+}
+
+// begin notes the session in which a heartbeat is written.
+func (s *stalls) begin(session int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.session = fmt.Sprint(session)
+}
+
+// end notes how a heartbeat ended, or the query of its row.
+func (s *stalls) end(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.session, s.failed, s.failedAt = "", obstacles[number(err)], time.Now()
+	if s.failed != database.OnLock {
+		s.holder = ""
+	}
+}
+
+func (s *stalls) judge(now time.Time, a Activity, log logSize) database.Stall {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	large := s.noteLog(now, a.Commits, log)
+	stands := s.noteQueue(a)
+	failed := s.failed
+	if now.Sub(s.failedAt) > failureLasts {
+		failed = database.OnUnknown
+	}
+	own := find(a.Threads, func(t map[string]string) bool { return t["id"] == s.session && t["command"] != "Sleep" })
+	inQueue := find(a.Threads, func(t map[string]string) bool { return t["info"] == HeartbeatCommit && lockOf(t) == "" }) != nil
+	// The queue comes before a lock: a backup's lock waits for the commits in it, and the heartbeat
+	// for that lock.
+	switch queues := inQueue || stands; {
+	case own == nil && !inQueue && failed == database.OnUnknown:
+		return database.Stall{}
+	case queues && find(a.Threads, awaitsPartner) != nil:
+		return database.Stall{On: database.OnPartner, Detail: "the partner's acknowledgement"}
+	case a.FullDisk != "" && (queues || lockOf(own) == "" && failed != database.OnLock):
+		return database.Stall{On: database.OnStorage, Detail: "room on the disk of " + a.FullDisk}
+	case queues && large:
+		return database.Stall{On: database.OnQueue, Detail: "a large commit ahead of it"}
+	case queues || failed == database.OnStorage:
+		return database.Stall{On: database.OnStorage, Detail: "a write to the binary log or the redo log"}
+	case lockOf(own) != "" || failed == database.OnLock:
+		return database.Stall{On: database.OnLock, Detail: "a lock of " + cmp.Or(s.holder, "another session, such as a backup's")}
+	}
+	return database.Stall{On: database.OnServer, Detail: "the server, which shows no lock"}
+}
+
+// noteLog reports whether the log grows, or has got more than a slow disk could sync since.
+func (s *stalls) noteLog(now time.Time, commits string, log logSize) bool {
+	grown := log.bytes
+	if log.file == s.log.file {
+		grown -= s.log.bytes
+	} else if s.log.file == "" {
+		grown = 0
+	}
+	if commits != s.commits || s.syncedBy.Before(now) {
+		s.syncedBy = now
+	}
+	s.log, s.syncedBy = log, s.syncedBy.Add(time.Duration(grown)*(time.Second/slowestDisk))
+	return s.syncedBy.After(now)
+}
+
+// noteQueue reports whether a session has been committing since the last look, and no commit ended.
+func (s *stalls) noteQueue(a Activity) (stands bool) {
+	before, same := s.queued, s.commits == a.Commits
+	s.queued, s.commits = nil, a.Commits
+	for _, t := range a.Threads {
+		if state := strings.ToLower(t["state"]); state == "commit" || state == "waiting for handler commit" || awaitsPartner(t) {
+			s.queued = append(s.queued, t["id"])
+			// Reads pass through these states, too, but in no time.
+			stands = stands || same && slices.Contains(before, t["id"]) && t["time"] != "0"
+		}
+	}
+	return stands
+}
+
+func find(threads []map[string]string, is func(map[string]string) bool) map[string]string {
+	if i := slices.IndexFunc(threads, is); i >= 0 {
+		return threads[i]
+	}
+	return nil
+}
+
+func awaitsPartner(thread map[string]string) bool {
+	return strings.Contains(thread["state"], "semi-sync ACK")
+}
+
+// lockOf is the lock for which a session waits, or "". A wait for a row shows no such state.
+func lockOf(thread map[string]string) string {
+	lock, waits := strings.CutPrefix(thread["state"], "Waiting for ")
+	if waits && (strings.HasSuffix(lock, " lock") || lock == "table flush") {
+		return lock
+	}
+	return ""
+}
+
+// holderQueries find the sessions whose locks stop a heartbeat. Each server knows only some of the
+// tables, and MariaDB fills those for metadata locks only with a plugin or the performance schema.
+var holderQueries = []string{
+	`SELECT t.processlist_id AS id FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
+		WHERE l.object_type IN ('GLOBAL', 'COMMIT') AND l.lock_type = 'SHARED' OR l.lock_type REGEXP 'BACKUP_(FTWRL|WAIT_|BLOCK_DDL)'
+		OR l.object_schema = 'solevip' AND l.object_name = 'heartbeat' AND l.lock_status = 'GRANTED' ORDER BY l.lock_type = 'SHARED_READ', 1`,
+	`SELECT thread_id AS id FROM information_schema.metadata_lock_info
+		WHERE lock_mode REGEXP 'BACKUP_(FTWRL|WAIT_|BLOCK_DDL)' OR table_schema = 'solevip' AND table_name = 'heartbeat' ORDER BY 1`,
+	`SELECT t.trx_mysql_thread_id AS id FROM information_schema.innodb_locks l JOIN information_schema.innodb_trx t ON t.trx_id = l.lock_trx_id
+		WHERE l.lock_table LIKE '_solevip_._heartbeat_' ORDER BY 1`,
+}
+
+// findHolder notes the session that holds the heartbeat up, where the server shows it.
+func (h *Host) findHolder(ctx context.Context) ([]database.Problem, error) {
+	c, err := h.Watch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	process := h.Find()
+	for _, query := range holderQueries {
+		rows, err := c.Rows(ctx, query)
+		if err != nil && !Refused(err) {
+			return nil, err
+		}
+		if holder := find(rows, func(r map[string]string) bool { return r["id"] != "" && !h.Owns(r["id"], process) }); holder != nil {
+			h.stalls.mu.Lock()
+			defer h.stalls.mu.Unlock()
+			h.stalls.holder = "session " + holder["id"]
+			break
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,68 @@
+//go:build linux
+
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"strings"
+	"sync"
+	"testing"
+
+	driver "github.com/go-sql-driver/mysql"
+
+	"github.com/solevip/solevip/database"
+)
+
+// client is one connection that stays open.
+func (n *node) client(user string) *sql.DB {
+	c := driver.NewConfig()
+	c.User, c.Net, c.Addr, c.Logger = user, "unix", n.o.Socket, &driver.NopLogger{}
+	connector, err := driver.NewConnector(c)
+	must(n.t, err)
+	db := sql.OpenDB(connector)
+	db.SetMaxOpenConns(1)
+	n.t.Cleanup(func() { db.Close() })
+	return db
+}
+
+func (n *node) awaitStall(on database.Obstacle, detail string) (s database.State) {
+	n.t.Helper()
+	n.await("the heartbeat waits for "+detail, func() bool {
+		s = n.Look(n.ctx)
+		return s.Stall.On == on && strings.Contains(s.Stall.Detail, detail)
+	})
+	return s
+}
+
+func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
+	a, b, _ := newPair(t, "performance_schema_instrument = 'wait/lock/metadata/sql/mdl=ON'")
+	ctx, cancel := context.WithCancel(a.ctx)
+	var beats sync.WaitGroup
+	defer beats.Wait()
+	defer cancel()
+	beats.Go(func() {
+		for number := uint64(1); ctx.Err() == nil; number++ {
+			a.CommitHeartbeat(ctx, database.Heartbeat{Data: "shop", Number: number})
+		}
+	})
+	for _, lock := range []string{"FLUSH TABLES WITH READ LOCK", "BEGIN; SELECT 1 FROM solevip.heartbeat FOR UPDATE"} {
+		holder, id := a.client("root"), ""
+		must(t, holder.QueryRow("SELECT CONNECTION_ID()").Scan(&id))
+		for statement := range strings.SplitSeq(lock, ";") {
+			_, err := holder.Exec(statement)
+			must(t, err)
+		}
+		held := a.awaitStall(database.OnLock, "session "+id).Commits
+		if now := a.look().Commits; now != held || held == "" {
+			t.Errorf("%s: the commits went from %q to %q", lock, held, now)
+		}
+		holder.Close()
+		a.await("commits end again", func() bool { return a.look().Commits != held })
+	}
+	must(t, b.Kill(b.ctx))
+	a.awaitStall(database.OnPartner, "")
+	if s := b.Look(b.ctx); s.Process != database.ProcessGone {
+		t.Errorf("a killed server: %+v", s)
+	}
+}
