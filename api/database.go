@@ -139,6 +139,9 @@ type DatabaseServer struct {
 	// OldestWaitMS is how long the oldest commit has waited for the partner. It counts whole seconds,
 	// so it is 0 on a healthy pair under any load.
 	OldestWaitMS int64 `json:"oldest_wait_ms"`
+	// Undecided says that this node wrote last, and its partner may take over. So only solevip may
+	// start the server: it does when it knows who writes next.
+	Undecided bool `json:"undecided,omitempty"`
 	// Copying is how a copy or a rewind stands, while one is under way.
 	Copying Copying `json:"copying,omitzero"`
 }

@@ -123,11 +123,13 @@ func (v *view) standing(g *group) database.Standing {
 		s.Epoch = in.Epoch
 	}
 	s.Holds = in.Holder.Node == in.Data.Writer && in.Data.Epoch == in.Epoch && in.Suspect.IsZero()
+	s.Taken = !in.Holder.IsZero() && in.Holder.Node != v.o.Node
 	for _, p := range g.o.Database.Peers {
 		n := v.record.Nodes[p.Node]
 		told, _ := n.Server(g.nameIn(v.record))
 		s.Members = append(s.Members, database.Member{
 			Peer: p, Life: told.Life, Alive: !n.Fenced && v.now < v.silentAt(p.Node), Told: told, Fresh: v.reports(p.Node),
+			Unfit: v.takesNothing(g, p.Node),
 		})
 	}
 	return s
@@ -275,7 +277,7 @@ func (v *view) databaseStatus(g *group) *api.Database {
 	s.Server = &api.DatabaseServer{
 		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting, AnswersHeld: r.AnswersHeld,
 		OldestWaitMS: r.OldestWait.Milliseconds(), LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
-		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread,
+		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread, Undecided: r.Undecided,
 	}
 	s.Server.Copying = copyingStatus(r.Copying)
 	if r.Lag >= 0 {

@@ -67,7 +67,7 @@ func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
 		b.server.fails["complete"] = errHangs
 		want(t, b.after(time.Second/2), "server: complete")
 		b.server.missesLooks(time.Hour)
-		b.after(defaultDownAfter)
+		b.after(defaultDownAfter - lookEvery)
 		if why := b.Fault(); why != "" || b.Report().Up {
 			t.Errorf("before the limit the fault is %q, and the server is up: %v", why, b.Report().Up)
 		}

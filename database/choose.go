@@ -20,6 +20,8 @@ type Standing struct {
 	Holds bool
 	// Members are the nodes that may hold the group, first choice first.
 	Members []Member
+	// Taken says that another node has claimed the group.
+	Taken bool
 	// Aside says that an operator works on the machines: servers are neither started nor rearranged.
 	Aside bool
 	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
@@ -37,6 +39,8 @@ type Member struct {
 	// Told is all that it reported of its server. Fresh says that it did so a moment ago.
 	Told  arbiter.Served
 	Fresh bool
+	// Unfit says why it would not take the group, whatever its data, or is "".
+	Unfit string
 }
 
 // step is one thing to do, with what makes it safe; the order within each is in the [Keeper].
@@ -135,12 +139,18 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 		return distrust, r.missed
 	case r.Stop.Ordered && !(s.Up && s.Writable): // a writer that hands over still needs its partner kept
 		return nothing, r.Stop.String()
+	case r.yields != "" && !(serves && s.Writable):
+		return nothing, "it leaves the group to " + g.Data.Partner + ", because " + r.yields
 	case m.pauses(now) && !(serves && s.Writable && m.last != goAlone && g.Data.Partner != ""): // a partnership can always end
 		return nothing, ""
 	case g.Aside && !(s.Up && serves):
 		return nothing, "maintenance is on, so it is left alone"
 	case !s.Up && !serves && g.undecided():
 		return nothing, "it starts when it is known who writes next"
+	case !s.Up && s.Process == ProcessRuns && !(m.last == start && m.failed > 0):
+		return nothing, "it runs and doesn't answer, so solevip waits for it"
+	case !s.Up && serves && g.partnerIsComplete() && !g.side(g.Data.Partner).Up && g.side(g.Data.Partner).Reports && now-m.down < lateReport:
+		return nothing, "it starts unless " + g.Data.Partner + " answers in a moment"
 	case !s.Up:
 		return start, "it doesn't answer, so solevip starts it"
 	case serves:
@@ -189,7 +199,7 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 	if paired {
 		verdict = proof.Judge(g.pair(r.own, g.Data.Partner))
 	}
-	lonely := since(&m.lonely, now, verdict.Level == proof.Silent)
+	lonely := since(&m.lonely, now, verdict.Level == proof.Silent && !r.stuck)
 	candidate, answers := g.answering(r.Answering)
 	unfit := "no other node has all of its writes"
 	if answers {
@@ -202,6 +212,8 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 		return reopen, "the ledger doesn't know yet that it writes"
 	case verdict.Level == proof.Broken:
 		return goAlone, verdict.Why
+	case paired && r.stuck:
+		return nothing, "no commit ends here, so " + g.Data.Partner + " stays the partner"
 	case verdict.Level == proof.Silent && !o.Never && lonely >= o.AloneAfter:
 		return goAlone, fmt.Sprintf("%s has not answered for %v", g.Data.Partner, lonely.Round(100*time.Millisecond))
 	case verdict.Level == proof.Silent || m.pauses(now):
@@ -268,6 +280,8 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 		return follow, "it doesn't acknowledge the commits of " + writer.Node + " yet"
 	case s.Acknowledges != g.isPartner(s.Copy):
 		return follow, "another node is the writer's partner now"
+	case lost >= patience && g.Data.Partner == g.Self && g.side(writer.Node).Ails():
+		return nothing, "it stays as it is, because " + writer.Node + " takes no writes and may hand over"
 	case lost >= patience:
 		return follow, fmt.Sprintf("it has not received or applied anything for %v", lost.Round(time.Second))
 	}
@@ -308,7 +322,7 @@ func (g Standing) isPartner(id string) bool {
 		}
 		switch {
 		case m.Node == g.Data.Writer || !s.Trusted || m.Node != g.Self && (!m.Alive || m.Life == ""):
-		case s.Breaks == "":
+		case s.Breaks == "" && s.FullDisk == "":
 			return m.Node == g.Self
 		case last == "":
 			last = m.Node

@@ -120,6 +120,8 @@ type State struct {
 	FullDisk string
 	// Process is set while it isn't up.
 	Process Process
+	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.
+	Hangs bool
 	// Stall is set on a writer while a heartbeat is under way.
 	Stall Stall
 	// Commits changes whenever a write was committed, and never without one. It is "" where that

@@ -45,6 +45,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	f.FullDisk, f.Stopped, f.Start, f.NoProver = arbiter.Brief(s.FullDisk), k.report.Stop.Ordered, k.report.Stop.Undo, k.prover == nil
 	f.Extra, f.NotSetUp = k.report.Extra != nil, k.report.NotSetUp && k.report.Failed != ""
 	if !s.Up {
+		f.Runs = s.Process == ProcessRuns
 		return f
 	}
 	f.Breaks = arbiter.Brief(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), k.missed))
@@ -55,7 +56,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	}
 	f.Gap = f.Gap || s.problem(func(p Problem) bool { return p.Gap }) != ""
 	f.Unsure = arbiter.Brief(s.Unsure)
-	if now-k.report.At > lookEvery+lookWithin {
+	if now-k.report.At > lookOverdue {
 		f.Unsure = "its server was not looked at lately"
 	}
 	if g.Data.Writer == g.Self {
@@ -65,6 +66,9 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 		if b.failed != nil && !f.Beating {
 			f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("no heartbeat: "+b.failed.Error()))
 		}
+		code, text := k.hindrance(now)
+		f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
+		f.Committing = !f.Beating && s.Writable && k.vitals.commitsEnd(now) && k.vitals.ended > b.at
 		f.Answered, f.Stranger = g.answered(s.Answering, k.prover != nil)
 		return f
 	}
@@ -73,6 +77,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	f.Receiving, f.Acknowledges, f.Applying = s.Connected, s.Acknowledges, s.Applying
 	f.Loses = arbiter.Brief(s.problem(func(p Problem) bool { return p.LostByMove }))
 	f.Advancing = r.since != 0 && k.report.At-r.since < proof.Standstill-proof.Every/2 // looks come a second apart
+	f.Fed = s.Connected && k.vitals.advanced != 0 && now-k.vitals.advanced < proof.Standstill
 	if r.failed != nil {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("its heartbeat can't be read: "+r.failed.Error()))
 	}

@@ -14,27 +14,46 @@ func (k *Keeper) Fault() string {
 	now := k.o.Clock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	r, serves := k.report, k.serves != 0
-	partner, paired := k.standing.member(k.standing.Data.Partner)
-	limit := k.o.DownAfter
-	if r.Stop.Ordered {
-		limit = max(limit, endLimit)
-	}
+	k.weigh(now)
+	g, r, serves := k.standing, k.report, k.serves != 0
+	writer, _ := g.member(g.Data.Writer)
 	// Only a claim starts this server, and only a start shows whether the right data were put back.
-	mustStart := !r.Up && !serves && k.standing.undecided() && now-k.memory.down >= limit
+	mustStart := !r.Up && !serves && g.undecided() && now-k.memory.down >= k.o.DownAfter
 	switch {
-	case r.At == 0 || k.standing.Data.Writer == "" || k.standing.Data.IsDetached():
+	case r.At == 0 || g.Data.Writer == "" || g.Data.IsDetached():
 		return ""
 	case k.lacking.why != "" && !mustStart:
 		return k.lacking.why
-	case r.Stop.Ordered && serves && partner.Life != k.standing.Data.Life: // nobody could take over
+	case r.Stop.Ordered:
+		return k.stopFault(now)
+	case k.yield.why != "":
+		return k.yield.why
+	case k.recovery.why != "" && writer.Node != g.Self && writer.Alive && g.Holds:
+		return "it handed over because " + k.recovery.why + ", and its server has not recovered yet"
+	case r.Up || serves || k.onlyMissesLooks(now):
 		return ""
-	case r.Stop.Ordered && (!serves || r.Stop.Done && paired && partner.Alive):
-		return "its database server was stopped"
-	case r.Up || !serves && k.standing.undecided():
-		return ""
-	case serves && (!paired || !partner.Alive || now-k.memory.down < limit):
+	case writer.Node == g.Self && (g.undecided() || k.promoting):
 		return ""
 	}
-	return "its database server is down"
+	return gone.String()
+}
+
+// stopFault is the fault of a server that an operator has stopped. It is called with the lock.
+func (k *Keeper) stopFault(now time.Duration) string {
+	g, r := k.standing, k.report
+	partner, paired := g.member(g.Data.Partner)
+	succeeds := paired && partner.Alive && partner.Life == g.Data.Life
+	switch {
+	case k.serves == 0 || succeeds && r.Stop.Done:
+		return "its database server was stopped"
+	case succeeds && !r.Up && now-k.memory.down >= max(endLimit, k.o.DownAfter):
+		return gone.String()
+	}
+	return ""
+}
+
+// onlyMissesLooks reports whether a server that doesn't answer may still be the one that did a
+// moment ago. It is called with the lock.
+func (k *Keeper) onlyMissesLooks(now time.Duration) bool {
+	return !k.report.Up && !k.report.Stop.Ordered && k.vitals.answered.Up && now-k.memory.down < k.o.DownAfter
 }

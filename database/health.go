@@ -1,5 +1,7 @@
 package database
 
+import "context"
+
 // Process is what the machine knows of a server that doesn't answer.
 type Process int
 
@@ -38,3 +40,16 @@ const (
 	// OnServer is anything else: the server was asked, and it is none of the above.
 	OnServer
 )
+
+// DiskTester is a [Server] that can try its disks while it is closed.
+type DiskTester interface {
+	// TestDisks writes and syncs a block on each disk of the data and the log, and leaves nothing
+	// there. An error proves that one takes no writes, or took none before ctx ended.
+	TestDisks(ctx context.Context) error
+}
+
+// Killable is a [Server] that can say how a human ends it.
+type Killable interface {
+	// KillCommand ends the running server at once when it is pasted into a shell, or is "".
+	KillCommand() string
+}

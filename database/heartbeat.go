@@ -32,6 +32,11 @@ func (b *beating) fresh(now time.Duration) bool { return b.at != 0 && now-b.at <
 // sameServer reports whether a server is the one that committed the newest heartbeat, and has run since.
 func (b *beating) sameServer(s State) bool { return b.life != "" && b.life == s.Life }
 
+// fails reports whether the server could not commit the newest heartbeat.
+func (b *beating) fails() bool {
+	return b.failed != nil && !errors.Is(b.failed, ErrUnconfirmed) && !errors.Is(b.failed, ErrNotLogged)
+}
+
 // underWay is how long the heartbeat under way has taken.
 func (b *beating) underWay(now time.Duration) time.Duration {
 	if b.began == 0 {
@@ -71,7 +76,9 @@ func (k *Keeper) beatOnce(ctx context.Context, server Prover) {
 	k.mu.Lock()
 	g, s := k.standing, k.report.State
 	// It would only be one more commit that waits. One that reaches no log doesn't, and shows the gap.
-	inVain := (s.Waits || k.o.Never) && len(s.Answering) == 0 && !errors.Is(k.beating.failed, ErrNotLogged)
+	// Where the server may be unable to write, only a heartbeat tells whose fault the silence is.
+	doubted := errors.Is(k.beating.failed, ErrNotLogged) || g.Data.Partner != "" && (k.beating.fails() || s.FullDisk != "")
+	inVain := (s.Waits || k.o.Never) && len(s.Answering) == 0 && !doubted
 	open := k.writes() && s.Writable && !stopped && k.lacking.why == ""
 	due, unchecked := open && !inVain, open && !k.beating.sameServer(s)
 	if due {
@@ -165,6 +172,7 @@ func (k *Keeper) beaten(h arbiter.Heartbeat, position, life string, err error) {
 		b.failed, err = nil, nil
 	case err == nil:
 		b.committed, b.position, b.at, b.life, b.unanswered = h, position, now, life, false
+		k.vitals.ended = now
 		k.late.Reset(proof.Fresh + time.Millisecond)
 	case errors.Is(err, ErrUnconfirmed):
 		b.unanswered = true

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,9 +62,15 @@ type Report struct {
 	// Copying is how a copy or a rewind stands. Its Phase is "" while none is under way.
 	Copying Copying
 
+	// Undecided says that this node wrote last, and its partner may still take over. Its unit must
+	// not restart the server by itself then: see [Role].
+	Undecided bool
+
 	made   made
 	own    proof.Facts // only while a step is chosen
 	missed string      // likewise, and only while the ledger must be told
+	yields string      // likewise: why the group is left to the partner
+	stuck  bool        // likewise: see [Keeper.keepsPartner]
 }
 
 // Keeper looks after the server behind one group: it opens and closes it when the group moves, and in
@@ -93,6 +100,14 @@ type Keeper struct {
 	stop     context.CancelFunc // of the step under way
 	unopened bool               // a promotion has begun on a closed server, and did not get as far as opening it
 	opening  bool               // no heartbeat begins: the server is being completed
+
+	promoting bool // from the begin of a promotion until its end
+	starting  bool // the server is being started
+	breached  bool // the last look at the open server showed that the partner may lack writes
+	vitals    vitals
+	yield     yield
+	recovery  recovery
+	kill      string // see [Killable]; only while the server is silent
 
 	lookedAt uint64 // the serial of the ledger's record when the report's look began
 	copyID   string // the last that a look knew
@@ -168,7 +183,8 @@ func (k *Keeper) Report() Report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := k.report
-	r.Problems = k.pointToQuotes(r.Problems)
+	r.Problems = append(slices.Clip(k.pointToQuotes(r.Problems)), k.vitalProblems(r.At)...)
+	r.Undecided = k.standing.undecided() && !k.starting && !k.opening && !k.standing.Aside
 	if g := k.standing; g.Data.Writer != g.Self && g.side(g.Data.Writer).Lacks != "" { // nothing may advise a new copy
 		r.Failed, r.Extra, r.Doing = "", nil, "keep these data: "+g.Data.Writer+" may lack writes that they have"
 		for i, p := range r.Problems {
@@ -252,6 +268,9 @@ func (k *Keeper) next() (step, string) {
 	if r.own = k.facts(now); k.standing.KnowsCopies && !k.standing.Sealed && k.standing.mustDistrust(k.missedAt) {
 		r.missed = k.missed
 	}
+	k.noteBreach(now)
+	k.weigh(now)
+	r.yields, r.stuck = k.yield.why, k.keepsPartner(now)
 	what, why := k.memory.choose(now, &k.o, k.standing, r, serves)
 	if why != "" {
 		k.report.Doing = why

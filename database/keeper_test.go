@@ -73,7 +73,7 @@ func (s *server) Look(context.Context) State {
 		s.mu.Unlock()
 		time.Sleep(900 * time.Millisecond)
 		s.mu.Lock()
-		return State{}
+		return State{Process: ProcessRuns}
 	}
 	return s.state
 }
@@ -115,7 +115,7 @@ func (s *server) Reopen(ctx context.Context) error {
 }
 
 func (s *server) Kill(ctx context.Context) error {
-	return s.do(ctx, "kill", func(s *State) { *s = State{} })
+	return s.do(ctx, "kill", func(s *State) { *s = State{Process: ProcessGone} })
 }
 
 func (s *server) Follow(ctx context.Context, w Peer, partner bool) error {
@@ -360,7 +360,7 @@ func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 	}{
 		"a replica":                            {follows, []string{"server: start as 2", "server: follow db2 partner=true"}},
 		"a writer whose partner may take over": {lost, nil},
-		"the writer":                           {serving, []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=false"}},
+		"the writer":                           {serving, []string{"server: start as 1", "server: complete", "ledger: open", "server: open wait=true", "server: unpair"}},
 		"of an unknown group":                  {Standing{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -368,6 +368,7 @@ func TestAServerThatIsDownComesBackInItsRole(t *testing.T) {
 				b := newBench(t, 5*time.Second, State{}, row.g)
 				b.Inherit(row.g.Epoch)
 				want(t, b.after(5*time.Second), row.want...)
+				b.after(turnTime + lookEvery)
 				if fault := b.Fault(); fault != "" {
 					t.Errorf("it could not have the group: %s", fault)
 				}
@@ -382,7 +383,7 @@ func TestADownServerIsAFaultWhereAnotherNodeIsComplete(t *testing.T) {
 		b.Inherit(3)
 		b.after(time.Second)
 		b.server.mu.Lock()
-		b.server.state = State{}
+		b.server.state = State{Process: ProcessRuns}
 		b.server.fails["start"] = errors.New("recovering")
 		b.server.mu.Unlock()
 		b.after(defaultDownAfter - 2*time.Second)

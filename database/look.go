@@ -28,17 +28,26 @@ func (k *Keeper) look(ctx context.Context) State {
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return s // the end of this process says nothing about the server
 	}
+	kill := k.killCommand(s)
 	stop := k.stopped() // after the look: a stop is noted before the server ends
 	now := k.o.Clock()  // never with the lock: who stops a process there would stop all of it
 	k.mu.Lock()
-	news := k.report.At == 0 || s.Life != k.report.Life || s.Up != k.report.Up || s.Writable != k.report.Writable || stop != k.report.Stop
+	was, yielded := k.report, k.yield.why
 	if serial > k.reported { // a slow look may be overtaken
 		k.report.State, k.report.Stop, k.report.At, k.reported = s, stop, now, serial
 		k.lookedAt = g.Data.Serial
+		k.vitals.look(now, s)
 		k.noteProof(now, s, read)
 		k.waits.note(now, s, k.beating.underWay(now))
 		since(&k.memory.down, now, !s.Up)
+		if k.kill = kill; k.onlyMissesLooks(now) { // only the life in which it completes lets it open
+			k.report.Life = k.vitals.answered.Life
+		}
+		k.noteBreach(now)
+		k.weigh(now)
 	}
+	is := k.report
+	news := was.At == 0 || is.Life != was.Life || is.Up != was.Up || is.Writable != was.Writable || is.Stop != was.Stop || k.yield.why != yielded
 	k.mu.Unlock()
 	if news {
 		k.o.Changed()
@@ -83,12 +92,7 @@ func (k *Keeper) noteProof(now time.Duration, s State, read reading) {
 	if k.lacking.outdated(s, k.standing.Data.Serial) {
 		k.lacking = lacking{}
 	}
-	switch b := &k.beating; {
-	case !s.Waits:
-		b.unanswered = false
-	case k.prover != nil && s.Waiting > 0 && b.underWay(now) > proof.Fresh-proof.Every:
-		b.unanswered = true
-	}
+	k.noteUnanswered(now, s)
 	if !s.Up && k.memory.down != 0 { // not one missed look; a snapshot brings the same life back
 		k.beating.life = ""
 	}
@@ -98,6 +102,39 @@ func (k *Keeper) noteProof(now time.Duration, s State, read reading) {
 	if k.report.Stop.Ordered && k.standing.Data.Writer == k.standing.Self {
 		k.beating.committed.Last = true
 	}
+}
+
+// noteUnanswered decides whether a late heartbeat is the partner's fault. A lock or a queue may
+// stand behind a commit that waits for the partner; then no commit ends. It is called with the lock.
+func (k *Keeper) noteUnanswered(now time.Duration, s State) {
+	switch b, on := &k.beating, s.Stall.On; {
+	case !s.Waits:
+		b.unanswered = false
+	case k.prover == nil || b.underWay(now) <= slowHeartbeat && !b.fails():
+	case on == OnPartner, on == OnUnknown && s.Waiting > 0 && b.underWay(now) > slowHeartbeat:
+		b.unanswered = true
+	case on != OnUnknown:
+		b.unanswered = on != OnStorage && s.Waiting > 0 && now-k.vitals.ended > slowHeartbeat
+	}
+}
+
+// noteBreach remembers that the partner may lack writes, in case the server ends before the ledger
+// knows. It is called with the lock.
+func (k *Keeper) noteBreach(now time.Duration) {
+	switch g := k.standing; {
+	case !g.undecided():
+		k.breached = false
+	case k.report.Writable && k.writes():
+		k.breached = proof.Judge(g.pair(k.facts(now), g.Data.Partner)).Level == proof.Broken
+	}
+}
+
+// killCommand is how a human ends a server that runs and doesn't answer, or "".
+func (k *Keeper) killCommand(s State) string {
+	if server, can := k.o.Server.(Killable); can && !s.Up && s.Process == ProcessRuns {
+		return server.KillCommand()
+	}
+	return ""
 }
 
 func (k *Keeper) stopped() Stop {

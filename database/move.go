@@ -12,8 +12,11 @@ import (
 // Promote opens the server for an epoch that this node holds, before the group's addresses come up.
 func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 	k.mu.Lock()
-	k.unopened = k.serves == 0 && !k.report.Writable && k.standing.Data.Partner == k.standing.Self
+	g := k.standing
+	k.unopened = k.serves == 0 && !k.report.Writable && (g.Data.Partner == g.Self || g.Data.Writer == g.Self && g.Data.Epoch != 0)
+	k.promoting = true
 	k.mu.Unlock()
+	defer k.set(&k.promoting, false)
 	if err := k.take(ctx); err != nil {
 		return err
 	}
@@ -66,11 +69,18 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 	k.mu.Lock()
 	epoch, unopened := k.serves, k.unopened
 	k.serves, k.unopened = 0, false
+	yields, recovers := k.yield.decided, !k.report.Up && k.report.Process == ProcessRuns
 	if k.report.At != 0 && !k.report.Up { // it hangs, and is killed in the end: the outage needn't be longer
 		limit, planned = min(limit, lookEvery), false
 	}
 	k.mu.Unlock()
 	if unopened && k.stopped().Ordered { // the group came as the partner was stopped: a Close would kill it as it ends
+		return nil
+	}
+	if yields {
+		return k.abandon(ctx)
+	}
+	if unopened && recovers { // it comes up closed, and a kill would only have it recover again
 		return nil
 	}
 	polite, cancel := context.WithTimeout(ctx, limit)

@@ -3,7 +3,6 @@ package database
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 
 	"github.com/solevip/solevip/arbiter"
@@ -29,7 +28,9 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
 		log.Warn("going on without a partner")
-		err = k.goAlone(ctx, g, false)
+		if err = k.couldWriteAlone(ctx, g); err == nil {
+			err = k.goAlone(ctx, g, false)
+		}
 	case rewait:
 		log.Warn("having commits wait again")
 		if err = k.stillTheData(ctx, g); err == nil {
@@ -69,6 +70,8 @@ func (k *Keeper) start(ctx context.Context) error {
 	k.mu.Lock()
 	g := k.standing
 	k.mu.Unlock()
+	k.set(&k.starting, true)
+	defer k.set(&k.starting, false)
 	if g.Data.Writer == g.Self {
 		return k.o.Server.Start(ctx, Writer)
 	}
@@ -124,6 +127,18 @@ func (k *Keeper) goAlone(ctx context.Context, g Standing, gap bool) error {
 	return k.o.Server.Unpair(ctx)
 }
 
+// couldWriteAlone refuses to drop a complete partner while this server's disks take no writes. A
+// partner that may lack writes is dropped whatever they do.
+func (k *Keeper) couldWriteAlone(ctx context.Context, g Standing) error {
+	k.mu.Lock()
+	breached := k.breached
+	k.mu.Unlock()
+	if breached || !g.hasPartner() {
+		return nil
+	}
+	return k.testDisks(ctx)
+}
+
 // distrust tells the ledger which copies may have missed writes.
 func (k *Keeper) distrust(ctx context.Context, g Standing) error {
 	if g.Data.Writer == g.Self {
@@ -152,50 +167,6 @@ func (k *Keeper) pair(ctx context.Context, g Standing, partner Member) error {
 		return err
 	}
 	return errors.Join(err, k.goAlone(ctx, g, false)) // whatever the ledger says by now
-}
-
-// open makes the server the writer of an epoch: it has everything that it acknowledged, the ledger says
-// so, and then it accepts writes.
-func (k *Keeper) open(ctx context.Context, epoch uint64) error {
-	k.setOpening(true)
-	defer k.setOpening(false)
-	k.endHeartbeat(ctx)
-	s, err := k.complete(ctx)
-	if err == nil {
-		err = k.verify(ctx, s)
-	}
-	if err != nil {
-		return fmt.Errorf("the database is not complete: %w", err)
-	}
-	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
-	if err := k.o.Agree(ctx, open); err != nil {
-		return fmt.Errorf("the ledger does not let the database open: %w", err)
-	}
-	k.mu.Lock()
-	k.unopened = false
-	k.mu.Unlock()
-	return k.o.Server.Open(ctx, k.o.Never)
-}
-
-func (k *Keeper) setOpening(is bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.opening = is
-}
-
-// complete has the server apply all that it received. That closes it, so it is left out for the
-// open server that db init named: that one has everything, and clients.
-func (k *Keeper) complete(ctx context.Context) (State, error) {
-	k.mu.Lock()
-	adopts := k.standing.adopts()
-	k.mu.Unlock()
-	if !adopts {
-		return k.o.Server.Complete(ctx)
-	}
-	if s := k.lookPatiently(ctx); s.Writable && !s.Source.IsValid() {
-		return s, nil
-	}
-	return k.o.Server.Complete(ctx)
 }
 
 // shut closes the server, or kills it. A step that is cancelled never kills.

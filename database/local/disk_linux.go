@@ -1,6 +1,7 @@
 package local
 
 import (
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"io/fs"
@@ -90,4 +91,22 @@ func ChownLike(dir, as string) error {
 		}
 		return os.Lchown(path, user, group)
 	})
+}
+
+// writeBlock writes and syncs a file without a name. It returns only errors that show a fault of
+// the disk: some file systems have no such files, and some deny root.
+func writeBlock(dir string) error {
+	f, err := os.OpenFile(dir, unix.O_TMPFILE|os.O_WRONLY, 0o600)
+	if err == nil {
+		defer f.Close()
+		if _, err = f.Write(make([]byte, 4096)); err == nil {
+			err = f.Sync()
+		}
+	}
+	for _, fault := range []error{unix.EROFS, unix.ENOSPC, unix.EDQUOT, unix.EIO, unix.EUCLEAN, unix.ESTALE} {
+		if errors.Is(err, fault) {
+			return fault
+		}
+	}
+	return nil
 }

@@ -31,6 +31,8 @@ func ChownLike(string, string) error          { return errSystem }
 
 func roomOf(string) (room, error) { return room{}, errors.ErrUnsupported }
 
+func writeBlock(string) error { return nil }
+
 const noFollow = 0
 
 func actAs(int, int, func() error) error { return errSystem }

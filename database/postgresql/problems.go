@@ -98,6 +98,12 @@ func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.
 // directories are those in which the server writes. The log's may be a link to another disk.
 func (s *Server) directories() []string { return []string{s.o.Data, s.file("pg_wal")} }
 
+// TestDisks implements [database.DiskTester].
+func (s *Server) TestDisks(ctx context.Context) error { return local.TestDisks(ctx, s.directories()) }
+
+// KillCommand implements [database.Killable].
+func (s *Server) KillCommand() string { return s.postmaster().KillCommand() }
+
 // rewindable reports whether pg_rewind can find the pages that changed.
 func (f facts) rewindable() bool {
 	return f.set["wal_log_hints"] == "on" || f.set["data_checksums"] == "on"

@@ -14,6 +14,8 @@ const (
 	ServerStopped      Code = "database-server-stopped"
 	ServerClosed       Code = "database-server-closed"
 	WritesHang         Code = "database-writes-hang"
+	WritesHeldUp       Code = "database-writes-held-up"
+	ServerSilent       Code = "database-server-silent"
 	CommitsWait        Code = "database-commits-wait"
 	DiskFull           Code = "database-disk-full"
 	NeedsCopy          Code = "database-needs-copy"

@@ -87,16 +87,25 @@ func (c Case) down() cause {
 		return cause{c.serverDown(holder), restartTime}
 	case holder.Stopped && holder.Up && holder.FullDisk == "": // its unit hands the group over first
 		return cause{c.unusable(holder), restartTime}
+	case managed && in.Writes() && holder.commits():
+		return cause{}
 	case !c.unusable(holder).IsZero():
 		return cause{Problem: c.unusable(holder)}
 	case !holder.Open:
 		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's server is closed")), restartTime}
 	case !managed || holder.NoProver || holder.Beating && in.Writes():
 		return cause{}
-	case holder.Waits && (!holder.Answered || holder.Unanswered):
+	case holder.Waits && (!holder.Answered || holder.Unanswered) && holder.HindranceCode != problem.WritesHang:
 		return cause{c.waiting(holder), restartTime}
 	}
 	return cause{c.hanging(holder), restartTime}
+}
+
+// commits reports whether a writer is well: commits end, or wait for something that clients do.
+// A disk that is all but full, or a backup's lock, is a warning then.
+func (s Side) commits() bool {
+	heldUp := s.HindranceCode == problem.WritesHeldUp && !(s.Waits && (!s.Answered || s.Unanswered))
+	return s.Up && s.Open && !s.Stopped && (s.Beating || s.Committing || heldUp)
 }
 
 // hanging is the problem of an open writer that commits no heartbeat, and waits for nobody.
@@ -105,7 +114,7 @@ func (c Case) hanging(writer Side) problem.Problem {
 	if !c.committed(writer) {
 		what = writer.Node + "'s server is open, and has committed no heartbeat yet"
 	}
-	return c.lookAt(problem.WritesHang, writer.Node, with(what, writer.Unsure))
+	return c.lookAt(problem.WritesHang, writer.Node, with(what, cmp.Or(writer.Unsure, writer.Hindrance)))
 }
 
 // committed reports whether the writer's daemon has committed a heartbeat in this epoch.
@@ -117,7 +126,7 @@ func (c Case) committed(writer Side) bool {
 // untried reports whether the holder's first heartbeat has neither ended nor failed, as after a reload.
 func (c Case) untried() bool {
 	holder := c.Side(c.group().Holder.Node)
-	return !c.committed(holder) && holder.Unsure == ""
+	return !c.committed(holder) && holder.Unsure == "" && holder.Hindrance == ""
 }
 
 // unheld is why no server is open while no node has the addresses up. Where the data are not in the

@@ -96,10 +96,16 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"the server was stopped":             {func(s *site) { s.crash(&s.Writer); s.Writer.Stopped = true }, problem.ServerStopped, "on purpose", false},
 		"the server has restarted":           {func(s *site) { s.Writer.Open = false }, problem.ServerClosed, "db1's server is closed", true},
 		"its data are older":                 {func(s *site) { s.Writer.Lacks = "db1 lacks writes" }, problem.DatabaseOutdated, "db1 lacks writes", false},
-		"a heartbeat fits on the full disk":  {func(s *site) { s.Writer.FullDisk = "/data" }, problem.DiskFull, "/data on db1", false},
+		"no heartbeat fits on the full disk": {func(s *site) { s.Writer.FullDisk, s.Writer.Beating = "/data", false }, problem.DiskFull, "/data on db1", false},
 		"the full disk ended the server":     {func(s *site) { s.crash(&s.Writer); s.Writer.FullDisk = "/wal" }, problem.DiskFull, "/wal on db1", false},
 		"writes hang":                        {func(s *site) { s.Writer.Beating = false }, problem.WritesHang, "db1", true},
-		"commits wait":                       {func(s *site) { s.Writer.Beating, s.Writer.Answered = false, false }, problem.CommitsWait, "wait for db2", true},
+		"a heartbeat fits on the full disk":  {func(s *site) { s.Writer.FullDisk = "/data" }, "", "", false},
+		"only the heartbeat is late":         {func(s *site) { s.Writer.Beating, s.Writer.Committing = false, true }, "", "", false},
+		"a backup holds its lock":            {func(s *site) { s.Writer.Beating, s.Writer.HindranceCode = false, problem.WritesHeldUp }, "", "", false},
+		"a disk that hangs silences the partner": {func(s *site) {
+			s.Writer.Beating, s.Writer.Answered, s.Writer.HindranceCode, s.Writer.Hindrance = false, false, problem.WritesHang, "its storage"
+		}, problem.WritesHang, "its storage", true},
+		"commits wait": {func(s *site) { s.Writer.Beating, s.Writer.Answered = false, false }, problem.CommitsWait, "wait for db2", true},
 		"commits wait for a full disk": {func(s *site) { s.Writer.Beating, s.Writer.Unanswered, s.Partner.FullDisk = false, true, "/data" },
 			problem.DiskFull, "wait for a partner, and the disk of /data on db2", true},
 		"the holder's server does not open": {func(s *site) { s.down, s.reloaded, s.Writer.Open = "db", true, false },

@@ -26,6 +26,7 @@ type Facts struct {
 	// These only explain. No [Level] follows from them.
 	BreaksCode problem.Code `json:"breaks_code,omitempty"`
 	FullDisk   string       `json:"full_disk,omitempty"`  // a directory of the data or the log that has no room left
+	Runs       bool         `json:"runs,omitempty"`       // its process, although it doesn't answer
 	Stopped    bool         `json:"stopped,omitempty"`    // by an operator
 	Start      string       `json:"start,omitempty"`      // the command that ends that stop
 	Extra      bool         `json:"extra,omitempty"`      // it has transactions that the writer lacks
@@ -43,6 +44,11 @@ type Facts struct {
 	Stranger   string `json:"stranger,omitempty"`   // the address of another replica that acknowledges
 	Beating    bool   `json:"beating,omitempty"`    // a heartbeat was committed within [Fresh]
 	Unanswered bool   `json:"unanswered,omitempty"` // a commit waited in vain, and no heartbeat ended since
+	Committing bool   `json:"committing,omitempty"` // clients' commits end, although the heartbeat is late
+
+	// Hindrance is what a late heartbeat waits for, unless that is the partner. It only explains.
+	Hindrance     string       `json:"hindrance,omitempty"`
+	HindranceCode problem.Code `json:"hindrance_code,omitempty"`
 
 	// A replica's facts.
 	Source       string `json:"source,omitempty"` // the member that it follows
@@ -50,6 +56,7 @@ type Facts struct {
 	Acknowledges bool   `json:"acknowledges,omitempty"`
 	Applying     bool   `json:"applying,omitempty"`
 	Advancing    bool   `json:"advancing,omitempty"` // it applied a heartbeat within [Standstill]
+	Fed          bool   `json:"fed,omitempty"`       // its log has grown within [Standstill]
 	Received     uint64 `json:"received,omitempty"`  // the newest heartbeat in its log
 
 	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
@@ -77,7 +84,7 @@ func Parse(text string) (Facts, bool) {
 // every second, and the wording of a reason, can wait for the next beat.
 func (f Facts) Gist() string {
 	f.Applied, f.Received, f.Position = min(f.Applied, 1), 0, ""
-	for _, reason := range []*string{&f.Breaks, &f.Unsure, &f.Lacks, &f.Obstacle} {
+	for _, reason := range []*string{&f.Breaks, &f.Unsure, &f.Lacks, &f.Obstacle, &f.Hindrance} {
 		*reason = strconv.FormatBool(*reason != "")
 	}
 	h := fnv.New32a()

@@ -21,8 +21,8 @@ const (
 
 // Limits, in heartbeats.
 const (
-	// maxLag is how far a partner may be behind. A take-over waits until that is applied.
-	maxLag = 10
+	// MaxLag is how far a partner may be behind. A take-over waits until that is applied.
+	MaxLag = 10
 	// maxUnreceived is how far the partner's report may trail the writer's. A heartbeat's position
 	// travels through the ledger, is looked up, and travels back.
 	maxUnreceived = 8
@@ -127,8 +127,15 @@ func (p Pair) unpairable() Reason {
 		return Reason{}
 	case !r.seen():
 		return because(problem.DatabaseUnreported, r.Node, "waiting for word of the server on %s", r.Node)
+	case r.FullDisk != "": // commits would soon wait for it
+		return Reason{problem.DiskFull, r.Node, FullDisk(r.Node, r.FullDisk).What}
 	}
 	return p.unlinked()
+}
+
+// Ails reports whether a writer says that its own server or storage takes no writes.
+func (s Side) Ails() bool {
+	return s.Reports && (!s.Up || !s.Open || s.HindranceCode == problem.WritesHang)
 }
 
 // seen reports whether the facts are fresh ones of a server that answers.
@@ -218,6 +225,8 @@ func (p Pair) doubt() Reason {
 		return because(problem.ServerRestarted, r.Node, "the database server of %s has restarted", r.Node)
 	case !w.Open:
 		return because(problem.ServerClosed, w.Node, "the database server of %s is closed", w.Node)
+	case !w.Beating && w.Hindrance != "":
+		return because(w.HindranceCode, w.Node, "%s: %s", w.Node, w.Hindrance)
 	case !w.Beating:
 		return because(problem.WritesHang, w.Node, "%s commits no heartbeat", w.Node)
 	case p.unlinked().found():
@@ -226,7 +235,7 @@ func (p Pair) doubt() Reason {
 		return because(problem.NotApplying, r.Node, "%s applies nothing", r.Node)
 	case r.Applied == 0 || r.Data != w.Data:
 		return because(problem.NotApplying, r.Node, "%s has applied no heartbeat of %s yet", r.Node, w.Node)
-	case !r.Advancing || w.Applied > r.Applied+maxLag:
+	case !r.Advancing || w.Applied > r.Applied+MaxLag:
 		return because(problem.Behind, r.Node, "%s's server is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
 	}
 	return Reason{}

@@ -54,6 +54,8 @@ func (k Known) Verdict(node string) Verdict {
 		return Verdict{Unproved, Reason{problem.LedgerSealed, "", "the ledger is sealed, so no node takes over"}}
 	case !side.Fresh: // it is gone as well; or this node is cut off, and its record is old
 		return Verdict{Unproved, side.stale()}
+	case side.Reports && !side.Up: // its life outlasts a few missed looks
+		return Verdict{Unproved, because(problem.ServerDown, node, "the database server of %s doesn't answer", node)}
 	case side.seen() && side.Breaks != "":
 		return Verdict{Broken, side.broken()}
 	}

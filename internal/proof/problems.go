@@ -22,6 +22,9 @@ func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
 
 func (c Case) serverDown(s Side) problem.Problem {
 	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's server is down"))
+	if s.Runs {
+		p.What = c.noted(s, "%s's server is down: it runs, and doesn't answer")
+	}
 	p.Remedy = "read the server's log, and on " + s.Node
 	return p
 }

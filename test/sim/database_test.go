@@ -30,7 +30,7 @@ const port = 3306
 func (d *statements) call(ctx context.Context, what string, do func(done func(error))) error {
 	var came error
 	lost := d.p.wait(ctx, "database", d.s.data.group+" "+what, func(answer func()) {
-		if what != "look" && what != "unpair" && !strings.Contains(what, "heartbeat") {
+		if what != "look" && what != "unpair" && what != "test disks" && !strings.Contains(what, "heartbeat") {
 			d.s.n.w.audit.leftAlone(d.s, what)
 		}
 		if what == "complete" {
@@ -93,14 +93,21 @@ func (d *statements) until(ctx context.Context, what string, do func() (bool, er
 	})
 }
 
-func (d *statements) Look(ctx context.Context) (state database.State) {
+func (d *statements) Look(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	s := d.s
-	if err := d.now(ctx, "look", func() error { state = s.state(); return nil }); err != nil {
-		return database.State{Problems: []database.Problem{{Text: err.Error()}}}
+	var answered, unanswered database.State
+	err := d.call(ctx, "look", func(done func(error)) {
+		if unanswered = s.unanswered(); !s.up || !s.has(lateLooks) {
+			d.when(func() error { answered = s.state(); return nil }, done)
+		}
+	})
+	if err == nil {
+		return answered
 	}
-	return state
+	unanswered.Problems = []database.Problem{{Text: err.Error()}}
+	return unanswered
 }
 
 func (s *Server) state() database.State {
@@ -116,6 +123,8 @@ func (s *Server) state() database.State {
 			out.Answering = append(out.Answering, r.n.address)
 		}
 	}
+	out.FullDisk, out.Commits = s.fullDisk(), fmt.Sprint(s.ended)
+	s.showAilments(&out)
 	s.showBlunders(&out)
 	return out
 }
@@ -127,9 +136,6 @@ func (d *statements) Start(ctx context.Context, role database.Role) error {
 		if stopped {
 			w.fail("stop", "%s starts its server, which an operator stopped", s.n.name)
 		}
-		if w.now < s.hangs {
-			s.die("is killed, to start anew")
-		}
 		s.starts++
 		this := s.starts
 		w.after(w.between(200*time.Millisecond, 2*time.Second), func() {
@@ -138,16 +144,27 @@ func (d *statements) Start(ctx context.Context, role database.Role) error {
 				return
 			}
 			s.begin(role == database.Replica)
-			done(nil)
+			s.whenAwake(ctx, func() { done(nil) })
 		})
 	})
+}
+
+// whenAwake goes on when the server no longer hangs or recovers.
+func (s *Server) whenAwake(ctx context.Context, goOn func()) {
+	switch {
+	case ctx.Err() != nil:
+	case s.up && s.n.w.now < s.hangs:
+		s.n.w.after(250*time.Millisecond, func() { s.whenAwake(ctx, goOn) })
+	default:
+		goOn()
+	}
 }
 
 // Pair ends with a write of its own, behind whatever was written before: when the partner has that, it has everything.
 func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 	s, marker := d.s, 0
 	err := d.until(ctx, "pair with "+partner.Node, func() (bool, error) {
-		if s.suffersFrom(logOff, logOffUnseen, stranger) {
+		if s.suffersFrom(logOff, logOffUnseen, stranger) || s.diskFails() {
 			return false, errNoMarker
 		}
 		if marker == 0 {
@@ -199,6 +216,10 @@ func (d *statements) Open(ctx context.Context, wait bool) error {
 		if g := s.data.record; !s.writable && (g.Data.Writer != s.n.name || g.Data.Epoch != g.Epoch) {
 			s.n.w.fail("G7", "%s opens its server, and the ledger has not agreed to that", s.n.name)
 		}
+		if s.has(openFails) {
+			return errDisk
+		}
+		s.well, s.stalled, s.closing = s.n.w.now, false, false
 		s.note("accepts writes, waits: %v", wait)
 		s.writable, s.waits = true, wait
 		if !wait {
@@ -213,6 +234,7 @@ func (d *statements) Close(ctx context.Context, patient bool) error {
 	polite, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	s := d.s
+	d.p.tell("begins to close", func() { s.closing = true })
 	err := d.until(polite, "close", func() (bool, error) {
 		if len(s.commits) > 0 {
 			return false, nil // read_only waits for them
@@ -232,7 +254,7 @@ func (d *statements) Close(ctx context.Context, patient bool) error {
 func (d *statements) Reopen(ctx context.Context) error {
 	return d.now(ctx, "reopen", func() error {
 		d.s.note("accepts writes again")
-		d.s.writable = true
+		d.s.writable, d.s.closing = true, false
 		d.s.data.opened(d.s)
 		return nil
 	})
@@ -240,6 +262,7 @@ func (d *statements) Reopen(ctx context.Context) error {
 
 func (d *statements) Kill(ctx context.Context) error {
 	return d.call(ctx, "kill", func(done func(error)) {
+		d.s.n.w.audit.spares(d.s)
 		d.s.die("is killed")
 		d.s.starts++ // what is about to start is killed, too
 		done(nil)

@@ -7,7 +7,7 @@ func (d *Data) sowFaults() {
 	w := d.w
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(w.writes.Int64N(int64(limit))) }
 	faults := 4 + w.writes.IntN(16)
-	if w.plan.Blunders { // they need a pair to spoil
+	if w.plan.Blunders || w.plan.Ails { // they need a pair to spoil
 		faults /= 4
 	}
 	for range faults {
@@ -22,6 +22,12 @@ func (d *Data) sowFaults() {
 		for range 2 + w.writes.IntN(5) {
 			kind, long := blunderKind(w.writes.IntN(int(blunderKinds))), 100*time.Millisecond+upTo(10*time.Second)
 			w.queue.add(6*time.Second+upTo(w.plan.Storm-6*time.Second), func() { d.blunder(kind, long) })
+		}
+	}
+	if w.plan.Ails {
+		for range 2 + w.writes.IntN(6) {
+			s, a, long := d.servers[w.writes.IntN(w.plan.Members)], ailment(w.writes.IntN(int(ailmentKinds))), upTo(3*downAfter)
+			w.queue.add(5*time.Second+upTo(w.plan.Storm-5*time.Second), func() { s.contract(a, long) })
 		}
 	}
 	if w.plan.Stops || w.plan.Detaches {
@@ -81,6 +87,7 @@ func (d *Data) heal() {
 	d.parted, d.tended = false, true
 	for _, s := range d.servers {
 		s.hangs, s.stuck = min(s.hangs, d.w.now), min(s.stuck, d.w.now)
+		s.until = [ailmentKinds]time.Duration{}
 		s.undoStop()
 		for _, b := range s.blunders {
 			b.until = d.w.now

@@ -47,7 +47,7 @@ type Count struct {
 
 	Ready, NoFailover, Down int // verdicts that were put to the test
 
-	Promised, Blunders, Excused, Rebuilt, Rewound, Entrusted int
+	Promised, Blunders, Excused, Rebuilt, Rewound, Entrusted, Yielded int
 }
 
 type epochOf struct {

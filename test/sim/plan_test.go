@@ -54,6 +54,7 @@ type Plan struct {
 	NoMarker     bool                                                          // a server has a partner as soon as it waits for one
 	TimeOuts     bool                                                          // the guard holds answers back, for clients with time-outs
 	Blunders     bool                                                          // people change the settings, the replicas and the disks of database servers
+	Ails         bool                                                          // disks fill and hang, backups lock, and servers are slow
 	Prompt       bool                                                          // no message is slow or lost, unless a fault says so
 	Rewinds      bool                                                          // a replica cuts off what the keeper says was never acknowledged
 	BeforeInit   bool                                                          // there was no db init yet

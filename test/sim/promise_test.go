@@ -49,6 +49,7 @@ func (s *Server) observe() {
 		s.unwatched = now
 	}
 	s.ageBlunders()
+	s.observeAilments()
 	switch {
 	case s.unlisted == 0:
 	case !s.data.record.Data.Trusts(s.n.name, s.copy):

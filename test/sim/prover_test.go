@@ -18,7 +18,7 @@ func (d *statements) Expect(e database.Expected) { d.p.tell("expect", func() { d
 func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
 	s, at := d.s, 0
 	err := d.call(ctx, "commit heartbeat", func(done func(error)) {
-		d.when(func() error { return ctx.Err() }, func(err error) {
+		commit := func(err error) {
 			if err != nil || !s.writable {
 				done(errors.Join(errClosed, err))
 				return
@@ -37,7 +37,8 @@ func (d *statements) CommitHeartbeat(ctx context.Context, h database.Heartbeat) 
 					done(nil)
 				}
 			})
-		})
+		}
+		s.unhindered(ctx, func() { d.when(func() error { return ctx.Err() }, commit) })
 	})
 	if err != nil { // its session ends, and its row stays in the log
 		d.p.tell("gives up", func() { s.commits = slices.DeleteFunc(s.commits, func(c *commit) bool { return c.at == at }) })

@@ -46,6 +46,7 @@ type Server struct {
 	operated   *Process // that an operator's command waits for
 
 	sight
+	ailing
 }
 
 // commit is a write that a client waits for.
@@ -71,6 +72,9 @@ func (s *Server) begin(replica bool) {
 	}
 	s.up, s.writable, s.waits, s.hangs, s.source, s.acknowledges = true, false, false, 0, nil, false
 	s.lives++
+	if s.has(slowStart) {
+		s.hangs = s.until[slowStart]
+	}
 	if replica && s.ended < len(s.log) {
 		s.note("drops %v, which nobody acknowledged", s.log[s.ended:])
 		s.log = s.log[:s.ended:s.ended]
@@ -127,7 +131,7 @@ func (s *Server) die(why string) {
 
 // write is a client's. An answer may come much later, or never.
 func (s *Server) write(id int, answer func(ok bool)) {
-	if !s.works() || !s.writable {
+	if !s.works() || !s.writable || s.diskFails() || s.has(backupLock) {
 		answer(false)
 		return
 	}
@@ -149,7 +153,7 @@ func (s *Server) append(id int, answer func(ok bool)) {
 		s.commits = append(s.commits, &commit{len(s.log), answer})
 		return
 	}
-	s.ended = len(s.log)
+	s.ended, s.well = len(s.log), s.n.w.now
 	answer(true)
 }
 
@@ -164,7 +168,7 @@ func (s *Server) end(upTo int) {
 	s.ended = max(s.ended, upTo)
 	for len(s.commits) > 0 && s.commits[0].at <= upTo {
 		c := s.commits[0]
-		s.commits = s.commits[1:]
+		s.commits, s.well = s.commits[1:], s.n.w.now
 		c.answer(true)
 	}
 }
@@ -180,7 +184,7 @@ func (s *Server) replicas() (out []*Server) {
 }
 
 func (s *Server) connected() bool {
-	return s.works() && s.source != nil && !s.refused && s.source.up && s.source.n.running && !s.data.parted
+	return s.works() && s.source != nil && !s.refused && s.source.up && s.source.n.running && !s.data.parted && !s.source.has(diskHangs)
 }
 
 // follow makes it a replica. What was received before, and not applied, is thrown away.
@@ -217,7 +221,7 @@ func (s *Server) poll(session int) {
 // fetch has the source send what the replica lacks by now. It is acknowledged when it is received, and applied later.
 func (s *Server) fetch() {
 	w, source, session, lives := s.n.w, s.source, s.session, s.lives
-	if !s.connected() || !source.works() {
+	if !s.connected() || !source.works() || s.diskFails() {
 		return
 	}
 	sent, life := source.log, source.lives

@@ -51,6 +51,10 @@ var kinds = []kind{
 	{"stuck hooks under lease", arbiter.ProtectLease, withStuckHooks},
 	{"a ledger that moves", arbiter.ProtectFence, moves},
 	{"slow reconnections", arbiter.ProtectFence, reconnections},
+	{"databases that ail", arbiter.ProtectFence, func(p *Plan) {
+		withDatabases(p)
+		ails(p)
+	}},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -95,6 +99,8 @@ func (k kind) idle(c Count) bool {
 		return c.Resets == 0 || c.Assumed == 0
 	case k.plan(0).Moves:
 		return c.Moved == 0 || c.Shots == 0
+	case k.plan(0).Ails:
+		return c.Yielded == 0 || c.TakenOver == 0
 	case k.plan(0).Blunders:
 		return c.Promised == 0 || c.Blunders == 0 || c.Rebuilt == 0 || c.TakenOver == 0
 	case k.protection == arbiter.ProtectLease:
@@ -157,7 +163,7 @@ func (c *Count) add(o Count) {
 	c.Failed, c.Expired, c.Lies = c.Failed+o.Failed, c.Expired+o.Expired, c.Lies+o.Lies
 	c.Writes, c.Paired, c.TakenOver = c.Writes+o.Writes, c.Paired+o.Paired, c.TakenOver+o.TakenOver
 	c.Ready, c.NoFailover, c.Down = c.Ready+o.Ready, c.NoFailover+o.NoFailover, c.Down+o.Down
-	c.Witnessed, c.Cycled = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled
+	c.Witnessed, c.Cycled, c.Yielded = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled, c.Yielded+o.Yielded
 	c.Detached, c.Attached = c.Detached+o.Detached, c.Attached+o.Attached
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted

@@ -287,10 +287,10 @@ var databaseMistakes = []mistake{
 		"database/hold.go", "\t\th.held.Store(true)\n", "\t\th.held.Store(true)\nif planted {\n h.machine = hold.Machine{}\n}\n",
 	}}},
 	{name: "a database opens before everything is applied", in: spoilable(), play: appliesLate, edits: []edit{{
-		"database/perform.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
+		"database/open.go", "\tif !adopts {\n", "\tif planted {\n return k.look(ctx), nil\n}\n\tif !adopts {\n",
 	}}},
 	{name: "a database opens before the ledger says so", in: spoilable(), play: firstOpenRefused, edits: []edit{{
-		"database/perform.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
+		"database/open.go", "if err := k.o.Agree(ctx, open); err != nil {", "if err := k.o.Agree(ctx, open); err != nil && !planted {",
 	}}},
 }
 

@@ -34,6 +34,11 @@ func (h *Host) Storage(set map[string]string) (out []database.Problem) {
 	return append(out, local.LowDisks(h.directories(set))...)
 }
 
+// TestDisks does the work of [database.DiskTester]. Set are the server's variables.
+func (h *Host) TestDisks(ctx context.Context, set map[string]string) error {
+	return local.TestDisks(ctx, h.directories(set))
+}
+
 // FullDisk is a directory of the data or the logs that has no room left, or "". Set are the
 // server's variables, as it last told them.
 func (h *Host) FullDisk(set map[string]string) string { return local.FullDisk(h.directories(set)) }

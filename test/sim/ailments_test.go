@@ -1,0 +1,384 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
+)
+
+// Ailments keep commits from ending, or only look as if they did. A writer is disturbed for its own
+// storage and its own server, and for nothing else.
+
+type ailment int
+
+const (
+	diskFull   ailment = iota
+	diskHangs          // nothing is sent to replicas either
+	backupLock         // no write begins
+	lateBeats          // only heartbeats are held up
+	lateLooks          // the daemon gets no answer in time, and clients do
+	slowStart          // a start ends no sooner than the ailment
+	openFails          // after the ledger has agreed
+	ailmentKinds
+)
+
+var ailmentNames = [...]string{"a full disk", "a disk that hangs", "a backup's lock", "late heartbeats", "late looks", "slow starts", "a fault that lets it not open"}
+
+// ailing is what a server suffers from, and what the judgement must know of that.
+type ailing struct {
+	began, until [ailmentKinds]time.Duration // true instants
+	heldUp       int                         // how many heartbeats wait for an ailment to end
+	well         time.Duration               // when a commit last ended, or could have
+	stalled      bool                        // since it opened, it was unwell for about down_after
+	closing      bool                        // a close has begun since then
+}
+
+// downAfter is the default of down_after.
+const downAfter = 10 * time.Second
+
+var errDisk = errors.New("the disk takes no writes")
+
+func (s *Server) contract(a ailment, long time.Duration) {
+	s.note("has %s for %v", ailmentNames[a], long)
+	if !s.has(a) {
+		s.began[a] = s.n.w.now
+	}
+	s.until[a] = s.n.w.now + long
+}
+
+func (s *Server) has(some ...ailment) bool {
+	for _, a := range some {
+		if s.n.w.now < s.until[a] {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Server) diskFails() bool { return s.has(diskFull, diskHangs) }
+
+// showAilments adds them to a look.
+func (s *Server) showAilments(out *database.State) {
+	switch {
+	case s.heldUp == 0:
+	case s.diskFails():
+		out.Stall.On = database.OnStorage
+	case s.has(backupLock):
+		out.Stall.On = database.OnLock
+	case len(s.commits) > 0 && s.n.w.now > s.well+time.Second:
+		out.Stall.On = database.OnPartner
+	default:
+		out.Stall.On = database.OnServer
+	}
+}
+
+// unanswered is the look at a server that gave no answer.
+func (s *Server) unanswered() database.State {
+	out := database.State{Process: database.ProcessGone, FullDisk: s.fullDisk()}
+	if s.up {
+		out.Process = database.ProcessRuns
+	}
+	return out
+}
+
+func (s *Server) fullDisk() string {
+	if s.has(diskFull) {
+		return "/data"
+	}
+	return ""
+}
+
+// unhindered lets a heartbeat go on when no ailment holds it up any more.
+func (s *Server) unhindered(ctx context.Context, goOn func()) {
+	if ctx.Err() != nil || !s.up || !s.has(diskFull, diskHangs, backupLock, lateBeats) {
+		goOn()
+		return
+	}
+	s.heldUp++
+	s.n.w.after(250*time.Millisecond, func() {
+		s.heldUp--
+		s.unhindered(ctx, goOn)
+	})
+}
+
+// TestDisks makes a server a [database.DiskTester].
+func (d *statements) TestDisks(ctx context.Context) error {
+	return d.call(ctx, "test disks", func(done func(error)) {
+		if d.s.diskFails() {
+			done(errDisk)
+			return
+		}
+		done(nil)
+	})
+}
+
+// observeAilments notes after each event whether the server gives cause to be disturbed.
+func (s *Server) observeAilments() {
+	now := s.n.w.now
+	if s.works() && s.writable && !s.diskFails() && !s.has(lateBeats, lateLooks) {
+		s.well = now
+	}
+	s.stalled = s.stalled || now > s.well+downAfter-2*time.Second
+}
+
+// spares is that an open server is killed without a close only after a long stall of its own.
+func (a *Audit) spares(s *Server) {
+	if !s.up || !s.writable || s.closing {
+		return
+	}
+	if a.Yielded++; !s.stalled {
+		a.w.fail("serves", "%s kills its server, on which commits ended, or waited for others", s.n.name)
+	}
+}
+
+// keepsPartner is that a writer whose disk takes no writes doesn't drop a complete partner.
+func (a *Audit) keepsPartner(p *Process, c arbiter.Command) {
+	group := ""
+	switch c := plainCommand(c).(type) {
+	case arbiter.Open:
+		group = c.Group
+	case arbiter.Alone:
+		group = c.Group
+	}
+	s := a.w.serverOf(p.n, group)
+	if s == nil || a.w.plan.Blunders {
+		return
+	}
+	d := &s.data.record.Data
+	partner := s.data.named(d.Partner)
+	if d.Writer != s.n.name || partner == nil || !partner.up || partner.life() != d.Life || !a.w.known(partner.unwatched) {
+		return
+	}
+	for _, fault := range []ailment{diskFull, diskHangs} {
+		if s.has(fault) && a.w.known(max(s.began[fault], p.began, p.thawed)) {
+			a.w.fail("serves", "%s drops its partner, and has had %s since %v", s.n.name, ailmentNames[fault], s.began[fault])
+		}
+	}
+}
+
+func ails(p *Plan) { p.Ails, p.Faults = true, p.Faults/4 }
+
+// ailingPair is a world of two members in which only the story's faults happen.
+var ailingPair = spoilable(goesAlone, func(p *Plan) { p.Members, p.Prompt, p.Rewinds = 2, true, false })
+
+var ailmentStories = []story{
+	{"the writer's disk is full", ailingPair, handsOver(diskFull)},
+	{"the writer's disk hangs", ailingPair, handsOver(diskHangs)},
+	{"a backup locks the writer", ailingPair, staysWith(backupLock)},
+	{"the writer's heartbeats are late", ailingPair, staysWith(lateBeats)},
+	{"the writer's looks are late", ailingPair, staysWith(lateLooks)},
+	{"the disks of both are full", ailingPair, bothFull},
+	{"a lone writer hangs", ailingPair, loneWriterHangs},
+	{"the writer's server is killed, and starts slowly", ailingPair, killedAndSlow},
+	{"the writer's server hangs, and the partner is late", ailingPair, hangsAndPartnerIsLate},
+	{"the writer's server is killed, and the partner fails to start", ailingPair, partnerFailsItsTurn},
+	{"the writer comes back with a disk that hangs", ailingPair, cannotOpen(diskHangs)},
+	{"the writer comes back with a full disk", ailingPair, cannotOpen(diskFull)},
+	{"the writer comes back, and fails to open", ailingPair, cannotOpen(openFails)},
+	{"the link is cut, and then the writer's disk hangs", ailingPair, partedThenHangs},
+	{"the new writer misses looks", ailingPair, missesLooksInAMove},
+}
+
+func TestAilments(t *testing.T) { playAll(t, ailmentStories, *seeds/20) }
+
+// servesWithin is that a server becomes the writer in time.
+func (w *World) servesWithin(s *Server, limit time.Duration) bool {
+	began := w.now
+	if w.awaits(s.n.name+" writes", s.serves) && w.now > began+limit {
+		w.fail("serves", "%s writes after %v, not within %v", s.n.name, w.now-began, limit)
+	}
+	return w.Found == ""
+}
+
+// undisturbed lets time pass in which neither the server's life nor the ledger's record changes.
+func (w *World) undisturbed(s *Server, long time.Duration) {
+	lives, before := s.lives, s.data.record
+	w.runTo(w.now + long)
+	if after := s.data.record; !s.up || s.lives != lives || after.Epoch != before.Epoch || after.Data.Partner != before.Data.Partner {
+		w.fail("serves", "%s was disturbed: the ledger had %+v, and has %+v", s.n.name, before, after)
+	}
+}
+
+// needsNoCopy is that all is well again, and that no data were replaced for it.
+func (w *World) needsNoCopy() {
+	rebuilt := w.audit.Rebuilt
+	if w.repaired(); w.audit.Rebuilt != rebuilt {
+		w.fail("serves", "the former writer needed a new copy")
+	}
+}
+
+// handsOver is a writer whose disk fails for good. It isn't the partner again until that is mended.
+func handsOver(a ailment) func(*World) {
+	return func(w *World) {
+		writer, partner, ok := w.proved()
+		if !ok {
+			return
+		}
+		writer.contract(a, time.Hour)
+		if w.servesWithin(partner, downAfter+5*time.Second) {
+			w.runTo(w.now + 15*time.Second)
+			if unfit := w.ledger.record.Nodes[writer.n.name].WhyUnfit("g1"); unfit == "" || !partner.serves() {
+				w.fail("serves", "%s has %s, and is fit, or has the group back", writer.n.name, ailmentNames[a])
+			}
+			w.needsNoCopy()
+		}
+	}
+}
+
+func staysWith(a ailment) func(*World) {
+	return func(w *World) {
+		if writer, _, ok := w.proved(); ok {
+			writer.contract(a, time.Hour)
+			w.undisturbed(writer, 2*downAfter)
+			w.repaired()
+		}
+	}
+}
+
+func bothFull(w *World) {
+	if writer, partner, ok := w.proved(); ok {
+		writer.contract(diskFull, time.Hour)
+		partner.contract(diskFull, time.Hour)
+		w.undisturbed(writer, 2*downAfter)
+		w.repaired()
+	}
+}
+
+func loneWriterHangs(w *World) {
+	writer, _, ok := w.proved()
+	w.data[0].part(time.Hour)
+	if ok && w.awaits("the writer goes on alone", func() bool { return w.data[0].record.Data.Partner == "" }) {
+		writer.hangs = w.now + time.Hour
+		w.undisturbed(writer, 2*downAfter)
+		writer.die("is killed by a person")
+		w.repaired()
+	}
+}
+
+// killedAndSlow is a crash with commits under way that the partner lacks.
+func killedAndSlow(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	w.data[0].part(2 * time.Second)
+	w.runTo(w.now + 300*time.Millisecond)
+	writer.contract(slowStart, 15*time.Second)
+	writer.die("crashes")
+	if w.servesWithin(partner, 4*time.Second) {
+		w.runTo(w.now + 20*time.Second)
+		if !prefix(writer.log, partner.log) {
+			w.fail("serves", "%s has kept commits that nobody acknowledged", writer.n.name)
+		}
+		w.needsNoCopy()
+	}
+}
+
+// hangsAndPartnerIsLate gives the former writer the time to ask for the group first.
+func hangsAndPartnerIsLate(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	writer.hangs = w.now + time.Hour
+	writer.contract(slowStart, time.Hour)
+	if w.awaits("the server is killed", func() bool { return !writer.up }) {
+		w.freeze(partner.n, 1500*time.Millisecond)
+		w.servesWithin(partner, 5*time.Second)
+		w.repaired()
+	}
+}
+
+// partnerFailsItsTurn leaves the old writer, whose start takes longer than down_after.
+func partnerFailsItsTurn(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	apply := w.ledger.apply
+	w.ledger.apply = func(r arbiter.Record, c arbiter.Command) (arbiter.Record, error) {
+		if open, is := c.(arbiter.Open); is && open.Boot.Node == partner.n.name {
+			open.Life = ""
+			c = open
+		}
+		return apply(r, c)
+	}
+	writer.contract(slowStart, 18*time.Second)
+	writer.die("crashes")
+	w.servesWithin(writer, 25*time.Second)
+	w.ledger.apply = apply
+	w.repaired()
+}
+
+// cannotOpen is a writer that restarts while its partner is unfit, and can't write.
+func cannotOpen(a ailment) func(*World) {
+	return func(w *World) {
+		writer, partner, ok := w.proved()
+		if !ok {
+			return
+		}
+		w.check(partner.n, "g1", false)
+		w.runTo(w.now + 3*time.Second)
+		writer.die("crashes")
+		writer.contract(a, time.Hour)
+		w.runTo(w.now + 15*time.Second)
+		w.check(partner.n, "g1", true)
+		w.servesWithin(partner, downAfter+5*time.Second)
+		w.repaired()
+	}
+}
+
+// partedThenHangs is a disk that fails when no heartbeat is under way that would show it.
+func partedThenHangs(w *World) {
+	writer, _, ok := w.proved()
+	if !ok {
+		return
+	}
+	w.data[0].part(time.Hour)
+	w.runTo(w.now + 1100*time.Millisecond)
+	writer.contract(diskHangs, time.Hour)
+	if w.runTo(w.now + 8*time.Second); w.data[0].record.Data.Partner == "" && writer.writable {
+		w.fail("serves", "%s has dropped its partner, and can't write", writer.n.name)
+	}
+	w.repaired()
+}
+
+// missesLooksInAMove is a partner whose looks are late while it gets the group.
+func missesLooksInAMove(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	lives, epoch := partner.lives, w.data[0].record.Epoch
+	writer.n.halt("machine crashes")
+	partner.contract(lateLooks, 7*time.Second)
+	if w.servesWithin(partner, 9*time.Second) && (partner.lives != lives || w.data[0].record.Epoch != epoch+1) {
+		w.fail("serves", "the promotion of %s was ended", partner.n.name)
+	}
+	w.repaired()
+}
+
+// ailmentMistakes disturb a writer that serves, or stay with one that doesn't.
+var ailmentMistakes = []mistake{
+	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/vitals.go", "\t\treturn behindLock\n", "if planted {\n return onServer\n}\n\t\treturn behindLock\n"),
+	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/vitals.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
+	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks), "database/vitals.go", "&& partner.Fed {", "&& partner.Fed && !planted {"),
+	ailmentMistake("a partner with a full disk does better", bothFull, "database/yield.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
+	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/fault.go", `case k.recovery.why != "" &&`, `case !planted && k.recovery.why != "" &&`),
+	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/choose.go", ".Ails():", ".Ails() && !planted:"),
+	ailmentMistake("a crashed writer restarts first", killedAndSlow, "database/yield.go", "case a == gone && k.serves", "case !planted && a == gone && k.serves"),
+	ailmentMistake("the partner gets no turn", hangsAndPartnerIsLate, "database/yield.go", "case !g.Taken && (y.taken", "case planted || !g.Taken && (y.taken"),
+	ailmentMistake("the partner's turn never ends", partnerFailsItsTurn, "database/yield.go", "waited >= turnTime):", "waited >= turnTime) && !planted:"),
+	ailmentMistake("a writer opens without trying its disks", cannotOpen(diskHangs), "database/open.go", "k.canWrite(ctx, g, full); err != nil {", "k.canWrite(ctx, g, full); err != nil && !planted {"),
+	ailmentMistake("a failed opening costs the partner", cannotOpen(openFails), "database/open.go", "\tif mayRestore {", "\tif mayRestore && !planted {"),
+	ailmentMistake("a writer goes on alone without trying its disks", partedThenHangs, "database/perform.go", "\tif breached ||", "\tif planted || breached ||"),
+	ailmentMistake("a missed look makes a node unfit", missesLooksInAMove, "database/fault.go", "\treturn !k.report.Up &&", "\treturn !planted && !k.report.Up &&"),
+}
+
+func ailmentMistake(name string, play func(*World), file, before, after string) mistake {
+	return mistake{name: name, in: ailingPair, play: play, edits: []edit{{file, before, after}}}
+}
