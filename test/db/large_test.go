@@ -64,16 +64,25 @@ func (b *bed) fill(node string) {
 			FROM stock.digits a, stock.digits b, stock.digits c, stock.digits d) ids ORDER BY id`, text, first))
 	}
 	defer b.timed("filled")()
-	_, err := b.RunOn(b.t.Context(), node, slices.Concat([]string{private + "/server", "start"}, b.engine.aloneOptions(), options)...)
-	b.must(err)
-	b.must(b.up(node))
-	_, err = b.do(node, append(statements, "COMMIT")...)
-	b.must(err)
-	_, err = b.RunOn(b.t.Context(), node, private+"/server", "stop")
-	b.must(err)
+	b.runAlone(node, options, append(statements, "COMMIT"))
+	if _, is := b.engine.(postgreSQL); is {
+		b.runAlone(node, nil, nil) // it can't start as a standby after a run with wal_level = minimal
+	}
 	if has := sizeOf(b.file(node, "data")); has < b.size {
 		b.t.Fatalf("%s has %d bytes of data, want %d", node, has, b.size)
 	}
+}
+
+// runAlone starts a server for its administrator alone, types statements, and stops it.
+func (b *bed) runAlone(node string, options, statements []string) {
+	b.t.Helper()
+	_, err := b.RunOn(b.t.Context(), node, slices.Concat([]string{private + "/server", "start"}, b.engine.aloneOptions(), options)...)
+	b.must(err)
+	b.must(b.up(node))
+	_, err = b.do(node, statements...)
+	b.must(err)
+	_, err = b.RunOn(b.t.Context(), node, private+"/server", "stop")
+	b.must(err)
 }
 
 // timed returns a function that logs the time since now. With large data the table has it, too.
