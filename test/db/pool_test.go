@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// connectionLimit is the setting of MariaDB and MySQL in production. PostgreSQL keeps its default.
+	// connectionLimit is the setting of all three kinds of server in production.
 	connectionLimit = "\nmax_connections = 50"
 	// A greedy client gives up one connection at each turn, and takes all that are free a moment later.
 	// Only in that moment can another client get in.
@@ -78,18 +78,20 @@ func (b *bed) useUpConnections(node string) {
 	}
 	b.t.Cleanup(func() { p.stop(); p.done.Wait(); release(len(held)); db.Close() })
 	p.repeat("the greedy client of "+node, greedyTurn-greedyMoment, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, b.answer)
-		defer cancel()
 		release(min(1, len(held)))
 		time.Sleep(greedyMoment)
 		for {
-			conn, err := db.Conn(ctx)
+			login, cancel := context.WithTimeout(ctx, b.answer)
+			conn, err := db.Conn(login)
+			cancel()
 			if isCrowded(err) {
 				p.count(map[bool]achievement{true: writerRefused, false: partnerRefused}[b.lastWriter() == node])
 				return nil
 			}
-			if err != nil {
+			if b.engine.refuses(err) || !b.Powered(node) {
 				release(len(held)) // they ended with the server
+			}
+			if err != nil {
 				return err
 			}
 			held = append(held, conn)

@@ -80,6 +80,8 @@ tmp=$(mktemp -d /tmp/sdbXXXXXX)
 chown "$1" "$tmp"
 cd /
 setpriv --reuid="$1" --regid="$1" --init-groups "$2/initdb" -D "$tmp/data" -U postgres --auth=trust --no-sync --wal-segsize=1 >/dev/null
+# A standby can't have fewer connections than the last run had.
+setpriv --reuid="$1" --regid="$1" --init-groups "$2/postgres" --single -D "$tmp/data" -c fsync=off -c max_connections=50 postgres </dev/null >/dev/null
 cp -r "$tmp/data" "$0"
 rm -r "$tmp"`
 	out, err := exec.Command("sh", "-c", script, dir, postgres.Owner(), p.programs()).CombinedOutput()
@@ -159,7 +161,7 @@ archive_command = 'test -f /srv/archive/%f || { cp %p /srv/archive/%f.part && mv
 restore_command = 'cp /srv/archive/%f %p 2>/dev/null'`
 	}
 	if o.production {
-		settings += pgBackRestSettings
+		settings += connectionLimit + pgBackRestSettings
 	}
 	if o.size > 0 {
 		settings += "\nshared_buffers = 256MB\nmax_wal_size = 1GB"
