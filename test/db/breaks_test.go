@@ -122,5 +122,8 @@ func applierIsBlocked(b *bed, writer, partner string) {
 func (b *bed) hasAll(node string) {
 	b.t.Helper()
 	acks := b.acked()
-	b.await(node+" has every acknowledged write", func() bool { return len(b.rows(node).lost(acks)) == 0 })
+	b.await(node+" has every acknowledged write", func() bool {
+		time.Sleep(50 * time.Millisecond) // to read all rows keeps the server from applying
+		return len(b.rows(node).lost(acks)) == 0
+	})
 }

@@ -150,11 +150,13 @@ func (b *bed) startProduction() {
 	b.takeBaseBackup(writer)
 	for _, node := range b.servers {
 		p.repeat("the backups of "+node, retryPause, func(ctx context.Context) error { return b.backUpOnce(ctx, node) })
-		b.useUpConnections(node)
 	}
 	p.tools.restore(b, appHost)
 	p.tools.follow(b, appHost)
 	b.hasAll(appHost)
+	for _, node := range b.servers {
+		b.useUpConnections(node)
+	}
 	b.achieves(nil, writerRefused, partnerRefused)
 	p.archived = sizeOf(filepath.Join(p.dir, "archive"))
 	b.must(b.by.paired(b))
