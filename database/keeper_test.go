@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -244,6 +245,23 @@ func TestAPairThatFailsLeavesNobodyWaiting(t *testing.T) {
 		b.server.fails["pair"] = errHangs
 		b.Inherit(3)
 		want(t, b.after(pairWithin+500*time.Millisecond), "server: pair with db2", "ledger: alone", "server: unpair")
+	})
+}
+
+func TestAWaitThatIsNotInForceYetStaysSetWhileThePartnerAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := serving
+		g.Data.Partner, g.Data.Life = "", ""
+		b := newBench(t, 5*time.Second, open, g)
+		b.server.fails["pair"] = ErrNotInForce
+		b.Inherit(3)
+		if got := slices.Compact(b.after(time.Minute)); !slices.Equal(got, []string{"server: pair with db2"}) {
+			t.Fatalf("during the checkpoint: %q", got)
+		}
+		b.server.mu.Lock()
+		b.server.state.Answering = nil
+		b.server.mu.Unlock()
+		want(t, b.after(lookEvery+lookEvery/2), "ledger: alone", "server: unpair")
 	})
 }
 

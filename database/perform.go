@@ -92,7 +92,8 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 	if what == follow {
 		k.report.Extra = extra
 	}
-	k.memory.ended(now, what, err != nil)
+	// A wait that is set may begin at any moment, so no pause may keep the keeper from ending it.
+	k.memory.ended(now, what, err != nil && !(what == pair && errors.Is(err, ErrNotInForce)))
 	if what.isChore() { // its problem stays in the status
 		if err != nil && !errors.Is(err, context.Canceled) {
 			log.Warn("database step failed", "step", what.String(), "error", err)
@@ -163,7 +164,7 @@ func (k *Keeper) pair(ctx context.Context, g Standing, partner Member) error {
 	if err == nil {
 		err = k.o.Agree(ctx, arbiter.Pair{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Partner: partner.Node, Life: partner.Life, Seen: g.Data.Serial})
 	}
-	if err == nil || k.o.Never {
+	if err == nil || k.o.Never || errors.Is(err, ErrNotInForce) && g.Data.Partner == "" {
 		return err
 	}
 	return errors.Join(err, k.goAlone(ctx, g, false)) // whatever the ledger says by now

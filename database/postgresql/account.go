@@ -36,7 +36,7 @@ func (c *session) password(ctx context.Context) (string, error) {
 }
 
 func (s *Server) password(ctx context.Context) (string, error) {
-	c, err := s.session(ctx)
+	c, err := s.take(ctx, s.watch)
 	if err != nil {
 		return "", err
 	}

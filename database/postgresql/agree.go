@@ -18,7 +18,7 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	if err != nil {
 		return err
 	}
-	defer there.drop()
+	defer there.Close()
 	const system = "SELECT system_identifier AS id, pg_is_in_recovery() AS standby FROM pg_control_system()"
 	here, err := c.row(ctx, system)
 	if err != nil {

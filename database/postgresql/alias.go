@@ -85,19 +85,10 @@ func (s *Server) demandOf(ctx context.Context, source netip.AddrPort, life, who 
 
 // onWriter asks over a connection that is kept.
 func (s *Server) onWriter(ctx context.Context, source netip.AddrPort, ask func(there *session) error) error {
-	if s.nameCheck.last().source != source {
-		drain(s.upstream)
-	}
-	there, err := s.take(ctx, s.upstream, func() (*session, error) {
-		password, err := s.password(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return login(ctx, password, database.Peer{Node: "the writer", Address: source})
-	})
+	there, err := s.visit(ctx, "", database.Peer{Node: "the writer", Address: source})
 	if err != nil {
 		return err
 	}
-	defer there.keepIn(s.upstream)
+	defer there.Close()
 	return ask(there)
 }

@@ -100,12 +100,12 @@ func (s *Server) receptions(ctx context.Context, members []database.Peer) ([]rec
 	var asking sync.WaitGroup
 	for i, m := range members {
 		asking.Go(func() {
-			there, err := login(ctx, password, m)
+			there, err := s.visit(ctx, password, m)
 			if err != nil {
 				out[i].known = errors.Is(err, syscall.ECONNREFUSED)
 				return
 			}
-			defer there.drop()
+			defer there.Close()
 			out[i], _ = there.reception(ctx)
 		})
 	}

@@ -130,7 +130,7 @@ func (c *session) sourceWaits(ctx context.Context, f facts) (waits bool) {
 	if err != nil {
 		return false
 	}
-	defer there.drop()
+	defer there.Close()
 	_ = until(ctx, func() (bool, error) {
 		r, err := there.row(ctx, "SELECT current_setting('synchronous_standby_names') <> '' AND NOT pg_is_in_recovery() AS waits")
 		if err == nil {

@@ -60,11 +60,11 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err != nil {
 		return err
 	}
-	there, err := login(ctx, password, writer)
+	there, err := s.visit(ctx, password, writer)
 	if err != nil {
 		return err
 	}
-	defer there.drop()
+	defer there.Close()
 	if err := s.chooseName(ctx, c, there); err != nil {
 		return err
 	}

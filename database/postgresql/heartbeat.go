@@ -42,26 +42,16 @@ func (s *Server) expected() database.Expected {
 
 // quietly runs a function on the heartbeats' own connection, whose statements the server doesn't log.
 func (s *Server) quietly(ctx context.Context, do func(*session) error) error {
-	c, err := s.take(ctx, s.quiet, func() (*session, error) {
-		c, err := s.connect(ctx, "postgres")
-		if err != nil {
-			return nil, err
-		}
-		err = c.do(ctx, "SET lock_timeout = 0; SET log_statement = none; SET log_min_duration_statement = -1; SET log_duration = off; SET application_name = "+quote(heartbeatSession))
-		if err != nil {
-			c.drop()
-		}
-		return c, err
-	})
+	c, err := s.take(ctx, s.beats)
 	if err != nil {
 		return err
 	}
-	defer c.keepIn(s.quiet)
+	defer c.Close()
 	return do(c)
 }
 
-// CommitHeartbeat implements [database.Prover]. When ctx ends, the driver cancels the wait of this
-// one commit.
+// CommitHeartbeat implements [database.Prover]. When ctx ends, the wait of this one commit is
+// cancelled.
 func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
 	err = s.quietly(ctx, func(c *session) error {
 		s.beating.Store(c.conn.PID())

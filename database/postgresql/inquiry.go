@@ -2,8 +2,14 @@ package postgresql
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/solevip/solevip/database"
 )
 
 const (
@@ -51,4 +57,110 @@ func (q *inquiry[T]) ask(ctx context.Context, s *Server, find func(context.Conte
 	case <-ctx.Done():
 	}
 	return q.last()
+}
+
+const (
+	examineTime = 5 * time.Second // that the server on this machine has for its answer
+	answerLasts = 3 * time.Second // while the next one is late
+	errLocked   = "55P03"
+)
+
+// looks examine the server one at a time, and go on when their caller has left. So a server that
+// is only slow stays up: its last answer stands in, marked as unsure.
+type looks struct {
+	mu      sync.Mutex
+	running *examination // nil: none
+
+	state database.State // the last answer
+	at    time.Time      // when the server last answered
+	stamp string         // from before that question
+}
+
+type examination struct {
+	done  chan struct{}
+	state database.State
+	err   error
+}
+
+// stamp changes with every step that makes an answer wrong.
+func (s *Server) stamp() string {
+	settings, _ := os.ReadFile(s.file(settingsFile))
+	return fmt.Sprint(s.postmaster(), s.startsAsStandby(), s.note(), string(settings))
+}
+
+func (s *Server) startsAsStandby() bool {
+	_, err := os.Stat(s.file(standbyFile))
+	return err == nil
+}
+
+// next returns the answer to a question that was asked after the call began, if that comes in time.
+func (l *looks) next(ctx context.Context, s *Server) (database.State, error) {
+	l.mu.Lock()
+	older := l.running
+	l.mu.Unlock()
+	if older != nil && !older.wait(ctx) {
+		return l.late(s, context.Cause(ctx))
+	}
+	switch e := l.begin(s); {
+	case !e.wait(ctx):
+		return l.late(s, context.Cause(ctx))
+	case is(e.err, errLocked):
+		return l.late(s, e.err)
+	default:
+		e := *e
+		e.state.Problems = slices.Clone(e.state.Problems)
+		return e.state, e.err
+	}
+}
+
+func (e *examination) wait(ctx context.Context) bool {
+	select {
+	case <-e.done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (l *looks) begin(s *Server) *examination {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.running != nil {
+		return l.running
+	}
+	e := &examination{done: make(chan struct{})}
+	if e.err = s.ctx.Err(); e.err != nil {
+		close(e.done)
+		return e
+	}
+	l.running = e
+	s.tending.Go(func() {
+		defer close(e.done)
+		ctx, cancel := context.WithTimeoutCause(s.ctx, examineTime, errors.New("no answer in time"))
+		defer cancel()
+		stamp := s.stamp()
+		e.state, e.err = s.examine(ctx)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		switch l.running = nil; {
+		case e.err == nil:
+			l.state, l.at, l.stamp = e.state, time.Now(), stamp
+		case is(e.err, errLocked): // that is an answer, too
+			l.at, l.state.Stall = time.Now(), database.Stall{On: database.OnLock, Detail: "a session has locked a system catalog"}
+		}
+	})
+	return e
+}
+
+// late is the last answer, or else the error.
+func (l *looks) late(s *Server, err error) (database.State, error) {
+	stamp, standby := s.stamp(), s.startsAsStandby()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.at) > answerLasts || stamp != l.stamp || standby == l.state.Writable { // the last: a promotion is under way
+		return database.State{}, err
+	}
+	state := l.state
+	state.Problems, state.Unsure = slices.Clone(state.Problems), "its server answers slowly"
+	return state, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -49,6 +50,8 @@ SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'dat
 SELECT status, conninfo FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
+	count(*) FILTER (WHERE backend_type = 'client backend') + current_setting('superuser_reserved_connections')::int
+		+ coalesce(current_setting('reserved_connections', true)::int, 0) >= current_setting('max_connections')::int AS full,
 	max(pid) FILTER (WHERE backend_type = 'checkpointer') AS checkpointer,
 	bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
 SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
@@ -71,7 +74,7 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 }
 
 func (s *Server) ask(ctx context.Context) (facts, error) {
-	c, err := s.session(ctx)
+	c, err := s.take(ctx, s.watch)
 	if err != nil {
 		return facts{}, err
 	}
@@ -86,32 +89,72 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if !state.Up && (lowering || s.lowering.Load()) {
 		state = s.lookWhileLowering()
 	}
-	if !state.Up {
-		state.Process = s.process()
-	}
 	state.FullDisk = local.FullDisk(s.directories())
 	state.Copy = local.CopyID(s.file(controlFile)) // the server and pg_rewind write it in place
 	return state
 }
 
+// look has the kernel's facts go first: sessions go on while the postmaster lets nobody in.
 func (s *Server) look(ctx context.Context) database.State {
+	if !s.postmaster().Runs() && !listens(s.socket()) {
+		if s.ruined() {
+			return s.down(errRuined)
+		}
+		return s.down(errors.New("it doesn't run"))
+	}
+	if s.ctx.Err() == nil && s.logins.Due() {
+		s.tending.Go(func() { s.logins.Run(s.ctx) })
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
 	defer cancel()
-	first := s.postmaster()
-	c, err := s.connect(ctx, "postgres") // a new one: sessions go on while the first process hangs
-	if err != nil {
-		if !s.runs() {
-			err = errors.New("it doesn't run")
-		}
-		if s.ruined() {
-			err = errRuined
-		}
-		return down(err)
+	switch {
+	case s.crashed():
+		return s.down(errors.New("one of its processes has crashed"))
+	case s.kernel().Stopped():
+		return s.down(errors.New("a signal has stopped its postmaster, so nobody can log in"))
+	case s.logins.Hangs():
+		return s.down(errors.New("its postmaster accepts no connection, so nobody can log in"))
+	case s.kernel().Stopping():
+		s.makeWay(ctx)
+		return s.down(errors.New("it is shutting down"))
 	}
-	defer c.drop()
+	s.tend()
+	state, err := s.looks.next(ctx, s)
+	if err == nil {
+		return state
+	}
+	if state = s.down(err); state.Process == database.ProcessRuns && s.watch.Outside() && !s.logins.Overdue() {
+		state.Process, state.Problems = database.ProcessUnknown, append(state.Problems, s.logins.Problems(kept.Full(err))...)
+	}
+	return state
+}
+
+// makeWay ends solevip's sessions, also those of other nodes, once a smart shutdown waits only for them.
+func (s *Server) makeWay(ctx context.Context) {
+	c, err := s.take(ctx, s.watch)
+	if err == nil {
+		err = c.do(ctx, `WITH a AS (SELECT pid, application_name IN ('solevip', '`+heartbeatSession+`') AS own FROM pg_stat_activity WHERE backend_type = 'client backend')
+			SELECT pg_terminate_backend(pid) FROM a WHERE NOT EXISTS (SELECT FROM a WHERE NOT own) ORDER BY pid = pg_backend_pid()`)
+		c.Close()
+	}
+	if err != nil {
+		for _, l := range s.lanes() {
+			l.Drain()
+		}
+	}
+}
+
+// examine asks the server how it stands.
+func (s *Server) examine(ctx context.Context) (database.State, error) {
+	first := s.postmaster()
+	c, err := s.take(ctx, s.watch)
+	if err != nil {
+		return database.State{}, err
+	}
 	f, err := c.facts(ctx)
 	if err != nil {
-		return down(err)
+		c.Close()
+		return database.State{}, err
 	}
 	var life *postmaster.Life
 	if f.set["restart_after_crash"] == "off" {
@@ -120,12 +163,15 @@ func (s *Server) look(ctx context.Context) database.State {
 	s.endsAtCrash.Store(life)
 	state := f.state()
 	state.Problems, err = s.problems(ctx, c, f)
-	if f.standby() {
-		state.Acknowledges = state.Acknowledges && !s.outdated(ctx, f)
-	} else {
+	if !f.standby() {
 		if r, _ := c.row(ctx, s.commits.Question(s.beating.Load())); r != nil {
 			state.Commits, state.Stall = s.commits.Read(r)
 		}
+	}
+	c.Close() // the inquiries need it
+	if f.standby() {
+		state.Acknowledges = state.Acknowledges && !s.outdated(ctx, f)
+	} else {
 		a := s.whoAnswers(ctx, f)
 		state.Answering, state.Unsure = a.addresses(), s.unsure(a, f.note.Doubt)
 		state.Problems = append(state.Problems, a.problems()...)
@@ -139,11 +185,14 @@ func (s *Server) look(ctx context.Context) database.State {
 	state.Problems = append(state.Problems, s.unitProblems()...)
 	state.Problems = append(state.Problems, s.exchange().Kept()...)
 	state.Problems = append(state.Problems, s.archivePaused(f)...)
-	return state
+	state.Problems = append(state.Problems, s.logins.Problems(f.activity["full"] == "t")...)
+	state.Problems = append(state.Problems, f.waitProblems()...)
+	return state, nil
 }
 
-func down(err error) database.State {
-	return database.State{Lag: -1, Problems: []database.Problem{{Code: problem.ServerDown, Text: "PostgreSQL doesn't answer: " + err.Error(), Warns: true}}}
+func (s *Server) down(err error) database.State {
+	p := database.Problem{Code: problem.ServerDown, Text: "PostgreSQL doesn't answer: " + err.Error(), Warns: true}
+	return database.State{Lag: -1, Process: s.process(), Problems: []database.Problem{p}}
 }
 
 func (f facts) standby() bool { return f.row["standby"] == "t" }

@@ -3,6 +3,11 @@ package postgresql
 import (
 	"context"
 	"errors"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Mend implements [database.Prover]. A stranger loses its power first.
@@ -16,6 +21,9 @@ func (s *Server) Mend(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if f.waitProblems() != nil {
+		s.release()
+	}
 	if !f.standby() {
 		a := s.whoAnswers(ctx, f)
 		err = errors.Join(s.rename(ctx, c, a), c.dropSlots(ctx, f.leftSlots(a)))
@@ -24,4 +32,84 @@ func (s *Server) Mend(ctx context.Context) error {
 		err = errors.Join(err, c.resumeArchive(ctx))
 	}
 	return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f))
+}
+
+// waitProblems name commits that wait although they needn't: see [Server.release].
+func (f facts) waitProblems() []database.Problem {
+	if f.set["synchronous_standby_names"] != "" || f.activity["waiting"] == "0" {
+		return nil
+	}
+	return []database.Problem{{Code: problem.BeingMended, Text: "commits wait for no partner until a checkpoint ends, so solevip ends each wait", Mendable: true}}
+}
+
+// releasing is the work of [Server.release].
+type releasing struct {
+	mu   sync.Mutex
+	end  context.CancelFunc // nil before the first
+	done chan struct{}
+}
+
+// stop returns when no wait is cancelled any more.
+func (r *releasing) stop() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.end != nil {
+		r.end()
+		<-r.done
+	}
+}
+
+const (
+	// releaseAfter is how long the checkpointer has to end the waits itself.
+	releaseAfter = time.Second
+	// releasedAfter is how long no commit must have waited. A heartbeat comes every second.
+	releasedAfter = 3 * time.Second
+)
+
+// release cancels the waits of commits while the settings name no standby. Only the checkpointer
+// switches the waiting off, and it may be busy for minutes. Such a commit succeeds, with a warning.
+func (s *Server) release() {
+	r := &s.releasing
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.end != nil {
+		select {
+		case <-r.done:
+		default:
+			return
+		}
+	}
+	if s.ctx.Err() != nil {
+		return
+	}
+	ctx, end := context.WithCancel(s.ctx)
+	done := make(chan struct{})
+	r.end, r.done = end, done
+	s.tending.Go(func() {
+		defer close(done)
+		defer end()
+		for last, rest := time.Now(), releaseAfter; time.Since(last) < releasedAfter; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(rest):
+			}
+			if s.cancelWaits(ctx) {
+				last, rest = time.Now(), pause
+			}
+		}
+	})
+}
+
+// cancelWaits reports whether a commit has waited.
+func (s *Server) cancelWaits(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, examineTime)
+	defer cancel()
+	c, err := s.take(ctx, s.watch)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	r, _ := c.row(ctx, "SELECT pg_cancel_backend(pid) FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' AND current_setting('synchronous_standby_names') = ''")
+	return r != nil
 }

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 )
 
 // nearTime is how far behind a partner may be when commits begin to wait for it: that is how long
@@ -18,6 +21,9 @@ const nearTime = time.Second
 // await changes the names for which commits wait. With none, those that wait now end, acknowledged.
 func (c *session) await(ctx context.Context, names ...string) error {
 	value := waitSetting(names)
+	if c.s.releasing.stop(); len(names) == 0 {
+		defer c.s.release()
+	}
 	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_standby_names = "+quote(value)); err != nil {
 		return err
 	}
@@ -38,9 +44,44 @@ func (c *session) waitFor(ctx context.Context, names ...string) error {
 	if err := c.await(ctx, names...); err != nil || len(names) == 0 {
 		return err
 	}
-	// What sessions see isn't in force yet: one process tells all others whether to wait, and it
-	// may not have read the setting.
-	return c.do(ctx, "CHECKPOINT")
+	return c.inForce(ctx)
+}
+
+// inForce returns when commits wait. What sessions see doesn't show that: the checkpointer tells
+// them whether to wait, and it reads no settings while it syncs, or is behind its schedule.
+//
+// The proof is a later commit that waits, or a checkpointer that has gone back to sleep after a
+// signal: it reads the settings before it does.
+func (c *session) inForce(ctx context.Context) error {
+	const question = `SELECT pid, wait_event IN ('CheckpointerMain', 'CheckpointWriteDelay') AS rests,
+		EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query_start > pg_conf_load_time()) AS waits
+		FROM pg_stat_activity WHERE backend_type = 'checkpointer'`
+	var checkpointer local.Process
+	signalled := false
+	return until(ctx, func() (bool, error) {
+		sleep := postmaster.SleepOf(checkpointer)
+		r, err := c.row(ctx, question)
+		switch {
+		case err != nil && ctx.Err() == nil:
+			return true, err
+		case r == nil:
+		case r["waits"] == "t":
+			return true, nil
+		case !checkpointer.Runs():
+			if checkpointer = c.s.kernel().Child(r["pid"]); !checkpointer.Runs() { // see [errUnseen]
+				return true, c.do(ctx, "CHECKPOINT")
+			}
+		case r["rests"] != "t" || !sleep.Lasts():
+		case signalled:
+			return true, nil
+		default:
+			signalled = true
+			if err := checkpointer.Signal(syscall.SIGHUP); err != nil {
+				return true, err
+			}
+		}
+		return false, database.ErrNotInForce
+	})
 }
 
 // Pair implements [database.Server]. The proof is a write of its own, which the partner says it
@@ -57,7 +98,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err != nil {
 		return err
 	}
-	defer there.drop()
+	defer there.Close()
 	who, err := c.nameOf(ctx, there, partner)
 	if err != nil {
 		return err
@@ -76,16 +117,10 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := c.waitFor(ctx, who); err != nil {
 		return err
 	}
-	// In a connection of its own: given up, the write goes on waiting in the server.
-	marker, err := s.connect(ctx, "postgres")
-	if err != nil {
-		return err
-	}
-	defer marker.drop()
-	if err := marker.do(ctx, "SET synchronous_commit = on", "SELECT pg_logical_emit_message(true, 'solevip', 'paired')"); err != nil {
+	if err := c.do(ctx, "SET LOCAL synchronous_commit = on; SELECT pg_logical_emit_message(true, 'solevip', 'paired')"); err != nil {
 		return fmt.Errorf("write that proves the partner complete: %w", err)
 	}
-	since, err := marker.end(ctx)
+	since, err := c.end(ctx)
 	if err != nil {
 		return err
 	}

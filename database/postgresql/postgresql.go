@@ -36,6 +36,8 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/commits"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/logins"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/proc"
 )
@@ -63,10 +65,13 @@ type Server struct {
 	owner     proc.User // as whom its programs run
 	uid       int
 	ownerName string
-	// Each keeps one connection. With that of a look they fit into the three that a full server
-	// reserves for its own user.
-	idle, quiet chan *session
-	upstream    chan *session // keeps a partner's connection to the writer
+
+	// A step or a heartbeat may wait for long, so each has its own connection. Looks and the meter
+	// share the third.
+	steps, beats, watch lane
+	peers               kept.Peers
+	logins              logins.Probe
+	looks               looks
 
 	meter meter
 
@@ -91,8 +96,9 @@ type Server struct {
 
 	programDirs sync.Map // by major version: see [Server.programs]
 
-	torn     torn
-	lowering atomic.Bool // see [Server.lowerLimits]
+	releasing releasing
+	torn      torn
+	lowering  atomic.Bool // see [Server.lowerLimits]
 }
 
 var _ database.Server = (*Server)(nil)
@@ -113,7 +119,9 @@ func New(o Options) (*Server, error) {
 	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
 		return nil, errors.New("socket and data directory of PostgreSQL: write absolute paths")
 	}
-	s := &Server{o: o, idle: make(chan *session, 1), quiet: make(chan *session, 1), upstream: make(chan *session, 1)}
+	s := &Server{o: o}
+	s.makeLanes()
+	s.logins.Server, s.logins.Login = s.kernel(), s.knock
 	var err error
 	if s.uid, _, err = local.Owner(o.Data); err != nil {
 		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
@@ -134,10 +142,10 @@ func New(o Options) (*Server, error) {
 func (s *Server) Stop() {
 	s.end()
 	s.tending.Wait()
-	s.meter.close()
-	drain(s.idle)
-	drain(s.quiet)
-	drain(s.upstream)
+	s.peers.Close()
+	for _, l := range s.lanes() {
+		l.Close()
+	}
 }
 
 // Environment implements what a server's unit is told before it starts: nothing, as each start is

@@ -3,6 +3,7 @@ package postgresql
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
@@ -12,16 +13,40 @@ import (
 // next statement sees the new settings.
 //
 // pg_reload_conf only signals the server's first process. That one reads the files and signals all
-// others before it accepts another connection, so any answer to one is the proof, a refusal too.
-// Without an answer in time the reload is still on its way, and that is no failure.
+// others before it does anything else. So any answer to a new connection is the proof, a refusal
+// too. Where logins are slow, the proof is that a second reload arrives after the first. Without
+// either in time the reload is still on its way, and that is no failure.
 func (c *session) reload(ctx context.Context, statements ...string) error {
-	if err := c.do(ctx, append(statements, "SELECT pg_reload_conf()")...); err != nil {
+	if err := c.do(ctx, statements...); err != nil {
 		return err
 	}
-	if fresh, err := c.s.connect(ctx, "postgres"); err == nil {
-		fresh.drop()
+	const signal = "SELECT pg_conf_load_time() AS loaded, pg_reload_conf()"
+	before, err := c.row(ctx, signal)
+	if err != nil {
+		return err
+	}
+	brief, cancel := context.WithTimeout(ctx, quickLogin)
+	defer cancel()
+	if c.s.knock(brief); brief.Err() == nil || !c.reloadedSince(ctx, before["loaded"]) {
+		return nil
+	}
+	if before, err = c.row(ctx, signal); err == nil {
+		c.reloadedSince(ctx, before["loaded"])
 	}
 	return nil
+}
+
+// quickLogin is how long a reload waits for a login.
+const quickLogin = 100 * time.Millisecond
+
+// reloadedSince waits until this session has read the files again, unless it refuses them.
+func (c *session) reloadedSince(ctx context.Context, loaded string) (reloaded bool) {
+	_ = until(ctx, func() (bool, error) {
+		r, err := c.row(ctx, "SELECT pg_conf_load_time() <> "+quote(loaded)+" AS reloaded, EXISTS (SELECT FROM pg_file_settings WHERE applied) AS valid")
+		reloaded = r["reloaded"] == "t"
+		return reloaded || r["valid"] != "t", err
+	})
+	return reloaded
 }
 
 // mistakesQuestion lists what the server refuses in its files. Where a syntax error or an unknown

@@ -109,7 +109,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 		return err
 	}
 	// An idle writer sends the last of that only with its next commit.
-	if err := there.do(ctx, "SET synchronous_commit = local", "SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
+	if err := there.do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
 		s.o.Log.Debug("no commit on the writer after the rewind", "err", err)
 	}
 	return s.Start(ctx, database.Replica)

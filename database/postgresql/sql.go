@@ -7,11 +7,13 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
 )
 
 // pause is between two looks at something that will happen soon.
@@ -37,116 +39,164 @@ func until(ctx context.Context, is func() (bool, error)) error {
 
 // session is one connection.
 type session struct {
-	conn *pgconn.PgConn
-	s    *Server // to which it is given back; nil for another machine's server
+	conn *kept.Conn
+	s    *Server // nil for another machine's server
 }
 
 type row = map[string]string
 
-// Close keeps the connection, if it is of use.
-func (c *session) Close() {
-	if c.s == nil {
-		c.drop()
-		return
-	}
-	c.keepIn(c.s.idle)
-}
+// Close keeps the connection, if it is a kept one. A setting that was made on it stays.
+func (c *session) Close() { c.conn.Release() }
 
-func (c *session) keepIn(pool chan *session) {
-	if !c.conn.IsClosed() {
-		select {
-		case pool <- c:
-			return
-		default:
-		}
-	}
-	c.drop()
-}
-
-func drain(pool chan *session) {
-	select {
-	case c := <-pool:
-		c.drop()
-	default:
-	}
-}
-
-func (c *session) drop() {
-	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-	defer cancel()
-	c.conn.Close(ctx)
-}
+func (c *session) drop() { c.conn.Drop() }
 
 // parameters are those of all our sessions, whatever the server's files say.
 var parameters = map[string]string{
 	"application_name": "solevip", "search_path": "pg_catalog", "standard_conforming_strings": "on", "statement_timeout": "0",
 	"idle_in_transaction_session_timeout": "0", "lock_timeout": "1000", "default_transaction_read_only": "off",
-	"client_min_messages": "error",
+	"client_min_messages": "error", "default_transaction_isolation": "read committed",
 }
 
-// session takes a connection, to be closed by the caller.
-func (s *Server) session(ctx context.Context) (*session, error) {
-	return s.take(ctx, s.idle, func() (*session, error) { return s.connect(ctx, "postgres") })
+// lane is one kept connection to the server on this machine.
+type lane struct {
+	*kept.Lane
+	first string // statements after the login
 }
 
-// take returns a kept connection that still works, or else a new one.
-func (s *Server) take(ctx context.Context, pool chan *session, connect func() (*session, error)) (*session, error) {
-	for {
-		select {
-		case c := <-pool:
-			if _, err := c.rows(ctx, "SELECT 1"); err == nil {
-				return c, nil
-			}
-			c.drop() // the server was restarted
-		default:
-			return connect()
+const unlogged = "SET log_statement = none; SET log_min_duration_statement = -1; SET log_duration = off; "
+
+func (s *Server) makeLanes() {
+	s.steps = lane{Lane: kept.NewLane()}
+	s.watch = lane{kept.NewLane(), unlogged + "PREPARE progress AS " + progressQuestion} // to plan it costs more than to run it
+	s.beats = lane{kept.NewLane(), unlogged + "SET lock_timeout = 0; SET application_name = " + quote(heartbeatSession)}
+}
+
+func (s *Server) lanes() []lane { return []lane{s.watch, s.steps, s.beats} }
+
+// session takes the connection for steps, to be closed by the caller.
+func (s *Server) session(ctx context.Context) (*session, error) { return s.take(ctx, s.steps) }
+
+func (s *Server) take(ctx context.Context, l lane) (*session, error) {
+	conn, err := l.Take(ctx, s.loginFor(l))
+	if err != nil {
+		return nil, fmt.Errorf("connect to PostgreSQL: %w", err)
+	}
+	return &session{conn, s}, nil
+}
+
+// tend has all connections ready before they are needed: clients may leave none, or logins be slow.
+func (s *Server) tend() {
+	s.steps.Tend(s.loginFor(s.steps))
+	s.beats.Tend(s.loginFor(s.beats))
+	s.peers.Sweep()
+}
+
+// loginFor leaves the server's last connection to its administrator, if replication has one to spare.
+func (s *Server) loginFor(l lane) kept.Login {
+	return func(ctx context.Context) (*kept.Conn, error) {
+		c, err := s.dial(ctx, "postgres", kept.Connect)
+		if err != nil {
+			return nil, err
 		}
+		r, _ := c.row(ctx, `SELECT count(*) >= current_setting('max_connections')::int AND bool_or(pid = pg_backend_pid()) AS last
+			FROM pg_stat_activity WHERE backend_type = 'client backend'`)
+		if r["last"] == "t" {
+			if spare, err := s.dial(ctx, "postgres", kept.Spare); err == nil {
+				c.drop()
+				c = spare
+			}
+		}
+		if err := c.do(ctx, l.first+";"); err != nil {
+			c.drop()
+			return nil, err
+		}
+		return c.conn, nil
 	}
 }
 
-// connect makes a new connection to one of the server's databases.
+// connect makes a new connection to one of the server's databases. That may take many seconds.
 func (s *Server) connect(ctx context.Context, name string) (*session, error) {
+	c, err := s.dial(ctx, name, kept.Connect)
+	if err != nil {
+		return nil, fmt.Errorf("connect to PostgreSQL: %w", err)
+	}
+	return c, nil
+}
+
+// knock logs in as a client does, and out again.
+func (s *Server) knock(ctx context.Context) error {
+	c, err := s.dial(ctx, "postgres", kept.Ordinary)
+	if err == nil {
+		c.drop()
+	}
+	return err
+}
+
+func (s *Server) dial(ctx context.Context, name string, as func(context.Context, *pgconn.Config) (*kept.Conn, error)) (*session, error) {
 	config, err := pgconn.ParseConfig("host=/ sslmode=disable")
 	if err != nil {
-		return nil, errors.New("connection to PostgreSQL: the environment has settings for it that can't be used")
+		return nil, errors.New("the environment has settings for it that can't be used")
 	}
 	config.Host, config.Port, config.User, config.Password, config.Database = s.o.Socket, s.o.Port, s.o.User, s.o.Password, name
 	config.RuntimeParams, config.Fallbacks = parameters, nil
 	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, s.uid, path) }
-	conn, err := pgconn.ConnectConfig(ctx, config)
+	conn, err := as(ctx, config)
 	if err != nil {
-		return nil, fmt.Errorf("connect to PostgreSQL: %w", because(ctx, err))
+		return nil, because(ctx, err)
 	}
-	c := &session{conn: conn}
-	if name == "postgres" {
-		c.s = s
+	// A request to cancel would have to wait like a login.
+	if p := s.kernel().Child(fmt.Sprint(conn.PID())); p.Runs() && p.Signal(0) == nil {
+		conn.Interrupt = func() { p.Signal(syscall.SIGINT) }
 	}
-	return c, nil
+	return &session{conn, s}, nil
 }
 
 func (s *Server) socket() string {
 	return filepath.Join(s.o.Socket, fmt.Sprintf(".s.PGSQL.%d", s.o.Port))
 }
 
-// remote is a connection to another node's server, with the account for replication.
+// remote is the kept connection to another node's server, with the account for replication. The
+// caller closes it.
 func (s *Server) remote(ctx context.Context, c *session, peer database.Peer) (*session, error) {
 	password, err := c.password(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return login(ctx, password, peer)
+	return s.visit(ctx, password, peer)
+}
+
+// visit reads the password itself if it gets none, and has to log in.
+func (s *Server) visit(ctx context.Context, password string, peer database.Peer) (*session, error) {
+	conn, err := s.peers.At(peer.Address).Take(ctx, func(ctx context.Context) (_ *kept.Conn, err error) {
+		password := password
+		if password == "" {
+			if password, err = s.password(ctx); err != nil {
+				return nil, err
+			}
+		}
+		there, err := login(ctx, password, peer)
+		if err != nil {
+			return nil, err
+		}
+		return there.conn, nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("server of %s at %s: %w", peer.Node, peer.Address, err)
+	}
+	return &session{conn: conn}, nil
 }
 
 func login(ctx context.Context, password string, peer database.Peer) (*session, error) {
 	// The password isn't sent, with TLS or without.
 	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", peer.Address.Addr(), peer.Address.Port(), account))
 	if err != nil {
-		return nil, fmt.Errorf("server of %s at %s: its address can't be used", peer.Node, peer.Address)
+		return nil, errors.New("its address can't be used")
 	}
 	config.Password, config.RuntimeParams = password, parameters
-	conn, err := pgconn.ConnectConfig(ctx, config)
+	config.DialFunc = kept.Dialer.DialContext
+	conn, err := kept.Connect(ctx, config)
 	if err != nil {
-		return nil, fmt.Errorf("server of %s at %s: %w", peer.Node, peer.Address, because(ctx, err))
+		return nil, because(ctx, err)
 	}
 	return &session{conn: conn}, nil
 }
@@ -180,7 +230,7 @@ func (c *session) rows(ctx context.Context, query string) ([]row, error) {
 
 // all are the answers to several questions, in order.
 func (c *session) all(ctx context.Context, queries string) ([][]row, error) {
-	results, err := c.conn.Exec(ctx, queries).ReadAll()
+	results, err := c.conn.Run(ctx, queries)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", verb(queries), because(ctx, err))
 	}

@@ -120,9 +120,11 @@ func (s *Server) answers(ctx context.Context) error {
 	return until(ctx, func() (bool, error) {
 		brief, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("no answer within a second"))
 		defer cancel()
-		c, err := s.session(brief)
+		c, err := s.session(brief) // a slow login goes on, and serves a later round
 		if err == nil {
 			c.Close()
+			s.watch.Tend(s.loginFor(s.watch))
+			s.tend()
 		} else if lacksLocale(err) { // no waiting mends that
 			return true, fmt.Errorf("%w; install the locales that its databases need", err)
 		} else if !s.postmaster().Runs() {

@@ -34,6 +34,9 @@ const (
 // These are further faults that a node finds in its own server.
 const (
 	DiskLow                Code = "database-disk-low"
+	LoginsSlow             Code = "database-logins-slow"
+	LoginsRefused          Code = "database-logins-refused"
+	ConnectionsFull        Code = "database-connections-full"
 	LogKeptBriefly         Code = "database-log-kept-briefly"
 	SlotNotCopied          Code = "database-slot-not-copied"
 	SlotKeepsLog           Code = "database-slot-keeps-log"

@@ -52,3 +52,25 @@ func untitled(p local.Process) bool {
 	title := file(p, "cmdline")
 	return title != "" && !strings.HasPrefix(title, "postgres: ")
 }
+
+// Sleep is a process at one instant.
+type Sleep struct {
+	process  local.Process
+	asleep   bool
+	switches string // how often it has left the processor
+}
+
+// SleepOf notes whether a process sleeps now. A signal would have woken it.
+func SleepOf(p local.Process) Sleep {
+	s := Sleep{process: p}
+	for line := range strings.Lines(file(p, "status")) {
+		s.asleep = s.asleep || strings.HasPrefix(line, "State:\tS")
+		if strings.Contains(line, "ctxt_switches:") {
+			s.switches += line
+		}
+	}
+	return s
+}
+
+// Lasts reports whether the process has slept ever since.
+func (s Sleep) Lasts() bool { return s.asleep && SleepOf(s.process) == s }

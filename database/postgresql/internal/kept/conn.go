@@ -1,0 +1,151 @@
+// Package kept has connections to PostgreSQL that outlast what ends others: a query that was given
+// up, a login that takes longer than its caller waits, and a server whose connections are used up.
+// It knows no statement of solevip's.
+package kept
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Conn is one connection, for one goroutine at a time.
+type Conn struct {
+	*pgconn.PgConn
+	// Interrupt cancels the query under way, without a login. Where it is nil, a query that is given
+	// up ends the connection.
+	Interrupt func()
+	// Password is the one that its login offered.
+	Password string
+
+	spare  bool // it counts against max_wal_senders, not against max_connections
+	born   time.Time
+	lane   *Lane         // that has lent it, or nil
+	rested chan struct{} // closed when a query that was given up has ended; nil without one
+}
+
+// Full reports whether a login was refused because the server's connections are used up.
+func Full(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "53300"
+}
+
+// Connect logs in. Where the ordinary connections are used up, it takes one of replication.
+func Connect(ctx context.Context, config *pgconn.Config) (*Conn, error) {
+	c, err := Ordinary(ctx, config)
+	if Full(err) {
+		return Spare(ctx, config)
+	}
+	return c, err
+}
+
+// Spare logs in as a client of logical replication, which may send SQL like any other, but only as
+// simple queries. The rules of pg_hba.conf for its database apply.
+func Spare(ctx context.Context, config *pgconn.Config) (*Conn, error) {
+	config = config.Copy()
+	config.RuntimeParams["replication"] = "database"
+	c, err := Ordinary(ctx, config)
+	if e, refused := errors.AsType[*pgconn.PgError](err); refused { // the driver's text lists its attempts with TLS, too
+		return nil, fmt.Errorf("its connections are used up, and it refuses one for replication: %w", e)
+	} else if err != nil {
+		return nil, err
+	}
+	c.spare = true
+	return c, nil
+}
+
+// NoTimeouts is a statement, because older servers refuse a login that names these settings.
+const NoTimeouts = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('idle_session_timeout', 'transaction_timeout')"
+
+// Ordinary logs in as any client does.
+func Ordinary(ctx context.Context, config *pgconn.Config) (*Conn, error) {
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	c := &Conn{PgConn: conn, Password: config.Password, born: time.Now()}
+	if _, err := c.Run(ctx, NoTimeouts); err != nil {
+		c.Drop()
+		return nil, err
+	}
+	return c, nil
+}
+
+// interruptEvery repeats an interrupt: the server ignores one that arrives before its query.
+const interruptEvery = 100 * time.Millisecond
+
+// Run sends a simple query. When ctx ends the query is cancelled, and the connection stays.
+func (c *Conn) Run(ctx context.Context, query string) ([]*pgconn.Result, error) {
+	if c.Interrupt == nil {
+		return c.Exec(ctx, query).ReadAll()
+	}
+	if c.rested != nil {
+		select {
+		case <-c.rested:
+			c.rested = nil
+		case <-ctx.Done():
+		}
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	var results []*pgconn.Result
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		results, err = c.Exec(context.Background(), query).ReadAll()
+	}()
+	select {
+	case <-done:
+		return results, err
+	case <-ctx.Done():
+		c.giveUp(done)
+		return nil, context.Cause(ctx)
+	}
+}
+
+func (c *Conn) giveUp(done <-chan struct{}) {
+	c.Interrupt()
+	rested := make(chan struct{})
+	c.rested = rested
+	go func() {
+		defer close(rested)
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(interruptEvery):
+				c.Interrupt()
+			}
+		}
+	}()
+}
+
+// Release gives the connection back to its lane. One without a lane is closed.
+func (c *Conn) Release() {
+	if l := c.lane; l != nil {
+		c.lane = nil
+		l.takeBack(c)
+		return
+	}
+	c.Drop()
+}
+
+// Drop closes the connection, whatever it does.
+func (c *Conn) Drop() {
+	if c.rested != nil {
+		c.Conn().Close()
+		<-c.rested
+		c.rested = nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+	defer cancel()
+	c.Close(ctx)
+	if c.lane != nil {
+		c.Release()
+	}
+}

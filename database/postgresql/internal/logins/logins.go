@@ -1,0 +1,143 @@
+// Package logins finds out, beside the looks, how a client fares that logs in to PostgreSQL now.
+// Slow and refused logins are warnings. Only a postmaster that accepts nobody is a hang.
+package logins
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+const (
+	every = 2 * time.Second // from the end of a login to the next one
+	slow  = time.Second
+	// slowEnough is how long slow logins in a row take together until they are a warning.
+	slowEnough = 5 * time.Second
+	// refusedEnough is how many refusals in a row are one.
+	refusedEnough = 3
+)
+
+// Probe logs in now and then, and out again.
+type Probe struct {
+	Server postmaster.Of
+	Login  func(context.Context) error
+
+	mu           sync.Mutex
+	knock        postmaster.Knock
+	began, ended time.Time // of the newest login; ended is zero while that is under way
+	slowFor      time.Duration
+	refusals     int
+}
+
+// Due reports whether it is time for a login. Then the caller must call [Probe.Run].
+func (p *Probe) Due() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pending() || time.Since(p.ended) < every {
+		return false
+	}
+	p.knock, p.began, p.ended = postmaster.Knock{}, time.Now(), time.Time{}
+	return true
+}
+
+func (p *Probe) pending() bool { return !p.began.IsZero() && p.ended.IsZero() }
+
+// Run logs in, and waits for as long as the postmaster hangs.
+func (p *Probe) Run(ctx context.Context) {
+	knock := p.Server.Knock()
+	p.mu.Lock()
+	p.knock = knock
+	p.mu.Unlock()
+	err := p.try(ctx)
+	for errors.Is(err, context.DeadlineExceeded) && p.Server.Ignores(knock) {
+		err = p.try(ctx)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended = time.Now()
+	if took := p.ended.Sub(p.began); took >= slow {
+		p.slowFor += took
+	} else {
+		p.slowFor = 0
+	}
+	if p.refusals++; err == nil || kept.Full(err) || startsOrStops(err) {
+		p.refusals = 0
+	}
+}
+
+// try goes on while the queue of the server's socket is full.
+func (p *Probe) try(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, kept.LoginTime)
+	defer cancel()
+	for {
+		if err := p.Login(ctx); ctx.Err() == nil && !errors.Is(err, syscall.EAGAIN) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(every / 10):
+		}
+	}
+}
+
+func startsOrStops(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == "57P03"
+}
+
+// Hangs reports whether the postmaster provably ignores the login under way.
+func (p *Probe) Hangs() bool {
+	waiting := func() (postmaster.Knock, bool) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.knock, p.pending()
+	}
+	knock, pending := waiting()
+	if !pending || !p.Server.Ignores(knock) {
+		return false
+	}
+	again, pending := waiting() // a login that has ended meanwhile leaves no process either
+	return pending && again == knock
+}
+
+// Overdue reports whether the logins have gone unanswered for longer than the server lets one take.
+func (p *Probe) Overdue() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refusals > 0 && p.slowFor >= kept.LoginTime
+}
+
+// Problems are the warnings about a server that answers on the connections that it has.
+func (p *Probe) Problems(full bool) (out []database.Problem) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.slowFor >= slowEnough || p.pending() && time.Since(p.began) >= slowEnough {
+		out = append(out, database.Problem{
+			Code: problem.LoginsSlow, Text: "logins take more than a second; open sessions go on",
+			Remedy: "lower the load, or let clients keep their connections in a pool", Warns: true,
+		})
+	}
+	if p.refusals >= refusedEnough {
+		out = append(out, database.Problem{
+			Code: problem.LoginsRefused, Text: "solevip can't log in any more, and has only the connections that it keeps",
+			Remedy: "read the server's log, and check its socket and pg_hba.conf", Warns: true,
+		})
+	}
+	if full {
+		out = append(out, database.Problem{
+			Code: problem.ConnectionsFull, Text: "all connections for clients are in use; open sessions go on",
+			Remedy: "make the clients' pools smaller, or raise max_connections", Warns: true,
+		})
+	}
+	return out
+}
