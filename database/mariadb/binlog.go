@@ -2,8 +2,7 @@ package mariadb
 
 import (
 	"context"
-	"errors"
-	"slices"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -13,6 +12,9 @@ import (
 // logStatus has no row once the server has switched its log off. It needs the log's lock, which
 // commits keep while they queue behind one that waits, and no KILL ends a wait for that lock.
 const logStatus = "SHOW MASTER STATUS /* solevip */"
+
+// logTime is how long a look waits for a log that it has seen before.
+const logTime = 300 * time.Millisecond
 
 // binlog is what was seen of the binary log in one life of the server's process.
 type binlog struct {
@@ -36,7 +38,15 @@ func (s *Server) watchLog(ctx context.Context, f facts, before binlog) (binlog, 
 	if before.process != f.process {
 		before = binlog{}
 	}
+	if before.status != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = mysqlbase.Soon(ctx, logTime)
+		defer cancel()
+	}
 	status, off, err := s.askLog(ctx, f, before)
+	if before.status != nil { // its filters are known, and the heartbeat shows a log that is off, too
+		err = nil
+	}
 	state, _ := parsePosition(f.set["gtid_binlog_state"])
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,18 +66,10 @@ func (s *Server) watchLog(ctx context.Context, f facts, before binlog) (binlog, 
 
 // askLog leaves the server alone while a commit waits: only one that was logged does.
 func (s *Server) askLog(ctx context.Context, f facts, before binlog) (status map[string]string, off bool, err error) {
-	switch first := f.firstWaiting(); {
-	case before.off || first != nil && (before.status != nil || lasts(first)):
+	if first := f.firstWaiting(); before.off || first != nil && (before.status != nil || lasts(first)) {
 		return nil, false, nil
-	case slices.ContainsFunc(f.threads, func(t map[string]string) bool { return t["info"] == logStatus && lasts(t) }):
-		return nil, false, errors.New("the binary log is blocked; its disk may be full, or hang")
 	}
-	c, err := s.host.Watch(ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	defer c.Close()
-	status, err = c.Row(ctx, logStatus)
+	status, err = mysqlbase.Once(ctx, s.host.Log, logStatus)
 	return status, status == nil && err == nil, err
 }
 

@@ -55,7 +55,7 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 		return nil
 	}
 	if f.set["rpl_semi_sync_master_enabled"] == "ON" { // the applier would wait for an answer that never comes
-		if err := c.wait(ctx, false); err != nil {
+		if err := s.wait(ctx, false); err != nil {
 			return err
 		}
 	}

@@ -48,7 +48,7 @@ func (c *session) endSemiSync(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.wait(ctx, false); err != nil {
+	if err := c.s.wait(ctx, false); err != nil {
 		return err
 	}
 	if err := c.s.liftBars(ctx, true); err != nil {

@@ -4,11 +4,17 @@ package mariadb
 
 import (
 	"context"
+	"os"
+	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // beating commits heartbeats, as the keeper does, until the function that it returns is called.
@@ -60,5 +66,124 @@ func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
 	a.awaitStall(database.OnPartner, "")
 	if s := b.Look(b.ctx()); s.Process != database.ProcessGone {
 		t.Errorf("a killed server: %+v", s)
+	}
+}
+
+// fillConnections takes all that the server gives to an administrator.
+func (n *node) fillConnections() {
+	n.t.Helper()
+	for {
+		if err := n.client("root").Ping(); mysqlbase.IsFull(err) {
+			return
+		} else {
+			must(n.t, err)
+		}
+	}
+}
+
+func (n *node) awaitProblem(code problem.Code) (s database.State) {
+	n.t.Helper()
+	n.await(string(code), func() bool {
+		s = n.Look(n.ctx())
+		return slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Code == code && p.Warns })
+	})
+	return s
+}
+
+func TestAFullServerIsUpAndIsDriven(t *testing.T) {
+	a, b := newPair(t, "--max-connections=15")
+	a.look()
+	a.fillConnections()
+	if s := a.awaitProblem(problem.ConnectionsFull); !s.Up {
+		t.Fatalf("a full server: %+v", s)
+	}
+
+	t.Log("a query that is given up ends in the server, and keeps its connection")
+	c, err := a.session(a.ctx())
+	must(t, err)
+	before, err := c.Row(a.ctx(), "SELECT CONNECTION_ID() AS id")
+	must(t, err)
+	brief, cancel := context.WithTimeout(a.ctx(), 100*time.Millisecond)
+	defer cancel()
+	if err := c.Exec(brief, "SELECT SLEEP(3600)"); err == nil {
+		t.Fatal("it has slept")
+	}
+	if after, err := c.Row(a.ctx(), "SELECT CONNECTION_ID() AS id"); err != nil || after["id"] != before["id"] {
+		t.Fatalf("the session was %v, and is %v: %v", before, after, err)
+	}
+
+	t.Log("a tool kills all but one of solevip's sessions, and clients take their places")
+	f, err := c.facts(a.ctx())
+	must(t, err)
+	for _, thread := range f.threads {
+		if a.host.Owns(thread["id"], f.process) {
+			must(t, c.Exec(a.ctx(), "KILL "+thread["id"]))
+		}
+	}
+	a.await("they are gone", func() bool {
+		f, err := c.facts(a.ctx())
+		return err == nil && !slices.ContainsFunc(f.threads, func(t map[string]string) bool { return t["command"] == "Killed" })
+	})
+	a.fillConnections()
+	c.Close()
+	must(t, b.Kill(b.ctx()))
+	a.beating()
+	waiting := a.awaitStall(database.OnPartner, "").Commits
+	must(t, a.Unpair(a.ctx()))
+	a.await("commits end", func() bool { return a.look().Commits != waiting })
+	a.await("the limit is put back", func() bool { return a.get("SELECT @@max_connections") == "15" })
+}
+
+func TestASlowLoginAtThePartnerServesTheNextAttempt(t *testing.T) {
+	a, b := newServers(t)
+	b.do("SET GLOBAL init_connect = 'DO SLEEP(2)'")
+	a.await("they are paired", func() bool {
+		brief, cancel := context.WithTimeout(a.ctx(), 1900*time.Millisecond)
+		defer cancel()
+		c, err := a.session(a.ctx())
+		must(t, err)
+		defer c.Close()
+		there, err := a.remote(brief, c, b.peer)
+		if err == nil {
+			there.Close()
+		}
+		return err == nil
+	})
+	must(t, a.Pair(a.ctx(), b.peer))
+}
+
+func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
+	disk := t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
+		t.Skip("needs the right to mount:", err)
+	}
+	t.Cleanup(func() { syscall.Unmount(disk, syscall.MNT_DETACH) })
+	t.Parallel()
+	a := newNode(t, "a", 1, "--log-bin="+disk+"/binlog", "--tmpdir="+disk)
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	a.look()
+	if err := os.WriteFile(disk+"/full", make([]byte, 5<<20), 0o600); err == nil {
+		t.Fatal("the disk isn't full")
+	}
+	stop := a.beating()
+	var last database.State
+	a.await("commits stand", func() bool {
+		was := last.Commits
+		time.Sleep(200 * time.Millisecond)
+		last = a.awaitStall(database.OnStorage, "room on the disk of "+disk)
+		return last.Commits == was
+	})
+	for range 2 * mysqlbase.Kept { // no look leaves a connection behind
+		if s := a.look(); s.Unsure != "" || s.Stall.On != database.OnStorage {
+			t.Fatalf("on a full disk: %+v", s)
+		}
+	}
+	stop()
+	brief, cancel := context.WithTimeout(a.ctx(), 4*time.Second)
+	defer cancel()
+	must(t, a.Close(brief, false))
+	if s := a.Look(a.ctx()); s.Writable {
+		t.Fatalf("it is open: %+v", s)
 	}
 }

@@ -48,6 +48,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	if s.host.Gone() {
 		return s.host.Down(errors.New("it doesn't run"))
 	}
+	s.host.Keep()
 	log := s.knownLog()
 	f, err := s.ask(ctx)
 	if err != nil && ctx.Err() == nil {
@@ -78,6 +79,7 @@ func (s *Server) look(ctx context.Context) database.State {
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
 	}
 	state.Problems = slices.Concat(state.Problems, log.problems(f), s.problems(f), s.unitProblems(), s.exchange().Kept())
+	state.Problems = append(state.Problems, s.host.LoginProblems(f.set, f.counts, f.threads)...)
 	return state
 }
 
@@ -104,15 +106,30 @@ func (s *Server) fill(f facts, whole bool) facts {
 // ask reads the facts in the order of their weight: a statement of somebody else may block the last
 // of them.
 func (s *Server) ask(ctx context.Context) (facts, error) {
-	c, err := s.wrap(s.host.Watch(ctx))
+	c, err := s.wrap(s.host.Pulse(ctx))
 	if err != nil {
 		return facts{}, err
 	}
+	f, err := c.variables(ctx)
+	if c.Close(); err != nil {
+		return f, err
+	}
+	if c, err = s.wrap(s.host.Watch(ctx)); err != nil {
+		return f, err
+	}
 	defer c.Close()
-	return c.facts(ctx)
+	return c.activity(ctx, f)
 }
 
-func (c *session) facts(ctx context.Context) (f facts, err error) {
+func (c *session) facts(ctx context.Context) (facts, error) {
+	f, err := c.variables(ctx)
+	if err != nil {
+		return f, err
+	}
+	return c.activity(ctx, f)
+}
+
+func (c *session) variables(ctx context.Context) (f facts, err error) {
 	f.process = c.s.host.Find()
 	if f.set, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables WHERE variable_name IN
 		('read_only', 'version', 'server_id', 'port', 'datadir', 'gtid_binlog_pos', 'gtid_binlog_state', 'gtid_slave_pos', 'gtid_strict_mode', 'log_bin',
@@ -120,17 +137,20 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 		'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
 		'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
 		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id',
-		'log_bin_basename', 'log_bin_index', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`); err != nil {
+		'log_bin_basename', 'log_bin_index', 'max_connections', 'init_connect', 'tmpdir', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`); err != nil {
 		f.set = nil
-		return f, err
 	}
+	return f, err
+}
+
+// activity adds what the server is doing.
+func (c *session) activity(ctx context.Context, f facts) (_ facts, err error) {
 	if f.counts, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status
-		WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Slave_skipped_errors', 'Binlog_snapshot_file', 'Binlog_snapshot_position')`); err != nil {
+		WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Slave_skipped_errors', 'Threads_connected', 'Binlog_snapshot_file', 'Binlog_snapshot_position')`); err != nil {
 		f.counts = nil
 		return f, err
 	}
-	if f.threads, err = c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time, time_ms, query_id, LEFT(info, 80) AS info
-		FROM information_schema.processlist WHERE id <> CONNECTION_ID()`); err != nil {
+	if f.threads, err = c.threads(ctx, f); err != nil {
 		return f, err
 	}
 	sources, err := c.Rows(ctx, "SHOW ALL SLAVES STATUS")

@@ -22,7 +22,7 @@ func (s *Server) Mend(ctx context.Context) error {
 		}
 	}
 	if f.waitsAsReplica() {
-		err = errors.Join(err, c.wait(ctx, false))
+		err = errors.Join(err, s.wait(ctx, false))
 	}
 	return errors.Join(err, c.mendApplier(ctx, f))
 }

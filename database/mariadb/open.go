@@ -29,12 +29,12 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		s.o.Log.Warn("scheduled events of the former writer don't run; enable them with ALTER EVENT ... ENABLE", "err", err)
 	}
 	if wait && f.timedOut() { // it would wait again only when a replica has caught up
-		if err := c.wait(ctx, false); err != nil {
+		if err := s.wait(ctx, false); err != nil {
 			return err
 		}
 	}
 	if wait || f.set["rpl_semi_sync_master_enabled"] == "ON" {
-		if err := c.wait(ctx, wait); err != nil {
+		if err := s.wait(ctx, wait); err != nil {
 			return err
 		}
 	}

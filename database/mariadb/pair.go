@@ -44,7 +44,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := c.near(ctx, there, partner); err != nil {
 		return err
 	}
-	if err := c.wait(ctx, true); err != nil {
+	if err := s.wait(ctx, true); err != nil {
 		return err
 	}
 	f, err := c.facts(ctx)
@@ -105,7 +105,12 @@ func (c *session) near(ctx context.Context, there *session, partner database.Pee
 
 // wait has commits wait for a replica, as long as it takes, or not. Not: those that wait now end,
 // acknowledged.
-func (c *session) wait(ctx context.Context, on bool) error {
+func (s *Server) wait(ctx context.Context, on bool) error {
+	c, err := s.host.Switch(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
 	if !on {
 		return c.Exec(ctx, "SET GLOBAL rpl_semi_sync_master_enabled = OFF")
 	}
@@ -190,12 +195,7 @@ func meanwhile(every time.Duration, other, do func() error) error {
 
 // Unpair implements [database.Server].
 func (s *Server) Unpair(ctx context.Context) error {
-	c, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := c.wait(ctx, false); err != nil {
+	if err := s.wait(ctx, false); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -2,6 +2,8 @@ package mariadb
 
 import (
 	"context"
+	"path/filepath"
+	"slices"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -32,4 +34,19 @@ func (s *Server) wrap(c *mysqlbase.Session, err error) (*session, error) {
 		return nil, err
 	}
 	return &session{c, s}, nil
+}
+
+// threads is the list of processes. The full one passes through a table on the disk, which the
+// server waits for while that is full. The short one has no query_id, and whole seconds only.
+func (c *session) threads(ctx context.Context, f facts) ([]map[string]string, error) {
+	if local.FullDisk(filepath.SplitList(f.set["tmpdir"])) == "" {
+		return c.Rows(ctx, `SELECT id, user, host, command, COALESCE(state, '') AS state, time, time_ms, query_id, LEFT(info, 80) AS info
+			FROM information_schema.processlist WHERE id <> CONNECTION_ID()`)
+	}
+	const short = "SHOW PROCESSLIST /* solevip */"
+	threads, err := c.Rows(ctx, short)
+	for _, t := range threads {
+		t["time_ms"] = t["time"] + "000"
+	}
+	return slices.DeleteFunc(threads, func(t map[string]string) bool { return t["info"] == short }), err
 }

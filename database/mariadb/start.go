@@ -50,7 +50,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		}
 	}
 	return mysqlbase.Until(ctx, func() (bool, error) {
-		brief, cancel := mysqlbase.Soon(ctx, time.Second)
+		brief, cancel := mysqlbase.Soon(ctx, time.Second) // the login goes on for the next attempt
 		defer cancel()
 		c, err := s.session(brief)
 		switch {

@@ -86,7 +86,7 @@ func (s *Server) PrepareStop(ctx context.Context) error {
 		if err := s.closePolitely(ctx, patient); err != nil {
 			return err
 		}
-		if _, err := s.kept.query(ctx, "SET GLOBAL offline_mode = ON"); err != nil {
+		if _, err := mysqlbase.Once(ctx, s.host.Switch, "SET GLOBAL offline_mode = ON"); err != nil {
 			return err
 		}
 		return s.closePolitely(ctx, patient)

@@ -45,7 +45,7 @@ var (
 	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_purged gtid_mode enforce_gtid_consistency
 		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
 		replica_skip_errors replica_exec_mode replica_net_timeout binlog_expire_logs_seconds binlog_error_action event_scheduler offline_mode
-		log_bin_basename relay_log_basename innodb_log_group_home_dir`)
+		log_bin_basename relay_log_basename innodb_log_group_home_dir max_connections init_connect`)
 	pluginVariables = selectVariables(pluginNames)
 )
 
@@ -63,14 +63,14 @@ func selectVariables(names string) string {
 
 // variables reads the facts that no other statement can block.
 func (s *Server) variables(ctx context.Context) (facts, error) {
-	set, err := s.kept.query(ctx, serverVariables)
+	set, err := mysqlbase.Once(ctx, s.host.Pulse, serverVariables)
 	if mysqlbase.Is(err, errNoVariable) {
 		return facts{}, fmt.Errorf("MySQL 8.0.27 or later is needed; for MariaDB write database: mariadb (%w)", err)
 	}
 	if err != nil {
 		return facts{}, err
 	}
-	more, err := s.kept.query(ctx, pluginVariables)
+	more, err := mysqlbase.Once(ctx, s.host.Pulse, pluginVariables)
 	if err != nil && !mysqlbase.Is(err, errNoVariable) { // the plugins are missing before db init
 		return facts{}, err
 	}
@@ -103,7 +103,7 @@ func (c session) activity(ctx context.Context, f facts) (_ facts, err error) {
 const filterChanges = "com_change_repl_filter"
 
 func (c session) counts(ctx context.Context) (map[string]string, error) {
-	rows, err := c.Rows(ctx, `SHOW GLOBAL STATUS WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Com_reset', 'Com_change_replication_source', 'Com_change_repl_filter')`)
+	rows, err := c.Rows(ctx, `SHOW GLOBAL STATUS WHERE variable_name LIKE 'Rpl\_semi\_sync%' OR variable_name IN ('Threads_connected', 'Com_reset', 'Com_change_replication_source', 'Com_change_repl_filter')`)
 	out := map[string]string{}
 	for _, r := range rows {
 		out[strings.ToLower(r["variable_name"])] = r["value"]

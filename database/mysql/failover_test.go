@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/private"
 )
 
@@ -120,7 +121,7 @@ func TestWaits(t *testing.T) {
 	waiting = a.send("root", "CREATE USER late")
 	a.await("the status says so", func() bool {
 		s := a.Look(a.ctx)
-		owned, err := a.kept.query(a.ctx, selectVariables("gtid_owned"))
+		owned, err := mysqlbase.Once(a.ctx, a.host.Pulse, selectVariables("gtid_owned"))
 		must(t, err)
 		return owned["gtid_owned"] != "" && s.Up && len(s.Answering) == 0 && strings.Contains(fmt.Sprint(s.Problems), "blocks all logins")
 	})

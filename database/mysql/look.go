@@ -37,6 +37,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	if s.host.Gone() {
 		return s.host.Down(errors.New("it doesn't run"))
 	}
+	s.host.Keep()
 	s.mu.Lock()
 	was := s.last // before the server is asked: looks may overtake each other
 	s.mu.Unlock()
@@ -64,6 +65,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	uncompared, errant := s.errant(whole)
 	state.Unsure = cmp.Or(doubt, uncompared, mysqlbase.BlockedApplier(whole.threads))
 	state.Problems = slices.Concat(s.gaps.problems(whole), s.problems(whole), unconfirmed, errant, s.lastStranger(), s.host.UnitProblems(), s.exchange().Kept())
+	state.Problems = append(state.Problems, s.host.LoginProblems(f.set, whole.counts, whole.threads)...)
 	return state
 }
 
@@ -138,7 +140,7 @@ func (s *Server) watch(ctx context.Context, was, f facts) (facts, error) {
 	}
 	brief, cancel := mysqlbase.Soon(ctx, logTime)
 	defer cancel()
-	f.log, err = s.keptForLog.query(brief, f.logStatus())
+	f.log, err = mysqlbase.Once(brief, s.host.Log, f.logStatus())
 	if f.logKnown = err == nil; !f.logKnown && was.process == f.process { // the heartbeat shows a log that is off, too
 		f.log, f.logKnown = was.log, was.logKnown
 	}
@@ -164,6 +166,7 @@ func (s *Server) blocked(f facts, err error) database.State {
 	if state.Waits {
 		state.Problems[0].Remedy = blockedLogins
 	}
+	state.Problems = append(state.Problems, s.host.LoginProblems(nil, nil, nil)...)
 	return state
 }
 

@@ -6,7 +6,8 @@
 // the caller may end a wait. These habits of the server shape the package:
 //
 //   - An orderly stop acknowledges the commits that wait. So its unit calls [Server.PrepareStop].
-//   - A CREATE USER or GRANT that waits blocks all logins. So one connection is kept open.
+//   - A CREATE USER or GRANT that waits blocks all logins. So one connection is kept for
+//     statements without tables.
 //   - Crash recovery commits all that is in the binary log, acknowledged or not. So [Server.Trim]
 //     cuts the log before a former writer starts.
 //   - A replica follows a source without complaint when it has transactions that the source lacks.
@@ -31,13 +32,9 @@ type Options = mysqlbase.Options
 
 // Server is the MySQL server on this machine.
 type Server struct {
-	o    *Options
-	host *mysqlbase.Host
-	kept *kept
-	// keptForLog reads the end of the binary log. That hangs while the log is locked, and then it
-	// holds up one connection, not one for each look.
-	keptForLog *kept
-	sending    sync.Mutex // one copy at a time
+	o       *Options
+	host    *mysqlbase.Host
+	sending sync.Mutex // one copy at a time
 
 	// Work that Look starts in the background.
 	tables     mysqlbase.Survey
@@ -74,7 +71,7 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Server{o: &o, host: host, kept: newKept(host), keptForLog: newKept(host)}, nil
+	return &Server{o: &o, host: host}, nil
 }
 
 // Stop closes the connections. The server runs on.
@@ -82,8 +79,6 @@ func (s *Server) Stop() {
 	for _, work := range []*mysqlbase.Survey{&s.tables, &s.events, &s.unsticking, &s.asking, &s.comparing, &s.accepting} {
 		work.End()
 	}
-	s.kept.close()
-	s.keptForLog.close()
 	s.host.Disconnect()
 }
 

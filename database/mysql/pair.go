@@ -118,22 +118,22 @@ func (s *Server) mark(ctx context.Context) error {
 }
 
 // wait makes commits wait for a replica as long as it takes, or not at all. Switching it off
-// acknowledges those that wait. Both go over the kept connection, so neither overtakes the other.
+// acknowledges those that wait.
 func (s *Server) wait(ctx context.Context, on bool) error {
 	if !on {
-		_, err := s.kept.query(ctx, "SET GLOBAL rpl_semi_sync_source_enabled = OFF")
+		_, err := mysqlbase.Once(ctx, s.host.Switch, "SET GLOBAL rpl_semi_sync_source_enabled = OFF")
 		return err
 	}
 	statement := "SET"
 	for _, r := range waitRules {
 		statement += " GLOBAL " + r.name + " = " + r.want + ","
 	}
-	if _, err := s.kept.query(ctx, statement+" GLOBAL rpl_semi_sync_source_enabled = ON"); err != nil {
+	if _, err := mysqlbase.Once(ctx, s.host.Switch, statement+" GLOBAL rpl_semi_sync_source_enabled = ON"); err != nil {
 		return err
 	}
-	status, err := s.kept.query(ctx, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
+	status, err := mysqlbase.Once(ctx, s.host.Switch, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_status'")
 	if status["value"] == "OFF" { // after a time-out, only a change of this variable has commits wait again
-		_, err = s.kept.query(ctx, "SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF, GLOBAL rpl_semi_sync_source_wait_no_replica = ON")
+		_, err = mysqlbase.Once(ctx, s.host.Switch, "SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF, GLOBAL rpl_semi_sync_source_wait_no_replica = ON")
 	}
 	return err
 }

@@ -279,8 +279,9 @@ func TestIdleWriter(t *testing.T) {
 	a.beat()
 	a.awaitWaiting(1)
 	process := a.host.Find()
-	busy := <-a.keptForLog.idle
-	time.AfterFunc(time.Second, func() { a.keptForLog.idle <- busy })
+	busy, err := a.host.Log(a.ctx)
+	must(t, err)
+	time.AfterFunc(time.Second, busy.Close)
 	long, cancel := context.WithTimeout(a.ctx, patience)
 	defer cancel()
 	if must(t, a.Close(long, false)); !process.Runs() || a.look().Writable {

@@ -48,7 +48,7 @@ const logEndTime = 3 * time.Second
 func (s *Server) logEnd(ctx context.Context, f facts) (place, error) {
 	ctx, cancel := mysqlbase.Soon(ctx, logEndTime)
 	defer cancel()
-	status, err := s.keptForLog.query(ctx, f.logStatus())
+	status, err := mysqlbase.Once(ctx, s.host.Log, f.logStatus())
 	if err != nil {
 		return place{}, err
 	}

@@ -3,7 +3,6 @@ package mysqlbase
 import (
 	"context"
 	"crypto/rand"
-	"database/sql"
 	"errors"
 	"fmt"
 	"net"
@@ -32,12 +31,11 @@ var schema = []string{
 
 // Password is that of the account for replication.
 func (c *Session) Password(ctx context.Context) (string, error) {
-	var out string
-	err := c.QueryRowContext(ctx, "SELECT password FROM solevip.account WHERE name = ?", Account).Scan(&out)
-	if errors.Is(err, sql.ErrNoRows) || Missing(err) {
+	row, err := c.Row(ctx, "SELECT password FROM solevip.account WHERE name = ?", Account)
+	if row == nil && err == nil || Missing(err) {
 		return "", database.ErrNotSetUp
 	}
-	return out, c.ended(ctx, "read the password for replication", err)
+	return row["password"], err
 }
 
 // CreateSchema makes the schema unless it is there, and returns the password for the account.
@@ -79,16 +77,10 @@ func (h *Host) RemoteAs(ctx context.Context, user, password string, peer databas
 	config := mysql.NewConfig()
 	config.User, config.Passwd, config.Net, config.Addr = user, password, "tcp", peer.Address.String()
 	config.TLSConfig = "preferred" // the password isn't sent in the clear without it, either
-	db, err := h.open(config, 1)
+	there, err := h.reach(ctx, peer, config)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("server of %s at %s: connect to %s: %w", peer.Node, peer.Address, h.kind.Name, err)
 	}
-	there, err := h.take(ctx, db, nil)
-	if err != nil {
-		db.Close()
-		return nil, fmt.Errorf("server of %s at %s: %w", peer.Node, peer.Address, err)
-	}
-	there.pool = db
 	return there, nil
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-
-	"github.com/go-sql-driver/mysql"
 )
 
 // The command by which a replica asks for the binary log, and the first byte of a refusal.
@@ -21,21 +19,14 @@ const (
 // and hangs up at the first answer. It serves for what the server does when a replica connects.
 func (h *Host) BeginDump(ctx context.Context, variables, file string, position uint32) error {
 	var wire net.Conn // the driver has no such command, and reads nothing between two statements
-	config := mysql.NewConfig()
-	config.User, config.Passwd, config.Net, config.Addr = h.o.User, h.o.Password, "unix", h.o.Socket
-	config.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		wire, err = new(net.Dialer).DialContext(ctx, network, address)
-		return wire, err
-	}
-	db, err := h.open(config, 1)
-	if err != nil {
+	c := &Session{release: (*link).close}
+	if err := h.squeezeIn(ctx, true, func() (err error) {
+		c.link, wire, err = h.connectHere(ctx)
 		return err
+	}); err != nil {
+		return fmt.Errorf("connect to %s: %w", h.kind.Name, err)
 	}
-	defer db.Close()
-	c, err := h.take(ctx, db, nil)
-	if err != nil {
-		return err
-	}
+	c.Conn = c.link.conn
 	defer c.Close()
 	if err := c.Exec(ctx, "SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', "+variables); err != nil {
 		return err

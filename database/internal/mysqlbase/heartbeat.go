@@ -26,15 +26,11 @@ const (
 // ErrClosed says that no heartbeat was written, because the server accepts no writes.
 var ErrClosed = errors.New("the server is closed")
 
-// Heartbeats takes the connection that is kept for heartbeats alone. As with [Host.Lasting], a
-// statement that is given up goes on in the server.
-func (h *Host) Heartbeats(ctx context.Context) (*Session, error) { return h.take(ctx, h.beat, nil) }
-
 // WriteHeartbeat commits the heartbeat row, and creates its table where that is missing. It keeps the
 // server's binlog_format, because readers of the log may understand no other. The caller finds out
 // whether the commit was logged and confirmed.
 func (h *Host) WriteHeartbeat(ctx context.Context, c *Session, beat database.Heartbeat) (err error) {
-	h.stalls.begin(c.id)
+	h.stalls.begin(c.link.id)
 	defer func() { h.stalls.end(err) }()
 	err = c.writeHeartbeat(ctx, beat)
 	if !Missing(err) {

@@ -6,7 +6,6 @@ package mysqlbase
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"fmt"
 	"log/slog"
 	"os"
@@ -50,19 +49,21 @@ type Kind struct {
 
 // Host is the process of a server on this machine, and the connections to it.
 type Host struct {
-	kind  Kind
-	o     *Options
-	work  *sql.DB // for what changes something
-	watch *sql.DB // for Look, and to end what was given up
-	meter meter
-	beat  *sql.DB // for heartbeats
+	kind    Kind
+	o       *Options
+	kept    *kept
+	lanes   lanes
+	room    room
+	remotes remotes
+	meter   meter
+	stalls  stalls
 
-	stalls stalls
-
-	mu        sync.Mutex
-	process   local.Process            // the server, as it answered last
-	activated bool                     // systemd made the socket that answered last
-	own       map[string]local.Process // our sessions, by number, and in which life of the server
+	mu             sync.Mutex
+	process        local.Process            // the server, as it answered last
+	activated      bool                     // systemd made the socket that answered last
+	killed         local.Process            // by [Host.Kill], last
+	own            map[string]local.Process // our sessions, by number, and in which life of the server
+	fullAt, slowAt time.Time                // when a look last found the connections used up, and logins slow
 }
 
 // New finds the server, and completes the options. The server needn't run.
@@ -87,29 +88,17 @@ func New(kind Kind, o *Options) (*Host, error) {
 		return nil, fmt.Errorf("socket and data directory of %s: write absolute paths", kind.Name)
 	}
 	h := &Host{kind: kind, o: o, own: map[string]local.Process{}}
-	var err error
-	if h.work, err = h.pool(5); err != nil {
-		return nil, err
-	}
-	if h.watch, err = h.pool(4); err != nil {
-		return nil, err
-	}
-	if h.beat, err = h.pool(1); err != nil {
-		return nil, err
-	}
-	if err = h.openMeter(); err != nil {
-		return nil, err
-	}
+	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn), newLanes(), map[string]*link{}
 	return h, nil
 }
 
 // Disconnect closes the connections. The server runs on.
 func (h *Host) Disconnect() {
 	h.stalls.holders.End()
-	h.work.Close()
-	h.watch.Close()
-	h.meter.pool.Close()
-	h.beat.Close()
+	h.putBack(context.Background())
+	h.leavePlaces()
+	h.kept.close()
+	h.remotes.closeIdle(0)
 }
 
 // defaults are the options that the server's files give it.

@@ -2,14 +2,9 @@ package mysqlbase
 
 import (
 	"context"
-	"database/sql"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
-
-	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
 )
@@ -18,48 +13,23 @@ import (
 // position the partner has answered. But commits wait in the order of the log, so one that is
 // acknowledged after a poll confirms all that waited, or were cut short, before it.
 type meter struct {
-	pool   *sql.DB                  // of one connection, which stays open
-	socket atomic.Pointer[net.Conn] // of that connection
-
 	known     bool   // yes and no were read
 	yes, no   uint64 // waits that ended with the partner's answer, and without
 	confirmed uint64 // polls that found yes grown; the server's counters begin anew at a restart
 	queued    []string
 }
 
-func (h *Host) openMeter() (err error) {
-	c := mysql.NewConfig()
-	c.User, c.Passwd, c.Net, c.Addr = h.o.User, h.o.Password, "unix", h.o.Socket
-	c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		if err == nil {
-			h.meter.socket.Store(&conn)
-		}
-		return conn, err
-	}
-	h.meter.pool, err = h.open(c, 1)
-	return err
-}
-
-// ask runs a query. The driver would wake several goroutines to watch ctx, which costs more than
-// the query. So the socket is closed when ctx ends.
-func (m *meter) ask(ctx context.Context, conn *sql.Conn, query string) ([]map[string]string, error) {
-	socket := *m.socket.Load()
-	defer context.AfterFunc(ctx, func() { socket.Close() })()
-	return read(context.WithoutCancel(ctx), conn, query)
-}
-
 // Progress is that of a [database.Meter]. The names of the server's counters begin with prefix.
 func (h *Host) Progress(ctx context.Context, prefix string) (database.Progress, error) {
-	conn, err := h.meter.pool.Conn(ctx)
+	conn, err := h.take(ctx, h.lanes.meter, false)
 	if err != nil {
-		return database.Progress{}, because(ctx, err)
+		return database.Progress{}, err
 	}
 	defer conn.Close()
 	// These counters are global in any scope, and GLOBAL would add up those of all sessions.
-	rows, err := h.meter.ask(ctx, conn, "SHOW SESSION STATUS LIKE '"+prefix+"%'")
+	rows, err := conn.Rows(ctx, "SHOW SESSION STATUS LIKE '"+prefix+"%'")
 	if err != nil {
-		return database.Progress{}, because(ctx, err)
+		return database.Progress{}, err
 	}
 	counters := map[string]string{}
 	for _, r := range rows {
@@ -70,7 +40,7 @@ func (h *Host) Progress(ctx context.Context, prefix string) (database.Progress, 
 		h.meter.queued = nil
 		return p, nil
 	}
-	sessions, err := h.meter.ask(ctx, conn, "SHOW PROCESSLIST")
+	sessions, err := conn.Rows(ctx, "SHOW PROCESSLIST")
 	process := h.Find()
 	sessions = slices.DeleteFunc(sessions, func(s map[string]string) bool { return h.Owns(s["id"], process) })
 	p.Client = h.meter.commits(sessions) || err != nil

@@ -3,7 +3,9 @@ package mysqlbase
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"os"
 	"syscall"
 	"time"
 
@@ -77,8 +79,15 @@ func (h *Host) Down(why error) database.State {
 	state := database.State{Lag: -1, Process: database.ProcessRuns}
 	if h.Gone() {
 		state.Process = database.ProcessGone
+	} else if h.dying() {
+		state.Hangs = true
+	} else if Refused(why) { // it is alive, and only keeps solevip out
+		state.Process = database.ProcessUnknown
 	}
 	state.Problems = []database.Problem{{Code: problem.ServerDown, Text: h.kind.Name + " doesn't answer: " + why.Error(), Warns: true}}
+	if IsFull(why) {
+		state.Problems = append(state.Problems, connectionsFull)
+	}
 	return state
 }
 
@@ -86,7 +95,7 @@ func (h *Host) Down(why error) database.State {
 func (h *Host) Kill(ctx context.Context) error {
 	p := h.Find()
 	if p == (local.Process{}) {
-		if h.listens() {
+		if h.listens() && !h.dying() {
 			return errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
 		}
 		return nil
@@ -94,9 +103,22 @@ func (h *Host) Kill(ctx context.Context) error {
 	if err := p.Kill(ctx); err != nil {
 		return err
 	}
+	h.mu.Lock()
+	h.killed = p
+	h.mu.Unlock()
 	// The socket closes with the last thread, a moment later. The server is dead either way.
 	_ = Until(ctx, func() (bool, error) { return h.Gone() || h.Find().Runs(), nil })
 	return nil
+}
+
+// dying reports whether the server that was killed has threads left. They wait for a disk that
+// hangs, and keep its sockets open, but run no more of its code.
+func (h *Host) dying() bool {
+	h.mu.Lock()
+	p := h.killed
+	h.mu.Unlock()
+	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.ID))
+	return len(threads) > 1 && local.ProcessOf(p.ID) == local.Process{}
 }
 
 // Stop ends the server in an orderly way, and returns when it has ended.

@@ -66,6 +66,9 @@ func (h *Host) Settings(ctx context.Context, tlsQuestion string) ([]database.Set
 	for _, r := range rows {
 		values[r["variable_name"]] = r["value"]
 	}
+	if limit, err := strconv.Atoi(values["max_connections"]); err == nil {
+		values["max_connections"] = strconv.Itoa(h.operatorsLimit(limit))
+	}
 	if _, has := values["transaction_isolation"]; has { // two names for one variable
 		delete(values, "tx_isolation")
 	}

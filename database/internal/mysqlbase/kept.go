@@ -1,0 +1,253 @@
+package mysqlbase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// Kept is how many connections the daemon keeps open. Further ones are made when all are in use.
+	Kept = 6
+	// spareLasts is how long a further connection stays open without being used.
+	spareLasts = time.Minute
+	// loginTime is how long a login may take. It goes on when its caller gives up, for the next one.
+	loginTime = 2 * time.Minute
+	// refusalPause is between two logins at a server whose connections are used up.
+	refusalPause = 50 * time.Millisecond
+	// eagerLogins is how many have a tenth of that pause, after the start and after each success.
+	// Clients compete for each place that gets free, but the server may log every refusal.
+	eagerLogins = 1000
+)
+
+var errDisconnected = errors.New("the connections are closed")
+
+// lane is one use of the kept connections. Its statements may block in the server, also after they
+// were given up, so its width limits how many connections they can hold.
+type lane struct {
+	turns chan struct{}
+	// urgent statements need no table. The last idle connection is kept for them.
+	urgent bool
+	// yields frees the turn of a statement that was given up, so that no step waits for an earlier one.
+	yields bool
+}
+
+func newLane(width int) *lane { return &lane{turns: make(chan struct{}, width)} }
+
+func urgentLane() *lane { return &lane{turns: make(chan struct{}, 1), urgent: true} }
+
+// kept are the connections to the server on this machine. No time-out of a caller closes one: a
+// server that is full or slow may give no other.
+type kept struct {
+	logIn func(ctx context.Context, widen bool) (*link, error)
+
+	life  context.Context // of all logins and statements; it ends with [kept.close]
+	end   context.CancelFunc
+	tasks sync.WaitGroup
+
+	mu      sync.Mutex
+	changed chan struct{} // closed, and replaced, when a connection or a failure has come
+	idle    []*link
+	busy    int         // connections in use, or whose statement was given up
+	urgent  int         // of those
+	waiting int         // callers
+	least   int         // 0 until the first look: a command needs only what it uses
+	logins  []time.Time // when those began that are under way
+	failed  error       // of the last login
+	ended   int         // counts logins
+	refused int         // in a row
+	slowAt  time.Time   // when a slow login last ended
+}
+
+func newKept(logIn func(context.Context, bool) (*link, error)) *kept {
+	k := &kept{logIn: logIn, changed: make(chan struct{})}
+	k.life, k.end = context.WithCancel(context.Background())
+	return k
+}
+
+// take waits for a connection that is idle, comes back, or is made. The caller has its turn in the lane.
+func (k *kept) take(ctx context.Context, l *lane) (*link, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.waiting++
+	defer func() { k.waiting-- }()
+	for before := k.ended; ; {
+		k.dropDead()
+		switch {
+		case k.life.Err() != nil:
+			return nil, errDisconnected
+		case ctx.Err() != nil && k.failed != nil && !k.loginLasts(): // or the server may hang since
+			return nil, fmt.Errorf("%w (%w)", k.failed, context.Cause(ctx))
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case len(k.idle) > 1 || len(k.idle) == 1 && (l.urgent || k.urgent > 0):
+			return k.lend(l), nil
+		case k.ended != before && k.failed != nil && !IsFull(k.failed) && k.busy == 0:
+			return nil, k.failed
+		}
+		k.fill(k.waiting + 1)
+		changed := k.changed
+		k.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		case <-k.life.Done():
+		}
+		k.mu.Lock()
+	}
+}
+
+// loginLasts reports whether a slow login is under way. It is called with the lock.
+func (k *kept) loginLasts() bool { return len(k.logins) > 0 && time.Since(k.logins[0]) > slowLogin }
+
+// lend prefers the connection that the lane had last, so that all are used, and none looks idle to a
+// tool like pt-kill. It is called with the lock.
+func (k *kept) lend(l *lane) *link {
+	i := len(k.idle) - 1
+	for j, c := range k.idle {
+		if c.lane == l {
+			i = j
+		}
+	}
+	c := k.idle[i]
+	k.idle, c.lane = slices.Delete(k.idle, i, i+1), l
+	k.count(l, +1)
+	return c
+}
+
+func (k *kept) count(l *lane, n int) {
+	if k.busy += n; l.urgent {
+		k.urgent += n
+	}
+}
+
+// giveBack ends the use of a connection, and closes one that isn't fit for the next.
+func (k *kept) giveBack(c *link, fit bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.count(c.lane, -1)
+	k.park(c, fit)
+}
+
+// park is called with the lock.
+func (k *kept) park(c *link, fit bool) {
+	if c.idleSince = time.Now(); fit && k.life.Err() == nil {
+		k.idle = append(k.idle, c)
+	} else {
+		c.close()
+	}
+	k.announce()
+}
+
+func (k *kept) announce() {
+	close(k.changed)
+	k.changed = make(chan struct{})
+}
+
+// dropDead forgets the connections that the server has ended. It is called with the lock.
+func (k *kept) dropDead() {
+	k.idle = slices.DeleteFunc(k.idle, func(c *link) bool {
+		dead := !c.alive()
+		if dead {
+			c.close()
+		}
+		return dead
+	})
+}
+
+// tend replaces the connections that were ended, and closes one that is spare.
+func (k *kept) tend() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.least = Kept
+	k.dropDead()
+	if len(k.idle)+k.busy > Kept && len(k.idle) > 2 && time.Since(k.idle[0].idleSince) > spareLasts {
+		k.idle[0].close()
+		k.idle = k.idle[1:]
+	}
+	k.fill(1)
+}
+
+// fill begins the logins that are needed for so many idle connections, and for those that are kept.
+// After a failure it begins one at a time. It is called with the lock.
+func (k *kept) fill(idle int) {
+	lacking := max(idle, k.least-k.busy) - len(k.idle)
+	if k.failed != nil {
+		lacking = min(lacking, 1)
+	}
+	for k.life.Err() == nil && len(k.logins) < lacking {
+		began, widen := time.Now(), len(k.idle)+k.busy > 0
+		k.logins = append(k.logins, began)
+		k.tasks.Go(func() { k.add(began, widen) })
+	}
+}
+
+// add makes one connection. Only over another one can the server's limit be widened for it.
+func (k *kept) add(began time.Time, widen bool) {
+	ctx, cancel := Soon(k.life, loginTime)
+	defer cancel()
+	c, err := k.logIn(ctx, widen)
+	slow := time.Since(began) > slowLogin
+	k.mu.Lock()
+	if k.failed = err; err != nil && (IsFull(err) || k.busy > 0) { // callers wait on, and would try again at once
+		pause := refusalPause
+		if k.refused++; k.refused < eagerLogins && !widen {
+			pause /= 10
+		}
+		k.mu.Unlock()
+		sleep(ctx, pause)
+		k.mu.Lock()
+	}
+	defer k.mu.Unlock()
+	i := slices.Index(k.logins, began)
+	k.logins, k.ended = slices.Delete(k.logins, i, i+1), k.ended+1
+	if err != nil {
+		k.announce()
+		return
+	}
+	if k.refused = 0; slow && widen { // the first ones also wait for a server that starts
+		k.slowAt = time.Now()
+	}
+	k.park(c, true)
+	k.fill(0)
+}
+
+func (k *kept) takeIdle() (idle []*link) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	idle, k.idle = k.idle, nil
+	return idle
+}
+
+// close ends all statements and logins here, and closes the connections.
+func (k *kept) close() {
+	k.mu.Lock()
+	k.end()
+	for _, c := range k.idle {
+		c.close()
+	}
+	k.idle = nil
+	k.mu.Unlock()
+	k.tasks.Wait()
+}
+
+// start runs a task that close waits for. After that it runs it all the same: it then ends at once.
+func (k *kept) start(task func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.life.Err() != nil {
+		go task()
+		return
+	}
+	k.tasks.Go(task)
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

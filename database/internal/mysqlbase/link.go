@@ -1,0 +1,89 @@
+package mysqlbase
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// link is one connection to a server.
+type link struct {
+	conn *sql.Conn
+	db   *sql.DB // of this connection alone
+	id   int64   // of its session
+
+	lane      *lane // that used it last
+	idleSince time.Time
+}
+
+// connect logs in. A ctx that ends later leaves the connection alone.
+func (h *Host) connect(ctx context.Context, c *mysql.Config) (*link, error) {
+	c.Logger, c.InterpolateParams = &mysql.NopLogger{}, true
+	// Whatever the server's files say, these sessions neither give up a wait for the replica nor
+	// write by halves, and they may be idle for a year.
+	c.Params = map[string]string{"lock_wait_timeout": fmt.Sprint(lockWait), "innodb_lock_wait_timeout": fmt.Sprint(lockWait),
+		h.kind.TimeLimit: "0", "autocommit": "1", "wait_timeout": "31536000", "sql_mode": "''"}
+	if c.Net == "tcp" { // the server notices no machine that has lost its power
+		c.Params["wait_timeout"] = "600"
+	}
+	connector, err := mysql.NewConnector(c)
+	if err != nil {
+		return nil, fmt.Errorf("connection to %s: user, password or socket can't be used", h.kind.Name)
+	}
+	l := &link{db: sql.OpenDB(connector)}
+	if l.conn, err = l.db.Conn(ctx); err == nil {
+		err = l.conn.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&l.id)
+	}
+	if err != nil {
+		l.close()
+		return nil, because(ctx, err)
+	}
+	return l, nil
+}
+
+// connectHere logs in at the server on this machine, and also returns the socket.
+func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err error) {
+	c := mysql.NewConfig()
+	c.User, c.Passwd, c.Net, c.Addr = h.o.User, h.o.Password, "unix", h.o.Socket
+	c.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err == nil {
+			h.meet(socket)
+		}
+		return socket, err
+	}
+	l, err = h.connect(ctx, c)
+	return l, socket, err
+}
+
+// logIn makes a connection to be kept.
+func (h *Host) logIn(ctx context.Context, widen bool) (l *link, err error) {
+	if err := h.squeezeIn(ctx, widen, func() (err error) {
+		l, _, err = h.connectHere(ctx)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	h.mu.Lock()
+	h.own[fmt.Sprint(l.id)] = h.process
+	h.mu.Unlock()
+	// MariaDB's thread pool then serves it before the clients that queue. Other servers go without.
+	_, _ = l.conn.ExecContext(ctx, "/*M! SET SESSION thread_pool_priority = 'high' */")
+	return l, nil
+}
+
+// alive reports whether the server hasn't closed the connection. Nothing is sent.
+func (l *link) alive() bool {
+	return l.conn.Raw(func(c any) error { return c.(driver.SessionResetter).ResetSession(context.Background()) }) == nil
+}
+
+func (l *link) close() {
+	if l.conn != nil {
+		l.conn.Close()
+	}
+	l.db.Close()
+}

@@ -1,0 +1,137 @@
+package mysqlbase
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/solevip/solevip/database"
+)
+
+const (
+	// hardLogin is how long a login at another server takes whose connection is kept for the next use.
+	hardLogin = 300 * time.Millisecond
+	// dialTime ends the wait for a machine that is off. A login that has begun gets [loginTime].
+	dialTime = 5 * time.Second
+	// mostOrphans is how many logins at other servers go on after their callers have given up.
+	mostOrphans = 3
+)
+
+// remotes are connections to other servers that were hard to get: those are slow or full.
+type remotes struct {
+	mu      sync.Mutex
+	parked  map[string]*link // one for each address, user and password
+	orphans int
+}
+
+func (r *remotes) take(key string) *link {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := r.parked[key]
+	delete(r.parked, key)
+	return l
+}
+
+func (r *remotes) park(key string, l *link) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.parked[key] != nil || r.parked == nil || !l.alive() {
+		l.close()
+		return
+	}
+	r.parked[key], l.idleSince = l, time.Now()
+}
+
+// closeIdle closes those that nobody has used for so long.
+func (r *remotes) closeIdle(age time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, l := range r.parked {
+		if time.Since(l.idleSince) >= age {
+			l.close()
+			delete(r.parked, key)
+		}
+	}
+}
+
+// orphan counts the logins that nobody waits for, and reports whether they are few enough.
+func (r *remotes) orphan(n int) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.orphans += n
+	return r.orphans <= mostOrphans
+}
+
+// reach connects to another node's server. A login that is slower than ctx allows goes on, and the
+// next call gets its connection.
+func (h *Host) reach(ctx context.Context, peer database.Peer, config *mysql.Config) (*Session, error) {
+	key := fmt.Sprint(config.Addr, " ", config.User, " ", config.Passwd)
+	keep := func(l *link) { h.remotes.park(key, l) }
+	if l := h.remotes.take(key); l != nil {
+		brief, cancel := Soon(ctx, dialTime)
+		defer cancel()
+		if l.conn.PingContext(brief) == nil {
+			return &Session{Conn: l.conn, link: l, release: keep}, nil
+		}
+		l.close()
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	var c Session
+	var err error
+	ended := make(chan struct{})
+	patient, cancel := Soon(h.kept.life, loginTime)
+	h.kept.start(func() {
+		defer close(ended)
+		defer cancel()
+		var hard bool
+		if c.link, hard, err = h.knock(patient, ctx, peer, config); err != nil {
+			return
+		}
+		if c.Conn, c.release = c.link.conn, (*link).close; hard {
+			c.release = keep
+		}
+	})
+	select {
+	case <-ended:
+		if err != nil {
+			return nil, err
+		}
+		return &c, nil
+	case <-ctx.Done():
+	}
+	if !h.remotes.orphan(+1) {
+		cancel()
+	}
+	h.kept.start(func() {
+		defer h.remotes.orphan(-1)
+		if <-ended; err == nil {
+			c.Close()
+		}
+	})
+	return nil, context.Cause(ctx)
+}
+
+// knocks is how often a full server's node is asked for room for one login. Clients may be faster.
+const knocks = 10
+
+// knock logs in, and asks the node of a full server for room while the caller waits.
+func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *mysql.Config) (l *link, hard bool, err error) {
+	config.Timeout = dialTime
+	began := time.Now()
+	for tries := 0; ; tries++ {
+		l, err = h.connect(ctx, config)
+		if !IsFull(err) || tries == knocks || h.AskForRoom(caller, peer) != nil {
+			return l, tries > 0 || time.Since(began) > hardLogin, err
+		}
+	}
+}
+
+// AskForRoom has a member's node call [Host.MakeRoom].
+func (h *Host) AskForRoom(ctx context.Context, peer database.Peer) error {
+	return errNoRoom
+}

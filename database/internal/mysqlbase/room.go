@@ -1,0 +1,200 @@
+package mysqlbase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// The server checks max_connections only at a login. So solevip raises it for a moment, by as little
+// as a login of its own or of a member needs, and puts it back. No client's session is ended.
+
+const (
+	errTooManyConnections = 1040
+	// mostRoom is how far the limit is raised at most. A client may take a place first, and keep it.
+	mostRoom = 64
+	// roomLasts is longer than a replica pauses between two attempts to connect.
+	roomLasts = 1500 * time.Millisecond
+)
+
+// IsFull reports whether a server has refused a login because its connections are used up.
+func IsFull(err error) bool { return Is(err, errTooManyConnections) }
+
+// raise is a limit that was raised in one life of the server.
+type raise struct {
+	from, to int
+	process  string
+}
+
+// covers reports whether a limit is solevip's, and none that an administrator has set since.
+func (r raise) covers(limit int, process string) bool {
+	return r.process == process && r.from < limit && limit <= r.to
+}
+
+// room is what has to be put back.
+type room struct {
+	mu      sync.Mutex
+	raised  raise
+	until   time.Time
+	pending bool // a task will put it back
+}
+
+// roomNote is a link whose target is a [raise]. By it the next daemon puts back what a killed one
+// has left. A link needs no room on a disk, and is never followed.
+func (h *Host) roomNote() string { return h.o.Socket + ".solevip" }
+
+func (h *Host) raised() (r raise) {
+	if note, err := os.Readlink(h.roomNote()); err == nil {
+		if _, err := fmt.Sscanf(note, "%d %d %q", &r.from, &r.to, &r.process); err == nil && r.to-r.from <= mostRoom {
+			return r
+		}
+	}
+	h.room.mu.Lock()
+	defer h.room.mu.Unlock()
+	return h.room.raised
+}
+
+func (h *Host) noteRaised(r raise) {
+	h.room.mu.Lock()
+	h.room.raised, h.room.until = r, time.Now().Add(roomLasts)
+	h.room.mu.Unlock()
+	// Without the note, only a daemon that is killed in this moment leaves the limit raised.
+	_ = os.Remove(h.roomNote())
+	if r != (raise{}) {
+		_ = os.Symlink(fmt.Sprintf("%d %d %q", r.from, r.to, r.process), h.roomNote())
+	}
+}
+
+// operatorsLimit is max_connections without what solevip has added for the moment.
+func (h *Host) operatorsLimit(limit int) int {
+	if r := h.raised(); r.covers(limit, fmt.Sprint(h.Find())) {
+		return r.from
+	}
+	return limit
+}
+
+// squeezeIn repeats a login as administrator with a limit that is higher by one each time. So an
+// ordinary client finds no place: the server has one more for administrators.
+func (h *Host) squeezeIn(ctx context.Context, widen bool, logIn func() error) error {
+	for {
+		err := logIn()
+		if !IsFull(err) || !widen {
+			return err
+		}
+		brief, cancel := Soon(ctx, time.Second)
+		failed := h.widen(brief, func(limit int) int { return limit + 1 })
+		if cancel(); failed != nil {
+			return err
+		}
+	}
+}
+
+// MakeRoom lets a member log in, or its replica, whose account gets no administrator's place.
+func (h *Host) MakeRoom(ctx context.Context) error {
+	row, err := Once(ctx, h.Watch, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
+	if err != nil {
+		return err
+	}
+	used, _ := strconv.Atoi(row["value"])
+	return h.widen(ctx, func(limit int) int { return max(limit, used+1) })
+}
+
+var errNoRoom = errors.New("max_connections is raised as far as solevip may")
+
+func (h *Host) widen(ctx context.Context, to func(limit int) int) error {
+	return h.withLimit(ctx, func(c *Session, limit int) error {
+		r := raise{h.operatorsLimit(limit), to(limit), fmt.Sprint(h.Find())}
+		switch {
+		case r.to == r.from:
+			return nil
+		case r.to > r.from+mostRoom:
+			return errNoRoom
+		}
+		h.noteRaised(r)
+		h.putBackSoon()
+		return c.Exec(ctx, "SET GLOBAL max_connections = ?", r.to)
+	})
+}
+
+// withLimit runs a function with a connection and max_connections. The lane lets one run at a time.
+func (h *Host) withLimit(ctx context.Context, do func(*Session, int) error) error {
+	c, err := h.take(ctx, h.lanes.quick, false)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	row, err := c.Row(ctx, "SELECT @@global.max_connections AS n")
+	if err != nil {
+		return err
+	}
+	limit, _ := strconv.Atoi(row["n"])
+	return do(c, limit)
+}
+
+// putBackSoon puts the limit back when nobody has needed the room for a moment. If that fails, the
+// next look calls it again.
+func (h *Host) putBackSoon() {
+	h.room.mu.Lock()
+	defer h.room.mu.Unlock()
+	if h.room.pending {
+		return
+	}
+	h.room.pending = true
+	h.kept.start(func() {
+		for left := roomLasts; left > 0 && h.kept.life.Err() == nil; {
+			sleep(h.kept.life, left)
+			h.room.mu.Lock()
+			left = time.Until(h.room.until)
+			h.room.pending = left > 0
+			h.room.mu.Unlock()
+		}
+		h.putBack(h.kept.life)
+	})
+}
+
+func (h *Host) putBack(ctx context.Context) {
+	if h.raised() == (raise{}) || h.Gone() {
+		return
+	}
+	ctx, cancel := Soon(ctx, time.Second)
+	defer cancel()
+	err := h.withLimit(ctx, func(c *Session, limit int) error {
+		if was := h.operatorsLimit(limit); was != limit {
+			if err := c.Exec(ctx, "SET GLOBAL max_connections = ?", was); err != nil {
+				return err
+			}
+		}
+		h.noteRaised(raise{})
+		return nil
+	})
+	if err != nil {
+		h.o.Log.Debug("max_connections is not put back yet", "err", err)
+	}
+}
+
+// leavePlaces has a full server free our places one by one, a little after this process has closed
+// its connections. Otherwise clients with an administrator's rights would take them all before the
+// next daemon asks, and without one connection it can make no room.
+func (h *Host) leavePlaces() {
+	h.mu.Lock()
+	full := time.Since(h.fullAt) < warningLasts
+	h.mu.Unlock()
+	if !full {
+		return
+	}
+	ctx, cancel := Soon(context.Background(), 50*time.Millisecond)
+	defer cancel()
+	var sent sync.WaitGroup
+	defer sent.Wait()
+	for i, c := range h.kept.takeIdle() {
+		sent.Go(func() {
+			defer c.close()
+			// The server notices only after 5 s that the client of a SLEEP is gone.
+			_, _ = c.conn.ExecContext(ctx, "DO SLEEP(?)", 0.75*float64(i+1))
+		})
+	}
+}
