@@ -44,7 +44,7 @@ const (
 // DiskTester is a [Server] that can try its disks while it is closed.
 type DiskTester interface {
 	// TestDisks writes and syncs a block on each disk of the data and the log, and leaves nothing
-	// there. An error proves that one takes no writes, or took none before ctx ended.
+	// there. An error proves that one has no room, takes no writes, or took none before ctx ended.
 	TestDisks(ctx context.Context) error
 }
 

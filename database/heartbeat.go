@@ -57,8 +57,10 @@ type reading struct {
 func (k *Keeper) beat(ctx context.Context, server Prover) {
 	tick := time.NewTicker(proof.Every)
 	defer tick.Stop()
-	for ctx.Err() == nil {
+	for commits := ""; ctx.Err() == nil; {
+		k.noteCrammed(ctx, commits)
 		k.beatOnce(ctx, server)
+		commits = k.commitsOnFullDisk(ctx)
 		select {
 		case <-tick.C:
 		case <-k.opened:
@@ -172,7 +174,7 @@ func (k *Keeper) beaten(h arbiter.Heartbeat, position, life string, err error) {
 		b.failed, err = nil, nil
 	case err == nil:
 		b.committed, b.position, b.at, b.life, b.unanswered = h, position, now, life, false
-		k.vitals.ended = now
+		k.vitals.commit(now)
 		k.late.Reset(proof.Fresh + time.Millisecond)
 	case errors.Is(err, ErrUnconfirmed):
 		b.unanswered = true

@@ -82,6 +82,7 @@ type vitals struct {
 	answered State         // the last look that got an answer; zero once the process was gone
 	advanced time.Duration // when a replica's position last changed
 	ended    time.Duration // when a commit was last seen to end on the open server
+	crammed  bool          // only heartbeats commit, on a disk without any room; those don't count
 
 	// These are about a writer that holds the group.
 	ailment ailment
@@ -98,11 +99,19 @@ func (v *vitals) look(now time.Duration, s State) {
 		v.answered = State{}
 	case !s.Up:
 	case s.Writable && was.Writable && s.Commits != "" && was.Commits != "" && s.Commits != was.Commits:
-		v.answered, v.ended = s, now
+		v.answered = s
+		v.commit(now)
 	case !s.Writable && was.Up && s.Position != was.Position:
 		v.answered, v.advanced = s, now
 	default:
 		v.answered = s
+	}
+}
+
+// commit notes that one has ended.
+func (v *vitals) commit(now time.Duration) {
+	if !v.crammed {
+		v.ended = now
 	}
 }
 
@@ -149,13 +158,17 @@ func (k *Keeper) noteAilment(now time.Duration) {
 	if partner := g.side(m.Node); !s.Up && !s.Hangs && m.Alive && partner.Fed {
 		v.ended = max(v.ended, now-proof.Standstill-proof.Every)
 	}
-	v.note(now, ailmentOf(s, k.beating.underWay(now), k.beating.fails()))
+	crammed := v.crammed && s.FullDisk != ""
+	if crammed && k.beating.fresh(now) { // a heartbeat that ends waits for nothing
+		s.Stall = Stall{}
+	}
+	v.note(now, ailmentOf(s, k.beating.underWay(now), k.beating.fails() || crammed))
 }
 
 // hindrance says for people what the open server's heartbeat waits for. It is called with the lock.
 func (k *Keeper) hindrance(now time.Duration) (problem.Code, string) {
 	a := k.vitals.ailment
-	if k.beating.fresh(now) || a.code() == "" {
+	if k.beating.fresh(now) && !k.vitals.crammed || a.code() == "" {
 		return "", ""
 	}
 	code, text := a.code(), a.String()

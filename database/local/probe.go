@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"syscall"
 )
 
 // probes has the probe under way for each directory. One that hangs in the kernel keeps its
@@ -23,7 +24,7 @@ func TestDisks(ctx context.Context, dirs []string) error {
 		p := known.(*probe)
 		if !runs {
 			go func() {
-				p.err = writeBlock(dir)
+				p.err = tryDisk(dir)
 				probes.Delete(dir)
 				close(p.done)
 			}()
@@ -38,6 +39,17 @@ func TestDisks(ctx context.Context, dirs []string) error {
 		}
 	}
 	return nil
+}
+
+// noRoom is so little room that tables can't grow, in bytes.
+const noRoom = 1 << 20
+
+// tryDisk measures the room first, because root may write where the server's user may not.
+func tryDisk(dir string) error {
+	if r, err := roomOf(dir); err == nil && r.full() && (r.noInodes || r.free < noRoom) {
+		return syscall.ENOSPC
+	}
+	return writeBlock(dir)
 }
 
 // KillCommand does the work of [database.Killable] for a server's process.

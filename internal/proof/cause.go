@@ -105,7 +105,7 @@ func (c Case) down() cause {
 // A disk that is all but full, or a backup's lock, is a warning then.
 func (s Side) commits() bool {
 	heldUp := s.HindranceCode == problem.WritesHeldUp && !(s.Waits && (!s.Answered || s.Unanswered))
-	return s.Up && s.Open && !s.Stopped && (s.Beating || s.Committing || heldUp)
+	return s.Reports && !s.Stopped && !s.Ails() && (s.Beating || s.Committing || heldUp)
 }
 
 // hanging is the problem of an open writer that commits no heartbeat, and waits for nobody.

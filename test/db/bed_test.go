@@ -41,6 +41,7 @@ type bed struct {
 	*lab.Lab
 	// servers are the members of this bed.
 	servers []string
+	disks   []string // that were mounted for them
 	judge   *lab.Observer
 	*load
 	// production is nil in the plain profile.
@@ -73,6 +74,7 @@ type options struct {
 	postgresql, mysql bool
 	third             bool  // db3 is a member, too
 	names             bool  // the servers know all machines by name, and show names for addresses
+	ownDisks          bool  // each member's data lie on a file system that a scenario can fill
 	archive           bool  // PostgreSQL archives its log, and restores from the archive
 	production        bool  // backups, an archive, a pool at its limit and a further replica run beside the pair
 	size              int64 // bytes of data that the first server has before db init; they lie on a real disk
@@ -166,6 +168,9 @@ func newBed(t *testing.T, by manager, o options) *bed {
 	for _, n := range b.Machines() {
 		if n.Member {
 			b.servers = append(b.servers, n.Name)
+			if o.ownDisks {
+				b.mountDisk(n.Name)
+			}
 			b.install(n.Name)
 		}
 	}
@@ -221,6 +226,7 @@ func (b *bed) close() {
 			b.story()
 		}
 	}
+	b.unmountDisks()
 	if err := b.Destroy(); err != nil {
 		b.t.Error(err)
 	}

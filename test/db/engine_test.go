@@ -95,5 +95,6 @@ const (
 	clientsDontWait                 // the clients' account is set not to wait for the partner
 	tolerateLogErrors               // the server goes on when it can't write its log
 	rotateLog                       // the log goes on in a new file
+	lockHeartbeat                   // a lock that the heartbeat waits for, for long
 	heartbeatNumber                 // of the newest one that the server has
 )

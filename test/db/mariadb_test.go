@@ -196,6 +196,7 @@ func (mariaDB) say(what phrase) []string {
 		resumeCopy:      {"STOP SLAVE", "SET GLOBAL rpl_semi_sync_slave_enabled = ON", "START SLAVE"},
 		stopAnswering:   {"STOP SLAVE IO_THREAD", "SET GLOBAL rpl_semi_sync_slave_enabled = OFF", "START SLAVE IO_THREAD"},
 		delayApplier:    {"STOP SLAVE", "CHANGE MASTER TO master_delay = 3600", "START SLAVE"},
+		lockHeartbeat:   {"FLUSH TABLES WITH READ LOCK", "DO SLEEP(120)"},
 		blockApplier:    {"FLUSH TABLES WITH READ LOCK", "DO SLEEP(60)"},
 		filterOn:        {"STOP SLAVE SQL_THREAD", "SET GLOBAL replicate_wild_ignore_table = 'shop.ord%'", "START SLAVE SQL_THREAD"},
 		filterOff:       {"STOP SLAVE SQL_THREAD", "SET GLOBAL replicate_wild_ignore_table = ''", "START SLAVE SQL_THREAD"},

@@ -246,6 +246,7 @@ func (p postgreSQL) say(what phrase) []string {
 		copyByHand:      p.copyFrom(lab.Nodes[0].Addr, "by_hand"),
 		stopAnswering:   {"ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()"},
 		delayApplier:    {"ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "SELECT pg_reload_conf()"},
+		lockHeartbeat:   {"BEGIN", "ALTER SEQUENCE solevip.heartbeat CACHE 1", "SELECT pg_sleep(120)"},
 		blockApplier:    {"ALTER SYSTEM SET max_standby_streaming_delay = -1", "SELECT pg_reload_conf()", "BEGIN", "LOCK shop.odd IN ACCESS SHARE MODE", "SELECT pg_sleep(60)"},
 		meetBlock:       {"BEGIN", "LOCK shop.odd", "COMMIT"},
 		syncOff:         {"ALTER SYSTEM SET fsync = off", "SELECT pg_reload_conf()"},

@@ -34,9 +34,9 @@ var scenarios = []scenario{
 		b.must(b.PowerOff(writer))
 		b.takenBy(partner)
 	}},
-	{name: "02 writer's server killed", befall: func(b *bed, writer, _ string) {
+	{name: "02 writer's server killed", befall: func(b *bed, writer, partner string) {
 		b.signalServer(writer, syscall.SIGKILL)
-		b.flows("after the server was killed")
+		b.takenBy(partner)
 	}},
 	{name: "03 link cut, then the writer's power, with commits waiting", o: options{alone: "20s"}, befall: func(b *bed, writer, partner string) {
 		b.must(b.Cut(lab.Between(writer, partner)...))
@@ -150,9 +150,9 @@ var scenarios = []scenario{
 		b.stays(writer, "after packets were lost")
 		b.sameEpoch(writer, epoch)
 	}},
-	{name: "16 writer's server frozen", befall: func(b *bed, writer, _ string) {
+	{name: "16 writer's server frozen", befall: func(b *bed, writer, partner string) {
 		b.signalServer(writer, syscall.SIGSTOP)
-		b.flows("with the server frozen")
+		b.takenBy(partner)
 	}},
 	{name: "17 writer's daemon frozen", befall: func(b *bed, writer, partner string) {
 		b.must(b.SignalDaemon(writer, syscall.SIGSTOP))

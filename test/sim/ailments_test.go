@@ -16,23 +16,24 @@ import (
 type ailment int
 
 const (
-	diskFull   ailment = iota
-	diskHangs          // nothing is sent to replicas either
-	backupLock         // no write begins
-	lateBeats          // only heartbeats are held up
-	lateLooks          // the daemon gets no answer in time, and clients do
-	slowStart          // a start ends no sooner than the ailment
-	openFails          // after the ledger has agreed
+	diskFull    ailment = iota
+	diskCrammed         // it is full, and heartbeats still fit
+	diskHangs           // nothing is sent to replicas either
+	backupLock          // no write begins
+	lateBeats           // only heartbeats are held up
+	lateLooks           // the daemon gets no answer in time, and clients do
+	slowStart           // a start ends no sooner than the ailment
+	openFails           // after the ledger has agreed
 	ailmentKinds
 )
 
-var ailmentNames = [...]string{"a full disk", "a disk that hangs", "a backup's lock", "late heartbeats", "late looks", "slow starts", "a fault that lets it not open"}
+var ailmentNames = [...]string{"a full disk", "a full disk on which heartbeats fit", "a disk that hangs", "a backup's lock", "late heartbeats", "late looks", "slow starts", "a fault that lets it not open"}
 
 // ailing is what a server suffers from, and what the judgement must know of that.
 type ailing struct {
 	began, until [ailmentKinds]time.Duration // true instants
 	heldUp       int                         // how many heartbeats wait for an ailment to end
-	well         time.Duration               // when a commit last ended, or could have
+	well         time.Duration               // when a client's commit last ended, or could have
 	stalled      bool                        // since it opened, it was unwell for about down_after
 	closing      bool                        // a close has begun since then
 }
@@ -59,13 +60,13 @@ func (s *Server) has(some ...ailment) bool {
 	return false
 }
 
-func (s *Server) diskFails() bool { return s.has(diskFull, diskHangs) }
+func (s *Server) diskFails() bool { return s.has(diskFull, diskCrammed, diskHangs) }
 
 // showAilments adds them to a look.
 func (s *Server) showAilments(out *database.State) {
 	switch {
 	case s.heldUp == 0:
-	case s.diskFails():
+	case s.has(diskFull, diskHangs):
 		out.Stall.On = database.OnStorage
 	case s.has(backupLock):
 		out.Stall.On = database.OnLock
@@ -86,7 +87,7 @@ func (s *Server) unanswered() database.State {
 }
 
 func (s *Server) fullDisk() string {
-	if s.has(diskFull) {
+	if s.has(diskFull, diskCrammed) {
 		return "/data"
 	}
 	return ""
@@ -153,7 +154,7 @@ func (a *Audit) keepsPartner(p *Process, c arbiter.Command) {
 	if d.Writer != s.n.name || partner == nil || !partner.up || partner.life() != d.Life || !a.w.known(partner.unwatched) {
 		return
 	}
-	for _, fault := range []ailment{diskFull, diskHangs} {
+	for _, fault := range []ailment{diskFull, diskCrammed, diskHangs} {
 		if s.has(fault) && a.w.known(max(s.began[fault], p.began, p.thawed)) {
 			a.w.fail("serves", "%s drops its partner, and has had %s since %v", s.n.name, ailmentNames[fault], s.began[fault])
 		}
@@ -167,6 +168,7 @@ var ailingPair = spoilable(goesAlone, func(p *Plan) { p.Members, p.Prompt, p.Rew
 
 var ailmentStories = []story{
 	{"the writer's disk is full", ailingPair, handsOver(diskFull)},
+	{"only heartbeats fit on the writer's disk", ailingPair, handsOver(diskCrammed)},
 	{"the writer's disk hangs", ailingPair, handsOver(diskHangs)},
 	{"a backup locks the writer", ailingPair, staysWith(backupLock)},
 	{"the writer's heartbeats are late", ailingPair, staysWith(lateBeats)},
@@ -367,6 +369,7 @@ var ailmentMistakes = []mistake{
 	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/vitals.go", "\t\treturn behindLock\n", "if planted {\n return onServer\n}\n\t\treturn behindLock\n"),
 	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/vitals.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
 	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks), "database/vitals.go", "&& partner.Fed {", "&& partner.Fed && !planted {"),
+	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/crammed.go", "\tif !full {", "\tif !full || planted {"),
 	ailmentMistake("a partner with a full disk does better", bothFull, "database/yield.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
 	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/fault.go", `case k.recovery.why != "" &&`, `case !planted && k.recovery.why != "" &&`),
 	ailmentMistake("the partner of a stalled writer follows anew", handsOver(diskHangs), "database/choose.go", ".Ails():", ".Ails() && !planted:"),

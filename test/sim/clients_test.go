@@ -112,6 +112,7 @@ func (d *Data) acknowledge(by *Server, id int) {
 	}
 	d.acknowledged = append(d.acknowledged, id)
 	d.w.audit.Writes++
+	by.well = d.w.now
 	by.excuse(id, logOff, logOffUnseen, waitOff, stranger, timidStranger)
 }
 

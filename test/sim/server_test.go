@@ -153,7 +153,7 @@ func (s *Server) append(id int, answer func(ok bool)) {
 		s.commits = append(s.commits, &commit{len(s.log), answer})
 		return
 	}
-	s.ended, s.well = len(s.log), s.n.w.now
+	s.ended = len(s.log)
 	answer(true)
 }
 
@@ -168,7 +168,7 @@ func (s *Server) end(upTo int) {
 	s.ended = max(s.ended, upTo)
 	for len(s.commits) > 0 && s.commits[0].at <= upTo {
 		c := s.commits[0]
-		s.commits, s.well = s.commits[1:], s.n.w.now
+		s.commits = s.commits[1:]
 		c.answer(true)
 	}
 }

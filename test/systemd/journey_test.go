@@ -21,6 +21,7 @@ var journey = []struct {
 	{"README", (*site).followREADME},
 	{"db init", (*site).makePair},
 	{"switchover", (*site).switchOver},
+	{"kill of the writer's server", (*site).killWriter},
 	{"reboot of the writer", (*site).rebootWriter},
 	{"power cut of the writer", (*site).cutWriter},
 	{"all three off and on", (*site).cutAll},
@@ -79,6 +80,14 @@ func (s *site) makePair() {
 func (s *site) switchOver() {
 	before := s.awaitPair()
 	s.run(before.partner, blocks(s.t, "docs/databases.md", pairSection, "sh", 4)[3])
+	s.expectOneMove(before)
+}
+
+// killWriter moves the group, although the server's unit may restart it at once.
+func (s *site) killWriter() {
+	before := s.awaitPair()
+	s.run(before.writer, "systemctl kill --kill-whom=main --signal=KILL "+s.engine.unit)
+	s.awaitWrites()
 	s.expectOneMove(before)
 }
 

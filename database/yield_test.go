@@ -1,0 +1,242 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// ready is what a partner reports that could take over within moments.
+var ready = proof.Facts{Up: true, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Data: "D", Applied: 50, Received: 1000}
+
+// partnerSays tells the keeper of a report of its partner.
+func (b *proving) partnerSays(f proof.Facts, change func(*Standing)) {
+	b.Keeper.mu.Lock()
+	g := b.standing
+	b.Keeper.mu.Unlock()
+	g.Members = slices.Clone(g.Members)
+	g.Members[1].Told.Facts, g.Members[1].Fresh = f.String(), true
+	if change != nil {
+		change(&g)
+	}
+	b.Tell(g)
+}
+
+// stalls has heartbeats hang, and the server show a state.
+func (b *proving) stalls(change func(*State)) {
+	b.prover.set(func() {
+		b.prover.commit = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+		change(&b.prover.state)
+	})
+}
+
+func on(o Obstacle) func(*State) { return func(s *State) { s.Stall.On = o } }
+
+func (b *proving) warns(code problem.Code) bool {
+	return slices.ContainsFunc(b.Report().Problems, func(p Problem) bool { return p.Code == code && p.Warns })
+}
+
+func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
+	for name, row := range map[string]struct {
+		state func(*State)
+		moves bool
+		warns problem.Code
+	}{
+		"its storage":                         {on(OnStorage), true, ""},
+		"its storage, while clients wait":     {func(s *State) { s.Stall.On, s.Waiting = OnStorage, 3 }, true, ""},
+		"its server":                          {on(OnServer), true, ""},
+		"a full disk":                         {func(s *State) { s.FullDisk = "/data" }, true, ""},
+		"a server that hangs":                 {func(s *State) { *s = State{Process: ProcessRuns} }, true, ""},
+		"a server that keeps solevip out":     {func(s *State) { *s = State{} }, false, ""},
+		"a lock":                              {on(OnLock), false, problem.WritesHeldUp},
+		"a lock on a disk that's nearly full": {func(s *State) { s.Stall.On, s.FullDisk = OnLock, "/data" }, false, problem.WritesHeldUp},
+		"a queue":                             {on(OnQueue), false, problem.WritesHeldUp},
+		"nobody knows what":                   {on(OnUnknown), false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, 5*time.Second, open, serving)
+				b.prover.fails["start"] = errHangs
+				b.partnerSays(ready, nil)
+				b.after(1100 * time.Millisecond)
+				b.stalls(row.state)
+				did := b.after(defaultDownAfter - lookEvery)
+				if why := b.Fault(); why != "" {
+					t.Errorf("too early: %s", why)
+				}
+				did = append(did, b.after(5*time.Second)...)
+				if why := b.Fault(); (why != "") != row.moves || row.warns != "" && !b.warns(row.warns) || b.data().Partner != "db2" {
+					t.Errorf("the fault is %q, the problems are %v, after %q", why, b.Report().Problems, did)
+				}
+			})
+		})
+	}
+}
+
+func TestAStalledWriterStaysUnlessItsPartnerDoesBetter(t *testing.T) {
+	for name, change := range map[string]func(*proof.Facts, *Standing){
+		"it is down":        func(f *proof.Facts, _ *Standing) { f.Up = false },
+		"it doesn't apply":  func(f *proof.Facts, _ *Standing) { f.Applying = false },
+		"its disk is full":  func(f *proof.Facts, _ *Standing) { f.FullDisk = "/data" },
+		"it is far behind":  func(f *proof.Facts, _ *Standing) { f.Applied = 20 },
+		"it is unfit":       func(_ *proof.Facts, g *Standing) { g.Members[1].Unfit = "on standby" },
+		"it has restarted":  func(f *proof.Facts, g *Standing) { g.Members[1].Life, f.Receiving = "another", false },
+		"its node is dead":  func(_ *proof.Facts, g *Standing) { g.Members[1].Alive = false },
+		"maintenance is on": func(_ *proof.Facts, g *Standing) { g.Aside = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, 5*time.Second, open, serving)
+				b.after(1100 * time.Millisecond)
+				b.partnerSays(ready, func(g *Standing) {
+					f := ready
+					change(&f, g)
+					g.Members[1].Told.Facts = f.String()
+				})
+				b.stalls(on(OnStorage))
+				want(t, b.after(time.Minute))
+				if why := b.Fault(); why != "" || !b.warns(problem.WritesHang) {
+					t.Errorf("the fault is %q, and the problems are %v", why, b.Report().Problems)
+				}
+			})
+		})
+	}
+}
+
+func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.stalls(func(s *State) { s.Stall.On, s.Waiting = OnLock, 1 })
+		if did := b.after(8 * time.Second); len(did) == 0 || did[0] != "ledger: arbiter.Alone" {
+			t.Errorf("the writer doesn't go on alone: %q", did)
+		}
+	})
+}
+
+func TestAHeartbeatThatFailsMovesTheGroupUnlessClientsCommit(t *testing.T) {
+	for _, clients := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newProving(t, 5*time.Second, open, serving)
+			b.partnerSays(ready, nil)
+			b.after(1100 * time.Millisecond)
+			b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("read-only file system") } })
+			for range 15 {
+				if b.after(time.Second); clients {
+					b.prover.set(func() { b.prover.state.Commits += "+" })
+				}
+			}
+			if why := b.Fault(); (why == "") != clients || b.told().Committing != clients {
+				t.Errorf("clients commit: %v; the fault is %q, and the facts are %+v", clients, why, b.told())
+			}
+		})
+	}
+}
+
+func TestACrashedWriterLeavesTheGroupToItsPartnerForOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		b.prover.becomes(State{Process: ProcessGone}, Stop{})
+		want(t, b.after(lookEvery))
+		if b.Fault() == "" || !b.Report().Undecided {
+			t.Fatalf("it keeps the group, or its unit may restart it: %+v", b.Report())
+		}
+		if err := b.Demote(t.Context(), time.Second, false); err != nil {
+			t.Error(err)
+		}
+		b.partnerSays(ready, func(g *Standing) { g.Epoch, g.Holds = 0, false })
+		if want(t, b.after(turnTime-lookEvery), "server: kill"); b.Fault() == "" {
+			t.Error("it asks for the group before its partner has had its turn")
+		}
+		if b.after(3 * lookEvery); b.Fault() != "" {
+			t.Errorf("nobody takes the group: %s", b.Fault())
+		}
+	})
+}
+
+func (s *server) KillCommand() string { return "kill -9 42" }
+
+func TestASilentServerIsLeftToAHumanWhereNoMoveHelps(t *testing.T) {
+	alone := serving
+	alone.Data.Partner, alone.Data.Life = "", ""
+	for name, g := range map[string]Standing{"a lone writer": alone, "a replica": follows} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t, 5*time.Second, State{Process: ProcessRuns}, g)
+				b.Inherit(g.Epoch)
+				want(t, b.after(3*time.Minute))
+				if p := b.Report().Problems; len(p) != 1 || !strings.HasSuffix(p[0].Advice(), "kill -9 42") {
+					t.Errorf("%+v", p)
+				}
+			})
+		})
+	}
+}
+
+func TestAPartnerKeepsItsLifeThroughMissedLooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, replica, follows)
+		b.after(time.Second)
+		b.server.missesLooks(time.Hour)
+		if b.after(defaultDownAfter - lookEvery); b.Fault() != "" || b.Served("").Life != replica.Life {
+			t.Errorf("before down_after the fault is %q, and it reports %+v", b.Fault(), b.Served(""))
+		}
+		if b.after(4 * lookEvery); b.Fault() == "" || b.Served("").Life != "" {
+			t.Errorf("after down_after it is fit, or reports %+v", b.Served(""))
+		}
+	})
+}
+
+func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := serving
+		g.Epoch, g.Data.Partner, g.Data.Life = 4, "", ""
+		b := newBench(t, 5*time.Second, State{Process: ProcessRuns}, g)
+		b.server.fails["start"] = errHangs
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		time.AfterFunc(time.Minute/2, func() {
+			if why := b.Fault(); why != "" {
+				t.Errorf("the promotion is ended, and nobody else has the data: %s", why)
+			}
+		})
+		if b.Promote(ctx, 4) == nil || b.Demote(t.Context(), time.Second, false) != nil {
+			t.Error("it was promoted, or not demoted")
+		}
+		want(t, b.tape.take(), "server: start as 1")
+	})
+}
+
+func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
+	closed := State{Up: true, Life: "life1"}
+	full := closed
+	full.FullDisk = "/data"
+	for name, row := range map[string]struct {
+		state State
+		did   []string
+	}{
+		"its disk is full":   {full, []string{"server: complete"}},
+		"the server refuses": {closed, []string{"server: complete", "ledger: arbiter.Open", "server: open wait=true", "ledger: arbiter.Pair"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, time.Minute, open, serving)
+				b.after(1100 * time.Millisecond)
+				b.prover.set(func() { b.prover.state, b.prover.fails["open"] = row.state, errors.New("a bad setting") })
+				want(t, b.after(lookEvery), row.did...)
+				if d := b.data(); d.Partner != "db2" || d.Life != "life2" {
+					t.Errorf("%+v", d)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,143 @@
+//go:build linux
+
+package db_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// downAfter is the default of down_after.
+const downAfter = 10 * time.Second
+
+// TestStalls plays writers that are slow or stand still. Only a fault of their own moves the group,
+// and only to a partner.
+func TestStalls(t *testing.T) {
+	t.Parallel()
+	for _, s := range []scenario{
+		{name: "70 writer's disk is full", o: options{ownDisks: true}, befall: writersDiskFills},
+		{name: "71 writer's disk is all but full", o: options{ownDisks: true}, befall: writersDiskIsTight},
+		{name: "72 a lock on the writer", befall: writerIsLocked},
+		{name: "73 lone writer's server frozen", befall: loneWriterIsSlow},
+		{name: "74 writer's server killed while the partner is on standby", befall: killedWithoutSuccessor},
+	} {
+		playOn(t, onAll, 0, builtIn{}, s)
+	}
+}
+
+// mountDisk gives a machine's own directory a file system that the test can fill.
+func (b *bed) mountDisk(node string) {
+	dir := b.Own(node, private)
+	b.must(syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=2g,mode=0755"))
+	b.disks = append(b.disks, dir)
+}
+
+// unmountDisks lets each file system end with its last process.
+func (b *bed) unmountDisks() {
+	for _, dir := range b.disks {
+		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
+			b.t.Error(err)
+		}
+	}
+}
+
+// leaveRoom shrinks that file system until only so many bytes are free, and returns how to undo it.
+func (b *bed) leaveRoom(node string, bytes uint64) (makeRoom func()) {
+	dir := b.Own(node, private)
+	resize := func(size string) error { return syscall.Mount("", dir, "", syscall.MS_REMOUNT, "size="+size) }
+	filler := filepath.Join(dir, "filler") // a disk is full only with less than a tenth free
+	b.must(os.WriteFile(filler, make([]byte, 10*bytes), 0o600))
+	b.await("the disk has shrunk", func() bool { // the server may write meanwhile
+		var fs syscall.Statfs_t
+		b.must(syscall.Statfs(dir, &fs))
+		return resize(fmt.Sprint((fs.Blocks-fs.Bfree)*uint64(fs.Bsize)+bytes)) == nil
+	})
+	return func() { b.must(resize("2g")); b.must(os.Remove(filler)) }
+}
+
+// untouched returns a check that the server is still the same process, and writes in the same epoch.
+func (b *bed) untouched(writer string) (check func(when string)) {
+	pid := func() string {
+		text, _ := os.ReadFile(b.file(writer, b.engine.pidFile())) // without it the server has ended
+		return regexp.MustCompile(`\d+`).FindString(string(text))
+	}
+	before, epoch := pid(), b.epoch(writer)
+	return func(when string) {
+		b.t.Helper()
+		b.stays(writer, when)
+		if b.sameEpoch(writer, epoch); pid() != before {
+			b.t.Errorf("the server was restarted %s", when)
+		}
+	}
+}
+
+// writersDiskFills moves the group once. The former writer follows without a copy when it has room.
+func writersDiskFills(b *bed, writer, partner string) {
+	makeRoom := b.leaveRoom(writer, 0)
+	b.takenBy(partner)
+	check := b.untouched(partner)
+	b.tells(writer, "is full")
+	time.Sleep(downAfter)
+	check("while the former writer's disk is full")
+	makeRoom()
+}
+
+// writersDiskIsTight is a warning while commits end.
+func writersDiskIsTight(b *bed, writer, _ string) {
+	check := b.untouched(writer)
+	b.load.eased.Store(true) // or the clients would use the rest up
+	defer b.load.eased.Store(false)
+	defer b.leaveRoom(writer, 15<<20)()
+	b.tells(writer, "is full")
+	time.Sleep(downAfter + 2*heartbeat)
+	b.saysUp(writer)
+	check("with little room")
+}
+
+func (b *bed) saysUp(writer string) {
+	b.t.Helper()
+	if d := b.standing("arb"); d.Writer != writer || !d.NoWrites.IsZero() {
+		b.t.Errorf("the status doesn't say that %s is up: %v", writer, d)
+	}
+}
+
+// writerIsLocked holds the heartbeat up for longer than down_after and alone_after.
+func writerIsLocked(b *bed, writer, partner string) {
+	check := b.untouched(writer)
+	release := b.begin(writer, lockHeartbeat)
+	b.tells(writer, "waits for a lock")
+	time.Sleep(downAfter)
+	b.saysUp(writer)
+	if d := b.standing("arb"); d.Partner != partner {
+		b.t.Errorf("a lock has cost the writer its partner: %v", d)
+	}
+	release()
+	check("after a lock")
+}
+
+// loneWriterIsSlow leaves the kill to a person.
+func loneWriterIsSlow(b *bed, writer, partner string) {
+	b.must(b.PowerOff(partner))
+	b.unpaired(writer, "when it is off")
+	b.stays(writer, "without its partner")
+	check := b.untouched(writer)
+	b.signalServer(writer, syscall.SIGSTOP)
+	b.tells(writer, "kill -9 ")
+	time.Sleep(downAfter)
+	b.signalServer(writer, syscall.SIGCONT)
+	check("after it stood still")
+}
+
+// killedWithoutSuccessor has the writer restart and open by itself.
+func killedWithoutSuccessor(b *bed, writer, partner string) {
+	b.mustAsk(partner, "node", "standby", partner, "--reason", "the test wants it", "--yes")
+	b.await(writer+" knows of the standby", func() bool { return !mayTakeOver(b.standing(writer), partner) })
+	b.signalServer(writer, syscall.SIGKILL)
+	b.takenBy(writer)
+	b.mustAsk(partner, "node", "online", partner)
+}
