@@ -2,8 +2,6 @@ package daemon
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -226,21 +224,6 @@ func (r *roster) keeperFor(g *group) *database.Keeper {
 		}
 	}
 	return nil
-}
-
-// moveData opens the database before a promote hook runs, and closes it before a demote hook does. Only a move to another node
-// may end with everything as it was, and kept.
-func (g *group) moveData(ctx context.Context, keeper *database.Keeper, a claim.Action, moves bool) (kept bool, err error) {
-	if keeper == nil {
-		return false, nil
-	}
-	switch a := a.(type) {
-	case claim.Promote:
-		err = keeper.Promote(ctx, a.Permit.Epoch())
-	case claim.Demote:
-		err = keeper.Demote(ctx, g.o.Database.CloseWithin, a.Planned && moves)
-	}
-	return errors.Is(err, database.ErrKept), err
 }
 
 // dataFault is why this node must not have the group because of its database, or "".

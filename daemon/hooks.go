@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
@@ -66,7 +69,7 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 	if _, promotes := a.(claim.Promote); promotes {
 		g.stopHook = stop
 	}
-	moves := g.machine.View().Group.Next != "" && !d.stopping && g.unfit == ""
+	why := d.departure(now, g)
 	keeper := d.keeperToMove(now, g)
 	d.task(func(context.Context) {
 		defer stop(nil)
@@ -74,7 +77,7 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 		if stage != "post" {
 			ctx = proc.For(ctx, g.o.Name)
 		}
-		kept, err := g.moveData(ctx, keeper, a, moves)
+		kept, err := g.moveData(ctx, keeper, a, why)
 		inDatabase := err != nil
 		if err == nil || stage == "demote" && !kept {
 			err = errors.Join(err, d.o.runHook(ctx, h, stage, facts, d.log))
@@ -101,6 +104,68 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 			}
 		})
 	})
+}
+
+// departure is why a node gives a database up.
+type departure int
+
+const (
+	failing   departure = iota // it must not have the group: nothing is waited for
+	switching                  // to the node that was asked for; that may be refused
+	resting                    // it is on standby; it serves on until its partner is ready
+	ending                     // planned, and it can't be refused
+)
+
+// departure is why this node would give a group up now. A fault comes first.
+func (d *Daemon) departure(now time.Duration, g *group) departure {
+	in := g.machine.View().Group
+	standby := g.unfitCode == problem.NodeOnStandby && cmp.Or(health.Sum(g.checks).Fault, g.dataFault(), g.linkFault(now)) == ""
+	switch {
+	case g.keeper == nil || g.unfit != "" && !standby:
+		return failing
+	case d.stopping || standby && in.Data.Partner == "":
+		return ending
+	case standby:
+		return resting
+	case in.Next != "":
+		return switching
+	}
+	return failing
+}
+
+// moveData opens the database before a promote hook runs, and closes it before a demote hook does.
+// A planned move may end with everything as it was, and kept.
+func (g *group) moveData(ctx context.Context, keeper *database.Keeper, a claim.Action, why departure) (kept bool, err error) {
+	if keeper == nil {
+		return false, nil
+	}
+	switch a := a.(type) {
+	case claim.Promote:
+		err = keeper.Promote(ctx, a.Permit.Epoch())
+	case claim.Demote:
+		if a.Planned && why == ending {
+			return false, keeper.Leave(ctx, g.o.Database.CloseWithin)
+		}
+		err = keeper.Demote(ctx, g.o.Database.CloseWithin, a.Planned && why != failing)
+	}
+	if kept = errors.Is(err, database.ErrKept); kept && why == resting { // the next attempt follows at once
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+	return kept, err
+}
+
+// handOverTime is how long a planned move may take on the node that gives the group up.
+func (g Group) handOverTime() time.Duration {
+	switch {
+	case g.Database != nil:
+		return g.demoteTime() + database.LookAheadTime(g.Database.CloseWithin)
+	case g.NamesDatabase:
+		return g.demoteTime() + database.LookAheadTime(g.CloseWithin) + g.CloseWithin + killing
+	}
+	return g.demoteTime()
 }
 
 // inheritHooks has a group wait for killed hooks of an earlier daemon. Without a ledger nothing else

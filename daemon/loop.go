@@ -311,7 +311,7 @@ func (d *Daemon) stop(now time.Duration, why string) {
 	d.stopBy = now + d.o.TTL
 	d.log.Info("stopping", "reason", why)
 	for _, g := range d.groups {
-		d.stopBy = max(d.stopBy, now+d.o.TTL+g.o.demoteTime())
+		d.stopBy = max(d.stopBy, now+d.o.TTL+g.o.handOverTime())
 		d.routeAll(now, g, vrrp.Stopped{})
 		d.step(now, g, claim.Wanted{Cause: problem.Problem{Code: problem.ReasonDaemonStopping, What: "the daemon on " + d.o.Node + " is stopping"}})
 	}

@@ -20,6 +20,9 @@ const switchoverTime = 15 * time.Second
 // another one if the new node can't take it, which is an error.
 func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
 	p, err := d.planWhenProved(ctx, req)
+	if req.DryRun && err == nil {
+		err = d.rehearse(ctx, req.Group, p)
+	}
 	if req.DryRun {
 		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch}, err
 	}
@@ -50,6 +53,11 @@ func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api
 	if g := r.Groups[req.Group]; g.Epoch <= p.from.Epoch {
 		d.later(takeBack)
 	}
+	if errors.Is(err, errKept) && p.from.Data.Known() {
+		if why := d.awaitRefusal(ctx, req.Group, p.writer, proof.Fresh+proof.Every); why != "" {
+			return answer, refusedMove(req.Group, p, why)
+		}
+	}
 	_ = d.withView(ctx, seen.complete) // without it, the error has what the records said
 	return answer, seen.failure(r, answer, err)
 }
@@ -68,7 +76,10 @@ type progress struct {
 // fallbackTime is how long a switchover whose target has failed waits to tell who has the group.
 const fallbackTime = 2 * time.Second
 
-var errDeclined = errors.New("its target did not take it")
+var (
+	errDeclined = errors.New("its target did not take it")
+	errKept     = errors.New("its service could not be demoted in time")
+)
 
 // note takes the newest record. It ends the wait soon after the target has failed.
 func (p *progress) note(r arbiter.Record) error {
@@ -167,6 +178,7 @@ type move struct {
 	limit time.Duration
 	// unproved says that it is refused for want of a proof that may yet come.
 	unproved bool
+	writer   proof.Side // the holder's database server, when the move was planned
 }
 
 func (v *view) plan(req api.SwitchoverRequest) (move, error) {
@@ -177,58 +189,15 @@ func (v *view) plan(req api.SwitchoverRequest) (move, error) {
 	from, to, err := v.target(g, req.To)
 	unproved := err == nil && v.forMove(g, to).Level == proof.Unproved
 	if why := v.whyUnfit(g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
-		err = &api.Error{
+		refusal := &api.Error{
 			What: fmt.Sprintf("%s can't take %s: %s", to, g.o.Name, why),
 			Hint: "fix that first, or add --force: if it still can't, another node takes the group",
 		}
-	}
-	return move{from, to, switchoverTime + g.o.Promote.Timeout + g.o.demoteTime(), unproved}, err
-}
-
-// whyUnfit is why a node can't take a group, as far as this one knows.
-func (v *view) whyUnfit(g *group, node string) string {
-	if why := standbyOf(v.record, node); why != "" {
-		return why
-	}
-	if v.record.Nodes[node].Barred {
-		return "it was not unfenced yet: solevip fence unfence " + node
-	}
-	if verdict := v.forMove(g, node); !verdict.Whole() {
-		return verdict.Why
-	}
-	if node == v.o.Node {
-		return g.unfit
-	}
-	return v.record.Nodes[node].WhyUnfit(g.o.Name)
-}
-
-// forMove is the verdict on a node's data for a planned move.
-func (v *view) forMove(g *group, node string) proof.Verdict {
-	if g.o.Database == nil && !v.record.Groups[g.nameIn(v.record)].Data.Known() {
-		return proof.Verdict{Level: proof.Proved}
-	}
-	return v.proofOf(g).ForMove(node)
-}
-
-// proofTime is how long a switchover waits for the proof that the partner is complete. A busy
-// server may be late with a heartbeat, and a new partner has yet to confirm.
-const proofTime = 5 * time.Second
-
-// planWhenProved plans a move, and waits a while where only that proof is missing.
-func (d *Daemon) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(proofTime); ; {
-		p, err := decide(ctx, d.withView, func(v *view) (move, error) { return v.plan(req) })
-		if err == nil || !p.unproved || time.Now().After(end) {
-			return p, err
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return p, err
+		if err = refusal; unproved {
+			refusal.Hint = askAgain(g.o.Name)
 		}
 	}
+	return move{from, to, switchoverTime + g.o.Promote.Timeout + g.o.handOverTime(), unproved, v.proofOf(g).Side(from.Holder.Node)}, err
 }
 
 // stays answers a switchover to who holds the group already, if a majority says so, too.
@@ -309,7 +278,7 @@ func (c *client) waitMoved(ctx context.Context, group string, epoch uint64, limi
 			return r, err
 		}
 		if g.Epoch == epoch && !g.Holder.IsZero() && g.Next == "" {
-			return r, fmt.Errorf("%s keeps it, because its service could not be demoted in time", g.Holder.Node)
+			return r, fmt.Errorf("%s keeps it, because %w", g.Holder.Node, errKept)
 		}
 		select {
 		case <-tick.C:

@@ -118,6 +118,9 @@ type State struct {
 	// FullDisk is a directory of the data or the log whose disk has no room left, or "". It is also
 	// set while the server is down.
 	FullDisk string
+	// Backup names a session on a replica whose lock lets the applier work, but would have to be
+	// ended for the server to open.
+	Backup string
 	// Process is set while it isn't up.
 	Process Process
 	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.

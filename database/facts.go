@@ -44,6 +44,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	f := proof.Facts{Serial: k.lookedAt, Up: s.Up, Open: s.Writable, Gap: k.missed != "", Lacks: k.lacking.why}
 	f.FullDisk, f.Stopped, f.Start, f.NoProver = arbiter.Brief(s.FullDisk), k.report.Stop.Ordered, k.report.Stop.Undo, k.prover == nil
 	f.Extra, f.NotSetUp = k.report.Extra != nil, k.report.NotSetUp && k.report.Failed != ""
+	f.Refusals, f.Refused, f.Backup = k.refusals.count, k.refusals.why, arbiter.Brief(s.Backup)
 	if !s.Up {
 		f.Runs = s.Process == ProcessRuns
 		return f

@@ -118,6 +118,7 @@ type Keeper struct {
 	missedAt uint64 // [arbiter.Data.Distrusts] when that was first seen
 	recalled string // what an earlier process could not tell the ledger; it becomes missed
 	lacking  lacking
+	refusals refusals
 	quote    Quote  // of the last step that failed with one
 	gist     string // of the facts that were announced last
 }

@@ -3,7 +3,6 @@ package database
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/solevip/solevip/internal/proof"
@@ -45,10 +44,20 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 // ErrKept says that the server could not be closed in time, and goes on as before.
 var ErrKept = errors.New("the database could not be closed in time, and goes on")
 
-// Demote closes the server: after it no write is acknowledged. A planned move may wait for it no longer
-// than limit: then everything is as it was, and the error is [ErrKept], unless the server is about
-// to be stopped. Otherwise what can't be closed by then is killed.
-func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) (failed error) {
+// Demote closes the server: after it no write is acknowledged. A planned move first waits for the
+// partner, for [LookAheadTime] at most, and then keeps clients waiting for about limit at most. If that
+// isn't enough, everything is as it was, and the error is [ErrKept], unless the server is about
+// to be stopped. Otherwise what can't be closed within limit is killed.
+func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) error {
+	if planned {
+		return k.handOver(ctx, &handover{k: k, limit: limit})
+	}
+	return k.demote(ctx, limit, nil)
+}
+
+// demote closes the server for a planned move, or with nil for any other reason.
+func (k *Keeper) demote(ctx context.Context, limit time.Duration, move *handover) (failed error) {
+	planned := move != nil
 	if err := k.take(ctx); err != nil {
 		return err
 	}
@@ -62,8 +71,8 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 		return nil
 	}
 	if planned {
-		if err := k.lastCheck(ctx); err != nil {
-			return err
+		if err := k.lastCheck(ctx); err != nil && !move.insists {
+			return refusal{err}
 		}
 	}
 	k.mu.Lock()
@@ -83,28 +92,12 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 	if unopened && recovers { // it comes up closed, and a kill would only have it recover again
 		return nil
 	}
+	if planned {
+		return move.close(ctx, epoch)
+	}
 	polite, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if !planned {
-		return k.shut(polite)
-	}
-	k.endHeartbeat(polite)
-	err := k.o.Server.Close(polite, true)
-	if err == nil {
-		return nil
-	}
-	if k.stopped().Ordered { // the stop cuts the clients off anyway, and a server that ends can't be closed
-		last, cancel := context.WithTimeout(ctx, 2*killWithin)
-		defer cancel()
-		return k.shut(last)
-	}
-	again, cancel := context.WithTimeout(ctx, killWithin)
-	defer cancel()
-	if back := k.o.Server.Reopen(again); back != nil {
-		return k.shut(again)
-	}
-	k.Inherit(epoch)
-	return fmt.Errorf("%w: %w", ErrKept, err)
+	return k.shut(polite)
 }
 
 // lastCheck ends a partnership that broke since the last look, before a planned move hands the
@@ -129,5 +122,5 @@ func (k *Keeper) lastCheck(ctx context.Context) error {
 	if err == nil && k.stopped().Ordered {
 		return nil
 	}
-	return errors.Join(fmt.Errorf("%w: %s", ErrKept, verdict.Why), err)
+	return errors.Join(errors.New(verdict.Why), err)
 }

@@ -37,21 +37,8 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		return err
 	}
 	defer c.Close()
-	f, err := c.facts(ctx)
+	f, err := c.beginClosing(ctx)
 	if err != nil {
-		return err
-	}
-	if f.set["read_only"] == "OFF" {
-		s.mu.Lock()
-		s.closed = closing{process: f.process, events: f.set["event_scheduler"] == "ON" || s.closed.process == f.process && s.closed.events}
-		s.mu.Unlock()
-	}
-	if f.set["event_scheduler"] == "ON" {
-		if err := c.Exec(ctx, "SET GLOBAL event_scheduler = OFF"); err != nil {
-			return err
-		}
-	}
-	if err := c.endHeartbeat(ctx, f); err != nil {
 		return err
 	}
 	if f.set["read_only"] == "OFF" {
@@ -77,6 +64,25 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		}
 		return !patient || !errors.Is(err, errWaits), err
 	})
+}
+
+// beginClosing notes what Reopen must take back, and ends the writes that aren't clients'.
+func (c *session) beginClosing(ctx context.Context) (facts, error) {
+	f, err := c.facts(ctx)
+	if err != nil {
+		return f, err
+	}
+	if s := c.s; f.open() {
+		s.mu.Lock()
+		s.closed = closing{process: f.process, events: f.set["event_scheduler"] == "ON" || s.closed.process == f.process && s.closed.events}
+		s.mu.Unlock()
+	}
+	if f.set["event_scheduler"] == "ON" {
+		if err := c.Exec(ctx, "SET GLOBAL event_scheduler = OFF"); err != nil {
+			return f, err
+		}
+	}
+	return f, c.endHeartbeat(ctx, f)
 }
 
 // endHeartbeat ends the wait of a heartbeat that nobody answers: it has no client to mislead. That

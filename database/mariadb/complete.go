@@ -32,7 +32,7 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 		return s.state(f), err
 	}
 	life := s.life(f)
-	if err := s.applyAll(ctx, c, f); err != nil {
+	if err := s.host.TakeOver(ctx, c.Session, writesLocked, func() error { return s.applyAll(ctx, c, f) }); err != nil {
 		return database.State{}, err
 	}
 	if f, err = c.facts(ctx); err != nil {
@@ -93,6 +93,9 @@ func (c *session) applied(ctx context.Context) error {
 			return true, err
 		case !r.left(now["at"]):
 			return true, nil
+		case r.paused(): // a backup tool has stopped it meanwhile
+			err := c.Exec(ctx, "START SLAVE SQL_THREAD")
+			return err != nil, err
 		case r["slave_sql_running"] == "No":
 			return true, fmt.Errorf("the replica can't apply what it received (%s of %s): %w", now["at"], r["gtid_io_pos"], r.whyStopped())
 		}

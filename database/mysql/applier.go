@@ -61,8 +61,8 @@ func (s *Server) applyAll(ctx context.Context, c session) error {
 		switch {
 		case err != nil || left == "":
 			return true, err
-		case r["replica_sql_running"] != "Yes" && r["until_condition"] != "None" && r["last_sql_error"] == "":
-			err := c.Exec(ctx, "START REPLICA SQL_THREAD FOR CHANNEL ''") // this drops the condition
+		case r["replica_sql_running"] != "Yes" && r["last_sql_error"] == "": // by UNTIL, or by a backup tool
+			err := c.Exec(ctx, "START REPLICA SQL_THREAD FOR CHANNEL ''")
 			return err != nil, err
 		case r["replica_sql_running"] != "Yes":
 			return true, fmt.Errorf("the replica can't apply what it received (%s): %w", left, c.applierError(ctx, r))

@@ -25,17 +25,9 @@ func (s *Server) Close(ctx context.Context, patient bool) error {
 
 func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	return s.with(ctx, func(c session, f facts) error {
-		if !f.on("read_only") {
-			s.mu.Lock()
-			s.closed = f.process
-			s.mu.Unlock()
-		}
-		f, err := s.clearHeartbeat(ctx, c, heartbeatGrace)
+		f, err := s.beginClosing(ctx, c, f)
 		if err != nil {
 			return err
-		}
-		if f.stranded() {
-			return errWaits
 		}
 		var commits progress
 		commits.stuck(time.Now(), f)
@@ -54,6 +46,20 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		}
 		return cutOff() // so that clients connect again, to the next writer
 	})
+}
+
+// beginClosing notes what Reopen must take back, and ends a heartbeat that waits.
+func (s *Server) beginClosing(ctx context.Context, c session, f facts) (facts, error) {
+	if !f.on("read_only") {
+		s.mu.Lock()
+		s.closed = f.process
+		s.mu.Unlock()
+	}
+	f, err := s.clearHeartbeat(ctx, c, heartbeatGrace)
+	if err == nil && f.stranded() {
+		err = errWaits
+	}
+	return f, err
 }
 
 // disconnect ends the sessions of all clients.

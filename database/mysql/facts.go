@@ -30,6 +30,7 @@ type facts struct {
 	log         map[string]string // the answer to [facts.logStatus]; likewise
 	logKnown    bool              // that was answered in this life of the server
 	oldestLog   string            // see [Server.oldestLog]; only in Look
+	backup      string            // see [database.State.Backup]; likewise
 	failure     failure           // likewise
 	attendance                    // likewise
 }

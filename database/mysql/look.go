@@ -54,6 +54,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	stuck := s.progress.stuck(time.Now(), whole)
 	s.mu.Unlock()
 	state := whole.state()
+	state.Backup = whole.backup
 	if !stuck { // the connection of a replica whose machine lost its power stays for minutes
 		state.Answering = whole.answering
 	}
@@ -133,6 +134,11 @@ func (s *Server) watch(ctx context.Context, was, f facts) (facts, error) {
 		return f, err
 	}
 	f.failure.addTo(f.replica)
+	if f.isReplica() {
+		if f.backup, err = s.host.Backup(ctx, conn, backupRuns); err != nil {
+			return f, err
+		}
+	}
 	f.oldestLog = s.oldestLog(f)
 	gap, err := c.gapBetween(ctx, was, f)
 	if err != nil {

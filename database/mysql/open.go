@@ -18,7 +18,7 @@ func (s *Server) Complete(ctx context.Context) (state database.State, err error)
 			}
 		}
 		if before.replica != nil {
-			if err := s.applyAll(ctx, c); err != nil {
+			if err := s.host.TakeOver(ctx, c.Session, openingLocked, func() error { return s.applyAll(ctx, c) }); err != nil {
 				return err
 			}
 		}

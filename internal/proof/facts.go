@@ -61,6 +61,12 @@ type Facts struct {
 
 	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
 	Loses string `json:"loses,omitempty"`
+	// For planned moves. Refusals counts those that this daemon has called off, and Refused is why it
+	// did so last. Backup names a session on a replica that a move to it would end.
+	Refusals uint64 `json:"refusals,omitempty"`
+	Refused  string `json:"refused,omitempty"`
+	Backup   string `json:"backup,omitempty"`
+
 	// Obstacle is why this node could not take the group from a silent writer, whatever its data.
 	Obstacle string `json:"obstacle,omitempty"`
 }

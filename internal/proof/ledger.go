@@ -61,20 +61,3 @@ func (k Known) Verdict(node string) Verdict {
 	}
 	return Verdict{Level: Proved}
 }
-
-// ForMove is the verdict for a planned move. A member of an older release reports nothing. A writer
-// that is being stopped, or doesn't answer, commits no heartbeat. Then the ledger's word is all that
-// there is.
-func (k Known) ForMove(node string) Verdict {
-	verdict := k.Verdict(node)
-	older := func(node string) bool { return k.Record.Nodes[node].Knows < arbiter.Version }
-	writer := k.Side(k.Record.Groups[k.Group].Data.Writer)
-	ending := writer.Reports && !writer.Up || k.Record.NewestHeartbeat(k.Group).Last
-	if verdict.Level == Unproved && (older(node) || older(writer.Node) || ending) {
-		return Verdict{Level: Complete}
-	}
-	if loses := k.Side(node).Loses; verdict.Whole() && loses != "" && !ending {
-		return Verdict{Unproved, Reason{problem.SlotNotCopied, node, loses}}
-	}
-	return verdict
-}

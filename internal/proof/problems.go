@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/solevip/solevip/internal/problem"
@@ -33,7 +34,7 @@ func (c Case) unopened() problem.Problem {
 	holder := c.Side(c.group().Holder.Node)
 	p := c.serverDown(holder)
 	if holder.Up {
-		p.Code, p.What = problem.ServerClosed, c.noted(holder, "%s's server has not opened yet")
+		p.Code, p.What = problem.ServerClosed, with(holder.Node+"'s server has not opened yet", cmp.Or(c.note(holder), holder.awaits()))
 	}
 	return p
 }

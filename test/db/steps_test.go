@@ -185,7 +185,7 @@ func (b *bed) switchover(to string) {
 	ctx, cancel := context.WithTimeoutCause(b.t.Context(), patience, fmt.Errorf("a switchover took more than %v", patience))
 	defer cancel()
 	err := b.Switchover(ctx, to)
-	for ; err != nil && strings.Contains(err.Error(), to+" can't take "+group); err = b.Switchover(ctx, to) {
+	for ; err != nil && (strings.Contains(err.Error(), to+" can't take "+group) || strings.Contains(err.Error(), to+" has not applied the newest")); err = b.Switchover(ctx, to) {
 		b.t.Logf("refused: %v", err)
 		b.must(b.by.paired(b))
 	}

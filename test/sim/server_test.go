@@ -38,6 +38,7 @@ type Server struct {
 	received     []int
 	stuck        time.Duration // until this true instant it applies nothing
 	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
+	watchedAt    time.Duration // when a planned move began to look at the partner; 0 once it closes
 
 	stop       atomic.Pointer[database.Stop] // that an operator ordered
 	stoppedAt  time.Duration

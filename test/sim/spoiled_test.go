@@ -330,7 +330,9 @@ var proofMistakes = []mistake{
 		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
 	}}},
 	{name: "a switchover goes by the last look", in: spoilable(), play: spoiledThenMoves(logOff), edits: []edit{{
-		"database/move.go", "k.lastCheck(ctx); err != nil {", "func() error {\nif planted {\n return nil\n}\nreturn k.lastCheck(ctx)\n}(); err != nil {",
+		"database/move.go", "k.lastCheck(ctx); err != nil", "func() error {\nif planted {\n return nil\n}\nreturn k.lastCheck(ctx)\n}(); err != nil",
+	}, {
+		"database/lookahead.go", "if h.mover == nil ||", "if planted || h.mover == nil ||",
 	}}},
 	{name: "a copy is trusted whatever was missed while it was made", in: spoilable(slowCopies), play: gapInCopy, edits: []edit{{
 		"arbiter/trust.go", `case c.Copy != "" && c.Seen != d.Distrusts:`, `case !planted && c.Copy != "" && c.Seen != d.Distrusts:`,

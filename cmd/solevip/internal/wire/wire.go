@@ -347,6 +347,9 @@ func (w *Wiring) group(ctx context.Context, g config.Group, arbiterNode bool) (d
 		Announce:   announcements(g.Announce),
 		StartDelay: g.StartDelay, Reads: g.Reads, MaxLag: g.MaxLag, NamesDatabase: g.Database != nil, Fault: w.away().Fault(g.Name),
 	}
+	if g.Database != nil {
+		out.CloseWithin = g.Database.CloseWithin
+	}
 	for _, m := range g.Members {
 		out.Priority[m] = g.Priority[m]
 	}

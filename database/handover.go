@@ -1,0 +1,145 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// handover is one planned move away from this node. It looks ahead while the server is open, and
+// then closes it. Clients notice only the second part.
+type handover struct {
+	k       *Keeper
+	limit   time.Duration // for open transactions; once in each part
+	insists bool          // the daemon is ending, so the move can't be refused
+
+	mover   Mover // nil if the server is none
+	epoch   uint64
+	partner Peer
+	watch   PartnerWatch // nil if the partner's server can't be asked
+}
+
+// refusals are the planned moves that were called off. The keeper's lock guards it.
+type refusals struct {
+	count uint64
+	why   string // of the last one, until the server is closed
+}
+
+// note takes how a planned move ended.
+func (r *refusals) note(err error) {
+	r.why = ""
+	if refused, is := errors.AsType[refusal](err); is {
+		r.count, r.why = r.count+1, arbiter.Brief(refused.why.Error())
+	}
+}
+
+// refusal is [ErrKept] with its reason.
+type refusal struct{ why error }
+
+func (r refusal) Error() string   { return "the database stays open: " + r.why.Error() }
+func (r refusal) Unwrap() []error { return []error{ErrKept, r.why} }
+
+// Leave is a planned [Keeper.Demote] that is never refused, for a daemon that ends. The partner and
+// open transactions get their time, and then the server is closed or killed.
+func (k *Keeper) Leave(ctx context.Context, limit time.Duration) error {
+	return k.handOver(ctx, &handover{k: k, limit: limit, insists: true})
+}
+
+func (k *Keeper) handOver(ctx context.Context, h *handover) error {
+	if r := k.Report(); r.Serves && r.At != 0 && !r.Up && (h.forced() || !k.lookPatiently(ctx).Up) { // it serves nobody
+		return k.demote(ctx, h.limit, nil)
+	}
+	h.mover, _ = k.o.Server.(Mover)
+	defer h.endWatch()
+	err := h.lookAhead(ctx)
+	switch {
+	case err == nil:
+		err = k.demote(ctx, h.limit, h)
+	case errors.Is(err, errNotServing):
+		err = k.demote(ctx, h.limit, nil)
+	case h.forced():
+		k.o.Log.Warn("a stop can't wait any longer, so the database is closed", "group", k.o.Group, "reason", err)
+		err = k.demote(ctx, h.limit, h)
+	default:
+		err = refusal{err}
+	}
+	k.mu.Lock()
+	k.refusals.note(err)
+	k.mu.Unlock()
+	if errors.Is(err, ErrKept) {
+		k.o.Log.Warn("the move is refused", "group", k.o.Group, "reason", err)
+		k.announce()
+	}
+	return err
+}
+
+// forced reports whether the clients are cut off whatever the keeper does.
+func (h *handover) forced() bool { return h.insists || h.k.stopped().Ordered }
+
+func (h *handover) endWatch() {
+	if h.watch != nil {
+		h.watch.Close()
+		h.watch = nil
+	}
+}
+
+// close closes the server without cutting off a write. Otherwise it opens the server again for the
+// epoch, if it may.
+func (h *handover) close(ctx context.Context, epoch uint64) error {
+	k := h.k
+	err := h.closePatiently(ctx)
+	if err == nil {
+		return nil
+	}
+	if h.forced() { // a server that ends can't be closed
+		last, cancel := context.WithTimeout(ctx, 2*killWithin)
+		defer cancel()
+		return k.shut(last)
+	}
+	again, cancel := context.WithTimeout(ctx, killWithin)
+	defer cancel()
+	if back := k.o.Server.Reopen(again); back != nil {
+		return k.shut(again)
+	}
+	k.Inherit(epoch)
+	return refusal{err}
+}
+
+func (h *handover) closePatiently(ctx context.Context) error {
+	polite, cancel := context.WithTimeout(ctx, h.limit)
+	defer cancel()
+	h.k.endHeartbeat(polite)
+	if h.mover == nil {
+		return h.k.o.Server.Close(polite, true)
+	}
+	if err := h.mover.Drain(polite); err != nil {
+		return err
+	}
+	if h.watch != nil && !h.forced() {
+		if err := h.watch.AwaitApplied(polite); err != nil {
+			return h.whyBehind("the last writes")
+		}
+	}
+	// All has been waited for. A close that runs out of time half-way may be past taking back.
+	deadline, _ := polite.Deadline()
+	last, cancel := context.WithTimeout(ctx, max(time.Until(deadline), killWithin))
+	defer cancel()
+	return h.k.o.Server.Close(last, true)
+}
+
+// partnerSide is the partner's server as its daemon reported it last.
+func (h *handover) partnerSide() proof.Side {
+	h.k.mu.Lock()
+	defer h.k.mu.Unlock()
+	return h.k.standing.side(h.partner.Node)
+}
+
+// whyBehind is the reason for a partner that has not applied something.
+func (h *handover) whyBehind(what string) error {
+	side := h.partnerSide()
+	return fmt.Errorf("%s has not applied %s: %s", side.Node, what, side.WhyBehind())
+}

@@ -1,0 +1,116 @@
+package mysqlbase
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A thread is one session of the server, with its transaction in InnoDB.
+type thread struct {
+	id, user, host, command, state, statement string
+	busy                                      time.Duration // with its command, in whole seconds
+	transaction
+}
+
+// transaction is zero where a session has none.
+type transaction struct {
+	number   string
+	age      time.Duration // in whole seconds
+	writes   bool          // it has written or locked a row
+	locks    bool          // perhaps only for reading
+	waits    bool          // for a row
+	prepared bool
+}
+
+func (t thread) String() string { return fmt.Sprintf("session %s of %s@%s", t.id, t.user, t.host) }
+
+func (t thread) idle() bool { return t.command == "Sleep" }
+
+func (t thread) isApplier() bool { return t.user == "system user" }
+
+// awaitedLock is the kind of lock that it waits for, or "".
+func (t thread) awaitedLock() string {
+	lock, waits := strings.CutPrefix(t.state, "Waiting for ")
+	switch {
+	case waits && (strings.HasSuffix(lock, " lock") || lock == "table flush"):
+		return lock
+	case t.waits:
+		return "row lock"
+	}
+	return ""
+}
+
+// threads lists the server's sessions, and apart from that the clients': those that aren't the
+// server's own, a replica's or solevip's.
+func (h *Host) threads(ctx context.Context, c *Session) (all, clients []thread, err error) {
+	// The table innodb_trx is a cache that isn't renewed while somebody polls it.
+	status, err := c.Row(ctx, "SHOW ENGINE INNODB STATUS")
+	if err != nil {
+		return nil, nil, err
+	}
+	rows, err := c.Rows(ctx, "SHOW PROCESSLIST")
+	open, process := parseTransactions(status["status"]), h.Find()
+	for _, r := range rows {
+		seconds, _ := strconv.Atoi(r["time"])
+		t := thread{r["id"], r["user"], r["host"], r["command"], r["state"], r["info"], time.Duration(seconds) * time.Second, open[r["id"]]}
+		if host, _, err := net.SplitHostPort(t.host); err == nil {
+			t.host = host
+		}
+		all = append(all, t)
+		switch {
+		case t.isApplier() || t.user == "event_scheduler" || t.user == "unauthenticated user" || strings.HasPrefix(t.user, "solevip_"):
+		case t.command == "Daemon" || strings.HasPrefix(t.command, "Binlog Dump") || h.Owns(t.id, process):
+		default:
+			clients = append(clients, t)
+		}
+	}
+	return all, clients, err
+}
+
+var (
+	transactionHead = regexp.MustCompile(`^(\S+), ACTIVE (\(PREPARED\) )?(\d+) sec`)
+	transactionLock = regexp.MustCompile(`(?m)^(LOCK WAIT |ROLLING BACK |COMMITTING )?[1-9]\d* lock struct\(s\)`)
+	transactionOf   = regexp.MustCompile(`(?m)^(?:MariaDB|MySQL) thread id (\d+),`)
+)
+
+// parseTransactions reads the active transactions in InnoDB's status, by session.
+func parseTransactions(status string) map[string]transaction {
+	out := map[string]transaction{}
+	for _, text := range strings.Split(status, "\n---TRANSACTION ")[1:] {
+		head, of := transactionHead.FindStringSubmatch(text), transactionOf.FindStringSubmatchIndex(text)
+		if head == nil || of == nil {
+			continue
+		}
+		locks := transactionLock.FindStringSubmatch(text[:of[0]]) // the client's statement follows
+		seconds, _ := strconv.Atoi(head[3])
+		// A transaction gets a number with its first write. Until then MariaDB shows an address, and
+		// MySQL a number beyond 48 bits.
+		_, err := strconv.ParseUint(head[1], 10, 48)
+		out[text[of[2]:of[3]]] = transaction{
+			number: head[1], age: time.Duration(seconds) * time.Second, prepared: head[2] != "",
+			writes: err == nil && locks != nil, locks: locks != nil, waits: locks != nil && locks[1] == "LOCK WAIT ",
+		}
+	}
+	return out
+}
+
+// those are the threads of which something is true.
+func those(threads []thread, is func(thread) bool) []thread {
+	return slices.DeleteFunc(slices.Clone(threads), func(t thread) bool { return !is(t) })
+}
+
+// disconnect ends sessions, unless they are gone.
+func (c *Session) disconnect(ctx context.Context, threads []thread) error {
+	for _, t := range threads {
+		if err := c.Exec(ctx, "KILL "+t.id); err != nil && !Is(err, ErrNoSuchThread) {
+			return err
+		}
+	}
+	return nil
+}

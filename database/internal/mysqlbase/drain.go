@@ -1,0 +1,217 @@
+package mysqlbase
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+)
+
+// Mover does the work of [database.Mover] for the writer's own sessions.
+type Mover struct {
+	Host *Host
+	// Backup is the lock that a physical backup holds while it runs.
+	Backup Lock
+	// PauseCommits are statements after which no commit is under way until ResumeCommits. They are
+	// for a server on which KILL could end a commit's wait for the partner.
+	PauseCommits  []string
+	ResumeCommits string
+}
+
+// changes matches the statements that write.
+var changes = regexp.MustCompile(`(?is)^\s*(/\*.*?\*/\s*)*(INSERT|REPLACE|UPDATE|DELETE|LOAD|CREATE|ALTER|DROP|RENAME|TRUNCATE|OPTIMIZE|REPAIR)\b`)
+
+// work is what a move waits for in a session. A statement may have no transaction in InnoDB: it
+// waits for a lock, or changes a table's definition.
+func (t thread) work() (out []database.Work) {
+	if t.writes && !t.prepared {
+		out = append(out, database.Work{ID: t.id + " " + t.number, Session: t.String()})
+	}
+	if (t.busy > 0 || t.awaitedLock() != "") && changes.MatchString(t.statement) {
+		out = append(out, database.Work{ID: t.id + " statement", Session: t.String()})
+	}
+	return out
+}
+
+// workOf lists the oldest transaction first, because the others may wait for it.
+func workOf(clients []thread) (out []database.Work) {
+	for _, t := range slices.SortedStableFunc(slices.Values(clients), func(a, b thread) int { return int(b.age.Seconds() - a.age.Seconds()) }) {
+		out = append(out, t.work()...)
+	}
+	return out
+}
+
+// Unfinished does the work of [database.Mover.Unfinished].
+func (m Mover) Unfinished(ctx context.Context) ([]database.Work, error) {
+	c, err := m.Host.Session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	_, work, err := m.unfinished(ctx, c)
+	return work, err
+}
+
+func (m Mover) unfinished(ctx context.Context, c *Session) ([]thread, []database.Work, error) {
+	_, clients, err := m.Host.threads(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	holders, held, err := c.holders(ctx, m.Backup, clients)
+	if held {
+		return clients, []database.Work{{ID: "backup", Session: oneOf(holders), Backup: true}}, nil
+	}
+	return clients, workOf(clients), err
+}
+
+const (
+	// briefWork is how long statements get to end before clients are kept out for them.
+	briefWork = 50 * time.Millisecond
+	// drainPause is between two looks at the transactions that are waited for.
+	drainPause = 5 * time.Millisecond
+	// shutAttempts is how often a lock may keep the server from being read-only. Writes wait meanwhile.
+	shutAttempts = 2
+)
+
+// Drain does the work of [database.Mover.Drain], and ends with shut, which makes the server
+// read-only. That alone would fail the commit of each transaction that is idle.
+func (m Mover) Drain(ctx context.Context, c *Session, shut func() error) error {
+	d := &drain{Mover: m, c: c}
+	defer d.openGate(ctx)
+	for attempt := 1; ; attempt++ {
+		if err := d.awaitWork(ctx); err != nil {
+			if ctx.Err() != nil && len(d.begun) > 0 {
+				return d.begun[0].Holds()
+			}
+			return err
+		}
+		switch err := shut(); {
+		case Is(err, ErrLockWait) && attempt < shutAttempts:
+		case Is(err, ErrLockWait):
+			return errors.New("a session's lock keeps its server from being made read-only")
+		default:
+			return err
+		}
+	}
+}
+
+// drain is one attempt to let the open transactions end.
+type drain struct {
+	Mover
+	c     *Session
+	begun []database.Work // is waited for
+
+	gated  bool
+	onInit string // the operator's init_connect
+}
+
+func (d *drain) awaitWork(ctx context.Context) error {
+	clients, work, err := d.unfinished(ctx, d.c)
+	if err != nil {
+		return err
+	}
+	if d.begun = work; len(work) > 0 && work[0].Backup {
+		return work[0].Holds()
+	}
+	for _, t := range those(clients, func(t thread) bool { return t.work() == nil && !t.prepared && (t.age > 0 || !t.idle() && t.busy > 0) }) {
+		d.Host.o.Log.Warn("the move cuts off a long read, which may be a dump", "session", t.String())
+	}
+	thinks := func(t thread) bool { return t.idle() && t.work() != nil }
+	for began := time.Now(); len(d.begun) > 0 || !d.gated && slices.ContainsFunc(clients, thinks); {
+		gates := !d.gated && (time.Since(began) > briefWork || slices.ContainsFunc(clients, thinks))
+		if gates {
+			err = d.closeGate(ctx)
+		} else if d.gated {
+			err = d.dismiss(ctx, clients)
+		}
+		if err != nil {
+			return err
+		}
+		if !gates {
+			time.Sleep(min(time.Since(began)/2, drainPause))
+		}
+		if _, clients, err = d.Host.threads(ctx, d.c); err != nil {
+			return err
+		}
+		open := workOf(clients)
+		if gates { // all that began before the gate was closed may end
+			d.begun = open
+		}
+		d.begun = slices.DeleteFunc(slices.Clone(d.begun), func(w database.Work) bool { return !slices.Contains(open, w) })
+	}
+	return nil
+}
+
+// strays are the clients that could begin another transaction, or have done so. A query runs
+// on, and so does a brief write: its client would not learn whether it was committed.
+func (d *drain) strays(clients []thread) []thread {
+	return those(clients, func(t thread) bool {
+		awaited := slices.ContainsFunc(d.begun, func(w database.Work) bool { return slices.Contains(t.work(), w) })
+		brief := t.busy == 0 && t.awaitedLock() == "" && changes.MatchString(t.statement)
+		return !awaited && !brief && t.command != "Killed" && (t.idle() || t.work() != nil)
+	})
+}
+
+// dismiss disconnects the strays. When they connect again, they wait at the gate.
+func (d *drain) dismiss(ctx context.Context, clients []thread) error {
+	if d.PauseCommits == nil || len(d.strays(clients)) == 0 {
+		return d.c.disconnect(ctx, d.strays(clients))
+	}
+	err := d.c.Do(ctx, d.PauseCommits...)
+	if err == nil {
+		_, clients, err = d.Host.threads(ctx, d.c)
+	}
+	if err == nil {
+		err = d.c.disconnect(ctx, d.strays(clients))
+	}
+	// This is refused if the pause never began. A session that may still hold it is not used again.
+	if resumed := d.c.Exec(ctx, d.ResumeCommits); resumed != nil && !Refused(resumed) {
+		d.c.spent = true
+		return resumed
+	}
+	if Is(err, ErrLockWait) { // the next round tries again
+		return nil
+	}
+	return err
+}
+
+// gate has a new session wait for a lock before its first statement. The lock ends with its
+// holder's connection, so a daemon that dies keeps nobody out. Administrators skip init_connect.
+const (
+	gateLock = "'solevip.closing'"
+	gate     = "DO IF(LEFT(USER(), 8) = 'solevip_', 0, GET_LOCK(" + gateLock + ", 3600) + RELEASE_LOCK(" + gateLock + "))"
+)
+
+func (d *drain) closeGate(ctx context.Context) error {
+	row, err := d.c.Row(ctx, "SELECT @@global.init_connect AS statements, GET_LOCK("+gateLock+", 1) AS locked")
+	if err != nil {
+		return err
+	}
+	d.gated, d.onInit = true, strings.TrimPrefix(strings.TrimPrefix(row["statements"], gate), "; ")
+	return d.c.Exec(ctx, "SET GLOBAL init_connect = ?", strings.TrimSuffix(gate+"; "+d.onInit, "; "))
+}
+
+func (d *drain) openGate(ctx context.Context) {
+	if !d.gated {
+		return
+	}
+	ctx, cancel := Soon(context.WithoutCancel(ctx), 2*time.Second)
+	defer cancel()
+	restore := func(c *Session) error { return c.Exec(ctx, "SET GLOBAL init_connect = ?", d.onInit) }
+	if d.c.Exec(ctx, "DO RELEASE_LOCK("+gateLock+")") == nil && restore(d.c) == nil {
+		return
+	}
+	d.c.spent = true // the lock ends with it
+	c, err := d.Host.Session(ctx)
+	if err == nil {
+		defer c.Close()
+		err = restore(c)
+	}
+	if err != nil {
+		d.Host.o.Log.Info("init_connect keeps a statement of solevip, which does no harm", "error", err)
+	}
+}

@@ -1,0 +1,70 @@
+package mariadb
+
+import (
+	"context"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+var _ database.Mover = (*Server)(nil)
+
+// The server shows who holds a lock only with the plugin metadata_lock_info, so the locks are tried.
+var (
+	// backupRuns is held by mariadb-backup, and by whatever else uses BACKUP STAGE.
+	backupRuns = mysqlbase.Lock{
+		Probe:   mysqlbase.Blocked("SET STATEMENT lock_wait_timeout = 0 FOR BACKUP STAGE START", "BACKUP STAGE END"),
+		Holders: "SELECT thread_id AS id FROM information_schema.metadata_lock_info WHERE lock_mode REGEXP 'BACKUP_(START|FLUSH|WAIT)'",
+	}
+	// writesLocked is FLUSH TABLES WITH READ LOCK, or a late stage of a backup. The table doesn't
+	// exist, and the server finds that out when it has the lock for changes.
+	writesLocked = mysqlbase.Lock{
+		Probe:   mysqlbase.Blocked("LOCK TABLES solevip.no_table WRITE NOWAIT", "UNLOCK TABLES"),
+		Holders: "SELECT thread_id AS id FROM information_schema.metadata_lock_info WHERE lock_mode REGEXP 'BACKUP_(FTWRL|WAIT)'",
+	}
+)
+
+func (s *Server) mover() mysqlbase.Mover {
+	return mysqlbase.Mover{
+		Host: s.host, Backup: backupRuns,
+		PauseCommits: []string{"BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT"}, ResumeCommits: "BACKUP STAGE END",
+	}
+}
+
+// Unfinished implements [database.Mover].
+func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
+	return s.mover().Unfinished(ctx)
+}
+
+// Drain implements [database.Mover]. It leaves the server read-only.
+func (s *Server) Drain(ctx context.Context) error {
+	s.barTending()
+	c, err := s.session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if _, err := c.beginClosing(ctx); err != nil {
+		return err
+	}
+	return s.mover().Drain(ctx, c.Session, func() error { return c.Exec(ctx, "SET GLOBAL read_only = ON") })
+}
+
+// WatchPartner implements [database.Mover].
+func (s *Server) WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error) {
+	c, err := s.session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	there, err := s.remote(ctx, c, partner)
+	if err != nil {
+		return nil, err
+	}
+	// Other domains may end with what this server once applied, or with a former writer's last write.
+	written := "SELECT REGEXP_SUBSTR(@@global.gtid_binlog_pos, CONCAT('(?<![0-9-])', @@global.gtid_domain_id, '-[0-9]+-[0-9]+')) AS at"
+	return &mysqlbase.PartnerWatch{Host: s.host, There: there.Session, Written: written, Applied: func(ctx context.Context, at string) (bool, error) {
+		row, err := there.Row(ctx, "SELECT MASTER_GTID_WAIT(?, 1) AS late", at)
+		return row["late"] == "0", err
+	}}, nil
+}

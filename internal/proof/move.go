@@ -1,0 +1,76 @@
+package proof
+
+import (
+	"cmp"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// ForMove is the verdict for a planned move. A member of an older release reports nothing. A writer
+// that is being stopped, or doesn't answer, commits no heartbeat. Then the ledger's word is all that
+// there is.
+func (k Known) ForMove(node string) Verdict {
+	verdict := k.Verdict(node)
+	switch side := k.Side(node); {
+	case verdict.Level == Unproved && k.unprovable(node):
+		return Verdict{Level: Complete}
+	case !verdict.Whole() || k.ending():
+	case side.Loses != "":
+		return Verdict{Unproved, Reason{problem.SlotNotCopied, node, side.Loses}}
+	case side.Backup != "":
+		return Verdict{Unproved, Reason{problem.Unconfirmed, node, side.EndsBackup()}}
+	}
+	return verdict
+}
+
+func (k Known) writer() Side { return k.Side(k.Record.Groups[k.Group].Data.Writer) }
+
+// ending reports whether the writer is being stopped, or doesn't answer.
+func (k Known) ending() bool {
+	writer := k.writer()
+	return writer.Reports && !writer.Up || k.Record.NewestHeartbeat(k.Group).Last
+}
+
+// unprovable reports whether no heartbeat can show how a node's server stands.
+func (k Known) unprovable(node string) bool {
+	older := func(node string) bool { return k.Record.Nodes[node].Knows < arbiter.Version }
+	return older(node) || older(k.writer().Node) || k.ending()
+}
+
+// EndsBackup is the reason against a move to a replica that reports a backup.
+func (s Side) EndsBackup() string {
+	return "a move would end the backup that runs on " + s.Node + ", in " + s.Backup
+}
+
+// Upcoming is the number of a heartbeat that the writer has not committed yet: the one after the
+// last that it has reported may be committed already. It is 0 if a move to the node can't wait for one.
+func (k Known) Upcoming(node string) uint64 {
+	if writer := k.writer(); writer.Beating && writer.Node != node && !k.unprovable(node) {
+		return writer.Applied + 2
+	}
+	return 0
+}
+
+// WhyBehind says what keeps a replica from applying the writer's newest writes.
+func (s Side) WhyBehind() string {
+	switch {
+	case !s.seen():
+		return "its server doesn't answer"
+	case s.Breaks != "" || s.Unsure != "":
+		return cmp.Or(s.Breaks, s.Unsure)
+	case !s.Receiving:
+		return "it receives nothing"
+	case !s.Applying:
+		return "its applier is stopped"
+	}
+	return "its applier is busy with earlier writes, or waits for a session"
+}
+
+// awaits says what a server that is about to open waits for, or "".
+func (s Side) awaits() string {
+	if s.Unsure == "" && s.Source != "" && s.Applying {
+		return "it applies what it has received"
+	}
+	return s.Unsure
+}

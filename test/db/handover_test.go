@@ -1,0 +1,345 @@
+//go:build linux
+
+package db_test
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/lab"
+)
+
+// TestHandOver plays planned moves that must look before they close, and failovers to a partner
+// whose applier is blocked.
+func TestHandOver(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name        string
+		long, short kinds
+		befall      befall
+	}{
+		{"60 a backup begins on the partner", onAll, 0, inTurn(blockedPartnerIsRefused, standbyWaitsForPartner)},
+		{"60 a backup locks the partner's instance", onMySQL, 0, lockedInstanceIsRefused},
+		{"61 a backup on the writer", withBinaryLog, 0, backupOnWriterIsRefused},
+		{"62 open transactions", onAll, 0, inTurn(openTransactionCommits, overlappingTransactionsCommit, endlessTransactionIsRefused)},
+		{"62 the close is taken back", onAll, 0, lateTransactionIsRefused},
+		{"62 the partner is blocked during the close", withBinaryLog, 0, partnerIsBlockedLate},
+		{"62 an open transaction", 0, onMariaDB, openTransactionCommits},
+		{"63 the daemon stops beside an open transaction", onAll, 0, transactionOutlivesDaemon},
+		{"64 failover to a partner under a global lock", withBinaryLog, 0, failsOverDespite("FLUSH TABLES WITH READ LOCK")},
+		{"64 failover to a partner with a locked table", withBinaryLog, 0, failsOverDespite("LOCK TABLES shop.orders READ")},
+		{"64 a backup begins after the writer died", withBinaryLog, 0, failsOverDespiteLateLock},
+		{"64 failover to a partner with a long reader", withBinaryLog, 0, failsOverDespiteReader},
+		{"64 failover to a partner in a backup stage", onMariaDB, 0, failsOverDespite("BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT")},
+		{"64 failover to a partner with a locked instance", onMySQL, 0, failsOverDespite("LOCK INSTANCE FOR BACKUP")},
+	} {
+		playOn(t, tt.long, tt.short, builtIn{}, scenario{name: tt.name, befall: tt.befall})
+	}
+}
+
+// sit runs statements in a session that then stays idle.
+func (b *bed) sit(db *sql.DB, statements ...string) (conn *sql.Conn, end func()) {
+	b.t.Helper()
+	db.SetMaxIdleConns(0)
+	conn, err := db.Conn(b.t.Context())
+	b.must(err)
+	for _, s := range statements {
+		_, err := conn.ExecContext(b.t.Context(), s)
+		b.must(err)
+	}
+	return conn, func() { conn.Close(); db.Close() }
+}
+
+// application is a client of the virtual address.
+func (b *bed) application() *sql.DB {
+	return b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		return b.Dial(ctx, "client", net.JoinHostPort(lab.VIP.String(), b.engine.port()))
+	})
+}
+
+func (b *bed) lives(conn *sql.Conn) bool {
+	_, err := conn.ExecContext(b.t.Context(), "SELECT 1")
+	return err == nil
+}
+
+// refusedUnnoticed checks that a command fails with a reason, and that the writer closes no session for it.
+func (b *bed) refusedUnnoticed(node, why string, args ...string) {
+	b.t.Helper()
+	idle, end := b.sit(b.application())
+	defer end()
+	before := b.epoch(node)
+	if out, err := b.ask(node, args...); err == nil || !strings.Contains(out+err.Error(), why) {
+		b.t.Errorf("%v on %s doesn't say %q: %s %v", args, node, why, out, err)
+	} else {
+		b.t.Log(err)
+	}
+	if !b.lives(idle) {
+		b.t.Errorf("%v has cut a client off", args)
+	}
+	b.sameEpoch(node, before)
+}
+
+// block has a session on the partner hold its applier up.
+func (b *bed) block(writer, partner string) (conn *sql.Conn, end func()) {
+	b.t.Helper()
+	said := b.engine.say(blockApplier)
+	conn, end = b.sit(b.local(partner), said[:len(said)-1]...)
+	if _, is := b.engine.(postgreSQL); is {
+		b.say(writer, meetBlock)
+	}
+	return conn, end
+}
+
+func blockedPartnerIsRefused(b *bed, writer, partner string) {
+	lock, end := b.block(writer, partner)
+	const why = "its applier waits for"
+	b.refusedUnnoticed("arb", why, "switchover", group, "--to", partner) // before any report shows the lock
+	b.refusedUnnoticed(partner, why, "switchover", group, "--dry-run")
+	b.refusedUnnoticed(writer, why, "switchover", group, "--force")
+	if !b.lives(lock) {
+		b.t.Error("the session on the partner was ended for a switchover")
+	}
+	b.stays(writer, "after the refusals")
+	end()
+	b.catchesUp(writer, partner)
+	b.switchover(partner)
+	b.takenBy(partner)
+}
+
+func standbyWaitsForPartner(b *bed, writer, partner string) {
+	_, end := b.block(writer, partner)
+	b.refusedUnnoticed("arb", "its applier waits for", "node", "standby", writer, "--reason", "new disks", "--yes")
+	b.tells(partner, "still serves "+group)
+	b.stays(writer, "on standby, while the partner is blocked")
+	end()
+	b.catchesUp(writer, partner)
+	b.takenBy(partner)
+	b.mustAsk("arb", "node", "online", writer)
+}
+
+func lockedInstanceIsRefused(b *bed, writer, partner string) {
+	lock, end := b.sit(b.local(partner), "LOCK INSTANCE FOR BACKUP")
+	b.refusedUnnoticed(writer, "would end the backup that runs on "+partner, "switchover", group)
+	if !b.lives(lock) {
+		b.t.Error("the backup was ended")
+	}
+	end()
+	b.switchover(partner)
+}
+
+func backupOnWriterIsRefused(b *bed, writer, partner string) {
+	running := "BACKUP STAGE START"
+	if _, is := b.engine.(mySQL); is {
+		running = "LOCK INSTANCE FOR BACKUP"
+	}
+	for _, statement := range []string{running, "FLUSH TABLES WITH READ LOCK"} {
+		lock, end := b.sit(b.local(writer), statement)
+		b.refusedUnnoticed(partner, "backup", "switchover", group, "--force")
+		if !b.lives(lock) {
+			b.t.Errorf("%s was ended", statement)
+		}
+		end()
+		b.stays(writer, "after "+statement)
+	}
+}
+
+var oddRows atomic.Int32
+
+// transaction is an application's, which has written a row. Its commit returns the query for that row.
+func (b *bed) transaction() (commit func() (string, error), err error) {
+	db, id := b.application(), 1000+oddRows.Add(1)
+	ctx, cancel := context.WithTimeout(b.t.Context(), b.patience())
+	tx, err := db.BeginTx(ctx, nil)
+	if err == nil {
+		_, err = tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO shop.odd VALUES (%d)", id))
+	}
+	end := func() { cancel(); db.Close() }
+	if err != nil {
+		end()
+		return nil, err
+	}
+	return func() (string, error) {
+		defer end()
+		return fmt.Sprintf("SELECT COUNT(*) FROM shop.odd WHERE id = %d", id), tx.Commit()
+	}, nil
+}
+
+// commitsDuring checks that a transaction that is idle when a move begins is committed, and moves along.
+func (b *bed) commitsDuring(partner string, move func()) {
+	b.t.Helper()
+	commit, err := b.transaction()
+	b.must(err)
+	var query string
+	var thinking sync.WaitGroup
+	thinking.Go(func() {
+		time.Sleep(2 * time.Second)
+		query, err = commit()
+	})
+	move()
+	thinking.Wait()
+	b.must(err)
+	b.takenBy(partner)
+	if n, err := b.do(partner, query); n != "1" {
+		b.t.Errorf("the new writer has %q rows of the transaction: %v", n, err)
+	}
+}
+
+func openTransactionCommits(b *bed, _, partner string) {
+	_, end := b.sit(b.application(), "BEGIN", "SELECT COUNT(*) FROM shop.odd") // a reader holds nothing up
+	defer end()
+	b.commitsDuring(partner, func() { b.switchover(partner) })
+}
+
+func transactionOutlivesDaemon(b *bed, writer, partner string) {
+	b.commitsDuring(partner, func() { b.must(b.SignalDaemon(writer, syscall.SIGTERM)) })
+	b.await("the daemon has ended", func() bool { return !b.Runs(writer) })
+}
+
+// overlappingTransactionsCommit keeps some transaction open at every moment.
+func overlappingTransactionsCommit(b *bed, _, partner string) {
+	var moved atomic.Bool
+	var clients sync.WaitGroup
+	for i := range 4 {
+		clients.Go(func() {
+			for time.Sleep(time.Duration(i) * 250 * time.Millisecond); !moved.Load(); time.Sleep(pause) {
+				commit, err := b.transaction()
+				if err != nil {
+					continue
+				}
+				began := time.Now()
+				time.Sleep(time.Second)
+				if _, err := commit(); err != nil {
+					b.t.Errorf("a transaction that had written at %v was cut off: %v", began, err)
+				}
+			}
+		})
+	}
+	defer clients.Wait()
+	defer moved.Store(true)
+	time.Sleep(time.Second)
+	b.switchover(partner)
+	b.takenBy(partner)
+}
+
+func endlessTransactionIsRefused(b *bed, writer, partner string) {
+	commit, err := b.transaction()
+	b.must(err)
+	b.refusedUnnoticed("arb", " of app@", "switchover", group, "--to", partner)
+	_, err = commit()
+	b.must(err)
+	b.stays(writer, "after the refusal")
+}
+
+// closing starts a switchover, and returns when the writer keeps clients out for a transaction that
+// began after the request.
+func (b *bed) closing(partner string) (commit func() (string, error), refusal <-chan string) {
+	b.t.Helper()
+	first, err := b.transaction()
+	b.must(err)
+	said := make(chan string, 1)
+	go func() {
+		out, _ := b.ask("arb", "switchover", group, "--to", partner)
+		said <- out
+	}()
+	b.await("the writer has the request", func() bool {
+		s, err := b.Status(b.t.Context(), lab.Other(partner))
+		return err == nil && lab.GroupOf(s).Next == partner
+	})
+	time.Sleep(2 * time.Second) // it has listed the open transactions; nothing says so
+	commit, err = b.transaction()
+	b.must(err)
+	_, err = first()
+	b.must(err)
+	b.await("clients are kept out", func() bool { return b.since(now().Add(-time.Second)) == 0 })
+	return commit, said
+}
+
+// reopens checks that a close is taken back for a reason.
+func (b *bed) reopens(writer string, refusal <-chan string, why string) {
+	b.t.Helper()
+	if said := <-refusal; !strings.Contains(said, why) {
+		b.t.Errorf("the switchover doesn't say %q: %s", why, said)
+	}
+	b.stays(writer, "after the close was taken back")
+	if _, is := b.engine.(postgreSQL); !is {
+		if left, err := b.do(writer, "SELECT @@global.init_connect"); left != "" || err != nil {
+			b.t.Errorf("init_connect is %q: %v", left, err)
+		}
+	}
+}
+
+func lateTransactionIsRefused(b *bed, writer, partner string) {
+	commit, refusal := b.closing(partner)
+	b.reopens(writer, refusal, " of app@")
+	_, err := commit()
+	b.must(err)
+}
+
+func partnerIsBlockedLate(b *bed, writer, partner string) {
+	commit, refusal := b.closing(partner)
+	lock, end := b.block(writer, partner)
+	defer end()
+	_, err := commit()
+	b.must(err)
+	b.reopens(writer, refusal, partner+" has not applied the last writes")
+	if !b.lives(lock) {
+		b.t.Error("the session on the partner was ended for a switchover")
+	}
+}
+
+// failsOverDespite cuts the writer's power while an idle session on the partner holds a lock.
+func failsOverDespite(statements ...string) befall {
+	return func(b *bed, writer, partner string) {
+		lock, end := b.sit(b.local(partner), statements...)
+		defer end()
+		b.more(20)
+		b.must(b.PowerOff(writer))
+		b.takeOverEnds(lock, partner)
+	}
+}
+
+// failsOverDespiteLateLock has a lock block no applier, and so only the new writer's clients.
+func failsOverDespiteLateLock(b *bed, writer, partner string) {
+	b.must(b.PowerOff(writer))
+	time.Sleep(time.Second) // all is applied, and the lease still runs
+	lock, end := b.sit(b.local(partner), "FLUSH TABLES WITH READ LOCK")
+	defer end()
+	b.takeOverEnds(lock, partner)
+}
+
+// failsOverDespiteReader has a reader hold up the change of a table. An idle client is spared.
+func failsOverDespiteReader(b *bed, writer, partner string) {
+	reader, end := b.sit(b.local(partner), "BEGIN", "SELECT COUNT(*) FROM shop.odd")
+	defer end()
+	idle, end := b.sit(b.local(partner))
+	defer end()
+	_, err := b.do(writer, "ALTER TABLE shop.odd COMMENT 'changed'")
+	b.must(err)
+	b.must(b.PowerOff(writer))
+	b.takeOverEnds(reader, partner)
+	if !b.lives(idle) {
+		b.t.Error("a session without a lock was ended")
+	}
+}
+
+func (b *bed) takeOverEnds(session *sql.Conn, partner string) {
+	b.t.Helper()
+	b.takenBy(partner)
+	if b.lives(session) {
+		b.t.Error("the session with the lock is still there")
+	}
+	if log, _ := os.ReadFile(b.Log(partner)); !strings.Contains(string(log), "ending a session that blocks the take-over") {
+		b.t.Error("the log doesn't name the session")
+	}
+}

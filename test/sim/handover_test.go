@@ -1,0 +1,107 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/database"
+)
+
+// The statements by which a server is a [database.Mover], and stories about planned moves. Its
+// clients have no transactions.
+
+func (d *statements) Unfinished(ctx context.Context) ([]database.Work, error) {
+	return nil, d.now(ctx, "list transactions", func() error { return nil })
+}
+
+func (d *statements) WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error) {
+	d.p.tell("watch partner", func() { d.s.watchedAt = d.s.n.w.now })
+	return partnerWatch{d, partner.Node}, ctx.Err()
+}
+
+type partnerWatch struct {
+	*statements
+	node string
+}
+
+func (partnerWatch) Close() {}
+
+func (p partnerWatch) AwaitApplied(ctx context.Context) error {
+	written := -1
+	return p.until(ctx, "await "+p.node, func() (bool, error) {
+		if written < 0 {
+			written = p.s.ended
+		}
+		partner := p.s.data.named(p.node)
+		if !partner.up || !partner.n.running || p.s.data.parted {
+			return false, errDown
+		}
+		return partner.works() && len(partner.log) >= written, nil
+	})
+}
+
+// Drain checks that a move that can be refused closes no writer whose partner has stood still since
+// before the writer looked.
+func (d *statements) Drain(ctx context.Context) error {
+	return d.now(ctx, "drain", func() error {
+		s, w := d.s, d.s.n.w
+		looked, partner := cmp.Or(s.watchedAt, w.now), s.data.named(s.data.record.Data.Partner)
+		s.watchedAt = 0
+		refusable := s.writable && !d.p.stopping && !d.Stopped().Ordered
+		if refusable && partner != nil && partner.blocked != 0 && partner.blocked < looked && w.now < partner.stuck {
+			w.fail("planned move", "%s closes its server, and the applier of %s has been blocked for %v", s.n.name, partner.n.name, w.now-partner.blocked)
+		}
+		return nil
+	})
+}
+
+var handOverStories = []story{
+	{"a lock stops the applier right before a switchover", spoilable(), blockedThenMoves},
+	{"a lock stops the applier right before a standby", spoilable(), blockedThenRests},
+}
+
+func TestHandOverStories(t *testing.T) { playAll(t, handOverStories, *seeds/10) }
+
+// staysWhileBlocked asks for a move before any report shows a lock on the partner.
+func (w *World) staysWhileBlocked(ask func(writer, partner *Server)) (writer, partner *Server, ok bool) {
+	if writer, partner, ok = w.proved(); !ok {
+		return nil, nil, false
+	}
+	w.data[0].blunder(blocked, 10*time.Second)
+	w.runTo(w.now + 100*time.Millisecond)
+	ask(writer, partner)
+	w.runTo(w.now + 9*time.Second)
+	if !writer.writable {
+		w.fail("planned move", "%s has closed its server for a partner that applies nothing", writer.n.name)
+	}
+	return writer, partner, w.Found == ""
+}
+
+func blockedThenMoves(w *World) {
+	if _, _, ok := w.staysWhileBlocked(func(writer, partner *Server) { w.switchover(writer.n, partner.n, "g1") }); ok {
+		w.repaired()
+	}
+}
+
+func blockedThenRests(w *World) {
+	_, partner, ok := w.staysWhileBlocked(func(writer, _ *Server) {
+		writer.n.operate(func(ctx context.Context, p *Process) error {
+			return p.Standby(ctx, api.StandbyRequest{Node: writer.n.name, On: true, Operator: "ann", Reason: "patches"})
+		})
+	})
+	if ok {
+		w.awaits("the partner opens when its lock has ended", func() bool { return partner.writable })
+	}
+}
+
+var handOverMistakes = []mistake{
+	{name: "a switchover doesn't look at the partner", in: spoilable(), play: blockedThenMoves, edits: []edit{{
+		"database/lookahead.go", "\treturn h.awaitPartner(ctx)\n", "if planted {\n return nil\n}\n\treturn h.awaitPartner(ctx)\n",
+	}}},
+	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
+		"daemon/hooks.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",
+	}}},
+}
