@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/solevip/solevip/database"
@@ -37,7 +38,16 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 		return err
 	}
 	f, err := c.settle(ctx, func(facts) bool { return true })
-	if err != nil {
+	switch {
+	case errors.Is(err, errRestoreHangs):
+		if err := s.restartWithoutArchive(ctx); err != nil {
+			return err
+		}
+		return s.agree(ctx, writer)
+	case errors.Is(err, errDelayed):
+		_, failed := c.slotAt(ctx, there, f) // the writer keeps the log meanwhile
+		return errors.Join(err, failed)
+	case err != nil:
 		return err
 	}
 	l, err := s.findLogs(ctx, c, there, f)
@@ -54,7 +64,7 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 		}
 	}
 	if t == nil {
-		return c.resumeArchive(ctx)
+		return nil
 	}
 	if why := l.mayDiscard(ctx, t, f); why != nil {
 		return l.extra(ctx, t, why)

@@ -1,9 +1,13 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
@@ -26,16 +30,11 @@ func (f facts) target() string {
 // none breaks the promise.
 func (f facts) obstacle() (p database.Problem, is bool) {
 	const text = "the standby receives, and doesn't apply what it receives: "
-	switch delay := f.set["recovery_min_apply_delay"]; {
+	switch {
 	case f.row["paused"] == "t" && f.target() != "":
 		return database.Problem{Code: problem.NotApplying, Text: text + "it has reached its " + f.target()}, true
 	case f.row["paused"] == "t":
 		return database.Problem{Code: problem.NotApplying, Text: text + "it was paused, or a limit such as max_connections is lower than the writer's", Remedy: "SELECT pg_wal_replay_resume()"}, true
-	case len(delay) > len("999") && f.acknowledges(): // a second or more; other standbys may be behind on purpose
-		return database.Problem{
-			Code: problem.Behind,
-			Text: text + "recovery_min_apply_delay is " + delay + " ms", Remedy: "ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Warns: true,
-		}, true
 	case f.activity["blocked"] == "t" && f.set["max_standby_streaming_delay"] == "-1":
 		return database.Problem{
 			Code:   problem.NotApplying,
@@ -55,6 +54,13 @@ func (f facts) standbyProblems() (out []database.Problem) {
 	if p, is := f.obstacle(); is {
 		out = append(out, p)
 	}
+	if f.delayed() {
+		out = append(out, database.Problem{
+			Code:   problem.Behind,
+			Text:   "recovery_min_apply_delay is " + f.set["recovery_min_apply_delay"] + " ms: a delayed standby is no partner, and never takes over",
+			Remedy: "for a partner, ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
+		})
+	}
 	if name := f.target(); name != "" {
 		out = append(out, database.Problem{
 			Code:   problem.NotApplying,
@@ -72,4 +78,77 @@ func (c *session) resume(ctx context.Context, f facts) error {
 		return fmt.Errorf("the standby is paused, and %s is set; remove that setting, and restart the server", name)
 	}
 	return c.do(ctx, "SELECT pg_wal_replay_resume()")
+}
+
+// applierWaits says what keeps a standby from applying its log, or from opening; or "".
+func (f facts) applierWaits() string {
+	switch {
+	case f.activity["blocked"] == "t":
+		return "its applier waits for a query to end"
+	case f.activity["startup"] == "RestoreCommand":
+		return "its applier waits for restore_command"
+	case !f.follows().IsValid() && !f.applied():
+		return "it still applies the log that it has received"
+	}
+	return ""
+}
+
+// endReaders ends all sessions but solevip's. The server doesn't say which one blocks a snapshot.
+func (c *session) endReaders(ctx context.Context) error {
+	rows, err := c.rows(ctx, `SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IS NOT NULL AND backend_type IN ('client backend', 'walsender')
+		AND application_name NOT IN ('solevip', '`+heartbeatSession+`') AND pid <> pg_backend_pid()`)
+	if len(rows) > 0 {
+		c.s.o.Log.Warn("ended the sessions on the standby, because a query blocks its replay", "sessions", len(rows))
+	}
+	return err
+}
+
+// delayed reports whether the standby is behind on purpose: by a second or more.
+func (f facts) delayed() bool { return len(f.set["recovery_min_apply_delay"]) > len("999") }
+
+// awaitsDelay reports whether it has a commit that isn't due yet. Until it has applied all that it
+// has, it neither connects to a writer nor can be compared with one.
+func (f facts) awaitsDelay() bool {
+	return f.delayed() && f.activity["startup"] == "RecoveryApplyDelay"
+}
+
+var errDelayed = errors.New("it follows when it has applied the log that it has, as late as its recovery_min_apply_delay says")
+
+// noDelay overrides the operator's delay while a server without a source applies all that it has. Its
+// odd spelling sets it apart.
+var noDelay = setting{"recovery_min_apply_delay", "0.000us"}
+
+func (c *session) suspendDelay(ctx context.Context) error {
+	if err := c.s.writeLine(noDelay, true); err != nil {
+		return err
+	}
+	return c.reload(ctx)
+}
+
+// restoreDelay also works when the step's time is up.
+func (c *session) restoreDelay(ctx context.Context) error {
+	if text, _ := c.s.read(settingsFile); !strings.Contains(string(text), quote(noDelay.value)) {
+		return nil
+	}
+	if err := c.s.writeLine(noDelay, false); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return c.s.postmaster().Signal(syscall.SIGHUP)
+	}
+	return c.reload(ctx)
+}
+
+// unconnected is one round of the wait for a standby's connection. A delayed standby would keep its
+// old connection, perhaps under a partner's name. Any other may need what only the archive has.
+func (c *session) unconnected(ctx context.Context, f facts, waited time.Duration) (done bool, err error) {
+	if f.awaitsDelay() {
+		return true, cmp.Or(c.do(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver"), errDelayed)
+	}
+	if waited > 2*restoreTime && f.set["restore_command"] == noArchive && c.s.reloadsRestoreCommand() {
+		if err := c.resumeArchive(ctx); err != nil {
+			return true, err
+		}
+	}
+	return false, errors.New("the standby isn't connected; the server's log says why")
 }

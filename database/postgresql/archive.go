@@ -1,7 +1,6 @@
 package postgresql
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 )
 
 const (
@@ -22,6 +23,9 @@ const (
 	commandTime = 20 * time.Second
 
 	errProgramFailed = "38000"
+
+	// backlogRow is a sequence beside the heartbeat's, whose value is the writer's [backlog.Mark].
+	backlogRow = "solevip.unarchived"
 )
 
 // runInServer runs archive_command or restore_command for one file, and reports whether it
@@ -49,104 +53,208 @@ func (s *Server) runInServer(ctx context.Context, command, name, path string) (b
 	return err == nil, err
 }
 
-// readyFiles are the files that the server has yet to archive, oldest first.
-func (s *Server) readyFiles() (names []string) {
-	entries, _ := os.ReadDir(s.walFile("archive_status"))
-	for _, entry := range entries {
-		if name, ready := strings.CutSuffix(entry.Name(), ".ready"); ready {
-			names = append(names, name)
-		}
-	}
-	return names
+// commands implements [backlog.Archive]. With archive_library, push is empty.
+type commands struct {
+	s             *Server
+	push, restore string
 }
 
-func (s *Server) markArchived(names ...string) (err error) {
-	for _, name := range names {
-		status := s.walFile("archive_status/" + name)
-		err = errors.Join(err, os.Rename(status+".ready", status+".done"))
-	}
-	return err
+func (c *session) commands(ctx context.Context) (commands, error) {
+	r, err := c.row(ctx, `SELECT current_setting('archive_command') AS command
+		WHERE current_setting('archive_mode') <> 'off' AND coalesce(current_setting('archive_library', true), '') = ''`)
+	restore, unknown := c.restoreCommand(ctx)
+	return commands{c.s, r["command"], restore}, errors.Join(err, unknown)
 }
 
-// owed are the ready files that are a part of the writer's log, too. The writer received them as a
-// standby, so it never archives them.
-func (l logs) owed() (names []string) {
-	for _, name := range l.s.readyFiles() {
-		var end lsn // of a whole segment; other files need only their timeline
-		if len(name) == 24 {
-			high, _ := strconv.ParseUint(name[8:16], 16, 32)
-			low, _ := strconv.ParseUint(name[16:], 16, 32)
-			end = lsn(high<<32) + lsn(low+1)*l.segment
-		}
-		if _, err := os.Stat(l.s.walFile(name)); err == nil && l.theirs.reaches(timelineOf(name), end) {
-			names = append(names, name)
-		}
-	}
-	return names
+func (a commands) Push(ctx context.Context, name, path string) bool {
+	ok, _ := a.s.runInServer(ctx, a.push, name, path)
+	return ok
 }
 
-// finishArchiving closes the gap that a former writer leaves in the archive: as a standby it archives
-// nothing, and deletes such files in the end. What it can't archive is kept beside the data. A
-// failure keeps no server from following, since the writer has these commits.
-func (l logs) finishArchiving(ctx context.Context) error {
-	owed := l.owed()
-	if len(owed) == 0 {
+func (a commands) Fetch(ctx context.Context, name string) []byte {
+	path, err := a.s.fetchBy(ctx, a.restore, name)
+	if err != nil {
 		return nil
 	}
-	set, err := l.here.row(ctx, `SELECT current_setting('archive_mode') AS mode,
-		CASE WHEN coalesce(current_setting('archive_library', true), '') = '' THEN current_setting('archive_command') END AS command`)
-	if err != nil || set["mode"] != "on" { // with "always" a standby archives
+	defer a.s.user().Remove(path)
+	text, _ := a.s.user().ReadFile(path)
+	return text
+}
+
+func (s *Server) readyFiles() []string { return backlog.Log{Data: s.o.Data}.Ready() }
+
+func (s *Server) markArchived(names ...string) error {
+	return backlog.Log{Data: s.o.Data}.MarkDone(names...)
+}
+
+// recorded reads the mark that the log has, and what it takes to make the next one.
+func (c *session) recorded(ctx context.Context) (m backlog.Mark, log backlog.Log, r row, err error) {
+	r, err = c.row(ctx, `SELECT current_setting('archive_mode') AS mode, pg_size_bytes(current_setting('wal_segment_size')) AS size,
+		pg_sequence_last_value(to_regclass('`+backlogRow+`')) AS mark, CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END AS at`)
+	mark, _ := strconv.ParseUint(r["mark"], 10, 64)
+	size, _ := strconv.ParseUint(r["size"], 10, 64)
+	return backlog.Mark(mark), backlog.Log{Data: c.s.o.Data, Segment: size}, r, err
+}
+
+// recordBacklog returns the statements that bring the mark up to date, for a commit of solevip's.
+// A closing server whose archiver keeps up archives the present file itself.
+func (c *session) recordBacklog(ctx context.Context, closing bool) (statements []string) {
+	was, log, r, _ := c.recorded(ctx)
+	at, err := parseLSN(r["at"])
+	if err != nil {
+		return nil
+	}
+	var mark backlog.Mark
+	if r["mode"] != "off" {
+		if mark = log.Mark(uint64(at)); closing && len(log.Ready()) == 0 {
+			mark += backlog.Mark(log.Segment)
+		}
+	}
+	if mark == was {
+		return nil
+	}
+	if r["mark"] == "" {
+		statements = []string{createHeartbeat[0], "CREATE SEQUENCE IF NOT EXISTS " + backlogRow + " MINVALUE 0"}
+	}
+	return append(statements, fmt.Sprintf("SELECT setval('%s', %d)", backlogRow, mark))
+}
+
+func (h history) stretches() (out []backlog.Stretch) {
+	for _, s := range h {
+		out = append(out, backlog.Stretch{History: s.timeline.historyFile(), Begin: uint64(s.begin)})
+	}
+	return out
+}
+
+// inherit has a standby that is about to open archive what the former writer had not. It returns
+// from where on.
+func (l logs) inherit(ctx context.Context) (backlog.Mark, error) {
+	mark, log, r, err := l.here.recorded(ctx)
+	if err != nil || r["mode"] != "on" { // with "always" it has archived all along
+		return 0, err
+	}
+	name := func(at uint64) string { return l.name(l.own, lsn(at)) }
+	has, err := log.Inherit(mark, uint64(l.end), l.own.stretches(), name)
+	if mark != 0 && mark.From() < has.From() {
+		err = errors.Join(err, l.s.noteGap(name(mark.From()), name(has.From()-1)))
+	}
+	return has, err
+}
+
+func (s *Server) noteGap(first, last string) error {
+	s.o.Log.Warn("the WAL archive may have a gap; see solevip db status", "first", first, "last", last)
+	return s.write(backlog.GapFile, first+" "+last+"\n")
+}
+
+// finishArchiving settles the files that a former writer has not archived: as a standby it archives
+// nothing, and deletes them in the end. The writer has taken over those that it had. What fails here
+// is kept beside the data, and tried again later. A failure keeps no server from following.
+func (l logs) finishArchiving(ctx context.Context) error {
+	n := l.s.note()
+	if n.Archives != 0 {
+		n.Archives = 0
+		if err := l.s.writeNote(n); err != nil {
+			return err
+		}
+	}
+	_, log, r, err := l.here.recorded(ctx)
+	if err != nil || r["mode"] != "on" || len(log.Ready()) == 0 {
+		return err
+	}
+	writer, err1 := l.writersNote(ctx)
+	archive, err2 := l.here.commands(ctx)
+	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
 	brief, cancel := context.WithTimeout(ctx, archiveTime)
 	defer cancel()
-	owed = slices.DeleteFunc(owed, func(name string) bool {
-		return brief.Err() == nil && l.archive(brief, set["command"], name) && l.s.markArchived(name) == nil
-	})
-	if len(owed) == 0 {
-		return nil
+	var owed, settled []string
+	for _, name := range log.Ready() {
+		end, whole := log.Start(name)
+		if whole { // other files need only their timeline
+			end += log.Segment
+		}
+		if _, err := os.Lstat(l.s.walFile(name)); err != nil || !l.theirs.reaches(timelineOf(name), lsn(end)) {
+			continue
+		}
+		if log.Covers(writer.Archives, name, l.theirs.stretches()) || (backlog.Late{Data: log.Data, Archive: archive}).Put(brief, name, "pg_wal/"+name) || !backlog.Needed(name) {
+			settled = append(settled, name)
+		} else {
+			owed = append(owed, name)
+		}
 	}
-	log := l.s.o.Log.With("first", owed[0], "files", len(owed))
-	path, err := l.keepUnarchived(ctx, owed)
-	if err != nil {
-		log.Error("the WAL archive has a gap: these files were neither archived nor kept; take a new base backup", "err", err)
-		return nil
+	if len(owed) > 0 {
+		if err := l.keepUnarchived(ctx, owed...); err != nil {
+			l.s.o.Log.Error("WAL files neither archived nor kept; take a new base backup", "err", err)
+			owed, _ = nil, l.s.noteGap(owed[0], owed[len(owed)-1])
+		}
 	}
-	log.Warn("WAL files not archived, so they are kept; archive them by hand, or take a new base backup", "kept", path)
-	return l.s.markArchived(owed...)
+	return log.MarkDone(slices.Concat(settled, owed)...)
 }
 
-// archive reports whether the archive has a file now. A crash may have come just after it was
-// archived, and most commands refuse to do that twice.
-func (l logs) archive(ctx context.Context, command, name string) bool {
-	if ok, err := l.s.runInServer(ctx, command, name, "pg_wal/"+name); ok || err != nil {
-		return ok
-	}
-	c, err := l.s.session(ctx) // a time-out closes the connection that it meets
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	path, err := l.s.fetch(ctx, c, name)
-	if err != nil {
-		return false
-	}
-	defer os.Remove(path)
-	archived, err1 := os.ReadFile(path)
-	own, err2 := os.ReadFile(l.s.walFile(name))
-	return errors.Join(err1, err2) == nil && bytes.Equal(archived, own)
-}
-
-func (l logs) keepUnarchived(ctx context.Context, names []string) (string, error) {
+func (l logs) keepUnarchived(ctx context.Context, names ...string) error {
 	ctx, cancel := withoutDeadline(ctx)
 	defer cancel()
-	files := []keptFile{{name: "README.txt", write: func(to io.Writer) error {
-		_, err := io.WriteString(to, "This server was the writer, and could not archive these WAL files. The present writer has their commits.\n"+
+	files := []keptFile{{name: backlog.Readme, write: func(to io.Writer) error {
+		_, err := io.WriteString(to, "The archive did not take these WAL files. The present writer has their commits.\n"+
+			"solevip retries archive_command, and deletes each file that the archive has.\n"+
 			"Without them the archive has a gap, which no restore can pass. Archive them by hand, or take a new base backup.\n")
 		return err
 	}}}
 	for _, name := range names {
 		files = append(files, l.copyOf(l.s.walFile(name)))
 	}
-	return l.s.keep(ctx, names[len(names)-1]+local.NotArchived, files)
+	path, err := l.s.keep(ctx, names[len(names)-1]+local.NotArchived, files)
+	if err == nil {
+		l.s.o.Log.Warn("WAL files not archived, so they are kept and tried again", "first", names[0], "files", len(names), "kept", path)
+	}
+	return err
+}
+
+// archiver says how the server's archiver stands. A file is inherited if it is of an earlier timeline.
+func (c *session) archiver(ctx context.Context) (a backlog.Archiver, inherited bool) {
+	ready := c.s.readyFiles()
+	waited := c.s.backlog.Waited(time.Now(), ready)
+	if waited == 0 {
+		return a, false
+	}
+	r, _ := c.row(ctx, `SELECT CASE WHEN last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END AS failing,
+		CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_lsn()) END AS present FROM pg_stat_archiver
+		WHERE current_setting('archive_mode') = 'always' OR current_setting('archive_mode') = 'on' AND NOT pg_is_in_recovery()`)
+	if r == nil {
+		return a, false
+	}
+	if a.Waited = waited; slices.Contains(ready, r["failing"]) {
+		a.Failing = r["failing"]
+	}
+	return a, timelineOf(a.Failing) < timelineOf(r["present"])
+}
+
+func (c *session) archiveProblems(ctx context.Context) []database.Problem {
+	a, _ := c.archiver(ctx)
+	return c.s.backlog.Problems(time.Now(), c.s.o.Data, a)
+}
+
+// mendArchive begins an attempt, which goes on beside the steps: the commands may be slow.
+func (c *session) mendArchive(ctx context.Context) error {
+	s := c.s
+	a, inherited := c.archiver(ctx)
+	archive, err := c.commands(ctx)
+	if err != nil || s.ctx.Err() != nil || !s.backlog.Begin(time.Now()) {
+		return err
+	}
+	s.tending.Go(func() {
+		late := backlog.Late{Data: s.o.Data, Archive: archive}
+		helped, err := late.Mend(s.ctx, a.Failing, inherited, func() error { return logs{s: s}.keepUnarchived(s.ctx, a.Failing) })
+		if a.Failing != "" { // a reload wakes the archiver, which pauses for a minute after failures
+			ctx, cancel := context.WithTimeout(s.ctx, commandTime)
+			defer cancel()
+			err = errors.Join(err, s.with(func(c *session, ctx context.Context) error { return c.do(ctx, "SELECT pg_reload_conf()") })(ctx))
+		}
+		if err != nil && s.ctx.Err() == nil {
+			s.o.Log.Warn("WAL files not archived; solevip tries again", "err", err)
+		}
+		s.backlog.End(time.Now(), helped)
+	})
+	return nil
 }

@@ -5,8 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
+
+var (
+	_ database.Mover   = (*Server)(nil)
+	_ database.Flusher = (*Server)(nil)
+)
+
+// lastCheckpointTime is how long clients are kept out for the checkpoint of a shutdown. Without that
+// checkpoint the server's next start replays its log, while the partner serves.
+const lastCheckpointTime = 3 * time.Second
+
+// quitTime is how long a server may take to end after that.
+const quitTime = 5 * time.Second
 
 // reserve is how much of its time [Server.Close] keeps to kill the server.
 const reserve = time.Second
@@ -52,30 +68,189 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	if _, err := os.Stat(s.file("promote")); f.standby() && err != nil { // with that file it is about to open
 		return nil
 	}
+	stop := s.shutdown()
+	stop.Within = lastCheckpointTime
+	senders, err := c.rows(ctx, "SELECT pid, sync_priority > 0 AS partner, application_name AS name FROM pg_stat_replication WHERE application_name NOT LIKE 'solevip%' OR sync_priority > 0")
+	if err != nil {
+		return err
+	}
 	if patient && !f.standby() {
+		if err := c.handOver(ctx); err != nil {
+			return err
+		}
+		// A stop can't be taken back, so it goes on for a moment when the time is up.
+		stop.Within = max(min(stop.Within, politeTime(ctx)), pause)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), stop.Within+quitTime)
+		defer cancel()
+	}
+	for _, r := range senders {
+		if r["partner"] == "t" {
+			stop.Partner = append(stop.Partner, s.kernel().Child(r["pid"]))
+		} else {
+			s.o.Log.Warn("the close disconnects a backup or a reader of the log", "name", r["name"])
+		}
+	}
+	return stop.Run(ctx)
+}
+
+// handOver returns when the partner has all that was committed, also without waiting for it.
+func (c *session) handOver(ctx context.Context) error {
+	if !c.s.barred() {
 		if err := c.calm(ctx); err != nil {
 			return err
 		}
 	}
-	return s.stop(ctx)
+	last := append([]string{"SET LOCAL synchronous_commit = on", "SELECT pg_logical_emit_message(true, 'solevip', 'closing')"}, c.recordBacklog(ctx, true)...)
+	if err := c.do(ctx, strings.Join(last, "; ")); err != nil {
+		return fmt.Errorf("the partner doesn't confirm the last commit: %w", err)
+	}
+	return nil
 }
 
-// calm lets writes that have begun end, while new ones are refused to all who don't insist.
+// Flush implements [database.Flusher]. Each checkpoint writes what has changed during the one before,
+// so they get shorter. It also ends the log's file, which shows whether the archiver keeps up.
+func (s *Server) Flush(ctx context.Context) error {
+	c, err := s.connect(ctx, "postgres")
+	if err != nil {
+		return err
+	}
+	defer c.drop()
+	if err := c.do(ctx, "SELECT pg_switch_wal() WHERE current_setting('archive_mode') = 'on'"); err != nil {
+		return err
+	}
+	for before := time.Hour; ; {
+		began := time.Now()
+		if err := c.do(ctx, "CHECKPOINT"); err != nil {
+			return err
+		}
+		took := time.Since(began)
+		if took < time.Second || took > before/2 {
+			break
+		}
+		before = took
+	}
+	brief, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	_ = until(brief, func() (bool, error) { return len(s.readyFiles()) == 0, nil }) // the next writer archives the rest
+	return nil
+}
+
+// unfinishedQuestion lists the transactions that have written. A statement that is about to write
+// has its table's lock already; VACUUM takes the same one on indexes.
+const unfinishedQuestion = `SELECT pid, coalesce(xact_start::text, backend_xid::text) AS since, usename AS account, coalesce(host(client_addr), 'localhost') AS host
+	FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name NOT IN ('solevip', '` + heartbeatSession + `')
+	AND coalesce(xact_start < %s, true) AND (backend_xid IS NOT NULL OR %s
+		OR pid IN (SELECT pid FROM pg_locks WHERE mode = 'RowExclusiveLock' EXCEPT SELECT pid FROM pg_stat_progress_vacuum))
+	ORDER BY xact_start`
+
+// Unfinished implements [database.Mover]. A backup is no such work: a move disconnects it.
+func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
+	c, err := s.session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.unfinished(ctx, "'infinity'", "false")
+}
+
+// unfinished lists the transactions that began before a time, and have written or meet a condition.
+func (c *session) unfinished(ctx context.Context, before, or string) (out []database.Work, err error) {
+	rows, err := c.rows(ctx, fmt.Sprintf(unfinishedQuestion, before, or))
+	for _, r := range rows {
+		out = append(out, database.Work{ID: r["pid"] + " " + r["since"], Session: fmt.Sprintf("session %s of %s@%s", r["pid"], r["account"], r["host"])})
+	}
+	return out, err
+}
+
+// barring is the value of default_transaction_read_only while a move drains the server. Its odd
+// spelling sets it apart from an operator's.
+const barring = "tRuE"
+
+// Drain implements [database.Mover].
+func (s *Server) Drain(ctx context.Context) error { return s.with((*session).calm)(ctx) }
+
+// calm lets transactions that have begun end, while new ones are read-only. Those that insist on
+// writing aren't waited for, or a busy server would never drain. One that has only read so far has a
+// second from its start to write.
 func (c *session) calm(ctx context.Context) error {
-	// The server writes all out when it stops. The more is written before, the shorter that takes.
-	if err := c.reload(ctx, "CHECKPOINT", "ALTER SYSTEM SET default_transaction_read_only = on"); err != nil {
+	if err := c.reload(ctx, "ALTER SYSTEM SET default_transaction_read_only = "+quote(barring)); err != nil {
+		return err
+	}
+	r, err := c.row(ctx, "SELECT clock_timestamp() AS now")
+	if err != nil {
+		return err
+	}
+	var holds error
+	return until(ctx, func() (bool, error) {
+		work, err := c.unfinished(ctx, quote(r["now"]), "xact_start > clock_timestamp() - interval '1 second'")
+		switch {
+		case err != nil && ctx.Err() != nil && holds != nil:
+			return true, holds
+		case err != nil || len(work) == 0:
+			return true, err
+		}
+		holds = work[0].Holds()
+		return false, holds
+	})
+}
+
+// barred reports whether a drain has begun, and was not taken back.
+func (s *Server) barred() bool {
+	text, _ := s.read(settingsFile)
+	return strings.Contains(string(text), "default_transaction_read_only = "+quote(barring))
+}
+
+// barProblems name a drain that outlasts its move: on the former writer, or after the daemon died.
+func (s *Server) barProblems() []database.Problem {
+	if !s.barred() {
+		return nil
+	}
+	return []database.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip resets it afterwards", Mendable: true}}
+}
+
+func (c *session) unbar(ctx context.Context) error {
+	return c.reload(ctx, "ALTER SYSTEM RESET default_transaction_read_only")
+}
+
+// partnerWatch asks the partner itself: a standby reports to the writer only now and then what it
+// has applied.
+type partnerWatch struct {
+	s     *Server
+	there *session
+}
+
+// WatchPartner implements [database.Mover].
+func (s *Server) WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error) {
+	c, err := s.session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	there, err := s.remote(ctx, c, partner)
+	if err != nil {
+		return nil, err
+	}
+	return partnerWatch{s, there}, nil
+}
+
+func (w partnerWatch) Close() { w.there.Close() }
+
+func (w partnerWatch) AwaitApplied(ctx context.Context) error {
+	c, err := w.s.session(ctx)
+	if err != nil {
+		return err
+	}
+	// A log that is flushed up to a page may end inside a record. A commit has the rest flushed.
+	all, err := c.all(ctx, fmt.Sprintf(`SELECT at, CASE WHEN (at - '0/0') %% %d = 0 THEN pg_logical_emit_message(true, 'solevip', 'moving') END
+		FROM pg_current_wal_flush_lsn() AS at`, walPage))
+	c.Close()
+	if err != nil {
 		return err
 	}
 	return until(ctx, func() (bool, error) {
-		busy, err := c.row(ctx, `SELECT count(*) AS n FROM pg_stat_activity WHERE backend_type = 'client backend' AND backend_xid IS NOT NULL
-			AND application_name <> '`+heartbeatSession+`' AND pid <> pg_backend_pid() AND (state = 'active' OR state_change > clock_timestamp() - interval '1 second')`)
-		switch {
-		case ctx.Err() != nil:
-			return true, fmt.Errorf("writes that have begun don't end: %w", context.Cause(ctx))
-		case err != nil || busy["n"] == "0":
-			return true, err
-		}
-		return false, fmt.Errorf("writes that have begun don't end: %s", busy["n"])
+		r, err := w.there.row(ctx, "SELECT pg_last_wal_replay_lsn() >= "+quote(all[0][0]["at"])+" AS applied")
+		return err != nil || r["applied"] == "t", err
 	})
 }
 
@@ -93,5 +268,5 @@ func (s *Server) Reopen(ctx context.Context) error {
 	if f.standby() {
 		return errors.New("the server was started anew since it was closed")
 	}
-	return c.reload(ctx, "ALTER SYSTEM RESET default_transaction_read_only")
+	return c.unbar(ctx)
 }

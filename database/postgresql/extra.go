@@ -32,12 +32,8 @@ func (l logs) mayDiscard(ctx context.Context, t *tail, f facts) error {
 
 // waitedForWriter says why a former writer's note doesn't cover its tail, or nil.
 func (l logs) waitedForWriter(ctx context.Context, t *tail, f facts) error {
-	r, err := l.there.row(ctx, "SELECT convert_from(pg_read_binary_file('"+noteFile+"'), 'UTF8') AS text")
+	writer, err := l.writersNote(ctx)
 	if err != nil {
-		return err
-	}
-	var writer note
-	if err := json.Unmarshal([]byte(r["text"]), &writer); err != nil {
 		return err
 	}
 	switch {
@@ -49,6 +45,15 @@ func (l logs) waitedForWriter(ctx context.Context, t *tail, f facts) error {
 		return errors.New("some are older than the pair, so clients may have been told of them")
 	}
 	return nil
+}
+
+func (l logs) writersNote(ctx context.Context) (n note, err error) {
+	r, err := l.there.row(ctx, "SELECT convert_from(pg_read_binary_file('"+noteFile+"'), 'UTF8') AS text")
+	if err != nil {
+		return n, err
+	}
+	err = json.Unmarshal([]byte(r["text"]), &n)
+	return n, err
 }
 
 const extraRows = 20 // that db extra shows

@@ -3,12 +3,10 @@ package postgresql
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
 )
 
 // Files in the data directory.
@@ -22,12 +20,15 @@ const (
 
 func (s *Server) file(name string) string { return filepath.Join(s.o.Data, name) }
 
+// user has the rights with which the server's files are read and written.
+func (s *Server) user() local.User { return local.OwnerOf(s.o.Data) }
+
+// read reads a file among the data.
+func (s *Server) read(name string) ([]byte, error) { return s.user().ReadFile(s.file(name)) }
+
 // write puts a file of the server's own among its data.
 func (s *Server) write(name, text string) error {
-	if err := durable.WriteFile(s.file(name), []byte(text)); err != nil {
-		return err
-	}
-	return local.ChownLike(s.file(name), s.o.Data)
+	return s.user().WriteFile(s.file(name), []byte(text))
 }
 
 // setting is a parameter with its value; an empty value is written as such.
@@ -35,7 +36,7 @@ type setting struct{ name, value string }
 
 // configure does for a server that is down what ALTER SYSTEM does for one that runs.
 func (s *Server) configure(change ...setting) error {
-	text, err := os.ReadFile(s.file(settingsFile))
+	text, err := s.read(settingsFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

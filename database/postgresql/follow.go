@@ -2,9 +2,9 @@ package postgresql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -94,6 +94,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		return err
 	}
 	s.dropIdleSlots(ctx, c) // from its time as the writer
+	began := time.Now()
 	return until(ctx, func() (bool, error) {
 		f, err := c.facts(ctx)
 		switch {
@@ -103,8 +104,8 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 			err := c.resume(ctx, f)
 			return err != nil, err
 		case f.receiver["status"] != "streaming" || words(f.receiver["conninfo"])["application_name"] != who:
-			return false, errors.New("the standby isn't connected; the server's log says why")
+			return c.unconnected(ctx, f, time.Since(began))
 		}
-		return true, nil
+		return true, c.resumeOnTimeline(ctx, f, there)
 	})
 }

@@ -79,6 +79,7 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 	if before["data"] != h.Data || h.Data == "" {
 		statements = append(append(statements, createHeartbeat...), "COMMENT ON SEQUENCE "+heartbeatRow+" IS "+quote(h.Data))
 	}
+	statements = append(statements, c.recordBacklog(ctx, false)...)
 	// The place lies between the heartbeat's record and the end of its commit. All statements of one
 	// query are one transaction.
 	statements = append(statements, fmt.Sprintf("SELECT setval('%s', %d)", heartbeatRow, h.Number),

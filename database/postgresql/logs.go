@@ -32,16 +32,23 @@ const sample = 512
 
 var errPurged = errors.New("the writer no longer has the log that this server needs, so it needs a new copy: solevip db rebuild")
 
-// findLogs finds the timelines of both logs. This server must have applied all that it has.
-func (s *Server) findLogs(ctx context.Context, here, there *session, f facts) (l logs, err error) {
+// ownLog finds the timelines of this server's log. The server must have applied all that it has.
+func (s *Server) ownLog(ctx context.Context, here *session, f facts) (l logs, err error) {
 	size, _ := strconv.ParseUint(f.set["wal_segment_size"], 10, 64)
-	l = logs{s: s, here: here, there: there, segment: lsn(max(size, 1<<20))}
+	l = logs{s: s, here: here, segment: lsn(max(size, 1<<20))}
 	if l.end, err = parseLSN(f.row["at"]); err != nil {
 		return l, err
 	}
-	if l.own, err = l.ownHistory(ctx); err != nil {
+	l.own, err = l.ownHistory(ctx)
+	return l, err
+}
+
+// findLogs finds the timelines of both logs.
+func (s *Server) findLogs(ctx context.Context, here, there *session, f facts) (l logs, err error) {
+	if l, err = s.ownLog(ctx, here, f); err != nil {
 		return l, err
 	}
+	l.there = there
 	r, err := there.row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS text
 		FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) AS id`)
 	if err != nil {

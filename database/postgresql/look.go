@@ -46,14 +46,14 @@ SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'dat
 	FROM pg_settings WHERE name LIKE 'recovery_target%' OR name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',
 	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
-	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command');
+	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode');
 SELECT status, conninfo FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
 	count(*) FILTER (WHERE backend_type = 'client backend') + current_setting('superuser_reserved_connections')::int
 		+ coalesce(current_setting('reserved_connections', true)::int, 0) >= current_setting('max_connections')::int AS full,
 	max(pid) FILTER (WHERE backend_type = 'checkpointer') AS checkpointer,
-	bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
+	max(pid) FILTER (WHERE backend_type = 'startup') AS applier, bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
 SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
 
 func (c *session) facts(ctx context.Context) (f facts, err error) {
@@ -210,6 +210,7 @@ func (f facts) state() database.State {
 	out.Source = f.follows()
 	out.Connected = f.receiver["status"] == "streaming"
 	_, stands := f.obstacle()
+	out.Unsure = f.applierWaits()
 	out.Applying, out.Acknowledges = !stands, f.acknowledges()
 	if seconds, err := strconv.ParseFloat(f.row["behind"], 64); err == nil && out.Connected {
 		out.Lag = time.Duration(seconds * float64(time.Second))

@@ -78,7 +78,7 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 		b.sees(words, func(s database.State) bool { return !s.Applying && named(s, words).Text != "" })
 	}
 	b.change("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
-	stands("recovery_min_apply_delay")
+	b.sees("a delay ends the partnership", func(s database.State) bool { return named(s, "recovery_min_apply_delay").Breaks })
 	b.change("ALTER SYSTEM RESET recovery_min_apply_delay")
 
 	reader, err := b.client(b.ctx())

@@ -31,7 +31,10 @@ func (s *Server) Mend(ctx context.Context) error {
 	if s.archivePaused(f) != nil {
 		err = errors.Join(err, c.resumeArchive(ctx))
 	}
-	return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f))
+	if s.barred() {
+		err = errors.Join(err, c.unbar(ctx))
+	}
+	return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f), c.mendArchive(ctx))
 }
 
 // waitProblems name commits that wait although they needn't: see [Server.release].

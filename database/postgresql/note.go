@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 )
 
 // note is what a file beside the data says of them.
@@ -24,6 +25,9 @@ type note struct {
 	Since lsn    `json:",omitempty"`
 	// Doubt is the place up to which a stranger may have acknowledged commits.
 	Doubt lsn `json:",omitempty"`
+	// Archives says from where on this server archives the log, since it opened. It is zero once it
+	// follows another one.
+	Archives backlog.Mark `json:",omitempty"`
 	// Alias ends the name under which this standby connects: see [partnerName].
 	Alias string `json:",omitempty"`
 }

@@ -20,37 +20,46 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 		return database.State{}, err
 	}
 	defer c.Close()
+	if err := c.pauseArchive(ctx); err != nil { // first: a standby that stops receiving asks the archive
+		return database.State{}, err
+	}
 	if f.set["primary_conninfo"] != "" {
 		if err := c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = ''", "ALTER SYSTEM SET primary_slot_name = ''"); err != nil {
 			return database.State{}, err
 		}
 	}
-	if err := c.pauseArchive(ctx); err != nil { // a slow restore_command never rests; Open brings it back
+	f, err = c.settle(ctx, func(f facts) bool { return f.receiver == nil })
+	if !errors.Is(err, errRestoreHangs) {
+		return f.state(), err
+	}
+	if err := s.restartWithoutArchive(ctx); err != nil {
 		return database.State{}, err
 	}
-	f, err = c.settle(ctx, func(f facts) bool { return f.receiver == nil })
-	return f.state(), err
+	return s.Complete(ctx)
 }
 
-// settle waits until a standby has applied all that it has, and something else is so. Nobody may
-// keep it from that: neither who paused it, nor a reader.
+// settle waits until a standby has applied all that it has, and something else is so. Neither a
+// pause nor a reader may keep it from that. A delay may, while the standby has a source.
 func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, err error) {
+	defer func() { err = errors.Join(err, c.restoreDelay(ctx)) }()
+	var restore restoreWatch
 	err = until(ctx, func() (bool, error) {
 		if f, err = c.facts(ctx); err != nil {
 			return true, err
 		}
-		if f.settled() && also(f) {
+		switch {
+		case f.settled() && also(f):
 			return true, nil
-		}
-		if f.row["paused"] == "t" {
+		case restore.hangs(time.Now(), f):
+			return true, errRestoreHangs
+		case f.row["paused"] == "t":
 			err = c.resume(ctx, f)
-		}
-		if delay := f.set["recovery_min_apply_delay"]; err == nil && delay != "0" {
-			err = c.reload(ctx, "ALTER SYSTEM SET recovery_min_apply_delay = 0")
-		}
-		if err == nil {
-			err = c.do(ctx, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()
-				AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND `+inConflict+`)`)
+		case f.awaitsDelay() && f.follows().IsValid():
+			return true, errDelayed
+		case f.set["recovery_min_apply_delay"] != "0" && !(f.delayed() && f.follows().IsValid()):
+			err = c.suspendDelay(ctx)
+		case f.activity["blocked"] == "t":
+			err = c.endReaders(ctx)
 		}
 		return err != nil, errors.Join(err, fmt.Errorf("the standby still applies what it has, and is at %s of %s", f.row["at"], f.row["received"]))
 	})
@@ -72,7 +81,11 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if f.standby() && (f.receiver != nil || !f.settled()) {
 		return fmt.Errorf("the standby still receives, or has applied %s of %s", f.row["at"], f.row["received"])
 	}
-	if err := s.writeNote(f.note.unpaired()); err != nil {
+	n, fill := f.note.unpaired(), func() error { return nil }
+	if f.standby() {
+		fill = c.meetArchive(ctx, f, &n)
+	}
+	if err := s.writeNote(n); err != nil {
 		return err
 	}
 	var names []string
@@ -81,9 +94,6 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		names = f.awaited()
 	case wait:
 		names = []string{nobody}
-	}
-	if err := c.resumeArchive(ctx); err != nil { // the archive knows which timelines are taken
-		return err
 	}
 	if err := c.do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
 		return err
@@ -105,8 +115,32 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		defer cancel()
 		return errors.Join(fmt.Errorf("the server didn't open, so it was killed: %w", err), s.Kill(ctx))
 	}
+	if err := errors.Join(fill(), c.resumeArchive(ctx)); err != nil {
+		s.o.Log.Warn("the server is open, and its restore_command is still off", "err", err)
+	}
 	s.checkpoint()
 	return s.lowerLimits(ctx, wait)
+}
+
+// meetArchive prepares a promotion for the archive, and notes what this server archives. A former
+// writer that has followed nobody since knows its own backlog. The function it returns is that of
+// [logs.skipTimelines]. A failure of the archive keeps no server from opening.
+func (c *session) meetArchive(ctx context.Context, f facts, n *note) (fill func() error) {
+	fill = func() error { return nil }
+	if f.set["archive_mode"] == "off" && f.set["restore_command"] == "" {
+		return fill
+	}
+	l, err := c.s.ownLog(ctx, c, f)
+	if err == nil {
+		fill, err = l.skipTimelines(ctx)
+	}
+	if err == nil && n.Archives == 0 {
+		n.Archives, err = l.inherit(ctx)
+	}
+	if err != nil {
+		c.s.o.Log.Warn("the former writer's unarchived WAL files are left to that server", "err", err)
+	}
+	return fill
 }
 
 func (c *session) promote(ctx context.Context) error {

@@ -35,6 +35,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/commits"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
@@ -97,8 +98,9 @@ type Server struct {
 	programDirs sync.Map // by major version: see [Server.programs]
 
 	releasing releasing
+	backlog   backlog.Watch
 	torn      torn
-	lowering  atomic.Bool // see [Server.lowerLimits]
+	lowering  atomic.Bool // see [Server.lowerLimits] and [Server.restartWithoutArchive]
 }
 
 var _ database.Server = (*Server)(nil)

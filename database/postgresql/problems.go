@@ -89,6 +89,7 @@ func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.
 			Remedy: "ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf()", Warns: true,
 		})
 	}
+	out = slices.Concat(out, c.archiveProblems(ctx), s.barProblems())
 	out = append(out, local.LowDisks(s.directories())...)
 	exempt, err1 := s.exemptProblems(ctx, c, f)
 	mistakes, err2 := c.fileProblems(ctx, f)

@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/backlog"
+	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -23,16 +27,19 @@ import (
 const noArchive = "exit 1 # solevip: not compared with the writer yet"
 
 // guardStart keeps the next start away from the archive, and from timelines that the data can't be
-// on. Data that aren't consistent yet have just come from the writer, and may need the archive.
+// on. A backup that came without its log needs the archive.
 func (s *Server) guardStart(ctx context.Context) error {
-	if err := s.writeGuard(false); err != nil { // a start that failed may have left it
+	if err := errors.Join(s.writeGuard(false), s.writeLine(noDelay, false)); err != nil { // a step that failed may have left them
 		return err
 	}
 	c, err := s.control(ctx)
-	if err != nil || c.restoring {
+	if err != nil || c.restoring && !s.hasBackupsLog(c) {
 		return err
 	}
-	_, foreign, err := s.laterTimelines(c)
+	var foreign []timeline
+	if !c.restoring {
+		_, foreign, err = s.laterTimelines(c)
+	}
 	for _, id := range foreign {
 		err = errors.Join(err, os.Remove(s.walFile(id.historyFile())))
 	}
@@ -43,29 +50,54 @@ func (s *Server) guardStart(ctx context.Context) error {
 	return errors.Join(err, s.writeGuard(unknown != nil || strings.TrimSpace(command) != ""))
 }
 
+// hasBackupsLog reports whether a backup came with its log, from the first file on and without a
+// hole. A copy does, and most rewinds do. The writer has the rest.
+func (s *Server) hasBackupsLog(c control) bool {
+	label, _ := s.read("backup_label")
+	first, _, _ := strings.Cut(wordAfter(string(label), "(file"), ")")
+	info, err1 := os.Lstat(s.walFile(first))
+	h, err2 := s.history(c.timeline())
+	if err1 != nil || err2 != nil || info.Size() == 0 {
+		return false
+	}
+	l := logs{segment: lsn(info.Size())}
+	start, is := backlog.Log{Segment: uint64(l.segment)}.Start(first)
+	for at, ended := lsn(start), false; is && at < c.minimum.end; at += l.segment {
+		_, missing := os.Lstat(s.walFile(l.name(h, at)))
+		is, ended = missing != nil || !ended, missing != nil
+	}
+	return is
+}
+
 // reloadsRestoreCommand reports whether the server takes another one without a restart: from 14 on.
 func (s *Server) reloadsRestoreCommand() bool {
 	version, _ := os.ReadFile(s.file("PG_VERSION"))
 	return string(version) != "13\n"
 }
 
-// writeGuard adds or removes the line with [noArchive]. The last line for a setting counts.
+// writeGuard adds or removes the line with [noArchive].
 func (s *Server) writeGuard(on bool) error {
-	text, err := os.ReadFile(s.file(settingsFile))
+	return s.writeLine(setting{"restore_command", noArchive}, on)
+}
+
+// writeLine adds or removes a line that overrides the operator's: the last one for a setting counts.
+func (s *Server) writeLine(set setting, on bool) error {
+	text, err := s.read(settingsFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if !on && !strings.Contains(string(text), noArchive) {
+	own := set.name + " = " + quote(set.value) + "\n"
+	if !on && !strings.Contains(string(text), own) {
 		return nil
 	}
 	var out strings.Builder
 	for line := range strings.Lines(string(text)) {
-		if !strings.Contains(line, noArchive) {
-			out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+		if line = strings.TrimSuffix(line, "\n") + "\n"; line != own {
+			out.WriteString(line)
 		}
 	}
 	if on {
-		out.WriteString("restore_command = " + quote(noArchive) + "\n")
+		out.WriteString(own)
 	}
 	return s.write(settingsFile, out.String())
 }
@@ -118,9 +150,13 @@ func (s *Server) fetch(ctx context.Context, c *session, name string) (path strin
 	if err != nil {
 		return "", err
 	}
-	const fetched = "pg_wal/solevip-fetched"
+	return s.fetchBy(ctx, command, name)
+}
+
+func (s *Server) fetchBy(ctx context.Context, command, name string) (path string, err error) {
+	fetched := "pg_wal/solevip-fetched-" + name
 	path = s.file(fetched)
-	if err := os.RemoveAll(path); err != nil {
+	if err := s.user().Remove(path); err != nil {
 		return "", err
 	}
 	if ok, err := s.runInServer(ctx, command, name, fetched); err != nil {
@@ -140,4 +176,89 @@ func (c *session) factsAtRest(ctx context.Context) (f facts, err error) {
 		return err != nil || !f.standby() || f.set["restore_command"] == "" || f.settled() || time.Since(since) > 3*time.Second, err
 	})
 	return f, err
+}
+
+// restoreTime is how long a take-over waits for one run of restore_command.
+const restoreTime = 2 * time.Second
+
+var errRestoreHangs = errors.New("restore_command doesn't end")
+
+// restoreWatch finds a run of restore_command that began before the archive was paused, and goes on.
+type restoreWatch struct {
+	command      local.Process
+	since, asked time.Time
+}
+
+func (w *restoreWatch) hangs(now time.Time, f facts) bool {
+	if f.set["restore_command"] != noArchive || now.Sub(w.asked) < 10*pause {
+		return false
+	}
+	applier, _ := strconv.Atoi(f.activity["applier"])
+	if p := shutdown.Command(applier); p != w.command || !p.Runs() || strings.Contains(shutdown.Title(p), noArchive) {
+		w.command, w.since = p, now
+	}
+	w.asked = now
+	return now.Sub(w.since) >= restoreTime
+}
+
+// restartWithoutArchive ends such a run. To kill the command would end the server, too. The standby
+// keeps what it has received, and counts as up meanwhile.
+func (s *Server) restartWithoutArchive(ctx context.Context) error {
+	s.o.Log.Warn("restarting the standby, because its restore_command doesn't end")
+	s.lowering.Store(true)
+	defer s.lowering.Store(false)
+	stop := s.shutdown()
+	stop.Within = lastCheckpointTime
+	if err := stop.Run(ctx); err != nil {
+		return err
+	}
+	return s.Start(ctx, database.Replica)
+}
+
+// resumeOnTimeline brings restore_command back when a standby streams the writer's timeline. Before
+// each timeline it would ask the archive first.
+func (c *session) resumeOnTimeline(ctx context.Context, f facts, there *session) error {
+	if f.set["restore_command"] != noArchive {
+		return nil
+	}
+	theirs, err := there.row(ctx, "SELECT pg_walfile_name(pg_current_wal_lsn()) AS file")
+	if err != nil {
+		return err
+	}
+	brief, cancel := context.WithTimeout(ctx, restoreTime)
+	defer cancel()
+	_ = until(brief, func() (bool, error) { // one that is far behind may need the archive
+		r, err := c.row(ctx, "SELECT received_tli AS id FROM pg_stat_wal_receiver WHERE status = 'streaming'")
+		return err != nil || r["id"] == fmt.Sprint(uint32(timelineOf(theirs["file"]))), err
+	})
+	return c.resumeArchive(ctx)
+}
+
+// skipTimelines keeps a promotion from beginning a timeline that the archive has already, as from a
+// restore that somebody tried. The promotion can't ask itself: the command may hang, or end the
+// server. An empty history file takes the number, and leads the standby nowhere. The returned
+// function fills those files, after the promotion.
+func (l logs) skipTimelines(ctx context.Context) (fill func() error, err error) {
+	archive, err := l.here.commands(ctx)
+	found := map[string][]byte{}
+	for id := l.own.at(endless) + 1; err == nil && archive.restore != "" && l.s.reloadsRestoreCommand(); id++ {
+		if _, missing := os.Lstat(l.s.walFile(id.historyFile())); missing == nil {
+			continue
+		}
+		brief, cancel := context.WithTimeout(ctx, restoreTime)
+		text := archive.Fetch(brief, id.historyFile())
+		if text == nil && brief.Err() != nil {
+			l.s.o.Log.Warn("restore_command is too slow, so the new timeline isn't compared with the archive")
+		}
+		if cancel(); len(text) == 0 {
+			break
+		}
+		found["pg_wal/"+id.historyFile()], err = text, l.s.write("pg_wal/"+id.historyFile(), "")
+	}
+	return func() (err error) {
+		for name, text := range found {
+			err = errors.Join(err, l.s.write(name, string(text)))
+		}
+		return err
+	}, err
 }

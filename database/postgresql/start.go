@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
 )
 
 func (s *Server) kernel() postmaster.Of      { return postmaster.Of(s.o.Data) }
@@ -135,20 +136,15 @@ func (s *Server) answers(ctx context.Context) error {
 }
 
 // stop ends the server in an orderly way, and returns when it has ended. Commits that wait for a
-// replica are never acknowledged, and replicas that answer get the whole log.
-func (s *Server) stop(ctx context.Context) error {
-	p := s.postmaster()
-	if p.Runs() {
-		if err := p.Signal(syscall.SIGINT); err != nil {
-			return err
-		}
-	}
-	return until(ctx, func() (bool, error) {
-		if p.Runs() || s.runs() {
-			return false, errors.New("the server hasn't ended yet")
-		}
-		return true, nil
-	})
+// replica are never acknowledged. It waits for the last checkpoint, and only briefly for replicas
+// and the archiver.
+func (s *Server) stop(ctx context.Context) error { return s.shutdown().Run(ctx) }
+
+func (s *Server) shutdown() shutdown.Fast {
+	return shutdown.Fast{Postmaster: s.postmaster(), Processes: s.processes, Log: s.o.Log, Clean: func(ctx context.Context) bool {
+		c, err := s.control(ctx)
+		return err == nil && c.clean
+	}}
 }
 
 // Kill implements [database.Server]. A process that still works could acknowledge a commit after

@@ -90,6 +90,7 @@ func (h history) fork(other history) (at lsn) {
 // come from another server by way of an archive.
 type control struct {
 	primary   bool // the server last ran as one
+	clean     bool // its shutdown is complete
 	restoring bool // the data are a backup, and need more log before they are consistent
 	// The data depend on the log up to the last checkpoint, and up to the minimum recovery point.
 	checkpoint, minimum stretch
@@ -115,6 +116,7 @@ func (s *Server) control(ctx context.Context) (c control, err error) {
 	c.checkpoint.end++ // the place is where its record begins
 	c.minimum = read("Min recovery ending loc's timeline", "Minimum recovery ending location")
 	c.primary = slices.Contains([]string{"in production", "shutting down", "shut down", "in crash recovery"}, values["Database cluster state"])
+	c.clean = strings.HasPrefix(values["Database cluster state"], "shut down")
 	_, unlabelled := os.Stat(s.file("backup_label"))
 	c.restoring = unlabelled == nil || values["Backup start location"] != "0/0"
 	if err != nil {

@@ -53,5 +53,7 @@ const (
 	SettingsDiffer         Code = "database-settings-differ"
 	RestartPending         Code = "database-restart-pending"
 	WritesKept             Code = "database-writes-kept"
+	ArchiverFails          Code = "database-archiver-fails"
+	ArchiveGap             Code = "database-archive-gap"
 	BeingMended            Code = "database-being-mended"
 )

@@ -1,0 +1,122 @@
+// Package shutdown ends a PostgreSQL server by signals, and finds the commands that its processes
+// wait for. It needs no connection: a server that stops accepts none.
+package shutdown
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/solevip/solevip/database/local"
+)
+
+const (
+	// readerTime is how long readers of the log other than the partner have to get its end.
+	readerTime = 500 * time.Millisecond
+	// archiverTime is how long the archiver may go on after all else has ended.
+	archiverTime = time.Second
+	// quitTime is how long processes have after an immediate shutdown, until they are killed.
+	quitTime = 500 * time.Millisecond
+
+	pause = 20 * time.Millisecond
+)
+
+// Fast is a fast shutdown. By itself that waits for each reader of the log, and for the archiver,
+// however long they take.
+type Fast struct {
+	Postmaster local.Process
+	// Processes lists all of the server's.
+	Processes func() []local.Process
+	// Partner are the senders that get the whole log.
+	Partner []local.Process
+	// Clean reports whether the control file says that the server is shut down.
+	Clean func(context.Context) bool
+	// Within, unless it is zero, is how long the last checkpoint may take. An immediate shutdown
+	// follows then. It writes no more log, so the data can still follow the partner's.
+	Within time.Duration
+	Log    *slog.Logger
+}
+
+// Run returns when the server has ended.
+func (s Fast) Run(ctx context.Context) error {
+	if err := s.signal(syscall.SIGINT); err != nil {
+		return err
+	}
+	began := time.Now()
+	var clean, asked time.Time
+	for s.runs() {
+		now := time.Now()
+		if now.Sub(began) > readerTime {
+			s.dismissReaders()
+			if clean.IsZero() && now.Sub(asked) > 10*pause && !slices.ContainsFunc(s.Partner, local.Process.Runs) {
+				if asked = now; s.Clean(ctx) {
+					clean = now
+				}
+			}
+		}
+		switch {
+		case !clean.IsZero() && now.Sub(clean) > archiverTime:
+			return s.quit(ctx, "the archiver doesn't end")
+		case s.Within > 0 && now.Sub(began) > s.Within:
+			return s.quit(ctx, "the shutdown takes too long")
+		}
+		if err := rest(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s Fast) runs() bool { return s.Postmaster.Runs() || len(s.Processes()) > 0 }
+
+func (s Fast) signal(sig syscall.Signal) error {
+	if !s.Postmaster.Runs() {
+		return nil
+	}
+	return s.Postmaster.Signal(sig)
+}
+
+// dismissReaders is repeated: a sender whose socket is full blocks again while it reports its end.
+func (s Fast) dismissReaders() {
+	for _, p := range s.Processes() {
+		if !slices.Contains(s.Partner, p) && strings.Contains(Title(p), " walsender ") {
+			_ = p.Signal(syscall.SIGTERM) // one that stays only delays the stop
+		}
+	}
+}
+
+// quit is the immediate shutdown. The archiver ignores it while its command runs, and the command
+// may ignore it, too.
+func (s Fast) quit(ctx context.Context, why string) error {
+	s.Log.Warn("ending the server by an immediate shutdown", "reason", why)
+	if err := s.signal(syscall.SIGQUIT); err != nil {
+		return err
+	}
+	for began := time.Now(); s.runs(); {
+		for _, p := range s.Processes() {
+			if p != s.Postmaster && time.Since(began) > quitTime {
+				_ = p.Signal(syscall.SIGKILL) // likewise
+			}
+		}
+		if err := rest(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errRuns = errors.New("the server hasn't ended yet")
+
+func rest(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return fmt.Errorf("%w (%w)", errRuns, context.Cause(ctx))
+	case <-time.After(pause):
+		return nil
+	}
+}
