@@ -1,0 +1,218 @@
+//go:build linux
+
+package db_test
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/postgres"
+)
+
+// TestPostgreSQLsTools moves a pair that has an archive, a pooler or a delay.
+func TestPostgreSQLsTools(t *testing.T) {
+	t.Parallel()
+	if *inProduction {
+		t.Skip("these scenarios bring their own archive and pooler")
+	}
+	for _, s := range []scenario{
+		{name: "70 moves while pgBackRest fails", o: options{archive: true}, befall: movesWithBacklog("n")},
+		{name: "71 moves while pgBackRest fails, asynchronous", o: options{archive: true}, befall: movesWithBacklog("y")},
+		{name: "72 switchovers behind PgBouncer", befall: inTurn(movesBehindPool("session", "6432"), movesBehindPool("transaction", "6433"))},
+		{name: "73 failover past a query and a restore_command that hang", befall: failsOverPastObstacles},
+		{name: "74 a delayed standby restarts", befall: keepsDelay},
+	} {
+		playOn(t, onPostgreSQL, 0, builtIn{}, s)
+	}
+}
+
+const repositorySettings = `[global]
+repo1-path=%s
+archive-async=%s
+spool-path=/srv/run/spool
+lock-path=/srv/run/pgbackrest
+compress-type=lz4
+start-fast=y
+log-level-file=off
+log-level-stderr=error
+[shop]
+`
+
+// newRepository has both servers archive with pgBackRest. That fails on a machine which has the file
+// "down". It returns how to run the program.
+func (b *bed) newRepository(async string) (run func(host string, args ...string)) {
+	b.t.Helper()
+	program, err := postgres.PgBackRest()
+	b.must(err)
+	dir, owner := filepath.Join(b.Dir, "repository"), postgres.Owner()
+	b.must(exec.Command("install", "-d", "-o", owner, dir, b.file(restoreHost, "run")).Run())
+	b.must(os.WriteFile(dir+"/conf", fmt.Appendf(nil, repositorySettings, dir, async), 0o644))
+	tool := []string{program, "--config=" + dir + "/conf", "--stanza=shop", "--pg1-path=/srv/data"}
+	run = func(host string, args ...string) {
+		b.t.Helper()
+		argv := append([]string{"setpriv", "--reuid=" + owner, "--regid=" + owner, "--init-groups"}, tool...)
+		b.must(b.runTool(b.t.Context(), host, append(argv, args...)...))
+	}
+	run(b.writer(), append(logsIn, "stanza-create")...)
+	for _, node := range b.servers {
+		b.insist(node, []string{
+			"ALTER SYSTEM SET archive_command = 'test ! -e /srv/down && " + strings.Join(tool, " ") + " archive-push %p'",
+			"ALTER SYSTEM SET restore_command = '" + strings.Join(tool, " ") + " archive-get %f %p'", "SELECT pg_reload_conf()",
+		})
+	}
+	return run
+}
+
+var logsIn = []string{"--pg1-socket-path=/srv/run", "--pg1-user=postgres"}
+
+// movesWithBacklog leaves unarchived files on the writer at a switchover, and on the next one when its
+// power is cut. A restore across all three timelines has every row, without the dead machine.
+func movesWithBacklog(async string) befall {
+	return func(b *bed, writer, partner string) {
+		pgBackRest := b.newRepository(async)
+		pgBackRest(writer, append(logsIn, "--type=full", "backup")...)
+		fallBehind := func(node string) {
+			b.must(os.WriteFile(b.file(node, "down"), nil, 0o644))
+			for range 2 {
+				b.more(50)
+				b.say(node, rotateLog)
+			}
+			b.heartbeats(node, 2)
+		}
+		fallBehind(writer)
+		b.tells(writer, "the archiver fails on")
+		b.must(b.by.paired(b))
+		b.switchover(partner)
+		b.takenBy(partner)
+		b.must(b.by.paired(b))
+		pgBackRest(partner, append(logsIn, "check")...)
+
+		b.must(os.Remove(b.file(writer, "down")))
+		fallBehind(partner)
+		b.must(b.by.paired(b))
+		b.must(b.PowerOff(partner))
+		b.takenBy(writer)
+		acks := b.acked()
+		_, err := b.do(writer, "SELECT pg_create_restore_point('after')")
+		b.must(err)
+		pgBackRest(writer, append(logsIn, "check")...)
+		b.await("the archiver has caught up", func() bool {
+			ready, _ := filepath.Glob(b.file(writer, "data/pg_wal/archive_status/*.ready"))
+			return len(ready) == 0
+		})
+
+		b.must(exec.Command("install", "-d", "-m", "700", "-o", postgres.Owner(), b.file(restoreHost, "data")).Run())
+		pgBackRest(restoreHost, "--type=name", "--target=after", "--target-action=promote", "--archive-mode=off", "restore")
+		b.must(b.engine.furnish(b.file(restoreHost), lab.Node{Name: restoreHost}))
+		_, err = b.RunOn(b.t.Context(), restoreHost, private+"/server", "start", "-c", "synchronous_standby_names=")
+		b.must(err)
+		b.await("the restore reaches its target", func() bool {
+			time.Sleep(200 * time.Millisecond)
+			is, _ := b.do(restoreHost, b.engine.say(closed)...)
+			return is == "0"
+		})
+		if lost := b.rows(restoreHost).lost(acks); len(lost) > 0 {
+			b.t.Errorf("the restore lacks %d of %d acknowledged writes", len(lost), len(acks))
+		}
+		b.removeServer(restoreHost)
+		b.must(os.Remove(b.file(partner, "down")))
+		b.whole()
+		b.needsNobody()
+	}
+}
+
+// movesBehindPool has a transaction open in PgBouncer: first it outlasts a switchover, then it ends
+// during one. After each, the pool writes again by itself.
+func movesBehindPool(mode, port string) befall {
+	return func(b *bed, writer, partner string) {
+		program, err := postgres.PgBouncer()
+		b.must(err)
+		settings := strings.Replace(fmt.Sprintf(pgBouncerSettings, lab.VIP, port), "= transaction", "= "+mode, 1)
+		file := filepath.Join(b.Dir, "pgbouncer-"+mode+".ini")
+		b.must(os.WriteFile(file, []byte(settings), 0o644))
+		ctx, stop := context.WithCancel(b.t.Context())
+		ended := make(chan error)
+		go func() { ended <- b.runTool(ctx, appHost, program, "--user", postgres.Owner(), file) }()
+		defer func() { stop(); <-ended }()
+		db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) { return b.Dial(ctx, appHost, "127.0.0.1:"+port) })
+		defer db.Close()
+		begin := func(statement string) (tx *sql.Tx) {
+			b.await("the pool takes "+statement, func() bool {
+				if tx, err = db.BeginTx(ctx, nil); err != nil {
+					return false
+				}
+				if _, err = tx.ExecContext(ctx, statement); err != nil {
+					tx.Rollback()
+				}
+				return err == nil
+			})
+			return tx
+		}
+		const nothing = "UPDATE odd SET id = id WHERE false" // a read-only session refuses it
+
+		open := begin("INSERT INTO odd VALUES (" + port + ")")
+		var session string
+		b.must(open.QueryRowContext(ctx, "SELECT 'session ' || pg_backend_pid() || ' of app'").Scan(&session))
+		b.must(begin(nothing).Commit())
+		b.await("a switchover is refused for "+session, func() bool {
+			said, err := b.ask(partner, "switchover", group, "--to", partner)
+			if err == nil {
+				b.t.Fatalf("the switchover has cut a transaction off: %s", said)
+			}
+			return strings.Contains(said+err.Error(), session)
+		})
+		b.stays(writer, "after a refused switchover")
+		b.must(begin(nothing).Commit())
+		b.must(b.by.paired(b))
+
+		committed := make(chan error)
+		time.AfterFunc(3*time.Second, func() { committed <- open.Commit() })
+		b.switchover(partner)
+		b.must(<-committed)
+		b.takenBy(partner)
+		first, second := begin(nothing), begin(nothing) // both of the pool's connections
+		b.must(first.Commit())
+		b.must(second.Commit())
+		if got, err := b.do(partner, "SELECT count(*) FROM shop.odd WHERE id = "+port); got != "1" {
+			b.t.Errorf("the transaction that had begun is lost: %q, %v", got, err)
+		}
+	}
+}
+
+func failsOverPastObstacles(b *bed, writer, partner string) {
+	for _, node := range b.servers {
+		b.insist(node, []string{"ALTER SYSTEM SET restore_command = 'sleep 600'", "SELECT pg_reload_conf()"})
+	}
+	b.must(b.PowerOff(writer))
+	b.takenBy(partner)
+	b.whole()
+	defer b.begin(writer, blockApplier)()
+	b.say(partner, meetBlock)
+	b.tells(writer, "waits for a query")
+	b.must(b.PowerOff(partner))
+	b.takenBy(writer)
+}
+
+func keepsDelay(b *bed, writer, partner string) {
+	b.say(partner, delayApplier)
+	b.unpaired(writer, "with a delayed standby")
+	b.more(100)
+	applied := b.lastHeartbeat(partner)
+	b.must(b.PowerOff(partner))
+	b.must(b.PowerOn(partner))
+	b.tells(partner, "as late as its recovery_min_apply_delay says")
+	b.noSwitchover(writer, partner, "to a delayed standby")
+	if delay, err := b.do(partner, "SELECT current_setting('recovery_min_apply_delay')"); delay != "1h" || b.lastHeartbeat(partner) > applied {
+		b.t.Errorf("the delay is %q, %v, or the standby has applied commits early", delay, err)
+	}
+	b.insist(partner, []string{"ALTER SYSTEM RESET recovery_min_apply_delay", "SELECT pg_reload_conf()"})
+}
