@@ -72,6 +72,11 @@ func (a commands) Push(ctx context.Context, name, path string) bool {
 }
 
 func (a commands) Fetch(ctx context.Context, name string) []byte {
+	if path := backlog.Tested(a.push, name); path != "" {
+		if text, err := a.s.user().ReadFile(path); err == nil {
+			return text
+		}
+	}
 	path, err := a.s.fetchBy(ctx, a.restore, name)
 	if err != nil {
 		return nil
@@ -150,13 +155,6 @@ func (s *Server) noteGap(first, last string) error {
 // nothing, and deletes them in the end. The writer has taken over those that it had. What fails here
 // is kept beside the data, and tried again later. A failure keeps no server from following.
 func (l logs) finishArchiving(ctx context.Context) error {
-	n := l.s.note()
-	if n.Archives != 0 {
-		n.Archives = 0
-		if err := l.s.writeNote(n); err != nil {
-			return err
-		}
-	}
 	_, log, r, err := l.here.recorded(ctx)
 	if err != nil || r["mode"] != "on" || len(log.Ready()) == 0 {
 		return err

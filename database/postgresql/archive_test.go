@@ -124,11 +124,18 @@ func TestTheNextWriterArchivesTheBacklog(t *testing.T) {
 // TestAFileThatIsInheritedInVain blocks no archiver: the former writer had archived it at the last moment.
 func TestAFileThatIsInheritedInVain(t *testing.T) {
 	t.Parallel()
-	for name, restores := range map[string]bool{"it is compared": true, "without restore_command it is kept": false} {
+	for name, c := range map[string]struct{ restores, hidden bool }{
+		"restore_command finds it":    {restores: true, hidden: true},
+		"archive_command names it":    {},
+		"nothing finds it; it's kept": {hidden: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			s := newShelf(t)
 			settings := []string{"archive_mode = on", s.command()}
-			if restores {
+			if c.hidden {
+				settings[1] = strings.Replace(settings[1], "test ! -e", "! test -e", 1)
+			}
+			if c.restores {
 				settings = append(settings, s.restore())
 			}
 			a, b := newPair(t, settings...)
@@ -143,7 +150,7 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 			b.switchLog()
 			s.fills(b, twice)
 			b.tendUntil("its archiver has nothing left", func(database.State) bool { return len(b.readyFiles()) == 0 })
-			if reports(b.look(), problem.ArchiveGap) == restores {
+			if reports(b.look(), problem.ArchiveGap) != (c.hidden && !c.restores) {
 				t.Errorf("%+v", b.look().Problems)
 			}
 		})

@@ -25,9 +25,11 @@ type note struct {
 	Since lsn    `json:",omitempty"`
 	// Doubt is the place up to which a stranger may have acknowledged commits.
 	Doubt lsn `json:",omitempty"`
-	// Archives says from where on this server archives the log, since it opened. It is zero once it
-	// follows another one.
+	// Archives says from where on this server archives the log, since it took over.
 	Archives backlog.Mark `json:",omitempty"`
+	// Inherits says that the end of the log is another writer's, whose backlog the next opening takes
+	// over. A writer that only restarts knows its own.
+	Inherits bool `json:",omitempty"`
 	// Alias ends the name under which this standby connects: see [partnerName].
 	Alias string `json:",omitempty"`
 }

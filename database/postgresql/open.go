@@ -24,6 +24,11 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 		return database.State{}, err
 	}
 	if f.set["primary_conninfo"] != "" {
+		if f.note.Inherits = true; f.set["archive_mode"] != "off" {
+			if err := s.writeNote(f.note); err != nil {
+				return database.State{}, err
+			}
+		}
 		if err := c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = ''", "ALTER SYSTEM SET primary_slot_name = ''"); err != nil {
 			return database.State{}, err
 		}
@@ -122,9 +127,8 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	return s.lowerLimits(ctx, wait)
 }
 
-// meetArchive prepares a promotion for the archive, and notes what this server archives. A former
-// writer that has followed nobody since knows its own backlog. The function it returns is that of
-// [logs.skipTimelines]. A failure of the archive keeps no server from opening.
+// meetArchive prepares a promotion for the archive, and notes what this server archives. The
+// function it returns is that of [logs.skipTimelines]. A failure keeps no server from opening.
 func (c *session) meetArchive(ctx context.Context, f facts, n *note) (fill func() error) {
 	fill = func() error { return nil }
 	if f.set["archive_mode"] == "off" && f.set["restore_command"] == "" {
@@ -134,8 +138,10 @@ func (c *session) meetArchive(ctx context.Context, f facts, n *note) (fill func(
 	if err == nil {
 		fill, err = l.skipTimelines(ctx)
 	}
-	if err == nil && n.Archives == 0 {
-		n.Archives, err = l.inherit(ctx)
+	if n.Inherits {
+		if n.Inherits, n.Archives = false, 0; err == nil {
+			n.Archives, err = l.inherit(ctx)
+		}
 	}
 	if err != nil {
 		c.s.o.Log.Warn("the former writer's unarchived WAL files are left to that server", "err", err)

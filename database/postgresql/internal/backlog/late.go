@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,8 +16,19 @@ import (
 type Archive interface {
 	// Push reports whether archive_command took a file.
 	Push(ctx context.Context, name, path string) bool
-	// Fetch returns what restore_command finds, or nil.
+	// Fetch returns what the archive has, or nil.
 	Fetch(ctx context.Context, name string) []byte
+}
+
+var tested = regexp.MustCompile(`(?:\btest|\[) +! +-[ef] +["']?(/[^\s"'$%;&|]*)%f["']? `)
+
+// Tested is the path by which an archive_command of the form "test ! -f PATH && ..." refuses a
+// file that it has; or "". The file there can be compared without a restore_command.
+func Tested(command, name string) string {
+	if m := tested.FindStringSubmatch(command); m != nil {
+		return m[1] + name
+	}
+	return ""
 }
 
 // Late archives what the server's archiver doesn't.
