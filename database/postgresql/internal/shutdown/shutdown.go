@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -49,10 +50,11 @@ func (s Fast) Run(ctx context.Context) error {
 	}
 	began := time.Now()
 	var clean, asked time.Time
+	known := sync.OnceValue(s.Processes) // the search is slow on a busy machine, and nobody logs in any more
 	for s.runs() {
 		now := time.Now()
 		if now.Sub(began) > readerTime {
-			s.dismissReaders()
+			s.dismissReaders(known())
 			if clean.IsZero() && now.Sub(asked) > 10*pause && !slices.ContainsFunc(s.Partner, local.Process.Runs) {
 				if asked = now; s.Clean(ctx) {
 					clean = now
@@ -61,9 +63,9 @@ func (s Fast) Run(ctx context.Context) error {
 		}
 		switch {
 		case !clean.IsZero() && now.Sub(clean) > archiverTime:
-			return s.quit(ctx, "the archiver doesn't end")
+			return s.quit(ctx, known(), "the archiver doesn't end")
 		case s.Within > 0 && now.Sub(began) > s.Within:
-			return s.quit(ctx, "the shutdown takes too long")
+			return s.quit(ctx, known(), "the shutdown takes too long")
 		}
 		if err := rest(ctx); err != nil {
 			return err
@@ -82,8 +84,8 @@ func (s Fast) signal(sig syscall.Signal) error {
 }
 
 // dismissReaders is repeated: a sender whose socket is full blocks again while it reports its end.
-func (s Fast) dismissReaders() {
-	for _, p := range s.Processes() {
+func (s Fast) dismissReaders(all []local.Process) {
+	for _, p := range all {
 		if !slices.Contains(s.Partner, p) && strings.Contains(Title(p), " walsender ") {
 			_ = p.Signal(syscall.SIGTERM) // one that stays only delays the stop
 		}
@@ -92,13 +94,13 @@ func (s Fast) dismissReaders() {
 
 // quit is the immediate shutdown. The archiver ignores it while its command runs, and the command
 // may ignore it, too.
-func (s Fast) quit(ctx context.Context, why string) error {
+func (s Fast) quit(ctx context.Context, all []local.Process, why string) error {
 	s.Log.Warn("ending the server by an immediate shutdown", "reason", why)
 	if err := s.signal(syscall.SIGQUIT); err != nil {
 		return err
 	}
 	for began := time.Now(); s.runs(); {
-		for _, p := range s.Processes() {
+		for _, p := range all {
 			if p != s.Postmaster && time.Since(began) > quitTime {
 				_ = p.Signal(syscall.SIGKILL) // likewise
 			}
