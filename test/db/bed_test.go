@@ -241,7 +241,7 @@ func (b *bed) must(err error) {
 
 // patience is longer where there are data to copy.
 func (b *bed) patience() time.Duration {
-	return patience + time.Duration(b.size/gigabyte)*4*time.Minute
+	return patience + time.Duration(b.size/megabyte)*time.Second/4
 }
 
 // file is one of a machine's own.

@@ -22,7 +22,6 @@ var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data,
 
 const (
 	megabyte = 1_000_000
-	gigabyte = 1000 * megabyte
 	// itemSize is the length of the text in each row of stock.items.
 	itemSize = 1600
 	// copies of the data exist at one time: those of both members, the backup, the further replica's,

@@ -137,9 +137,13 @@ func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 		if err := l.write(ctx, b, c, conn, id); err != nil || c.each {
 			return err
 		}
-		time.Sleep(pause)
-		if l.eased.Load() {
-			time.Sleep(9 * pause)
+		switch {
+		case l.eased.Load():
+			time.Sleep(10 * pause)
+		case b.production != nil: // two cores must also feed a further replica and backups
+			time.Sleep(3 * pause)
+		default:
+			time.Sleep(pause)
 		}
 	}
 	return nil

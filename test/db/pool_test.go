@@ -149,8 +149,17 @@ func (b *bed) poolIsAtItsLimit() {
 	b.load.eased.Store(false)
 	before := b.load.pooled.Load()
 	b.await("writes are acknowledged through PgBouncer", func() bool { return b.load.pooled.Load() > before })
-	b.await("clients wait in PgBouncer", func() bool {
-		out, _ := b.RunOn(b.t.Context(), appHost, postgreSQL{}.programs()+"/psql", "-XAt", "-h127.0.0.1", "-p"+pgBouncerPort, "-Uapp", "-cSHOW CLIENTS", "pgbouncer")
-		return strings.Contains(out, "|waiting|")
-	})
+	waited := b.waitedInPgBouncer()
+	b.await("clients wait in PgBouncer", func() bool { return b.waitedInPgBouncer() != waited })
+}
+
+// waitedInPgBouncer is the sum of the times that clients have waited for a connection.
+func (b *bed) waitedInPgBouncer() string {
+	b.t.Helper()
+	out, err := b.RunOn(b.t.Context(), appHost, postgreSQL{}.programs()+"/psql", "-XAtx", "-h127.0.0.1", "-p"+pgBouncerPort, "-Uapp", "-cSHOW STATS", "pgbouncer")
+	b.must(err)
+	_, stats, _ := strings.Cut(out, "database|postgres\n")
+	_, rest, _ := strings.Cut(stats, "total_wait_time|")
+	total, _, _ := strings.Cut(rest, "\n")
+	return total
 }
