@@ -22,8 +22,8 @@ var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data,
 
 const (
 	megabyte = 1_000_000
-	// itemSize is the length of the text in each row of stock.items.
-	itemSize = 1600
+	// itemSize is the length of the text in each row of stock.items. Such rows fill pages well.
+	itemSize = 1472
 	// copies of the data exist at one time: those of both members, the backup, the further replica's,
 	// and during a rebuild the new one and MySQL's clone.
 	copies = 6
