@@ -62,7 +62,7 @@ func (b *bed) newRepository(async string) (run func(host string, args ...string)
 		argv := append([]string{"setpriv", "--reuid=" + owner, "--regid=" + owner, "--init-groups"}, tool...)
 		b.must(b.runTool(b.t.Context(), host, append(argv, args...)...))
 	}
-	run(b.writer(), append(logsIn, "stanza-create")...)
+	run(b.writer(), append(asPostgres, "stanza-create")...)
 	for _, node := range b.servers {
 		b.insist(node, []string{
 			"ALTER SYSTEM SET archive_command = 'test ! -e /srv/down && " + strings.Join(tool, " ") + " archive-push %p'",
@@ -72,14 +72,14 @@ func (b *bed) newRepository(async string) (run func(host string, args ...string)
 	return run
 }
 
-var logsIn = []string{"--pg1-socket-path=/srv/run", "--pg1-user=postgres"}
+var asPostgres = []string{"--pg1-socket-path=/srv/run", "--pg1-user=postgres"}
 
 // movesWithBacklog leaves unarchived files on the writer at a switchover, and on the next one when its
 // power is cut. A restore across all three timelines has every row, without the dead machine.
 func movesWithBacklog(async string) befall {
 	return func(b *bed, writer, partner string) {
 		pgBackRest := b.newRepository(async)
-		pgBackRest(writer, append(logsIn, "--type=full", "backup")...)
+		pgBackRest(writer, append(asPostgres, "--type=full", "backup")...)
 		fallBehind := func(node string) {
 			b.must(os.WriteFile(b.file(node, "down"), nil, 0o644))
 			for range 2 {
@@ -94,7 +94,7 @@ func movesWithBacklog(async string) befall {
 		b.switchover(partner)
 		b.takenBy(partner)
 		b.must(b.by.paired(b))
-		pgBackRest(partner, append(logsIn, "check")...)
+		pgBackRest(partner, append(asPostgres, "check")...)
 
 		b.must(os.Remove(b.file(writer, "down")))
 		fallBehind(partner)
@@ -104,7 +104,7 @@ func movesWithBacklog(async string) befall {
 		acks := b.acked()
 		_, err := b.do(writer, "SELECT pg_create_restore_point('after')")
 		b.must(err)
-		pgBackRest(writer, append(logsIn, "check")...)
+		pgBackRest(writer, append(asPostgres, "check")...)
 		b.await("the archiver has caught up", func() bool {
 			ready, _ := filepath.Glob(b.file(writer, "data/pg_wal/archive_status/*.ready"))
 			return len(ready) == 0
