@@ -42,7 +42,7 @@ func TestHandOver(t *testing.T) {
 		{"64 failover to a partner in a backup stage", onMariaDB, 0, failsOverDespite("BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT")},
 		{"64 failover to a partner with a locked instance", onMySQL, 0, failsOverDespite("LOCK INSTANCE FOR BACKUP")},
 	} {
-		playOn(t, tt.long, tt.short, builtIn{}, scenario{name: tt.name, befall: tt.befall})
+		playOn(t, tt.long, tt.short, builtIn{}, scenario{name: tt.name, befall: withOwnBackups(tt.befall)})
 	}
 }
 

@@ -61,6 +61,9 @@ type production struct {
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 
+	backups sync.RWMutex // each backup holds it for reading
+	paused  bool         // the scenario holds it for writing
+
 	mu     sync.Mutex
 	counts map[achievement]int
 	errors map[string]error // the latest of each companion
@@ -177,6 +180,8 @@ func (b *bed) takeBaseBackup(writer string) {
 }
 
 func (b *bed) backUpOnce(ctx context.Context, node string) error {
+	b.production.backups.RLock()
+	defer b.production.backups.RUnlock()
 	ctx, cancel := context.WithTimeout(ctx, b.patience())
 	defer cancel()
 	writes, err := b.writes(ctx, node)
@@ -187,6 +192,28 @@ func (b *bed) backUpOnce(ctx context.Context, node string) error {
 		b.production.count(map[bool]achievement{true: writerBackedUp, false: partnerBackedUp}[writes])
 	}
 	return err
+}
+
+// backsUp reports whether backups run beside the scenario.
+func (b *bed) backsUp() bool { return b.production != nil && !b.production.paused }
+
+// pauseBackups lets those that run come to their end, and starts none until resume.
+func (b *bed) pauseBackups() (resume func()) {
+	if !b.backsUp() {
+		return func() {}
+	}
+	p := b.production
+	p.backups.Lock()
+	p.paused = true
+	return func() { p.paused = false; p.backups.Unlock() }
+}
+
+// withOwnBackups plays a scenario that stages a backup's locks itself, and expects to be told of these.
+func withOwnBackups(play befall) befall {
+	return func(b *bed, writer, partner string) {
+		defer b.pauseBackups()()
+		play(b, writer, partner)
+	}
 }
 
 // writes reports whether a member's server is open to clients.

@@ -179,15 +179,25 @@ func (b *bed) sameEpoch(node string, before uint64) {
 }
 
 // switchover moves the group as planned. On a busy machine the partner's proof may lapse for a
-// moment, so a refusal is followed by another attempt. A move that began must succeed.
+// moment, so a refusal is followed by another attempt. A move that began must succeed. In production
+// a backup may be in the way, and the operator then lets it end.
 func (b *bed) switchover(to string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeoutCause(b.t.Context(), patience, fmt.Errorf("a switchover took more than %v", patience))
+	ctx, cancel := context.WithTimeoutCause(b.t.Context(), b.patience(), fmt.Errorf("a switchover took more than %v", b.patience()))
 	defer cancel()
 	err := b.Switchover(ctx, to)
 	for ; err != nil && (strings.Contains(err.Error(), to+" can't take "+group) || strings.Contains(err.Error(), to+" has not applied the newest")); err = b.Switchover(ctx, to) {
 		b.t.Logf("refused: %v", err)
 		b.must(b.by.paired(b))
+		if strings.Contains(err.Error(), "backup") {
+			defer b.pauseBackups()()
+		}
+	}
+	if err != nil && b.backsUp() && strings.Contains(err.Error(), "was not done") {
+		b.t.Logf("refused: %v", err)
+		defer b.pauseBackups()()
+		b.switchover(to)
+		return
 	}
 	b.must(err)
 }
