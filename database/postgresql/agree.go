@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/relay"
 )
 
 // agree ends with data that can follow the writer's, or leaves them as they are.
@@ -90,4 +94,50 @@ func (l logs) giveUp(ctx context.Context, t *tail) error {
 	}
 	log.Warn("rewinding to the writer's log; the commits that it lacks are kept", "commits", len(t.commits), "kept", path)
 	return nil
+}
+
+// checkpointTime bounds the waits for a checkpoint before a rewind. Nobody can see one advance.
+const checkpointTime = time.Hour
+
+// notedItsTimeline waits for the writer's first checkpoint on its timeline. Until then it looks to
+// pg_rewind before version 16 as if nothing had parted.
+func (c *session) notedItsTimeline(ctx context.Context, writer database.Peer) error {
+	ctx, cancel := context.WithTimeout(ctx, checkpointTime)
+	defer cancel()
+	gauge.Wait(ctx, "the rewind waits for a checkpoint on "+writer.Node)
+	defer gauge.Work(ctx, "the server prepares a rewind")
+	return until(ctx, func() (bool, error) {
+		r, err := c.row(ctx, `SELECT CASE WHEN current_setting('server_version_num')::int >= 160000 THEN true ELSE
+			left(pg_walfile_name(pg_current_wal_lsn()), 8) = (SELECT lpad(upper(to_hex(timeline_id)), 8, '0') FROM pg_control_checkpoint()) END AS noted`)
+		if err != nil || r["noted"] == "t" {
+			return true, err
+		}
+		return false, fmt.Errorf("%s hasn't made a checkpoint since it opened", writer.Node)
+	})
+}
+
+// stopAtItsEnd stops a standby. pg_rewind takes the end of its log from its control file, and a stop
+// only records the true end there if it has no restartpoint left to make.
+func (c *session) stopAtItsEnd(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, checkpointTime)
+	defer cancel()
+	gauge.Wait(ctx, "the server writes its pages out before a rewind")
+	defer gauge.Work(ctx, "the server prepares a rewind")
+	if err := c.do(ctx, "CHECKPOINT"); err != nil {
+		return err
+	}
+	return c.s.stop(ctx)
+}
+
+// relay is pg_rewind's way to the writer.
+func (s *Server) relay(ctx context.Context, password string, writer database.Peer) (*relay.Relay, error) {
+	return relay.Open(ctx, s.uid, func(ctx context.Context) (*kept.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, kept.LoginTime)
+		defer cancel()
+		there, err := login(ctx, password, writer)
+		if err != nil {
+			return nil, fmt.Errorf("server of %s at %s: %w", writer.Node, writer.Address, err)
+		}
+		return there.conn, nil
+	})
 }

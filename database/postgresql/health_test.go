@@ -52,6 +52,9 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 
 	must(t, first.Signal(syscall.SIGSTOP))
 	a.isDown(database.ProcessRuns)
+	if !a.Look(a.ctx()).Hangs {
+		t.Error("a stopped postmaster is no hang")
+	}
 	must(t, first.Signal(syscall.SIGCONT))
 	a.change()
 

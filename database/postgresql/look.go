@@ -111,12 +111,12 @@ func (s *Server) look(ctx context.Context) database.State {
 	case s.crashed():
 		return s.down(errors.New("one of its processes has crashed"))
 	case s.kernel().Stopped():
-		return s.down(errors.New("a signal has stopped its postmaster, so nobody can log in"))
+		return s.hangs("a signal has stopped its postmaster")
 	case s.logins.Hangs():
-		return s.down(errors.New("its postmaster accepts no connection, so nobody can log in"))
+		return s.hangs("its postmaster accepts no connection")
 	case s.kernel().Stopping():
 		s.makeWay(ctx)
-		return s.down(errors.New("it is shutting down"))
+		return s.hangs("it is shutting down")
 	}
 	s.tend()
 	state, err := s.looks.next(ctx, s)
@@ -156,6 +156,7 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 		c.Close()
 		return database.State{}, err
 	}
+	s.tendMeter(f)
 	var life *postmaster.Life
 	if f.set["restart_after_crash"] == "off" {
 		life = &postmaster.Life{First: first, Checkpointer: s.kernel().Child(f.activity["checkpointer"])}
@@ -188,6 +189,12 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 	state.Problems = append(state.Problems, s.logins.Problems(f.activity["full"] == "t")...)
 	state.Problems = append(state.Problems, f.waitProblems()...)
 	return state, nil
+}
+
+func (s *Server) hangs(why string) database.State {
+	state := s.down(errors.New(why + ", so nobody can log in"))
+	state.Hangs = state.Process == database.ProcessRuns
+	return state
 }
 
 func (s *Server) down(err error) database.State {

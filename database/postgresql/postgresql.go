@@ -67,12 +67,12 @@ type Server struct {
 	uid       int
 	ownerName string
 
-	// A step or a heartbeat may wait for long, so each has its own connection. Looks and the meter
-	// share the third.
-	steps, beats, watch lane
-	peers               kept.Peers
-	logins              logins.Probe
-	looks               looks
+	// A step or a heartbeat may wait for long, so each has its own connection. So has the meter, which
+	// must not wait, unless the server is full.
+	steps, beats, watch, polls lane
+	peers                      kept.Peers
+	logins                     logins.Probe
+	looks                      looks
 
 	meter meter
 

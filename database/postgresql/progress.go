@@ -27,7 +27,7 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 	m := &s.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c, err := s.take(ctx, s.watch)
+	c, err := s.polling(ctx)
 	if err != nil {
 		return database.Progress{}, err
 	}
@@ -53,4 +53,19 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 		p.Client = client != nil || err != nil
 	}
 	return p, nil
+}
+
+// polling is the meter's own connection, or else that of the looks. It never waits for a login.
+func (s *Server) polling(ctx context.Context) (*session, error) {
+	if conn := s.polls.Idle(); conn != nil {
+		return &session{conn: conn, s: s}, nil
+	}
+	return s.take(ctx, s.watch)
+}
+
+// tendMeter gives the meter a connection of its own, unless that would be one of the last.
+func (s *Server) tendMeter(f facts) {
+	if !f.standby() && f.activity["full"] != "t" {
+		s.polls.Tend(s.loginFor(s.polls))
+	}
 }

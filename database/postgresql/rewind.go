@@ -49,16 +49,9 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	if err != nil {
 		return err
 	}
-	// Before its first checkpoint on the new timeline, the writer looks as if nothing had parted
-	// (15).
-	err = until(ctx, func() (bool, error) {
-		r, err := there.row(ctx, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) AS now, lpad(upper(to_hex(timeline_id)), 8, '0') AS noted FROM pg_control_checkpoint()")
-		if err != nil || r["now"] == r["noted"] {
-			return true, err
-		}
-		return false, fmt.Errorf("%s hasn't made a checkpoint since it opened", writer.Node)
-	})
-	if err != nil {
+	ctx, release := withoutDeadline(ctx) // checkpoints take minutes
+	defer release()
+	if err := there.notedItsTimeline(ctx, writer); err != nil {
 		return err
 	}
 	if _, err := s.Settings(ctx); err != nil { // it notes where the settings are, which the data won't say afterwards
@@ -68,17 +61,15 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	if err != nil {
 		return err
 	}
-	// pg_rewind takes the end of a standby's log from its control file. A stop only records the true
-	// end there if it has no restartpoint left to make.
-	if err := c.do(ctx, "CHECKPOINT"); err != nil {
+	via, err := s.relay(ctx, password, writer)
+	if err != nil {
 		return err
 	}
-	if err := s.stop(ctx); err != nil {
+	defer via.Close()
+	if err := c.stopAtItsEnd(ctx); err != nil {
 		return err
 	}
-	source := fmt.Sprintf("host=%s port=%d user=%s dbname=postgres", writer.Address.Addr(), writer.Address.Port(), account)
-	command := s.program("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+source)...)
-	command.Env = append(command.Env, "PGPASSWORD="+password)
+	command := s.program("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+via.Source())...)
 	try := command
 	try.Args = append([]string{"--dry-run"}, command.Args...)
 	if err := l.rehearse(ctx, try, password); err != nil { // the data are as they were
@@ -104,7 +95,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	}
 	// Pages came while the writer went on. Until the server has the log of that time, it answers
 	// nobody.
-	source = conninfo(writer, replicaName+s.note().Life)
+	source := conninfo(writer, replicaName+s.note().Life)
 	if err := errors.Join(s.writePassword(password), s.configure(setting{"primary_conninfo", source}, setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""})); err != nil {
 		return err
 	}

@@ -68,10 +68,11 @@ const unlogged = "SET log_statement = none; SET log_min_duration_statement = -1;
 func (s *Server) makeLanes() {
 	s.steps = lane{Lane: kept.NewLane()}
 	s.watch = lane{kept.NewLane(), unlogged + "PREPARE progress AS " + progressQuestion} // to plan it costs more than to run it
+	s.polls = lane{kept.NewLane(), s.watch.first}
 	s.beats = lane{kept.NewLane(), unlogged + "SET lock_timeout = 0; SET application_name = " + quote(heartbeatSession)}
 }
 
-func (s *Server) lanes() []lane { return []lane{s.watch, s.steps, s.beats} }
+func (s *Server) lanes() []lane { return []lane{s.watch, s.steps, s.beats, s.polls} }
 
 // session takes the connection for steps, to be closed by the caller.
 func (s *Server) session(ctx context.Context) (*session, error) { return s.take(ctx, s.steps) }

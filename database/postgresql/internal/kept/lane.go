@@ -120,9 +120,7 @@ func (l *Lane) next(came time.Time, login Login) (c *Conn, changed <-chan struct
 	case l.ctx.Err() != nil:
 		return nil, nil, errors.New("solevip has closed its connections")
 	case l.idle != nil:
-		c, l.idle = l.idle, nil
-		c.lane = l
-		l.lent++
+		c = l.lend()
 		if c.spare && time.Since(c.born) > spareTime {
 			c.born = time.Now()
 			l.begin(login)
@@ -134,6 +132,22 @@ func (l *Lane) next(came time.Time, login Login) (c *Conn, changed <-chan struct
 		l.begin(login)
 	}
 	return nil, l.changed, err
+}
+
+// Idle returns the connection without trying it, or nil if none is ready.
+func (l *Lane) Idle() *Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lend()
+}
+
+// lend is called with the lock.
+func (l *Lane) lend() (c *Conn) {
+	if c, l.idle = l.idle, nil; c != nil {
+		c.lane = l
+		l.lent++
+	}
+	return c
 }
 
 // begin starts a login unless one is under way. It is called with the lock.

@@ -1,0 +1,213 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+func warnsOf(code problem.Code) func(database.State) bool {
+	return func(s database.State) bool {
+		return slices.ContainsFunc(s.Problems, func(p database.Problem) bool { return p.Code == code && p.Warns })
+	}
+}
+
+// restartDaemon drops all that solevip keeps, and calls a function while it has no connection.
+func (n *node) restartDaemon(meanwhile func()) {
+	n.Stop()
+	meanwhile()
+	s, err := New(n.o)
+	must(n.t, err)
+	n.Server = s
+}
+
+// fill takes every connection, as an application does that is a superuser.
+func (n *node) fill() {
+	for refusals := 0; refusals < 5; { // a session that was closed takes a moment to end
+		c, err := n.dial(n.ctx(), "postgres", kept.Ordinary)
+		if kept.Full(err) {
+			refusals++
+			time.Sleep(5 * pause)
+			continue
+		}
+		must(n.t, err)
+		n.t.Cleanup(c.drop)
+	}
+}
+
+// TestAFullServerIsSteered: clients have every connection of the new writer, and both daemons have
+// restarted. The former writer is compared, rewound and paired all the same.
+func TestAFullServerIsSteered(t *testing.T) {
+	a, b := newPair(t)
+	a.do("CREATE TABLE public.large AS SELECT n, repeat('x', 500) FROM generate_series(1, 5000) AS n")
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	a.unconfirmed("INSERT INTO public.orders VALUES (1, 'a')", "DELETE FROM public.large WHERE n % 3 = 0")
+	must(t, a.Kill(a.ctx()))
+	b.takeOver()
+	b.do("INSERT INTO public.orders VALUES (2, 'b')", "CHECKPOINT")
+	a.restartDaemon(func() {})
+	b.restartDaemon(b.fill)
+
+	b.sees("the warning", warnsOf(problem.ConnectionsFull))
+	must(t, a.Start(a.ctx(), database.Replica))
+	must(t, a.Follow(a.ctx(), b.peer, true))
+	must(t, b.Pair(b.ctx(), a.peer))
+	_, err = b.CommitHeartbeat(b.ctx(), beat(1))
+	must(t, err)
+	const data = "SELECT (SELECT string_agg(who, '') FROM public.orders) || count(*) FROM public.large"
+	a.await("it has the writer's data", func() bool { return a.get(data) == "b5000" })
+	if p, err := b.Progress(b.ctx()); err != nil || !p.Waits {
+		t.Errorf("the meter says %+v, %v", p, err)
+	}
+
+	must(t, a.Kill(a.ctx()))
+	ended := b.beatInVain(b.ctx(), 2)
+	must(t, b.Unpair(b.ctx()))
+	if err := <-ended; err != nil && !errors.Is(err, database.ErrUnconfirmed) {
+		t.Error(err)
+	}
+	must(t, b.Close(b.ctx(), true))
+}
+
+// TestSlowLoginsAreNoDeath: no step needs a login, and no time-out costs a connection.
+func TestSlowLoginsAreNoDeath(t *testing.T) {
+	a, b := newPair(t)
+	if a.get("current_setting('server_version_num')::int >= 140000") == "true" {
+		a.change("ALTER SYSTEM SET idle_session_timeout = '1s'")
+	}
+	_, err := a.CommitHeartbeat(a.ctx(), beat(1))
+	must(t, err)
+	a.change("ALTER SYSTEM SET pre_auth_delay = 60")
+	step := a.get("pg_backend_pid()")
+	brief, cancel := context.WithTimeout(a.ctx(), 5*pause)
+	defer cancel()
+	if a.with(func(c *session, ctx context.Context) error { return c.do(ctx, "SELECT pg_sleep(600)") })(brief) == nil {
+		t.Error("the query wasn't given up")
+	}
+	a.await("the warning", func() bool {
+		s := a.Look(a.ctx())
+		if s.Hangs || !s.Up && s.Process == database.ProcessGone {
+			t.Fatalf("%+v", s)
+		}
+		return s.Up && warnsOf(problem.LoginsSlow)(s)
+	})
+	quick, cancel := context.WithTimeout(a.ctx(), 45*time.Second) // less than a login
+	defer cancel()
+	must(t, a.Unpair(quick))
+	must(t, a.Pair(quick, b.peer))
+	must(t, a.Mend(quick))
+	_, err = a.CommitHeartbeat(quick, beat(2))
+	must(t, errors.Join(err, quick.Err()))
+	if now := a.get("pg_backend_pid()"); now != step {
+		t.Errorf("the connection for steps was %s, and is %s", step, now)
+	}
+
+	a.restartDaemon(func() {})
+	first := a.postmaster()
+	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessUnknown {
+		t.Errorf("a server that only keeps solevip waiting: %+v", s)
+	}
+	brief, cancel = context.WithTimeout(a.ctx(), 5*pause)
+	defer cancel()
+	if a.Start(brief, database.Writer); !first.Runs() {
+		t.Error("a start has killed it")
+	}
+}
+
+// TestALateLookKeepsTheServerUp: and a session that hangs alone is replaced.
+func TestALateLookKeepsTheServerUp(t *testing.T) {
+	a := lone(t)
+	a.await("the last answer stands in", func() bool {
+		a.change()
+		c, err := a.take(a.ctx(), a.watch)
+		must(t, err)
+		process := a.kernel().Child(fmt.Sprint(c.conn.PID()))
+		c.Close()
+		must(t, process.Signal(syscall.SIGSTOP))
+		defer process.Signal(syscall.SIGCONT)
+		s := a.Look(a.ctx())
+		a.change()
+		return s.Up && s.Writable && s.Unsure != ""
+	})
+}
+
+// TestAPostmasterThatAcceptsNobodyHangs: a debugger holds it, and sessions go on.
+func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
+	a := lone(t)
+	a.change()
+	id := a.postmaster().ID
+	held := make(chan error)
+	go func() { // the thread ends with the goroutine, and that lets the process go
+		runtime.LockOSThread()
+		held <- errors.Join(unix.PtraceSeize(id), unix.PtraceInterrupt(id))
+		<-held
+	}()
+	defer close(held)
+	if err := <-held; err != nil {
+		t.Skip("needs ptrace: ", err)
+	}
+	a.await("it hangs", func() bool { s := a.Look(a.ctx()); return !s.Up && s.Hangs && s.Process == database.ProcessRuns })
+	held <- nil
+	a.change()
+}
+
+// TestASmartShutdownWaitsForClientsOnly: neither solevip's sessions nor its partner's hold it up.
+func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
+	a, b := newPair(t)
+	b.change()
+	a.change()
+	client, _ := a.visitor()
+	must(t, a.postmaster().Signal(syscall.SIGTERM))
+	a.isDown(database.ProcessRuns)
+	must(t, client.do(a.ctx(), "INSERT INTO public.orders VALUES (1)"))
+	client.drop()
+	a.isDown(database.ProcessGone)
+}
+
+// TestABusyCheckpointer: it switches the waiting on and off, and reads no settings during a long sync.
+func TestABusyCheckpointer(t *testing.T) {
+	a, b := newServers(t)
+	a.do("CHECKPOINT")
+	const checkpoint = "SELECT checkpoint_lsn FROM pg_control_checkpoint()"
+	before := a.get(checkpoint)
+	must(t, a.Pair(a.ctx(), b.peer))
+	if a.get(checkpoint) != before {
+		t.Error("the pairing has made a checkpoint")
+	}
+	orders := a.shop(2)
+	checkpointer := a.checkpointer()
+	must(t, checkpointer.Signal(syscall.SIGSTOP))
+	must(t, a.Pair(a.ctx(), b.peer)) // commits that wait are the proof
+	must(t, b.Kill(b.ctx()))
+	must(t, a.Unpair(a.ctx()))
+	orders.more(20)
+
+	t.Log("a new daemon goes on with that")
+	a.restartDaemon(func() {})
+	a.sees("commits wait in vain", func(s database.State) bool { return named(s, "until a checkpoint ends").Mendable })
+	must(t, a.Mend(a.ctx()))
+	orders.more(20)
+
+	t.Log("no wait is cancelled once there is a partner again")
+	must(t, a.with(func(c *session, ctx context.Context) error { return c.await(ctx, nobody) })(a.ctx()))
+	a.sees("both clients wait", func(s database.State) bool { return s.Waiting == 2 })
+	count := orders.count()
+	time.Sleep(releaseAfter)
+	if orders.count() > count+2 { // two answers may have been on their way
+		t.Error("commits end without the partner")
+	}
+}
