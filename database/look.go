@@ -111,10 +111,12 @@ func (k *Keeper) noteUnanswered(now time.Duration, s State) {
 	case !s.Waits:
 		b.unanswered = false
 	case k.prover == nil || b.underWay(now) <= slowHeartbeat && !b.fails():
-	case on == OnPartner, on == OnUnknown && s.Waiting > 0 && b.underWay(now) > slowHeartbeat:
+	case on == OnPartner:
 		b.unanswered = true
-	case on != OnUnknown:
-		b.unanswered = on != OnStorage && s.Waiting > 0 && now-k.vitals.ended > slowHeartbeat
+	case on == OnStorage || now-k.vitals.ended <= slowHeartbeat:
+		b.unanswered = false
+	case on != OnUnknown || s.Waiting > 0:
+		b.unanswered = s.Waiting > 0
 	}
 }
 

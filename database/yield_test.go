@@ -121,6 +121,24 @@ func TestALockBehindASilentPartnerIsThePartnersFault(t *testing.T) {
 	})
 }
 
+func TestALateHeartbeatCostsNoPartnerWhileClientsCommit(t *testing.T) {
+	for _, obstacle := range []Obstacle{OnUnknown, OnLock, OnStorage, OnServer} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newProving(t, 5*time.Second, open, serving)
+			b.partnerSays(ready, nil)
+			b.after(1100 * time.Millisecond)
+			b.stalls(func(s *State) { s.Stall.On, s.Waiting = obstacle, 3 })
+			for range 20 {
+				b.prover.set(func() { b.prover.state.Commits += "+" })
+				want(t, b.after(time.Second))
+			}
+			if why := b.Fault(); why != "" {
+				t.Errorf("obstacle %d: %s", obstacle, why)
+			}
+		})
+	}
+}
+
 func TestAHeartbeatThatFailsMovesTheGroupUnlessClientsCommit(t *testing.T) {
 	for _, clients := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

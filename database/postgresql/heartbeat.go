@@ -110,6 +110,8 @@ func (c *session) confirmed(ctx context.Context, at string) error {
 // LastHeartbeat implements [database.Prover].
 func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
 	err = s.quietly(ctx, func(c *session) error {
+		s.beating.CompareAndSwap(0, c.conn.PID()) // a heartbeat begins with this, and may wait here for a lock
+		defer s.beating.CompareAndSwap(c.conn.PID(), 0)
 		r, err := c.row(ctx, "SELECT obj_description(id, 'pg_class') AS data, pg_sequence_last_value(id) AS number FROM to_regclass('"+heartbeatRow+"') AS id")
 		if err != nil || r["number"] == "" {
 			return err

@@ -227,6 +227,8 @@ func (p Pair) doubt() Reason {
 		return because(problem.ServerClosed, w.Node, "the database server of %s is closed", w.Node)
 	case !w.Beating && w.Hindrance != "":
 		return because(w.HindranceCode, w.Node, "%s: %s", w.Node, w.Hindrance)
+	case !w.Beating && w.Committing:
+		return because(problem.WritesHeldUp, w.Node, "the heartbeat of %s is late, while clients' commits end", w.Node)
 	case !w.Beating:
 		return because(problem.WritesHang, w.Node, "%s commits no heartbeat", w.Node)
 	case p.unlinked().found():
