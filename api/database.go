@@ -182,11 +182,15 @@ type DatabaseNodes interface {
 // RebuildRequest asks for a new copy of a group's data.
 type RebuildRequest struct {
 	Group string `json:"group"`
+	// FromWriter asks for a copy from the writer although the file names a rebuild_command.
+	FromWriter bool `json:"from_writer,omitempty"`
 }
 
 // RebuildAnswer says whose data they are.
 type RebuildAnswer struct {
 	From string `json:"from"`
+	// Backup says that rebuild_command brought them, and that they have caught up with From.
+	Backup bool `json:"backup,omitempty"`
 }
 
 // EntrustRequest is an operator's word that a node has the data that count: the first time, or when the only complete copy is

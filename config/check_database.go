@@ -39,6 +39,8 @@ func (d *document) checkDatabase(c *Config, g *Group, path string) {
 	for key, file := range map[string]string{"socket": b.Socket, "data": b.Data, "control": b.Control, "password_file": b.PasswordFile} {
 		d.absolute(path+"."+key, file)
 	}
+	d.absolute(path+".rebuild_command.path", b.RebuildCommand.Path)
+	d.checkUser(path+".rebuild_command.user", b.RebuildCommand.User)
 	switch {
 	case b.Unit != "" && b.Control != "":
 		d.wrong(path+".control", "there is a unit, too, and only one of them can start the server", "keep one of them")

@@ -131,6 +131,8 @@ func (r reader) group(g *Group) {
 	r.checks(g, p+".checks")
 	if b := g.Database; b != nil {
 		r.program(p+".database.control", b.Control, "")
+		r.user(p+".database.rebuild_command.user", b.RebuildCommand.User)
+		r.program(p+".database.rebuild_command.path", b.RebuildCommand.Path, b.RebuildCommand.User)
 		if b.PasswordFile != "" || b.PasswordEnv != "" {
 			b.Password = r.password(p+".database", b.PasswordFile, b.PasswordEnv, 1024)
 		}

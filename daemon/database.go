@@ -31,6 +31,8 @@ type Database struct {
 	CloseWithin time.Duration
 	// Guard holds back answers to clients while commits wait for a silent partner. It may be nil.
 	Guard database.Guard
+	// Rebuild brings new data from a backup; if it is nil, they come from the writer.
+	Rebuild *database.RestoreCommand
 	// Drift lists the settings that differ between the servers, or wait for a restart. It must not
 	// block, and may be nil.
 	Drift func() []database.Problem

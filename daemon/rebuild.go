@@ -8,12 +8,18 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 // Copies gets a copy of a group's data from another node.
 type Copies interface {
 	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
+}
+
+// describer is a [Copies] that also asks the writer what a backup must fit.
+type describer interface {
+	GetOrigin(ctx context.Context, node, group string, into any) error
 }
 
 // copyOf is how a group's keeper gets a copy by itself, or nil.
@@ -30,6 +36,7 @@ func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Reb
 	type plan struct {
 		keeper *database.Keeper
 		from   string
+		backup *database.RestoreCommand
 	}
 	p, err := decide(ctx, q.withView, func(v *view) (plan, error) {
 		g := v.byName[req.Group]
@@ -43,21 +50,34 @@ func (q *requests) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Reb
 		case v.o.Node:
 			return plan{}, &api.Error{What: fmt.Sprintf("%s has the authoritative data, so it cannot be rebuilt", v.o.Node), Hint: "run it on the node that needs a copy"}
 		}
-		return plan{g.keeper, writer}, nil
+		return plan{g.keeper, writer, g.o.Database.Rebuild}, nil
 	})
 	if err != nil {
 		return api.RebuildAnswer{}, err
 	}
-	failed := func(err error) error {
-		return &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: "the old data is unchanged; fix the cause and run the command again"}
+	hint := "the old data is unchanged; fix the cause and run the command again"
+	peers, can := q.o.Copies.(describer)
+	a := api.RebuildAnswer{From: p.from, Backup: can && p.backup != nil && !req.FromWriter}
+	if a.Backup {
+		hint += ", or copy from the writer: " + problem.Solevip("db", "rebuild", req.Group, "--from-writer")
+		err = p.keeper.Restore(ctx, *p.backup, func(ctx context.Context, node string, into any) error {
+			return peers.GetOrigin(ctx, node, req.Group, into)
+		})
+	} else {
+		err = p.keeper.RebuildFrom(ctx, func() (io.ReadCloser, error) { return q.o.Copies.Get(ctx, p.from, req.Group) })
 	}
-	get := func() (io.ReadCloser, error) { return q.o.Copies.Get(ctx, p.from, req.Group) }
-	if err := p.keeper.RebuildFrom(ctx, get); errors.Is(err, database.ErrCopyNotTrusted) {
+	if err != nil {
+		q.o.Log.Warn("no new copy was made", "group", req.Group, "error", err)
+	}
+	switch {
+	case errors.Is(err, database.ErrCopyNotTrusted):
 		return api.RebuildAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip db status, and run the command again"}
-	} else if err != nil {
-		return api.RebuildAnswer{}, failed(err)
+	case a.Backup && !private.Of(err).IsZero(): // only the control socket asks
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("no new copy of %s: %v: %s", req.Group, err, private.Of(err).Reveal()), Hint: hint}
+	case err != nil:
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: hint}
 	}
-	return api.RebuildAnswer{From: p.from}, nil
+	return a, nil
 }
 
 func copyingStatus(c database.Copying) api.Copying {

@@ -117,6 +117,7 @@ type Keeper struct {
 	missed   string // why writes may have been left out, until the ledger knows
 	missedAt uint64 // [arbiter.Data.Distrusts] when that was first seen
 	recalled string // what an earlier process could not tell the ledger; it becomes missed
+	gap      gapMark
 	lacking  lacking
 	refusals refusals
 	quote    Quote  // of the last step that failed with one
@@ -156,6 +157,9 @@ func (k *Keeper) Tell(g Standing) {
 	defer k.mu.Unlock()
 	was := k.standing
 	k.standing = g
+	if g.losesHistory() {
+		k.gap.note()
+	}
 	if k.prover != nil && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
 		k.prover.Expect(g.expected())
 	}
@@ -209,6 +213,9 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer steps.Wait()
 	if k.prover != nil {
 		steps.Go(func() { k.beat(ctx, k.prover) })
+	}
+	if server, can := k.o.Server.(GapMarker); can {
+		steps.Go(func() { k.markGaps(ctx, server) })
 	}
 	steps.Go(func() { k.holder.run(ctx) })
 	for ctx.Err() == nil {

@@ -19,6 +19,7 @@ import (
 type prover struct {
 	*server
 	row    Heartbeat
+	gaps   []string                    // that were marked
 	commit func(context.Context) error // how a heartbeat ends; nil: in order
 }
 

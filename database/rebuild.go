@@ -25,7 +25,7 @@ type Copying struct {
 //
 // Deprecated: it can't see a gap in the writer's log that ended after the copy began. Use [Keeper.RebuildFrom].
 func (k *Keeper) Rebuild(ctx context.Context, from io.Reader) error {
-	return k.rebuild(ctx, k.stands(), func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) })
+	return k.rebuild(ctx, new(k.stands()), func(ctx context.Context) error { return k.o.Server.Replace(ctx, from) })
 }
 
 // RebuildFrom replaces this node's data by a copy that get begins. It refuses where that is what
@@ -51,7 +51,7 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 		return err
 	}
 	defer stream.Close()
-	return k.rebuild(ctx, began, func(ctx context.Context) error {
+	return k.rebuild(ctx, &began, func(ctx context.Context) error {
 		k.asking.Clear()
 		gauge.Wait(ctx, preparing(began))
 		defer context.AfterFunc(ctx, func() { stream.Close() })() // a read that hangs ends, too
@@ -86,8 +86,9 @@ func (k *Keeper) stands() Standing {
 	return k.standing
 }
 
-// rebuild has replace put a copy in place that began when the group stood so.
-func (k *Keeper) rebuild(ctx context.Context, began Standing, replace func(context.Context) error) error {
+// rebuild has replace put a copy in place that began when the group stood so. Replace may
+// move that moment to when it has proved the copy whole.
+func (k *Keeper) rebuild(ctx context.Context, began *Standing, replace func(context.Context) error) error {
 	if err := k.take(ctx); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (k *Keeper) rebuild(ctx context.Context, began Standing, replace func(conte
 	if err != nil {
 		return k.keepQuote(err)
 	}
-	return k.trustNewCopy(ctx, began)
+	return k.trustNewCopy(ctx, *began)
 }
 
 // ErrCopyNotTrusted says that a new copy is in place, and that the ledger refused to trust it.

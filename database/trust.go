@@ -108,7 +108,9 @@ func (k *Keeper) miss(why string) {
 	if k.missed == "" {
 		k.missedAt = k.standing.Data.Distrusts
 	}
-	k.missed = why
+	if k.missed = why; k.standing.Data.Writer == k.standing.Self {
+		k.gap.note()
+	}
 }
 
 // Missed says why a copy may have missed writes while the ledger doesn't know that, or is "". A sealed

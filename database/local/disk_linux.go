@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -109,4 +110,20 @@ func writeBlock(dir string) error {
 		}
 	}
 	return nil
+}
+
+func ownerIn(info fs.FileInfo) (user, group int) {
+	st := info.Sys().(*syscall.Stat_t)
+	return int(st.Uid), int(st.Gid)
+}
+
+// diskOf identifies the file system of a directory.
+func diskOf(dir string) (uint64, error) {
+	var st unix.Stat_t
+	err := unix.Stat(dir, &st)
+	return uint64(st.Dev), err
+}
+
+func renameAt(from *os.File, name string, to *os.File, as string) error {
+	return unix.Renameat(int(from.Fd()), name, int(to.Fd()), as)
 }

@@ -9,9 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
-
-	"github.com/solevip/solevip/durable"
 )
 
 // Exchange replaces what is in a data directory, entry by entry: the directory itself may be a
@@ -32,6 +31,14 @@ type Exchange struct {
 	Hidden string
 	// Index is the file that lists the server's binary logs, if it has one: see [Exchange.KeepLogs].
 	Index string
+	// Spaces is a folder with a link to each [Space] of the data.
+	Spaces string
+	// OnTrial says that the new data are not proved yet, so [Exchange.Forget] leaves the old ones.
+	OnTrial bool
+
+	// The exchange on another disk has the data directory as main. Only entries whose names begin
+	// with only belong to the data.
+	main, only string
 }
 
 // Fresh is where the new data wait.
@@ -51,10 +58,7 @@ func (e Exchange) Begin() error {
 
 // Pending reports whether an exchange has begun and not ended.
 func (e Exchange) Pending() bool {
-	return slices.ContainsFunc([]string{e.Fresh(), e.leaving(), e.old()}, func(dir string) bool {
-		_, err := os.Stat(dir)
-		return err == nil
-	})
+	return slices.ContainsFunc([]string{e.Fresh(), e.leaving(), e.old()}, exists)
 }
 
 // finishWithin is how long an exchange goes on after its caller has given up.
@@ -77,10 +81,8 @@ func Finishing(parent context.Context) (context.Context, context.CancelFunc) {
 // Mend ends what a crash interrupted: the old data come back, unless the new ones had all taken
 // their place.
 func (e Exchange) Mend() error {
-	if _, err := os.Stat(e.Fresh()); errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(e.leaving()); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
+	if !exists(e.Fresh()) && !exists(e.leaving()) {
+		return nil
 	}
 	if err := e.Undo(); err != nil {
 		return err
@@ -88,86 +90,90 @@ func (e Exchange) Mend() error {
 	return e.Discard()
 }
 
-// Discard deletes new data that still wait.
-func (e Exchange) Discard() error {
+// disks are the exchanges on other disks that belong to this one.
+func (e Exchange) disks() []Exchange {
+	all := e.listedSpaces()
 	if there, linked := e.behindLink(); linked {
-		if err := os.RemoveAll(there.Fresh()); err != nil {
+		all = append(all, there)
+	}
+	return slices.DeleteFunc(all, func(there Exchange) bool { return !there.isOwn() })
+}
+
+// each runs a step on the other disks, until one fails.
+func (e Exchange) each(step func(Exchange) error) error {
+	for _, there := range e.disks() {
+		if err := step(there); err != nil {
 			return err
 		}
 	}
-	return errors.Join(os.RemoveAll(e.Fresh()), os.RemoveAll(e.order()))
+	return nil
 }
 
-// Adopt gives the new data to the owner of the old ones, and copies the files that aren't the
-// server's own, such as certificates.
-func (e Exchange) Adopt() error {
-	for _, pattern := range e.Own {
-		files, _ := filepath.Glob(filepath.Join(e.Data, pattern))
-		for _, file := range files {
-			if err := e.keep(file); err != nil {
-				return err
-			}
+// Discard deletes new data that still wait.
+func (e Exchange) Discard() error {
+	if err := e.each(func(there Exchange) error { return there.removeAll(there.Fresh()) }); err != nil {
+		return err
+	}
+	return errors.Join(e.removeAll(e.Fresh()), e.removeAll(e.order()), e.dropList())
+}
+
+// Claim gives the new data to the owner of the old ones, and has the disks keep them.
+func (e Exchange) Claim() error {
+	return errors.Join(e.secure(e.Fresh()), e.each(func(there Exchange) error {
+		if !exists(there.Fresh()) {
+			return nil
 		}
-	}
-	if err := e.keepLink(); err != nil {
-		return err
-	}
-	return ChownLike(e.Fresh(), e.Data)
+		return there.secure(there.Fresh())
+	}))
 }
 
-// keep puts a file among the new data. A link stays a link, so a certificate is still renewed.
-func (e Exchange) keep(file string) error {
-	to := filepath.Join(e.Fresh(), filepath.Base(file))
-	if err := os.RemoveAll(to); err != nil { // the writer's, which may be a link
+// Adopt claims the new data, and copies the files that aren't part of the data, such as certificates.
+func (e Exchange) Adopt() error {
+	if err := errors.Join(e.keepLink(), e.Claim()); err != nil {
 		return err
 	}
-	if target, err := os.Readlink(file); err == nil && e.outside(file) {
-		return os.Symlink(target, to)
-	}
-	text, err1 := os.ReadFile(file)
-	info, err2 := os.Stat(file)
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	if err := durable.WriteFile(to, text); err != nil {
-		return err
-	}
-	return os.Chmod(to, info.Mode().Perm()|0o400) // the server's user will own it
+	return e.within(e.Data, func(data *os.Root) error {
+		return e.InFresh(func(fresh *os.Root) error { return e.copyOwn(data, fresh, e.leadsToData) })
+	})
 }
 
 // Do puts the old data aside and the new ones into their place.
 func (e Exchange) Do() error {
-	if there, linked := e.behindLink(); linked {
-		if err := there.Do(); err != nil {
+	if err := e.mkdir(e.leaving()); err != nil {
+		return err
+	}
+	if vital := filepath.Join(e.Data, e.Vital); e.Vital != "" && exists(vital) {
+		if err := errors.Join(e.rename(vital, filepath.Join(e.leaving(), e.Vital)), e.sync(e.Data)); err != nil {
 			return err
 		}
 	}
-	if err := os.Mkdir(e.leaving(), 0o700); err != nil {
+	if err := e.each(Exchange.Do); err != nil {
 		return err
 	}
 	if err := e.move(e.Data, e.leaving(), false); err != nil {
 		return err
 	}
-	if err := os.Rename(e.leaving(), e.old()); err != nil {
+	if err := e.rename(e.leaving(), e.old()); err != nil {
 		return err
 	}
 	if err := e.move(e.Fresh(), e.Data, true); err != nil {
 		return err
 	}
-	return errors.Join(os.RemoveAll(e.Fresh()), durable.SyncDir(e.Data))
+	return errors.Join(e.removeAll(e.Fresh()), e.sync(e.Data))
 }
 
 // Undo brings the old data back. Without any aside it does nothing.
 func (e Exchange) Undo() error {
-	there, linked := e.behindLink()
-	if !linked {
-		return e.undo()
-	}
-	// With this folder, Mend finishes an Undo that a crash interrupts between the two disks.
-	if err := errors.Join(os.MkdirAll(e.Fresh(), 0o700), durable.SyncDir(e.Data)); err != nil {
+	// With this folder, Mend finishes an Undo that a crash interrupts.
+	if err := errors.Join(e.mkdir(e.Fresh()), e.sync(e.Data)); err != nil && !isFull(err) {
 		return err
 	}
-	if err := there.undo(); err != nil {
+	if e.Vital != "" && exists(e.old()) {
+		if err := e.removeAll(filepath.Join(e.Data, e.Vital)); err != nil {
+			return err
+		}
+	}
+	if err := e.each(Exchange.undo); err != nil {
 		return err
 	}
 	if err := e.undo(); err != nil {
@@ -176,67 +182,70 @@ func (e Exchange) Undo() error {
 	return e.Discard()
 }
 
+// isFull reports an error that ends when the new data are deleted.
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
 func (e Exchange) undo() error {
-	if _, err := os.Stat(e.old()); err == nil {
-		// What is in the directory belongs to the new data.
-		entries, err := os.ReadDir(e.Data)
-		if err != nil {
-			return err
-		}
+	if exists(e.old()) { // what is in the directory belongs to the new data
+		entries, err := e.list(e.Data)
 		for _, entry := range entries {
 			if !e.stays(entry) {
-				err = errors.Join(err, os.RemoveAll(filepath.Join(e.Data, entry.Name())))
+				err = errors.Join(err, e.removeAll(filepath.Join(e.Data, entry.Name())))
 			}
 		}
 		if err != nil {
 			return err
 		}
-		if err := os.Rename(e.old(), e.leaving()); err != nil {
+		if err := e.rename(e.old(), e.leaving()); err != nil {
 			return err
 		}
 	}
-	if _, err := os.Stat(e.leaving()); errors.Is(err, fs.ErrNotExist) {
+	if !exists(e.leaving()) {
 		return nil
 	}
 	if err := e.move(e.leaving(), e.Data, true); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(e.leaving()), durable.SyncDir(e.Data))
+	return errors.Join(e.at(e.leaving(), (*os.Root).Remove), e.sync(e.Data))
 }
 
 // Forget ends an exchange. It deletes the old data, unless [Exchange.KeepOld] was called.
 func (e Exchange) Forget() error {
+	if e.OnTrial || !exists(e.Data) {
+		return nil
+	}
 	if err := e.retire(); err != nil {
 		return fmt.Errorf("keep the old data: %w", err)
 	}
-	if there, linked := e.behindLink(); linked {
-		if err := there.deleteOld(); err != nil {
-			return err
-		}
+	if err := e.each(Exchange.deleteOld); err != nil {
+		return err
 	}
-	return e.deleteOld()
+	return errors.Join(e.deleteOld(), e.dropList())
 }
 
 // deleteOld renames the old data first, so that no part of them can come back.
 func (e Exchange) deleteOld() error {
-	if err := os.RemoveAll(e.gone()); err != nil {
+	if err := e.removeAll(e.gone()); err != nil || !exists(e.old()) {
 		return err
 	}
-	if err := os.Rename(e.old(), e.gone()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := e.rename(e.old(), e.gone()); err != nil {
 		return err
 	}
-	return os.RemoveAll(e.gone())
+	return e.removeAll(e.gone())
 }
 
 // stays reports whether an entry of the data directory is neither moved nor deleted.
 func (e Exchange) stays(entry fs.DirEntry) bool {
-	return strings.HasPrefix(entry.Name(), ".solevip-") || strings.HasPrefix(entry.Name(), e.insidePrefix()) ||
-		entry.Name() == "lost+found" || entry.Name() == e.Linked && e.mounted()
+	name := entry.Name()
+	return strings.HasPrefix(name, ".solevip-") || strings.HasPrefix(name, e.insidePrefix()) || !strings.HasPrefix(name, e.only) ||
+		name == lostAndFound || name == e.Linked && e.mounted()
 }
+
+const lostAndFound = "lost+found"
 
 // move moves all entries, the vital one first or last.
 func (e Exchange) move(from, to string, last bool) error {
-	entries, err := os.ReadDir(from)
+	entries, err := e.list(from)
 	if err != nil {
 		return err
 	}
@@ -253,15 +262,21 @@ func (e Exchange) move(from, to string, last bool) error {
 		if e.stays(entry) {
 			continue
 		}
-		if err := os.Rename(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name())); err != nil {
+		if err := e.rename(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name())); err != nil {
 			return err
 		}
 	}
-	return errors.Join(durable.SyncDir(from), durable.SyncDir(to))
+	return errors.Join(e.sync(from), e.sync(to))
 }
 
 // Received is how many bytes of new data wait.
-func (e Exchange) Received() (sum uint64) { return sizeOf(e.Fresh()) }
+func (e Exchange) Received() uint64 {
+	sum := sizeOf(e.Fresh())
+	for _, there := range e.listedSpaces() {
+		sum += sizeOf(there.Fresh())
+	}
+	return sum
+}
 
 // sizeOf is how many bytes the files below a directory have.
 func sizeOf(dir string) (sum uint64) {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 )
 
@@ -101,3 +102,14 @@ func (u *Unframed) Header(h any) error {
 	u.left = 0
 	return json.Unmarshal(b, h)
 }
+
+// ReadHeader reads the first part of a stream. The rest is a stream of [Framed], too.
+func ReadHeader(from io.Reader, h any) error {
+	if err := (&Unframed{From: from}).Header(h); err != nil {
+		return fmt.Errorf("receive the copy: %w", err)
+	}
+	return nil
+}
+
+// Receiving names the phase in which a stream arrives.
+const Receiving = "the copy arrives"

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -75,17 +74,14 @@ func describeKept(path string) string {
 
 // keptPaths lists what was kept, oldest first.
 func (e Exchange) keptPaths() (paths []string) {
-	places := e.besides()
+	places := append(e.besides(), e.SpaceDirs()...)
 	if e.Index != "" {
 		places = append(places, e.Index)
 	}
 	for _, place := range places {
 		paths = append(paths, withPrefix(filepath.Dir(place), filepath.Base(place)+besideInfix)...)
 	}
-	paths = append(paths, e.keptInside()...)
-	if there, linked := e.behindLink(); linked {
-		paths = append(paths, there.keptInside()...)
-	}
+	paths = append(paths, e.keptWithin()...)
 	changed := map[string]time.Time{}
 	for _, path := range paths {
 		if info, err := os.Lstat(path); err == nil {
@@ -99,6 +95,18 @@ func (e Exchange) keptPaths() (paths []string) {
 func (e Exchange) insidePrefix() string { return cmp.Or(e.Hidden, ".") + "solevip" + besideInfix }
 
 func (e Exchange) keptInside() []string { return withPrefix(e.Data, e.insidePrefix()) }
+
+// keptWithin lists the old data inside any directory of the server.
+func (e Exchange) keptWithin() []string {
+	paths := e.keptInside()
+	if there, linked := e.behindLink(); linked {
+		paths = append(paths, there.keptInside()...)
+	}
+	for _, dir := range e.SpaceDirs() {
+		paths = append(paths, e.other(dir).keptInside()...)
+	}
+	return paths
+}
 
 func (e Exchange) nameOf(inside string) string {
 	return strings.TrimPrefix(filepath.Base(inside), e.insidePrefix())
@@ -148,152 +156,62 @@ func (e Exchange) KeepLogs(logs []string) (folder string, err error) {
 		_, err := os.Stat(path)
 		return err != nil || !e.outside(path)
 	})
-	name, err := os.ReadFile(e.order())
+	name, err := ReadNote(e.order())
 	if err != nil || len(logs) == 0 {
 		return "", err
 	}
 	folder = KeptPath(e.Index, filepath.Base(string(name))+logsSuffix)
-	if err := os.Mkdir(folder, 0o700); err != nil {
-		return "", err
-	}
-	for _, path := range logs {
-		if to := filepath.Join(folder, filepath.Base(path)); os.Link(path, to) != nil {
-			if err := copyFile(path, to); err != nil { // the index is on another disk
-				return "", errors.Join(err, os.RemoveAll(folder))
+	// The server's user writes the index, and so decides which files these are.
+	return folder, OwnerOf(e.Data).Do(func() error {
+		if err := os.Mkdir(folder, 0o700); err != nil {
+			return err
+		}
+		for _, path := range logs {
+			if err := linkOrCopy(path, filepath.Join(folder, filepath.Base(path))); err != nil {
+				return errors.Join(err, os.RemoveAll(folder))
 			}
 		}
-	}
-	return folder, errors.Join(durable.SyncDir(folder), durable.SyncDir(filepath.Dir(folder)))
+		return errors.Join(durable.SyncDir(folder), durable.SyncDir(filepath.Dir(folder)))
+	})
 }
 
-// retire carries out the order of KeepOld. From then on the old data can't come back.
-func (e Exchange) retire() error {
-	name, err := os.ReadFile(e.order())
-	if errors.Is(err, fs.ErrNotExist) {
+// linkOrCopy copies a file only if it is on another disk.
+func linkOrCopy(path, to string) error {
+	if os.Link(path, to) == nil {
 		return nil
-	} else if err != nil {
-		return err
 	}
-	disks := []Exchange{e}
-	if there, linked := e.behindLink(); linked {
-		disks = append(disks, there)
-	}
-	for _, disk := range disks {
-		kept := filepath.Join(disk.Data, disk.insidePrefix()+filepath.Base(string(name)))
-		if err := renameDurably(disk.old(), kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	_ = e.moveOut(renameDurably) // they are as safe inside, and Kept finds them there
-	return errors.Join(os.Remove(e.order()), durable.SyncDir(e.Data))
+	return parentOf(path).at(path, func(from *os.Root, name string) error {
+		return parentOf(to).at(to, func(into *os.Root, as string) error { return copyFile(from, name, into, as) })
+	})
 }
 
-// MoveKeptOut moves old data out of the data directory that no rename could. It copies them, which
-// takes time. That is for servers whose tools would send or delete all that is in the directory.
-func (e Exchange) MoveKeptOut() error {
-	if err := e.moveOut(e.moveAcrossDisks); err != nil {
-		return fmt.Errorf("old data are kept inside the data directory; move them elsewhere, or delete them: %w", err)
+// RestoreLogs takes [Exchange.KeepLogs] back after [Exchange.Undo]. With the new data the server has
+// written other logs, and may have deleted the old ones.
+func (e Exchange) RestoreLogs(folder string, old, others []string) error {
+	if folder == "" {
+		return nil
 	}
-	return nil
-}
-
-// moveOut puts each folder of old data beside the data directory, with its part from the other disk.
-func (e Exchange) moveOut(move func(from, to string) error) error {
-	for _, kept := range e.keptInside() {
-		if err := e.gather(kept, move); err != nil {
-			return err
-		}
-		name := e.nameOf(kept)
-		var err error
-		for _, place := range e.besides() {
-			if err = renameDurably(kept, KeptPath(place, name)); err == nil {
-				break
+	return OwnerOf(e.Data).Do(func() (err error) {
+		for _, path := range others {
+			if e.outside(path) && !slices.Contains(old, path) {
+				err = errors.Join(err, os.RemoveAll(path))
 			}
 		}
-		if err != nil {
-			err = move(kept, KeptPath(e.Data, name))
+		var index strings.Builder
+		for _, path := range old {
+			if kept := filepath.Join(folder, filepath.Base(path)); exists(kept) {
+				err = errors.Join(err, os.RemoveAll(path), linkOrCopy(kept, path))
+			}
+			index.WriteString(path + "\n")
 		}
-		if err != nil {
+		if err := cmp.Or(err, durable.WriteFile(e.Index, []byte(index.String()))); err != nil {
 			return err
 		}
-	}
-	return nil
+		return os.RemoveAll(folder)
+	})
 }
 
-// gather makes a folder of old data one with which a server can start. Its link must go: that leads
-// to the files of the running server.
-func (e Exchange) gather(kept string, move func(from, to string) error) error {
-	if err := e.own(kept); err != nil {
-		return err
-	}
-	there, linked := e.behindLink()
-	if !linked {
-		return nil
-	}
-	folder, part := filepath.Join(kept, e.Linked), filepath.Join(there.Data, there.insidePrefix()+e.nameOf(kept))
-	if _, err := os.Readlink(folder); err == nil {
-		if err := os.Remove(folder); err != nil {
-			return err
-		}
-	}
-	if _, err := os.Lstat(part); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err := e.own(part); err != nil {
-		return err
-	}
-	return move(part, folder)
-}
-
-// own gives a folder to the owner of the data, who owns all in it already.
-func (e Exchange) own(folder string) error {
-	user, group, err := Owner(e.Data)
-	if err != nil {
-		return err
-	}
-	return os.Lchown(folder, user, group)
-}
-
-func renameDurably(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
-		return err
-	}
-	return errors.Join(durable.SyncDir(filepath.Dir(to)), durable.SyncDir(filepath.Dir(from)))
-}
-
-// moveAcrossDisks copies a folder, and then deletes it. Each of the two is whole while it has its name.
-func (e Exchange) moveAcrossDisks(from, to string) error {
-	if renameDurably(from, to) == nil {
-		return nil
-	}
-	if _, err := os.Lstat(to); err != nil { // otherwise a crash came after the copy
-		if err := e.copyWhole(from, to); err != nil {
-			return err
-		}
-	}
-	gone := Exchange{Data: filepath.Dir(from)}.gone()
-	if err := errors.Join(os.RemoveAll(gone), renameDurably(from, gone)); err != nil {
-		return err
-	}
-	return os.RemoveAll(gone)
-}
-
-// copyWhole fills at most half of the free room: the other disk may be the system's.
-func (e Exchange) copyWhole(from, to string) error {
-	dir := filepath.Dir(to)
-	partial := filepath.Join(dir, ".solevip-partial-"+filepath.Base(to))
-	if err := os.RemoveAll(partial); err != nil {
-		return err
-	}
-	room, _, err := Free(dir)
-	if err != nil {
-		return err
-	}
-	if need := sizeOf(from); need > room/2 {
-		return fmt.Errorf("%s has %d MB, too much for the disk of %s", from, need>>20, dir)
-	}
-	if err := errors.Join(copyTree(from, partial), ChownLike(partial, e.Data)); err != nil {
-		return errors.Join(err, os.RemoveAll(partial))
-	}
-	return renameDurably(partial, to)
+// KeepNothing takes [Exchange.KeepOld] and [Exchange.KeepLogs] back, once the new data are proved.
+func (e Exchange) KeepNothing(logs string) error {
+	return errors.Join(e.removeAll(e.order()), OwnerOf(e.Data).Do(func() error { return os.RemoveAll(logs) }))
 }

@@ -5,7 +5,10 @@ package local
 import (
 	"context"
 	"errors"
+	"io"
+	"io/fs"
 	"net"
+	"os"
 	"syscall"
 )
 
@@ -36,3 +39,9 @@ func writeBlock(string) error { return nil }
 const noFollow = 0
 
 func actAs(int, int, func() error) error { return errSystem }
+
+func ownerIn(fs.FileInfo) (user, group int)             { return 0, 0 }
+func diskOf(string) (uint64, error)                     { return 0, errSystem }
+func renameAt(*os.File, string, *os.File, string) error { return errSystem }
+
+func (Exchange) Unpack(context.Context, io.Reader, string, ...string) error { return errSystem }

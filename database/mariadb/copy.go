@@ -1,6 +1,7 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
@@ -31,7 +33,7 @@ type header struct {
 func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	program, err := exec.LookPath("mariadb-backup")
 	if err != nil {
-		return errors.New("mariadb-backup isn't installed here: install the package mariadb-backup")
+		return errNoBackupProgram
 	}
 	c, err := s.session(ctx)
 	if err != nil {
@@ -81,7 +83,7 @@ func optionValue(text string) string {
 // exchange hides old data behind #sql. The server takes any other folder for a database, and a dot in
 // its name makes mariadb-dump --all-databases fail.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "mysql", Hidden: "#sql-", Index: s.index(), Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: s.o.Data, Vital: "mysql", Hidden: "#sql-", OnTrial: s.host.OnTrial(), Index: s.index(), Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].
@@ -90,68 +92,79 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 }
 
 func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(context.Context) bool) error {
+	swap := s.beginExchange(ctx)
+	return s.host.Replace(ctx, s, swap, needless, func() error {
+		h, err := receive(ctx, swap, from)
+		if err != nil {
+			return err
+		}
+		if err := prepare(ctx, swap); err != nil {
+			return err
+		}
+		return swap.InFresh(func(dir *os.Root) error {
+			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State))
+		})
+	})
+}
+
+// beginExchange is the exchange, with the place of the binary log as a server that answers has it now.
+func (s *Server) beginExchange(ctx context.Context) local.Exchange {
 	brief, cancel := mysqlbase.Soon(ctx, 10*time.Second)
 	defer cancel()
 	if c, err := s.session(brief); err == nil {
 		s.noteIndex(brief, c)
 		c.Close()
 	}
-	return s.host.Replace(ctx, s, s.exchange(), needless, func(dir string) error {
-		h, err := s.receive(ctx, dir, &local.Unframed{From: from})
-		if err != nil {
-			return err
-		}
-		return noteOrigin(dir, h)
-	})
+	return s.exchange()
 }
 
-// receive unpacks a copy and makes it consistent.
-func (s *Server) receive(ctx context.Context, dir string, from *local.Unframed) (h header, err error) {
+var errNoBackupProgram = errors.New("mariadb-backup isn't installed here: install the package mariadb-backup")
+
+// receive unpacks a copy.
+func receive(ctx context.Context, swap local.Exchange, from io.Reader) (h header, err error) {
 	unpack, err1 := exec.LookPath("mbstream")
-	prepare, err2 := exec.LookPath("mariadb-backup")
+	_, err2 := exec.LookPath("mariadb-backup")
 	if err1 != nil || err2 != nil {
-		return h, errors.New("mariadb-backup isn't installed here: install the package mariadb-backup")
+		return h, errNoBackupProgram
 	}
-	if err = from.Header(&h); err != nil {
-		return h, fmt.Errorf("receive the copy: %w", err)
-	}
-	if err := mysqlbase.Room(s.o.Data, h.Bytes); err != nil {
+	if err := local.ReadHeader(from, &h); err != nil {
 		return h, err
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {
 		return h, err
 	}
-	cmd := exec.CommandContext(ctx, unpack, "-x", "-C", dir)
-	cmd.Env, cmd.Stdin, cmd.WaitDelay = proc.Env(), from, time.Second
-	out, err := cmd.CombinedOutput()
-	switch {
-	case ctx.Err() != nil:
-		return h, fmt.Errorf("receive the copy: %w", context.Cause(ctx))
-	case from.Err != nil && from.Err != io.EOF:
-		return h, fmt.Errorf("the copy broke off: %w", from.Err)
-	case err != nil:
-		return h, fmt.Errorf("unpack the copy: %w: %s", err, proc.Result{Output: out}.LastLine())
-	case from.Err != io.EOF:
-		return h, errors.New("the copy isn't whole")
-	}
-	err = tool.Run(ctx, proc.Command{Path: prepare, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + dir}, Env: proc.Env()}, backupsOwn)
+	return h, swap.Unpack(ctx, gauge.Reader(ctx, from, local.Receiving, h.Bytes), unpack, "-x", "-C", swap.Fresh())
+}
+
+// prepare makes a copy consistent.
+func prepare(ctx context.Context, swap local.Exchange) error {
+	program, err := exec.LookPath("mariadb-backup")
 	if err != nil {
-		return h, fmt.Errorf("prepare the copy: %w", err)
+		return errNoBackupProgram
 	}
-	return h, dropLinks(dir)
+	owner, err := swap.Runner()
+	if err != nil {
+		return err
+	}
+	gauge.Work(ctx, "mariadb-backup prepares the copy")
+	command := proc.Command{Path: program, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + swap.Fresh()}, Env: proc.Env(), User: owner}
+	if err := tool.Run(ctx, command, backupsOwn); err != nil {
+		return fmt.Errorf("prepare the copy: %w", err)
+	}
+	return nil
 }
 
 // dropLinks deletes the files that lead to tables with a DATA DIRECTORY. The copy has those tables
 // itself, and InnoDB refuses one that it also finds in the other place, from an earlier time.
-func dropLinks(dir string) error {
-	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+func dropLinks(dir *os.Root) error {
+	return fs.WalkDir(dir.FS(), ".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || filepath.Ext(path) != ".isl" {
 			return err
 		}
-		if _, err := os.Stat(strings.TrimSuffix(path, ".isl") + ".ibd"); err != nil {
+		if _, err := dir.Stat(strings.TrimSuffix(path, ".isl") + ".ibd"); err != nil {
 			return fmt.Errorf("the copy lacks a table from outside the data directory: %w", err)
 		}
-		return os.Remove(path)
+		return dir.Remove(path)
 	})
 }
 

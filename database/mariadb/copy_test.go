@@ -89,7 +89,7 @@ func TestCopy(t *testing.T) {
 		t.Errorf("the writer's data are replaced: %v", err)
 	}
 	// Server.Replace first waits for a session, which would hide the missed look.
-	receive := func(string) error { return errors.New("it takes a copy") }
+	receive := func() error { return errors.New("it takes a copy") }
 	if err := a.host.Replace(a.ctx(), pausedServer{a.Server, a.hang()}, a.exchange(), a.host.IsEmpty, receive); err == nil || !strings.Contains(err.Error(), "takes writes") {
 		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}

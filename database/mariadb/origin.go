@@ -1,12 +1,15 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -21,38 +24,43 @@ type origin struct {
 
 const originFile = "solevip-origin.json"
 
-// noteOrigin writes the file into a copy.
-func noteOrigin(dir string, h header) error {
+// noteOrigin writes the file into a copy. Of its source's state, the copy has what isn't beyond its end.
+func noteOrigin(dir *os.Root, source string) error {
 	at, err := backupPosition(dir)
 	if err != nil {
 		return err
 	}
-	state, err := parsePosition(h.State)
+	state, err := parsePosition(source)
 	if err != nil {
 		return err
 	}
+	state = slices.DeleteFunc(state, func(g gtid) bool { return !at.reaches(position{g}) })
 	text, err := json.Marshal(origin{append(state, at...).newest().String(), at.last().String()})
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, originFile), text, 0o600)
+	return cmp.Or(dir.RemoveAll(originFile), dir.WriteFile(originFile, text, 0o600))
 }
 
-// backupPosition is where a copy ends. Its file's name begins with the program's, which changed.
-func backupPosition(dir string) (position, error) {
-	files, _ := filepath.Glob(dir + "/*_binlog_info")
-	if len(files) != 1 {
-		return nil, errors.New("the copy doesn't say where it ends: is log_bin off on its source?")
+// lastChange is the end of a copy in the one file about it that --copy-back brings along.
+var lastChange = regexp.MustCompile(`(?m)^binlog_pos = .*GTID of the last change '([^']*)'`)
+
+// backupPosition is where a copy ends. Its files' names begin with the program's, which changed.
+func backupPosition(dir *os.Root) (position, error) {
+	if files, _ := fs.Glob(dir.FS(), "*_binlog_info"); len(files) == 1 {
+		text, err := dir.ReadFile(files[0])
+		if fields := strings.Fields(string(text)); len(fields) > 2 {
+			return parsePosition(strings.Join(fields[2:], ""))
+		}
+		return nil, err // nothing was ever written there
 	}
-	text, err := os.ReadFile(files[0])
-	if err != nil {
-		return nil, err
+	for _, name := range []string{"xtrabackup_info", "mariadb_backup_info"} {
+		text, _ := dir.ReadFile(name)
+		if m := lastChange.FindSubmatch(text); m != nil {
+			return parsePosition(string(m[1]))
+		}
 	}
-	fields := strings.Fields(string(text))
-	if len(fields) < 3 {
-		return nil, nil // nothing was ever written there
-	}
-	return parsePosition(strings.Join(fields[2:], ""))
+	return nil, errors.New("the copy doesn't say where it ends: it is not of mariadb-backup, or log_bin is off on its source")
 }
 
 // settle tells a server with a new copy what its data hold, and ends the exchange. Otherwise it

@@ -11,7 +11,6 @@ import (
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
 )
 
 // header comes before the copy, which is a tar archive.
@@ -21,30 +20,30 @@ type header struct {
 
 // pack writes a directory as a stream.
 func pack(dir string, to io.Writer) error {
+	beside, err := os.OpenRoot(filepath.Dir(filepath.Dir(dir))) // the two folders below it are the server's
+	if err != nil {
+		return err
+	}
+	defer beside.Close()
+	root, err := beside.OpenRoot(filepath.Join(filepath.Base(filepath.Dir(dir)), filepath.Base(dir)))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
 	out := &local.Framed{To: to}
 	if err := json.NewEncoder(out).Encode(header{mysqlbase.SizeOf(dir)}); err != nil {
 		return err
 	}
 	archive := tar.NewWriter(out)
-	if err := errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close()); err != nil {
+	if err := errors.Join(archive.AddFS(root.FS()), archive.Close()); err != nil {
 		return err
 	}
 	return out.Close()
 }
 
-// unpack creates a directory from such a stream, and returns when it is on the disk.
-func unpack(from io.Reader, dir string) error {
+// unpack fills a directory from such a stream, after its header.
+func unpack(from io.Reader, dir *os.Root) error {
 	in := &local.Unframed{From: from}
-	var h header
-	if err := in.Header(&h); err != nil {
-		return err
-	}
-	if err := mysqlbase.Room(filepath.Dir(dir), h.Bytes); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return err
-	}
 	for archive := tar.NewReader(in); ; {
 		entry, err := archive.Next()
 		if err == io.EOF {
@@ -60,18 +59,17 @@ func unpack(from io.Reader, dir string) error {
 	}
 }
 
-func extract(from io.Reader, entry *tar.Header, dir string) error {
-	path := filepath.Join(dir, entry.Name)
+func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
 	switch {
 	case !filepath.IsLocal(entry.Name) || entry.Typeflag != tar.TypeDir && entry.Typeflag != tar.TypeReg:
 		return fmt.Errorf("%q is no file of a data directory", entry.Name)
 	case entry.Typeflag == tar.TypeDir:
-		return os.Mkdir(path, 0o750)
+		return dir.Mkdir(filepath.Clean(entry.Name), 0o750)
 	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
+	file, err := dir.OpenFile(entry.Name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(file, from)
-	return errors.Join(err, file.Sync(), file.Close(), durable.SyncDir(filepath.Dir(path)))
+	return errors.Join(err, file.Sync(), file.Close())
 }

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
 )
 
 // strandedTime is how long a copy waits for the writer to go on alone.
@@ -96,7 +96,8 @@ func (s *Server) cloneTo(ctx context.Context, c session, dir string) error {
 	if err := os.Mkdir(parent, 0o700); err != nil {
 		return err
 	}
-	if err := cmp.Or(local.ChownLike(parent, s.o.Data), mysqlbase.Room(parent, mysqlbase.SizeOf(s.o.Data))); err != nil {
+	user, group, err := local.Owner(s.o.Data)
+	if err := cmp.Or(err, os.Lchown(parent, user, group), mysqlbase.Room(parent, mysqlbase.SizeOf(s.o.Data))); err != nil {
 		return err
 	}
 	return c.Exec(ctx, "CLONE LOCAL DATA DIRECTORY = ?", dir)
@@ -105,7 +106,7 @@ func (s *Server) cloneTo(ctx context.Context, c session, dir string) error {
 // exchange keeps the persisted settings, with server_id and super_read_only. It doesn't keep
 // auto.cnf: with a new UUID, the GTIDs of discarded transactions are never used again.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "mysql.ibd", Index: s.index(), Own: []string{"mysqld-auto.cnf", indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: s.o.Data, Vital: "mysql.ibd", OnTrial: s.host.OnTrial(), Index: s.index(), Own: []string{"mysqld-auto.cnf", indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].
@@ -114,16 +115,31 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 }
 
 func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(context.Context) bool) error {
+	swap := s.beginExchange(ctx)
+	defer s.tables.Expire()
+	return s.host.Replace(ctx, s, swap, needless, func() error {
+		var h header
+		if err := local.ReadHeader(from, &h); err != nil {
+			return err
+		}
+		if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {
+			return err
+		}
+		return swap.InFresh(func(dir *os.Root) error {
+			if err := unpack(gauge.Reader(ctx, from, local.Receiving, h.Bytes), dir); err != nil {
+				return fmt.Errorf("receive the copy: %w", cmp.Or(context.Cause(ctx), err))
+			}
+			return dir.WriteFile(freshMark, nil, 0o600)
+		})
+	})
+}
+
+// beginExchange is the exchange, with the place of the binary log as a server that answers has it now.
+func (s *Server) beginExchange(ctx context.Context) local.Exchange {
 	brief, cancel := mysqlbase.Soon(ctx, 10*time.Second)
 	defer cancel()
 	if f, err := s.variables(brief); err == nil {
 		s.noteIndex(f)
 	}
-	defer s.tables.Expire()
-	return s.host.Replace(ctx, s, s.exchange(), needless, func(dir string) error {
-		if err := unpack(from, dir); err != nil {
-			return fmt.Errorf("receive the copy: %w", err)
-		}
-		return durable.WriteFile(filepath.Join(dir, freshMark), nil)
-	})
+	return s.exchange()
 }

@@ -54,6 +54,9 @@ func (s *Server) matchLogs() error {
 
 // forgetOld deletes the old data and their logs, once the server runs with a new copy.
 func (s *Server) forgetOld() error {
+	if s.host.OnTrial() {
+		return nil
+	}
 	mark, aside := filepath.Join(s.o.Data, freshMark), s.index()+asideSuffix
 	if exists(mark) && s.index() != "" {
 		old, _ := s.logs(aside)

@@ -1,50 +1,45 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
+	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/backup"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
+	"github.com/solevip/solevip/database/postgresql/internal/restored"
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
 )
 
-// header comes before the copy.
-type header struct {
-	Version string // of the server that sends, without what comes after the first dot
-	Bytes   uint64 // about how large the data are
-}
-
-// exchange keeps the server's own settings, and its log on the disk where it is.
+// exchange keeps the server's own settings, and its log and its tablespaces on the disks where they are.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "global", Own: own, Linked: "pg_wal"}
+	return local.Exchange{Data: s.o.Data, Vital: "global", Own: own, Linked: "pg_wal", Spaces: "pg_tblspc", OnTrial: s.onTrial.Load()}
 }
 
 // Send implements [database.Server].
 func (s *Server) Send(ctx context.Context, to io.Writer) error {
-	c, err := s.session(ctx)
+	c, err := s.connect(ctx, "postgres")
 	if err != nil {
 		return err
 	}
 	defer c.drop()
-	r, err := c.row(ctx, `SELECT current_setting('server_version_num')::int / 10000 AS version, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes,
-		(SELECT count(*) FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')) AS spaces`)
-	switch {
-	case err != nil:
+	h, err := c.header(ctx)
+	if err != nil {
 		return err
-	case r["spaces"] != "0":
-		return errors.New("this server has tablespaces of its own, and solevip can't copy them: use pg_basebackup")
 	}
 	// The log that is written meanwhile comes last. This keeps it, as long as this connection
 	// lasts.
@@ -52,11 +47,14 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	if err := c.do(ctx, "SELECT pg_create_physical_replication_slot("+quote(slot)+", true, true)"); err != nil {
 		return err
 	}
-	bytes, _ := strconv.ParseUint(r["bytes"], 10, 64)
-	out := &local.Framed{To: to}
-	if err := json.NewEncoder(out).Encode(header{r["version"], bytes}); err != nil {
+	s.exchange().ShareLostAndFound()
+	if err := h.Write(to); err != nil {
 		return err
 	}
+	if len(h.Spaces) > 0 {
+		return s.sendSpaces(ctx, h.Version, to)
+	}
+	out := &local.Framed{To: to}
 	command := s.program("pg_basebackup", out, "--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast", "--no-password",
 		"--host="+s.o.Socket, fmt.Sprintf("--port=%d", s.o.Port), "--username="+s.o.User)
 	if s.o.Password != "" {
@@ -74,8 +72,40 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	return out.Close()
 }
 
+func (s *Server) sendSpaces(ctx context.Context, version string, to io.Writer) error {
+	config, err := pgconn.ParseConfig("host=/ sslmode=disable replication=true")
+	if err != nil {
+		return err
+	}
+	config.Host, config.Port, config.User, config.Password, config.Fallbacks = s.o.Socket, s.o.Port, s.o.User, s.o.Password, nil
+	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, s.uid, path) }
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err == nil {
+		defer conn.Conn().Close()
+		err = basebackup.Send(ctx, conn, version, to)
+	}
+	if err != nil {
+		return fmt.Errorf("copy the data: %w", err)
+	}
+	return nil
+}
+
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
+	return s.replace(ctx, func() error { return basebackup.Unpack(ctx, s.exchange(), from) }, func(ctx context.Context) error {
+		err := s.configure(setting{"primary_conninfo", ""})
+		if err == nil {
+			err = s.recover(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err)
+		}
+		return nil
+	})
+}
+
+// replace puts what fill has received in the place of the data. The old ones come back if start fails.
+func (s *Server) replace(ctx context.Context, fill func() error, start func(context.Context) error) error {
 	swap := s.exchange()
 	if s.runs() && database.AwaitAnswer(ctx, s).Writable {
 		return errors.New("this server takes writes; its data aren't replaced")
@@ -83,109 +113,152 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 	if err := swap.Begin(); err != nil {
 		return err
 	}
-	if err := s.unpack(ctx, swap.Fresh(), &local.Unframed{From: from}); err != nil {
+	if err := fill(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
-	if !s.isEmpty(ctx) {
-		if err := swap.KeepOld(); err != nil {
-			return errors.Join(err, swap.Discard())
-		}
-	}
-	if s.runs() {
-		if err := s.stop(ctx); err != nil {
-			return errors.Join(err, swap.Discard())
-		}
-	}
-	// A rewind that broke off left the server's own settings beside the data.
-	if s.ruined() {
-		if err := copyFiles(s.aside(), s.o.Data); err != nil {
-			return errors.Join(err, swap.Discard())
-		}
-	}
-	if err := unit.Named(s.o.Unit).ForgetStop(); err != nil { // the order for a copy starts a stopped server
-		return errors.Join(err, swap.Discard())
-	}
-	if err := swap.Adopt(); err != nil {
+	if err := s.stepAside(ctx, swap); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo())
 	}
 	ruined := s.ruined()
-	err := errors.Join(os.RemoveAll(s.aside()), s.configure(setting{"primary_conninfo", ""}), s.beginLife())
+	err := errors.Join(os.RemoveAll(s.aside()), s.beginLife())
 	if err == nil {
-		err = s.Start(ctx, database.Replica)
+		err = start(ctx)
 	}
 	if err == nil {
-		if err := swap.MoveKeptOut(); err != nil {
+		gauge.Wait(ctx, "the old data are put aside")
+		if err := cmp.Or(swap.Forget(), swap.MoveKeptOut()); err != nil {
 			s.o.Log.Warn("the old data stay inside the data directory", "err", err)
 		}
 		return nil
 	}
-	// The time may be up, and the old data must come back all the same.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
-	defer cancel()
-	back := errors.Join(s.Kill(ctx), swap.Undo())
-	switch {
-	case back != nil:
-	case ruined:
-		back = s.putAside()
-	default:
-		back = s.Start(ctx, database.Writer)
-	}
-	return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), back)
+	gauge.Wait(ctx, "the old data come back")
+	return errors.Join(err, s.takeBack(context.WithoutCancel(ctx), swap, ruined))
 }
 
-// unpack writes a copy into a directory.
-func (s *Server) unpack(ctx context.Context, dir string, from *local.Unframed) error {
-	program, err := exec.LookPath("tar")
+// stepAside stops the server, and gives its own files to the new data.
+func (s *Server) stepAside(ctx context.Context, swap local.Exchange) error {
+	gauge.Wait(ctx, "the copy is written to the disk")
+	if err := swap.Claim(); err != nil {
+		return err
+	}
+	gauge.Wait(ctx, "the server stops, and the copy takes the place of its data")
+	if !s.isEmpty(ctx) {
+		if err := swap.KeepOld(); err != nil {
+			return err
+		}
+	}
+	if s.runs() {
+		if err := s.stop(ctx); err != nil {
+			return err
+		}
+	}
+	if s.ruined() { // a rewind that broke off left the server's own settings beside the data
+		if err := swap.RestoreOwn(s.aside()); err != nil {
+			return err
+		}
+	}
+	if err := unit.Named(s.o.Unit).ForgetStop(); err != nil { // the order for a copy starts a stopped server
+		return err
+	}
+	return swap.Adopt()
+}
+
+// takeBack brings the old data back. The keeper waits for a start that takes longer.
+func (s *Server) takeBack(ctx context.Context, swap local.Exchange, ruined bool) error {
+	const within = 30 * time.Second
+	killing, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if err := s.Kill(killing); err != nil {
+		return err
+	}
+	if err := swap.Undo(); err != nil {
+		return err
+	} else if ruined {
+		return swap.SaveOwn(s.aside())
+	}
+	ctx, cancel = context.WithTimeout(ctx, within)
+	defer cancel()
+	return s.Start(ctx, database.Writer)
+}
+
+// recover starts the server with data that have just come. Its work on the disks counts as an advance.
+func (s *Server) recover(ctx context.Context) error {
+	gauge.Work(ctx, "the server recovers with the new data")
+	defer gauge.Watch(ctx, s.diskWork)()
+	return s.Start(ctx, database.Replica)
+}
+
+func (s *Server) diskWork() uint64 {
+	var ids []int
+	for _, p := range s.processes() {
+		ids = append(ids, p.ID)
+	}
+	return gauge.DiskWork(ids...)
+}
+
+// Restore implements [database.Restorer].
+func (s *Server) Restore(ctx context.Context, b database.Backup) error {
+	var o lineage
+	var found restored.Backup
+	fill := func() (err error) {
+		if err := b.Describe(ctx, &o); err != nil {
+			return err
+		}
+		if err := o.Fits(s.o.Data); err != nil {
+			return err
+		}
+		if err := backup.Fill(ctx, b, s.exchange(), o.Layout()); err != nil {
+			return err
+		}
+		if err := b.Describe(ctx, &o); err != nil { // the old server runs on if the writer is gone by now
+			return err
+		}
+		_, _ = s.Settings(ctx) // it notes where the settings are, which the backup won't say
+		found, err = restored.Ready(s.exchange(), o.Version, o.Spaces)
+		if found.System != 0 {
+			return cmp.Or(o.admits(found), err)
+		}
+		return err
+	}
+	return s.replace(ctx, fill, func(context.Context) error { return s.try(ctx, b, o, found) })
+}
+
+// try has a backup catch up, from the archive and from the writer.
+func (s *Server) try(ctx context.Context, b database.Backup, o lineage, found restored.Backup) error {
+	s.onTrial.Store(true)
+	defer s.onTrial.Store(false)
+	err := errors.Join(s.writeGuard(false), s.writePassword(o.Password), s.configure(setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""},
+		setting{"primary_conninfo", conninfo(b.Writer, replicaName+s.note().Life)}))
+	command, unknown := s.output(ctx, "postgres", append([]string{"-C", "restore_command"}, s.whereSettingsAre()...)...)
+	borrows := unknown == nil && strings.TrimSpace(command) == "" && found.RestoreCommand != ""
+	if borrows {
+		command = found.RestoreCommand
+		err = errors.Join(err, s.configure(setting{"restore_command", command}))
+	}
 	if err != nil {
 		return err
 	}
-	var h header
-	if err := from.Header(&h); err != nil {
-		return fmt.Errorf("receive the copy: %w", err)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if unknown == nil {
+		defer gauge.Watch(ctx, s.watchAge(ctx, b, strings.TrimSpace(command), cancel))()
 	}
-	if version, err := os.ReadFile(s.file("PG_VERSION")); err == nil && string(version) != h.Version+"\n" {
-		return fmt.Errorf("the copy is of PostgreSQL %s, and this server is another version", h.Version)
+	if err := s.recover(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), fmt.Errorf("the server doesn't start with the backup: %w", err))
 	}
-	if room, _, err := local.Free(s.o.Data); err == nil && room < h.Bytes+h.Bytes/10 {
-		return fmt.Errorf("the disk of %s has %d MB left, and the copy needs %d MB beside the old data", s.o.Data, room>>20, (h.Bytes+h.Bytes/10)>>20)
+	// The control file has identified the database. A backup from before db init gets its heartbeat from the log.
+	if err = b.Identify(ctx); err == nil || errors.Is(err, database.ErrOtherDatabase) {
+		err = b.CatchUp(ctx)
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return err
+	if err == nil && borrows {
+		err = s.with(func(c *session, ctx context.Context) error {
+			return c.reload(ctx, "ALTER SYSTEM RESET restore_command")
+		})(ctx)
 	}
-	cmd := exec.CommandContext(ctx, program, "-x", "-f", "-", "--no-same-owner", "-C", dir)
-	cmd.Env, cmd.Stdin, cmd.WaitDelay = proc.Env(), from, time.Second
-	out, err := cmd.CombinedOutput()
-	if err == nil {
-		_, err = io.Copy(io.Discard, from) // what comes after the archive's end
-	}
-	switch {
-	case ctx.Err() != nil:
-		return fmt.Errorf("receive the copy: %w", context.Cause(ctx))
-	case from.Err != nil && from.Err != io.EOF:
-		return fmt.Errorf("the copy broke off: %w", from.Err)
-	case err != nil:
-		return fmt.Errorf("unpack the copy: %w: %s", err, proc.Result{Output: out}.LastLine())
-	case from.Err != io.EOF:
-		return errors.New("the copy isn't whole")
-	}
-	return syncAll(dir)
-}
-
-// syncAll has the disk keep a copy before the old data go.
-func syncAll(dir string) error {
-	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		return errors.Join(f.Sync(), f.Close())
-	})
+	return cmp.Or(context.Cause(ctx), err)
 }

@@ -31,6 +31,9 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 			return err
 		}
 	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a rewind took longer than a step
+		return nil
+	}
 	return s.receive(ctx, writer, partner)
 }
 

@@ -1,15 +1,22 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
+	"github.com/solevip/solevip/database/postgresql/internal/restored"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/proc"
 )
 
 // Contents implements [database.Inspector]. People keep tables in the database postgres, so it counts.
@@ -31,17 +38,6 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 	out := s.missingPrograms()
 	if !p.Data {
 		return out, nil
-	}
-	spaces, err := s.rowsIn(ctx, "postgres", "SELECT spcname FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global') ORDER BY 1")
-	if err != nil {
-		return out, err
-	}
-	for _, r := range spaces {
-		out = append(out, database.Problem{
-			Code:   problem.CannotCopy,
-			Text:   "no other node can get a copy while this server has the tablespace " + r["spcname"],
-			Remedy: "move its tables to pg_default, and drop it",
-		})
 	}
 	names, first, err := s.unlogged(ctx)
 	if len(names) > 5 {
@@ -97,4 +93,136 @@ func (s *Server) needed() []setup.Program {
 		{Path: filepath.Join(dir, "pg_basebackup"), Packages: "postgresql-server (postgresql-client-VERSION on Debian)", Without: "no copy can be sent"},
 		{Path: "tar", Packages: "tar", Without: "no copy can be received", Receives: true},
 	}
+}
+
+// header says how large the server's data are, and where.
+func (c *session) header(ctx context.Context) (h basebackup.Header, err error) {
+	all, err := c.all(ctx, `SELECT current_setting('server_version_num')::int / 10000 AS version, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes;
+		SELECT oid, spcname, pg_tablespace_location(oid) AS dir, pg_tablespace_size(oid) AS bytes FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')`)
+	if err != nil {
+		return h, err
+	}
+	h.Version, h.Spaces = all[0][0]["version"], spacesIn(all[1])
+	h.Bytes, _ = strconv.ParseUint(all[0][0]["bytes"], 10, 64)
+	return h, nil
+}
+
+func spacesIn(rows []row) (all []local.Space) {
+	for _, r := range rows {
+		bytes, _ := strconv.ParseUint(r["bytes"], 10, 64)
+		all = append(all, local.Space{ID: r["oid"], Name: r["spcname"], Dir: r["dir"], Bytes: bytes})
+	}
+	return all
+}
+
+// spaceRecords lists the records about tablespaces that a stopped standby has yet to apply.
+func (s *Server) spaceRecords(ctx context.Context) string {
+	c, err := s.control(ctx)
+	if err != nil || c.primary {
+		return ""
+	}
+	later, _, _ := s.laterTimelines(c)
+	var out strings.Builder
+	for _, id := range append([]timeline{c.timeline()}, later...) {
+		from := max(c.checkpoint.end-1, c.minimum.end)
+		if h, err := s.history(id); err == nil {
+			from = max(from, h[len(h)-1].begin)
+		}
+		text, _ := s.output(ctx, "pg_waldump", "--rmgr=Tablespace", "--path="+s.walFile(""), fmt.Sprintf("--timeline=%d", id), "--start="+from.String())
+		out.WriteString(text) // it always fails, at the end of the log
+	}
+	return out.String()
+}
+
+// lineage is what a backup must fit, as the writer describes it.
+type lineage struct {
+	basebackup.Header
+	System   uint64
+	Timeline timeline
+	History  string
+	Segment  lsn    // the size of a file of the log
+	Oldest   string // the number of the oldest such file that the writer has
+	// Password lets a backup stream before it is consistent. Only members ask, and they get copies, too.
+	Password string
+}
+
+var _ database.Restorer = (*Server)(nil)
+
+// Describe implements [database.Restorer].
+func (s *Server) Describe(ctx context.Context) (any, error) {
+	c, err := s.connect(ctx, "postgres")
+	if err != nil {
+		return nil, err
+	}
+	defer c.drop()
+	r, err := c.row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS history,
+		(SELECT system_identifier FROM pg_control_system()) AS system, (SELECT bytes_per_wal_segment FROM pg_control_init()) AS segment,
+		(SELECT min(right(name, 16) COLLATE "C") FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$') AS oldest
+		FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) AS id`)
+	if err != nil {
+		return nil, err
+	}
+	system, err1 := strconv.ParseInt(r["system"], 10, 64)
+	segment, err2 := strconv.ParseUint(r["segment"], 10, 64)
+	h, err3 := c.header(ctx)
+	password, err4 := c.password(ctx)
+	return lineage{h, uint64(system), timelineOf(r["id"]), r["history"], lsn(segment), r["oldest"], password}, cmp.Or(err1, err2, err3, err4)
+}
+
+// admits fails unless a backup begins on the writer's way. The replay of the log proves the rest.
+func (o lineage) admits(b restored.Backup) error {
+	h, err := parseHistory(o.Timeline, o.History)
+	begin, unlabelled := parseLSN(b.Checkpoint)
+	switch {
+	case b.System != o.System:
+		return database.ErrOtherDatabase
+	case err == nil && unlabelled == nil && !h.reaches(timeline(b.Timeline), begin+1):
+		return database.ErrNoAncestor
+	}
+	return err
+}
+
+// lackingTime is how long a recovery waits for one file before solevip looks for that.
+const lackingTime = 3 * time.Second
+
+// watchAge returns a sign of life for a backup's recovery. That fails the recovery when it waits for
+// a file which the writer and the archive both lack: the server would wait for ever.
+func (s *Server) watchAge(ctx context.Context, b database.Backup, command string, fail func(error)) func() uint64 {
+	var number string
+	var since time.Time
+	return func() uint64 {
+		var o lineage
+		if now := restored.WaitsFor(s.processes()); now != number || now == "" {
+			number, since = now, time.Now()
+		} else if time.Since(since) > lackingTime && b.Describe(ctx, &o) == nil && number < o.Oldest {
+			if name := o.fileOf(number); !s.archiveHas(ctx, command, name) && restored.WaitsFor(s.processes()) == number {
+				fail(fmt.Errorf("%w: the writer no longer has the log file %s, and no restore_command finds it", database.ErrTooOld, name))
+			}
+			since = time.Now()
+		}
+		return s.diskWork()
+	}
+}
+
+// fileOf is the name that the file with a number has in the writer's log.
+func (o lineage) fileOf(number string) string {
+	n, _ := strconv.ParseUint(number, 16, 64)
+	h, err := parseHistory(o.Timeline, o.History)
+	if err != nil {
+		return o.Timeline.String() + number
+	}
+	return logs{segment: o.Segment}.name(h, lsn(n>>32<<32)+lsn(uint32(n))*o.Segment)
+}
+
+// archiveHas runs a restore_command without the server, which may not answer yet.
+func (s *Server) archiveHas(ctx context.Context, command, name string) bool {
+	const to = "pg_wal/solevip-probed"
+	command = strings.NewReplacer("%%", "%", "%f", name, "%p", to, "%r", strings.Repeat("0", 24)).Replace(command)
+	const script = `cd "$0" && sh -c "$1"; test -s ` + to + ` && rm ` + to
+	env := proc.Env()
+	if u, err := user.Lookup(s.ownerName); err == nil {
+		env = append(env, "HOME="+u.HomeDir)
+	}
+	r, err := proc.Run(ctx, proc.Command{Path: "/bin/sh", Args: []string{"-c", script, s.o.Data, command}, Env: env, User: s.owner, Quiet: true})
+	return err != nil || r.Code == 0
 }

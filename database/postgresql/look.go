@@ -89,6 +89,9 @@ func (s *Server) Look(ctx context.Context) database.State {
 	if !state.Up && (lowering || s.lowering.Load()) {
 		state = s.lookWhileLowering()
 	}
+	if !state.Up {
+		state.Problems = s.spaces.Explain(s.exchange(), state.Problems)
+	}
 	state.FullDisk = local.FullDisk(s.directories())
 	state.Copy = local.CopyID(s.file(controlFile)) // the server and pg_rewind write it in place
 	return state

@@ -74,6 +74,7 @@ func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, e
 // Open implements [database.Server]. A promotion can't be taken back: the server opens when it is
 // ready, even if nobody waits for it any more. So a server that doesn't open in time is killed.
 func (s *Server) Open(ctx context.Context, wait bool) error {
+	s.exchange().ShareLostAndFound() // the former writer's rewind reads these directories
 	c, err := s.session(ctx)
 	if err != nil {
 		return err

@@ -40,6 +40,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -96,6 +97,9 @@ type Server struct {
 	endsAtCrash atomic.Pointer[postmaster.Life] // as last seen; nil without restart_after_crash off
 
 	programDirs sync.Map // by major version: see [Server.programs]
+
+	onTrial atomic.Bool // see [local.Exchange.OnTrial]
+	spaces  tablespace.Watch
 
 	releasing releasing
 	backlog   backlog.Watch

@@ -97,7 +97,9 @@ func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.
 }
 
 // directories are those in which the server writes. The log's may be a link to another disk.
-func (s *Server) directories() []string { return []string{s.o.Data, s.file("pg_wal")} }
+func (s *Server) directories() []string {
+	return append([]string{s.o.Data, s.file("pg_wal")}, s.exchange().SpaceDirs()...)
+}
 
 // TestDisks implements [database.DiskTester].
 func (s *Server) TestDisks(ctx context.Context) error { return local.TestDisks(ctx, s.directories()) }

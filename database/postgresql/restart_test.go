@@ -25,7 +25,7 @@ func TestSetupRestart(t *testing.T) {
 		t.Errorf("contents: %v, %v", contents, err)
 	}
 	a.do("CREATE TABLESPACE fast LOCATION " + quote(a.dir+"/run"))
-	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || !strings.Contains(text(database.State{Problems: cautions}), "tablespace fast") {
+	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || len(cautions) != 1 || strings.Contains(text(database.State{Problems: cautions}), "tablespace") {
 		t.Errorf("cautions: %v, %v", cautions, err)
 	}
 	if steps, err := a.Setup(a.ctx(), database.Plan{Managed: true, Replaced: true}); err != nil || len(steps) != 1 {

@@ -1,24 +1,22 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
-	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/proc"
 )
-
-// rewindTime bounds a rewind. It isn't given up sooner, whoever waits: half of one ruins the data.
-const rewindTime = time.Hour
 
 // own are files in the data directory that aren't part of the data. pg_rewind and pg_basebackup
 // bring the writer's.
@@ -42,7 +40,7 @@ func (s *Server) ruined() bool {
 // them.
 func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	s, c, there := l.s, l.here, l.there
-	if err := s.exchange().MoveKeptOut(); err != nil { // pg_rewind deletes what the writer lacks
+	if err := l.mayRewind(ctx); err != nil {
 		return err
 	}
 	password, err := c.password(ctx)
@@ -70,17 +68,17 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 		return err
 	}
 	command := s.program("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+via.Source())...)
-	try := command
-	try.Args = append([]string{"--dry-run"}, command.Args...)
-	if err := l.rehearse(ctx, try, password); err != nil { // the data are as they were
-		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), s.Start(ctx, database.Writer))
+	ctx, end := withoutDeadline(ctx)
+	defer end()
+	if err := l.rehearse(ctx, command, password); err != nil { // the data are as they were
+		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), s.bringBack(), s.Start(ctx, database.Writer))
 	}
 	if err := s.putAside(); err != nil {
 		return errors.Join(err, s.bringBack(), s.Start(ctx, database.Writer))
 	}
-	long, cancel := context.WithTimeout(context.WithoutCancel(ctx), rewindTime)
+	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // whoever waits: half of a rewind ruins the data
 	defer cancel()
-	if err := rewound(long, command, password); err != nil {
+	if err := rewound(long, command, password, "--progress"); err != nil {
 		return fmt.Errorf("%w: %w", errRuined, err)
 	}
 	if c, err := s.control(long); err == nil && !c.restoring { // it saw no difference, and changed nothing
@@ -103,15 +101,26 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	if err := there.do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
 		s.o.Log.Debug("no commit on the writer after the rewind", "err", err)
 	}
-	return s.Start(ctx, database.Replica)
+	return s.recover(ctx)
+}
+
+// mayRewind removes what pg_rewind would fail at half-way, or delete because the writer lacks it.
+func (l logs) mayRewind(ctx context.Context) error {
+	swap := l.s.exchange()
+	if swap.OnTrial { // the old data are still inside
+		return &database.Extra{Positions: l.end.String(), Detail: "the backup has left the writer's timeline"}
+	}
+	rows, err := l.there.rows(ctx, "SELECT oid, spcname, pg_tablespace_location(oid) AS dir FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')")
+	swap.ShareLostAndFound()
+	return cmp.Or(err, tablespace.Lacking(swap, spacesIn(rows)), swap.MoveKeptOut())
 }
 
 // rehearse makes sure that pg_rewind can do its work on the stopped server. That program goes by the
 // timeline of the last checkpoint. It does nothing if the writer's has the same number, and before
 // version 16 it misreads a server that has left that timeline. A new timeline mends both.
-func (l logs) rehearse(ctx context.Context, dryRun proc.Command, password string) error {
-	ctx, cancel := withoutDeadline(ctx)
-	defer cancel()
+func (l logs) rehearse(ctx context.Context, command proc.Command, password string) error {
+	gauge.Work(ctx, "the server prepares a rewind")
+	defer gauge.Watch(ctx, l.s.diskWork)()
 	c, err := l.s.control(ctx)
 	if err != nil {
 		return err
@@ -122,7 +131,12 @@ func (l logs) rehearse(ctx context.Context, dryRun proc.Command, password string
 			return err
 		}
 	}
-	return rewound(ctx, dryRun, password)
+	if len(l.s.exchange().OwnLinks()) > 0 { // it fails at them, too
+		if err := l.s.putAside(); err != nil {
+			return err
+		}
+	}
+	return rewound(ctx, command, password, "--dry-run")
 }
 
 // beginTimeline ends a stopped standby's recovery in single-user mode, which no client can reach.
@@ -168,7 +182,23 @@ func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
 	return nil, err
 }
 
-func rewound(ctx context.Context, command proc.Command, password string) error {
+// copiedLine is pg_rewind's report of progress.
+var copiedLine = regexp.MustCompile(`(\d+)/(\d+) kB \(\d+%\) copied`)
+
+func rewound(ctx context.Context, command proc.Command, password, option string) error {
+	gauge.Work(ctx, "pg_rewind compares the data with the writer's")
+	copies := false
+	command.Args = append([]string{option}, command.Args...)
+	command.Tee = &tool.Lines{Each: func(line string) {
+		if m := copiedLine.FindStringSubmatch(line); m != nil {
+			done, _ := strconv.ParseUint(m[1], 10, 64)
+			if total, _ := strconv.ParseUint(m[2], 10, 64); !copies {
+				gauge.Count(ctx, "pg_rewind copies from the writer", total<<10)
+			}
+			copies = true
+			gauge.Reach(ctx, done<<10)
+		}
+	}}
 	if err := tool.Run(ctx, command, rewindsOwn, password); err != nil {
 		return fmt.Errorf("pg_rewind: %w", err)
 	}
@@ -178,52 +208,32 @@ func rewound(ctx context.Context, command proc.Command, password string) error {
 // rewindsOwn matches pg_rewind's own messages. The server that it starts writes its log between them.
 var rewindsOwn = regexp.MustCompile(`^pg_rewind: `)
 
-// putAside copies the server's own files to where a rewind doesn't reach.
+// putAside copies the server's own files to where a rewind doesn't reach. Files take the place of
+// links meanwhile: pg_rewind refuses a link where the writer has a file.
 func (s *Server) putAside() error {
-	if err := os.Mkdir(s.aside(), 0o700); err != nil {
+	if s.ruined() {
+		return nil
+	}
+	if err := s.exchange().SaveOwn(s.aside()); err != nil {
 		return err
 	}
-	return copyFiles(s.o.Data, s.aside())
+	owner := local.OwnerOf(s.o.Data)
+	for _, link := range s.exchange().OwnLinks() {
+		text, _ := owner.ReadFile(link) // the server can't use one that leads nowhere
+		if err := owner.WriteFile(link, text); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// bringBack ends a rewind.
+// bringBack ends a rewind, if one has begun.
 func (s *Server) bringBack() error {
-	if err := copyFiles(s.aside(), s.o.Data); err != nil {
-		return err
+	if !s.ruined() {
+		return nil
 	}
-	for _, pattern := range own {
-		files, _ := filepath.Glob(s.file(pattern))
-		for _, file := range files {
-			if err := local.ChownLike(file, s.o.Data); err != nil {
-				return err
-			}
-		}
+	if err := s.exchange().RestoreOwn(s.aside()); err != nil {
+		return err
 	}
 	return os.RemoveAll(s.aside())
-}
-
-func copyFiles(from, to string) error {
-	for _, pattern := range own {
-		files, _ := filepath.Glob(filepath.Join(from, pattern))
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err == nil {
-				err = writeSynced(filepath.Join(to, filepath.Base(file)), text)
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return durable.SyncDir(to)
-}
-
-// writeSynced writes a file in place, so that a link stays one.
-func writeSynced(path string, text []byte) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(text)
-	return errors.Join(err, file.Sync(), file.Close())
 }

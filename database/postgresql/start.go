@@ -85,6 +85,10 @@ func (s *Server) prepare(ctx context.Context, role database.Role) error {
 	if err := s.write(standbyFile, ""); err != nil {
 		return err
 	}
+	s.exchange().ShareLostAndFound()
+	if role == database.Replica {
+		s.spaces.Starting(ctx, s.exchange(), s.spaceRecords)
+	}
 	if role == database.Writer { // it has everything, and nobody to get it from
 		return s.configure(setting{"primary_conninfo", ""})
 	}

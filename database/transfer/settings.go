@@ -45,6 +45,11 @@ func (s *Service) GetContents(ctx context.Context, node, group string, into any)
 	return s.ask(ctx, node, "contents", group, into)
 }
 
+// GetOrigin asks the writer what a backup of a group's data must fit, and decodes that into a value.
+func (s *Service) GetOrigin(ctx context.Context, node, group string, into any) error {
+	return s.ask(ctx, node, "origin", group, into)
+}
+
 func (s *Service) ask(ctx context.Context, node, what, group string, into any) error {
 	resp, err := s.request(ctx, node, what, "/v1/"+what+"/"+url.PathEscape(group))
 	if err != nil {

@@ -34,7 +34,9 @@ type Options struct {
 	Settings func(ctx context.Context, group string) (any, error)
 	// Contents returns the list of its databases likewise. It may be nil.
 	Contents func(ctx context.Context, group string) (any, error)
-	Log      *slog.Logger
+	// Origin returns likewise what a backup must fit. It may be nil.
+	Origin func(ctx context.Context, group string) (any, error)
+	Log    *slog.Logger
 }
 
 // Service gives and gets copies.
@@ -53,6 +55,7 @@ func New(o Options) *Service {
 	mux.HandleFunc("GET /v1/copy/{group}", s.give)
 	mux.HandleFunc("GET /v1/settings/{group}", s.answer("settings", o.Settings))
 	mux.HandleFunc("GET /v1/contents/{group}", s.answer("contents", o.Contents))
+	mux.HandleFunc("GET /v1/origin/{group}", s.answer("origin", o.Origin))
 	// What is wrong with a connection is told to whoever asked, and a stranger's attempt is no news.
 	s.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
 	limit.Handshakes(s.server)

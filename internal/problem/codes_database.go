@@ -49,6 +49,7 @@ const (
 	DatabaseUnit           Code = "database-unit"
 	DatabaseProgramMissing Code = "database-program-missing"
 	CannotCopy             Code = "database-cannot-copy"
+	TablespaceMissing      Code = "database-tablespace-missing"
 	BadServerFile          Code = "database-bad-server-file"
 	SettingsDiffer         Code = "database-settings-differ"
 	RestartPending         Code = "database-restart-pending"

@@ -104,6 +104,7 @@ groups:
       socket: /run/mysqld/orders.sock
       data: /srv/orders
       unit: mariadb@orders.service
+      rebuild_command: {path: /etc/solevip/promote.sh, args: [orders], user: mysql}
       username: solevip
       password_file: /etc/solevip/db1.pass
     hooks:

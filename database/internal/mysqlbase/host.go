@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/database/local"
@@ -57,6 +58,9 @@ type Host struct {
 	remotes remotes
 	meter   meter
 	stalls  stalls
+
+	onTrial  atomic.Bool // see [local.Exchange.OnTrial]
+	unmarked atomic.Bool // a gap is not recorded yet
 
 	mu             sync.Mutex
 	process        local.Process            // the server, as it answered last

@@ -6,19 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/local"
 )
 
-// Replace does the work of [database.Server.Replace]. Receive creates a directory with the new data.
-// The old data are kept, unless needless then reports that they have no commit which would be lost.
-func (h *Host) Replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive func(dir string) error) error {
+// Replace does the work of [database.Server.Replace]. Receive prepares and fills the folder for the new
+// data. The old data are kept, unless needless then reports that they have no commit which would be lost.
+func (h *Host) Replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive func() error) error {
+	return h.replace(ctx, server, swap, needless, receive, nil)
+}
+
+// replace has the new data on trial if there is one. It takes the place of the start.
+func (h *Host) replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive, trial func() error) error {
 	if h.Find() != (local.Process{}) && database.AwaitAnswer(ctx, server).Writable {
 		return errors.New("this server takes writes; its data aren't replaced")
 	}
@@ -28,14 +33,16 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 	if err := swap.Begin(); err != nil {
 		return err
 	}
-	if err := receive(swap.Fresh()); err != nil {
+	if err := receive(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
+	gauge.Wait(ctx, "the copy is written to the disk")
 	if err := swap.Adopt(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
+	gauge.Wait(ctx, "the server stops, and the copy takes the place of its data")
 	keep := !needless(ctx)
 	if h.Find() != (local.Process{}) {
 		if err := h.Stop(ctx); err != nil {
@@ -45,39 +52,75 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 	if err := h.Unit().ForgetStop(); err != nil { // the order for a copy starts a stopped server
 		return errors.Join(err, swap.Discard())
 	}
-	var logs string
-	if keep {
+	var logs keptLogs
+	if keep || trial != nil {
 		var err error
 		if logs, err = keepOld(swap); err != nil {
 			return errors.Join(fmt.Errorf("keep the old data: %w", err), swap.Discard())
 		}
 	}
 	if err := swap.Do(); err != nil {
-		return errors.Join(err, swap.Undo(), os.RemoveAll(logs))
+		return errors.Join(err, swap.Undo(), logs.restore(swap))
 	}
-	if err := server.Start(ctx, database.Replica); err != nil {
-		// The time may be up, and the old data must come back all the same.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
-		defer cancel()
-		back := errors.Join(h.Kill(ctx), swap.Undo())
-		if back == nil {
-			back = server.Start(ctx, database.Writer)
+	gauge.Work(ctx, "the server recovers with the copy")
+	defer gauge.Watch(ctx, func() uint64 { return gauge.DiskWork(h.Find().ID) })()
+	if trial == nil {
+		if err := server.Start(ctx, database.Replica); err != nil {
+			return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), h.takeBack(ctx, server, swap, logs))
 		}
-		return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), back)
+		return nil
+	}
+	if err := trial(); err != nil {
+		return errors.Join(err, h.takeBack(ctx, server, swap, logs))
+	}
+	if !keep {
+		return swap.KeepNothing(logs.folder)
 	}
 	return nil
 }
 
-// keepOld has an exchange keep the old data, and returns the folder with their logs, if any.
-func keepOld(swap local.Exchange) (string, error) {
-	logs, err := logfile.Index(swap.Index, swap.Data)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
+// takeBack brings the old data back, also when the time is up. The keeper waits for a start that
+// takes longer.
+func (h *Host) takeBack(ctx context.Context, server database.Server, swap local.Exchange, logs keptLogs) error {
+	gauge.Wait(ctx, "the old data come back")
+	within := func(step func(context.Context) error) error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+		defer cancel()
+		return step(ctx)
+	}
+	if h.o.Control == "" { // systemd would start a killed server again, with half of each data
+		_ = within(h.Stop)
+	}
+	if err := within(h.Kill); err != nil {
+		return err
+	}
+	if err := swap.Undo(); err != nil {
+		return err
+	}
+	return cmp.Or(logs.restore(swap), within(func(ctx context.Context) error { return server.Start(ctx, database.Writer) }))
+}
+
+// keptLogs are the binary logs of the old data, and the folder that has those from outside them, if any.
+type keptLogs struct {
+	paths  []string
+	folder string
+}
+
+// keepOld has an exchange keep the old data with their logs.
+func keepOld(swap local.Exchange) (logs keptLogs, err error) {
+	if logs.paths, err = logfile.Index(swap.Index, swap.Data); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return logs, err
 	}
 	if err := swap.KeepOld(); err != nil {
-		return "", err
+		return logs, err
 	}
-	return swap.KeepLogs(logs)
+	logs.folder, err = swap.KeepLogs(logs.paths)
+	return logs, err
+}
+
+func (l keptLogs) restore(swap local.Exchange) error {
+	others, _ := logfile.Index(swap.Index, swap.Data)
+	return swap.RestoreLogs(l.folder, l.paths, others)
 }
 
 // IsEmpty reports whether the server says that it has no database of users. Positions would prove

@@ -40,6 +40,8 @@ type Init struct {
 	Attach func(context.Context, api.DetachRequest) error
 	// Vouch is set where the operator wants this replica's data kept, in place of a copy.
 	Vouch func(context.Context, api.VouchRequest) error
+	// Backup is the rebuild_command that brings the data; "" for a copy from the writer.
+	Backup string
 	// ContentsOf asks another node for its databases. It may be nil.
 	ContentsOf func(ctx context.Context, node string) ([]database.Content, error)
 }

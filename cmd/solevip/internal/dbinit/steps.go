@@ -82,11 +82,15 @@ func unheld(g api.Group, self string) error {
 
 // replace is the step that has the daemon fetch a copy.
 func (i Init) replace(plan Plan) database.Step {
+	by := "a copy of those of " + plan.Writer
+	if i.Backup != "" {
+		by = fmt.Sprintf("the backup that %s restores, which then catches up with %s", i.Backup, plan.Writer)
+	}
 	return database.Step{
-		Text:   fmt.Sprintf("replace the data of this server by a copy of those of %s; unless it is empty, its old data are kept beside the data directory", plan.Writer),
+		Text:   fmt.Sprintf("replace the data of this server by %s; unless it is empty, its old data are kept beside the data directory", by),
 		Within: endless,
 		Do: func(ctx context.Context) error {
-			_, err := Rebuild(ctx, i.Daemon, api.RebuildRequest{Group: i.For.Group}, i.Runner.Talk)
+			_, err := Rebuild(ctx, i.Daemon, api.RebuildRequest{Group: i.For.Group, FromWriter: i.Backup == ""}, i.Runner.Talk)
 			return err
 		},
 	}

@@ -1,0 +1,188 @@
+package mysqlbase
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/backup"
+	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/local"
+)
+
+// Origin is what a backup must fit, as the writer describes it.
+type Origin struct {
+	Bytes uint64 // about how large the data are
+	// Has is what the writer's data hold, and Purged what its logs no longer have, in its words.
+	Has, Purged string
+	Gap         Gap
+}
+
+// Gap is the last one in the log that a server's data know of; zero if there was none.
+type Gap struct {
+	Name  string
+	Until uint64 // the last heartbeat that may be from within it
+}
+
+// gapTable has one row. It is never logged, so only copies and backups bring it.
+const gapTable = "solevip.gap"
+
+// MarkGap does the work of [database.GapMarker.MarkGap].
+func (h *Host) MarkGap(ctx context.Context, name string) error {
+	h.unmarked.Store(true)
+	beat, err := h.LastHeartbeat(ctx)
+	if err != nil {
+		return err
+	}
+	c, err := h.Session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.Unlogged(ctx); err != nil {
+		return err
+	}
+	write := func() error { return c.Exec(ctx, "REPLACE INTO "+gapTable+" VALUES (1, ?, ?)", name, beat.Number) }
+	if err = write(); Missing(err) {
+		err = cmp.Or(c.Do(ctx, createSchema, "CREATE TABLE IF NOT EXISTS "+gapTable+` (id TINYINT UNSIGNED PRIMARY KEY,
+			name VARCHAR(32) CHARACTER SET ascii NOT NULL, number BIGINT UNSIGNED NOT NULL) ENGINE = InnoDB`), write())
+	}
+	h.unmarked.Store(err != nil)
+	return err
+}
+
+func (h *Host) lastGap(ctx context.Context) (g Gap, err error) {
+	rows, err := h.rows(ctx, "SELECT name, number FROM "+gapTable)
+	if len(rows) == 0 {
+		if Missing(err) {
+			err = nil
+		}
+		return g, err
+	}
+	g.Name = rows[0]["name"]
+	g.Until, err = strconv.ParseUint(rows[0]["number"], 10, 64)
+	return g, err
+}
+
+// Describe does the work of [database.Restorer.Describe].
+func (h *Host) Describe(ctx context.Context, has, purged string) (o Origin, err error) {
+	if h.unmarked.Load() {
+		return o, errors.New("its log has left writes out, and its data don't record that yet")
+	}
+	o.Gap, err = h.lastGap(ctx)
+	o.Bytes, o.Has, o.Purged = SizeOf(h.o.Data), has, purged
+	return o, err
+}
+
+// OnTrial reports whether the server runs with a backup that isn't proved yet.
+func (h *Host) OnTrial() bool { return h.onTrial.Load() }
+
+// Restoring is what differs between the two servers in a restore.
+type Restoring struct {
+	// Ready makes a data directory of what the command left, without the identity of its source.
+	Ready func(context.Context, Origin) error
+	// Compare fails unless the writer's log goes on from the running server's data.
+	Compare func(context.Context, Origin) error
+}
+
+// Restore does the work of [database.Restorer.Restore].
+func (h *Host) Restore(ctx context.Context, server database.Server, swap local.Exchange, b database.Backup, r Restoring) error {
+	receive := func() error {
+		var o Origin
+		if err := b.Describe(ctx, &o); err != nil {
+			return err
+		}
+		if err := backup.Fill(ctx, b, swap, local.Layout{Bytes: o.Bytes}); err != nil {
+			return err
+		}
+		if err := b.Describe(ctx, &o); err != nil { // the old server runs on if the writer is gone by now
+			return err
+		}
+		return r.Ready(ctx, o)
+	}
+	err := h.replace(ctx, server, swap, h.IsEmpty, receive, func() error {
+		h.onTrial.Store(true)
+		defer h.onTrial.Store(false)
+		if err := h.startBackup(ctx, server); err != nil {
+			return err
+		}
+		if err := h.prove(ctx, b, r); err != nil {
+			return err
+		}
+		if err := b.CatchUp(ctx); err != nil {
+			var o Origin
+			if b.Describe(ctx, &o) == nil { // the writer may have purged logs meanwhile
+				return cmp.Or(r.Compare(ctx, o), err)
+			}
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	ctx, finished := local.Finishing(ctx)
+	defer finished()
+	return server.Start(ctx, database.Replica) // it runs already; this ends the exchange
+}
+
+// Numbers of the errors with which a server refuses an account.
+const errDenied, errDeniedWithoutPassword = 1045, 1698
+
+// startBackup doesn't wait for a server that refuses solevip's account.
+func (h *Host) startBackup(ctx context.Context, server database.Server) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer gauge.Watch(ctx, func() uint64 {
+		brief, end := Soon(ctx, time.Second)
+		defer end()
+		if _, err := h.rows(brief, "SELECT 1"); Is(err, errDenied) || Is(err, errDeniedWithoutPassword) {
+			cancel(fmt.Errorf("%w, or has an earlier password: it refuses the account %s", database.ErrOtherDatabase, h.o.User))
+		}
+		return 0
+	})()
+	if err := server.Start(ctx, database.Replica); err != nil {
+		return cmp.Or(context.Cause(ctx), fmt.Errorf("the server doesn't start with the backup: %w", err))
+	}
+	return nil
+}
+
+// prove fails unless the running server has an earlier state of the writer's data, from which the
+// writer's log leads to the present. The server doesn't follow yet.
+func (h *Host) prove(ctx context.Context, b database.Backup, r Restoring) error {
+	if err := b.Identify(ctx); err != nil {
+		return err
+	}
+	var o Origin
+	beat, err1 := h.LastHeartbeat(ctx)
+	gap, err2 := h.lastGap(ctx)
+	if err := cmp.Or(err1, err2, b.Describe(ctx, &o)); err != nil {
+		return err
+	}
+	if gap.Name != o.Gap.Name || beat.Number <= o.Gap.Until {
+		return fmt.Errorf("%w: it is from before a gap in the writer's log, an accept-loss or a detach, so it may lack writes", database.ErrTooOld)
+	}
+	return r.Compare(ctx, o)
+}
+
+// ErrPurged is the reason for a backup that needs logs which the writer has deleted.
+var ErrPurged = fmt.Errorf("%w: the writer has purged binary logs that it needs", database.ErrTooOld)
+
+// Unprepared reports whether a directory is a backup whose tool has yet to apply its log.
+func Unprepared(dir *os.Root) bool {
+	names, _ := fs.Glob(dir.FS(), "*backup_checkpoints")
+	return slices.ContainsFunc(names, func(name string) bool {
+		text, _ := dir.ReadFile(name)
+		return unprepared.Match(text)
+	})
+}
+
+var unprepared = regexp.MustCompile(`(?m)^backup_type = (full-backuped|incremental)`)

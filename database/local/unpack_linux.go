@@ -1,0 +1,43 @@
+package local
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/solevip/solevip/proc"
+)
+
+// Unpack runs a program that reads a stream to its end, as the owner of the data.
+func (e Exchange) Unpack(ctx context.Context, from io.Reader, program string, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, args...)
+	user, group, err := Owner(e.Data)
+	if err != nil {
+		return err
+	}
+	if user != os.Geteuid() {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(user), Gid: uint32(group)}}
+		for _, id := range groupsOf(user) {
+			cmd.SysProcAttr.Credential.Groups = append(cmd.SysProcAttr.Credential.Groups, uint32(id))
+		}
+	}
+	in := &Unframed{From: from}
+	cmd.Dir, cmd.Env, cmd.Stdin, cmd.WaitDelay = "/", proc.Env(), in, time.Second
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		_, err = io.Copy(io.Discard, in) // what comes after the archive's end
+	}
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("receive the copy: %w", context.Cause(ctx))
+	case in.Err != nil && in.Err != io.EOF:
+		return fmt.Errorf("the copy broke off: %w", in.Err)
+	case err != nil:
+		return fmt.Errorf("unpack the copy: %w: %s", err, proc.Result{Output: out}.LastLine())
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package mariadb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/backup"
+	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+var (
+	_ database.Restorer  = (*Server)(nil)
+	_ database.GapMarker = (*Server)(nil)
+)
+
+// MarkGap implements [database.GapMarker].
+func (s *Server) MarkGap(ctx context.Context, name string) error { return s.host.MarkGap(ctx, name) }
+
+// Describe implements [database.Restorer].
+func (s *Server) Describe(ctx context.Context) (any, error) {
+	s.admitMembers(ctx)
+	c, err := s.session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	row, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
+	if err != nil {
+		return nil, err
+	}
+	logs, err := logfile.Index(row["logs"], s.o.Data)
+	if len(logs) == 0 {
+		return nil, cmp.Or(err, errors.New("it has no binary log"))
+	}
+	oldest, err := c.Row(ctx, "SELECT BINLOG_GTID_POS(?, 4) AS at", filepath.Base(logs[0]))
+	if err != nil {
+		return nil, err
+	}
+	return s.host.Describe(ctx, row["state"], oldest["at"])
+}
+
+// Restore implements [database.Restorer].
+func (s *Server) Restore(ctx context.Context, b database.Backup) error {
+	swap := s.beginExchange(ctx)
+	ready := func(ctx context.Context, o mysqlbase.Origin) error {
+		return swap.InFresh(func(dir *os.Root) error {
+			if err := backup.Need(dir, "mysql", "MariaDB"); err != nil {
+				return err
+			}
+			if mysqlbase.Unprepared(dir) {
+				if err := prepare(ctx, swap); err != nil {
+					return err
+				}
+			}
+			return cmp.Or(backup.Remove(dir, "*master*.info", "relay-log*.info", "*.pid"), dropLinks(dir), noteOrigin(dir, o.Has))
+		})
+	}
+	return s.host.Restore(ctx, s, swap, b, mysqlbase.Restoring{Ready: ready, Compare: s.compareBackup})
+}
+
+// compareBackup can't see a transaction that the writer lacks while it has later ones of the same
+// server. The writer's log has a hole there, so it refuses to send from that place.
+func (s *Server) compareBackup(ctx context.Context, o mysqlbase.Origin) error {
+	c, err := s.session(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	f, err := c.facts(ctx)
+	at, err1 := parsePosition(f.set["gtid_slave_pos"])
+	has, err2 := parsePosition(o.Has)
+	purged, err3 := parsePosition(o.Purged)
+	switch err := cmp.Or(err, err1, err2, err3); {
+	case err != nil:
+		return err
+	case !at.reaches(purged):
+		return mysqlbase.ErrPurged
+	case len(at.beyond(has)) > 0 || f.replica["last_io_errno"] == "1236":
+		return database.ErrNoAncestor
+	}
+	return nil
+}

@@ -1,0 +1,174 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database/internal/gauge"
+)
+
+// Restorer is a [Server] that takes new data from the operator's backup tool.
+type Restorer interface {
+	// Describe says, on the writer, what a backup must fit. The other node gets it as JSON.
+	Describe(ctx context.Context) (any, error)
+	// Restore is [Server.Replace] with a backup. The old data also come back unless
+	// [Backup.Identify] and [Backup.CatchUp] succeed with the new ones.
+	Restore(ctx context.Context, b Backup) error
+}
+
+// RestoreCommand is the operator's program that fills a directory with a backup.
+type RestoreCommand struct {
+	Path string // "" if there is none
+	Args []string
+	User string // "" is the owner of the data
+}
+
+// Backup is what a [Restorer] needs to get a backup, and to prove it.
+type Backup struct {
+	Command RestoreCommand
+	Env     []string // for the command, as NAME=value
+	Writer  Peer
+	// Describe decodes what [Restorer.Describe] says on the writer now.
+	Describe func(ctx context.Context, into any) error
+	// Identify fails unless the server has the writer's database. CatchUp has it follow, and returns
+	// when it has the heartbeat that was the newest at the call.
+	Identify, CatchUp func(context.Context) error
+}
+
+// Reasons for which a backup is refused.
+var (
+	ErrOtherDatabase = errors.New("the backup is of another database than the writer's")
+	ErrNoAncestor    = errors.New("the backup has changes that the writer lacks: it is from an abandoned timeline")
+	ErrTooOld        = errors.New("the backup is too old to catch up")
+)
+
+// Restore replaces this node's data by a backup. The ledger trusts that only after it has followed the
+// writer's log to the present. Describe asks a node for [Restorer.Describe].
+func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ctx context.Context, node string, into any) error) error {
+	server, can := k.o.Server.(Restorer)
+	if !can || k.prover == nil {
+		return errors.ErrUnsupported
+	}
+	if !k.rebuilding.TryLock() {
+		return errRebuilding
+	}
+	defer k.rebuilding.Unlock()
+	began := k.stands()
+	writer, _ := began.member(began.Data.Writer)
+	return k.rebuild(ctx, &began, func(ctx context.Context) error {
+		if err := k.readyForBackup(ctx); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithCancelCause(ctx)
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		defer cancel(nil)
+		watching.Go(func() { cancel(k.whileWriter(ctx, writer.Node)) })
+		return server.Restore(ctx, Backup{
+			Command: c, Writer: writer.Peer,
+			Env:      []string{"SOLEVIP_GROUP=" + k.o.Group, "SOLEVIP_NODE=" + began.Self, "SOLEVIP_WRITER=" + writer.Node},
+			Describe: func(ctx context.Context, into any) error { return describe(ctx, writer.Node, into) },
+			Identify: func(ctx context.Context) error {
+				began = k.stands() // the server looks for earlier gaps after this, and the ledger refuses later ones
+				return cmp.Or(began.whyNoCopy(), k.identify(ctx, began))
+			},
+			CatchUp: func(ctx context.Context) error { return k.catchUp(ctx, writer.Peer) },
+		})
+	})
+}
+
+// readyForBackup makes sure that a backup can be proved, and that nobody trusts it before that.
+func (k *Keeper) readyForBackup(ctx context.Context) error {
+	switch g := k.stands(); {
+	case !g.KnowsCopies || g.Heartbeat.Number == 0:
+		return errors.New("the ledger has no heartbeat of the writer yet, so no backup can be compared with it")
+	case g.Data.CopyOf(g.Self) == arbiter.AnyCopy:
+		return k.o.Agree(ctx, k.trust(g, "", 0))
+	}
+	return nil
+}
+
+// whileWriter returns when another node writes, or this one is to: a take-over waits for no backup.
+func (k *Keeper) whileWriter(ctx context.Context, writer string) error {
+	for ctx.Err() == nil {
+		if g := k.stands(); g.Data.Writer != writer || g.Epoch != 0 || g.Data.IsDetached() {
+			return fmt.Errorf("%s is no longer the writer", writer)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(lookEvery / 10):
+		}
+	}
+	return nil
+}
+
+func (k *Keeper) identify(ctx context.Context, g Standing) error {
+	switch row, err := k.prover.LastHeartbeat(ctx); {
+	case err != nil:
+		return fmt.Errorf("the backup's heartbeat: %w", err)
+	case row.Data == "":
+		return fmt.Errorf("%w, or from before db init: it has no heartbeat", ErrOtherDatabase)
+	case row.Data != g.Heartbeat.Data:
+		return ErrOtherDatabase
+	}
+	return nil
+}
+
+const (
+	// standstill is how long a backup may stand before it is told again to follow.
+	standstill = 3 * time.Second
+	// followTries is how often that may fail in a row.
+	followTries = 3
+)
+
+// catchUp leaves a server alone while it advances by itself, as from an archive. Only Follow compares
+// it with the writer, so that must succeed once.
+func (k *Keeper) catchUp(ctx context.Context, writer Peer) error {
+	first, _ := k.prover.LastHeartbeat(ctx)
+	goal := k.stands().Heartbeat
+	gauge.Steps(ctx, "the backup catches up with "+writer.Node, goal.Number-min(first.Number, goal.Number))
+	var position string
+	var failures int
+	for moved := k.o.Clock(); ; {
+		s := k.look(ctx)
+		row, _ := k.prover.LastHeartbeat(ctx)
+		gauge.Reach(ctx, row.Number-min(first.Number, row.Number))
+		if s.Up && s.Position != position {
+			position, moved, failures = s.Position, k.o.Clock(), 0
+			gauge.Alive(ctx)
+		}
+		arrived := s.Connected && s.Source == writer.Address && row.Data == goal.Data && row.Number >= goal.Number
+		if arrived || s.Up && !s.Source.IsValid() || k.o.Clock()-moved >= standstill {
+			err := k.followOnce(ctx, writer)
+			if _, extra := errors.AsType[*Extra](err); extra {
+				return ErrNoAncestor
+			} else if err == nil && arrived {
+				return nil
+			} else if err == nil && s.Source.IsValid() && !s.Applying {
+				err = errors.New(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), "it doesn't apply the writer's log"))
+			}
+			if moved = k.o.Clock(); err == nil {
+				failures = 0
+			} else if failures++; failures >= followTries || errors.Is(err, ErrTooOld) {
+				return fmt.Errorf("the backup can't follow %s: %w", writer.Node, err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(lookEvery / 2):
+		}
+	}
+}
+
+// followOnce has the server follow without acknowledging: nobody may take it for the partner yet.
+func (k *Keeper) followOnce(ctx context.Context, writer Peer) error {
+	ctx, cancel := gauge.Limit(ctx, stepWithin)
+	defer cancel()
+	return k.o.Server.Follow(ctx, writer, false)
+}
