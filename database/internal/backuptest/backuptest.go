@@ -1,0 +1,64 @@
+// Package backuptest lets the tests of each kind of server restore a backup through a real keeper. It
+// stands in for the ledger and for the way to the writer, and starts no server.
+package backuptest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/database"
+)
+
+// Server is one that has heartbeats and takes backups.
+type Server interface {
+	database.Server
+	database.Prover
+	database.Restorer
+}
+
+// Pair is a writer, and the server that gets the backups.
+type Pair struct {
+	T          *testing.T
+	Ctx        func() context.Context
+	Writer, To Server
+	At         database.Peer // the writer's
+	beats      uint64
+}
+
+// Beat commits the writer's next heartbeat.
+func (p *Pair) Beat() {
+	p.T.Helper()
+	p.beats++
+	if _, err := p.Writer.CommitHeartbeat(p.Ctx(), database.Heartbeat{Data: "D", Number: p.beats}); err != nil {
+		p.T.Fatal(err)
+	}
+}
+
+// Restore runs a script as rebuild_command. It fails the test unless the error is the wanted one, and
+// the backup is trusted only without one.
+func (p *Pair) Restore(script string, want error) {
+	p.T.Helper()
+	p.Beat()
+	trusted, began := false, time.Now()
+	k := database.NewKeeper(database.Options{
+		Server: p.To, Clock: func() time.Duration { return time.Since(began) + time.Hour },
+		Agree: func(context.Context, arbiter.Command) error { trusted = true; return nil },
+	})
+	k.Tell(database.Standing{
+		Self: "self", Members: []database.Member{{Peer: p.At}}, KnowsCopies: true, Heartbeat: arbiter.Heartbeat{Data: "D", Number: p.beats},
+		Data: arbiter.Data{Writer: p.At.Node, Copies: p.At.Node + "=id"},
+	})
+	err := k.Restore(p.Ctx(), database.RestoreCommand{Path: "/bin/sh", Args: []string{"-ec", script}}, func(ctx context.Context, _ string, into any) error {
+		found, err := p.Writer.Describe(ctx)
+		text, _ := json.Marshal(found)
+		return cmp.Or(err, json.Unmarshal(text, into))
+	})
+	if p.T.Logf("%s: %v", script, err); !errors.Is(err, want) || trusted != (want == nil) {
+		p.T.Fatalf("want %v; trusted is %v", want, trusted)
+	}
+}

@@ -1,0 +1,62 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/backuptest"
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
+
+// backUp returns the script that restores a backup of this moment.
+func (n *node) backUp() string {
+	n.t.Helper()
+	if _, err := exec.LookPath("mariadb-backup"); err != nil {
+		n.t.Skip(err)
+	}
+	dir := n.t.TempDir()
+	out, err := exec.Command("mariadb-backup", "--no-defaults", "--backup", "--user=root", "--socket="+n.o.Socket, "--datadir="+n.o.Data, "--target-dir="+dir).CombinedOutput()
+	if err != nil {
+		n.t.Fatalf("%v: %s", err, out)
+	}
+	return "cp -r " + dir + `/. "$SOLEVIP_TARGET"`
+}
+
+func TestRestore(t *testing.T) {
+	a, b := newServers(t)
+	p := backuptest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
+	p.Beat()
+	old := a.backUp()
+	a.do("INSERT INTO shop.orders (id, who) VALUES (1, 'a')")
+	b.await("it has the row", func() bool { return b.get("SELECT count(*) FROM shop.orders") == "1" })
+	b.do("STOP SLAVE", "INSERT INTO shop.orders (id, who) VALUES (2, 'b')")
+	has := func(want string) {
+		t.Helper()
+		if got := b.get("SELECT GROUP_CONCAT(who ORDER BY id) FROM shop.orders"); got != want {
+			t.Fatalf("rows of %s, want %s", got, want)
+		}
+	}
+	p.Restore(b.backUp(), database.ErrNoAncestor)
+	has("a,b")
+	p.Restore(old, nil)
+	has("a")
+
+	a.do("SET sql_log_bin = 0", "INSERT INTO shop.orders (id, who) VALUES (3, 'unlogged')")
+	must(t, a.MarkGap(a.ctx(), "first"))
+	p.Restore(old, database.ErrTooOld)
+	recent := a.backUp()
+	p.Restore(recent, nil)
+	has("a,unlogged")
+	a.do("FLUSH BINARY LOGS")
+	a.await("the first log is purged", func() bool {
+		a.do("PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY")
+		_, err := os.Stat(a.o.Data + "/binlog.000001")
+		return err != nil
+	})
+	p.Restore(recent, mysqlbase.ErrPurged)
+	has("a,unlogged")
+}

@@ -1,0 +1,75 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/backuptest"
+	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/test/postgres"
+)
+
+// TestRestore uses pgBackRest. The servers have no restore_command of their own.
+func TestRestore(t *testing.T) {
+	t.Parallel()
+	program, err := postgres.PgBackRest()
+	if err != nil {
+		t.Skip(err)
+	}
+	store, err := newDir()
+	must(t, err)
+	tool := program + " --config=" + store + "/conf --stanza=shop "
+	a, b := newNode(t, "a", "archive_mode = on", "archive_command = '"+tool+"archive-push %p'"), newNode(t, "b")
+	must(t, os.WriteFile(store+"/conf", fmt.Appendf(nil, "[global]\nrepo1-path=%[1]s/data\nrepo1-bundle=y\nlock-path=%[1]s/run\ncompress-type=lz4\nstart-fast=y\nlog-level-file=off\n"+
+		"[shop]\npg1-path=%s\npg1-socket-path=%s\npg1-port=%d\n", store, a.o.Data, a.o.Socket, a.o.Port), 0o644))
+	run := func(script string) {
+		t.Helper()
+		r, err := proc.Run(a.ctx(), proc.Command{Path: "/bin/sh", Args: []string{"-ec", script}, Env: proc.Env(), User: a.owner})
+		if strings.Contains(string(r.Output), "unexpected control version") {
+			t.Skip("this pgBackRest is older than this PostgreSQL")
+		} else if err != nil || r.Code != 0 {
+			t.Fatalf("%s: %v: %s", script, err, r.Output)
+		}
+	}
+	run(tool + "--no-online stanza-create")
+	b.open()
+	b.do("INSERT INTO public.orders VALUES (1, 'old')")
+	must(t, b.Close(b.ctx(), false))
+	run("cp -r " + b.o.Data + " " + store + "/run/forked")
+	must(t, b.Start(b.ctx(), database.Replica))
+	a.open()
+	p := backuptest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
+	p.Beat()
+	run(tool + "--type=full backup")
+	a.do("INSERT INTO public.orders VALUES (2, 'new')", "ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()")
+	has := func(want string) {
+		t.Helper()
+		if got := b.get("SELECT string_agg(who, ' ') FROM public.orders"); got != want {
+			t.Fatalf("rows of %s, want %s", got, want)
+		}
+	}
+	p.Restore(a.programs()+`/initdb -D "$SOLEVIP_TARGET" --no-sync`, database.ErrOtherDatabase)
+	p.Restore("cp -r "+store+`/run/forked/. "$SOLEVIP_TARGET"`, database.ErrNoAncestor)
+	has("old")
+
+	t.Log("only the archive has the log since the backup, and a recovery target is dropped")
+	last := a.get("pg_walfile_name(pg_switch_wal())")
+	a.await("the writer has deleted that log", func() bool {
+		a.do("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active", "SELECT pg_switch_wal()", "CHECKPOINT")
+		_, err := os.Stat(a.walFile(last))
+		return err != nil
+	})
+	restore := tool + `--pg1-path="$SOLEVIP_TARGET" --tablespace-map-all="$SOLEVIP_TABLESPACES" --type=immediate restore`
+	p.Restore(restore, nil)
+	if has("new"); b.get("current_setting('restore_command')") != "" {
+		t.Error("the backup's restore_command stays")
+	}
+	run("rm " + store + "/data/archive/shop/*/*/" + last + "*")
+	p.Restore(restore, database.ErrTooOld)
+	has("new")
+}
