@@ -24,12 +24,7 @@ func (s *Server) MarkGap(ctx context.Context, name string) error { return s.host
 // Describe implements [database.Restorer].
 func (s *Server) Describe(ctx context.Context) (any, error) {
 	s.admitMembers(ctx)
-	c, err := s.session(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	row, err := c.Row(ctx, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
+	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_binlog_state AS state, @@log_bin_index AS logs")
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +32,7 @@ func (s *Server) Describe(ctx context.Context) (any, error) {
 	if len(logs) == 0 {
 		return nil, cmp.Or(err, errors.New("it has no binary log"))
 	}
-	oldest, err := c.Row(ctx, "SELECT BINLOG_GTID_POS(?, 4) AS at", filepath.Base(logs[0]))
+	oldest, err := mysqlbase.Once(ctx, s.host.Session, "SELECT BINLOG_GTID_POS("+mysqlbase.Quote(filepath.Base(logs[0]))+", 4) AS at")
 	if err != nil {
 		return nil, err
 	}

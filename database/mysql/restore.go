@@ -21,15 +21,12 @@ var (
 func (s *Server) MarkGap(ctx context.Context, name string) error { return s.host.MarkGap(ctx, name) }
 
 // Describe implements [database.Restorer].
-func (s *Server) Describe(ctx context.Context) (o any, err error) {
-	err = s.with(ctx, func(c session, _ facts) error {
-		purged, err := c.value(ctx, "@@global.gtid_purged")
-		if err == nil {
-			o, err = s.host.Describe(ctx, "", purged) // [Server.Follow] finds what the writer lacks
-		}
-		return err
-	})
-	return o, err
+func (s *Server) Describe(ctx context.Context) (any, error) {
+	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_purged AS purged")
+	if err != nil {
+		return nil, err
+	}
+	return s.host.Describe(ctx, "", row["purged"]) // [Server.Follow] finds what the writer lacks
 }
 
 // Restore implements [database.Restorer].
