@@ -45,7 +45,7 @@ func TestRestore(t *testing.T) {
 	p.Restore(old, nil)
 	has("a")
 
-	a.do("SET sql_log_bin = 0", "INSERT INTO shop.orders (id, who) VALUES (3, 'unlogged')")
+	a.do("SET sql_log_bin = 0", "INSERT INTO shop.orders (id, who) VALUES (3, 'unlogged')", "SET sql_log_bin = 1")
 	must(t, a.MarkGap(a.ctx(), "first"))
 	p.Restore(old, database.ErrTooOld)
 	recent := a.backUp()

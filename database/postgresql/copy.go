@@ -232,8 +232,12 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 func (s *Server) try(ctx context.Context, b database.Backup, o lineage, found restored.Backup) error {
 	s.onTrial.Store(true)
 	defer s.onTrial.Store(false)
-	err := errors.Join(s.writeGuard(false), s.writePassword(o.Password), s.configure(setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""},
-		setting{"primary_conninfo", conninfo(b.Writer, replicaName+s.note().Life)}))
+	var source string // other data are compared with the writer first: a stream would overwrite their log
+	if found.Checkpoint != "" {
+		source = conninfo(b.Writer, replicaName+s.note().Life)
+	}
+	err := errors.Join(s.writeGuard(false), s.writePassword(o.Password),
+		s.configure(setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""}, setting{"primary_conninfo", source}))
 	command, unknown := s.output(ctx, "postgres", append([]string{"-C", "restore_command"}, s.whereSettingsAre()...)...)
 	borrows := unknown == nil && strings.TrimSpace(command) == "" && found.RestoreCommand != ""
 	if borrows {

@@ -68,8 +68,6 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 		return err
 	}
 	command := s.program("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+via.Source())...)
-	ctx, end := withoutDeadline(ctx)
-	defer end()
 	if err := l.rehearse(ctx, command, password); err != nil { // the data are as they were
 		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), s.bringBack(), s.Start(ctx, database.Writer))
 	}
