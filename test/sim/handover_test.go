@@ -61,6 +61,7 @@ func (d *statements) Drain(ctx context.Context) error {
 var handOverStories = []story{
 	{"a lock stops the applier right before a switchover", spoilable(), blockedThenMoves},
 	{"a lock stops the applier right before a standby", spoilable(), blockedThenRests},
+	{"a sound switchover waits for no heartbeat's turn", spoilable(), movesAtOnce},
 }
 
 func TestHandOverStories(t *testing.T) { playAll(t, handOverStories, *seeds/10) }
@@ -78,6 +79,18 @@ func (w *World) staysWhileBlocked(ask func(writer, partner *Server)) (writer, pa
 		w.fail("planned move", "%s has closed its server for a partner that applies nothing", writer.n.name)
 	}
 	return writer, partner, w.Found == ""
+}
+
+func movesAtOnce(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	w.switchover(writer.n, partner.n, "g1")
+	asked := w.now
+	if w.awaits("the writer closes", func() bool { return !writer.writable }) && w.now-asked > 200*time.Millisecond {
+		w.fail("planned move", "%s looked for %v", writer.n.name, w.now-asked)
+	}
 }
 
 func blockedThenMoves(w *World) {
@@ -100,6 +113,9 @@ func blockedThenRests(w *World) {
 var handOverMistakes = []mistake{
 	{name: "a switchover doesn't look at the partner", in: spoilable(), play: blockedThenMoves, edits: []edit{{
 		"database/lookahead.go", "\treturn h.awaitPartner(ctx)\n", "if planted {\n return nil\n}\n\treturn h.awaitPartner(ctx)\n",
+	}}},
+	{name: "a switchover waits for the next heartbeat", in: spoilable(), play: movesAtOnce, edits: []edit{{
+		"database/lookahead.go", "if b.began == 0 && b.at != asked {", "if !planted && b.began == 0 && b.at != asked {",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/hooks.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",

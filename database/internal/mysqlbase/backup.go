@@ -22,6 +22,7 @@ func Blocked(statements ...string) func(context.Context, *Session) (bool, error)
 		if Is(err, ErrLockWait) || Missing(err) {
 			return !Missing(err), nil
 		}
+		c.spent = c.spent || err != nil && !Refused(err) // it may have got the lock, and not released it
 		return false, err
 	}
 }

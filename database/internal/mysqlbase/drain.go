@@ -189,6 +189,7 @@ const (
 func (d *drain) closeGate(ctx context.Context) error {
 	row, err := d.c.Row(ctx, "SELECT @@global.init_connect AS statements, GET_LOCK("+gateLock+", 1) AS locked")
 	if err != nil {
+		d.c.spent = true // it may have got the lock
 		return err
 	}
 	d.gated, d.onInit = true, strings.TrimPrefix(strings.TrimPrefix(row["statements"], gate), "; ")
