@@ -96,6 +96,7 @@ func (h *handover) close(ctx context.Context, epoch uint64) error {
 		return nil
 	}
 	if h.forced() { // a server that ends can't be closed
+		k.o.Log.Warn("a stop can't wait any longer, so clients are cut off", "group", k.o.Group, "reason", err)
 		last, cancel := context.WithTimeout(ctx, 2*killWithin)
 		defer cancel()
 		return k.shut(last)
