@@ -178,7 +178,7 @@ func newBed(t *testing.T, by manager, o options) *bed {
 		b.nameMachines()
 	}
 	if o.production {
-		b.newProduction(dir)
+		b.newProduction(dir, o)
 	}
 	b.must(by.prepare(b))
 	b.judge, err = b.Observe(context.Background(), 20*time.Millisecond)

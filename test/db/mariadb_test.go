@@ -159,7 +159,7 @@ func (m mariaDB) open(user string, dial dialer) *sql.DB {
 	if err != nil {
 		panic(err) // of a constant
 	}
-	return openDB(connector, user, m.crowded)
+	return openDB(connector, m.crowded)
 }
 
 func (mariaDB) say(what phrase) []string {

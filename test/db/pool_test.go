@@ -53,9 +53,9 @@ func (c insistent) Connect(ctx context.Context) (driver.Conn, error) {
 	}
 }
 
-// openDB makes the test's own administrator insistent on a server that is crowded on purpose.
-func openDB(c driver.Connector, user string, crowded bool) *sql.DB {
-	if crowded && user == "root" {
+// openDB makes a client insistent on a server that is crowded on purpose.
+func openDB(c driver.Connector, crowded bool) *sql.DB {
+	if crowded {
 		c = insistent{c}
 	}
 	return sql.OpenDB(c)
@@ -65,7 +65,7 @@ func openDB(c driver.Connector, user string, crowded bool) *sql.DB {
 func (b *bed) useUpConnections(node string) {
 	p := b.production
 	n, _ := lab.NodeNamed(node)
-	db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
+	db := p.refusable.open("app", func(ctx context.Context) (net.Conn, error) {
 		return b.Dial(ctx, appHost, net.JoinHostPort(n.Addr.String(), b.engine.port()))
 	})
 	db.SetMaxIdleConns(0)

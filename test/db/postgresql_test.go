@@ -215,7 +215,7 @@ func (p postgreSQL) open(user string, dial dialer) *sql.DB {
 	c.RuntimeParams["search_path"] = "shop"
 	c.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"server"}, nil }
 	c.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }
-	return openDB(stdlib.GetConnector(*c), user, p.crowded)
+	return openDB(stdlib.GetConnector(*c), p.crowded)
 }
 
 func (p postgreSQL) say(what phrase) []string {

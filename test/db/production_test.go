@@ -55,11 +55,12 @@ type backupTools interface {
 // production is what runs beside a pair in the production profile. Each companion retries after any
 // error, as it would under a timer or a service manager.
 type production struct {
-	tools backupTools
-	dir   string // the target of [store]
-	ctx   context.Context
-	stop  context.CancelFunc
-	done  sync.WaitGroup
+	tools     backupTools
+	dir       string // the target of [store]
+	refusable engine // its clients don't insist
+	ctx       context.Context
+	stop      context.CancelFunc
+	done      sync.WaitGroup
 
 	backups sync.RWMutex // each backup holds it for reading
 	paused  bool         // the scenario holds it for writing
@@ -125,10 +126,11 @@ func (p *production) end(t *testing.T) {
 }
 
 // newProduction prepares the machines, before they have power.
-func (b *bed) newProduction(dir string) {
+func (b *bed) newProduction(dir string, o options) {
 	b.t.Helper()
 	p := &production{tools: b.engine.backupTools(), dir: filepath.Join(dir, "store"), counts: map[achievement]int{}, errors: map[string]error{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
+	p.refusable = options{postgresql: o.postgresql, mysql: o.mysql}.engine(b.by)
 	b.production = p
 	b.must(os.Mkdir(p.dir, 0o755))
 	b.must(os.MkdirAll(b.file(appHost), 0o755))
