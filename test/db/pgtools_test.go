@@ -25,11 +25,11 @@ func TestPostgreSQLsTools(t *testing.T) {
 		t.Skip("these scenarios bring their own archive and pooler")
 	}
 	for _, s := range []scenario{
-		{name: "70 moves while pgBackRest fails", o: options{archive: true}, befall: movesWithBacklog("n")},
-		{name: "71 moves while pgBackRest fails, asynchronous", o: options{archive: true}, befall: movesWithBacklog("y")},
-		{name: "72 switchovers behind PgBouncer", befall: inTurn(movesBehindPool("session", "6432"), movesBehindPool("transaction", "6433"))},
-		{name: "73 failover past a query and a restore_command that hang", befall: failsOverPastObstacles},
-		{name: "74 a delayed standby restarts", befall: keepsDelay},
+		{name: "90 moves while pgBackRest fails", o: options{archive: true}, befall: movesWithBacklog("n")},
+		{name: "91 moves while pgBackRest fails, asynchronous", o: options{archive: true}, befall: movesWithBacklog("y")},
+		{name: "92 switchovers behind PgBouncer", befall: inTurn(movesBehindPool("session", "6432"), movesBehindPool("transaction", "6433"))},
+		{name: "93 failover past a query and a restore_command that hang", befall: failsOverPastObstacles},
+		{name: "94 a delayed standby restarts", befall: keepsDelay},
 	} {
 		playOn(t, onPostgreSQL, 0, builtIn{}, s)
 	}
