@@ -95,6 +95,7 @@ func (s *Server) markArchived(names ...string) error {
 // recorded reads the mark that the log has, and what it takes to make the next one.
 func (c *session) recorded(ctx context.Context) (m backlog.Mark, log backlog.Log, r row, err error) {
 	r, err = c.row(ctx, `SELECT current_setting('archive_mode') AS mode, pg_size_bytes(current_setting('wal_segment_size')) AS size,
+		current_setting('archive_library', true) AS library,
 		pg_sequence_last_value(to_regclass('`+backlogRow+`')) AS mark, CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END AS at`)
 	mark, _ := strconv.ParseUint(r["mark"], 10, 64)
 	size, _ := strconv.ParseUint(r["size"], 10, 64)
@@ -102,7 +103,8 @@ func (c *session) recorded(ctx context.Context) (m backlog.Mark, log backlog.Log
 }
 
 // recordBacklog returns the statements that bring the mark up to date, for a commit of solevip's.
-// A closing server whose archiver keeps up archives the present file itself.
+// A closing server whose archiver keeps up archives the present file itself, or later as a standby.
+// It could not do the latter by a library.
 func (c *session) recordBacklog(ctx context.Context, closing bool) (statements []string) {
 	was, log, r, _ := c.recorded(ctx)
 	at, err := parseLSN(r["at"])
@@ -111,7 +113,7 @@ func (c *session) recordBacklog(ctx context.Context, closing bool) (statements [
 	}
 	var mark backlog.Mark
 	if r["mode"] != "off" {
-		if mark = log.Mark(uint64(at)); closing && len(log.Ready()) == 0 {
+		if mark = log.Mark(uint64(at)); closing && r["library"] == "" && len(log.Ready()) == 0 {
 			mark += backlog.Mark(log.Segment)
 		}
 	}

@@ -235,3 +235,17 @@ func TestADelayIsKept(t *testing.T) {
 		t.Error("it has opened without its last commit")
 	}
 }
+
+// TestACopyNeedsNoRestoreCommand: it comes with its log, and the command may hang.
+func TestACopyNeedsNoRestoreCommand(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, "a"), newNode(t, "b", "restore_command = 'sleep 120'")
+	a.open()
+	a.do("INSERT INTO public.orders VALUES (1, 'a')")
+	must(t, a.copyTo(b, -1))
+	must(t, b.Follow(b.within(), a.peer, true))
+	must(t, a.Pair(a.within(), b.peer))
+	if b.get("current_setting('restore_command')") != "sleep 120" {
+		t.Error("its restore_command is lost")
+	}
+}
