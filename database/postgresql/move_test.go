@@ -242,7 +242,7 @@ func TestACopyNeedsNoRestoreCommand(t *testing.T) {
 	a, b := newNode(t, "a"), newNode(t, "b", "restore_command = 'sleep 120'")
 	a.open()
 	a.do("INSERT INTO public.orders VALUES (1, 'a')")
-	must(t, a.copyTo(b, -1))
+	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.within(), a.peer, true))
 	must(t, a.Pair(a.within(), b.peer))
 	if b.get("current_setting('restore_command')") != "sleep 120" {
