@@ -116,17 +116,24 @@ func (h *Host) reach(ctx context.Context, peer database.Peer, config *mysql.Conf
 	return nil, context.Cause(ctx)
 }
 
-// knocks is how often a full server's node is asked for room for one login. Clients may be faster.
-const knocks = 10
+const (
+	// knocks is how often a full server's node is asked for room for one login. Clients may be faster.
+	knocks = 10
+	// knockTime is how long a login is repeated at a full server, where a place may get free.
+	knockTime = 5 * time.Second
+)
 
 // knock logs in, and asks the node of a full server for room while the caller waits.
 func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *mysql.Config) (l *link, hard bool, err error) {
 	config.Timeout = dialTime
 	began := time.Now()
-	for tries := 0; ; tries++ {
+	for tries, asks := 0, true; ; tries++ {
 		l, err = h.connect(ctx, config)
-		if !IsFull(err) || tries == knocks || h.AskForRoom(caller, peer) != nil {
+		if !IsFull(err) || caller.Err() != nil || time.Since(began) > knockTime {
 			return l, tries > 0 || time.Since(began) > hardLogin, err
+		}
+		if asks = asks && tries < knocks && h.AskForRoom(caller, peer) == nil; !asks {
+			sleep(ctx, refusalPause/2)
 		}
 	}
 }
