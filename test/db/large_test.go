@@ -180,7 +180,7 @@ func TestLarge(t *testing.T) {
 		t.Skip("make test-db plays it, with -db.megabytes")
 	}
 	for _, kind := range eachKind {
-		s := scenario{name: fmt.Sprintf("61 %d MB of data", *megabytes), o: options{production: true, size: *megabytes * megabyte}, befall: largeDatabaseMoves}.with(kind)
+		s := scenario{name: fmt.Sprintf("%d MB of data", *megabytes), o: options{production: true, size: *megabytes * megabyte}, befall: largeDatabaseMoves}.with(kind)
 		t.Run(s.name, func(t *testing.T) { newBed(t, timedInit{}, s.o).mustKeep(s) })
 	}
 }

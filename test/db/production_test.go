@@ -403,11 +403,11 @@ func (b *bed) purge(writer string) {
 	b.say(writer, purgeLogs)
 }
 
-// TestProduction is the production profile's share of make test. A planned move gives the further
+// TestProduction plays one scenario in production, whatever the flags. A planned move gives the further
 // replica no excuse.
 func TestProduction(t *testing.T) {
 	t.Parallel()
-	playOn(t, onAll, 0, builtIn{}, scenario{name: "60 a switchover and a crash in production", o: options{production: true}, befall: func(b *bed, writer, partner string) {
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "a switchover and a crash in production", o: options{production: true}, befall: func(b *bed, writer, partner string) {
 		b.switchover(partner)
 		b.takenBy(partner)
 		b.hasAll(appHost)
