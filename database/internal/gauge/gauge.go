@@ -182,7 +182,7 @@ func Watch(ctx context.Context, sign func() uint64) (stop func()) {
 				last = now
 				Alive(ctx)
 			}
-			pause = min(max(time.Second, 20*time.Since(began)), time.Minute)
+			pause = min(max(time.Second, 5*time.Since(began)), 5*time.Second)
 		}
 	})
 	return func() { cancel(); watching.Wait() }
