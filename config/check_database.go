@@ -33,6 +33,7 @@ func (d *document) checkDatabase(c *Config, g *Group, path string) {
 				"put the addresses of both into one group, or write the port of another server")
 		}
 	}
+	d.checkReplicationTLS(b, path+".replication_tls")
 	d.checkAlone(b, path+".alone_after")
 	d.checkTable(c, g, path+".addresses", slices.Sorted(maps.Keys(b.Addresses)))
 	d.checkServers(c, g, path)
@@ -116,5 +117,28 @@ func (d *document) checkMaxLag(g *Group, path string) {
 		d.wrong(path, "is only for a group with reads", "write it beside reads, in the group of the readers' addresses")
 	case g.MaxLag < shortestLag:
 		d.wrong(path, fmt.Sprintf("%v is below %v: the lag is measured in heartbeats, one a second", g.MaxLag, shortestLag), "write max_lag: 30s, or leave it out for no limit")
+	}
+}
+
+func (d *document) checkReplicationTLS(b *Database, path string) {
+	t := b.ReplicationTLS
+	if t == nil {
+		return
+	}
+	for key, file := range map[string]string{"ca_file": t.CAFile, "cert_file": t.CertFile, "key_file": t.KeyFile} {
+		if d.absolute(path+"."+key, file); strings.ContainsAny(file, " \t\n'\\") {
+			d.wrong(path+"."+key, "the server can't be given this path", "use one without spaces, quotes and backslashes")
+		}
+	}
+	verifies := strings.HasPrefix(t.Mode, "verify-")
+	switch {
+	case verifies && t.CAFile == "":
+		d.wrong(path+".mode", t.Mode+" needs a CA", "write ca_file: /etc/ssl/db-ca.crt")
+	case !verifies && t.CAFile != "" && !d.anyWrong(path+".mode"):
+		d.wrong(path+".ca_file", "with "+t.Mode+" nothing is verified", "write mode: verify-full")
+	case t.Mode == "verify-ca" && b.Kind == "mariadb":
+		d.wrong(path+".mode", "a replica of MariaDB verifies the CA only together with the address", "write mode: verify-full")
+	case (t.CertFile == "") != (t.KeyFile == ""):
+		d.wrong(path, "a certificate needs its key", "write both cert_file and key_file")
 	}
 }

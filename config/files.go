@@ -133,6 +133,10 @@ func (r reader) group(g *Group) {
 		r.program(p+".database.control", b.Control, "")
 		r.user(p+".database.rebuild_command.user", b.RebuildCommand.User)
 		r.program(p+".database.rebuild_command.path", b.RebuildCommand.Path, b.RebuildCommand.User)
+		if t := b.ReplicationTLS; t != nil {
+			r.present(p+".database.replication_tls.ca_file", t.CAFile)
+			r.present(p+".database.replication_tls.cert_file", t.CertFile)
+		}
 		if b.PasswordFile != "" || b.PasswordEnv != "" {
 			b.Password = r.password(p+".database", b.PasswordFile, b.PasswordEnv, 1024)
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"github.com/solevip/solevip/durable"
@@ -47,9 +48,68 @@ func (u User) Open(path string) (*os.File, error) { return u.OpenFile(path, os.O
 // ReadFile reads a regular file.
 func (u User) ReadFile(path string) ([]byte, error) { return readAll(u.Open(path)) }
 
+// MayRead fails unless the user can open some files, which a program is to read.
+func (u User) MayRead(paths ...string) error {
+	for _, path := range paths {
+		file, err := u.Open(path)
+		if err != nil {
+			return err
+		}
+		file.Close()
+	}
+	return nil
+}
+
 // WriteFile replaces a file durably by one that only the user reads.
 func (u User) WriteFile(path string, text []byte) error {
 	return u.Do(func() error { return durable.WriteFile(path, text) })
+}
+
+// Replace replaces a file that the server reads, and gives it the mode of another. A link stays one.
+// In a folder that the user may not change, root writes, unless the user could choose that folder.
+func (u User) Replace(path string, text []byte, like string) error {
+	write := func() error {
+		info, err := os.Stat(like)
+		if err != nil {
+			return err
+		}
+		target := path
+		if resolved, err := filepath.EvalSymlinks(path); err == nil {
+			target = resolved
+		}
+		fresh := target + ".solevip"
+		if err := durable.WriteFile(fresh, text); err != nil {
+			return err
+		}
+		_ = ChownLike(fresh, like) // only root may give a file away
+		if err := errors.Join(os.Chmod(fresh, info.Mode().Perm()|0o400), os.Rename(fresh, target)); err != nil {
+			return errors.Join(err, os.Remove(fresh))
+		}
+		return durable.SyncDir(filepath.Dir(target))
+	}
+	err := u.Do(write)
+	if errors.Is(err, fs.ErrPermission) && isRoots(path) {
+		return write()
+	}
+	return err
+}
+
+// isRoots reports whether only root can change where a path leads.
+func isRoots(path string) bool {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		resolved = path
+	}
+	for _, at := range []string{path, resolved} {
+		for dir := filepath.Dir(at); dir != at; at, dir = dir, filepath.Dir(dir) {
+			info, err := os.Stat(dir)
+			uid, _, _ := Owner(dir)
+			if err != nil || uid != 0 || info.Mode()&0o022 != 0 && info.Mode()&fs.ModeSticky == 0 {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Remove removes a file, or a link itself. One that isn't there is no error.

@@ -3,24 +3,15 @@ package mariadb
 import (
 	"context"
 	"errors"
+	"net/netip"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
 // privileges are what the account may do: read the binary log, and ask how replication stands.
 const privileges = "REPLICATION SLAVE, SLAVE MONITOR, BINLOG MONITOR"
-
-// createAccount makes the schema and the account, with a password of its own, unless they are
-// there.
-func (c *session) createAccount(ctx context.Context) error {
-	password, err := c.CreateSchema(ctx)
-	if err != nil {
-		return err
-	}
-	who := mysqlbase.Quote(mysqlbase.Account) + "@'%'"
-	return c.Do(ctx, "CREATE OR REPLACE USER "+who+" IDENTIFIED BY "+mysqlbase.Quote(password), "GRANT "+privileges+" ON *.* TO "+who)
-}
 
 // memberAccount is the user with which members replicate. It exists for their addresses alone, so a
 // backup of a member that is started elsewhere can't log in with what its master.info holds. That
@@ -30,8 +21,13 @@ const memberAccount = "solevip_member"
 
 func isOwnAccount(user string) bool { return user == memberAccount || user == mysqlbase.Account }
 
-// admitMembers gives each other member its account, on this server alone. A member without one uses
-// the account for all replicas, so a failure is only logged.
+// Admit implements [account.Admitter].
+func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
+	return s.host.Admit(ctx, node, seen, m)
+}
+
+// admitMembers gives each other member its account while the password is in the table. A member
+// without one then uses the account for all replicas, so a failure is only logged.
 func (s *Server) admitMembers(ctx context.Context) {
 	s.mu.Lock()
 	members := s.expected.Members
@@ -47,35 +43,40 @@ func (s *Server) admitMembers(ctx context.Context) {
 
 func (c *session) admit(ctx context.Context, members []database.Peer) error {
 	password, err := c.Password(ctx)
-	if err != nil {
+	if err != nil || password == "" {
 		return err
 	}
-	for _, m := range members {
-		who := login{memberAccount, m.Address.Addr().Unmap().WithZone("").String()}
-		row, err := c.Row(ctx, `SELECT 1 FROM mysql.user WHERE user = ? AND host = ? AND authentication_string = PASSWORD(?) AND repl_slave_priv = 'Y'`, who.user, who.host, password)
-		if row == nil && err == nil {
-			if err = c.Unlogged(ctx); err == nil {
+	return c.Discreetly(ctx, func() error {
+		for _, m := range members {
+			who := login{memberAccount, m.Address.Addr().Unmap().WithZone("").String()}
+			row, err := c.Row(ctx, `SELECT 1 FROM mysql.user WHERE user = ? AND host = ? AND authentication_string = PASSWORD(?) AND repl_slave_priv = 'Y'`, who.user, who.host, password)
+			if row == nil && err == nil {
 				err = c.Exec(ctx, "GRANT "+privileges+" ON *.* TO "+who.String()+" IDENTIFIED BY "+mysqlbase.Quote(password))
 			}
+			if err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// logIn connects to the writer as a member, and returns the user. A writer of an older release has no
-// account for that, and neither has a member that connects from another of its addresses.
-func (s *Server) logIn(ctx context.Context, c *session, writer database.Peer) (there *session, user string, err error) {
-	password, err := c.Password(ctx)
+// logIn connects to the writer as a member. While the password is in the table, a writer of an older
+// release has no account for that, and neither has a member that connects from another address.
+func (s *Server) logIn(ctx context.Context, c *session, writer database.Peer) (*session, error) {
+	tabled, err := c.Password(ctx)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
-	for _, user = range []string{memberAccount, mysqlbase.Account} {
-		if there, err = s.wrap(s.host.RemoteAs(ctx, user, password, writer)); !mysqlbase.Refused(err) {
-			break
-		}
+	return s.wrap(s.host.LogIn(ctx, tabled, writer, memberAccount))
+}
+
+// mendAccount gives a replica a new login only while that keeps up: it forgets its relay log then,
+// and begins a new life.
+func (s *Server) mendAccount(ctx context.Context, c *session, f facts) error {
+	outdated, err := s.host.MendAccount(ctx, c.Session)
+	if err != nil || !outdated || !f.replica.receives() || f.replica["seconds_behind_master"] != "0" {
+		return err
 	}
-	return there, user, err
+	return s.Follow(ctx, database.Peer{Node: "the writer", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
 }

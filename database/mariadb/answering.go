@@ -252,7 +252,7 @@ func (s *Server) askMembers(ctx context.Context, password string, members []data
 }
 
 func (s *Server) askMember(ctx context.Context, password string, m database.Peer, source string) report {
-	there, err := s.wrap(s.host.RemoteAs(ctx, mysqlbase.Account, password, m))
+	there, err := s.wrap(s.host.LogIn(ctx, password, m))
 	if err != nil {
 		return report{Peer: m, err: err}
 	}

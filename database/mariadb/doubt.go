@@ -102,7 +102,7 @@ func (s *Server) dial(ctx context.Context, member database.Peer) (facts, *sessio
 	if err != nil {
 		return f, nil, err
 	}
-	there, err := s.wrap(s.host.RemoteAs(ctx, mysqlbase.Account, password, member))
+	there, err := s.wrap(s.host.LogIn(ctx, password, member))
 	return f, there, err
 }
 

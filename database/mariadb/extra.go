@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
@@ -77,7 +78,7 @@ func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, er
 	var out []logged
 	for i := len(files) - 1; i >= 0; i-- {
 		name := files[i]["log_name"]
-		from := firstExtra(filepath.Join(filepath.Dir(base["path"]), name), theirs)
+		from := firstExtra(c.s.o.Data, filepath.Join(filepath.Dir(base["path"]), name), theirs)
 		events, err := c.Rows(ctx, fmt.Sprintf("SHOW BINLOG EVENTS IN %s FROM %d LIMIT %d", mysqlbase.Quote(name), from, extraEvents))
 		if err != nil {
 			return nil, err
@@ -104,8 +105,8 @@ func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, er
 
 // firstExtra is where a log's first extra transaction begins. If the file doesn't say, it is the
 // log's beginning, and the server reads it from there.
-func firstExtra(path string, theirs position) (offset int64) {
-	_, _ = logfile.Read(path, func(_ logfile.Log, t logfile.Transaction) {
+func firstExtra(data, path string, theirs position) (offset int64) {
+	_, _ = logfile.Read(data, path, func(_ logfile.Log, t logfile.Transaction) {
 		if offset == 0 && !theirs.has(gtidOf(t)) {
 			offset = t.Offset
 		}
@@ -166,18 +167,22 @@ func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	out, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
 	if err != nil {
 		return "", err
 	}
-	defer os.Remove(path + ".new")
+	defer os.Remove(out.Name())
 	defer out.Close()
 	for _, p := range parts {
+		log := filepath.Join(filepath.Dir(row["logs"]), p.file)
+		if err := local.OwnerOf(s.o.Data).MayRead(log); err != nil {
+			return "", err
+		}
 		err := tool.Run(ctx, proc.Command{Path: program, Env: proc.Env(), Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",
-			"--start-position=" + p.from, "--stop-position=" + p.to, filepath.Join(filepath.Dir(row["logs"]), p.file)}}, nil)
+			"--start-position=" + p.from, "--stop-position=" + p.to, log}}, nil)
 		if err != nil {
 			return "", fmt.Errorf("mariadb-binlog %s: %w", p.file, err)
 		}
 	}
-	return path, errors.Join(out.Close(), os.Rename(path+".new", path))
+	return path, errors.Join(out.Close(), os.Rename(out.Name(), path))
 }

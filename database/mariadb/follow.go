@@ -37,7 +37,7 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 			return err
 		}
 	}
-	if f.follows(writer) {
+	if f.follows(writer) && !s.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
 		return c.resume(ctx, f, partner)
 	}
 	if err := f.takesEverything(); err != nil {
@@ -46,7 +46,7 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if err := s.liftBars(ctx, true); err != nil {
 		return err
 	}
-	there, user, err := s.logIn(ctx, c, writer)
+	there, err := s.logIn(ctx, c, writer)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if err := c.beginAt(ctx, from); err != nil {
 		return err
 	}
-	if err := c.follow(ctx, writer, user, partner, source["tls"] == "YES"); err != nil || from == nil {
+	if err := c.follow(ctx, writer, there.Login, partner, source["tls"] == "YES"); err != nil || from == nil {
 		return err
 	}
 	if f, err = c.nextApplied(ctx, from.String()); err != nil || !s.mayStepOver(f) {
@@ -76,9 +76,6 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 
 // follows reports whether the settings are right already.
 func (f facts) follows(writer database.Peer) bool {
-	if f.replica["master_user"] == memberAccount && f.replica["last_io_errno"] == "1045" { // it may come from another address now
-		return false
-	}
 	return f.replica != nil && f.replica.source() == writer.Address && f.replica["using_gtid"] == "Slave_Pos" && f.set["rpl_semi_sync_master_enabled"] == "OFF"
 }
 
@@ -167,15 +164,21 @@ func (c *session) beginAt(ctx context.Context, from position) error {
 
 // follow starts a replica that is stopped. Its receiver says whether it acknowledges when it
 // connects, so that is set before.
-func (c *session) follow(ctx context.Context, writer database.Peer, user string, partner, tls bool) error {
-	password, err := c.Password(ctx)
+func (c *session) follow(ctx context.Context, writer database.Peer, l mysqlbase.Login, partner, tls bool) error {
+	before, err := c.replica(ctx)
 	if err != nil {
 		return err
 	}
-	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USER = %s, MASTER_PASSWORD = %s, MASTER_USE_GTID = slave_pos,
+	change := fmt.Sprintf(`CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %d, MASTER_USE_GTID = slave_pos,
 		MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 0.25, MASTER_SSL = %s`,
-		mysqlbase.Quote(writer.Address.Addr().String()), writer.Address.Port(), mysqlbase.Quote(user), mysqlbase.Quote(password), strconv.Itoa(map[bool]int{true: 1}[tls]))
-	if err := c.Do(ctx, change, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(partner), "START SLAVE"); err != nil {
+		mysqlbase.Quote(writer.Address.Addr().String()), writer.Address.Port(), strconv.Itoa(map[bool]int{true: 1}[tls]))
+	if before["master_ssl_ca_file"] != "" && !c.s.host.Verifies() { // otherwise it keeps its default: 11.4 verifies without a CA
+		change += ", MASTER_SSL_VERIFY_SERVER_CERT = 0"
+	}
+	if err := c.s.host.ChangeSource(ctx, c.Session, change, "MASTER", l, ""); err != nil {
+		return err
+	}
+	if err := c.Do(ctx, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(partner), "START SLAVE"); err != nil {
 		return err
 	}
 	return c.receives(ctx)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
 )
 
@@ -90,7 +90,7 @@ func (c *session) harmlessIn(ctx context.Context, path string, isExtra func(gtid
 		*to = append(slices.DeleteFunc(*to, func(o gtid) bool { return o.domain == g.domain && o.server == g.server }), g)
 	}
 	from := ""
-	log, err := logfile.Read(path, func(_ logfile.Log, t logfile.Transaction) {
+	log, err := logfile.Read(c.s.o.Data, path, func(_ logfile.Log, t logfile.Transaction) {
 		if note(gtidOf(t)); from == "" && len(extra) > 0 {
 			from = fmt.Sprint(t.Offset)
 		}
@@ -131,7 +131,7 @@ func gtidIn(event map[string]string) (gtid, bool) {
 
 // passed are the harmless transactions that the applier went past, except those with which the log ends.
 func (s *Server) passed(end position) position {
-	text, _ := os.ReadFile(filepath.Join(s.o.Data, passedNote))
+	text, _ := local.ReadNote(filepath.Join(s.o.Data, passedNote))
 	all, _ := parsePosition(string(text))
 	return slices.DeleteFunc(all, func(g gtid) bool { return slices.Contains(end, g) })
 }

@@ -28,7 +28,7 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 	if unfit := s.host.FitsCopy(ctx); unfit != nil {
 		tables = append(tables, database.Problem{Code: problem.CannotCopy, Text: "this server can't receive a copy, which it may need after a crash: " + unfit.Error()})
 	}
-	return slices.Concat(setup.Missing(s.programs()), s.unitCautions(ctx), tables), err
+	return slices.Concat(setup.Missing(s.programs()), s.unitCautions(ctx), tables, s.host.AccountCautions(ctx, p)), err
 }
 
 func (*Server) programs() []setup.Program {

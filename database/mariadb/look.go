@@ -78,7 +78,7 @@ func (s *Server) look(ctx context.Context) database.State {
 		s.watchApplier(ctx, &state, f, log)
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
 	}
-	state.Problems = slices.Concat(state.Problems, log.problems(f), s.problems(f), s.unitProblems(), s.exchange().Kept())
+	state.Problems = slices.Concat(state.Problems, log.problems(f), s.problems(f), s.host.AccountProblems(ctx, state), s.unitProblems(), s.exchange().Kept())
 	state.Problems = append(state.Problems, s.host.LoginProblems(f.set, f.counts, f.threads)...)
 	return state
 }

@@ -59,7 +59,8 @@ var _ database.Server = (*Server)(nil)
 func New(o Options) (*Server, error) {
 	o.Unit = cmp.Or(o.Unit, "mariadb.service")
 	o.RoleFile = cmp.Or(o.RoleFile, "/run/solevip/"+strings.TrimSuffix(o.Unit, ".service")+".env")
-	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MariaDB", TimeLimit: "max_statement_time", Sections: []string{"--mysqld"}}, &o)
+	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MariaDB", TimeLimit: "max_statement_time", Sections: []string{"--mysqld"},
+		Member: memberAccount, Privileges: privileges, TakesHashes: true}, &o)
 	if err != nil {
 		return nil, err
 	}

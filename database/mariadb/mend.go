@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// Mend implements [database.Prover]. It never stops both threads of a replica.
+// Mend implements [database.Prover]. It stops both threads of a replica only for a new login.
 func (s *Server) Mend(ctx context.Context) error {
 	c, err := s.session(ctx)
 	if err != nil {
@@ -24,7 +24,7 @@ func (s *Server) Mend(ctx context.Context) error {
 	if f.waitsAsReplica() {
 		err = errors.Join(err, s.wait(ctx, false))
 	}
-	return errors.Join(err, c.mendApplier(ctx, f))
+	return errors.Join(err, c.mendApplier(ctx, f), s.mendAccount(ctx, c, f))
 }
 
 func (c *session) mendApplier(ctx context.Context, f facts) error {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/local"
 )
 
 // origin is what the data of a new copy hold. The copy has no log that would say so, and the server
@@ -68,7 +69,7 @@ func backupPosition(dir *os.Root) (position, error) {
 func (s *Server) settle(ctx context.Context, c *session) error {
 	s.noteIndex(ctx, c)
 	path := filepath.Join(s.o.Data, originFile)
-	text, err := os.ReadFile(path)
+	text, err := local.ReadNote(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s.exchange().Forget()
 	} else if err != nil {

@@ -86,7 +86,11 @@ var template = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return dir, err
 	}
-	err = errors.Join(c.createAccount(ctx), c.Do(ctx, "CREATE USER app@localhost", "CREATE DATABASE shop", "GRANT ALL ON shop.* TO app@localhost",
+	_, create, err := s.host.AccountStep(ctx, c.Session)
+	if err != nil {
+		return dir, err
+	}
+	err = errors.Join(create(ctx, c.Session), c.Do(ctx, "CREATE USER app@localhost", "CREATE DATABASE shop", "GRANT ALL ON shop.* TO app@localhost",
 		"CREATE TABLE shop.orders (id BIGINT PRIMARY KEY, who VARCHAR(20)) ENGINE = InnoDB"))
 	c.Close()
 	if err == nil {

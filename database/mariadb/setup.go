@@ -110,13 +110,11 @@ func (s *Server) accountSteps(ctx context.Context, c *session, p Plan) ([]databa
 	if !p.Data {
 		return nil, nil
 	}
-	if ready, err := c.AccountReady(ctx); err != nil || ready {
+	text, do, err := s.host.AccountStep(ctx, c.Session)
+	if do == nil {
 		return nil, err
 	}
-	return []database.Step{{
-		Text: fmt.Sprintf("create the schema solevip, and the account %s with %s", mysqlbase.Account, privileges),
-		Do:   s.with((*session).createAccount),
-	}}, nil
+	return []database.Step{{Text: text, Do: s.with(func(c *session, ctx context.Context) error { return do(ctx, c.Session) })}}, nil
 }
 
 // wanted are the settings of this server. What was written once stays, or the file would change

@@ -117,7 +117,7 @@ func (s *Server) hasHole(ctx context.Context, from position) (bool, error) {
 		i := slices.IndexFunc(to, func(g gtid) bool {
 			return g.domain == first.domain && g.server == first.server && g.number > first.number
 		})
-		if i >= 0 && lacksBetween(paths[max(0, len(paths)-searchedLogs):], first, to[i].number) {
+		if i >= 0 && lacksBetween(s.o.Data, paths[max(0, len(paths)-searchedLogs):], first, to[i].number) {
 			return true, nil
 		}
 	}
@@ -129,10 +129,10 @@ const searchedLogs = 3
 
 // lacksBetween reports whether some logs have a transaction, and not all of its server's that follow
 // it up to a number.
-func lacksBetween(paths []string, first gtid, last uint64) bool {
+func lacksBetween(data string, paths []string, first gtid, last uint64) bool {
 	begins, found := false, uint64(0)
 	for _, path := range slices.Backward(paths) {
-		_, err := logfile.Read(path, func(_ logfile.Log, t logfile.Transaction) {
+		_, err := logfile.Read(data, path, func(_ logfile.Log, t logfile.Transaction) {
 			switch {
 			case t.Domain != first.domain || t.Server != first.server:
 			case t.Number <= first.number:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
 )
 
@@ -40,7 +41,7 @@ func (s *Server) keepUncommitted(index string, fork position) error {
 	var newest logfile.Log
 	for i, path := range slices.Backward(paths) {
 		cut := cuttable{fork: fork}
-		log, err := logfile.Read(path, cut.add)
+		log, err := logfile.Read(s.o.Data, path, cut.add)
 		if os.IsNotExist(err) { // the crash came between the index and the file
 			continue
 		} else if err != nil {
@@ -113,7 +114,7 @@ func (s *Server) noteIndex(ctx context.Context, c *session) {
 }
 
 func (s *Server) index() string {
-	noted, _ := os.ReadFile(filepath.Join(s.o.Data, indexNote))
+	noted, _ := local.ReadNote(filepath.Join(s.o.Data, indexNote))
 	return string(noted)
 }
 

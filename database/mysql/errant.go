@@ -53,7 +53,7 @@ func (s *Server) differ(ctx context.Context, c, there session, f facts) (compari
 	is := comparison{copy: f.copy, own: partOf(own, f.set["server_uuid"]), extra: extra, harmless: was.harmless}
 	if extra != "" && (extra != was.extra || f.copy != was.copy) {
 		// The writer would use GTIDs of its own again, and this server would skip them.
-		harmless, err := c.harmless(ctx, extra)
+		harmless, err := s.harmless(ctx, c, extra)
 		if is.harmless = harmless && partOf(extra, writer) == ""; err != nil {
 			return is, err
 		}
@@ -65,7 +65,7 @@ func (s *Server) differ(ctx context.Context, c, there session, f facts) (compari
 }
 
 // harmless reports whether all transactions of a set are in the log, and change no client's data.
-func (c session) harmless(ctx context.Context, set string) (bool, error) {
+func (s *Server) harmless(ctx context.Context, c session, set string) (bool, error) {
 	left, plain := parseSet(set)
 	if !plain {
 		return false, nil
@@ -73,7 +73,7 @@ func (c session) harmless(ctx context.Context, set string) (bool, error) {
 	logs, err := c.logsWith(ctx, set)
 	count, within, harmless := left.size(), false, true
 	for _, log := range logs {
-		err = cmp.Or(err, readLog(log, int64(len(logMagic)), func(e event) bool {
+		err = cmp.Or(err, s.readLog(log, int64(len(logMagic)), func(e event) bool {
 			if e.begins() {
 				if within = e.kind == gtidEvent && left.has(e.uuid, e.number); within {
 					count--

@@ -62,6 +62,9 @@ func (s *Server) saveExtra(ctx context.Context, c session, set, path string) err
 		return errors.New("mysqlbinlog isn't installed here")
 	}
 	logs, err := c.logsWith(ctx, set)
+	if err == nil {
+		err = local.OwnerOf(s.o.Data).MayRead(logs...)
+	}
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 			return err
 		}
 		s.noteIndex(f)
-		if !f.follows(writer) {
+		if !f.follows(writer) || s.host.MustLogInAnew(ctx, c.Session, f.replica["last_io_errno"]) {
 			if err := s.repoint(ctx, c, there, f, writer); err != nil {
 				return err
 			}
@@ -85,11 +85,10 @@ func (s *Server) compare(ctx context.Context, c, there session, f facts) error {
 
 // repoint replaces the replica's settings and its relay log. It leaves replication stopped.
 func (s *Server) repoint(ctx context.Context, c, there session, f facts, writer database.Peer) error {
-	password, err1 := c.Password(ctx)
-	cipher, err2 := there.Row(ctx, "SHOW SESSION STATUS LIKE 'Ssl_cipher'")
-	filters, err3 := c.filters(ctx)
+	cipher, err1 := there.Row(ctx, "SHOW SESSION STATUS LIKE 'Ssl_cipher'")
+	filters, err2 := c.filters(ctx)
 	f.filters = filters
-	if err := cmp.Or(err1, err2, err3, f.takesEverything()); err != nil {
+	if err := cmp.Or(err1, err2, f.takesEverything()); err != nil {
 		return err
 	}
 	if f.replica != nil {
@@ -104,10 +103,12 @@ func (s *Server) repoint(ctx context.Context, c, there session, f facts, writer 
 	if cipher["value"] != "" {
 		tls = 1
 	}
-	return c.Do(ctx, "RESET REPLICA ALL FOR CHANNEL ''", fmt.Sprintf(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = %s, SOURCE_PORT = %d,
-		SOURCE_USER = %s, SOURCE_PASSWORD = %s, SOURCE_SSL = %d, GET_SOURCE_PUBLIC_KEY = 1, SOURCE_AUTO_POSITION = 1,
-		SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 31536000, SOURCE_HEARTBEAT_PERIOD = 0.25 FOR CHANNEL ''`,
-		mysqlbase.Quote(writer.Address.Addr().String()), writer.Address.Port(), mysqlbase.Quote(mysqlbase.Account), mysqlbase.Quote(password), tls))
+	if err := c.Exec(ctx, "RESET REPLICA ALL FOR CHANNEL ''"); err != nil {
+		return err
+	}
+	return s.host.ChangeSource(ctx, c.Session, fmt.Sprintf(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = %s, SOURCE_PORT = %d, SOURCE_SSL = %d,
+		GET_SOURCE_PUBLIC_KEY = 1, SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 31536000, SOURCE_HEARTBEAT_PERIOD = 0.25`,
+		mysqlbase.Quote(writer.Address.Addr().String()), writer.Address.Port(), tls), "SOURCE", there.Login, " FOR CHANNEL ''")
 }
 
 // resume starts what is stopped, and waits for the connection. The receiver says whether it

@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -119,7 +118,7 @@ func (s *Server) skipped(f facts) string {
 		}
 		limit := g.offset + scanPerLook
 		var first, previous event // of the transaction, and of the log
-		err := readLog(log, g.offset, func(e event) bool {
+		err := s.readLog(log, g.offset, func(e event) bool {
 			if e.begins() {
 				first = e
 			}
@@ -142,8 +141,8 @@ func (s *Server) skipped(f facts) string {
 
 // readLog passes the whole events after an offset to a function, until that returns false. An
 // encrypted log seems to have none.
-func readLog(path string, offset int64, next func(event) bool) error {
-	file, err := os.Open(path)
+func (s *Server) readLog(path string, offset int64, next func(event) bool) error {
+	file, err := local.OwnerOf(s.o.Data).Open(path)
 	if err != nil {
 		return err
 	}

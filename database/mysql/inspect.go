@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"slices"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
@@ -18,7 +19,7 @@ func (s *Server) Received() uint64 { return s.exchange().Received() }
 // Cautions implements [database.Inspector].
 func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
 	tables, err := s.host.MemoryTables(ctx, p)
-	return append(missingPrograms(), tables...), err
+	return slices.Concat(missingPrograms(), tables, s.host.AccountCautions(ctx, p)), err
 }
 
 func missingPrograms() []database.Problem {

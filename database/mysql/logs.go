@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/durable"
 )
@@ -23,7 +24,7 @@ func (s *Server) noteIndex(f facts) {
 }
 
 func (s *Server) index() string {
-	path, _ := os.ReadFile(filepath.Join(s.o.Data, indexNote))
+	path, _ := local.ReadNote(filepath.Join(s.o.Data, indexNote))
 	return string(path)
 }
 
@@ -43,11 +44,14 @@ func (s *Server) matchLogs() error {
 	if index == "" {
 		return nil
 	}
+	rename := func(from, to string) error { // the note may name any path
+		return local.OwnerOf(s.o.Data).Do(func() error { return os.Rename(from, to) })
+	}
 	switch fresh, aside := exists(filepath.Join(s.o.Data, freshMark)), exists(index+asideSuffix); {
 	case fresh && !aside && exists(index):
-		return os.Rename(index, index+asideSuffix)
+		return rename(index, index+asideSuffix)
 	case !fresh && aside:
-		return os.Rename(index+asideSuffix, index)
+		return rename(index+asideSuffix, index)
 	}
 	return nil
 }
@@ -63,10 +67,10 @@ func (s *Server) forgetOld() error {
 		current, err := s.logs(s.index())
 		for _, path := range old {
 			if err == nil && !slices.Contains(current, path) {
-				os.Remove(path)
+				local.OwnerOf(s.o.Data).Remove(path)
 			} // it only takes room
 		}
-		if err := os.RemoveAll(aside); err != nil {
+		if err := local.OwnerOf(s.o.Data).Remove(aside); err != nil {
 			return err
 		}
 	}

@@ -18,15 +18,18 @@ func (s *Server) Mend(ctx context.Context) error {
 				err = errors.Join(err, c.Exec(ctx, r.statement()))
 			}
 		}
+		outdated, unmended := s.host.MendAccount(ctx, c.Session)
 		if f.isReplica() {
-			err = errors.Join(err, s.mendReplica(ctx, c, f))
+			err = errors.Join(err, s.mendReplica(ctx, c, f, outdated))
 		}
-		return err
+		return errors.Join(err, unmended)
 	})
 }
 
-func (s *Server) mendReplica(ctx context.Context, c session, f facts) error {
-	if writer, member := s.roll.member(f.source()); member && !f.byOurAccount() {
+// mendReplica gives a replica a new login only while that keeps up: it forgets its relay log then.
+func (s *Server) mendReplica(ctx context.Context, c session, f facts, outdated bool) error {
+	outdated = outdated && f.replica["seconds_behind_source"] == "0"
+	if writer, member := s.roll.member(f.source()); member && (outdated || !f.byOurAccount()) {
 		return s.Follow(ctx, writer, f.on("rpl_semi_sync_replica_enabled"))
 	}
 	var statements []string

@@ -19,10 +19,12 @@ package mysql
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/local"
 )
@@ -67,7 +69,8 @@ var (
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
 	o.Unit = cmp.Or(o.Unit, defaultUnit())
-	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MySQL", TimeLimit: "max_execution_time", Sections: []string{"server", "mysqld"}}, &o)
+	host, err := mysqlbase.New(mysqlbase.Kind{Name: "MySQL", TimeLimit: "max_execution_time", Sections: []string{"server", "mysqld"},
+		Member: mysqlbase.Account, Privileges: privileges}, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +107,11 @@ func (s *Server) with(ctx context.Context, do func(session, facts) error) error 
 func (s *Server) remote(ctx context.Context, c session, peer database.Peer) (session, error) {
 	there, err := s.host.Remote(ctx, c.Session, peer)
 	return session{there}, err
+}
+
+// Admit implements [account.Admitter].
+func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
+	return s.host.Admit(ctx, node, seen, m)
 }
 
 // value evaluates an expression.

@@ -180,21 +180,11 @@ func (s *Server) accountSteps(ctx context.Context, c session, p database.Plan) (
 	if !p.Data {
 		return nil, nil
 	}
-	ready, err := c.AccountReady(ctx)
-	if err := cmp.Or(err, c.clonable(ctx)); err != nil || ready {
+	text, do, err := s.host.AccountStep(ctx, c.Session)
+	if err := cmp.Or(err, c.clonable(ctx)); err != nil || do == nil {
 		return nil, err
 	}
-	return s.step(fmt.Sprintf("create the schema solevip, and the account %s with %s", mysqlbase.Account, privileges), session.createAccount), nil
-}
-
-func (c session) createAccount(ctx context.Context) error {
-	password, err := c.CreateSchema(ctx)
-	if err != nil {
-		return err
-	}
-	who := mysqlbase.Quote(mysqlbase.Account) + "@'%'"
-	return c.Do(ctx, "DROP USER IF EXISTS "+who, "CREATE USER "+who+" IDENTIFIED BY "+mysqlbase.Quote(password)+" PASSWORD EXPIRE NEVER",
-		"GRANT "+privileges+" ON *.* TO "+who)
+	return s.step(text, func(c session, ctx context.Context) error { return do(ctx, c.Session) }), nil
 }
 
 func (s *Server) unitSteps(ctx context.Context, p database.Plan) ([]database.Step, error) {

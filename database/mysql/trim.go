@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/durable"
 )
@@ -29,7 +30,7 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 	if last <= s.openedAt(name) || len(logs) == 0 {
 		return nil
 	}
-	log, err := os.OpenFile(logs[len(logs)-1], os.O_RDWR, 0)
+	log, err := local.OwnerOf(s.o.Data).OpenFile(logs[len(logs)-1], os.O_RDWR)
 	if err != nil {
 		return err
 	}
@@ -55,7 +56,7 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 // keepTail saves a tail beside the data, unless it has only solevip's own writes.
 func (s *Server) keepTail(log *os.File, t tail, name string) (path string, err error) {
 	ofUsers := false
-	_, err = logfile.Read(log.Name(), func(_ logfile.Log, next logfile.Transaction) {
+	_, err = logfile.Read(s.o.Data, log.Name(), func(_ logfile.Log, next logfile.Transaction) {
 		ofUsers = ofUsers || next.Offset >= t.from && next.OfUsers
 	})
 	if err != nil || !ofUsers {
@@ -74,7 +75,7 @@ func (s *Server) noteOpened(f facts) error {
 }
 
 func (s *Server) openedAt(uuid string) uint64 {
-	set, err := os.ReadFile(filepath.Join(s.o.Data, openedNote))
+	set, err := local.ReadNote(filepath.Join(s.o.Data, openedNote))
 	if err != nil {
 		return math.MaxUint64
 	}
@@ -96,7 +97,7 @@ var uuidLine = regexp.MustCompile(`(?m)^server-uuid=([0-9a-f]{8}(?:-[0-9a-f]{4})
 
 // uuid is the server's, as text and in binary. The text is empty where it isn't known.
 func (s *Server) uuid() (text string, raw [16]byte) {
-	file, _ := os.ReadFile(filepath.Join(s.o.Data, "auto.cnf"))
+	file, _ := local.OwnerOf(s.o.Data).ReadFile(filepath.Join(s.o.Data, "auto.cnf"))
 	if m := uuidLine.FindSubmatch(file); m != nil {
 		text = string(m[1])
 		hex.Decode(raw[:], bytes.ReplaceAll(m[1], []byte("-"), nil))

@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/durable"
+	"github.com/solevip/solevip/database/postgresql/internal/hba"
 )
 
 // The names of the settings that are files of access rules, wherever those files are.
@@ -22,14 +22,69 @@ const (
 	identName = "pg_ident.conf"
 )
 
-// ownRules let the account in from other machines. The first line that fits counts, so they go first.
-const ownRules = "# Written by solevip db init\nhost replication " + account + " all scram-sha-256\nhost postgres " + account + " all scram-sha-256\n"
+// ownRules is pg_hba.conf with solevip's lines as they should be.
+type ownRules struct {
+	ruleFile
+	changed bool
+	lockout string // why members can't meet them
+}
 
-func withOwnRules(text string) string {
-	if strings.Contains(strings.ReplaceAll(text, "\r\n", "\n"), ownRules) {
+// rulesQuestion names the file of each rule where the server does: since 16 one may include others.
+const rulesQuestion = `SELECT line_number AS line, coalesce(to_jsonb(r)->>'file_name', current_setting('hba_file')) = current_setting('hba_file') AS main, type, address,
+	netmask, auth_method, array_to_string(database, E'\n') AS databases, array_to_string(user_name, E'\n') AS users, array_to_string(options, E'\n') AS options
+	FROM pg_hba_file_rules AS r; SELECT current_setting('hba_file') AS path, current_setting('ssl') AS ssl`
+
+// ownRules plans the lines. With keepOpen those of an earlier release stay: others may rely on them.
+func (s *Server) ownRules(ctx context.Context, c *session, keepOpen bool) (ownRules, error) {
+	all, err := c.all(ctx, rulesQuestion)
+	if err != nil {
+		return ownRules{}, err
+	}
+	path := all[1][0]["path"]
+	text, err := s.user().ReadFile(path)
+	now := string(text)
+	switch {
+	case err != nil || hba.IsOpen(now) && (keepOpen || !s.accounts.Shared()):
+		return ownRules{}, err
+	case !s.accounts.Shared(): // no member could name its further addresses
+		return ownRules{ruleFile{path, hba.Open + now}, true, ""}, nil
+	}
+	var operators []hba.Rule
+	for _, r := range all[0] {
+		line, _ := strconv.Atoi(r["line"])
+		if r["type"] == "" {
+			return ownRules{}, fmt.Errorf("the server refuses line %d of %s; see pg_hba_file_rules", line, hbaName)
+		}
+		if r["main"] != "t" || !hba.IsOwn(now, line) {
+			operators = append(operators, hba.Rule{Line: line, Type: r["type"], Address: r["address"], Netmask: r["netmask"], Method: r["auth_method"],
+				Databases: strings.Split(r["databases"], "\n"), Users: strings.Split(r["users"], "\n"), Options: strings.Split(r["options"], "\n")})
+		}
+	}
+	lines, asks := hba.Lines(s.accounts.Addresses(), all[1][0]["ssl"] == "on" || s.accounts.TLS().Required(), operators)
+	own := ownRules{ruleFile: ruleFile{path, hba.With(now, lines)}}
+	if own.changed = own.text != now; asks != 0 && s.accounts.TLS().Cert == "" {
+		own.lockout = fmt.Sprintf("members can't connect: line %d of %s asks for a client certificate", asks, hbaName)
+	}
+	return own, nil
+}
+
+func (c *session) writeRules(ctx context.Context, f ruleFile) error {
+	if err := f.write(c.s.user(), f.path); err != nil {
+		return err
+	}
+	return c.reload(ctx)
+}
+
+// withOwnRules gives the writer's file lines for the account, unless it has them.
+func (s *Server) withOwnRules(text string) string {
+	if hba.HasLines(text) {
 		return text
 	}
-	return ownRules + text
+	if !s.accounts.Shared() {
+		return hba.Open + text
+	}
+	lines, _ := hba.Lines(s.accounts.Addresses(), false, nil) // the daemon adds what the rules demand of TLS
+	return hba.With(text, lines)
 }
 
 // hbaQuestion leaves out solevip's own rules, which each server gets from its setup. It keeps the
@@ -43,8 +98,8 @@ const hbaQuestion = `SELECT type, concat_ws(' ', type, array_to_string(database,
 const brokenRule = "a line with an error, with which the server doesn't start; see pg_hba_file_rules"
 
 // accessRules are the rules that the two files have now. A file that can't be read is left out.
-func (c *session) accessRules(ctx context.Context, hba, ident string) (out []database.Setting, err error) {
-	if text, err := os.ReadFile(hba); err == nil {
+func (c *session) accessRules(ctx context.Context, hbaPath, identPath string) (out []database.Setting, err error) {
+	if text, err := c.s.user().ReadFile(hbaPath); err == nil {
 		rows, err := c.rows(ctx, hbaQuestion)
 		if err != nil {
 			return nil, err
@@ -60,7 +115,7 @@ func (c *session) accessRules(ctx context.Context, hba, ident string) (out []dat
 		}
 		out = append(out, set)
 	}
-	if text, err := os.ReadFile(ident); err == nil { // the server has a view of it only since 15
+	if text, err := c.s.user().ReadFile(identPath); err == nil { // the server has a view of it only since 15
 		out = append(out, database.Setting{Name: identName, Rules: ruleLines(string(text)), File: string(text)})
 	}
 	return out, nil
@@ -94,24 +149,9 @@ func rulesObstacle(set database.Setting) string {
 // ruleFile is a file of access rules, and a text for it.
 type ruleFile struct{ path, text string }
 
-// write keeps the file's owner and mode, and a link to it.
-func (f ruleFile) write(like string) error {
-	info, err := os.Stat(like)
-	if err != nil {
-		return err
-	}
-	path := f.path
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	fresh := path + ".solevip"
-	if err := durable.WriteFile(fresh, []byte(f.text)); err != nil {
-		return err
-	}
-	if err := errors.Join(os.Chmod(fresh, info.Mode().Perm()), local.ChownLike(fresh, like)); err != nil {
-		return errors.Join(err, os.Remove(fresh))
-	}
-	return os.Rename(fresh, path)
+// write gives the file the mode of another.
+func (f ruleFile) write(as local.User, like string) error {
+	return as.Replace(f.path, []byte(f.text), like)
 }
 
 // backupOf ends in .conf: in the data directory only such files outlast a copy.
@@ -130,11 +170,11 @@ func (s *Server) replaceRules(files []ruleFile) database.Step {
 	return database.Step{Text: strings.Join(texts, "; "), Do: s.with(func(c *session, ctx context.Context) error {
 		var old []ruleFile
 		for _, f := range files {
-			text, err := os.ReadFile(f.path)
+			text, err := s.user().ReadFile(f.path)
 			if err != nil {
 				return err
 			}
-			if err := (ruleFile{backupOf(f.path, now), string(text)}).write(f.path); err != nil {
+			if err := (ruleFile{backupOf(f.path, now), string(text)}).write(s.user(), f.path); err != nil {
 				return err
 			}
 			old = append(old, ruleFile{f.path, string(text)})
@@ -152,7 +192,7 @@ func (s *Server) replaceRules(files []ruleFile) database.Step {
 // loadRules writes the files, has the server read them, and proves that solevip can still log in.
 func (c *session) loadRules(ctx context.Context, files []ruleFile) error {
 	for _, f := range files {
-		if err := f.write(f.path); err != nil {
+		if err := f.write(c.s.user(), f.path); err != nil {
 			return err
 		}
 	}

@@ -1,21 +1,31 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/database"
+	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/postgresql/internal/hba"
 )
 
 // account is the user as which servers replicate from each other, and compare their logs.
-const account = "solevip_replica"
+const account = hba.Account
 
 // Codes of the server's errors.
 const (
-	errNoTable  = "42P01"
-	errNoSchema = "3F000"
-	errBadValue = "22023"
+	errBadValue    = "22023"
+	errNoRule      = "28000"
+	errBadPassword = "28P01"
 )
 
 // rights are what the account needs: the functions are those that pg_rewind reads the writer's
@@ -26,13 +36,26 @@ var rights = []string{
 		"pg_read_binary_file(text, bigint, bigint, boolean) TO " + account,
 }
 
-// password reads what every copy has: only the server's own user may.
-func (c *session) password(ctx context.Context) (string, error) {
-	r, err := c.row(ctx, "SELECT password FROM solevip.account WHERE name = "+quote(account))
-	if is(err, errNoTable) || is(err, errNoSchema) || err == nil && r == nil {
-		return "", database.ErrNotSetUp
+// tabled is the password in the table of an earlier release, or "" where it is kept outside. Only a
+// superuser's table is read: another's could be a view that calls its owner's function.
+func (c *session) tabled(ctx context.Context) (string, error) {
+	r, err := c.row(ctx, `SELECT relkind FROM pg_class JOIN pg_roles AS r ON r.oid = relowner WHERE pg_class.oid = to_regclass('solevip.account') AND rolsuper`)
+	if err == nil && r["relkind"] == "r" {
+		r, err = c.row(ctx, "SELECT password FROM ONLY solevip.account WHERE name = "+quote(account))
+	}
+	if err == nil && r == nil {
+		err = database.ErrNotSetUp
 	}
 	return r["password"], err
+}
+
+// password is the one to try first. It is "" on a node that has yet to get it from a member.
+func (c *session) password(ctx context.Context) (string, error) {
+	password, err := c.tabled(ctx)
+	if err == nil && password == "" {
+		password = c.s.accounts.Secret().Password
+	}
+	return password, err
 }
 
 func (s *Server) password(ctx context.Context) (string, error) {
@@ -44,37 +67,187 @@ func (s *Server) password(ctx context.Context) (string, error) {
 	return c.password(ctx)
 }
 
-// createAccount makes the schema and the account, with a password of its own, unless they are
-// there.
-func (c *session) createAccount(ctx context.Context) error {
-	err := c.do(ctx, append(createHeartbeat, "CREATE TABLE IF NOT EXISTS solevip.account (name text PRIMARY KEY, password text NOT NULL)")...)
-	if err != nil {
+// login connects to a member's server. If that refuses, its node is asked to admit this one.
+func (s *Server) login(ctx context.Context, password string, peer database.Peer) (there *session, err error) {
+	refused := func(err error) bool { return is(err, errNoRule) || is(err, errBadPassword) }
+	err = s.accounts.LogIn(ctx, peer, password, refused, func(password string) error {
+		there, err = login(ctx, password, peer, s.tlsWords())
 		return err
-	}
-	password, err := c.password(ctx)
-	if errors.Is(err, database.ErrNotSetUp) {
-		password = rand.Text()
-		err = c.do(ctx, "INSERT INTO solevip.account VALUES ("+quote(account)+", "+quote(password)+")")
-	}
-	if err != nil {
-		return err
-	}
-	verb := "ALTER"
-	if r, err := c.row(ctx, "SELECT 1 AS there FROM pg_roles WHERE rolname = "+quote(account)); err != nil {
-		return err
-	} else if r == nil {
-		verb = "CREATE"
-	}
-	return c.do(ctx, append([]string{"SET password_encryption = 'scram-sha-256'", verb + " ROLE " + account + " LOGIN REPLICATION PASSWORD " + quote(password)}, rights...)...)
+	})
+	return there, err
 }
 
-// accountReady reports whether the account is there with its password.
-func (c *session) accountReady(ctx context.Context) (bool, error) {
-	if _, err := c.password(ctx); errors.Is(err, database.ErrNotSetUp) {
-		return false, nil
-	} else if err != nil {
-		return false, err
+// passwordAt is the one for a new login at another server. A kept connection may be older than it.
+func (c *session) passwordAt(ctx context.Context, there *session) string {
+	if there.conn.Password == c.s.accounts.Secret().Password { // this standby may have yet to replay its change
+		return there.conn.Password
 	}
-	r, err := c.row(ctx, "SELECT 1 AS there FROM pg_roles WHERE rolreplication AND rolname = "+quote(account))
-	return r != nil, err
+	password, _ := c.password(ctx)
+	return cmp.Or(password, there.conn.Password)
+}
+
+// tlsWords end the connection string for another member's server.
+func (s *Server) tlsWords() (text string) {
+	t := s.accounts.TLS()
+	for _, word := range []setting{{"sslmode", string(t.Mode)}, {"sslrootcert", t.CA}, {"sslcert", t.Cert}, {"sslkey", t.Key}} {
+		if word.value != "" {
+			text += " " + word.name + "=" + word.value
+		}
+	}
+	return text
+}
+
+// hasOtherTLS reports whether a standby follows by other rules for TLS than those of the options.
+func (s *Server) hasOtherTLS(f facts) bool {
+	want := words(s.tlsWords())
+	return f.standby() && f.source["user"] == account &&
+		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.source[name] != want[name] })
+}
+
+// verifier is what the server keeps of a password (RFC 5802, section 3). A random password needs no
+// random salt, and so its verifier can be compared.
+func verifier(password string) string {
+	const rounds = 4096
+	salt := sha256.Sum256([]byte("salt of " + password))
+	salted, _ := pbkdf2.Key(sha256.New, password, salt[:16], rounds, sha256.Size) // these lengths are valid
+	key := func(name string) []byte {
+		mac := hmac.New(sha256.New, salted)
+		mac.Write([]byte(name))
+		return mac.Sum(nil)
+	}
+	stored, text := sha256.Sum256(key("Client Key")), base64.StdEncoding.EncodeToString
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", rounds, text(salt[:16]), text(stored[:]), text(key("Server Key")))
+}
+
+// discreetly runs statements as one transaction that leaves no text in a log, and fires no trigger.
+func (s *Server) discreetly(ctx context.Context, statements ...string) error {
+	c, err := s.connect(ctx, "postgres")
+	if err != nil {
+		return err
+	}
+	defer c.drop()
+	return c.do(ctx, `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1; SET log_min_duration_sample = -1;
+		SET log_transaction_sample_rate = 0; SET track_activities = off; SET pg_stat_statements.track = none; SET pgaudit.log = none;
+		SET session_replication_role = replica`, strings.Join(statements, "; "))
+}
+
+// createAccount makes the schema and the account with a new password. With shared that is kept
+// outside the database, and a view shows it to superusers: the reader's own rights count for a function.
+func (s *Server) createAccount(ctx context.Context, c *session, shared bool) error {
+	r, err := c.row(ctx, `SELECT (SELECT relkind FROM pg_class WHERE oid = to_regclass('solevip.account')) AS relkind, to_regrole(`+quote(account)+`) AS role`)
+	if err := errors.Join(err, c.refusePlanted(ctx)); err != nil {
+		return err
+	}
+	statements := slices.Clone(createHeartbeat)
+	if kind := map[string]string{"r": "TABLE", "v": "VIEW"}[r["relkind"]]; kind != "" {
+		statements = append(statements, "DROP "+kind+" solevip.account")
+	}
+	secret := accounts.Secret{Password: accounts.NewPassword()}
+	if shared {
+		if secret, err = s.accounts.Renew(ctx); err != nil {
+			return err
+		}
+		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+quote(account)+`::text AS name, substring(coalesce(
+			pg_read_file(`+quote(passwordFile)+`, 0, 100, true), pg_read_file('../.solevip-' || current_setting('port') || '.pass', 0, 100, true)) FROM '[-\w]+') AS password`)
+	} else {
+		statements = append(statements, "CREATE TABLE solevip.account (name text PRIMARY KEY, password text NOT NULL)",
+			"INSERT INTO solevip.account VALUES ("+quote(account)+", "+quote(secret.Password)+")")
+	}
+	verb := "ALTER"
+	if r["role"] == "" {
+		verb = "CREATE"
+	}
+	statements = append(statements, verb+" ROLE "+account+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+quote(verifier(secret.Password)))
+	if err := s.discreetly(ctx, append(statements, rights...)...); err != nil || !shared {
+		return err
+	}
+	err = s.accept(ctx, c)
+	s.accounts.Spread(ctx)
+	return err
+}
+
+// refusePlanted fails if somebody but a superuser controls solevip's schema, or a relation in it.
+func (c *session) refusePlanted(ctx context.Context) error {
+	r, err := c.row(ctx, `SELECT rolname FROM pg_roles, pg_namespace AS n WHERE nspname = 'solevip' AND NOT rolsuper
+		AND (pg_roles.oid = nspowner OR pg_roles.oid IN (SELECT relowner FROM pg_class WHERE relnamespace = n.oid))`)
+	if err != nil || r == nil {
+		return err
+	}
+	return fmt.Errorf("the role %s owns the schema solevip of the database postgres, or something in it, and is no superuser; "+
+		"move it away with ALTER SCHEMA solevip RENAME TO solevip_other", name(r["rolname"]))
+}
+
+// correction is a difference between the server and the account's file, and what removes it.
+type correction func(context.Context) error
+
+// compareAccount changes nothing. A server whose password is in the table keeps its open rules.
+func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.Standing, todo []correction, err error) {
+	tabled, err := c.tabled(ctx)
+	if err != nil {
+		return is, nil, err
+	}
+	r, err := c.row(ctx, "SELECT pg_is_in_recovery() AS standby, (SELECT rolpassword FROM pg_authid WHERE rolname = "+quote(account)+") AS verifier")
+	if err != nil {
+		return is, nil, err
+	}
+	is.Writer, is.InTable = r["standby"] == "f", tabled != ""
+	if rules, err := s.ownRules(ctx, c, is.InTable); err == nil { // a file with a mistake is reported elsewhere
+		if is.Lockout = rules.lockout; rules.changed {
+			todo = append(todo, func(ctx context.Context) error { return c.writeRules(ctx, rules.ruleFile) })
+		}
+	}
+	if password := s.accounts.Secret().Password; password != "" && !is.InTable {
+		if !s.keepsPassword(password) {
+			todo = append(todo, func(ctx context.Context) error { return s.keepPassword(ctx, c, password) })
+		}
+		if want := verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
+			todo = append(todo, func(ctx context.Context) error { // the partner may need this to connect
+				return s.discreetly(ctx, "SET synchronous_commit = local", "ALTER ROLE "+account+" PASSWORD "+quote(want))
+			})
+		}
+	}
+	is.Differs = len(todo) > 0
+	return is, todo, nil
+}
+
+// accept has the server accept the password and the addresses in the account's file.
+func (s *Server) accept(ctx context.Context, c *session) error {
+	s.accepting.Lock()
+	defer s.accepting.Unlock()
+	_, todo, err := s.compareAccount(ctx, c)
+	for _, correct := range todo {
+		err = errors.Join(err, correct(ctx))
+	}
+	return err
+}
+
+// Admit implements [accounts.Admitter].
+func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m accounts.Message) (accounts.Message, error) {
+	return s.accounts.Admit(node, seen, m, func() {
+		if err := s.with(func(c *session, ctx context.Context) error { return s.accept(ctx, c) })(ctx); err != nil {
+			s.o.Log.Debug("member not admitted yet", "node", node, "err", err)
+		}
+	})
+}
+
+func (s *Server) accountProblems(ctx context.Context, c *session, f facts) []database.Problem {
+	return s.accounts.Problems(func() (accounts.Standing, error) {
+		is, _, err := s.compareAccount(ctx, c)
+		is.Differs = is.Differs || s.hasOtherTLS(f)
+		return is, err
+	})
+}
+
+func (s *Server) mendAccount(ctx context.Context, c *session, f facts) error {
+	tabled, err := c.tabled(ctx)
+	if err != nil || !s.accounts.Shared() {
+		return nil // the look reports a server that doesn't answer, or isn't set up
+	}
+	if tabled == "" {
+		s.accounts.Fetch(ctx)
+	}
+	if err := s.accept(ctx, c); err != nil || !s.hasOtherTLS(f) || f.receiver["status"] != "streaming" {
+		return err
+	}
+	return s.receive(ctx, database.Peer{Node: "the writer", Address: f.follows()}, strings.HasPrefix(f.source["application_name"], partnerName))
 }

@@ -134,7 +134,7 @@ func (s *Server) relay(ctx context.Context, password string, writer database.Pee
 	return relay.Open(ctx, s.uid, func(ctx context.Context) (*kept.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, kept.LoginTime)
 		defer cancel()
-		there, err := login(ctx, password, writer)
+		there, err := s.login(ctx, password, writer)
 		if err != nil {
 			return nil, fmt.Errorf("server of %s at %s: %w", writer.Node, writer.Address, err)
 		}

@@ -70,9 +70,9 @@ func (s *Server) programs() string {
 	if s.o.Programs != "" {
 		return s.o.Programs
 	}
-	text, _ := os.ReadFile(s.file("PG_VERSION"))
+	text, _ := s.read("PG_VERSION")
 	version := strings.TrimSpace(string(text))
-	started, _ := os.ReadFile(s.file("postmaster.opts")) // the program, then its quoted arguments
+	started, _ := s.read("postmaster.opts") // the program, then its quoted arguments
 	program, _, _ := strings.Cut(strings.TrimSpace(string(started)), ` "`)
 	if _, err := os.Stat(filepath.Join(filepath.Dir(program), "pg_rewind")); err == nil && filepath.IsAbs(program) {
 		s.programDirs.Store(version, filepath.Dir(program))

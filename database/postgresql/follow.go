@@ -28,6 +28,9 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 		return err
 	}
 	if f.follows() != writer.Address || f.receiver["status"] != "streaming" {
+		if f.follows() == writer.Address { // the receiver may be refused, which only a new login would mend
+			s.peers.At(writer.Address).Drain()
+		}
 		if err := s.agree(ctx, writer); err != nil {
 			return err
 		}
@@ -77,11 +80,11 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if partner {
 		who = partnerName + n.Life + n.Alias
 	}
-	path, err := s.placePassword(ctx, c, password)
+	path, err := s.placePassword(ctx, c, c.passwordAt(ctx, there))
 	if err != nil {
 		return err
 	}
-	source := strings.Replace(conninfo(writer, who), passwordFile, path, 1)
+	source := strings.Replace(conninfo(writer, who), passwordFile, path, 1) + s.tlsWords()
 	f, err := c.facts(ctx)
 	if err != nil {
 		return err

@@ -2,7 +2,6 @@ package postgresql
 
 import (
 	"context"
-	"os"
 	"slices"
 	"strings"
 )
@@ -16,7 +15,7 @@ const (
 
 // recordFork adds the ledger's fork to the writer's list. It comes before each pairing.
 func (s *Server) recordFork() {
-	text, _ := os.ReadFile(s.file(forksFile))
+	text, _ := s.read(forksFile)
 	forks, fork := strings.Fields(string(text)), s.expected().Fork
 	if fork == "" || slices.Contains(forks, fork) {
 		return

@@ -84,7 +84,7 @@ type examination struct {
 
 // stamp changes with every step that makes an answer wrong.
 func (s *Server) stamp() string {
-	settings, _ := os.ReadFile(s.file(settingsFile))
+	settings, _ := s.read(settingsFile)
 	return fmt.Sprint(s.postmaster(), s.startsAsStandby(), s.note(), string(settings))
 }
 

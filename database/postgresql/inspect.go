@@ -35,7 +35,7 @@ func (s *Server) Received() uint64 { return s.exchange().Received() }
 
 // Cautions implements [database.Inspector].
 func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
-	out := s.missingPrograms()
+	out := append(s.missingPrograms(), s.accountCautions(ctx, p)...)
 	if !p.Data {
 		return out, nil
 	}

@@ -58,7 +58,7 @@ func (l logs) writeRows(ctx context.Context, t *tail, to io.Writer) error {
 // such files in place.
 func (l logs) copyOf(path string) keptFile {
 	return keptFile{filepath.Base(path), l.segment, func(to io.Writer) error {
-		from, err := os.Open(path)
+		from, err := l.s.user().Open(path)
 		if err != nil {
 			return err
 		}
@@ -111,11 +111,17 @@ func writeFolder(ctx context.Context, dir string, files []keptFile) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+	// The server's user may own the folder above, and put a link in this one's place.
+	above, err := os.OpenRoot(filepath.Dir(dir))
+	if err != nil {
+		return err
+	}
+	defer above.Close()
 	for _, f := range files {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		file, err := os.OpenFile(filepath.Join(dir, f.name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		file, err := above.OpenFile(filepath.Join(filepath.Base(dir), f.name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return err
 		}

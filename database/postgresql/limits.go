@@ -104,7 +104,7 @@ func (s *Server) whereSettingsAre() []string {
 	s.mu.Lock()
 	places := []string{s.configFile}
 	s.mu.Unlock()
-	started, _ := os.ReadFile(s.file("postmaster.opts"))
+	started, _ := s.read("postmaster.opts")
 	if m := startedWithFile.FindSubmatch(started); m != nil {
 		places = append(places, string(m[1]))
 	}
@@ -125,7 +125,7 @@ func (s *Server) whereSettingsAre() []string {
 // override replaces the marked lines at the end of the settings file. The last line for a setting
 // counts, so the operator's own lines stay as they are.
 func (s *Server) override(all []shortfall) error {
-	text, err := os.ReadFile(s.file(settingsFile))
+	text, err := s.read(settingsFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -167,7 +167,7 @@ func (s *Server) OverrideLimits(ctx context.Context) error {
 // RestoreLimits takes [Server.OverrideLimits] back once the server has read its files, and records
 // that this life of the server has overridden limits.
 func (s *Server) RestoreLimits(ctx context.Context) error {
-	text, _ := os.ReadFile(s.file(settingsFile))
+	text, _ := s.read(settingsFile)
 	overridden := strings.Contains(string(text), overrideMark)
 	if !overridden && !strings.Contains(string(text), noArchive) {
 		return nil
@@ -224,14 +224,14 @@ func (s *Server) launchWithLimits(ctx context.Context) error {
 
 // startedAs identifies this life of the first process: its number, data directory and start time.
 func (s *Server) startedAs() string {
-	text, _ := os.ReadFile(s.file(pidFile))
+	text, _ := s.read(pidFile)
 	lines := strings.SplitAfterN(string(text), "\n", 4)
 	return strings.Join(lines[:min(len(lines), 3)], "")
 }
 
 // overridden reports whether the running server was started with higher limits than its files have.
 func (s *Server) overridden(ctx context.Context) bool {
-	if text, err := os.ReadFile(s.file(overrideFile)); err != nil || string(text) != s.startedAs() {
+	if text, err := s.read(overrideFile); err != nil || string(text) != s.startedAs() {
 		return false
 	}
 	short, _ := s.shortfalls(ctx)

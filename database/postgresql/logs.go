@@ -112,7 +112,7 @@ func (l logs) same(ctx context.Context, at lsn) (bool, error) {
 
 // sample reads a part of a file of the log, in hex.
 func (l logs) sample(path string, from, to lsn) (string, error) {
-	file, err := os.Open(path)
+	file, err := l.s.user().Open(path)
 	if err != nil {
 		return "", err
 	}
@@ -135,7 +135,7 @@ func (l logs) theirSample(ctx context.Context, from, to lsn) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	defer os.Remove(path)
+	defer l.s.user().Remove(path)
 	return l.sample(path, from, to)
 }
 

@@ -167,6 +167,7 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 	s.endsAtCrash.Store(life)
 	state := f.state()
 	state.Problems, err = s.problems(ctx, c, f)
+	state.Problems = append(state.Problems, s.accountProblems(ctx, c, f)...)
 	if !f.standby() {
 		if r, _ := c.row(ctx, s.commits.Question(s.beating.Load())); r != nil {
 			state.Commits, state.Stall = s.commits.Read(r)

@@ -34,7 +34,7 @@ func (s *Server) Mend(ctx context.Context) error {
 	if s.barred() {
 		err = errors.Join(err, c.unbar(ctx))
 	}
-	return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f), c.mendArchive(ctx))
+	return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f), c.mendArchive(ctx), s.mendAccount(ctx, c, f))
 }
 
 // waitProblems name commits that wait although they needn't: see [Server.release].

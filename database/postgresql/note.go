@@ -44,7 +44,7 @@ func (n note) unpaired() note {
 func (s *Server) note() note {
 	born, _ := local.Born(s.file(controlFile))
 	var n note
-	if text, err := os.ReadFile(s.file(noteFile)); err == nil && json.Unmarshal(text, &n) == nil && n.Life != "" && n.Born == born {
+	if text, err := s.read(noteFile); err == nil && json.Unmarshal(text, &n) == nil && n.Life != "" && n.Born == born {
 		return n
 	}
 	h := fnv.New64a()

@@ -33,38 +33,62 @@ func passwordLine(password string) string { return "*:*:*:*:" + password + "\n" 
 
 // writePassword writes [passwordFile]. The server needn't run.
 func (s *Server) writePassword(password string) error {
-	if err := errors.Join(os.MkdirAll(s.file(omitted), 0o700), local.ChownLike(s.file(omitted), s.o.Data)); err != nil {
+	if err := s.user().Do(func() error { return os.MkdirAll(s.file(omitted), 0o700) }); err != nil {
 		return err
 	}
 	return s.write(passwordFile, passwordLine(password))
 }
 
+// besideData is the receiver's path of the file beside the data, which is in no copy of them. It
+// leads through the omitted folder, so a backup that is restored beside them doesn't find it either.
+func (s *Server) besideData() string {
+	return fmt.Sprintf("%s/../../.solevip-%d.pass", omitted, s.o.Port)
+}
+
 // placePassword puts the password where the fewest copies have it, and returns the receiver's path.
-// A file beside the data is in no copy of them. Its path leads through the omitted folder, so a
-// backup that is restored beside them doesn't find it either.
 func (s *Server) placePassword(ctx context.Context, c *session, password string) (string, error) {
 	if s.exposed() && s.note().Alias == "" { // by this path the writer sees that the name must change
 		return exposedPasswordFile, nil
 	}
-	if err := errors.Join(s.writePassword(password), os.RemoveAll(s.file(exposedPasswordFile))); err != nil {
+	s.accepting.Lock()
+	defer s.accepting.Unlock()
+	if err := errors.Join(s.writePassword(password), s.user().Remove(s.file(exposedPasswordFile))); err != nil {
 		return "", err
 	}
-	name := fmt.Sprintf(".solevip-%d.pass", s.o.Port)
-	if err := s.writeBeside(ctx, c, name, passwordLine(password)); err != nil {
+	if err := s.writeBeside(ctx, c, passwordLine(password)); err != nil {
 		s.o.Log.Info("the replication password stays in the data directory; a snapshot of that can log in", "err", err)
 		return passwordFile, nil
 	}
-	return omitted + "/../../" + name, os.Remove(s.file(passwordFile))
+	return s.besideData(), s.user().Remove(s.file(passwordFile))
 }
 
-// writeBeside writes a file beside the data, and fails unless the server can read it there.
-func (s *Server) writeBeside(ctx context.Context, c *session, name, text string) error {
+// keepsPassword reports whether the receiver would find a password. Where there are both files, the
+// one in the data is in use.
+func (s *Server) keepsPassword(password string) bool {
+	text, err := s.read(passwordFile)
+	if err != nil {
+		text, _ = s.user().ReadFile(s.o.Data + "/../" + filepath.Base(s.besideData())) // the kernel resolves the dots
+	}
+	return string(text) == passwordLine(password)
+}
+
+// keepPassword replaces the password without a change of the receiver's path, so that stays connected.
+func (s *Server) keepPassword(ctx context.Context, c *session, password string) error {
+	beside := s.writeBeside(ctx, c, passwordLine(password))
+	if _, err := s.read(passwordFile); err == nil || beside != nil {
+		return s.writePassword(password)
+	}
+	return nil
+}
+
+// writeBeside writes the file beside the data, and fails unless the server can read it there.
+func (s *Server) writeBeside(ctx context.Context, c *session, text string) error {
 	data, err := filepath.EvalSymlinks(s.o.Data)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(filepath.Dir(data), name)
-	if err := durable.WriteFile(path, []byte(text)); err != nil {
+	path := filepath.Join(filepath.Dir(data), filepath.Base(s.besideData()))
+	if err := durable.WriteFile(path, []byte(text)); err != nil { // the folder may be root's
 		return err
 	}
 	if err := local.ChownLike(path, data); err != nil {

@@ -34,6 +34,7 @@ import (
 	"sync/atomic"
 
 	"github.com/solevip/solevip/database"
+	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/commits"
@@ -58,7 +59,9 @@ type Options struct {
 	// User is the server's own, who needs no password on a unix socket.
 	User     string
 	Password string
-	Log      *slog.Logger
+	// Account says who the members are, and how they share the replication password. It may be nil.
+	Account *accounts.Options
+	Log     *slog.Logger
 }
 
 // Server is the PostgreSQL server on this machine.
@@ -76,6 +79,9 @@ type Server struct {
 	looks                      looks
 
 	meter meter
+
+	accounts  *accounts.Store
+	accepting sync.Mutex // one change of the account's rules and files at a time
 
 	tending sync.WaitGroup
 	end     context.CancelFunc // of what goes on beside the steps
@@ -125,7 +131,7 @@ func New(o Options) (*Server, error) {
 	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
 		return nil, errors.New("socket and data directory of PostgreSQL: write absolute paths")
 	}
-	s := &Server{o: o}
+	s := &Server{o: o, accounts: accounts.Open(o.Account, o.Data)}
 	s.makeLanes()
 	s.logins.Server, s.logins.Login = s.kernel(), s.knock
 	var err error

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
@@ -48,7 +47,7 @@ func (s *Server) startOpen(ctx context.Context) error {
 // works while the server is down.
 func (s *Server) restorer(names []string) func(context.Context) error {
 	lines := func(named bool) (string, error) {
-		text, err := os.ReadFile(s.file(settingsFile))
+		text, err := s.read(settingsFile)
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", nil
 		}

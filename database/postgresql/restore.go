@@ -41,7 +41,7 @@ func (s *Server) guardStart(ctx context.Context) error {
 		_, foreign, err = s.laterTimelines(c)
 	}
 	for _, id := range foreign {
-		err = errors.Join(err, os.Remove(s.walFile(id.historyFile())))
+		err = errors.Join(err, s.user().Remove(s.walFile(id.historyFile())))
 	}
 	if len(foreign) == 0 && !s.reloadsRestoreCommand() { // only a rewind's restart would end the guard
 		return err
@@ -71,7 +71,7 @@ func (s *Server) hasBackupsLog(c control) bool {
 
 // reloadsRestoreCommand reports whether the server takes another one without a restart: from 14 on.
 func (s *Server) reloadsRestoreCommand() bool {
-	version, _ := os.ReadFile(s.file("PG_VERSION"))
+	version, _ := s.read("PG_VERSION")
 	return string(version) != "13\n"
 }
 

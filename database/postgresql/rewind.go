@@ -43,10 +43,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	if err := l.mayRewind(ctx); err != nil {
 		return err
 	}
-	password, err := c.password(ctx)
-	if err != nil {
-		return err
-	}
+	password := c.passwordAt(ctx, there)
 	ctx, release := withoutDeadline(ctx) // checkpoints take minutes
 	defer release()
 	if err := there.notedItsTimeline(ctx, writer); err != nil {
@@ -91,7 +88,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	}
 	// Pages came while the writer went on. Until the server has the log of that time, it answers
 	// nobody.
-	source := conninfo(writer, replicaName+s.note().Life)
+	source := conninfo(writer, replicaName+s.note().Life) + s.tlsWords()
 	if err := errors.Join(s.writePassword(password), s.configure(setting{"primary_conninfo", source}, setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""})); err != nil {
 		return err
 	}

@@ -16,6 +16,14 @@ import (
 // blocksAtOnce is how many of a table's blocks one question reads.
 const blocksAtOnce = 64
 
+// plansWithOwnersCode is true of a table c with an index or statistics whose expressions use a function
+// or an operator that no superuser owns. The planner evaluates their constant parts in any query.
+const plansWithOwnersCode = `EXISTS (SELECT FROM pg_depend AS d JOIN pg_roles AS r ON NOT rolsuper AND r.oid = CASE d.refclassid
+		WHEN 'pg_proc'::regclass THEN (SELECT proowner FROM pg_proc WHERE oid = d.refobjid)
+		WHEN 'pg_operator'::regclass THEN (SELECT oprowner FROM pg_operator WHERE oid = d.refobjid) END
+	WHERE d.classid = 'pg_class'::regclass AND d.objid IN (SELECT indexrelid FROM pg_index WHERE indrelid = c.oid)
+		OR d.classid = 'pg_statistic_ext'::regclass AND d.objid IN (SELECT oid FROM pg_statistic_ext WHERE stxrelid = c.oid))`
+
 // tailRow is a row that a tail wrote or deleted.
 type tailRow struct {
 	table string // "" for a table that can't be read
@@ -68,15 +76,19 @@ func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(t
 	if space == "1663" { // the default
 		space = "0"
 	}
-	found, err := c.row(ctx, fmt.Sprintf(`SELECT c.oid::regclass AS name FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
+	found, err := c.row(ctx, fmt.Sprintf(`SELECT c.oid::regclass AS name, `+plansWithOwnersCode+` AS unsafe FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
 		WHERE c.oid = pg_filenode_relation(%s, %s) AND relkind = 'r' AND nspname NOT LIKE 'pg\_%%'`, space, at.file))
 	if err != nil || found == nil {
 		return err
 	}
-	if err := c.do(ctx, "SET enable_seqscan = off", "SET jit = off", "SET extra_float_digits = 3"); err != nil {
+	if err := c.do(ctx, "SET enable_seqscan = off", "SET jit = off", "SET constraint_exclusion = off", "SET extra_float_digits = 3"); err != nil {
 		return err
 	}
 	label := r["datname"] + "." + found["name"]
+	if found["unsafe"] == "t" {
+		yield(tailRow{label, label + ": its rows are only in the log's files, because a query would run a function of an index or of statistics as the superuser"})
+		return nil
+	}
 	writers := map[string][]string{} // by block
 	for _, w := range writes {
 		if w.deleted == "" {
@@ -90,8 +102,9 @@ func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(t
 		for _, block := range blocks {
 			xids = append(xids, writers[block]...)
 		}
+		// A cast to text may be the owner's function; record_out is not.
 		// No row takes less than 28 bytes of a block. To ask by ctid spares a scan of the whole table.
-		rows, err := c.rows(ctx, fmt.Sprintf(`SELECT (t.*)::text AS text FROM ONLY %s AS t WHERE xmin::text = ANY('{%s}')
+		rows, err := c.rows(ctx, fmt.Sprintf(`SELECT textin(record_out(t.*)) AS text FROM ONLY %s AS t WHERE xmin::text = ANY('{%s}')
 			AND ctid = ANY(ARRAY(SELECT format('(%%s,%%s)', b, i)::tid FROM unnest('{%s}'::bigint[]) AS b, generate_series(1, current_setting('block_size')::int / 28) AS i))`,
 			found["name"], strings.Join(xids, ","), strings.Join(blocks, ",")))
 		if err != nil {

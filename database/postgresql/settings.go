@@ -154,7 +154,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 		case why != "":
 			out.Manual[set.Name] = why
 		case set.Name == hbaName: // the writer's may have rules for the account that only fit there
-			files = append(files, ruleFile{paths[set.Name], withOwnRules(set.File)})
+			files = append(files, ruleFile{paths[set.Name], s.withOwnRules(set.File)})
 		case set.Name == identName:
 			files = append(files, ruleFile{paths[set.Name], set.File})
 		default:

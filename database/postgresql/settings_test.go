@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/hba"
 )
 
 // setting is what the server reports under a name.
@@ -161,14 +162,17 @@ func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
 	link, file := n.file("pg_hba.conf"), n.dir+"/run/rules"
 	must(t, errors.Join(os.WriteFile(file, []byte(local), 0o644), os.Remove(link), os.Symlink(file, link)))
 	n.open()
-	f, err := n.ask(n.ctx())
+	c, err := n.session(n.ctx())
 	must(t, err)
-	must(t, n.access(f)[0].Do(n.ctx()))
+	defer c.Close()
+	access, err := n.access(n.ctx(), c, true)
+	must(t, err)
+	must(t, access[0].Do(n.ctx()))
 	writers := local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\r\nhost all app all radius radiusservers=127.0.0.1 radiussecrets=hush\r\n"
 	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: hbaName, File: writers}})
 	must(t, err)
 	must(t, plan.Steps[0].Do(n.ctx()))
-	if text, _ := os.ReadFile(file); string(text) != ownRules+writers {
+	if text, _ := os.ReadFile(file); string(text) != hba.Open+writers {
 		t.Errorf("the file behind the link:\n%s", text)
 	}
 	if got := n.setting(hbaName); len(got.Rules) != 2 || strings.Contains(got.Rules[1], "hush") || len(got.Secrets) != 1 {

@@ -1,15 +1,17 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 )
@@ -43,22 +45,62 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if err != nil {
 		return nil, err
 	}
+	access, err := s.access(ctx, c, len(account) > 0)
+	if err != nil {
+		return nil, err
+	}
 	if p.Managed || f.standby() {
-		return slices.Concat(setup.Lasting(dropIn), s.access(f), s.settings(ctx, p, f), account), nil
+		return slices.Concat(setup.Lasting(dropIn), access, s.settings(ctx, p, f), account), nil
 	}
 	// An open server is made to start closed last of all: until then it survives an init that ends,
 	// and its restart keeps the rows of unlogged tables.
-	return slices.Concat(s.access(f), s.settings(ctx, p, f), account, dropIn), nil
+	return slices.Concat(access, s.settings(ctx, p, f), account, dropIn), nil
 }
 
 func (s *Server) accountSteps(ctx context.Context, c *session, p database.Plan) ([]database.Step, error) {
-	if ready, err := c.accountReady(ctx); err != nil || ready || !p.Data {
+	if !p.Data {
+		return nil, nil
+	}
+	tabled, err := c.tabled(ctx)
+	if err != nil && !errors.Is(err, database.ErrNotSetUp) {
 		return nil, err
 	}
-	return []database.Step{{
-		Text: "create the schema solevip, and the account " + account + " with REPLICATION, pg_monitor, and the functions that pg_rewind needs",
-		Do:   s.with((*session).createAccount),
-	}}, nil
+	role, err2 := c.row(ctx, "SELECT 1 AS there FROM pg_roles WHERE rolreplication AND rolname = "+quote(account))
+	shared := s.accounts.Shared()
+	var text string
+	switch {
+	case err2 != nil:
+		return nil, err2
+	case err != nil || role == nil:
+		text = "create the schema solevip, and the account " + account + " with REPLICATION, pg_monitor, and the functions that pg_rewind needs"
+	case tabled == "" && s.accounts.Secret().Password == "", tabled != "" && shared && s.postponed(ctx, c) == nil:
+		text = s.accounts.Renewal(account)
+	default:
+		return nil, nil
+	}
+	create := func(c *session, ctx context.Context) error { return s.createAccount(ctx, c, shared) }
+	return []database.Step{{Text: text, Do: s.with(create)}}, c.refusePlanted(ctx)
+}
+
+// postponed says why the password can't leave its table yet.
+func (s *Server) postponed(ctx context.Context, c *session) error {
+	if tabled, _ := c.tabled(ctx); tabled == "" || !s.accounts.Shared() {
+		return nil
+	}
+	rows, err := c.rows(ctx, `SELECT host(client_addr) AS address FROM pg_stat_activity WHERE backend_type = 'walsender' AND client_addr IS NOT NULL AND usename = `+quote(account))
+	var hosts []string
+	for _, r := range rows {
+		hosts = append(hosts, r["address"])
+	}
+	return cmp.Or(err, s.accounts.Obstacle(ctx, hosts))
+}
+
+// accountCautions name what keeps a setup from replacing the password.
+func (s *Server) accountCautions(ctx context.Context, p database.Plan) []database.Problem {
+	if !p.Data {
+		return nil
+	}
+	return accounts.Postponed(s.with(func(c *session, ctx context.Context) error { return s.postponed(ctx, c) })(ctx))
 }
 
 // unit is the step that writes the drop-in. Where a Control starts the server, solevip alone does
@@ -73,25 +115,26 @@ func (s *Server) unit(ctx context.Context, p database.Plan) ([]database.Step, er
 	return setup.DropIn(ctx, unit.Named(s.o.Unit), s.dropIn(p)), nil
 }
 
-// access is the step that adds [ownRules].
-func (s *Server) access(f facts) []database.Step {
-	path := f.set["hba_file"]
-	if now, err := os.ReadFile(path); err == nil && withOwnRules(string(now)) == string(now) {
-		return nil
+// access is the step that writes [ownRules]. Open ones are closed only together with a new password.
+func (s *Server) access(ctx context.Context, c *session, renews bool) ([]database.Step, error) {
+	own, err := s.ownRules(ctx, c, !renews)
+	if own.lockout != "" {
+		return nil, fmt.Errorf("%s; %s", own.lockout, accounts.CertificateRemedy)
 	}
-	return []database.Step{{
-		Text: "let " + account + " connect from other machines: two lines in " + path,
-		Do: func(ctx context.Context) error {
-			now, err := os.ReadFile(path)
-			if err != nil {
-				return err
-			}
-			if err := (ruleFile{path, withOwnRules(string(now))}).write(path); err != nil {
-				return err
-			}
-			return s.with(func(c *session, ctx context.Context) error { return c.reload(ctx) })(ctx)
-		},
-	}}
+	if err != nil || !own.changed {
+		return nil, err
+	}
+	text := "let " + account + " connect from the members, and from nowhere else: lines in " + own.path
+	if !s.accounts.Shared() {
+		text = "let " + account + " connect from other machines: two lines in " + own.path
+	}
+	return []database.Step{{Text: text, Do: s.with(func(c *session, ctx context.Context) error {
+		own, err := s.ownRules(ctx, c, !renews) // the file may have changed since
+		if err != nil || !own.changed {
+			return err
+		}
+		return c.writeRules(ctx, own.ruleFile)
+	})}}, nil
 }
 
 // settings has the running server take what the promise rests on: by a restart only where it must

@@ -175,7 +175,7 @@ func (s *Server) visit(ctx context.Context, password string, peer database.Peer)
 				return nil, err
 			}
 		}
-		there, err := login(ctx, password, peer)
+		there, err := s.login(ctx, password, peer)
 		if err != nil {
 			return nil, err
 		}
@@ -187,11 +187,11 @@ func (s *Server) visit(ctx context.Context, password string, peer database.Peer)
 	return &session{conn: conn}, nil
 }
 
-func login(ctx context.Context, password string, peer database.Peer) (*session, error) {
+func login(ctx context.Context, password string, peer database.Peer, tls string) (*session, error) {
 	// The password isn't sent, with TLS or without.
-	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", peer.Address.Addr(), peer.Address.Port(), account))
+	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", peer.Address.Addr(), peer.Address.Port(), account) + tls)
 	if err != nil {
-		return nil, errors.New("its address can't be used")
+		return nil, fmt.Errorf("its address or a file of replication_tls can't be used: %w", err)
 	}
 	config.Password, config.RuntimeParams = password, parameters
 	config.DialFunc = kept.Dialer.DialContext

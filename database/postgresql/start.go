@@ -176,7 +176,7 @@ func (s *Server) Kill(ctx context.Context) error {
 // forgotten it, the server would take it for alive, and not start.
 func (s *Server) clearAway() error {
 	for _, path := range []string{s.file(pidFile), s.socket() + ".lock"} {
-		text, err := os.ReadFile(path)
+		text, err := s.user().ReadFile(path)
 		if err != nil {
 			continue
 		}
@@ -185,7 +185,7 @@ func (s *Server) clearAway() error {
 		if err != nil || !strings.Contains(string(status), ") Z ") {
 			continue // the server sees for itself
 		}
-		if err := os.Remove(path); err != nil {
+		if err := s.user().Remove(path); err != nil {
 			return err
 		}
 	}

@@ -58,7 +58,7 @@ func parseHistory(of timeline, text string) (out history, err error) {
 
 // history reads one of this server's history files. The first timeline has none.
 func (s *Server) history(of timeline) (history, error) {
-	text, err := os.ReadFile(s.walFile(of.historyFile()))
+	text, err := s.user().ReadFile(s.walFile(of.historyFile()))
 	if err != nil && of != 1 {
 		return nil, err
 	}

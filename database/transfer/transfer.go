@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/internal/limit"
 )
 
@@ -36,7 +37,9 @@ type Options struct {
 	Contents func(ctx context.Context, group string) (any, error)
 	// Origin returns likewise what a backup must fit. It may be nil.
 	Origin func(ctx context.Context, group string) (any, error)
-	Log    *slog.Logger
+	// Admit answers a node's message about a group's replication account. It may be nil.
+	Admit func(ctx context.Context, group, node string, seen netip.Addr, m account.Message) (account.Message, error)
+	Log   *slog.Logger
 }
 
 // Service gives and gets copies.
@@ -53,6 +56,7 @@ func New(o Options) *Service {
 	s := &Service{o: o}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/copy/{group}", s.give)
+	mux.HandleFunc("POST /v1/account/{group}", s.admit)
 	mux.HandleFunc("GET /v1/settings/{group}", s.answer("settings", o.Settings))
 	mux.HandleFunc("GET /v1/contents/{group}", s.answer("contents", o.Contents))
 	mux.HandleFunc("GET /v1/origin/{group}", s.answer("origin", o.Origin))
@@ -131,6 +135,10 @@ func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, e
 
 // request returns a node's answer if that is a success. What names the thing asked for, in errors.
 func (s *Service) request(ctx context.Context, node, what, path string) (*http.Response, error) {
+	return s.send(ctx, node, what, http.MethodGet, path, nil)
+}
+
+func (s *Service) send(ctx context.Context, node, what, method, path string, content io.Reader) (*http.Response, error) {
 	at, known := s.o.Peers[node]
 	if !known {
 		return nil, fmt.Errorf("%q is no other node of this cluster", node)
@@ -142,7 +150,7 @@ func (s *Service) request(ctx context.Context, node, what, path string) (*http.R
 	dialer := net.Dialer{Timeout: 10 * time.Second, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}
 	t := &http.Transport{TLSClientConfig: s.o.TLS.Client.Clone(), DialContext: dialer.DialContext, DisableKeepAlives: true}
 	t.TLSClientConfig.ServerName = node
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at.String()+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, "https://"+at.String()+path, content)
 	if err != nil {
 		return nil, err
 	}

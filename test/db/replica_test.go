@@ -39,11 +39,11 @@ func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.must(b.up(third))
-	password, err := b.do(writer, "SELECT password FROM solevip.account WHERE name = 'solevip_replica'")
+	_, err = b.do(writer, "CREATE USER further@'%' IDENTIFIED BY 'its own'", "GRANT REPLICATION SLAVE ON *.* TO further@'%'")
 	b.must(err)
 	_, err = b.do(third, "SET GLOBAL gtid_slave_pos = '"+fields[len(fields)-1]+"'",
-		"CHANGE MASTER TO MASTER_HOST = '"+lab.VIP.String()+"', MASTER_PORT = 3306, MASTER_USER = 'solevip_replica', MASTER_PASSWORD = '"+password+
-			"', MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1", "START SLAVE")
+		"CHANGE MASTER TO MASTER_HOST = '"+lab.VIP.String()+"', MASTER_PORT = 3306, MASTER_USER = 'further', MASTER_PASSWORD = 'its own', "+
+			"MASTER_USE_GTID = slave_pos, MASTER_CONNECT_RETRY = 1", "START SLAVE")
 	b.must(err)
 	has := func(when string) {
 		t.Helper()

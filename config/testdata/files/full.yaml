@@ -99,6 +99,7 @@ groups:
       down_after: 30s
       close_within: 20s
       hold_answers: false
+      replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt, cert_file: /etc/ssl/db.crt, key_file: /etc/ssl/db.key}
       addresses: {db1: 10.2.0.5}
       port: 3307
       socket: /run/mysqld/orders.sock

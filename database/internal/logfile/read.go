@@ -8,8 +8,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
-	"os"
 	"regexp"
+
+	"github.com/solevip/solevip/database/local"
 )
 
 // The layout of a binary log, version 4 (log_event.h in MariaDB's source, binlog_event.h in MySQL's).
@@ -63,8 +64,9 @@ type Log struct {
 }
 
 // Read calls a function for each transaction of a log, also for a last one that a crash tore.
-func Read(path string, each func(Log, Transaction)) (Log, error) {
-	file, err := os.Open(path)
+// It has the rights of the data directory's owner.
+func Read(data, path string, each func(Log, Transaction)) (Log, error) {
+	file, err := local.OwnerOf(data).Open(path)
 	if err != nil {
 		return Log{}, err
 	}

@@ -1,6 +1,7 @@
 package logfile
 
 import (
+	"errors"
 	"bytes"
 	"encoding/binary"
 	"os"
@@ -61,10 +62,10 @@ func TestWhoseTransaction(t *testing.T) {
 func TestAnEncryptedLogIsKeptAsAWhole(t *testing.T) {
 	for _, text := range [][]byte{[]byte(encryptedMagic + "secret"), newLog(newEvent(encryptionEvent, ""), []byte("secret"))} {
 		data := t.TempDir() + "/data"
-		if err := os.WriteFile(data+".000001", text, 0o600); err != nil {
+		if err := errors.Join(os.Mkdir(data, 0o700), os.WriteFile(data+".000001", text, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		log, err1 := Read(data+".000001", nil)
+		log, err1 := Read(data, data+".000001", nil)
 		path, err2 := Keep(data, log, Tail{})
 		if kept, _ := os.ReadFile(path); !bytes.Equal(kept, text) {
 			t.Errorf("kept %q of %q: %v, %v", kept, text, err1, err2)

@@ -48,7 +48,7 @@ func Keep(data string, log Log, t Tail) (path string, err error) {
 	if saved, err := os.Stat(path); err == nil && saved.Size() >= log.head+info.Size()-t.first.Offset {
 		return path, durable.SyncDir(filepath.Dir(path))
 	}
-	file, err := os.Open(log.Path)
+	file, err := local.OwnerOf(data).Open(log.Path)
 	if err != nil {
 		return "", err
 	}
@@ -63,7 +63,7 @@ func KeepFrom(data string, paths []string, isFirst func(Transaction) bool) error
 	}
 	earlier, newest := paths[:len(paths)-1], paths[len(paths)-1]
 	var whole, tail Tail
-	log, err := Read(newest, func(_ Log, next Transaction) {
+	log, err := Read(data, newest, func(_ Log, next Transaction) {
 		if whole.Add(next); tail != (Tail{}) || isFirst(next) {
 			tail.Add(next)
 		}
@@ -110,7 +110,7 @@ func Save(log io.ReaderAt, head, from int64, path string) error {
 
 // Index returns the paths in a server's index of logs, oldest first.
 func Index(index, data string) (paths []string, err error) {
-	text, err := os.ReadFile(index)
+	text, err := local.OwnerOf(data).ReadFile(index)
 	for line := range strings.Lines(string(text)) {
 		path := strings.TrimSpace(line)
 		if !filepath.IsAbs(path) {

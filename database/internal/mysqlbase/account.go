@@ -1,16 +1,19 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
 )
 
 // Account is the user as which servers replicate from each other, and look at each other's
@@ -19,8 +22,8 @@ const Account = "solevip_replica"
 
 const createSchema = "CREATE DATABASE IF NOT EXISTS solevip"
 
-// schema keeps what every copy needs: the account's password, the heartbeat, the marker of
-// [Session.BeginMarker], and which scheduled events the writer runs. Only root may read it.
+// schema keeps what every copy needs: the heartbeat, the marker of [Session.BeginMarker], which
+// scheduled events the writer runs, and that the account was made.
 var schema = []string{
 	createSchema,
 	createHeartbeat,
@@ -29,7 +32,7 @@ var schema = []string{
 	"CREATE TABLE IF NOT EXISTS solevip.account (name VARCHAR(80) PRIMARY KEY, password VARCHAR(80) NOT NULL) ENGINE = InnoDB",
 }
 
-// Password is that of the account for replication.
+// Password is the one in the table of an earlier release. It is "" where the members keep it outside.
 func (c *Session) Password(ctx context.Context) (string, error) {
 	row, err := c.Row(ctx, "SELECT password FROM solevip.account WHERE name = ?", Account)
 	if row == nil && err == nil || Missing(err) {
@@ -38,45 +41,184 @@ func (c *Session) Password(ctx context.Context) (string, error) {
 	return row["password"], err
 }
 
-// CreateSchema makes the schema unless it is there, and returns the password for the account.
-func (c *Session) CreateSchema(ctx context.Context) (string, error) {
+// Discreetly keeps the statements of a function out of the binary, the general and the slow log.
+func (c *Session) Discreetly(ctx context.Context, do func() error) error {
+	was := c.spent
+	if err := c.Unlogged(ctx); err != nil {
+		return err
+	}
+	if err := c.Exec(ctx, "SET SESSION sql_log_off = 1, min_examined_row_limit = 4294967295"); err != nil {
+		return err
+	}
+	err := do()
+	if !was && c.Exec(ctx, "SET SESSION sql_log_bin = 1, sql_log_off = DEFAULT, min_examined_row_limit = DEFAULT") == nil {
+		c.spent = false // a full server may take no new connection
+	}
+	return err
+}
+
+// AccountStep is what a setup has to do about the account, if anything: its text, and its statements.
+func (h *Host) AccountStep(ctx context.Context, c *Session) (text string, do func(context.Context, *Session) error, err error) {
+	tabled, err := c.Password(ctx)
+	if err != nil && !errors.Is(err, database.ErrNotSetUp) {
+		return "", nil, err
+	}
+	open, err2 := c.Row(ctx, "SELECT 1 FROM mysql.user WHERE user = ? AND host = '%'", Account)
+	shared := h.accounts.Shared()
+	switch {
+	case err2 != nil:
+		return "", nil, err2
+	case shared && (err != nil || tabled != "" && open == nil):
+		text = fmt.Sprintf("create the schema solevip, and the account %s with %s, for the members' addresses", h.kind.Member, h.kind.Privileges)
+	case err != nil || tabled != "" && open == nil:
+		return fmt.Sprintf("create the schema solevip, and the account %s with %s", Account, h.kind.Privileges), h.createOpenAccount, nil
+	case tabled == "" && h.accounts.Secret().Password == "", tabled != "" && shared && h.postponed(ctx, c) == nil:
+		text = h.accounts.Renewal("the replication account")
+	default:
+		return "", nil, nil
+	}
+	return text, h.renewAccount, nil
+}
+
+// renewAccount makes a password that no table has.
+func (h *Host) renewAccount(ctx context.Context, c *Session) error {
 	if err := c.Do(ctx, schema...); err != nil {
-		return "", err
+		return err
+	}
+	if _, err := h.accounts.Renew(ctx); err != nil {
+		return err
+	}
+	if err := c.Exec(ctx, "REPLACE INTO solevip.account VALUES (?, '')", Account); err != nil {
+		return err
+	}
+	if err := h.Accept(ctx, c, true); err != nil {
+		return err
+	}
+	h.accounts.Spread(ctx)
+	return nil
+}
+
+// createOpenAccount serves members that have no channel: the password reaches them with the table.
+func (h *Host) createOpenAccount(ctx context.Context, c *Session) error {
+	if err := c.Do(ctx, schema...); err != nil {
+		return err
 	}
 	password, err := c.Password(ctx)
 	if errors.Is(err, database.ErrNotSetUp) {
-		password = "Aa1-" + rand.Text() // what rules for passwords ask for
+		password = account.NewPassword()
 		err = c.Exec(ctx, "INSERT INTO solevip.account VALUES (?, ?)", Account, password)
 	}
-	return password, err
+	if err != nil {
+		return err
+	}
+	open := who(Account, "%")
+	return c.Do(ctx, "DROP USER IF EXISTS "+open, "CREATE USER "+open+" IDENTIFIED BY "+Quote(password)+" PASSWORD EXPIRE NEVER",
+		"GRANT "+h.kind.Privileges+" ON *.* TO "+open)
 }
 
-// AccountReady reports whether the account for replication is there with its password.
-func (c *Session) AccountReady(ctx context.Context) (bool, error) {
-	_, err := c.Password(ctx)
-	if errors.Is(err, database.ErrNotSetUp) {
-		return false, nil
-	} else if err != nil {
-		return false, err
+// postponed says why the password can't leave its table yet.
+func (h *Host) postponed(ctx context.Context, c *Session) error {
+	if tabled, _ := c.Password(ctx); tabled == "" || !h.accounts.Shared() {
+		return nil
 	}
-	row, err := c.Row(ctx, "SELECT COUNT(*) AS n FROM mysql.user WHERE user = ? AND host = '%'", Account)
-	return row["n"] == "1", err
+	rows, err := c.Rows(ctx, "SELECT host FROM information_schema.processlist WHERE user = ? AND command LIKE 'Binlog Dump%'", Account)
+	var hosts []string
+	for _, r := range rows {
+		hosts = append(hosts, r["host"][:max(0, strings.LastIndex(r["host"], ":"))])
+	}
+	return cmp.Or(err, h.accounts.Obstacle(ctx, hosts))
+}
+
+// AccountCautions name what keeps a setup from replacing the password.
+func (h *Host) AccountCautions(ctx context.Context, p database.Plan) []database.Problem {
+	c, err := h.Session(ctx)
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	if !p.Data {
+		return nil
+	}
+	return account.Postponed(h.postponed(ctx, c))
 }
 
 // Remote is a connection to another node's server, with the account for replication.
 func (h *Host) Remote(ctx context.Context, c *Session, peer database.Peer) (*Session, error) {
-	password, err := c.Password(ctx)
+	tabled, err := c.Password(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return h.RemoteAs(ctx, Account, password, peer)
+	return h.LogIn(ctx, tabled, peer)
 }
+
+// Login is what a server let a member in with.
+type Login struct{ User, Password string }
+
+// LogIn connects to a member's server. If that refuses, its node is asked to admit this one. With a
+// table's password some other users are tried before [Account].
+func (h *Host) LogIn(ctx context.Context, tabled string, peer database.Peer, first ...string) (there *Session, err error) {
+	err = h.accounts.LogIn(ctx, peer, tabled, Denied, func(password string) error {
+		users := []string{h.kind.Member}
+		if password == tabled {
+			users = append(first, Account)
+		}
+		for _, user := range users {
+			if there, err = h.RemoteAs(ctx, user, password, peer); err == nil {
+				there.Login = Login{user, password}
+			}
+			if !Refused(err) {
+				break
+			}
+		}
+		return err
+	})
+	return there, err
+}
+
+// deniedErrors are the numbers with which a server refuses a password, or a host.
+var deniedErrors = []uint16{1045, 1130, 1698}
+
+// Denied reports whether a server has no account for a login.
+func Denied(err error) bool {
+	return slices.ContainsFunc(deniedErrors, func(number uint16) bool { return Is(err, number) })
+}
+
+// MustLogInAnew reports whether a replica, with the last error of its receiver, needs its login anew.
+func (h *Host) MustLogInAnew(ctx context.Context, c *Session, errno string) bool {
+	tabled, err := c.Password(ctx)
+	denied := slices.ContainsFunc(deniedErrors, func(number uint16) bool { return fmt.Sprint(number) == errno })
+	return err == nil && (denied || tabled == "" && h.accounts.Outdated())
+}
+
+// ChangeSource runs the statement that gives a replica its source, which begins with a head. It adds
+// the login and the files for TLS, under the names that begin with a prefix, and then a tail.
+func (h *Host) ChangeSource(ctx context.Context, c *Session, head, prefix string, l Login, tail string) error {
+	t := h.accounts.TLS()
+	for _, option := range [][2]string{{"USER", l.User}, {"PASSWORD", l.Password}, {"SSL_CA", t.CA}, {"SSL_CERT", t.Cert}, {"SSL_KEY", t.Key}} {
+		head += fmt.Sprintf(", %s_%s = %s", prefix, option[0], Quote(option[1]))
+	}
+	if t.Mode == account.VerifyFull {
+		head += ", " + prefix + "_SSL_VERIFY_SERVER_CERT = 1"
+	}
+	if err := h.accounts.NoteGiven(l.Password); err != nil {
+		return err
+	}
+	return c.Discreetly(ctx, func() error { return c.Exec(ctx, head+tail) })
+}
+
+// Verifies reports whether a replica must check that its source's certificate names its address.
+func (h *Host) Verifies() bool { return h.accounts.TLS().Mode == account.VerifyFull }
 
 // RemoteAs is a connection to another node's server, with any account.
 func (h *Host) RemoteAs(ctx context.Context, user, password string, peer database.Peer) (*Session, error) {
 	config := mysql.NewConfig()
 	config.User, config.Passwd, config.Net, config.Addr = user, password, "tcp", peer.Address.String()
-	config.TLSConfig = "preferred" // the password isn't sent in the clear without it, either
+	tls, err := h.accounts.TLS().Config(peer.Address.Addr())
+	if err != nil {
+		return nil, err
+	}
+	// The password isn't sent in the clear without TLS, either.
+	config.TLS, config.AllowFallbackToPlaintext = tls, !h.accounts.TLS().Required()
 	there, err := h.reach(ctx, peer, config)
 	if err != nil {
 		return nil, fmt.Errorf("server of %s at %s: connect to %s: %w", peer.Node, peer.Address, h.kind.Name, err)

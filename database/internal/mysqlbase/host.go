@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/proc"
 )
@@ -38,7 +39,9 @@ type Options struct {
 	// Settings is the file that the setup writes, in a directory that the server reads. With a
 	// Control there may be none.
 	Settings string
-	Log      *slog.Logger
+	// Account says who the members are, and how they share the replication password. It may be nil.
+	Account *account.Options
+	Log     *slog.Logger
 }
 
 // Kind is what differs between the two servers here.
@@ -46,6 +49,9 @@ type Kind struct {
 	Name      string
 	TimeLimit string   // the session variable that limits the time of a statement
 	Sections  []string // the arguments with which my_print_defaults prints the server's options
+	// Member is the user that exists for the members' addresses alone, with its Privileges.
+	Member, Privileges string
+	TakesHashes        bool // an account can be made from the hash of mysql_native_password
 }
 
 // Host is the process of a server on this machine, and the connections to it.
@@ -59,8 +65,10 @@ type Host struct {
 	meter   meter
 	stalls  stalls
 
-	onTrial  atomic.Bool // see [local.Exchange.OnTrial]
-	unmarked atomic.Bool // a gap is not recorded yet
+	onTrial   atomic.Bool // see [local.Exchange.OnTrial]
+	unmarked  atomic.Bool // a gap is not recorded yet
+	accounts  *account.Store
+	accepting sync.Mutex // one change of the accounts at a time
 
 	mu             sync.Mutex
 	process        local.Process            // the server, as it answered last
@@ -91,7 +99,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
 		return nil, fmt.Errorf("socket and data directory of %s: write absolute paths", kind.Name)
 	}
-	h := &Host{kind: kind, o: o, own: map[string]local.Process{}}
+	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn), newLanes(), map[string]*link{}
 	return h, nil
 }

@@ -29,6 +29,7 @@ const (
 // Session is one connection. A statement that is given up is ended in the server, too.
 type Session struct {
 	*sql.Conn
+	Login   Login // set by [Host.LogIn]
 	link    *link
 	host    *Host       // nil on another node's server, where giving up closes the connection
 	release func(*link) // of such a connection

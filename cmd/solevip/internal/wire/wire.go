@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/ipmi"
 	"github.com/solevip/solevip/fence/redfish"
@@ -49,6 +51,7 @@ type Wiring struct {
 	virtual map[string][]netip.Addr // by interface
 	cables  map[cableKey]*cable     // what looks at them
 	stale   staleChecks
+	peers   atomic.Pointer[transfer.Service] // made after the servers that use it
 
 	endings   []ending
 	lacks     []api.Problem // what the daemon does without

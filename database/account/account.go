@@ -1,0 +1,159 @@
+// Package account keeps what members need to log in at each other's servers: the password for
+// replication, and the addresses from which each member connects. It knows no kind of server.
+//
+// The password is in a file beside the data, which only root reads. So no table, log or backup of the
+// database has it. Members exchange it over their authenticated channel, and the newest one wins.
+// Each server accepts the password in its own node's file. A member that is refused asks that node
+// to admit it, so a new, restored or readdressed member needs no human.
+package account
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/durable"
+)
+
+// Options say who the members are, and how they reach each other.
+type Options struct {
+	Self    string
+	Members []database.Peer // with this node
+	TLS     TLS
+	// Exchange sends a message to the [Admitter] of a member, and returns its answer. Where it is nil
+	// the password stays in a table of the database, with which it reaches the others.
+	Exchange func(ctx context.Context, node string, m Message) (Message, error)
+}
+
+// Secret is a password with its age.
+type Secret struct {
+	Password string `json:"password,omitempty"`
+	Made     int64  `json:"made,omitempty"` // nanoseconds since 1970, and more than any that its maker knew
+}
+
+// A password goes into statements and files as it is.
+var plain = regexp.MustCompile(`^[A-Za-z0-9-]{16,32}$`)
+
+func (s Secret) replaces(other Secret) bool {
+	return s.Made > other.Made && plain.MatchString(s.Password)
+}
+
+// record is the content of the file.
+type record struct {
+	Secret
+	// Sources are the further addresses from which each member has connected, the newest last.
+	Sources map[string][]netip.Addr `json:"sources,omitempty"`
+	// Given identifies the login that this node's replica was given last.
+	Given string `json:"given,omitempty"`
+}
+
+// Store is the file of one server. The daemon and db init both use it, so nothing of it is cached.
+type Store struct {
+	o    Options
+	path string
+
+	writing sync.Mutex
+
+	mu      sync.Mutex
+	asked   map[string]time.Time // when each member was last asked to admit this one
+	finding finding
+}
+
+// Open returns the store of a data directory. The options may be nil.
+func Open(o *Options, data string) *Store {
+	data = filepath.Clean(data)
+	s := &Store{path: filepath.Join(filepath.Dir(data), ".solevip-"+filepath.Base(data)+".account"), asked: map[string]time.Time{}}
+	if o != nil {
+		s.o = *o
+	}
+	return s
+}
+
+// Path is where the file is.
+func (s *Store) Path() string { return s.path }
+
+// Shared reports whether the members have a channel for the password.
+func (s *Store) Shared() bool { return s.o.Exchange != nil }
+
+// TLS is what connections to other members must have.
+func (s *Store) TLS() TLS { return s.o.TLS }
+
+// read takes a damaged file for an empty one: the other members have the password.
+func (s *Store) read() (r record, err error) {
+	text, err := local.ReadNote(s.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return r, fmt.Errorf("read the replication password: %w", err)
+	}
+	if json.Unmarshal(text, &r) != nil || !r.replaces(Secret{}) {
+		r.Secret = Secret{}
+	}
+	return r, nil
+}
+
+func (s *Store) update(change func(*record)) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	r, err := s.read()
+	if err != nil {
+		return err
+	}
+	before, _ := json.Marshal(r)
+	change(&r)
+	after, err := json.Marshal(r)
+	if err != nil || slices.Equal(before, after) {
+		return err
+	}
+	if err := durable.WriteFile(s.path, after); err != nil {
+		return fmt.Errorf("keep the replication password: %w", err)
+	}
+	return nil
+}
+
+// Secret is the newest that this node knows, or zero.
+func (s *Store) Secret() Secret {
+	r, _ := s.read()
+	return r.Secret
+}
+
+// Addresses are all from which members connect, in order and without zones.
+func (s *Store) Addresses() (all []netip.Addr) {
+	r, _ := s.read()
+	for _, m := range s.o.Members {
+		for _, at := range append([]netip.Addr{m.Address.Addr()}, r.Sources[m.Node]...) {
+			if at.IsValid() {
+				all = append(all, bare(at))
+			}
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
+func bare(at netip.Addr) netip.Addr { return at.Unmap().WithZone("") }
+
+// login identifies the password and the rules for TLS.
+func (s *Store) login(r record) string { return fmt.Sprint(r.Made, s.o.TLS) }
+
+// NoteGiven records that this node's replica gets a password, if that is the one in the file.
+func (s *Store) NoteGiven(password string) error {
+	if s.Secret().Password != password {
+		return nil
+	}
+	return s.update(func(r *record) { r.Given = s.login(*r) })
+}
+
+// Outdated reports whether the replica was given another login than the present one.
+func (s *Store) Outdated() bool {
+	r, _ := s.read()
+	return r.Password != "" && r.Given != s.login(r)
+}

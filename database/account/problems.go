@@ -1,0 +1,92 @@
+package account
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// checkEvery is how often a server's accounts are compared with a file that hasn't changed.
+const checkEvery = 5 * time.Second
+
+// Standing is how a server's account stands.
+type Standing struct {
+	Writer  bool
+	InTable bool   // the password is still in the table of an earlier release
+	Differs bool   // the server, or its replica's login, isn't as the file says
+	Lockout string // a rule of the operator's that members can't meet
+}
+
+type finding struct {
+	about    string // the content of the file
+	at       time.Time
+	problems []database.Problem
+}
+
+// Problems are those that a look reports. A check that fails, as on a server without the account,
+// finds none.
+func (s *Store) Problems(check func() (Standing, error)) []database.Problem {
+	if !s.Shared() {
+		return nil
+	}
+	r, _ := s.read()
+	about := fmt.Sprint(r.Made, r.Sources, r.Given)
+	s.mu.Lock()
+	last := s.finding
+	s.mu.Unlock()
+	if last.about == about && len(last.problems) == 0 && time.Since(last.at) < checkEvery {
+		return nil
+	}
+	now := finding{about: about, at: time.Now()}
+	if standing, err := check(); err == nil {
+		now.problems = s.problems(standing, r.Secret)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finding = now
+	return now.problems
+}
+
+func (s *Store) problems(is Standing, secret Secret) []database.Problem {
+	p := database.Problem{Code: problem.ReplicationAccount}
+	switch {
+	case is.Lockout != "":
+		p.Text, p.Remedy, p.Warns, p.Mendable = is.Lockout, CertificateRemedy, true, is.Differs
+	case is.InTable && is.Writer:
+		p.Text = "the replication password is in the table solevip.account, and is valid from every address"
+		p.Remedy, p.Verb = "to replace it, when all members run this release", "init"
+	case is.InTable:
+		return nil
+	case secret.Password == "":
+		p.Text, p.Mendable = "the replication password is missing from "+s.path+", and no member has sent it yet", true
+		if is.Writer {
+			p.Remedy, p.Verb = "if this lasts, make a new one", "init"
+		}
+	case is.Differs:
+		p.Text, p.Mendable = "the replication account lacks the present password, address or TLS rule of a member", true
+	default:
+		return nil
+	}
+	return []database.Problem{p}
+}
+
+// CertificateRemedy is what to do about a rule that asks members for a certificate.
+const CertificateRemedy = "write cert_file and key_file under database.replication_tls, and reload"
+
+// Postponed is the caution of a setup that leaves the password in its table.
+func Postponed(why error) []database.Problem {
+	if why == nil {
+		return nil
+	}
+	return []database.Problem{{
+		Code: problem.ReplicationAccount, Text: "the replication password stays in the table solevip.account for now: " + why.Error(),
+		Remedy: "then run db init again",
+	}}
+}
+
+// Renewal is the text of the step that replaces a user's password.
+func (s *Store) Renewal(user string) string {
+	return fmt.Sprintf("give %s a new password, which the members keep in %s; other replicas need an account of their own", user, s.path)
+}

@@ -1,0 +1,68 @@
+package account
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+)
+
+// Mode is how much a member demands of another's server, in the words of libpq's sslmode.
+type Mode string
+
+// The modes. The zero value is Prefer.
+const (
+	Prefer     Mode = "prefer"
+	Require    Mode = "require"
+	VerifyCA   Mode = "verify-ca"
+	VerifyFull Mode = "verify-full" // the certificate must name the member's address
+)
+
+// TLS is how members connect to each other's servers. The server's user reads the files, too.
+type TLS struct {
+	Mode          Mode
+	CA, Cert, Key string
+}
+
+// Required reports whether a connection without TLS is refused.
+func (t TLS) Required() bool { return t.Mode != "" && t.Mode != Prefer }
+
+// Config is the client's side for the server at an address. It reads the files, which may be renewed.
+func (t TLS) Config(at netip.Addr) (*tls.Config, error) {
+	c := &tls.Config{ServerName: bare(at).String(), InsecureSkipVerify: t.Mode != VerifyFull}
+	if t.Cert != "" {
+		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
+		if err != nil {
+			return nil, fmt.Errorf("certificate for replication: %w", err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	if t.CA == "" {
+		return c, nil
+	}
+	text, err := os.ReadFile(t.CA)
+	if err != nil {
+		return nil, fmt.Errorf("CA for replication: %w", err)
+	}
+	if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("CA for replication: %s has no certificate", t.CA)
+	}
+	if t.Mode == VerifyCA {
+		c.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state.PeerCertificates, c.RootCAs) }
+	}
+	return c, nil
+}
+
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool) error {
+	if len(chain) == 0 {
+		return errors.New("the server has no certificate")
+	}
+	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, c := range chain[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	_, err := chain[0].Verify(o)
+	return err
+}

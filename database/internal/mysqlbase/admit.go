@@ -1,0 +1,175 @@
+package mysqlbase
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha1"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
+)
+
+// Each server has an account for each address of a member, its own among them, so that a copy
+// brings them all. They are made on each server, outside the binary log: that waits for no partner,
+// and shows no hash to the log's readers.
+
+// errRefusesHash is MariaDB's answer where a plugin checks passwords, and must see them.
+const errRefusesHash = 1290
+
+// who is an account in a statement.
+func who(user, host string) string { return Quote(user) + "@" + Quote(host) }
+
+// mark is what shows in mysql.user which password an account has. MySQL salts its hashes, so there
+// an attribute tells.
+func (k Kind) mark(secret account.Secret) (column, value string) {
+	if !k.TakesHashes {
+		return "user_attributes->>'$.metadata.solevip'", strconv.FormatInt(secret.Made, 10)
+	}
+	once := sha1.Sum([]byte(secret.Password))
+	return "authentication_string", fmt.Sprintf("*%X", sha1.Sum(once[:]))
+}
+
+// mismatch is how the server's accounts differ from the file.
+type mismatch struct {
+	account.Standing
+	secret  account.Secret
+	missing []string // hosts
+	spare   []string // accounts
+	require string   // what new ones demand of TLS: as much as the operator gave any other
+}
+
+func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err error) {
+	tabled, err := c.Password(ctx)
+	if m.secret, m.InTable = h.accounts.Secret(), tabled != ""; err != nil || m.InTable || m.secret.Password == "" {
+		return m, err
+	}
+	column, mark := h.kind.mark(m.secret)
+	rows, err := c.Rows(ctx, "SELECT user, host, ssl_type, repl_slave_priv, "+column+" AS mark FROM mysql.user WHERE user IN (?, ?)", h.kind.Member, Account)
+	for _, at := range h.accounts.Addresses() {
+		m.missing = append(m.missing, at.String())
+	}
+	wanted, required := slices.Clone(m.missing), h.accounts.TLS().Required()
+	if required {
+		m.require = " REQUIRE SSL"
+	}
+	for _, r := range rows {
+		ours := r["user"] == h.kind.Member && r["mark"] != ""
+		switch {
+		case r["user"] == Account && r["host"] == "%", ours && !slices.Contains(wanted, r["host"]):
+			m.spare = append(m.spare, who(r["user"], r["host"]))
+		case ours && r["mark"] == mark && r["repl_slave_priv"] == "Y" && (!required || r["ssl_type"] != ""):
+			m.missing = slices.DeleteFunc(m.missing, func(host string) bool { return host == r["host"] })
+		}
+		if r["ssl_type"] == "ANY" {
+			m.require = cmp.Or(m.require, " REQUIRE SSL")
+		} else if r["ssl_type"] != "" {
+			m.require = " REQUIRE X509"
+		}
+	}
+	m.Differs = len(m.missing)+len(m.spare) > 0
+	return m, err
+}
+
+// Accept has the server accept the password and the addresses in the account's file, and no others.
+// MySQL refuses that under super_read_only. Only a step may lift it: nothing opens the server meanwhile.
+func (h *Host) Accept(ctx context.Context, c *Session, inStep bool) error {
+	h.accepting.Lock()
+	defer h.accepting.Unlock()
+	m, err := h.compareAccounts(ctx, c)
+	if err != nil || !m.Differs {
+		return err
+	}
+	guarded, err := c.Row(ctx, "SHOW GLOBAL VARIABLES LIKE 'super_read_only'")
+	if err != nil {
+		return err
+	}
+	if guarded["value"] != "ON" || !inStep {
+		return h.changeAccounts(ctx, c, m)
+	}
+	if err := c.Exec(ctx, "SET GLOBAL super_read_only = OFF"); err != nil {
+		return err
+	}
+	err = h.changeAccounts(ctx, c, m)
+	ctx, cancel := Soon(context.WithoutCancel(ctx), 3*time.Second)
+	defer cancel()
+	return errors.Join(err, Until(ctx, func() (bool, error) { // the applier may hold a lock
+		_, err := Once(ctx, h.Session, "SET GLOBAL super_read_only = ON")
+		return err == nil, err
+	}))
+}
+
+func (h *Host) changeAccounts(ctx context.Context, c *Session, m mismatch) error {
+	return c.Discreetly(ctx, func() error {
+		for _, host := range m.missing {
+			if err := h.createMember(ctx, c, who(h.kind.Member, host), m); err != nil {
+				return err
+			}
+		}
+		for _, spare := range m.spare {
+			if err := c.Exec(ctx, "DROP USER IF EXISTS "+spare); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (h *Host) createMember(ctx context.Context, c *Session, who string, m mismatch) (err error) {
+	_, mark := h.kind.mark(m.secret)
+	create := func(identified, more string) error {
+		return c.Do(ctx, "DROP USER IF EXISTS "+who, "CREATE USER "+who+" IDENTIFIED BY "+identified+m.require+" PASSWORD EXPIRE NEVER"+more,
+			"GRANT "+h.kind.Privileges+" ON *.* TO "+who)
+	}
+	if !h.kind.TakesHashes {
+		return create(Quote(m.secret.Password), ` ATTRIBUTE '{"solevip": "`+mark+`"}'`)
+	}
+	if err = create("PASSWORD "+Quote(mark), ""); Is(err, errRefusesHash) {
+		err = create(Quote(m.secret.Password), "")
+	}
+	return err
+}
+
+// Admit implements [account.Admitter]. Under super_read_only the next step makes the account.
+func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
+	return h.accounts.Admit(node, seen, m, func() {
+		c, err := h.Session(ctx)
+		if err == nil {
+			defer c.Close()
+			err = h.Accept(ctx, c, false)
+		}
+		if err != nil {
+			h.o.Log.Debug("member not admitted yet", "node", node, "err", err)
+		}
+	})
+}
+
+// AccountProblems are those that a look reports.
+func (h *Host) AccountProblems(ctx context.Context, s database.State) []database.Problem {
+	return h.accounts.Problems(func() (account.Standing, error) {
+		ctx, cancel := Soon(ctx, 200*time.Millisecond)
+		defer cancel()
+		c, err := h.Watch(ctx)
+		if err != nil {
+			return account.Standing{}, err
+		}
+		defer c.Close()
+		m, err := h.compareAccounts(ctx, c)
+		m.Writer, m.Differs = s.Writable, m.Differs || s.Connected && h.accounts.Outdated()
+		return m.Standing, err
+	})
+}
+
+// MendAccount corrects them. It reports whether a replica must be given its login anew.
+func (h *Host) MendAccount(ctx context.Context, c *Session) (outdated bool, err error) {
+	if tabled, err := c.Password(ctx); err != nil || tabled != "" {
+		return false, nil // the look reports a server that doesn't answer, or isn't set up
+	}
+	h.accounts.Fetch(ctx)
+	return h.accounts.Outdated(), h.Accept(ctx, c, true)
+}

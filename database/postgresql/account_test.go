@@ -1,0 +1,62 @@
+//go:build linux
+
+package postgresql
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+// The owner's function fails, so a row that is kept shows that it did not run.
+func TestKeptRowsRunNoFunctionOfATablesOwner(t *testing.T) {
+	t.Parallel()
+	a, b := newPair(t)
+	a.do(`CREATE ROLE tenant; CREATE SCHEMA s AUTHORIZATION tenant; SET LOCAL ROLE tenant;
+		CREATE FUNCTION s.trap(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS
+			$$BEGIN IF current_user <> 'tenant' THEN RAISE 'the function ran'; END IF; RETURN 1; END$$;
+		CREATE TABLE s.casts (t text); CREATE FUNCTION s.show(s.casts) RETURNS text LANGUAGE sql AS 'SELECT s.trap(1)::text';
+		CREATE CAST (s.casts AS text) WITH FUNCTION s.show;
+		CREATE TABLE s.indexed (n int); CREATE INDEX ON s.indexed ((n + s.trap(1)))`)
+	a.do("INSERT INTO public.orders VALUES (1, 'old')")
+	b.leave()
+	a.unconfirmed("SET ROLE tenant", "INSERT INTO s.casts VALUES ('kept')", "INSERT INTO s.indexed VALUES (1)")
+	must(t, a.Kill(a.ctx()))
+	must(t, b.Open(b.ctx(), false))
+	must(t, a.Start(a.ctx(), database.Replica))
+	a.rejoin(b)
+	if rows := a.keptText("rows.txt"); !strings.Contains(rows, "s.casts (kept)") || !strings.Contains(rows, "s.indexed: its rows") || strings.Contains(rows, "the function ran") {
+		t.Errorf("the kept rows:\n%s", rows)
+	}
+}
+
+func TestASchemaOfAnotherRoleIsRefused(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a")
+	n.open()
+	n.do(`DROP SCHEMA solevip CASCADE; CREATE ROLE tenant; CREATE SCHEMA solevip AUTHORIZATION tenant; SET LOCAL ROLE tenant;
+		CREATE VIEW solevip.account AS SELECT 'solevip_replica' AS name, 'chosen' AS password`)
+	if password, err := n.password(n.ctx()); !errors.Is(err, database.ErrNotSetUp) {
+		t.Errorf("the role's view was read: %q, %v", password, err)
+	}
+	if _, err := n.Setup(n.ctx(), database.Plan{Group: "shop", Data: true}); err == nil || !strings.Contains(err.Error(), "ALTER SCHEMA solevip RENAME") {
+		t.Errorf("the setup: %v", err)
+	}
+}
+
+func TestALinkAmongTheDataShowsNoFileOfRoots(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	n := newNode(t, "a")
+	roots := filepath.Join(n.dir, "roots")
+	must(t, errors.Join(os.WriteFile(roots, []byte("root's\n"), 0o600), os.Remove(n.file(settingsFile)), os.Symlink(roots, n.file(settingsFile))))
+	if err := n.configure(setting{"work_mem", "8MB"}); !errors.Is(err, os.ErrPermission) {
+		t.Errorf("root's file was read for the server's user: %v", err)
+	}
+}

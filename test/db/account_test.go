@@ -1,0 +1,220 @@
+//go:build linux
+
+package db_test
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/postgres"
+)
+
+// accountFile has a node's replication password.
+const accountFile = ".solevip-data.account"
+
+// logsEverything has the servers log each statement, from before db init.
+type logsEverything struct{ builtIn }
+
+func (logsEverything) settings(e engine) string {
+	switch e.(type) {
+	case postgreSQL:
+		return e.promise() + "\nlog_statement = all\nshared_preload_libraries = pg_stat_statements"
+	case mySQL:
+		return e.promise() + "\ngeneral_log = 1\nlog_raw = 1\nslow_query_log = 1\nlong_query_time = 0"
+	}
+	return e.promise() + "\ngeneral_log = 1\nslow_query_log = 1\nlong_query_time = 0"
+}
+
+func (b *bed) isPostgreSQL() bool { _, is := b.engine.(postgreSQL); return is }
+
+// password is the replication password that a node keeps, or "".
+func (b *bed) password(node string) string {
+	var file struct{ Password string }
+	text, _ := os.ReadFile(b.file(node, accountFile))
+	_ = json.Unmarshal(text, &file) // it may be missing
+	return file.Password
+}
+
+// logsIn reports whether a machine can log in at a node's server with one of solevip's accounts.
+func (b *bed) logsIn(from, node, password string, tls bool) bool {
+	n, _ := lab.NodeNamed(node)
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return b.Dial(ctx, from, net.JoinHostPort(n.Addr.String(), b.engine.port()))
+	}
+	if b.isPostgreSQL() {
+		for _, way := range []string{"dbname=postgres", "dbname=template1", "replication=true"} {
+			c, err := pgconn.ParseConfig(fmt.Sprintf("host=%s user=solevip_replica password=%s sslmode=%s %s", n.Addr, password, map[bool]string{true: "require", false: "disable"}[tls], way))
+			b.must(err)
+			c.DialFunc = dial
+			if conn, err := pgconn.ConnectConfig(b.t.Context(), c); err == nil {
+				return conn.Close(b.t.Context()) == nil
+			}
+		}
+		return false
+	}
+	for _, user := range []string{"solevip_replica", "solevip_member"} {
+		c := mysql.NewConfig()
+		c.User, c.Passwd, c.DialFunc, c.Logger, c.TLSConfig = user, password, dial, &mysql.NopLogger{}, map[bool]string{true: "skip-verify"}[tls]
+		connector, err := mysql.NewConnector(c)
+		b.must(err)
+		db := sql.OpenDB(connector)
+		err = db.PingContext(b.t.Context())
+		if db.Close(); err == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// ownStores are the files in which solevip, or a replica for itself, keeps the password.
+var ownStores = regexp.MustCompile(`^(\.solevip-.*|master\.info|mysql\.ibd|undo_\d+|#ib_.*)$`)
+
+// passwordIsPrivate looks for it in every other file, and tries it from everywhere.
+func (b *bed) passwordIsPrivate(writer, partner string) {
+	b.t.Helper()
+	password := b.password(writer)
+	b.await("both servers accept the password from each other", func() bool {
+		return password != "" && b.logsIn(partner, writer, password, false) && b.logsIn(writer, partner, password, false)
+	})
+	for _, node := range b.servers {
+		if b.logsIn(toolHost, node, password, false) || b.logsIn("arb", node, password, false) {
+			b.t.Errorf("a machine that is no member logs in at %s", node)
+		}
+		if out, _ := b.ask(node, "db", "status", "-o=json"); strings.Contains(out, password) {
+			b.t.Errorf("the status on %s has the password", node)
+		}
+		for _, top := range []string{b.file(node), b.Log(node)} {
+			_ = filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error { // files come and go
+				if err == nil && e.Type().IsRegular() && !ownStores.MatchString(e.Name()) {
+					if text, _ := os.ReadFile(path); bytes.Contains(text, []byte(password)) {
+						b.t.Errorf("%s has the password", path)
+					}
+				}
+				return nil
+			})
+		}
+	}
+	if b.isPostgreSQL() {
+		if shown, err := b.do(partner, "SELECT password FROM solevip.account"); shown != password {
+			b.t.Errorf("a superuser is shown another password: %v", err)
+		}
+		if _, err := b.do(writer, "SET ROLE pg_read_all_data", "SELECT password FROM solevip.account"); err == nil {
+			b.t.Error("pg_read_all_data reads the password")
+		}
+	}
+}
+
+// reconnects has the partner's replica log in again, by a restart of its server.
+func (b *bed) reconnects(writer, partner string) {
+	b.t.Helper()
+	b.stopServer(partner)
+	b.must(b.up(partner))
+	b.keepsPairing(writer)
+}
+
+// membersOnly also takes the partner's file away, and has it connect from another address.
+func membersOnly(b *bed, writer, partner string) {
+	b.passwordIsPrivate(writer, partner)
+	to, _ := lab.NodeNamed(writer)
+	_, err := b.RunOn(b.t.Context(), partner, "sh", "-c", `set -- $(ip -o route get "$0"); ip address add 10.77.0.77/32 dev $3 && ip route add "$0" dev $3 src 10.77.0.77`, to.Addr.String())
+	b.must(err)
+	b.must(os.Remove(b.file(partner, accountFile)))
+	b.reconnects(writer, partner)
+	b.passwordIsPrivate(writer, partner)
+	b.failsOver(writer, partner)
+}
+
+// passwordIsReplaced runs db init on a pair that the released program set up: too early, and again.
+func passwordIsReplaced(b *bed, writer, partner string) {
+	old, err := b.do(writer, "SELECT password FROM solevip.account")
+	b.must(err)
+	b.must(os.Remove(b.Binary))
+	b.must(os.Symlink(solevip, b.Binary))
+	b.mustAsk("arb", "reload")
+	b.mustAsk(writer, "reload")
+	b.stays(writer, "after its upgrade")
+	b.tells(writer, "the replication password is in the table")
+	if out := b.mustAsk(writer, "db", "init", group, "--yes"); !strings.Contains(out, "too old") || !b.logsIn(toolHost, writer, old, false) {
+		b.t.Fatalf("db init didn't leave the account to a partner of the earlier release:\n%s", out)
+	}
+	b.upgrade(writer, partner, partner)
+	epoch := b.epoch(writer)
+	b.succeeds(writer, "db", "init", group, "--yes")
+	b.passwordIsPrivate(writer, partner)
+	for _, node := range b.servers {
+		b.await("the former password is void on "+node, func() bool {
+			return !b.logsIn(toolHost, node, old, false) && !b.logsIn(lab.Other(node), node, old, false)
+		})
+		b.await("the account needs nothing more on "+node, func() bool {
+			out, _ := b.ask(node, "db", "status", "-o=json")
+			return !strings.Contains(out, "database-replication-account")
+		})
+	}
+	b.keepsPairing(writer)
+	b.sameEpoch(writer, epoch)
+	b.reconnects(writer, partner)
+	b.failsOver(writer, partner)
+}
+
+// demandsTLS has servers that refuse plain connections, and members that verify them.
+type demandsTLS struct{ builtIn }
+
+func (demandsTLS) settings(e engine) string {
+	if _, is := e.(postgreSQL); is {
+		return e.promise() + "\nssl = on\nssl_cert_file = '/srv/db.crt'\nssl_key_file = '/srv/db.key'\nssl_ca_file = '/srv/db.crt'"
+	}
+	return e.promise() + "\nssl_cert = /srv/db.crt\nssl_key = /srv/db.key\nssl_ca = /srv/db.crt"
+}
+
+func (d demandsTLS) options(lo *lab.Options, e engine, o options) {
+	d.builtIn.options(lo, e, o)
+	last := &lo.Group[len(lo.Group)-1]
+	*last = strings.TrimSuffix(*last, "}") + ", replication_tls: {mode: verify-full, ca_file: /srv/db.crt, cert_file: /srv/db.crt, key_file: /srv/db.key}}"
+}
+
+func (demandsTLS) prepare(b *bed) error {
+	cert, key := b.selfSigned("members", nil)
+	for _, node := range b.servers {
+		b.must(os.WriteFile(b.file(node, "db.crt"), []byte(cert), 0o644))
+		b.must(os.WriteFile(b.file(node, "db.key"), []byte(key), 0o600))
+		if b.isPostgreSQL() {
+			b.must(exec.Command("chown", postgres.Owner(), b.file(node, "db.key")).Run())
+			b.must(os.WriteFile(b.file(node, "data", "pg_hba.conf"), []byte("local all,replication all trust\nhostssl all all all trust clientcert=verify-ca\nhost all all all trust\n"), 0o600))
+		}
+	}
+	return nil
+}
+
+func onlyWithTLS(b *bed, writer, partner string) {
+	if b.logsIn(partner, writer, b.password(writer), false) {
+		b.t.Error("a member logs in without TLS")
+	}
+	if b.logsIn(partner, writer, b.password(writer), true) == b.isPostgreSQL() {
+		b.t.Error("a member needs a certificate exactly where the operator's rules ask for one")
+	}
+	b.failsOver(writer, partner)
+}
+
+func TestAccount(t *testing.T) {
+	t.Parallel()
+	playOn(t, onAll, 0, logsEverything{}, scenario{name: "the account is the members' alone", befall: membersOnly})
+	playOn(t, onAll, 0, demandsTLS{}, scenario{name: "members verify each other's servers", befall: onlyWithTLS})
+	if exec.Command("git", "cat-file", "-e", released+"^{commit}").Run() == nil {
+		playOn(t, onAll, 0, fromRelease{}, scenario{name: "db init replaces the password of the release", befall: passwordIsReplaced})
+	}
+}
