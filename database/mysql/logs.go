@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
 )
 

@@ -12,8 +12,8 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/internal/logfile"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
 )
 

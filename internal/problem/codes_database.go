@@ -46,7 +46,7 @@ const (
 	WritableReplica        Code = "database-writable-replica"
 	OtherSource            Code = "database-other-source"
 	ReplicationByHand      Code = "database-replication-not-set-up"
-	ReplicationAccount Code = "database-replication-account"
+	ReplicationAccount     Code = "database-replication-account"
 	DatabaseUnit           Code = "database-unit"
 	DatabaseProgramMissing Code = "database-program-missing"
 	CannotCopy             Code = "database-cannot-copy"

@@ -1,9 +1,9 @@
 package logfile
 
 import (
-	"errors"
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"os"
 	"slices"
 	"strings"
