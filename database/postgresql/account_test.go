@@ -14,7 +14,6 @@ import (
 
 // The owner's function fails, so a row that is kept shows that it did not run.
 func TestKeptRowsRunNoFunctionOfATablesOwner(t *testing.T) {
-	t.Parallel()
 	a, b := newPair(t)
 	a.do(`CREATE ROLE tenant; CREATE SCHEMA s AUTHORIZATION tenant; SET LOCAL ROLE tenant;
 		CREATE FUNCTION s.trap(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS

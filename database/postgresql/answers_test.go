@@ -101,6 +101,7 @@ func TestACopyOfThePartner(t *testing.T) {
 		t.Error("a backup has the way to the password")
 	}
 	must(t, os.CopyFS(x.file(omitted), os.DirFS(b.file(omitted))))
+	must(t, local.ChownLike(x.file(omitted), x.o.Data))
 	if finds() {
 		t.Error("a snapshot has the password")
 	}
