@@ -25,6 +25,9 @@ type Message struct {
 	Secret
 	// From is the address from which the sender connects to the receiver's server.
 	From netip.Addr `json:"from,omitzero"`
+	// Room says that the receiver's server has refused the sender because its connections are used up.
+	// In an answer it says that room was made.
+	Room bool `json:"room,omitempty"`
 }
 
 // Admitter is a [database.Server] that lets a member in when that asks.
@@ -40,7 +43,7 @@ func (s *Store) Admit(node string, seen netip.Addr, m Message, accept func()) (M
 	if member.Node == "" {
 		return Message{}, fmt.Errorf("%s is no member of the group", node)
 	}
-	if m == (Message{}) {
+	if m == (Message{}) || m.Room {
 		return s.answer(member), nil
 	}
 	err := s.update(func(r *record) {
@@ -65,7 +68,9 @@ func (s *Store) member(node string) (found database.Peer) {
 	return found
 }
 
-func (s *Store) answer(to database.Peer) Message { return Message{s.Secret(), sourceFor(to.Address)} }
+func (s *Store) answer(to database.Peer) Message {
+	return Message{Secret: s.Secret(), From: sourceFor(to.Address)}
+}
 
 func (r *record) addSources(member database.Peer, sources ...netip.Addr) {
 	for _, at := range sources {
@@ -98,7 +103,7 @@ func (s *Store) LogIn(ctx context.Context, peer database.Peer, password string, 
 	if !due {
 		return err
 	}
-	if unasked := s.exchange(ctx, node, Message{s.Secret(), sourceFor(peer.Address)}); unasked != nil {
+	if unasked := s.exchange(ctx, node, Message{Secret: s.Secret(), From: sourceFor(peer.Address)}); unasked != nil {
 		return fmt.Errorf("%w; %w", err, unasked)
 	}
 	if now := s.Secret().Password; now != "" {
@@ -125,6 +130,19 @@ func (s *Store) due(peer database.Peer) (node string, due bool) {
 		s.asked[node] = time.Now()
 	}
 	return node, due
+}
+
+// AskForRoom has the member with a server make room there for one login.
+func (s *Store) AskForRoom(ctx context.Context, server netip.AddrPort) error {
+	i := slices.IndexFunc(s.o.Members, func(m database.Peer) bool { return m.Address == server })
+	if i < 0 || !s.Shared() {
+		return fmt.Errorf("no node can be asked for room at %s", server)
+	}
+	answer, err := s.ask(ctx, s.o.Members[i].Node, Message{Room: true})
+	if err == nil && !answer.Room {
+		return fmt.Errorf("%s has made no room", s.o.Members[i].Node)
+	}
+	return err
 }
 
 // sourceFor is the address that the kernel chooses for a connection. No packet is sent.

@@ -201,6 +201,11 @@ func (c *session) receives(ctx context.Context) error {
 		if why, known := hopeless[r["last_io_errno"]]; known {
 			return true, fmt.Errorf("%s: %s", why, text)
 		}
+		if r["slave_io_running"] == "Connecting" && r["slave_sql_running"] == "Yes" {
+			if err := c.s.host.SqueezeReceiverIn(ctx, c.Session, r["last_io_errno"], r.source(), "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD"); err != nil {
+				return true, err
+			}
+		}
 		if r["slave_io_running"] != "Yes" {
 			return false, fmt.Errorf("the replica isn't connected: %s", text)
 		}

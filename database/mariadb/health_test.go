@@ -4,6 +4,7 @@ package mariadb
 
 import (
 	"context"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -132,6 +134,31 @@ func TestAFullServerIsUpAndIsDriven(t *testing.T) {
 	must(t, a.Unpair(a.ctx()))
 	a.await("commits end", func() bool { return a.look().Commits != waiting })
 	a.await("the limit is put back", func() bool { return a.get("SELECT @@max_connections") == "15" })
+}
+
+func TestFullServersMakeRoomForEachOther(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, "a", 1, "--max-connections=15"), newNode(t, "b", 2, "--max-connections=15")
+	for n, other := range map[*node]*node{a: b, b: a} {
+		o := *n.o
+		o.Account = &account.Options{Self: n.name, Members: []database.Peer{a.peer, b.peer},
+			Exchange: func(ctx context.Context, _ string, m account.Message) (account.Message, error) {
+				return other.Admit(ctx, n.name, netip.Addr{}, m)
+			}}
+		n.Stop()
+		var err error
+		n.Server, err = New(o)
+		must(t, err)
+		must(t, n.Start(n.ctx(), database.Writer))
+	}
+	must(t, a.Open(a.ctx(), false))
+	a.fillConnections()
+	b.fillConnections()
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+	for _, n := range []*node{a, b} {
+		n.await("the limit is put back", func() bool { return n.get("SELECT @@max_connections") == "15" })
+	}
 }
 
 func TestASlowLoginAtThePartnerServesTheNextAttempt(t *testing.T) {

@@ -46,7 +46,7 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 				return err
 			}
 		}
-		return c.resume(ctx, f, partner)
+		return s.resume(ctx, c, f, partner)
 	})
 }
 
@@ -113,7 +113,7 @@ func (s *Server) repoint(ctx context.Context, c, there session, f facts, writer 
 
 // resume starts what is stopped, and waits for the connection. The receiver says whether it
 // acknowledges when it connects, so it is restarted when that changes.
-func (c session) resume(ctx context.Context, f facts, partner bool) error {
+func (s *Server) resume(ctx context.Context, c session, f facts, partner bool) error {
 	if f.on("rpl_semi_sync_replica_enabled") != partner {
 		err := c.Do(ctx, "STOP REPLICA IO_THREAD FOR CHANNEL ''", "SET GLOBAL rpl_semi_sync_replica_enabled = "+mysqlbase.OnOff(partner))
 		if err != nil {
@@ -130,6 +130,11 @@ func (c session) resume(ctx context.Context, f facts, partner bool) error {
 			return true, err
 		case r["last_io_errno"] == errSourceLog:
 			return true, fmt.Errorf("%s: %s", needsCopy, r["last_io_error"])
+		case r["replica_io_running"] == "Connecting":
+			const receiver = " REPLICA IO_THREAD FOR CHANNEL ''"
+			if err := s.host.SqueezeReceiverIn(ctx, c.Session, r["last_io_errno"], facts{replica: r}.source(), "STOP"+receiver, "START"+receiver); err != nil {
+				return true, err
+			}
 		}
 		return r["replica_io_running"] == "No", fmt.Errorf("the replica isn't connected: %s", r["last_io_error"])
 	})

@@ -137,7 +137,7 @@ func (h *Host) createMember(ctx context.Context, c *Session, who string, m misma
 
 // Admit implements [account.Admitter]. Under super_read_only the next step makes the account.
 func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error) {
-	return h.accounts.Admit(node, seen, m, func() {
+	answer, err := h.accounts.Admit(node, seen, m, func() {
 		c, err := h.Session(ctx)
 		if err == nil {
 			defer c.Close()
@@ -147,6 +147,10 @@ func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m accoun
 			h.o.Log.Debug("member not admitted yet", "node", node, "err", err)
 		}
 	})
+	if err == nil && m.Room {
+		answer.Room = h.MakeRoom(ctx) == nil
+	}
+	return answer, err
 }
 
 // AccountProblems are those that a look reports.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -36,8 +35,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	most = h.operatorsLimit(most)
 	slow := slices.ContainsFunc(threads, func(t map[string]string) bool {
 		seconds, _ := strconv.Atoi(t["time"])
-		logsIn := t["user"] == "unauthenticated user" || t["info"] != "" && strings.Contains(set["init_connect"], t["info"])
-		return logsIn && time.Duration(seconds)*time.Second > slowLogin
+		return t["user"] == "unauthenticated user" && time.Duration(seconds)*time.Second > slowLogin
 	})
 	h.kept.mu.Lock()
 	failed := h.kept.failed
@@ -58,7 +56,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	if time.Since(h.slowAt) < warningLasts {
 		out = append(out, database.Problem{
 			Code: problem.LoginsSlow, Text: "logins take more than a second; open sessions go on", Warns: true,
-			Remedy: "check the machine's load, init_connect, and the name service, which skip_name_resolve avoids",
+			Remedy: "check the machine's load, and the name service, which skip_name_resolve avoids",
 		})
 	}
 	if Refused(failed) && !IsFull(failed) {

@@ -3,6 +3,8 @@ package mysqlbase
 import (
 	"context"
 	"fmt"
+	"net/netip"
+	"strconv"
 	"sync"
 	"time"
 
@@ -132,13 +134,28 @@ func (h *Host) knock(ctx, caller context.Context, peer database.Peer, config *my
 		if !IsFull(err) || caller.Err() != nil || time.Since(began) > knockTime {
 			return l, tries > 0 || time.Since(began) > hardLogin, err
 		}
-		if asks = asks && tries < knocks && h.AskForRoom(caller, peer) == nil; !asks {
+		if asks = asks && tries < knocks && h.accounts.AskForRoom(caller, peer.Address) == nil; !asks {
 			sleep(ctx, refusalPause/2)
 		}
 	}
 }
 
-// AskForRoom has a member's node call [Host.MakeRoom].
-func (h *Host) AskForRoom(ctx context.Context, peer database.Peer) error {
-	return errNoRoom
+// SqueezeReceiverIn has a replica's receiver connect at once after its source has made room, if
+// that was full. It would try again only in a second, and clients are faster. Stop and start are the
+// statements for the receiver alone: with its applier running, a replica keeps what it has received.
+func (h *Host) SqueezeReceiverIn(ctx context.Context, c *Session, errno string, source netip.AddrPort, stop, start string) error {
+	if errno != strconv.Itoa(errTooManyConnections) {
+		return nil
+	}
+	if err := c.Exec(ctx, stop); err != nil {
+		return err
+	}
+	unasked := h.accounts.AskForRoom(ctx, source)
+	starting, cancel := Soon(context.WithoutCancel(ctx), time.Second) // also for a caller that has given up
+	defer cancel()
+	err := c.Exec(starting, start)
+	if unasked != nil {
+		sleep(ctx, time.Second)
+	}
+	return err
 }
