@@ -234,7 +234,7 @@ func (s *Server) try(ctx context.Context, b database.Backup, o lineage, found re
 	defer s.onTrial.Store(false)
 	var source string // other data are compared with the writer first: a stream would overwrite their log
 	if found.Checkpoint != "" {
-		source = conninfo(b.Writer, replicaName+s.note().Life)
+		source = conninfo(b.Writer, replicaName+s.note().Life) + s.tlsWords()
 	}
 	err := errors.Join(s.writeGuard(false), s.writePassword(o.Password),
 		s.configure(setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""}, setting{"primary_conninfo", source}))
