@@ -141,7 +141,7 @@ type lineage struct {
 	Timeline timeline
 	History  string
 	Segment  lsn    // the size of a file of the log
-	Oldest   string // the number of the oldest such file that the writer has
+	Oldest   string // from the file with this number on, the writer has all; older ones may linger
 	// Password lets a backup stream before it is consistent. Only members ask, and they get copies, too.
 	Password string
 }
@@ -156,9 +156,13 @@ func (s *Server) Describe(ctx context.Context) (any, error) {
 	}
 	defer c.drop()
 	r, err := c.row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS history,
-		(SELECT system_identifier FROM pg_control_system()) AS system, (SELECT bytes_per_wal_segment FROM pg_control_init()) AS segment,
-		(SELECT min(right(name, 16) COLLATE "C") FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$') AS oldest
-		FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) AS id`)
+		(SELECT system_identifier FROM pg_control_system()) AS system, bytes_per_wal_segment AS segment,
+		(SELECT max(number) FROM (SELECT number, n - lag(n) OVER (ORDER BY n) AS step
+			FROM pg_ls_waldir(), right(name COLLATE "C", 16) AS number,
+			LATERAL (SELECT CASE WHEN name ~ '^[0-9A-F]{24}$' THEN ('x' || left(number, 8))::bit(32)::bigint * (4294967296 / bytes_per_wal_segment)
+				+ ('x' || right(number, 8))::bit(32)::bigint END AS n) AS counted
+			WHERE n IS NOT NULL AND number <= right(newest, 16)) AS files WHERE step IS NULL OR step > 1) AS oldest
+		FROM pg_control_init(), pg_walfile_name(pg_current_wal_lsn()) AS newest, left(newest, 8) AS id`)
 	if err != nil {
 		return nil, err
 	}
