@@ -230,7 +230,22 @@ func backupIsUnfit(b *bed, writer, partner string) {
 		coldCopy()
 	case mySQL:
 		other = `cp -r ` + seeds[e.port()].dir + `/. "$SOLEVIP_TARGET"`
-		coldCopy()
+		coldCopy() // its tail is only prepared, and a start without the binary log rolls that back
+		b.restoreBy(abandoned)
+		b.rebuilds(partner, "caught up")
+		there, have := b.rows(partner), b.rows(writer)
+		for id, n := range there {
+			if have[id] != n {
+				b.t.Fatalf("%s has row %d %d times, and the writer %d times", partner, id, n, have[id])
+			}
+		}
+		b.mustAsk(writer, "maintenance", "on", "--reason", "the partner is to stand still")
+		_, err := b.do(partner, "STOP REPLICA", "SET GLOBAL super_read_only = OFF", "INSERT INTO shop.odd VALUES (77)")
+		b.must(err)
+		abandoned = b.takeBackup(partner)
+		b.mustAsk(writer, "maintenance", "off")
+		b.restoreBy(old)
+		b.rebuilds(partner, "caught up")
 	default:
 		_, err := b.do(partner, "SET sql_log_bin = 0", "CREATE TABLE shop.copied AS SELECT * FROM solevip.heartbeat")
 		b.must(err)
