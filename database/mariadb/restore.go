@@ -55,7 +55,11 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 			return cmp.Or(backup.Remove(dir, "*master*.info", "relay-log*.info", "*.pid"), dropLinks(dir), noteOrigin(dir, o.Has))
 		})
 	}
-	return s.host.Restore(ctx, s, swap, b, mysqlbase.Restoring{Ready: ready, Compare: s.compareBackup})
+	stop := func(ctx context.Context) error {
+		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP SLAVE")
+		return err
+	}
+	return s.host.Restore(ctx, s, swap, b, mysqlbase.Restoring{Ready: ready, Compare: s.compareBackup, Stop: stop})
 }
 
 // compareBackup can't see a transaction that the writer lacks while it has later ones of the same

@@ -42,15 +42,19 @@ func TestRestore(t *testing.T) {
 	}
 	p.Restore(b.backUp(), database.ErrNoAncestor)
 	has("a,b")
+	t.Log("the log since the backup has a write from b's own time as the writer")
+	a.do("SET server_id = 2", "INSERT INTO shop.orders (id, who) VALUES (0, 'own')", "SET server_id = 1")
 	p.Restore(old, nil)
-	has("a")
+	if has("own,a"); b.get("SELECT @@global.server_id") != "2" {
+		t.Error("it doesn't have its server_id again")
+	}
 
 	a.do("SET sql_log_bin = 0", "INSERT INTO shop.orders (id, who) VALUES (3, 'unlogged')", "SET sql_log_bin = 1")
 	must(t, a.MarkGap(a.ctx(), "first"))
 	p.Restore(old, database.ErrTooOld)
 	recent := a.backUp()
 	p.Restore(recent, nil)
-	has("a,unlogged")
+	has("own,a,unlogged")
 	a.do("FLUSH BINARY LOGS")
 	a.await("the first log is purged", func() bool {
 		a.do("PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY")
@@ -58,5 +62,5 @@ func TestRestore(t *testing.T) {
 		return err != nil
 	})
 	p.Restore(recent, mysqlbase.ErrPurged)
-	has("a,unlogged")
+	has("own,a,unlogged")
 }

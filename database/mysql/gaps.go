@@ -139,6 +139,13 @@ func (s *Server) skipped(f facts) string {
 	return found
 }
 
+// skipLog has [Server.skipped] go on from the end of the log.
+func (g *gaps) skipLog() {
+	g.scanning.Lock()
+	defer g.scanning.Unlock()
+	g.scanned = ""
+}
+
 // readLog passes the whole events after an offset to a function, until that returns false. An
 // encrypted log seems to have none.
 func (s *Server) readLog(path string, offset int64, next func(event) bool) error {

@@ -52,7 +52,12 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 	compare := func(ctx context.Context, o mysqlbase.Origin) error {
 		return s.with(ctx, func(c session, _ facts) error { return c.compareBackup(ctx, holds, o.Purged) })
 	}
-	return s.host.Restore(ctx, s, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare})
+	stop := func(ctx context.Context) error {
+		defer s.gaps.skipLog() // in that, a transaction with this server's id isn't one that was skipped
+		_, err := mysqlbase.Once(ctx, s.host.Session, "STOP REPLICA")
+		return err
+	}
+	return s.host.Restore(ctx, s, swap, b, mysqlbase.Restoring{Ready: ready, Compare: compare, Stop: stop})
 }
 
 func (c session) compareBackup(ctx context.Context, holds, purged string) error {

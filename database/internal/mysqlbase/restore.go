@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -91,6 +92,8 @@ type Restoring struct {
 	Ready func(context.Context, Origin) error
 	// Compare fails unless the writer's log goes on from the running server's data.
 	Compare func(context.Context, Origin) error
+	// Stop ends replication.
+	Stop func(context.Context) error
 }
 
 // Restore does the work of [database.Restorer.Restore].
@@ -117,7 +120,7 @@ func (h *Host) Restore(ctx context.Context, server database.Server, swap local.E
 		if err := h.prove(ctx, b, r); err != nil {
 			return err
 		}
-		if err := b.CatchUp(ctx); err != nil {
+		if err := h.catchUp(ctx, b, r); err != nil {
 			var o Origin
 			if b.Describe(ctx, &o) == nil { // the writer may have purged logs meanwhile
 				return cmp.Or(r.Compare(ctx, o), err)
@@ -132,6 +135,31 @@ func (h *Host) Restore(ctx context.Context, server database.Server, swap local.E
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
 	return server.Start(ctx, database.Replica) // it runs already; this ends the exchange
+}
+
+// catchUp gives the server another server_id meanwhile. A replica drops each transaction that has
+// its own, and this node may have been the writer since the backup. A restart brings the id back, too.
+func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) error {
+	own, err := Once(ctx, h.Session, "SELECT @@global.server_id AS id")
+	if err != nil {
+		return err
+	}
+	become := func(id string) error {
+		if err := r.Stop(ctx); err != nil {
+			return err
+		}
+		_, err := Once(ctx, h.Session, "SET GLOBAL server_id = "+id)
+		return err
+	}
+	for _, id := range []string{strconv.FormatUint(uint64(rand.Uint32()|1<<31), 10), own["id"]} {
+		if err := become(id); err != nil {
+			return err
+		}
+		if err := b.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Numbers of the errors with which a server refuses an account.
