@@ -121,14 +121,15 @@ func (b *bed) refusesBackup(node, script, reason string) {
 	b.restoreBy(script)
 	mark := b.file(node, "data", "only-in-the-old-data")
 	b.must(os.WriteFile(mark, nil, 0o644))
-	kept, _ := filepath.Glob(b.file(node, "data-extra-*"))
+	const oldData = "data-extra-????????-??????" // not the transactions of an abandoned backup, which may be saved
+	kept, _ := filepath.Glob(b.file(node, oldData))
 	out, err := b.ask(node, "db", "rebuild", group)
 	if b.t.Logf("%s%v", out, err); err == nil || !strings.Contains(out+err.Error(), reason) {
 		b.t.Fatalf("db rebuild with %q doesn't say %q", script, reason)
 	}
 	b.hasOldData(node, mark)
-	if now, _ := filepath.Glob(b.file(node, "data-extra-*")); len(now) > len(kept) {
-		b.t.Errorf("something was put aside: %v", now)
+	if now, _ := filepath.Glob(b.file(node, oldData)); len(now) > len(kept) {
+		b.t.Errorf("the old data were put aside: %v", now)
 	}
 }
 
