@@ -80,11 +80,13 @@ func (b *bed) untouched(writer string) (check func(when string)) {
 func writersDiskFills(b *bed, writer, partner string) {
 	makeRoom := b.leaveRoom(writer, 0)
 	b.takenBy(partner)
+	b.load.eased.Store(true) // or the former writer would have much to catch up with
 	check := b.untouched(partner)
 	b.tells(writer, "is full")
 	time.Sleep(downAfter)
 	check("while the former writer's disk is full")
 	makeRoom()
+	b.catchesUp(partner, writer)
 }
 
 // writersDiskIsTight is a warning while commits end.
