@@ -78,8 +78,8 @@ func (k *Keeper) beatOnce(ctx context.Context, server Prover) {
 	k.mu.Lock()
 	g, s := k.standing, k.report.State
 	// It would only be one more commit that waits. One that reaches no log doesn't, and shows the gap.
-	// Where the server may be unable to write, only a heartbeat tells whose fault the silence is.
-	doubted := errors.Is(k.beating.failed, ErrNotLogged) || g.Data.Partner != "" && (k.beating.fails() || s.FullDisk != "")
+	// While a partner may be dropped, only a heartbeat tells whose fault the silence is.
+	doubted := errors.Is(k.beating.failed, ErrNotLogged) || g.Data.Partner != "" && (!k.o.Never || k.beating.fails() || s.FullDisk != "")
 	inVain := (s.Waits || k.o.Never) && len(s.Answering) == 0 && !doubted
 	open := k.writes() && s.Writable && !stopped && k.lacking.why == ""
 	due, unchecked := open && !inVain, open && !k.beating.sameServer(s)
