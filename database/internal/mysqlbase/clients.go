@@ -23,7 +23,6 @@ type transaction struct {
 	number   string
 	age      time.Duration // in whole seconds
 	writes   bool          // it has written or locked a row
-	locks    bool          // perhaps only for reading
 	waits    bool          // for a row
 	prepared bool
 }
@@ -94,7 +93,7 @@ func parseTransactions(status string) map[string]transaction {
 		_, err := strconv.ParseUint(head[1], 10, 48)
 		out[text[of[2]:of[3]]] = transaction{
 			number: head[1], age: time.Duration(seconds) * time.Second, prepared: head[2] != "",
-			writes: err == nil && locks != nil, locks: locks != nil, waits: locks != nil && locks[1] == "LOCK WAIT ",
+			writes: err == nil && locks != nil, waits: locks != nil && locks[1] == "LOCK WAIT ",
 		}
 	}
 	return out

@@ -11,11 +11,11 @@ func TestParseTransactions(t *testing.T) {
 		name, text string
 		want       transaction
 	}{
-		{"a write", "31, ACTIVE 5 sec" + locks, transaction{number: "31", age: 5 * time.Second, writes: true, locks: true}},
-		{"a prepared one", "31, ACTIVE (PREPARED) 0 sec" + locks, transaction{number: "31", writes: true, locks: true, prepared: true}},
-		{"a wait for a row", "31, ACTIVE 0 sec updating\nLOCK WAIT 2 lock struct(s)", transaction{number: "31", writes: true, locks: true, waits: true}},
-		{"a shared lock in MariaDB", "(0x7f3), ACTIVE 0 sec" + locks, transaction{number: "(0x7f3)", locks: true}},
-		{"a shared lock in MySQL", "421212345678848, ACTIVE 0 sec" + locks, transaction{number: "421212345678848", locks: true}},
+		{"a write", "31, ACTIVE 5 sec" + locks, transaction{number: "31", age: 5 * time.Second, writes: true}},
+		{"a prepared one", "31, ACTIVE (PREPARED) 0 sec" + locks, transaction{number: "31", writes: true, prepared: true}},
+		{"a wait for a row", "31, ACTIVE 0 sec updating\nLOCK WAIT 2 lock struct(s)", transaction{number: "31", writes: true, waits: true}},
+		{"a shared lock in MariaDB", "(0x7f3), ACTIVE 0 sec" + locks, transaction{number: "(0x7f3)"}},
+		{"a shared lock in MySQL", "421212345678848, ACTIVE 0 sec" + locks, transaction{number: "421212345678848"}},
 		{"a query with a temporary table", "31, ACTIVE 0 sec\n0 lock struct(s)", transaction{number: "31"}},
 		{"none", "(0x7f3), not started\n0 lock struct(s)", transaction{}},
 	} {

@@ -19,6 +19,10 @@ const (
 // serverLocks are the names of the locks on the whole server, as a session that waits shows them.
 var serverLocks = []string{"backup lock", "global read lock", "commit lock"}
 
+// inTransaction begins a query for sessions by their transactions. InnoDB's status in MySQL leaves
+// out those that only read. This table is a cache, which is renewed between two rounds.
+const inTransaction = "SELECT trx_mysql_thread_id AS id FROM information_schema.innodb_trx WHERE "
+
 // tableHolders finds the sessions with a lock on something that an applier waits for. A write to a
 // table doesn't wait for its readers. The performance schema may be set to leave this table empty.
 const tableHolders = `SELECT holder.processlist_id AS id FROM performance_schema.metadata_locks wanted
@@ -96,7 +100,7 @@ func (c *Session) blockers(ctx context.Context, inTheWay Lock, all, clients []th
 		switch lock = t.awaitedLock(); {
 		case lock == "":
 		case lock == "row lock": // parallel appliers also wait for each other
-			if suspects = those(clients, func(t thread) bool { return t.locks }); len(suspects) > 0 {
+			if suspects = c.shown(ctx, inTransaction+"trx_rows_locked > 0", clients); len(suspects) > 0 {
 				return lock, suspects
 			}
 		case slices.Contains(serverLocks, lock):
@@ -108,7 +112,8 @@ func (c *Session) blockers(ctx context.Context, inTheWay Lock, all, clients []th
 			if suspects = c.shown(ctx, tableHolders, clients); len(suspects) > 0 {
 				return lock, suspects
 			}
-			return lock, those(clients, func(t thread) bool { return t.age > 0 || !t.idle() && t.busy > 0 })
+			readers := c.shown(ctx, inTransaction+"trx_started < NOW()", clients)
+			return lock, those(clients, func(t thread) bool { return slices.Contains(readers, t) || !t.idle() && t.busy > 0 })
 		}
 	}
 	if holders, held, _ := c.holders(ctx, inTheWay, clients); held { // after an error the next round asks again
