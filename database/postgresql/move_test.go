@@ -249,3 +249,21 @@ func TestACopyNeedsNoRestoreCommand(t *testing.T) {
 		t.Error("its restore_command is lost")
 	}
 }
+
+// TestASetupsRestartNeedsNoRestoreCommand, also where the unit makes each start one as a standby.
+func TestASetupsRestartNeedsNoRestoreCommand(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	a.do("ALTER SYSTEM SET restore_command = 'sleep 120'")
+	for _, standby := range []bool{false, true} {
+		must(t, a.stop(a.ctx()))
+		if standby {
+			must(t, a.write(standbyFile, ""))
+		}
+		must(t, a.startOpen(a.within()))
+		if !a.look().Writable || a.get("current_setting('restore_command')") != "sleep 120" {
+			t.Errorf("started as a standby: %v; it is closed, or its restore_command is lost", standby)
+		}
+	}
+}

@@ -27,15 +27,20 @@ func (s *Server) restart(ctx context.Context, p database.Plan, f facts, names []
 // unlogged tables. Where its unit makes it a standby all the same, it is promoted.
 func (s *Server) startOpen(ctx context.Context) error {
 	if !s.postmaster().Runs() {
+		if err := s.guardStart(ctx); err != nil { // a standby would wait for restore_command
+			s.o.Log.Warn("the server may wait for its archive while it starts", "err", err)
+		}
 		if err := s.launch(ctx); err != nil {
-			return err
+			return errors.Join(err, s.writeGuard(false))
 		}
 	}
 	if err := s.answers(ctx); err != nil {
-		return err
+		return errors.Join(err, s.writeGuard(false))
 	}
-	if f, err := s.ask(ctx); err != nil || !f.standby() {
+	if f, err := s.ask(ctx); err != nil {
 		return err
+	} else if !f.standby() {
+		return s.with((*session).resumeArchive)(ctx)
 	}
 	if _, err := s.Complete(ctx); err != nil {
 		return err
