@@ -91,11 +91,13 @@ func TestApplierThatWorks(t *testing.T) {
 	b.await("all is applied", func() bool {
 		return b.get("SELECT COUNT(*) FROM shop.orders") == a.get("SELECT COUNT(*) FROM shop.orders")
 	})
-	reader := b.client("root")
-	lock, err := reader.BeginTx(b.ctx(), nil)
-	must(t, err)
-	_, err = lock.Exec("SELECT * FROM shop.orders FOR UPDATE")
-	must(t, err)
+	// A prepared transaction keeps its locks without a session, so there is none to end.
+	holder := b.client("root")
+	for _, statement := range []string{"SET sql_log_bin = 0", "XA START 'lock'", "UPDATE shop.orders SET who = 'held'", "XA END 'lock'", "XA PREPARE 'lock'"} {
+		_, err := holder.ExecContext(b.ctx(), statement)
+		must(t, err)
+	}
+	must(t, holder.Close())
 	a.do("UPDATE shop.orders SET who = 'both'")
 	must(t, a.Kill(a.ctx()))
 	ctx, cancel := context.WithTimeout(b.ctx(), time.Second)
@@ -108,8 +110,8 @@ func TestApplierThatWorks(t *testing.T) {
 	if err := b.Open(b.ctx(), false); err == nil {
 		t.Fatal("opened, though a worker still waits for a lock")
 	}
-	must(t, lock.Rollback())
-	_, err = b.Complete(b.ctx())
+	b.do("SET STATEMENT sql_log_bin = 0 FOR XA ROLLBACK 'lock'")
+	_, err := b.Complete(b.ctx())
 	must(t, err)
 	if n := b.get("SELECT COUNT(*) FROM shop.orders WHERE who <> 'both'"); n != "0" {
 		t.Errorf("%s orders lack the update", n)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -80,7 +81,12 @@ func TestHeartbeat(t *testing.T) {
 
 	ended = a.beatInVain(a.ctx(), 5)
 	copyID := a.look().Copy
-	must(t, a.Close(a.ctx(), true))
+	brief, giveUp = context.WithTimeout(a.ctx(), time.Second)
+	defer giveUp()
+	if err := a.Close(brief, true); err == nil {
+		t.Fatal("a planned move closes the writer, though its partner is away")
+	}
+	must(t, a.Close(a.ctx(), false))
 	if err := <-ended; err == nil {
 		t.Error("a heartbeat is confirmed by the stop")
 	}
