@@ -146,6 +146,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s.o.User, s.ownerName = cmp.Or(o.User, owner.Username), owner.Username
+	s.programs() // it remembers them, and a copy may come before the first look
 	s.ctx, s.end = context.WithCancel(context.Background())
 	return s, nil
 }

@@ -77,6 +77,10 @@ func TestSetup(t *testing.T) {
 		"restart the server, for wal_log_hints, listen_addresses: its clients are cut off",
 		"create the schema solevip, and the account solevip_replica with REPLICATION, pg_monitor, and the functions that pg_rewind needs",
 	}
+	if a.get("current_setting('data_checksums')") == "on" { // the default from 18 on; a rewind needs no more
+		want[1] = strings.Replace(want[1], "ALTER SYSTEM SET wal_log_hints = 'on'; ", "", 1)
+		want[2] = strings.Replace(want[2], "wal_log_hints, ", "", 1)
+	}
 	got := append([]string{}, setupSteps...)
 	got[0], _, _ = strings.Cut(got[0], " in /")
 	got[0] += " in HBA"
