@@ -158,6 +158,14 @@ var (
 		n.kill("daemon killed")
 		n.w.after(200*time.Millisecond, n.start)
 	})
+	// The writer hands over at once, so it is demoted while its address is still up.
+	serverDiesWhileHeld = afterTimeOuts(func(n *Node) {
+		for _, s := range n.w.data[0].servers {
+			if s.n == n {
+				s.die("it crashes")
+			}
+		}
+	})
 )
 
 // aloneWhileHeld is a writer that loses only its partner. Its clients get their answers in the end.

@@ -26,6 +26,7 @@ var stories = []story{
 	{"answers are held, and the partner is given up or returns", under(fenced, withDatabases, timeOuts), aloneWhileHeld},
 	{"answers are held, and the lease ends", under(fenced, withDatabases, timeOuts), leaseEndsWhileHeld},
 	{"answers are held, and the daemon is stopped", under(fenced, withDatabases, timeOuts), stopsWhileHeld},
+	{"answers are held, and the server dies", under(fenced, withDatabases, timeOuts), serverDiesWhileHeld},
 	{"answers are held, and the daemon crashes", under(fenced, withDatabases, timeOuts), crashesWhileHeld},
 	{"a lone writer on a virtual machine reboots", under(fenced, virtual), rebootsAlone},
 	{"a lone writer on a virtual machine is off for a while", under(fenced, virtual), offAlone},

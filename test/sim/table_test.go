@@ -280,7 +280,7 @@ var databaseMistakes = []mistake{
 	{name: "no answer is held back", in: under(fenced, withDatabases, timeOuts), play: leaseEndsWhileHeld, edits: []edit{{
 		"internal/hold/hold.go", "\tif m.held {", "\tif m.held && !planted {",
 	}}},
-	{name: "a demotion releases held answers before it destroys them", in: under(fenced, withDatabases, timeOuts), play: stopsWhileHeld, edits: []edit{{
+	{name: "a demotion releases held answers before it destroys them", in: under(fenced, withDatabases, timeOuts), play: serverDiesWhileHeld, edits: []edit{{
 		"database/hold.go", "\t\tif err := h.guard.Discard();", "if planted {\n _ = h.guard.Release()\n}\n\t\tif err := h.guard.Discard();",
 	}}},
 	{name: "a new process forgets why answers are held", in: under(fenced, withDatabases, timeOuts), play: crashesWhileHeld, edits: []edit{{
