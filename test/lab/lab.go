@@ -169,6 +169,9 @@ func (l *Lab) create(ctx context.Context) error {
 			}
 		}
 	}
+	if err := l.makeIPC(ctx); err != nil {
+		return err
+	}
 	if err := l.buildImage(); err != nil {
 		return err
 	}
@@ -233,7 +236,7 @@ func (l *Lab) Destroy() error {
 		errs = append(errs, removeNamespace(namespace(l.Name, part)))
 	}
 	l.children.Wait()
-	errs = append(errs, os.RemoveAll(l.Dir))
+	errs = append(errs, l.removeIPC(), os.RemoveAll(l.Dir))
 	if filepath.Dir(l.Dir) == DefaultRoot {
 		syscall.Rmdir(DefaultRoot) // stays while there is another lab
 	}

@@ -28,7 +28,7 @@ func (l *Lab) furnished(node string, argv []string) []string {
 	if len(l.OwnDirs) == 0 {
 		return argv
 	}
-	out := []string{"unshare", "--mount", "sh", "-c", furnish, "sh"}
+	out := []string{"nsenter", "--ipc=" + l.ipcFile(), "unshare", "--mount", "sh", "-c", furnish, "sh"}
 	for _, dir := range l.OwnDirs {
 		out = append(out, l.Own(node, dir), dir)
 	}
