@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"context"
 	crypto "crypto/rand"
 	"errors"
 	"fmt"
@@ -91,6 +92,21 @@ func TestRealTimeChangesNoOrder(t *testing.T) {
 	})
 	if got, want := strings.Join(trace, " "), "begins ends begins ends begins ends"; got != want {
 		t.Errorf("goroutines in slow system calls took turns: %s", got)
+	}
+}
+
+func TestAddressesChangeNoOrderOfCancelling(t *testing.T) {
+	Needed(t)
+	history := func(note func(any)) {
+		ctx, cancel := context.WithCancel(context.Background())
+		for i := range 64 {
+			context.AfterFunc(ctx, func() { note(i) })
+		}
+		cancel()
+		time.Sleep(time.Second)
+	}
+	if d := Difference(play(t, 1, history), play(t, 1, history)); d != "" {
+		t.Errorf("one seed gives two histories: %s", d)
 	}
 }
 

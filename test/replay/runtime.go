@@ -36,6 +36,12 @@ var patches = []patch{
 	atStart("runtime/alg.go", "func alginit()", "if seededHashKeys() { return }"),
 	relinked("os/tempfile.go", "unseededRand"),
 
+	// A context cancels its children from the oldest on, not in an order that their addresses decide.
+	{"context/context.go", "children map[canceler]struct{}", "born uint64\nchildren map[canceler]uint64"},
+	{"context/context.go", "make(map[canceler]struct{})", "make(map[canceler]uint64)"},
+	{"context/context.go", "p.children[child] = struct{}{}", "p.born++\np.children[child] = p.born"},
+	{"context/context.go", "for child := range c.children {", "for _, child := range oldestFirst(c.children) {"},
+
 	// The real clock changes nothing: not by preemption, a slow system call or a starving mutex.
 	atStart("runtime/proc.go", "func retake(now int64) uint32", "if seededUntil(now) { return 0 }"),
 	atStart("runtime/sema.go", "func internal_sync_nanotime() int64", "if seeded.on { return 1 }"),
@@ -101,6 +107,20 @@ func seededHashKeys() bool {
 }
 `
 
+// seededContext is the file that package context gets.
+const seededContext = `package context
+
+func oldestFirst(children map[canceler]uint64) (sorted []canceler) {
+	for child := range children {
+		sorted = append(sorted, child)
+		for i := len(sorted) - 1; i > 0 && children[sorted[i-1]] > children[child]; i-- {
+			sorted[i-1], sorted[i] = sorted[i], sorted[i-1]
+		}
+	}
+	return sorted
+}
+`
+
 // seededSwitch replaces unseeded.go.
 const seededSwitch = `package replay
 
@@ -115,7 +135,10 @@ func end() { runtime.EndSeeded() }
 
 // runtimeSources are the texts of the seeded runtime, by the paths of the files that they replace.
 func runtimeSources(goroot string) (map[string]string, error) {
-	texts := map[string]string{filepath.Join(goroot, "src/runtime/seeded.go"): seededRuntime}
+	texts := map[string]string{
+		filepath.Join(goroot, "src/runtime/seeded.go"): seededRuntime,
+		filepath.Join(goroot, "src/context/seeded.go"): seededContext,
+	}
 	for _, p := range patches {
 		path := filepath.Join(goroot, "src", p.file)
 		text, begun := texts[path]
