@@ -141,6 +141,9 @@ func (b *bed) copyBaseBackup(host string) {
 	b.must(runQuietly(exec.CommandContext(b.t.Context(), "cp", "-a", b.baseBackup(), b.file(host, "data")), "cp"))
 }
 
+// backupPort is MariaDB's extra_port. mariadb-backup needs two connections, and a full server keeps one.
+const backupPort = "3308"
+
 // mariaDBBackup implements [backupTools] with mariadb-backup and mariadb-binlog.
 type mariaDBBackup struct{ binlogArchive }
 
@@ -149,7 +152,7 @@ func (mariaDB) backupTools() backupTools {
 }
 
 func (*mariaDBBackup) backUp(ctx context.Context, b *bed, node string, _, base bool) error {
-	tool := []string{"mariadb-backup", "--no-defaults", "--user=root", "--socket=" + private + "/mysqld.sock", "--datadir=" + private + "/data", "--backup"}
+	tool := []string{"mariadb-backup", "--no-defaults", "--user=root", "--host=127.0.0.1", "--port=" + backupPort, "--datadir=" + private + "/data", "--backup"}
 	if !base {
 		return b.runTool(ctx, node, append(tool, "--slave-info", "--stream=mbstream", "--target-dir="+private+"/streamed")...)
 	}

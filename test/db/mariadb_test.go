@@ -107,7 +107,7 @@ func (mariaDB) optional(o options) (settings string) {
 		settings += "\nskip_name_resolve = OFF"
 	}
 	if o.production {
-		settings += connectionLimit
+		settings += connectionLimit + "\nloose_extra_port = " + backupPort + "\nloose_extra_max_connections = 4"
 	}
 	if o.size > 0 {
 		settings += "\ninnodb_buffer_pool_size = 256M\nloose_innodb_log_file_size = 128M\nloose_innodb_redo_log_capacity = 128M"
