@@ -36,6 +36,9 @@ type Alone struct {
 	Epoch uint64 `json:"epoch"`
 	// Gap says that the writer has committed what isn't in its log, so no other copy is trusted any more.
 	Gap bool `json:"gap,omitempty"`
+	// Seen is [Data.Serial] when it was proposed, from version 3 on. One that was under way for long
+	// drops no partner of a later pairing.
+	Seen uint64 `json:"seen,omitempty"`
 }
 
 // Actor is the node in whose name the command acts.
@@ -139,6 +142,10 @@ func (c Alone) apply(r Record) (Record, error) {
 	g, err := writes(r, c.Boot, c.Group, c.Epoch)
 	if err != nil {
 		return r, err
+	}
+	// One change may be a [Pair] whose answer was lost, and which this is meant to undo.
+	if !c.Gap && c.Seen != 0 && g.Data.Partner != "" && g.Data.Serial > c.Seen+1 {
+		return r, refuse(Stale, "%s became the partner of %s after this was proposed (%d, now %d)", g.Data.Partner, c.Group, c.Seen, g.Data.Serial)
 	}
 	if c.Gap {
 		g.Data.Copies = g.Data.onlyOf(c.Boot.Node)

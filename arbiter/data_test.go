@@ -64,7 +64,7 @@ func TestNothingOfVersion3IsProposedBeforeAllKnowIt(t *testing.T) {
 	a := Boot{Node: "a", Kernel: "k", Incarnation: "i"}
 	for _, c := range []Command{
 		Witness{Boot: a}, Cycle{Boot: a}, Cycled{Boot: a}, Intent{Boot: a, Restore: true}, Clear{Boot: a, Restore: true}, Detach{Node: "a"},
-		Trust{Node: "a"}, Alone{Boot: a, Gap: true},
+		Trust{Node: "a"}, Alone{Boot: a, Gap: true}, Alone{Boot: a, Seen: 1},
 	} {
 		if err := (Record{Version: 2}).Proposable("a", c); !errors.Is(err, ErrNotProposed) {
 			t.Errorf("%v: proposed to nodes that don't know it: %v", c, err)

@@ -119,7 +119,11 @@ func (k *Keeper) goAlone(ctx context.Context, g Standing, gap bool) error {
 	if err := k.stillTheData(ctx, g); err != nil {
 		return err
 	}
-	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap}); err != nil {
+	var seen uint64
+	if g.KnowsCopies {
+		seen = g.Data.Serial
+	}
+	if err := k.o.Agree(ctx, arbiter.Alone{Group: k.o.Group, Boot: k.o.Boot, Epoch: g.Epoch, Gap: gap, Seen: seen}); err != nil {
 		return err
 	}
 	if k.o.Never {
