@@ -22,6 +22,12 @@ import (
 // databaseKind is a danger to the data behind a group.
 const databaseKind = "at risk of losing writes"
 
+// strainedKind is a database server that turns clients away or keeps them waiting, and loses nothing.
+const strainedKind = "hard to reach for clients"
+
+// strains are the problems of that kind.
+var strains = []problem.Code{problem.ConnectionsFull, problem.LoginsSlow, problem.LoginsRefused, problem.WritesHeldUp}
+
 // serverDownKind is a database server on this node that doesn't answer.
 const serverDownKind = "without its database server"
 
@@ -88,7 +94,15 @@ func (v *view) databaseDangers(g *group, r database.Report, out dangers) {
 	if !in.Writes() || !v.record.Current(in.Holder) || v.record.MayWrite(name, in.Data.Partner, partner.Life) != nil {
 		out[danger{g.o.Name, unprovedKind, ""}] = ""
 	}
-	kind, warnings := databaseKind, problem.Texts(v.databaseWarnings(g, r))
+	kind := databaseKind
+	var warnings []string
+	for _, p := range v.databaseWarnings(g, r) {
+		if slices.Contains(strains, p.Code) {
+			out[danger{g.o.Name, strainedKind, p.String()}] = p.String()
+		} else {
+			warnings = append(warnings, p.String())
+		}
+	}
 	switch {
 	case r.At == 0 || !in.Data.Known(): // db init may restart the server
 	case !r.Up && v.now >= g.outage:
@@ -168,7 +182,7 @@ func (is dangers) report(was dangers, log *slog.Logger, n *notices) dangers {
 			continue
 		}
 		log.Warn(x.String(), x.target(why), "reason", cmp.Or(why, "see solevip db status"))
-		if why != "" && slices.Contains([]string{contestedKind, databaseKind, serverDownKind, unreachableKind}, x.kind) {
+		if why != "" && slices.Contains([]string{contestedKind, databaseKind, strainedKind, serverDownKind, unreachableKind}, x.kind) {
 			n.alarm(x.group, x.String()+": "+why)
 		}
 	}

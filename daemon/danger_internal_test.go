@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestDangersAreLoggedWhenTheyBeginAndEnd(t *testing.T) {
@@ -82,6 +83,9 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 	stopping.Serves, stopping.Stop.Ordered = true, true
 	unsafe.Problems = []database.Problem{{Text: "fsync is off", Breaks: true}}
 
+	full := up
+	full.Problems = []database.Problem{{Code: problem.ConnectionsFull, Text: "its connections are used up", Warns: true}}
+
 	fresh := unsafe
 	fresh.NotSetUp, fresh.Failed = true, database.ErrNotSetUp.Error()
 
@@ -117,6 +121,8 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		{"the writer's server crashes", 0, paired, crashed, "is down"},
 		{"the group leaves it", 0, alone, down, ""},
 		{"it is back once more", 0, alone, up, "answers again"},
+		{"its connections are used up", 0, paired, full, `"group db is hard to reach for clients"`},
+		{"and free again", 0, paired, up, "hard to reach for clients no more"},
 		{"a setting is unsafe", 0, paired, unsafe, "fsync is off"},
 		{"a detach mends nothing", 0, detached, unsafe, ""},
 	} {
