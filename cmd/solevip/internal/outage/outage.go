@@ -35,6 +35,8 @@ type Move struct {
 	Unheard bool
 	// Unproved says that a database's partner may yet be proved complete.
 	Unproved bool
+	// Waits says that a writer on standby serves on, for as long as it has that partner.
+	Waits bool
 }
 
 // Plan lists the groups that a change takes from their holders. The status was taken some time
@@ -57,6 +59,7 @@ func Plan(s api.Status, c Change, waited time.Duration) []Move {
 			continue
 		}
 		m.Down = m.To == "" && p.isUp(g)
+		m.Waits = m.Down && m.Unproved && g.Holder == c.Node && !c.Off && c.File == nil
 		moves = append(moves, m)
 	}
 	return moves

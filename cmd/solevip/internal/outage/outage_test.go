@@ -47,7 +47,7 @@ func (c *cluster) plan() string {
 	var lines []string
 	for _, m := range Plan(*c.Status, c.change, c.waited) {
 		line := m.Group.Name + " -> " + m.To + m.Why
-		for word, is := range map[string]bool{" (down)": m.Down, " (unheard)": m.Unheard} {
+		for word, is := range map[string]bool{" (down)": m.Down && !m.Waits, " (waits)": m.Waits, " (unheard)": m.Unheard} {
 			if is {
 				line += word
 			}
@@ -108,7 +108,9 @@ func TestPlan(t *testing.T) {
 
 		"a partner":           {func(c C) { c.database("db2", true) }, "db -> db2"},
 		"a lone writer":       {func(c C) { c.database("", false) }, "db -> db2 is not the database's partner (down)"},
-		"an unproved partner": {func(c C) { c.database("db2", false) }, "db -> the database on db2 can't take over: it lags (down)"},
+		"an unproved partner": {func(c C) { c.database("db2", false) }, "db -> the database on db2 can't take over: it lags (waits)"},
+		"and a power cut": {
+			func(c C) { c.database("db2", false); c.change.Off = true }, "db -> the database on db2 can't take over: it lags (down)"},
 		"a detached database": {func(c C) { c.db.KeptFor = "db1" }, "db -> its database is detached, so db2 may not take it (down)"},
 		"readers go to the writer": {
 			func(c C) {
