@@ -1,6 +1,7 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,14 +39,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		if err := s.exchange().Mend(); err != nil {
 			return fmt.Errorf("bring back the data that were being replaced: %w", err)
 		}
-		err := s.launch(ctx, role)
-		if err != nil && role == database.Replica && ctx.Err() == nil && s.wasAsked() {
-			// It refuses to remove a change of a table (10.11, 11.8). With everything, it starts;
-			// Follow then says what is extra.
-			s.o.Log.Warn("the server doesn't start as a replica; trying to start it with all that it has", "err", err)
-			err = s.launchWhole(ctx)
-		}
-		if err != nil {
+		if err := s.launchAs(ctx, role); err != nil {
 			return err
 		}
 	}
@@ -62,6 +56,22 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		defer c.Close()
 		return true, s.settle(ctx, c)
 	})
+}
+
+// launchAs starts the server in a role if it can. As a replica it refuses to remove a change of a
+// table (10.11, 11.8). With everything, it starts; Follow then says what is extra. That costs a new
+// copy, so it isn't tried when the disk may be the cause.
+func (s *Server) launchAs(ctx context.Context, role database.Role) error {
+	before := s.diskFault(ctx)
+	err := s.launch(ctx, role)
+	if err == nil || role != database.Replica || ctx.Err() != nil || !s.wasAsked() {
+		return err
+	}
+	if fault := cmp.Or(before, s.diskFault(ctx)); fault != nil {
+		return fmt.Errorf("%w; %w", err, fault)
+	}
+	s.o.Log.Warn("the server doesn't start as a replica; trying to start it with all that it has", "err", err)
+	return s.launchWhole(ctx)
 }
 
 // launch starts the server, and returns when it answers, or has ended.

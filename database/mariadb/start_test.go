@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -57,5 +58,37 @@ func TestAStartDoesNotWaitForAServerThatEnds(t *testing.T) {
 	time.AfterFunc(time.Second, func() { _ = ending.Kill(ctx) })
 	if err := n.Start(ctx, database.Writer); ctx.Err() != nil {
 		t.Errorf("it waited until its time was up: %v", err)
+	}
+}
+
+// A start with everything would commit what no client was told of, and cost a new copy.
+func TestAFullDiskIsNoReasonToKeepEverything(t *testing.T) {
+	disk := t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
+		t.Skip("needs the right to mount:", err)
+	}
+	t.Cleanup(func() { syscall.Unmount(disk, syscall.MNT_DETACH) })
+	t.Parallel()
+	n := newNode(t, "a", 1)
+	n.o.Data, n.o.Control = disk, n.dir+"/fails"
+	program(n.o.Control, `echo "$*" >>`+n.dir+"/starts; exit 1")
+	keepsEverything := func() bool {
+		t.Helper()
+		if err := n.Start(n.ctx(), database.Replica); err == nil {
+			t.Fatal("it has started")
+		}
+		starts, err := os.ReadFile(n.dir + "/starts")
+		must(t, err)
+		return strings.Contains(string(starts), "MASTER")
+	}
+	if err := os.WriteFile(disk+"/full", make([]byte, 5<<20), 0o600); err == nil {
+		t.Fatal("the disk isn't full")
+	}
+	if keepsEverything() {
+		t.Error("on a full disk it was started as the writer")
+	}
+	must(t, os.Remove(disk+"/full"))
+	if !keepsEverything() {
+		t.Error("with room it was not tried")
 	}
 }
