@@ -63,9 +63,15 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		}
 		args = []string{"--defaults-file=" + file}
 	}
-	args = append(args, "--backup", "--stream=mbstream", "--user="+s.o.User, "--socket="+s.o.Socket, "--datadir="+row["datadir"], "--target-dir="+filepath.Join(dir, "target"))
+	socket := filepath.Join(dir, "socket")
+	endRelay, err := s.host.Relay(ctx, socket)
+	if err != nil {
+		return fmt.Errorf("make a socket for mariadb-backup: %w", err)
+	}
+	defer endRelay()
+	args = append(args, "--backup", "--stream=mbstream", "--user="+s.o.User, "--socket="+socket, "--datadir="+row["datadir"], "--target-dir="+filepath.Join(dir, "target"))
 	err = meanwhile(time.Second, func() error { s.freeBackup(ctx); return nil }, func() error {
-		return s.runBackup(ctx, proc.Command{Path: program, Args: args, Env: proc.Env()}, out)
+		return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out}, backupsOwn, s.o.Password)
 	})
 	switch {
 	case out.Err != nil:
@@ -74,33 +80,6 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		return fmt.Errorf("copy the data: mariadb-backup: %w", err)
 	}
 	return out.Close()
-}
-
-// backupTries is how often mariadb-backup is begun. It logs in twice, and on a full server a client
-// may take the place that was made for it.
-const backupTries = 10
-
-func (s *Server) runBackup(ctx context.Context, command proc.Command, to io.Writer) (err error) {
-	out := &noticed{Writer: to}
-	command.Stdout = out
-	for range backupTries {
-		_ = s.host.MakeRoom(ctx) // without room the program says so
-		if err = tool.Run(ctx, command, backupsOwn, s.o.Password); err == nil || out.written || ctx.Err() != nil {
-			break
-		}
-	}
-	return err
-}
-
-// noticed is a writer that knows whether it was used.
-type noticed struct {
-	io.Writer
-	written bool
-}
-
-func (n *noticed) Write(b []byte) (int, error) {
-	n.written = true
-	return n.Writer.Write(b)
 }
 
 func optionValue(text string) string {

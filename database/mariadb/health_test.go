@@ -4,6 +4,7 @@ package mariadb
 
 import (
 	"context"
+	"io"
 	"net/netip"
 	"os"
 	"slices"
@@ -134,6 +135,33 @@ func TestAFullServerIsUpAndIsDriven(t *testing.T) {
 	must(t, a.Unpair(a.ctx()))
 	a.await("commits end", func() bool { return a.look().Commits != waiting })
 	a.await("the limit is put back", func() bool { return a.get("SELECT @@max_connections") == "15" })
+}
+
+// Each place that comes free is taken at once, as by a pool whose clients queue.
+func TestAFullServerGivesACopy(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a", 1, "--max-connections=15")
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	a.do("CREATE USER greedy@localhost")
+	a.look()
+	pool := a.client("greedy")
+	pool.SetMaxOpenConns(0)
+	ctx, stop := context.WithCancel(a.ctx())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	clients.Go(func() {
+		for ctx.Err() == nil {
+			if conn, err := pool.Conn(ctx); err == nil {
+				defer conn.Close()
+			} else {
+				time.Sleep(time.Millisecond)
+			}
+		}
+	})
+	a.awaitProblem(problem.ConnectionsFull)
+	must(t, a.Send(a.ctx(), io.Discard))
 }
 
 func TestFullServersMakeRoomForEachOther(t *testing.T) {
