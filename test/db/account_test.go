@@ -194,7 +194,7 @@ func (demandsTLS) prepare(b *bed) error {
 		b.must(os.WriteFile(b.file(node, "db.key"), []byte(key), 0o600))
 		if b.isPostgreSQL() {
 			b.must(exec.Command("chown", postgres.Owner(), b.file(node, "db.key")).Run())
-			b.must(os.WriteFile(b.file(node, "data", "pg_hba.conf"), []byte("local all,replication all trust\nhostssl all all all trust clientcert=verify-ca\nhost all all all trust\n"), 0o600))
+			b.must(os.WriteFile(b.file(node, "data", "pg_hba.conf"), []byte("local all,replication all trust\nhostssl all all all trust clientcert=verify-ca\nhost all all all trust\nhost replication reader all trust\n"), 0o600))
 		}
 	}
 	return nil

@@ -95,7 +95,7 @@ func (o options) kind() string {
 func (o options) engine(by manager) engine {
 	switch {
 	case o.postgresql && o.production: // db init writes what the promise rests on
-		return postgreSQL{more: postgreSQL{}.optional(o), crowded: true}
+		return postgreSQL{more: strings.TrimPrefix(by.settings(postgreSQL{}), postgreSQL{}.promise()) + postgreSQL{}.optional(o), crowded: true}
 	case o.postgresql:
 		return postgreSQL{more: by.settings(postgreSQL{}) + postgreSQL{}.optional(o)}
 	case o.mysql:

@@ -14,8 +14,8 @@ import (
 // A server that is no member copies from the address, as docs/databases.md says, and so from whoever
 // writes. Nobody has to tell it when that changes.
 func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
-	if !*all {
-		t.Skip("make test-db plays it")
+	if !*all || *inProduction {
+		t.Skip("make test-db plays it; in production every scenario has such a replica")
 	}
 	t.Parallel()
 	b := newBed(t, builtIn{}, options{})

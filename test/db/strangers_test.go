@@ -86,11 +86,19 @@ func (b *bed) startReader(host, writer string) logReader {
 	dir, err := os.MkdirTemp(b.Dir, "reader")
 	b.must(err)
 	ctx, cancel := context.WithCancel(b.t.Context())
-	tool := b.On(ctx, host, b.engine.readLog(b, writer, dir)...)
-	tool.Stderr = b.t.Output()
-	b.must(tool.Start())
-	done := make(chan struct{})
-	go func() { defer close(done); _ = tool.Wait() }() // it only ends by a fault, or by the test
+	argv, done := b.engine.readLog(b, writer, dir), make(chan struct{})
+	go func() {
+		defer close(done)
+		for ctx.Err() == nil {
+			tool := b.On(ctx, host, argv...)
+			tool.Stderr = b.t.Output()
+			_ = tool.Run() // it only ends by a fault, by the test, or because a crowded server refused it
+			if b.production == nil || sizeOf(dir) > 0 {
+				return
+			}
+			time.Sleep(greedyMoment)
+		}
+	}()
 	r := logReader{b: b, host: host, dir: dir, end: func() { cancel(); <-done }}
 	b.t.Cleanup(r.end)
 	r.receives()
