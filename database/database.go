@@ -95,6 +95,8 @@ type State struct {
 	Copy string
 	// Position is the end of its log, in the words of the server.
 	Position string
+	// Received changes whenever a replica receives something, also while it applies nothing.
+	Received string
 	// Source is whom it follows, or invalid; Connected says that it receives, Applying that it applies.
 	Source    netip.AddrPort
 	Connected bool

@@ -77,6 +77,9 @@ func (k *Keeper) beatOnce(ctx context.Context, server Prover) {
 	defer close(done)
 	k.mu.Lock()
 	g, s := k.standing, k.report.State
+	if !s.Up && s.Process == ProcessRuns && !s.Hangs { // it may be too busy for a look, and still commit
+		s = k.vitals.answered
+	}
 	// It would only be one more commit that waits. One that reaches no log doesn't, and shows the gap.
 	// While a partner may be dropped, only a heartbeat tells whose fault the silence is.
 	doubted := errors.Is(k.beating.failed, ErrNotLogged) || g.Data.Partner != "" && (!k.o.Never || k.beating.fails() || s.FullDisk != "")

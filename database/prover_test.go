@@ -103,6 +103,9 @@ func bootOf(node string) arbiter.Boot { return arbiter.Boot{Node: node, Kernel: 
 func (b *proving) agree(ctx context.Context, c arbiter.Command) error {
 	b.mu.Lock()
 	next, err := arbiter.Apply(b.record, c)
+	if b.refuse != nil {
+		err = b.refuse
+	}
 	if err == nil {
 		b.record = next
 	}

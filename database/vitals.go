@@ -80,7 +80,7 @@ func ailmentOf(s State, heartbeat time.Duration, failing bool) ailment {
 // vitals are what the looks have shown of a server over time. The keeper's lock guards them.
 type vitals struct {
 	answered State         // the last look that got an answer; zero once the process was gone
-	advanced time.Duration // when a replica's position last changed
+	advanced time.Duration // when a replica last received or applied something
 	ended    time.Duration // when a commit was last seen to end on the open server
 	crammed  bool          // only heartbeats commit, on a disk without any room; those don't count
 
@@ -101,7 +101,7 @@ func (v *vitals) look(now time.Duration, s State) {
 	case s.Writable && was.Writable && s.Commits != "" && was.Commits != "" && s.Commits != was.Commits:
 		v.answered = s
 		v.commit(now)
-	case !s.Writable && was.Up && s.Position != was.Position:
+	case !s.Writable && was.Up && (s.Position != was.Position || s.Received != was.Received):
 		v.answered, v.advanced = s, now
 	default:
 		v.answered = s

@@ -86,7 +86,7 @@ func (k *Keeper) weigh(now time.Duration) {
 	case !g.undecided() || k.report.At == 0 || k.report.Stop.Ordered:
 		*y = yield{}
 	case g.Epoch == 0:
-		y.await(now, g, k.report.Up, g.partnerIsAble())
+		y.await(now, g, k.report.Up, g.partnerIsAble() && !k.breached && k.missed == "")
 	case y.decided:
 	case !k.mustYield(now):
 		*y = yield{inVain: y.inVain}
@@ -105,14 +105,14 @@ func (k *Keeper) mustYield(now time.Duration) bool {
 	g, a := k.standing, k.vitals.ailment
 	long := k.vitals.stalled(now) >= k.o.DownAfter<<min(k.yield.inVain, 10)
 	switch {
-	case !a.isOwn() || k.missed != "" || g.Aside && a != gone:
+	case !a.isOwn() || k.missed != "" || k.breached || g.Aside && a != gone:
 		return false
-	case a == gone && k.serves != 0 && !g.Aside && !k.breached && g.partnerIsReady():
+	case a == gone && k.serves != 0 && !g.Aside && g.partnerIsReady():
 		return true
 	case a == gone || a == silent:
 		return long && g.partnerIsAble()
 	}
-	return long && !k.breached && g.partnerIsReady()
+	return long && g.partnerIsReady()
 }
 
 // keepsPartner reports whether a partner that seems silent must stay, because this writer could

@@ -258,3 +258,51 @@ func TestAWriterThatFailsToOpenKeepsItsPartner(t *testing.T) {
 		})
 	}
 }
+
+func TestAServerThatIsTooBusyForLooksIsWellWhileHeartbeatsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		b.prover.becomes(State{Process: ProcessRuns}, Stop{})
+		if did := b.after(3 * defaultDownAfter); b.Fault() != "" {
+			t.Errorf("%s, after %q", b.Fault(), did)
+		}
+	})
+}
+
+func TestAPartnerThatOnlyReceivesIsAWitnessOfCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, replica, follows)
+		for range 5 {
+			b.prover.set(func() { b.prover.state.Received += "+" })
+			b.after(lookEvery)
+		}
+		if !b.told().Fed {
+			t.Error("it receives, and doesn't say so")
+		}
+		if b.after(2 * proof.Standstill); b.told().Fed {
+			t.Error("it says that it receives, and nothing comes")
+		}
+	})
+}
+
+func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
+	for _, process := range []Process{ProcessRuns, ProcessGone} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newProving(t, 5*time.Second, open, serving)
+			b.partnerSays(ready, nil)
+			b.after(1100 * time.Millisecond)
+			b.mu.Lock()
+			b.refuse = errHangs
+			b.mu.Unlock()
+			b.prover.set(func() { b.prover.fails["start"] = errHangs })
+			b.stalls(func(s *State) { s.Waits = false })
+			b.after(2 * lookEvery)
+			b.prover.becomes(State{Process: process}, Stop{})
+			if b.after(3 * defaultDownAfter); b.data().Partner == "" || b.Fault() != "" {
+				t.Errorf("process %d: the ledger has %+v, and the fault is %q", process, b.data(), b.Fault())
+			}
+		})
+	}
+}

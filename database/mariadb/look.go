@@ -205,6 +205,7 @@ func (s *Server) state(f facts) database.State {
 		Life:     s.life(f),
 		Copy:     s.copyID(),
 		Position: f.position().String(),
+		Received: f.replica["gtid_io_pos"],
 		Lag:      -1,
 		Waits:    f.waits(),
 		Version:  f.set["version"],

@@ -181,8 +181,8 @@ const blockedLogins = "a CREATE USER or GRANT that waits for the partner blocks 
 func (f facts) state() database.State {
 	out := database.State{
 		Up: true, Writable: !f.on("read_only"), Life: f.life(), Copy: f.copy, Version: f.set["version"], Lag: -1,
-		Position: position(f.set["gtid_executed"], f.replica["source_uuid"]),
-		Waits:    f.waits(), Waiting: f.waiting(), Commits: f.set["gtid_executed"],
+		Position: position(f.set["gtid_executed"], f.replica["source_uuid"]), Received: f.replica["retrieved_gtid_set"],
+		Waits: f.waits(), Waiting: f.waiting(), Commits: f.set["gtid_executed"],
 	}
 	if f.replica == nil {
 		return out

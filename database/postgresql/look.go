@@ -218,7 +218,7 @@ func (f facts) state() database.State {
 		return out
 	}
 	out.Waits = false // a standby's commits are the writer's
-	out.Source = f.follows()
+	out.Source, out.Received = f.follows(), f.row["received"]
 	out.Connected = f.receiver["status"] == "streaming"
 	_, stands := f.obstacle()
 	out.Unsure = f.applierWaits()

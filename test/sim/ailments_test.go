@@ -173,6 +173,7 @@ var ailmentStories = []story{
 	{"a backup locks the writer", ailingPair, staysWith(backupLock)},
 	{"the writer's heartbeats are late", ailingPair, staysWith(lateBeats)},
 	{"the writer's looks are late", ailingPair, staysWith(lateLooks)},
+	{"the writer's looks and heartbeats are late", ailingPair, staysWith(lateLooks, lateBeats)},
 	{"the disks of both are full", ailingPair, bothFull},
 	{"a lone writer hangs", ailingPair, loneWriterHangs},
 	{"the writer's server is killed, and starts slowly", ailingPair, killedAndSlow},
@@ -231,10 +232,12 @@ func handsOver(a ailment) func(*World) {
 	}
 }
 
-func staysWith(a ailment) func(*World) {
+func staysWith(some ...ailment) func(*World) {
 	return func(w *World) {
 		if writer, _, ok := w.proved(); ok {
-			writer.contract(a, time.Hour)
+			for _, a := range some {
+				writer.contract(a, time.Hour)
+			}
 			w.undisturbed(writer, 2*downAfter)
 			w.repaired()
 		}
@@ -368,7 +371,7 @@ func missesLooksInAMove(w *World) {
 var ailmentMistakes = []mistake{
 	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/vitals.go", "\t\treturn behindLock\n", "if planted {\n return onServer\n}\n\t\treturn behindLock\n"),
 	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/vitals.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
-	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks), "database/vitals.go", "&& partner.Fed {", "&& partner.Fed && !planted {"),
+	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/vitals.go", "&& partner.Fed {", "&& partner.Fed && !planted {"),
 	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/crammed.go", "\tif !full {", "\tif !full || planted {"),
 	ailmentMistake("a partner with a full disk does better", bothFull, "database/yield.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
 	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/fault.go", `case k.recovery.why != "" &&`, `case !planted && k.recovery.why != "" &&`),
