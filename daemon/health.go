@@ -72,7 +72,7 @@ func (d *Daemon) assess(now time.Duration, g *group) {
 		if g.unfit == "" {
 			return
 		}
-		g.unfit, g.unfitCode = "", ""
+		g.unfit, g.unfitCode, g.rests = "", "", false
 		d.log.Info("this node may hold the group again", "group", g.o.Name)
 		d.step(now, g, g.welcome(now, !d.view(now).ended.IsZero())...)
 		for _, r := range g.routers {

@@ -120,10 +120,11 @@ const (
 func (d *Daemon) departure(now time.Duration, g *group) departure {
 	in := g.machine.View().Group
 	standby := g.unfitCode == problem.NodeOnStandby && cmp.Or(health.Sum(g.checks).Fault, g.dataFault(), g.linkFault(now)) == ""
+	g.rests = standby && (g.rests || in.Data.Partner != "")
 	switch {
 	case g.keeper == nil || g.unfit != "" && !standby:
 		return failing
-	case d.stopping || standby && in.Data.Partner == "":
+	case d.stopping || standby && !g.rests:
 		return ending
 	case standby:
 		return resting

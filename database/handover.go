@@ -27,6 +27,8 @@ type handover struct {
 type refusals struct {
 	count uint64
 	why   string // of the last one, until the server is closed
+
+	flushed time.Duration // when a move last had the server write its data out
 }
 
 // note takes how a planned move ended.
@@ -50,7 +52,7 @@ func (k *Keeper) Leave(ctx context.Context, limit time.Duration) error {
 }
 
 func (k *Keeper) handOver(ctx context.Context, h *handover) error {
-	if r := k.Report(); r.Serves && r.At != 0 && !r.Up && (h.forced() || !k.lookPatiently(ctx).Up) { // it serves nobody
+	if r := k.Report(); r.Serves && r.At != 0 && !r.Up && !h.answers(ctx) { // it serves nobody
 		return k.demote(ctx, h.limit, nil)
 	}
 	h.mover, _ = k.o.Server.(Mover)
@@ -75,6 +77,19 @@ func (k *Keeper) handOver(ctx context.Context, h *handover) error {
 		k.announce()
 	}
 	return err
+}
+
+// answers reports whether a server that has missed a look is only busy.
+func (h *handover) answers(ctx context.Context) bool {
+	if h.k.stopped().Ordered {
+		return false
+	}
+	if h.insists {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, partnerTime)
+		defer cancel()
+	}
+	return h.k.lookPatiently(ctx).Up
 }
 
 // forced reports whether the clients are cut off whatever the keeper does.

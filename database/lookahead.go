@@ -15,6 +15,8 @@ const (
 	partnerTime = 5 * time.Second
 	// flushTime is how long it waits for a [Flusher].
 	flushTime = 30 * time.Second
+	// flushPause is the least time between two flushes for a move that is repeated.
+	flushPause = time.Minute
 	// moment is how far behind the partner may be when the writer closes.
 	moment = 2 * time.Second
 	// reportTime is what a heartbeat needs more to be read by the partner's daemon, and reported.
@@ -34,8 +36,11 @@ func (h *handover) lookAhead(ctx context.Context) error {
 	k.mu.Lock()
 	partner, paired := k.standing.member(k.standing.Data.Partner)
 	h.epoch, h.partner = k.serves, partner.Peer
-	writes := k.writes()
+	writes, repeated := k.writes(), k.refusals.why != ""
 	k.mu.Unlock()
+	if writes && !paired && repeated && !h.forced() { // the operator asked for a move, not for an outage
+		return errors.New("it has no partner")
+	}
 	if h.mover == nil || !writes || !paired {
 		return nil
 	}
@@ -98,11 +103,24 @@ func (h *handover) awaitWorkAndPartner(ctx context.Context) error {
 func (h *handover) flush(ctx context.Context, within time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if server, can := h.k.o.Server.(Flusher); can {
+	if server, can := h.k.o.Server.(Flusher); can && h.isFlushDue() {
 		if err := server.Flush(ctx); err != nil {
 			h.k.o.Log.Info("the server has not written its data out before the move", "group", h.k.o.Group, "error", err)
 		}
 	}
+}
+
+// isFlushDue spares a writer that repeats a refused move. Each flush adds to its log, and so to what
+// the partner lacks.
+func (h *handover) isFlushDue() bool {
+	k, now := h.k, h.k.o.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if r := k.refusals; r.why != "" && (!k.standing.partnerIsReady() || r.flushed != 0 && now-r.flushed < flushPause) {
+		return false
+	}
+	k.refusals.flushed = now
+	return true
 }
 
 // awaitWork waits for the work that has begun by now. Later work is the drain's matter.

@@ -73,7 +73,7 @@ func warnOfOutage(w io.Writer, down []outage.Move) {
 	byReason := map[string][]outage.Move{}
 	for _, m := range down {
 		if m.Waits {
-			fmt.Fprintf(w, "solevip: warning: %s stays on %s until its partner is ready, and goes down if the partner is dropped: %s\n", m.Group.Name, m.Group.Holder, m.Why)
+			fmt.Fprintf(w, "solevip: warning: %s stays on %s until its partner is ready: %s\n", m.Group.Name, m.Group.Holder, m.Why)
 			continue
 		}
 		if byReason[m.Why] == nil {

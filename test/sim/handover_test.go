@@ -61,6 +61,7 @@ func (d *statements) Drain(ctx context.Context) error {
 var handOverStories = []story{
 	{"a lock stops the applier right before a switchover", spoilable(), blockedThenMoves},
 	{"a lock stops the applier right before a standby", spoilable(), blockedThenRests},
+	{"the partner of a writer on standby goes away", spoilable(), restsAndLosesPartner},
 	{"a sound switchover waits for no heartbeat's turn", spoilable(), movesAtOnce},
 }
 
@@ -100,14 +101,28 @@ func blockedThenMoves(w *World) {
 }
 
 func blockedThenRests(w *World) {
-	_, partner, ok := w.staysWhileBlocked(func(writer, _ *Server) {
-		writer.n.operate(func(ctx context.Context, p *Process) error {
-			return p.Standby(ctx, api.StandbyRequest{Node: writer.n.name, On: true, Operator: "ann", Reason: "patches"})
-		})
-	})
-	if ok {
+	if _, partner, ok := w.staysWhileBlocked(rest); ok {
 		w.awaits("the partner opens when its lock has ended", func() bool { return partner.writable })
 	}
+}
+
+func rest(writer, _ *Server) {
+	writer.n.operate(func(ctx context.Context, p *Process) error {
+		return p.Standby(ctx, api.StandbyRequest{Node: writer.n.name, On: true, Operator: "ann", Reason: "patches"})
+	})
+}
+
+// restsAndLosesPartner has the writer serve alone, and hand over when it has a partner again.
+func restsAndLosesPartner(w *World) {
+	writer, partner, ok := w.staysWhileBlocked(rest)
+	if !ok {
+		return
+	}
+	w.data[0].part(30 * time.Second)
+	if w.runTo(w.now + 29*time.Second); !writer.writable {
+		w.fail("planned move", "%s has closed its server, and has no partner", writer.n.name)
+	}
+	w.awaits("the partner opens when it is back", func() bool { return partner.writable })
 }
 
 var handOverMistakes = []mistake{
@@ -116,6 +131,9 @@ var handOverMistakes = []mistake{
 	}}},
 	{name: "a switchover waits for the next heartbeat", in: spoilable(), play: movesAtOnce, edits: []edit{{
 		"database/lookahead.go", "if b.began == 0 && b.at != asked {", "if !planted && b.began == 0 && b.at != asked {",
+	}}},
+	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
+		"database/lookahead.go", "if writes && !paired &&", "if !planted && writes && !paired &&",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/hooks.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",

@@ -35,7 +35,7 @@ type Move struct {
 	Unheard bool
 	// Unproved says that a database's partner may yet be proved complete.
 	Unproved bool
-	// Waits says that a writer on standby serves on, for as long as it has that partner.
+	// Waits says that a writer on standby serves on until a partner is ready.
 	Waits bool
 }
 
