@@ -44,7 +44,7 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 	swap := s.beginExchange(ctx)
 	ready := func(ctx context.Context, o mysqlbase.Origin) error {
 		return swap.InFresh(func(dir *os.Root) error {
-			if err := backup.Need(dir, "mysql", "MariaDB"); err != nil {
+			if err := cmp.Or(backup.Need(dir, "mysql", "MariaDB"), mysqlbase.NeedWhole(dir)); err != nil {
 				return err
 			}
 			if mysqlbase.Unprepared(dir) {

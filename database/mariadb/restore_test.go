@@ -13,13 +13,14 @@ import (
 )
 
 // backUp returns the script that restores a backup of this moment.
-func (n *node) backUp() string {
+func (n *node) backUp(options ...string) string {
 	n.t.Helper()
 	if _, err := exec.LookPath("mariadb-backup"); err != nil {
 		n.t.Skip(err)
 	}
 	dir := n.t.TempDir()
-	out, err := exec.Command("mariadb-backup", "--no-defaults", "--backup", "--user=root", "--socket="+n.o.Socket, "--datadir="+n.o.Data, "--target-dir="+dir).CombinedOutput()
+	out, err := exec.Command("mariadb-backup", append([]string{"--no-defaults", "--backup", "--user=root", "--socket=" + n.o.Socket, "--datadir=" + n.o.Data,
+		"--target-dir=" + dir}, options...)...).CombinedOutput()
 	if err != nil {
 		n.t.Fatalf("%v: %s", err, out)
 	}
@@ -41,6 +42,7 @@ func TestRestore(t *testing.T) {
 		}
 	}
 	p.Restore(b.backUp(), database.ErrNoAncestor)
+	p.Restore(a.backUp("--databases-exclude=shop"), mysqlbase.ErrPartial)
 	has("a,b")
 	t.Log("the log since the backup has a write from b's own time as the writer")
 	a.do("SET server_id = 2", "INSERT INTO shop.orders (id, who) VALUES (0, 'own')", "SET server_id = 1")

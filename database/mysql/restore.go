@@ -22,6 +22,9 @@ func (s *Server) MarkGap(ctx context.Context, name string) error { return s.host
 
 // Describe implements [database.Restorer].
 func (s *Server) Describe(ctx context.Context) (any, error) {
+	if err := s.with(ctx, func(c session, _ facts) error { return c.clonable(ctx) }); err != nil { // nor has a backup their rows
+		return nil, err
+	}
 	row, err := mysqlbase.Once(ctx, s.host.Session, "SELECT @@global.gtid_purged AS purged")
 	if err != nil {
 		return nil, err
@@ -36,7 +39,7 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 	var holds string // by xtrabackup's word. Its data lack the last GTIDs unless the server finds its log
 	ready := func(context.Context, mysqlbase.Origin) error {
 		return swap.InFresh(func(dir *os.Root) error {
-			if err := backup.Need(dir, dictionary, "MySQL"); err != nil {
+			if err := cmp.Or(backup.Need(dir, dictionary, "MySQL"), mysqlbase.NeedWhole(dir)); err != nil {
 				return err
 			}
 			if mysqlbase.Unprepared(dir) {

@@ -4,6 +4,7 @@ package mysql
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/solevip/solevip/database/internal/backuptest"
@@ -30,4 +31,9 @@ func TestRestore(t *testing.T) {
 	p.Restore(script, mysqlbase.ErrPurged)
 	b.has("1")
 	must(t, b.Follow(b.ctx, a.peer, true))
+
+	a.do("CREATE TABLE shop.notes (id INT) ENGINE = MyISAM")
+	if _, err := a.Describe(a.ctx); err == nil || !strings.Contains(err.Error(), "notes") {
+		t.Errorf("a clone would have a MyISAM table empty: %v", err)
+	}
 }

@@ -125,9 +125,22 @@ func (c *session) suspendDelay(ctx context.Context) error {
 	return c.reload(ctx)
 }
 
+// withoutDelay has a backup on trial catch up to the present, which alone shows that it is good.
+func (s *Server) withoutDelay(ctx context.Context, catchUp func(context.Context) error) error {
+	f, err := s.ask(ctx)
+	if err == nil && f.delayed() {
+		err = s.with((*session).suspendDelay)(ctx)
+	}
+	if err == nil {
+		err = catchUp(ctx)
+	}
+	s.onTrial.Store(false)
+	return cmp.Or(err, s.with((*session).restoreDelay)(ctx))
+}
+
 // restoreDelay also works when the step's time is up.
 func (c *session) restoreDelay(ctx context.Context) error {
-	if text, _ := c.s.read(settingsFile); !strings.Contains(string(text), quote(noDelay.value)) {
+	if text, _ := c.s.read(settingsFile); c.s.onTrial.Load() || !strings.Contains(string(text), quote(noDelay.value)) {
 		return nil
 	}
 	if err := c.s.writeLine(noDelay, false); err != nil {

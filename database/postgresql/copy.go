@@ -183,7 +183,7 @@ func (s *Server) takeBack(ctx context.Context, swap local.Exchange, ruined bool)
 	}
 	ctx, cancel = context.WithTimeout(ctx, within)
 	defer cancel()
-	return s.Start(ctx, database.Writer)
+	return s.Start(ctx, database.Replica) // without its source a delayed standby would apply all at once
 }
 
 // recover starts the server with data that have just come. Its work on the disks counts as an advance.
@@ -257,7 +257,7 @@ func (s *Server) try(ctx context.Context, b database.Backup, o lineage, found re
 	}
 	// The control file has identified the database. A backup from before db init gets its heartbeat from the log.
 	if err = b.Identify(ctx); err == nil || errors.Is(err, database.ErrOtherDatabase) {
-		err = b.CatchUp(ctx)
+		err = s.withoutDelay(ctx, b.CatchUp)
 	}
 	if err == nil && borrows {
 		err = s.with(func(c *session, ctx context.Context) error {

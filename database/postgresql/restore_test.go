@@ -69,7 +69,15 @@ func TestRestore(t *testing.T) {
 	if has("new"); b.get("current_setting('restore_command')") != "" {
 		t.Error("the backup's restore_command stays")
 	}
+
+	t.Log("a standby with a delay catches up, and keeps the delay, also when a backup is refused")
+	b.do("ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "SELECT pg_reload_conf()")
+	p.Restore(restore, nil)
+	a.do("INSERT INTO public.orders VALUES (3, 'not due')")
+	written := a.get("pg_current_wal_lsn()")
+	b.await("it has received the row", func() bool { return b.get("pg_last_wal_receive_lsn() >= '"+written+"'") == "true" })
 	run("rm " + store + "/data/archive/shop/*/*/" + last + "*")
 	p.Restore(restore, database.ErrTooOld)
+	_ = b.Follow(b.ctx(), a.peer, false) // it may have to wait for its delay
 	has("new")
 }

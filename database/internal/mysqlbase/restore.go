@@ -205,12 +205,30 @@ func (h *Host) prove(ctx context.Context, b database.Backup, r Restoring) error 
 var ErrPurged = fmt.Errorf("%w: the writer has purged binary logs that it needs", database.ErrTooOld)
 
 // Unprepared reports whether a directory is a backup whose tool has yet to apply its log.
-func Unprepared(dir *os.Root) bool {
-	names, _ := fs.Glob(dir.FS(), "*backup_checkpoints")
+func Unprepared(dir *os.Root) bool { return toolSays(dir, "*backup_checkpoints", unprepared) }
+
+// ErrPartial says that a backup was taken of some databases or tables only.
+var ErrPartial = errors.New("the backup is a partial one, which lacks databases or tables")
+
+// NeedWhole refuses a backup whose tool has left databases or tables out. It would catch up for as
+// long as nobody writes to them.
+func NeedWhole(dir *os.Root) error {
+	if toolSays(dir, "*backup_info", partial) {
+		return ErrPartial
+	}
+	return nil
+}
+
+// toolSays looks into the notes of mariadb-backup or xtrabackup, whose names differ by release.
+func toolSays(dir *os.Root, pattern string, line *regexp.Regexp) bool {
+	names, _ := fs.Glob(dir.FS(), pattern)
 	return slices.ContainsFunc(names, func(name string) bool {
 		text, _ := dir.ReadFile(name)
-		return unprepared.Match(text)
+		return line.Match(text)
 	})
 }
 
-var unprepared = regexp.MustCompile(`(?m)^backup_type = (full-backuped|incremental)`)
+var (
+	unprepared = regexp.MustCompile(`(?m)^backup_type = (full-backuped|incremental)`)
+	partial    = regexp.MustCompile(`(?m)^partial = Y`)
+)
