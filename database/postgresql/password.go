@@ -91,7 +91,11 @@ func (s *Server) writeBeside(ctx context.Context, c *session, text string) error
 	if err := durable.WriteFile(path, []byte(text)); err != nil { // the folder may be root's
 		return err
 	}
-	if err := local.ChownLike(path, data); err != nil {
+	user, group, err := local.Owner(data)
+	if err != nil {
+		return err
+	}
+	if err := os.Lchown(path, user, group); err != nil {
 		return err
 	}
 	return c.do(ctx, "SELECT length(pg_read_binary_file("+quote(path)+"))") // SELinux may forbid it

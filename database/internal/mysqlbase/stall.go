@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/local"
 )
 
 const (
@@ -67,7 +68,7 @@ func (h *Host) sizeOfLog(index string) logSize {
 		}
 		return filepath.Join(h.o.Data, path)
 	}
-	list, _ := os.ReadFile(resolve(index)) // without it, no commit counts as large
+	list, _ := local.OwnerOf(h.o.Data).ReadFile(resolve(index)) // without it, no commit counts as large
 	files := strings.TrimSpace(string(list))
 	newest := files[strings.LastIndexByte(files, '\n')+1:]
 	info, err := os.Stat(resolve(newest))

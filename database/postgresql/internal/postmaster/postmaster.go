@@ -5,7 +5,6 @@ package postmaster
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,7 +20,7 @@ type Of string
 
 // pidFile returns the process number and the status that the postmaster has recorded.
 func (data Of) pidFile() (id int, status string, err error) {
-	text, err := os.ReadFile(filepath.Join(string(data), "postmaster.pid"))
+	text, err := local.ReadNote(filepath.Join(string(data), "postmaster.pid"))
 	lines := strings.Split(string(text), "\n")
 	id, _ = strconv.Atoi(lines[0])
 	if len(lines) > 7 {
