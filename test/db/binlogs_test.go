@@ -5,6 +5,7 @@ package db_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -106,7 +107,10 @@ func (a *binlogArchive) flush(b *bed, writer string) {
 // decode turns the logs in a directory into statements. The last log may end in the middle of an
 // event, so the reader's exit code says nothing; rows that are missing will.
 func (a *binlogArchive) decode(b *bed, dir string, options []string) []byte {
-	out, _ := exec.CommandContext(b.t.Context(), a.reader, slices.Concat([]string{"--no-defaults"}, options, logsIn(dir))...).Output()
+	out, err := exec.CommandContext(b.t.Context(), a.reader, slices.Concat([]string{"--no-defaults"}, options, logsIn(dir))...).Output()
+	if ended, is := errors.AsType[*exec.ExitError](err); is && len(options) > 0 && bytes.Contains(ended.Stderr, []byte("missing data")) {
+		return a.decode(b, dir, nil) // MariaDB's reader refuses a position before the first log
+	}
 	return out
 }
 
