@@ -43,7 +43,10 @@ func (s *Server) ownRules(ctx context.Context, c *session, keepOpen bool) (ownRu
 	path := all[1][0]["path"]
 	text, err := s.user().ReadFile(path)
 	now := string(text)
+	tabled, _ := c.tabled(ctx) // without a table there was no earlier release
 	switch {
+	case err == nil && keepOpen && tabled != "" && !hba.HasMembers(now): // also if an operator has edited them
+		return ownRules{}, nil
 	case err != nil || hba.IsOpen(now) && (keepOpen || !s.accounts.Shared()):
 		return ownRules{}, err
 	case !s.accounts.Shared(): // no member could name its further addresses

@@ -171,6 +171,19 @@ func passwordIsReplaced(b *bed, writer, partner string) {
 	b.failsOver(writer, partner)
 }
 
+// narrowedPasswordIsReplaced begins with an account that a DBA has limited to one network.
+func narrowedPasswordIsReplaced(b *bed, writer, partner string) {
+	if b.isPostgreSQL() {
+		for _, node := range b.servers {
+			b.shell("", `sed -i 's#solevip_replica  *all #solevip_replica 10.0.0.0/8 #' "$0"; grep -q 10.0.0.0/8 "$0"`, b.file(node, "data", "pg_hba.conf"))
+			b.mustDo(node, "SELECT pg_reload_conf()")
+		}
+	} else {
+		b.mustDo(writer, "RENAME USER solevip_replica@'%' TO solevip_replica@'10.%'")
+	}
+	passwordIsReplaced(b, writer, partner)
+}
+
 // demandsTLS has servers that refuse plain connections, and members that verify them.
 type demandsTLS struct{ builtIn }
 
@@ -216,5 +229,6 @@ func TestAccount(t *testing.T) {
 	playOn(t, onAll, 0, demandsTLS{}, scenario{name: "members verify each other's servers", befall: onlyWithTLS})
 	if exec.Command("git", "cat-file", "-e", released+"^{commit}").Run() == nil {
 		playOn(t, onAll, 0, fromRelease{}, scenario{name: "db init replaces the password of the release", befall: passwordIsReplaced})
+		playOn(t, onAll, 0, fromRelease{}, scenario{name: "the same with an account that was narrowed", befall: narrowedPasswordIsReplaced})
 	}
 }

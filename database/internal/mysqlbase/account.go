@@ -63,7 +63,7 @@ func (h *Host) AccountStep(ctx context.Context, c *Session) (text string, do fun
 	if err != nil && !errors.Is(err, database.ErrNotSetUp) {
 		return "", nil, err
 	}
-	open, err2 := c.Row(ctx, "SELECT 1 FROM mysql.user WHERE user = ? AND host = '%'", Account)
+	open, err2 := c.Row(ctx, "SELECT 1 FROM mysql.user WHERE user = ?", Account) // an operator may have narrowed its host
 	shared := h.accounts.Shared()
 	switch {
 	case err2 != nil:

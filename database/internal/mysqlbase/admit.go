@@ -60,8 +60,8 @@ func (h *Host) compareAccounts(ctx context.Context, c *Session) (m mismatch, err
 	}
 	for _, r := range rows {
 		ours := r["user"] == h.kind.Member && r["mark"] != ""
-		switch {
-		case r["user"] == Account && r["host"] == "%", ours && !slices.Contains(wanted, r["host"]):
+		switch place := r["user"] == h.kind.Member && slices.Contains(wanted, r["host"]); {
+		case !place && (ours || r["user"] == Account): // the latter has the table's password
 			m.spare = append(m.spare, who(r["user"], r["host"]))
 		case ours && r["mark"] == mark && r["repl_slave_priv"] == "Y" && (!required || r["ssl_type"] != ""):
 			m.missing = slices.DeleteFunc(m.missing, func(host string) bool { return host == r["host"] })

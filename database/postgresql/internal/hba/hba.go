@@ -99,8 +99,11 @@ func Lines(members []netip.Addr, tls bool, operators []Rule) (text string, asks 
 // IsOpen reports whether a file has the lines of an earlier release.
 func IsOpen(file string) bool { return open.MatchString(file) }
 
+// HasMembers reports whether a file has the lines that admit members only.
+func HasMembers(file string) bool { return own.MatchString(file) }
+
 // HasLines reports whether a file has solevip's lines, of any release.
-func HasLines(file string) bool { return IsOpen(file) || own.MatchString(file) }
+func HasLines(file string) bool { return IsOpen(file) || HasMembers(file) }
 
 // IsOwn reports whether a line of a file, counted from 1, is one of solevip's.
 func IsOwn(file string, line int) bool {
