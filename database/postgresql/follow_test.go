@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -54,7 +55,7 @@ func TestOldWriterReturns(t *testing.T) {
 			if n := a.get("SELECT count(*) FROM public.orders"); n != fmt.Sprint(there+4) {
 				t.Fatalf("%s orders are on the former writer, not the 4 that waited and %d before", n, there)
 			}
-			must(t, a.Follow(a.ctx(), b.peer, true))
+			a.followAndNeverAskForACopy(b.peer)
 			must(t, b.Pair(b.ctx(), a.peer))
 			a.await("it has what the writer has", func() bool {
 				return a.get("SELECT count(*) FROM public.orders") == fmt.Sprint(there+1) && a.get("SELECT count(*) FROM public.orders WHERE who = 'b'") == "1"
@@ -146,6 +147,24 @@ func TestSameTimeline(t *testing.T) {
 		t.Errorf("it follows with %+v", extra)
 	} else {
 		t.Log(extra)
+	}
+}
+
+// followAndNeverAskForACopy looks at the server all through a rewind.
+func (n *node) followAndNeverAskForACopy(writer database.Peer) {
+	n.t.Helper()
+	done := make(chan error, 1)
+	go func() { done <- n.Follow(n.ctx(), writer, true) }()
+	for {
+		select {
+		case err := <-done:
+			must(n.t, err)
+			return
+		case <-time.After(20 * time.Millisecond):
+		}
+		if said := fmt.Sprint(n.Look(n.ctx()).Problems); strings.Contains(said, errRuined.Error()) {
+			n.t.Errorf("during the rewind: %s", said)
+		}
 	}
 }
 

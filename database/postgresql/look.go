@@ -100,7 +100,10 @@ func (s *Server) Look(ctx context.Context) database.State {
 // look has the kernel's facts go first: sessions go on while the postmaster lets nobody in.
 func (s *Server) look(ctx context.Context) database.State {
 	if !s.postmaster().Runs() && !listens(s.socket()) {
-		if s.ruined() {
+		switch {
+		case s.rewinds.Load():
+			return s.down(errRewinding)
+		case s.ruined():
 			return s.down(errRuined)
 		}
 		return s.down(errors.New("it doesn't run"))

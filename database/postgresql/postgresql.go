@@ -105,6 +105,7 @@ type Server struct {
 	programDirs sync.Map // by major version: see [Server.programs]
 
 	onTrial atomic.Bool // see [local.Exchange.OnTrial]
+	rewinds atomic.Bool // the data are being rewound, and so only look ruined
 	spaces  tablespace.Watch
 
 	releasing releasing

@@ -24,6 +24,8 @@ var own = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 
 var errRuined = errors.New("its data were being taken back to the writer's, and that broke off: they need a new copy: solevip db rebuild")
 
+var errRewinding = errors.New("its data are being taken back to the writer's")
+
 var errNotRewound = errors.New("its data can't be taken back to the writer's, so they need a new copy: solevip db rebuild")
 
 // aside is a folder beside the data that is there while they are being rewound. It keeps what is
@@ -64,6 +66,8 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	if err := c.stopAtItsEnd(ctx); err != nil {
 		return err
 	}
+	s.rewinds.Store(true)
+	defer s.rewinds.Store(false)
 	command := s.program("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+via.Source())...)
 	if err := l.rehearse(ctx, command, password); err != nil { // the data are as they were
 		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), s.bringBack(), s.Start(ctx, database.Writer))
