@@ -202,11 +202,19 @@ func (d demandsTLS) options(lo *lab.Options, e engine, o options) {
 
 func (demandsTLS) prepare(b *bed) error {
 	cert, key := b.selfSigned("members", nil)
-	for _, node := range b.servers {
+	hosts := b.servers
+	if b.production != nil { // restored servers have the members' settings
+		hosts = append([]string{appHost, restoreHost}, hosts...)
+	}
+	for _, node := range hosts {
 		b.must(os.WriteFile(b.file(node, "db.crt"), []byte(cert), 0o644))
 		b.must(os.WriteFile(b.file(node, "db.key"), []byte(key), 0o600))
 		if b.isPostgreSQL() {
 			b.must(exec.Command("chown", postgres.Owner(), b.file(node, "db.key")).Run())
+		}
+	}
+	for _, node := range b.servers {
+		if b.isPostgreSQL() {
 			b.must(os.WriteFile(b.file(node, "data", "pg_hba.conf"), []byte("local all,replication all trust\nhostssl all all all trust clientcert=verify-ca\nhost all all all trust\nhost replication reader all trust\n"), 0o600))
 		}
 	}

@@ -122,3 +122,21 @@ func saidOf(d standing, node string) (said string) {
 	}
 	return fmt.Sprintf("%s; %+v", said, d.Server)
 }
+
+// returnsTooLate brings a dead writer back when its successor has purged the log since then. It
+// reports whether that one follows all the same, as PostgreSQL does with an archive.
+func (b *bed) returnsTooLate(writer, partner string) (follows bool) {
+	b.t.Helper()
+	b.must(b.PowerOff(writer))
+	b.takenBy(partner)
+	b.more(300)
+	b.purge(partner)
+	b.more(300)
+	b.must(b.PowerOn(writer))
+	if b.isPostgreSQL() && b.production != nil {
+		b.whole()
+		return true
+	}
+	b.tells(writer, "new copy")
+	return false
+}

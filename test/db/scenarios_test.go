@@ -248,23 +248,12 @@ var scenarios = []scenario{
 		b.mustAsk(writer, "db", "rebuild", group)
 	}},
 	{name: "27 old writer returns after the logs are gone", befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(writer))
-		b.takenBy(partner)
-		b.more(300)
-		b.purge(partner)
-		b.more(300)
-		b.must(b.PowerOn(writer))
-		b.tells(writer, "new copy")
-		b.mustAsk(writer, "db", "rebuild", group)
+		if !b.returnsTooLate(writer, partner) {
+			b.mustAsk(writer, "db", "rebuild", group)
+		}
 	}},
 	{name: "28 source dies in the middle of a rebuild", befall: func(b *bed, writer, partner string) {
-		b.must(b.PowerOff(writer))
-		b.takenBy(partner)
-		b.more(300)
-		b.purge(partner)
-		b.more(300)
-		b.must(b.PowerOn(writer))
-		b.tells(writer, "new copy")
+		follows := b.returnsTooLate(writer, partner)
 		had := len(b.rows(writer))
 		done := make(chan error, 1)
 		go func() { _, err := b.ask(writer, "db", "rebuild", group); done <- err }()
@@ -278,7 +267,7 @@ var scenarios = []scenario{
 		}
 		b.must(b.PowerOn(partner))
 		b.flows("with the source back")
-		if err != nil {
+		if err != nil && !follows {
 			b.tells(writer, "new copy")
 			b.mustAsk(writer, "db", "rebuild", group)
 		}
