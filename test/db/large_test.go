@@ -156,7 +156,7 @@ func largeDatabaseMoves(b *bed, writer, partner string) {
 	writer, partner = partner, writer
 	b.hasStock(partner, want)
 
-	b.step("rebuild", func() { b.rebuild(partner) })
+	b.step("rebuild", func() { b.rebuild(partner); b.catchesUp(writer, partner) })
 	b.stays(writer, "after the rebuild of its partner")
 	b.hasStock(partner, want)
 	b.hasStock(writer, want)
