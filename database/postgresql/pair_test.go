@@ -65,6 +65,7 @@ func newDir() (string, error) {
 }
 
 func TestMain(m *testing.M) {
+	postgres.Isolate()
 	flag.Parse()
 	flag.Set("test.parallel", "4") // they wait most of the time
 	code := m.Run()
