@@ -65,7 +65,9 @@ func (b *bed) fill(node string) {
 	defer b.timed("filled")()
 	b.runAlone(node, options, append(statements, "COMMIT"))
 	if _, is := b.engine.(postgreSQL); is {
-		b.runAlone(node, nil, nil) // it can't start as a standby after a run with wal_level = minimal
+		// No standby can start with the log of that run, and the other server would read it from the archive.
+		// A table that was never vacuumed would later pass through the log as a whole.
+		b.runAlone(node, []string{"-c", "archive_mode=off"}, []string{"VACUUM stock.items", "SELECT pg_switch_wal()", "CHECKPOINT"})
 	}
 	if has := sizeOf(b.file(node, "data")); has < b.size {
 		b.t.Fatalf("%s has %d bytes of data, want %d", node, has, b.size)
