@@ -70,6 +70,11 @@ type proving struct {
 
 // newProving begins with the ledger's data, at epoch 3. Both copies are trusted, and have heartbeat 50.
 func newProving(t *testing.T, alone time.Duration, s State, g Standing) *proving {
+	return newProvingAs(t, alone, s, g, func(p *prover) Server { return p })
+}
+
+// newProvingAs gives the keeper a server that can do more than the prover.
+func newProvingAs(t *testing.T, alone time.Duration, s State, g Standing, more func(*prover) Server) *proving {
 	b := &proving{bench: &bench{tape: &tape{}}, newest: arbiter.Heartbeat{Data: "D", Epoch: 3, Number: 50}}
 	s.Copy, g.Data.Copies = "c1", "db1=c1 db2=c2"
 	b.prover = &prover{server: &server{tape: b.tape, state: s, fails: map[string]error{}}, row: Heartbeat{"D", 50}}
@@ -86,7 +91,7 @@ func newProving(t *testing.T, alone time.Duration, s State, g Standing) *proving
 	}
 	began := time.Now()
 	b.Keeper = NewKeeper(Options{
-		Group: "orders", Boot: bootOf("db1"), Server: b.prover, AloneAfter: alone, Never: alone == 0,
+		Group: "orders", Boot: bootOf("db1"), Server: more(b.prover), AloneAfter: alone, Never: alone == 0,
 		Clock: func() time.Duration { return time.Since(began) + time.Hour }, Agree: b.agree,
 	})
 	b.Inherit(g.Epoch)
