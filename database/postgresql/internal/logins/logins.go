@@ -24,6 +24,8 @@ const (
 	slowEnough = 5 * time.Second
 	// refusedEnough is how many refusals in a row are one.
 	refusedEnough = 3
+	// fullLasts keeps that warning steady while sessions come and go.
+	fullLasts = 5 * time.Second
 )
 
 // Probe logs in now and then, and out again.
@@ -36,6 +38,7 @@ type Probe struct {
 	began, ended time.Time // of the newest login; ended is zero while that is under way
 	slowFor      time.Duration
 	refusals     int
+	fullAt       time.Time // when a look last found the connections used up
 }
 
 // Due reports whether it is time for a login. Then the caller must call [Probe.Run].
@@ -134,6 +137,9 @@ func (p *Probe) Problems(full bool) (out []database.Problem) {
 		})
 	}
 	if full {
+		p.fullAt = time.Now()
+	}
+	if time.Since(p.fullAt) < fullLasts {
 		out = append(out, database.Problem{
 			Code: problem.ConnectionsFull, Text: "all connections for clients are in use; open sessions go on",
 			Remedy: "make the clients' pools smaller, or raise max_connections", Warns: true,
