@@ -27,6 +27,9 @@ const (
 	strays = 2
 	// pause is a client's, between two writes.
 	pause = 25 * time.Millisecond
+	// crowdedPause is between two connections of a visitor or a stray in production. Each takes them
+	// several logins there, and PostgreSQL starts a process for every one.
+	crowdedPause = 500 * time.Millisecond
 )
 
 // load is what all clients do, and what they remember.
@@ -108,6 +111,9 @@ func (l *load) start(ctx context.Context, b *bed, c client, host string) {
 			if err != nil && ctx.Err() == nil {
 				l.note(err)
 				time.Sleep(pause)
+			}
+			if b.production != nil && (c.each || c.past) {
+				time.Sleep(crowdedPause)
 			}
 		}
 	})

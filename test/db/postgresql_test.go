@@ -48,6 +48,10 @@ func tablespaceOnTheWriterAlone(b *bed, writer, partner string) {
 		b.must(exec.Command("install", "-d", "-o", postgres.Owner(), b.file(node, "space")).Run())
 	}
 	makeRoom(writer)
+	if b.production != nil { // the further replica and the judge's restore apply the same log
+		makeRoom(appHost)
+		makeRoom(restoreHost)
+	}
 	_, err := b.do(writer, "CREATE TABLESPACE odd LOCATION '"+private+"/space'", "DROP TABLESPACE odd")
 	b.must(err)
 	b.saysNo(writer, partner, "although it can't apply")
