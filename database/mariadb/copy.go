@@ -50,28 +50,18 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], mysqlbase.SizeOf(row["datadir"])}); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "solevip-copy")
+	owner, err := s.exchange().Runner() // it follows links among the data
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	args := []string{"--no-defaults"}
-	if s.o.Password != "" { // others could read it in the list of processes
-		file := filepath.Join(dir, "password.cnf")
-		if err := os.WriteFile(file, []byte("[client]\npassword = "+optionValue(s.o.Password)+"\n"), 0o600); err != nil {
-			return err
-		}
-		args = []string{"--defaults-file=" + file}
-	}
-	socket := filepath.Join(dir, "socket")
-	endRelay, err := s.host.Relay(ctx, socket)
+	args, end, err := s.backupLogin(ctx)
 	if err != nil {
-		return fmt.Errorf("make a socket for mariadb-backup: %w", err)
+		return fmt.Errorf("make a folder for mariadb-backup: %w", err)
 	}
-	defer endRelay()
-	args = append(args, "--backup", "--stream=mbstream", "--user="+s.o.User, "--socket="+socket, "--datadir="+row["datadir"], "--target-dir="+filepath.Join(dir, "target"))
+	defer end()
+	args = append(args, "--backup", "--stream=mbstream", "--datadir="+row["datadir"], "--databases-exclude=lost+found")
 	err = meanwhile(time.Second, func() error { s.freeBackup(ctx); return nil }, func() error {
-		return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out}, backupsOwn, s.o.Password)
+		return runBackup(ctx, proc.Command{Path: program, Args: args, User: owner, Stdout: out}, s.o.Password)
 	})
 	switch {
 	case out.Err != nil:
@@ -80,6 +70,37 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		return fmt.Errorf("copy the data: mariadb-backup: %w", err)
 	}
 	return out.Close()
+}
+
+// backupLogin makes what mariadb-backup needs to log in as the administrator, and returns the options
+// that name it. Only the owner of the data can use that, and only root can change the folder.
+func (s *Server) backupLogin(ctx context.Context) (args []string, end func(), err error) {
+	dir, err := os.MkdirTemp("", "solevip-copy")
+	if err != nil {
+		return nil, nil, err
+	}
+	options, socket, target := filepath.Join(dir, "password.cnf"), filepath.Join(dir, "socket"), filepath.Join(dir, "target")
+	endRelay, err := s.host.Relay(ctx, socket)
+	if err != nil {
+		return nil, nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	end = func() { endRelay(); os.RemoveAll(dir) }
+	text := "[client]\n"
+	if s.o.Password != "" { // others could read it in the list of processes
+		text += "password = " + optionValue(s.o.Password) + "\n"
+	}
+	err = errors.Join(os.WriteFile(options, []byte(text), 0o600), os.Mkdir(target, 0o700), os.Chmod(socket, 0o600))
+	for _, path := range []string{options, socket, target} {
+		err = errors.Join(err, local.ChownLike(path, s.o.Data))
+	}
+	if err == nil {
+		err = os.Chmod(dir, 0o711)
+	}
+	if err != nil {
+		end()
+		return nil, nil, err
+	}
+	return []string{"--defaults-file=" + options, "--user=" + s.o.User, "--socket=" + socket, "--target-dir=" + target}, end, nil
 }
 
 func optionValue(text string) string {
@@ -153,8 +174,8 @@ func prepare(ctx context.Context, swap local.Exchange) error {
 		return err
 	}
 	gauge.Work(ctx, "mariadb-backup prepares the copy")
-	command := proc.Command{Path: program, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + swap.Fresh()}, Env: proc.Env(), User: owner}
-	if err := tool.Run(ctx, command, backupsOwn); err != nil {
+	command := proc.Command{Path: program, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + swap.Fresh()}, User: owner}
+	if err := runBackup(ctx, command); err != nil {
 		return fmt.Errorf("prepare the copy: %w", err)
 	}
 	return nil
@@ -173,6 +194,14 @@ func dropLinks(dir *os.Root) error {
 		return dir.Remove(path)
 	})
 }
+
+// runBackup runs mariadb-backup, and fails with its first error.
+func runBackup(ctx context.Context, c proc.Command, secrets ...string) error {
+	c.Env, c.Tee = proc.Env(), &tool.Lines{Fault: backupsError}
+	return tool.Run(ctx, c, backupsOwn, secrets...)
+}
+
+var backupsError = regexp.MustCompile(`^\[\d+\] [-\d]+ [:\d]+ (?i:error): `)
 
 // backupsOwn matches mariadb-backup's own messages. InnoDB's between them may dump a damaged page.
 var backupsOwn = regexp.MustCompile(`^(\[\d+\] |\S*maria(db-)?backup: )`)

@@ -3,6 +3,7 @@
 package mariadb
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -195,5 +196,39 @@ func TestACopyDoesNotWaitForAHeartbeat(t *testing.T) {
 	must(t, a.Send(a.ctx(), io.Discard))
 	if err := <-ended; !errors.Is(err, database.ErrUnconfirmed) {
 		t.Errorf("the heartbeat ended with %v", err)
+	}
+}
+
+// unprivileged has a server that is yet to start run as another user than root.
+func (n *node) unprivileged() {
+	control, err := os.ReadFile(n.dir + "/control")
+	must(n.t, err)
+	data, err := filepath.EvalSymlinks(n.dir + "/data")
+	must(n.t, err)
+	must(n.t, writeProgram(n.dir+"/control", bytes.Replace(control, []byte("--user=root"), []byte("--user=nobody"), 1)))
+	must(n.t, errors.Join(os.Mkdir(n.dir+"/tmp", 0o700), os.Chmod(n.dir, 0o1777), os.Chmod(filepath.Dir(data), 0o755)))
+	must(n.t, exec.Command("chown", "-R", "nobody:", data, n.dir+"/tmp").Run())
+}
+
+func TestACopyHasNoFileOfRoots(t *testing.T) {
+	if _, err := exec.LookPath("mariadb-backup"); err != nil {
+		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
+	}
+	t.Parallel()
+	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
+	a.unprivileged()
+	// These are root's on a disk of its own, and after a package's upgrade.
+	must(t, errors.Join(os.Mkdir(a.dir+"/data/lost+found", 0o700), os.RemoveAll(a.dir+"/data/mysql_upgrade_info"),
+		os.WriteFile(a.dir+"/data/mysql_upgrade_info", []byte("10.11.0-MariaDB"), 0o600), os.WriteFile(a.dir+"/data/debian-10.11.flag", nil, 0o600)))
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	a.do("INSERT INTO shop.orders VALUES (1, 'copied')")
+	must(t, a.copyTo(b, 0))
+
+	const secret = "only root may read this"
+	must(t, errors.Join(os.WriteFile(a.dir+"/roots", []byte(secret), 0o600), os.Symlink(a.dir+"/roots", a.dir+"/data/shop/linked.frm")))
+	var sent bytes.Buffer
+	if err := a.Send(a.ctx(), &sent); bytes.Contains(sent.Bytes(), []byte(secret)) || err == nil || !strings.Contains(err.Error(), "linked.frm") {
+		t.Errorf("with a link to a file of root's: %v", err)
 	}
 }

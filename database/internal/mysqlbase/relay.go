@@ -13,7 +13,7 @@ import (
 // Relay listens on a socket for a program that logs in as administrator, and passes its connections
 // to the server. A full server gets room for each, as for solevip's own logins. mariadb-backup needs
 // that: it logs in up to three times, and some refusals make it fail only when all data are sent.
-// Only this process's user may reach the path, because the server takes it for the client.
+// The server takes this process for the client, so only it and the server's user may reach the path.
 func (h *Host) Relay(ctx context.Context, path string) (end func(), err error) {
 	on, err := new(net.ListenConfig).Listen(ctx, "unix", path)
 	if err != nil {
