@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ const (
 type ownRules struct {
 	ruleFile
 	changed bool
+	opens   bool   // the change admits the account from everywhere, which only "db init" may do
 	lockout string // why members can't meet them
 }
 
@@ -43,14 +45,17 @@ func (s *Server) ownRules(ctx context.Context, c *session, keepOpen bool) (ownRu
 	path := all[1][0]["path"]
 	text, err := s.user().ReadFile(path)
 	now := string(text)
-	tabled, _ := c.tabled(ctx) // without a table there was no earlier release
-	switch {
-	case err == nil && keepOpen && tabled != "" && !hba.HasMembers(now): // also if an operator has edited them
-		return ownRules{}, nil
-	case err != nil || hba.IsOpen(now) && (keepOpen || !s.accounts.Shared()):
+	tabled, unread := c.tabled(ctx)
+	if errors.Is(unread, database.ErrNotSetUp) {
+		unread = nil
+	}
+	earlier := keepOpen && tabled != "" && !hba.HasMembers(now)
+	edited := slices.ContainsFunc(all[0], func(r map[string]string) bool { return slices.Contains(strings.Split(r["users"], "\n"), account) })
+	switch err := cmp.Or(err, unread); {
+	case err != nil || earlier && edited || hba.IsOpen(now) && (keepOpen || !s.accounts.Shared()):
 		return ownRules{}, err
-	case !s.accounts.Shared(): // no member could name its further addresses
-		return ownRules{ruleFile{path, hba.Open + now}, true, ""}, nil
+	case earlier || !s.accounts.Shared(): // no member could name its further addresses
+		return ownRules{ruleFile: ruleFile{path, hba.Open + now}, changed: true, opens: true}, nil
 	}
 	var operators []hba.Rule
 	for _, r := range all[0] {

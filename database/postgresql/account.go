@@ -192,7 +192,7 @@ func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.St
 	}
 	is.Writer, is.InTable = r["standby"] == "f", tabled != ""
 	if rules, err := s.ownRules(ctx, c, is.InTable); err == nil { // a file with a mistake is reported elsewhere
-		if is.Lockout = rules.lockout; rules.changed {
+		if is.Lockout = rules.lockout; rules.changed && !rules.opens {
 			todo = append(todo, func(ctx context.Context) error { return c.writeRules(ctx, rules.ruleFile) })
 		}
 	}

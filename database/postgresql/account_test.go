@@ -59,3 +59,23 @@ func TestALinkAmongTheDataShowsNoFileOfRoots(t *testing.T) {
 		t.Errorf("root's file was read for the server's user: %v", err)
 	}
 }
+
+// The password is in the table here, as on a standby of a writer that an earlier release has set up.
+func TestTheSetupAdmitsTheAccountUnlessARuleNamesIt(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "a")
+	n.open()
+	c, err := n.session(n.ctx())
+	must(t, err)
+	defer c.Close()
+	const local = "local all,replication all peer\n"
+	for rules, steps := range map[string]int{local: 1, local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\n": 0} {
+		must(t, os.WriteFile(n.file(hbaName), []byte(rules), 0o644))
+		if access, err := n.access(n.ctx(), c, false); err != nil || len(access) != steps {
+			t.Errorf("%d steps, %v, for:\n%s", len(access), err, rules)
+		}
+		if _, todo, err := n.compareAccount(n.ctx(), c); err != nil || len(todo) > 0 {
+			t.Errorf("the daemon would make %d corrections, %v, to:\n%s", len(todo), err, rules)
+		}
+	}
+}

@@ -125,7 +125,7 @@ func (s *Server) access(ctx context.Context, c *session, renews bool) ([]databas
 		return nil, err
 	}
 	text := "let " + account + " connect from the members, and from nowhere else: lines in " + own.path
-	if !s.accounts.Shared() {
+	if own.opens {
 		text = "let " + account + " connect from other machines: two lines in " + own.path
 	}
 	return []database.Step{{Text: text, Do: s.with(func(c *session, ctx context.Context) error {
