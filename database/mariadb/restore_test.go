@@ -31,7 +31,7 @@ func TestRestore(t *testing.T) {
 	a, b := newServers(t)
 	p := backuptest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
 	p.Beat()
-	old := a.backUp()
+	old := a.backUp("--databases-exclude=lost+found")
 	a.do("INSERT INTO shop.orders (id, who) VALUES (1, 'a')")
 	b.await("it has the row", func() bool { return b.get("SELECT count(*) FROM shop.orders") == "1" })
 	b.do("STOP SLAVE", "INSERT INTO shop.orders (id, who) VALUES (2, 'b')")

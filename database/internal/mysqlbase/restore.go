@@ -205,7 +205,7 @@ func (h *Host) prove(ctx context.Context, b database.Backup, r Restoring) error 
 var ErrPurged = fmt.Errorf("%w: the writer has purged binary logs that it needs", database.ErrTooOld)
 
 // Unprepared reports whether a directory is a backup whose tool has yet to apply its log.
-func Unprepared(dir *os.Root) bool { return toolSays(dir, "*backup_checkpoints", unprepared) }
+func Unprepared(dir *os.Root) bool { return toolSays(dir, "*backup_checkpoints", unprepared.Match) }
 
 // ErrPartial says that a backup was taken of some databases or tables only.
 var ErrPartial = errors.New("the backup is a partial one, which lacks databases or tables")
@@ -213,22 +213,29 @@ var ErrPartial = errors.New("the backup is a partial one, which lacks databases 
 // NeedWhole refuses a backup whose tool has left databases or tables out. It would catch up for as
 // long as nobody writes to them.
 func NeedWhole(dir *os.Root) error {
-	if toolSays(dir, "*backup_info", partial) {
+	if toolSays(dir, "*backup_info", isPartial) {
 		return ErrPartial
 	}
 	return nil
 }
 
+// isPartial excuses lost+found. The tool calls a backup without it partial, though it is no database.
+func isPartial(note []byte) bool {
+	return partial.Match(note) && (!lostAndFound.Match(note) || len(filter.FindAll(note, 2)) > 1)
+}
+
 // toolSays looks into the notes of mariadb-backup or xtrabackup, whose names differ by release.
-func toolSays(dir *os.Root, pattern string, line *regexp.Regexp) bool {
+func toolSays(dir *os.Root, pattern string, says func(note []byte) bool) bool {
 	names, _ := fs.Glob(dir.FS(), pattern)
 	return slices.ContainsFunc(names, func(name string) bool {
 		text, _ := dir.ReadFile(name)
-		return line.Match(text)
+		return says(text)
 	})
 }
 
 var (
-	unprepared = regexp.MustCompile(`(?m)^backup_type = (full-backuped|incremental)`)
-	partial    = regexp.MustCompile(`(?m)^partial = Y`)
+	unprepared   = regexp.MustCompile(`(?m)^backup_type = (full-backuped|incremental)`)
+	partial      = regexp.MustCompile(`(?m)^partial = Y`)
+	filter       = regexp.MustCompile(` --(databases|tables|include)`)
+	lostAndFound = regexp.MustCompile(`(?m) --databases[-_]exclude[= ]lost\+found( --|$)`)
 )
