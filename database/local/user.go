@@ -48,18 +48,6 @@ func (u User) Open(path string) (*os.File, error) { return u.OpenFile(path, os.O
 // ReadFile reads a regular file.
 func (u User) ReadFile(path string) ([]byte, error) { return readAll(u.Open(path)) }
 
-// MayRead fails unless the user can open some files, which a program is to read.
-func (u User) MayRead(paths ...string) error {
-	for _, path := range paths {
-		file, err := u.Open(path)
-		if err != nil {
-			return err
-		}
-		file.Close()
-	}
-	return nil
-}
-
 // WriteFile replaces a file durably by one that only the user reads.
 func (u User) WriteFile(path string, text []byte) error {
 	return u.Do(func() error { return durable.WriteFile(path, text) })

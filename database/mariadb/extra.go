@@ -14,7 +14,6 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
@@ -167,6 +166,10 @@ func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) 
 	if err != nil {
 		return "", err
 	}
+	owner, err := s.exchange().Runner()
+	if err != nil {
+		return "", err
+	}
 	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
 	if err != nil {
 		return "", err
@@ -175,10 +178,7 @@ func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) 
 	defer out.Close()
 	for _, p := range parts {
 		log := filepath.Join(filepath.Dir(row["logs"]), p.file)
-		if err := local.OwnerOf(s.o.Data).MayRead(log); err != nil {
-			return "", err
-		}
-		err := tool.Run(ctx, proc.Command{Path: program, Env: proc.Env(), Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",
+		err := tool.Run(ctx, proc.Command{Path: program, Env: proc.Env(), User: owner, Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",
 			"--start-position=" + p.from, "--stop-position=" + p.to, log}}, nil)
 		if err != nil {
 			return "", fmt.Errorf("mariadb-binlog %s: %w", p.file, err)

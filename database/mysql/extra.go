@@ -61,11 +61,9 @@ func (s *Server) saveExtra(ctx context.Context, c session, set, path string) err
 	if err != nil {
 		return errors.New("mysqlbinlog isn't installed here")
 	}
-	logs, err := c.logsWith(ctx, set)
-	if err == nil {
-		err = local.OwnerOf(s.o.Data).MayRead(logs...)
-	}
-	if err != nil {
+	logs, err1 := c.logsWith(ctx, set)
+	owner, err2 := s.exchange().Runner()
+	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
 	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
@@ -74,8 +72,14 @@ func (s *Server) saveExtra(ctx context.Context, c session, set, path string) err
 	}
 	defer os.Remove(out.Name())
 	defer out.Close()
-	args := slices.Concat([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, s.savedTails(), logs)
-	if err := tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), Stdout: out}, nil); err != nil {
+	decode := func(files []string, as proc.User) error {
+		if len(files) == 0 {
+			return nil
+		}
+		args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, files...)
+		return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), User: as, Stdout: out}, nil)
+	}
+	if err := cmp.Or(decode(s.savedTails(), proc.User{}), decode(logs, owner)); err != nil {
 		return fmt.Errorf("mysqlbinlog: %w", err)
 	}
 	return errors.Join(out.Close(), os.Rename(out.Name(), path))
