@@ -31,17 +31,20 @@ const (
 )
 
 // open turns sights into the times in which servers surely took writes: from the first answer that
-// says so to the asking of the last, with none between that says otherwise.
+// says so to the asking of the last, with none between that says otherwise. On a full server no
+// client may get in for seconds; then the server's own word counts.
 func open(all []sight, by source) []lab.Span {
 	var out []lab.Span
 	for _, node := range slices.Concat(members, []string{third}) {
 		seen := slices.DeleteFunc(slices.Clone(all), func(s sight) bool { return s.server != node || s.source != by })
 		slices.SortStableFunc(seen, func(a, b sight) int { return a.from.Compare(b.from) })
 		span := lab.Span{Node: node}
-		for _, s := range seen {
+		for i, s := range seen {
 			switch {
 			case !s.open:
 				out, span = append(out, span), lab.Span{Node: node}
+			case i > 0 && s.from.Sub(seen[i-1].to) > time.Second && closedBetween(all, seen[i-1], s):
+				out, span = append(out, span), lab.Span{Node: node, From: s.to}
 			case span.From.IsZero():
 				span.From = s.to
 			default:
@@ -51,6 +54,13 @@ func open(all []sight, by source) []lab.Span {
 		out = append(out, span)
 	}
 	return slices.DeleteFunc(out, func(s lab.Span) bool { return !s.To.After(s.From) })
+}
+
+// closedBetween reports whether a server was seen closed between two sights of it.
+func closedBetween(all []sight, earlier, later sight) bool {
+	return slices.ContainsFunc(all, func(s sight) bool {
+		return s.server == later.server && !s.open && s.from.After(earlier.to) && s.to.Before(later.from)
+	})
 }
 
 // bothOpen is how long two servers took writes, by what shows more of it.
@@ -150,6 +160,9 @@ func TestJudgeOnTwoWritableServers(t *testing.T) {
 		return sight{server: server, open: true, from: at(from), to: at(to)}
 	}
 	no := func(server string, from, to int) sight { return sight{server: server, from: at(from), to: at(to)} }
+	saysClosed := func(server string, from int) sight {
+		return sight{server: server, source: byAsking, from: at(from), to: at(from + 1)}
+	}
 	tests := []struct {
 		name string
 		all  []sight
@@ -159,6 +172,8 @@ func TestJudgeOnTwoWritableServers(t *testing.T) {
 		{"both", []sight{yes("db1", 0, 1), yes("db2", 4, 5), yes("db1", 9, 10), yes("db2", 19, 20)}, 4 * time.Millisecond},
 		{"there and back", []sight{yes("db1", 0, 1), no("db1", 2, 3), yes("db2", 4, 5), yes("db2", 6, 7), no("db2", 8, 9), yes("db1", 10, 11), yes("db1", 12, 13)}, 0},
 		{"a frozen server that wakes up", []sight{yes("db1", 0, 1), yes("db2", 4, 5), yes("db2", 19, 20), yes("db1", 30, 31)}, 14 * time.Millisecond},
+		{"there and back, and no client got in", []sight{yes("db1", 0, 1), saysClosed("db1", 2), yes("db2", 4, 5), yes("db2", 1999, 2000), yes("db1", 2010, 2011)}, 0},
+		{"a server that says closed, and takes writes", []sight{yes("db1", 0, 1), saysClosed("db1", 2), yes("db2", 4, 5), yes("db1", 9, 10), yes("db2", 19, 20)}, 4 * time.Millisecond},
 		{"nobody", nil, 0},
 	}
 	for _, tt := range tests {

@@ -27,7 +27,7 @@ const (
 	strays = 2
 	// pause is a client's, between two writes.
 	pause = 25 * time.Millisecond
-	// crowdedPause is between two connections of a visitor or a stray in production. Each takes them
+	// crowdedPause is between two connections of a visitor in production. Each takes it
 	// several logins there, and PostgreSQL starts a process for every one.
 	crowdedPause = 500 * time.Millisecond
 )
@@ -112,7 +112,7 @@ func (l *load) start(ctx context.Context, b *bed, c client, host string) {
 				l.note(err)
 				time.Sleep(pause)
 			}
-			if b.production != nil && (c.each || c.past) {
+			if b.production != nil && c.each {
 				time.Sleep(crowdedPause)
 			}
 		}
@@ -126,7 +126,8 @@ func (l *load) note(err error) {
 	l.refused[err.Error()]++
 }
 
-// session is one connection, which is given up at the first error.
+// session is one connection, which is given up at the first error. A stray on a full server keeps
+// it through refusals, or it would seldom get to try.
 func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 	conn, err := c.db.Conn(ctx)
 	if err != nil {
@@ -140,7 +141,8 @@ func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 		return err
 	}
 	for ctx.Err() == nil {
-		if err := l.write(ctx, b, c, conn, id); err != nil || c.each {
+		err := l.write(ctx, b, c, conn, id)
+		if stays := c.past && b.production != nil && b.engine.refuses(err); err != nil && !stays || c.each {
 			return err
 		}
 		switch {
