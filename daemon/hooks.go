@@ -144,10 +144,14 @@ func (g *group) moveData(ctx context.Context, keeper *database.Keeper, a claim.A
 	case claim.Promote:
 		err = keeper.Promote(ctx, a.Permit.Epoch())
 	case claim.Demote:
-		if a.Planned && why == ending {
-			return false, keeper.Leave(ctx, g.o.Database.CloseWithin)
+		switch limit := g.o.Database.CloseWithin; {
+		case a.Planned && why == ending:
+			return false, keeper.Leave(ctx, limit)
+		case a.Planned && why == resting:
+			err = keeper.Rest(ctx, limit)
+		default:
+			err = keeper.Demote(ctx, limit, a.Planned && why != failing)
 		}
-		err = keeper.Demote(ctx, g.o.Database.CloseWithin, a.Planned && why != failing)
 	}
 	if kept = errors.Is(err, database.ErrKept); kept && why == resting { // the next attempt follows at once
 		select {

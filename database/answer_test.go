@@ -93,6 +93,9 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 				b.prover.fails["close"], b.prover.fails["start"] = errHangs, errHangs
 				b.after(1100 * time.Millisecond)
 				b.prover.missesLooks(row.silent)
+				if row.silent > defaultDownAfter {
+					b.stalls(func(*State) {})
+				}
 				b.after(row.before)
 				began := time.Now()
 				err := b.Demote(t.Context(), 2*time.Second, true)

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ type handover struct {
 	k       *Keeper
 	limit   time.Duration // for open transactions; once in each part
 	insists bool          // the daemon is ending, so the move can't be refused
+	rests   bool          // the operator asked for a move, not for an outage
 
 	mover   Mover // nil if the server is none
 	epoch   uint64
@@ -51,13 +53,20 @@ func (k *Keeper) Leave(ctx context.Context, limit time.Duration) error {
 	return k.handOver(ctx, &handover{k: k, limit: limit, insists: true})
 }
 
+// Rest is a planned [Keeper.Demote] that is also refused while the writer has no partner.
+func (k *Keeper) Rest(ctx context.Context, limit time.Duration) error {
+	return k.handOver(ctx, &handover{k: k, limit: limit, rests: true})
+}
+
 func (k *Keeper) handOver(ctx context.Context, h *handover) error {
-	if r := k.Report(); r.Serves && r.At != 0 && !r.Up && !h.answers(ctx) { // it serves nobody
-		return k.demote(ctx, h.limit, nil)
-	}
 	h.mover, _ = k.o.Server.(Mover)
 	defer h.endWatch()
-	err := h.lookAhead(ctx)
+	var err error
+	if r := k.Report(); r.Serves && r.At != 0 && !r.Up && !h.answers(ctx) {
+		err = cmp.Or(h.spares(), errNotServing)
+	} else {
+		err = h.lookAhead(ctx)
+	}
 	switch {
 	case err == nil:
 		err = k.demote(ctx, h.limit, h)
@@ -91,6 +100,28 @@ func (h *handover) answers(ctx context.Context) bool {
 	}
 	return h.k.lookPatiently(ctx).Up
 }
+
+// spares says why a server that answers no look must not be killed for this move, or nil.
+func (h *handover) spares() error {
+	if h.forced() {
+		return nil
+	}
+	k, now := h.k, h.k.o.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch r := k.report; {
+	case k.serves == 0 || r.At == 0 || r.Up || r.Process != ProcessRuns:
+		return nil
+	case !k.standing.partnerIsAble():
+		return errors.New("its server doesn't answer, and no partner can take over")
+	case k.vitals.stalled(now) < busyTime:
+		return errors.New("its server is too busy to answer, and may still commit")
+	}
+	return nil
+}
+
+// busyTime is how long the word of a commit may take to come from the partner.
+const busyTime = proof.Standstill + 2*proof.Every
 
 // forced reports whether the clients are cut off whatever the keeper does.
 func (h *handover) forced() bool { return h.insists || h.k.stopped().Ordered }

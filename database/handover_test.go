@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // mover is a prover that can flush and drain, and has no open transaction.
@@ -94,4 +96,32 @@ func TestAStopWaitsOnlyBrieflyForAServerThatHangs(t *testing.T) {
 			t.Errorf("after %v: %q", took, did)
 		}
 	})
+}
+
+func TestAMoveKillsOnlyAServerThatHangsBesideAnAblePartner(t *testing.T) {
+	for name, row := range map[string]struct{ commits, able, moves bool }{
+		"it commits":            {commits: true, able: true},
+		"the partner can't":     {},
+		"the partner does best": {able: true, moves: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newMoving(t, false)
+				if !row.commits {
+					b.stalls(func(*State) {})
+				}
+				if !row.able {
+					b.partnerSays(proof.Facts{}, nil)
+				}
+				b.prover.missesLooks(time.Hour)
+				b.after(2 * time.Second)
+				err := b.Demote(t.Context(), time.Second, true)
+				did := b.after(0)
+				ended := slices.Contains(did, "server: kill") || slices.Contains(did, "server: close patient=false")
+				if errors.Is(err, ErrKept) == row.moves || ended != row.moves {
+					t.Errorf("%v, after %q", err, did)
+				}
+			})
+		})
+	}
 }

@@ -36,9 +36,9 @@ func (h *handover) lookAhead(ctx context.Context) error {
 	k.mu.Lock()
 	partner, paired := k.standing.member(k.standing.Data.Partner)
 	h.epoch, h.partner = k.serves, partner.Peer
-	writes, repeated := k.writes(), k.refusals.why != ""
+	writes := k.writes()
 	k.mu.Unlock()
-	if writes && !paired && repeated && !h.forced() { // the operator asked for a move, not for an outage
+	if writes && !paired && h.rests && !h.forced() {
 		return errors.New("it has no partner")
 	}
 	if h.mover == nil || !writes || !paired {

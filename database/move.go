@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -71,7 +72,7 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, move *handover
 		return nil
 	}
 	if planned {
-		if err := k.lastCheck(ctx); err != nil && !move.insists {
+		if err := cmp.Or(k.lastCheck(ctx), move.spares()); err != nil && !move.insists {
 			return refusal{err}
 		}
 	}

@@ -62,6 +62,7 @@ var handOverStories = []story{
 	{"a lock stops the applier right before a switchover", spoilable(), blockedThenMoves},
 	{"a lock stops the applier right before a standby", spoilable(), blockedThenRests},
 	{"the partner of a writer on standby goes away", spoilable(), restsAndLosesPartner},
+	{"a writer on standby is reloaded without a partner", spoilable(), restsThroughReload},
 	{"a sound switchover waits for no heartbeat's turn", spoilable(), movesAtOnce},
 }
 
@@ -113,13 +114,19 @@ func rest(writer, _ *Server) {
 }
 
 // restsAndLosesPartner has the writer serve alone, and hand over when it has a partner again.
-func restsAndLosesPartner(w *World) {
+func restsAndLosesPartner(w *World) { w.restsAlone(func(*Node) {}) }
+
+func restsThroughReload(w *World) { w.restsAlone((*Node).reload) }
+
+func (w *World) restsAlone(meanwhile func(writer *Node)) {
 	writer, partner, ok := w.staysWhileBlocked(rest)
 	if !ok {
 		return
 	}
 	w.data[0].part(30 * time.Second)
-	if w.runTo(w.now + 29*time.Second); !writer.writable {
+	w.runTo(w.now + 15*time.Second)
+	meanwhile(writer.n)
+	if w.runTo(w.now + 14*time.Second); !writer.writable {
 		w.fail("planned move", "%s has closed its server, and has no partner", writer.n.name)
 	}
 	w.awaits("the partner opens when it is back", func() bool { return partner.writable })
@@ -134,6 +141,9 @@ var handOverMistakes = []mistake{
 	}}},
 	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
 		"database/lookahead.go", "if writes && !paired &&", "if !planted && writes && !paired &&",
+	}}},
+	{name: "a reload forgets what a standby waits for", in: spoilable(), play: restsThroughReload, edits: []edit{{
+		"daemon/database.go", "g.rests = true", "g.rests = !planted",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/hooks.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",
