@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -70,11 +69,11 @@ func (b *bed) useUpConnections(node string) {
 	})
 	db.SetMaxIdleConns(0)
 	var held []*sql.Conn
-	release := func(n int) {
-		for _, conn := range held[:n] {
+	release := func(n int) { // the newest: a move has ended older ones, and those free nothing
+		for _, conn := range held[len(held)-n:] {
 			conn.Close()
 		}
-		held = slices.Delete(held, 0, n)
+		held = held[:len(held)-n]
 	}
 	b.t.Cleanup(func() { p.stop(); p.done.Wait(); release(len(held)); db.Close() })
 	p.repeat("the greedy client of "+node, greedyTurn-greedyMoment, func(ctx context.Context) error {
