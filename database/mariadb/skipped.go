@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
@@ -58,7 +59,8 @@ func (s *Server) noteApplier(f facts, log binlog) (search chan struct{}) {
 	a := &s.applier
 	logsAll := f.replica != nil && f.set["log_slave_updates"] == "ON" && len(log.problems(f)) == 0
 	if a.source != f.replica.source() || !logsAll {
-		*a = applier{process: f.process, source: f.replica.source(), thread: thread, at: at}
+		// A look may have the new source, and still the position from before this server wrote itself.
+		*a = applier{process: f.process, source: f.replica.source(), thread: thread, at: f.position()}
 		return nil
 	}
 	restarted := a.process != f.process
@@ -104,20 +106,21 @@ func (s *Server) hasHole(ctx context.Context, from position) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	row, err := c.Row(ctx, "SELECT @@global.gtid_slave_pos AS at, @@log_bin_index AS logs")
+	row, err := c.Row(ctx, "SELECT @@global.gtid_slave_pos AS at, @@log_bin_index AS logs, @@server_id AS id")
 	if c.Close(); err != nil {
 		return false, err
 	}
 	to, err1 := parsePosition(row["at"])
 	paths, err2 := logfile.Index(row["logs"], s.o.Data)
-	if err := errors.Join(err1, err2); err != nil {
+	own, err3 := strconv.ParseUint(row["id"], 10, 32)
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return false, err
 	}
 	for _, first := range from {
 		i := slices.IndexFunc(to, func(g gtid) bool {
 			return g.domain == first.domain && g.server == first.server && g.number > first.number
 		})
-		if i >= 0 && lacksBetween(s.o.Data, paths[max(0, len(paths)-searchedLogs):], first, to[i].number) {
+		if i >= 0 && lacksBetween(s.o.Data, paths[max(0, len(paths)-searchedLogs):], first, to[i].number, uint32(own)) {
 			return true, nil
 		}
 	}
@@ -128,13 +131,16 @@ func (s *Server) hasHole(ctx context.Context, from position) (bool, error) {
 const searchedLogs = 3
 
 // lacksBetween reports whether some logs have a transaction, and not all of its server's that follow
-// it up to a number.
-func lacksBetween(data string, paths []string, first gtid, last uint64) bool {
-	begins, found := false, uint64(0)
+// it up to a number. It says no if another writer took a turn in between. This server's own
+// transactions are no excuse: one that took a number is the usual reason for a skip.
+func lacksBetween(data string, paths []string, first gtid, last uint64, own uint32) bool {
+	begins, anotherWrote, found := false, false, uint64(0)
 	for _, path := range slices.Backward(paths) {
 		_, err := logfile.Read(data, path, func(_ logfile.Log, t logfile.Transaction) {
 			switch {
-			case t.Domain != first.domain || t.Server != first.server:
+			case t.Domain != first.domain:
+			case t.Server != first.server:
+				anotherWrote = anotherWrote || t.Server != own && t.Number > first.number && t.Number <= last
 			case t.Number <= first.number:
 				begins = true
 			case t.Number <= last:
@@ -142,7 +148,7 @@ func lacksBetween(data string, paths []string, first gtid, last uint64) bool {
 			}
 		})
 		if err != nil || begins {
-			return err == nil && found < last-first.number
+			return err == nil && !anotherWrote && found < last-first.number
 		}
 	}
 	return false
