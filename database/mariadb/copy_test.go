@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/database"
 )
@@ -230,5 +231,25 @@ func TestACopyHasNoFileOfRoots(t *testing.T) {
 	var sent bytes.Buffer
 	if err := a.Send(a.ctx(), &sent); bytes.Contains(sent.Bytes(), []byte(secret)) || err == nil || !strings.Contains(err.Error(), "linked.frm") {
 		t.Errorf("with a link to a file of root's: %v", err)
+	}
+}
+
+// The first backup of a new copy may come before solevip has told the server what its data hold.
+func TestANewCopyWaitsForABackup(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a", 1)
+	must(t, a.Start(a.ctx(), database.Replica))
+	must(t, os.WriteFile(filepath.Join(a.o.Data, originFile), []byte(`{"State": "0-2-70", "At": "0-2-70"}`), 0o600))
+	backup, err := a.session(a.ctx())
+	must(t, err)
+	defer backup.Close()
+	must(t, backup.Do(a.ctx(), "BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT"))
+	started := make(chan error, 1)
+	go func() { started <- a.Start(a.ctx(), database.Replica) }()
+	time.Sleep(2 * time.Second) // longer than a statement waits for a lock
+	must(t, backup.Exec(a.ctx(), "BACKUP STAGE END"))
+	must(t, <-started)
+	if at := a.get("SELECT @@gtid_slave_pos"); at != "0-2-70" {
+		t.Errorf("the copy is at %q", at)
 	}
 }

@@ -54,7 +54,8 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 			return false, err
 		}
 		defer c.Close()
-		return true, s.settle(ctx, c)
+		err = s.settle(ctx, c)
+		return !mysqlbase.Is(err, mysqlbase.ErrLockWait), err // a backup may have begun already
 	})
 }
 
