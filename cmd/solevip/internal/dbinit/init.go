@@ -50,6 +50,7 @@ const (
 	readyWithin  = time.Minute // for the ledger, and for a server that restarts
 	quorumWithin = 20 * time.Second
 	followWithin = 10 * time.Second // for a server that may only have lost its connection
+	retryWithin  = 70 * time.Second // MariaDB's and MySQL's replicas connect again after a minute
 	heldWithin   = 3 * time.Minute  // for the first claim, which may have to fence
 	// withDatabases is the first version of the ledger that records who has the data.
 	withDatabases = 2
@@ -204,16 +205,21 @@ func (i Init) hasCopy(d *api.Database) bool {
 func (i Init) follows(d *api.Database) bool { return d.Server.LagMS >= 0 }
 
 // afterFollowing returns the status once the daemon has tried to follow the writer. Until then a
-// server that has just restarted, or just got its copy, looks like one that needs a copy.
+// server that has just restarted, or just got its copy, looks like one that needs a copy. One whose
+// data are to be kept gets more attempts: its own replication has to bring it the account first.
 func (i Init) afterFollowing(ctx context.Context, d *api.Database) *api.Database {
 	untried := func() bool {
-		return d.Writer != "" && d.Writer != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && !i.follows(d) && d.Server.Failed == "" && d.Server.Extra == ""
+		failed := d.Server.Extra != "" || d.Server.Failed != "" && i.Vouch == nil
+		return d.Writer != "" && d.Writer != i.For.Node && d.DetachedBy == "" && !i.hasCopy(d) && !i.follows(d) && !failed
 	}
 	if !untried() {
 		return d
 	}
-	// If it takes longer, the plan has a copy, and says so.
-	_ = i.Runner.watch(ctx, "  ", waiting("", followWithin, func(ctx context.Context) error {
+	within := followWithin // if it takes longer, the plan has a copy, and says so
+	if i.Vouch != nil {
+		within = retryWithin
+	}
+	_ = i.Runner.watch(ctx, "  ", waiting("", within, func(ctx context.Context) error {
 		_, g, err := i.status(ctx)
 		if err != nil {
 			return err

@@ -38,6 +38,8 @@ func (n *node) Status(context.Context) (api.Status, error) {
 	d := &api.Database{Writer: n.writer, Restored: n.restored, Server: &api.DatabaseServer{Up: state.Up, Writable: state.Writable, LagMS: -1, Stopped: n.stopNoted}}
 	if n.follows > 0 && n.is(n.follows) {
 		d.Server.LagMS = 0
+	} else if n.keep {
+		d.Server.Failed = database.ErrNotSetUp.Error()
 	}
 	d.Nodes = []api.DatabaseNode{{Node: "db1", MayTakeOver: n.partner, Untrusted: n.untrusted}, {Node: "db2", MayTakeOver: true}}
 	if done := uint64(time.Since(n.began) / time.Second); n.copying > 0 {
@@ -158,6 +160,7 @@ func TestInit(t *testing.T) {
 		"a server that is about to follow keeps its data":   {node{writer: "db2", closed: time.Second, follows: 4 * time.Second}, "drop-in", "", ""},
 		"a replica that was set up by hand gets a copy":     {node{writer: "db2", closed: time.Second, follows: 1, untrusted: true}, "drop-in, copy", "", "--keep-data spares that"},
 		"an operator may vouch for it":                      {node{writer: "db2", closed: time.Second, follows: 1, untrusted: true, keep: true}, "drop-in, vouch", "", "solevip compares nothing"},
+		"also before the account has reached it":            {node{writer: "db2", closed: time.Second, follows: time.Minute, untrusted: true, keep: true}, "drop-in, vouch", "", ""},
 		"but not for a server that doesn't follow":          {node{writer: "db2", closed: time.Second, untrusted: true, keep: true}, "", "its data can't be kept", ""},
 		"a restored ledger is named before the decision":    {node{restored: true}, "drop-in", "", "comes from a backup"},
 		"a missed look is named before the decision":        {node{overloaded: true}, "drop-in", "", "whether this server is a replica could not be read"},
