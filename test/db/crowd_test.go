@@ -30,7 +30,11 @@ func TestCrowdedServers(t *testing.T) {
 func (b *bed) crowd(node, user string) (leave func()) {
 	b.t.Helper()
 	n, _ := lab.NodeNamed(node)
-	db := b.engine.open(user, func(ctx context.Context) (net.Conn, error) {
+	refusable := b.engine
+	if b.production != nil {
+		refusable = b.production.refusable
+	}
+	db := refusable.open(user, func(ctx context.Context) (net.Conn, error) {
 		return b.Dial(ctx, appHost, net.JoinHostPort(n.Addr.String(), b.engine.port()))
 	})
 	ctx, cancel := context.WithCancel(b.t.Context())
