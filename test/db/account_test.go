@@ -61,8 +61,14 @@ func (b *bed) logsIn(from, node, password string, tls bool) bool {
 			c, err := pgconn.ParseConfig(fmt.Sprintf("host=%s user=solevip_replica password=%s sslmode=%s %s", n.Addr, password, map[bool]string{true: "require", false: "disable"}[tls], way))
 			b.must(err)
 			c.DialFunc = dial
-			if conn, err := pgconn.ConnectConfig(b.t.Context(), c); err == nil {
-				return conn.Close(b.t.Context()) == nil
+			if b.isAdmitted(func(ctx context.Context) error {
+				conn, err := pgconn.ConnectConfig(ctx, c)
+				if err != nil {
+					return err
+				}
+				return conn.Close(ctx)
+			}) {
+				return true
 			}
 		}
 		return false
@@ -73,12 +79,20 @@ func (b *bed) logsIn(from, node, password string, tls bool) bool {
 		connector, err := mysql.NewConnector(c)
 		b.must(err)
 		db := sql.OpenDB(connector)
-		err = db.PingContext(b.t.Context())
-		if db.Close(); err == nil {
+		admitted := b.isAdmitted(db.PingContext)
+		if db.Close(); admitted {
 			return true
 		}
 	}
 	return false
+}
+
+// isAdmitted repeats a login while the server is full: that refusal says nothing about the account.
+func (b *bed) isAdmitted(login func(context.Context) error) bool {
+	b.t.Helper()
+	var err error
+	b.await("the server has room for a login", func() bool { err = login(b.t.Context()); return !isCrowded(err) })
+	return err == nil
 }
 
 // ownStores are the files in which solevip, or a replica for itself, keeps the password.
