@@ -277,3 +277,25 @@ func TestWhatOnlyTheArchiveHas(t *testing.T) {
 	must(t, a.Mend(a.ctx()))
 	a.await("it reads from the archive", a.readsArchive)
 }
+
+// With an archive a promotion renames the file in which it happens. A standby that is still on the
+// timeline before the last one needs that file.
+func TestAStandbyFollowsAfterTwoFailoversInARow(t *testing.T) {
+	a, b, _ := newArchivingPair(t)
+	third := newNode(t, "c")
+	must(t, third.Start(third.ctx(), database.Replica))
+	a.do("INSERT INTO public.orders VALUES (1, 'before')")
+	third.rejoin(a)
+	third.leave()
+	a.do("INSERT INTO public.orders VALUES (2, 'missed')")
+	for _, move := range [][2]*node{{a, b}, {b, a}} {
+		from, to := move[0], move[1]
+		must(t, from.Kill(from.ctx()))
+		to.takeOver()
+		to.do("INSERT INTO public.orders SELECT max(id) + 1, 'after' FROM public.orders")
+		must(t, from.Start(from.ctx(), database.Replica))
+		from.await("it follows", func() bool { return from.Follow(from.ctx(), to.peer, false) == nil })
+		from.rejoin(to)
+	}
+	third.rejoin(a)
+}

@@ -160,7 +160,13 @@ func (c *session) promote(ctx context.Context) error {
 	})
 }
 
+// switchIfArchived ends the present file of the log, on a server that has an archive.
+const switchIfArchived = "SELECT pg_switch_wal() WHERE current_setting('archive_mode') <> 'off'"
+
 // checkpoint has the server note its new timeline soon. A former writer can't be rewound before.
+//
+// It also ends the file in which the timeline began. Another promotion within that file would rename
+// it to .partial, and no standby or backup from an earlier timeline could stream past it.
 func (s *Server) checkpoint() {
 	s.tending.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, time.Hour)
@@ -168,7 +174,7 @@ func (s *Server) checkpoint() {
 		c, err := s.connect(ctx, "postgres")
 		if err == nil {
 			defer c.drop()
-			err = c.do(ctx, "CHECKPOINT")
+			err = errors.Join(c.do(ctx, switchIfArchived), c.do(ctx, "CHECKPOINT"))
 		}
 		if err != nil {
 			s.o.Log.Debug("no checkpoint after the server opened", "err", err)
