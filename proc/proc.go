@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"runtime"
@@ -288,6 +289,9 @@ func (r *run) result(ctx context.Context, c Command) (Result, error) {
 	cause := r.err
 	if ctx.Err() != nil {
 		cause = fmt.Errorf("killed: %w", context.Cause(ctx))
+	}
+	if c.User.other() && errors.Is(cause, fs.ErrPermission) {
+		cause = fmt.Errorf("%w: user %s may not run it, or not enter a directory above it", cause, userName(c.User.uid))
 	}
 	err := fmt.Errorf("run %s: %w", c.Path, cause)
 	if last := res.LastLine(); last != "" && !c.Quiet {

@@ -2,6 +2,7 @@ package proc
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -60,6 +61,21 @@ func TestUserThatDoesNotExist(t *testing.T) {
 
 func TestOwnUserNeedsNoRight(t *testing.T) {
 	if _, err := Run(t.Context(), Command{Path: "/bin/true", User: User{named: true, uid: uint32(os.Geteuid()), gid: uint32(os.Getegid())}, Env: Env()}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAProgramThatItsUserCannotReachSaysSo(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root may run a program as somebody else")
+	}
+	u, err := LookUpUser("nobody")
+	dir := t.TempDir()
+	if err := errors.Join(err, os.Chmod(dir, 0o750)); err != nil {
+		t.Fatal(err)
+	}
+	_, err = Run(t.Context(), Command{Path: write(t, dir+"/p", 0o755), User: u})
+	if !errors.Is(err, os.ErrPermission) || !strings.Contains(err.Error(), "user nobody may not run it, or not enter a directory") {
 		t.Error(err)
 	}
 }
