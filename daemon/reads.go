@@ -26,8 +26,8 @@ func (v *view) elsewhereRead(g *group) string {
 		return ""
 	case reader == "":
 		return fmt.Sprintf("nobody said yet which node has the data of %s", g.o.Reads)
-	case lags && data.Partner == v.o.Node:
-		return fmt.Sprintf("its server fell more than %v behind (max_lag), so %s serves the readers of %s", g.o.MaxLag, reader, g.o.Reads)
+	case lags && g.o.MaxLag > 0 && data.Partner == v.o.Node:
+		return fmt.Sprintf("its server is not ready, or more than %v behind (max_lag), so %s serves the readers of %s", g.o.MaxLag, reader, g.o.Reads)
 	}
 	return fmt.Sprintf("%s serves the readers of %s", reader, g.o.Reads)
 }

@@ -4,7 +4,8 @@ import "time"
 
 // LagsForReaders reports whether the partner is too far behind to serve readers, while the writer
 // could. Readers that the writer serves return at half the limit, so a lag near it moves them once.
-// A partner whose lag can't be seen counts as too far behind.
+// A partner whose lag can't be seen counts as too far behind, and so does one that has restarted and
+// is about to be dropped. Data that nobody trusts, such as a backup on trial, do even without a limit.
 func (k Known) LagsForReaders(limit time.Duration, onWriter bool) bool {
 	data := k.Record.Groups[k.Group].Data
 	writer, partner := k.Side(data.Writer), k.Side(data.Partner)
@@ -12,11 +13,15 @@ func (k Known) LagsForReaders(limit time.Duration, onWriter bool) bool {
 		limit /= 2
 	}
 	switch {
-	case limit == 0 || !k.Alive(writer.Node) || !writer.Open || writer.Applied == 0:
+	case !k.Alive(writer.Node) || !writer.Open || writer.Applied == 0:
+		return false
+	case partner.Up && !partner.Trusted:
+		return true
+	case limit == 0:
 		return false
 	case !partner.Reports: // its daemon starts, or is of an older release: nothing moves for that
 		return onWriter
-	case !partner.Up || partner.Data != writer.Data:
+	case !partner.Up || partner.Data != writer.Data || partner.Life != data.Life:
 		return true
 	}
 	return writer.Applied > partner.Applied+uint64(limit/Every)

@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -14,7 +15,8 @@ func TestLagsForReaders(t *testing.T) {
 		writer           Facts
 		partner          string
 		noLimit, silent  bool
-		leaves, staysOff bool // the readers, when they are on the partner, and when they are on the writer
+		life, copies     string // that the ledger has instead
+		leaves, staysOff bool   // the readers, when they are on the partner, and when they are on the writer
 	}{
 		"caught up":                  {writer: writes, partner: at(99)},
 		"ahead of an older report":   {writer: writes, partner: at(101)},
@@ -23,6 +25,8 @@ func TestLagsForReaders(t *testing.T) {
 		"at the limit":               {writer: writes, partner: at(70), staysOff: true},
 		"above the limit":            {writer: writes, partner: at(69), leaves: true, staysOff: true},
 		"no limit":                   {writer: writes, partner: at(1), noLimit: true},
+		"it has restarted":           {writer: writes, partner: at(99), life: "earlier", leaves: true, staysOff: true},
+		"it has a backup on trial":   {writer: writes, partner: at(99), copies: "db1=c", noLimit: true, leaves: true, staysOff: true},
 		"its server is down":         {writer: writes, partner: Facts{}.String(), leaves: true, staysOff: true},
 		"it applied no heartbeat":    {writer: writes, partner: Facts{Up: true}.String(), leaves: true, staysOff: true},
 		"its daemon reports nothing": {writer: writes, staysOff: true},
@@ -34,7 +38,7 @@ func TestLagsForReaders(t *testing.T) {
 		}
 		k := Known{
 			Record: arbiter.Record{
-				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Writer: "db1", Partner: "db2"}}},
+				Groups: map[string]arbiter.Group{"orders": {Data: arbiter.Data{Writer: "db1", Partner: "db2", Life: cmp.Or(row.life, "l"), Copies: row.copies}}},
 				Nodes:  map[string]arbiter.Node{"db1": node(row.writer.String()), "db2": node(row.partner)},
 			},
 			Group: "orders", Fresh: func(string) bool { return true }, Alive: func(string) bool { return !row.silent },

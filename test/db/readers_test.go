@@ -30,13 +30,17 @@ func (withReaders) prepare(b *bed) error {
 	return err
 }
 
-// readersAreOn waits until a node has their address up.
-func (b *bed) readersAreOn(node string) {
+// readersAreOn waits until a node has their address up, and returns its epoch.
+func (b *bed) readersAreOn(node string) (epoch uint64) {
 	b.t.Helper()
 	b.await("the readers are on "+node, func() bool {
 		s, err := b.Status(b.t.Context(), node)
-		return err == nil && slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.Name == "readers" && g.Held && g.Holder == node })
+		return err == nil && slices.ContainsFunc(s.Groups, func(g api.Group) bool {
+			epoch = g.Epoch
+			return g.Name == "readers" && g.Held && g.Holder == node
+		})
 	})
+	return epoch
 }
 
 func TestReadersLeaveAPartnerThatLags(t *testing.T) {
@@ -53,5 +57,12 @@ func TestReadersLeaveAPartnerThatLags(t *testing.T) {
 		release()
 		b.readersAreOn(partner)
 		b.sameEpoch(writer, epoch)
+
+		before := b.readersAreOn(partner)
+		b.mustAsk(partner, "db", "rebuild", group)
+		b.must(b.by.paired(b))
+		if after := b.readersAreOn(partner); after > before+2 {
+			b.t.Errorf("the readers moved %d times for one new copy", after-before)
+		}
 	}})
 }
