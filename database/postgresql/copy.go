@@ -180,6 +180,8 @@ func (s *Server) takeBack(ctx context.Context, swap local.Exchange, ruined bool)
 		return err
 	} else if ruined {
 		return swap.SaveOwn(s.aside())
+	} else if !hasData(s.o.Data) {
+		return nil
 	}
 	ctx, cancel = context.WithTimeout(ctx, within)
 	defer cancel()

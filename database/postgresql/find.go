@@ -38,17 +38,32 @@ func dataOf(unit string) string {
 }
 
 // onlyData is the one data directory that matches a pattern, or "". Old data that were kept beside
-// it belong to no server.
+// it belong to no server. Where none has data, as after a new disk, the only directory waits for a copy.
 func onlyData(patterns ...string) string {
-	var found []string
+	var all, found []string
 	for _, pattern := range patterns {
-		files, _ := filepath.Glob(filepath.Join(pattern, "PG_VERSION"))
-		found = append(found, slices.DeleteFunc(files, func(file string) bool { return local.IsOldData(filepath.Dir(file)) })...)
+		paths, _ := filepath.Glob(pattern)
+		for _, dir := range slices.DeleteFunc(paths, local.IsOldData) {
+			if info, err := os.Stat(dir); err != nil || !info.IsDir() || strings.Contains(dir, "/.") { // the owner's home has .ssh and the like
+				continue
+			}
+			if all = append(all, dir); hasData(dir) {
+				found = append(found, dir)
+			}
+		}
+	}
+	if len(found) == 0 {
+		found = all
 	}
 	if len(found) != 1 {
 		return ""
 	}
-	return filepath.Dir(found[0])
+	return found[0]
+}
+
+func hasData(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, "PG_VERSION"))
+	return err == nil
 }
 
 // unitOf is the unit of a data directory in one of the usual places.

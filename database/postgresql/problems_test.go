@@ -116,6 +116,23 @@ func TestKeptDataAreNoSecondServer(t *testing.T) {
 	}
 }
 
+func TestAnEmptyDataDirectoryIsFound(t *testing.T) {
+	dir := t.TempDir()
+	main := filepath.Join(dir, "15", "main")
+	for _, step := range []struct{ add, want string }{
+		{".cache/tool", ""},
+		{"15/main/lost+found", main},
+		{"15/main-extra-20261227-003719", main},
+		{"17/main", ""},
+		{"15/main/PG_VERSION", main},
+	} {
+		must(t, os.MkdirAll(filepath.Join(dir, step.add), 0o700))
+		if got := onlyData(dir + "/*/*"); got != step.want {
+			t.Errorf("with %s, the data are %q", step.add, got)
+		}
+	}
+}
+
 func TestPlaces(t *testing.T) {
 	for unit, data := range map[string]string{
 		"postgresql@15-main.service": "/var/lib/postgresql/15/main",

@@ -154,6 +154,21 @@ func (b *bed) rebuilds(node string, says string, flags ...string) {
 	b.hasAll(node)
 }
 
+// TestANewDisk empties the partner's data directory, and restarts its machine. The settings stay, as
+// they do in /etc.
+func TestANewDisk(t *testing.T) {
+	t.Parallel()
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "the partner gets a new, empty disk", befall: func(b *bed, writer, partner string) {
+		epoch := b.epoch(writer)
+		b.must(b.PowerOff(partner))
+		b.shell("", `find "$0" -mindepth 1 ! -name postgresql.conf -delete`, b.file(partner, "data"))
+		b.must(b.PowerOn(partner))
+		b.rebuild(partner)
+		b.must(b.by.paired(b))
+		b.sameEpoch(writer, epoch)
+	}})
+}
+
 // TestBackups rebuilds the partner from good backups and from bad ones.
 func TestBackups(t *testing.T) {
 	if !*all {
