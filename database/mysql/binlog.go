@@ -18,6 +18,7 @@ const (
 	logMagic   = "\xfebin" // an encrypted log has another one
 	headerSize = 19        // time 4, type 1, server_id 4, size 4, next position 4, flags 2
 	gtidSize   = 25        // flags 1, UUID 16, number 8
+	createdAt  = 52        // in the first event, after two versions: 4 bytes, zero unless a start of the server began the log
 	inUse      = 1         // flag of the first event: the server didn't close this log
 
 	beginEvent     = 0 // our own name for the statement BEGIN
@@ -48,6 +49,9 @@ type tail struct {
 // a crash left open. It finds none unless all of them are InnoDB transactions: other changes
 // would stay in the data when their GTID is gone, and nobody would notice. The tail begins with
 // the first one that isn't harmless: a heartbeat stays, because InnoDB may have committed it.
+//
+// The partner has a transaction of each run in which commits waited for it. So a log that a start
+// of the server began, and that has none of those, is of a run that somebody else has opened.
 func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 	r := bufio.NewReaderSize(log, 1<<16)
 	first, err := r.Peek(len(logMagic) + headerSize)
@@ -58,6 +62,7 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 		return tail{}, nil
 	}
 	r.Discard(len(logMagic))
+	foreign := beganWithStart(r)
 	var t tail
 	var current int64 // where the transaction under way begins, if it is one after last
 	var previous byte // the type of the last whole event
@@ -66,7 +71,7 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 		if err != nil {
 			// A transaction that the crash tore was never committed. One that ends with a statement
 			// may be whole: DDL, XA, or a change of a MyISAM table.
-			if previous == queryEvent || previous == rotateEvent || previous == prepareEvent || t.from == 0 || unlessEOF(err) != nil {
+			if previous == queryEvent || previous == rotateEvent || previous == prepareEvent || t.from == 0 || foreign || unlessEOF(err) != nil {
 				return tail{}, unlessEOF(err)
 			}
 			return t, nil
@@ -77,7 +82,7 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 			if t.from != 0 && !(extra && committed) {
 				return tail{}, nil
 			}
-			t.head, current = cmp.Or(t.head, at), 0
+			t.head, current, foreign = cmp.Or(t.head, at), 0, foreign && extra
 			if extra {
 				current = at
 			}
@@ -87,6 +92,13 @@ func findTail(log io.Reader, uuid [16]byte, last uint64) (tail, error) {
 		}
 		at, previous = at+e.size, e.kind
 	}
+}
+
+// beganWithStart looks at a log's first event.
+func beganWithStart(r *bufio.Reader) bool {
+	const end = headerSize + createdAt + 4
+	b, err := r.Peek(end)
+	return err == nil && binary.LittleEndian.Uint32(b[9:]) >= end && binary.LittleEndian.Uint32(b[end-4:]) != 0
 }
 
 type event struct {

@@ -76,6 +76,24 @@ func TestFailover(t *testing.T) {
 	}
 }
 
+// Somebody starts the former writer by hand, and writes. That commit has waited for nobody.
+func TestWhatWasWrittenAfterARestartIsNotCut(t *testing.T) {
+	a, b, _ := newPair(t, "")
+	must(t, <-a.order(1))
+	must(t, a.Kill(a.ctx))
+	fork := b.takeOver()
+	a.start()
+	a.do("SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders (id) VALUES (2)")
+	must(t, a.Kill(a.ctx))
+	must(t, a.Trim(a.ctx, fork))
+	if saved, _ := filepath.Glob(a.extraFile("*")); saved != nil {
+		t.Errorf("an acknowledged write was cut: %v", saved)
+	}
+	a.start()
+	a.has("1,2")
+	tellsRoot(t, a.Follow(a.ctx, b.peer, true), "SET @1=2 ")
+}
+
 // The writer dies while it sends a large transaction. The server would wait a minute for the rest.
 func TestHalfReceivedTransaction(t *testing.T) {
 	a, b, l := newPair(t, "")
