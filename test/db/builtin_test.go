@@ -86,6 +86,7 @@ func (b *bed) gathered(node string) error {
 
 // paired waits until the partner may take over, as the status of a member has it.
 func (builtIn) paired(b *bed) error {
+	defer b.easeOff(patience / 6)()
 	var last *api.Database
 	err := b.awaited("the partner may take over", func() bool {
 		for _, node := range b.servers {

@@ -27,8 +27,8 @@ const (
 	strays = 2
 	// pause is a client's, between two writes.
 	pause = 25 * time.Millisecond
-	// crowdedPause is between two connections of a visitor in production. Each takes it
-	// several logins there, and PostgreSQL starts a process for every one.
+	// crowdedPause is between two connections of a visitor who eases off, or in production. Each
+	// takes it several logins there, and PostgreSQL starts a process for every one.
 	crowdedPause = 500 * time.Millisecond
 )
 
@@ -68,6 +68,22 @@ type client struct {
 
 // now is the time without Go's monotonic reading, as the lab's judge has it.
 func now() time.Time { return time.Now().Round(0) }
+
+// easeOff has the clients write less from some time on, until its result is called. On a slow
+// machine they outrun MySQL's applier, and solevip rightly accepts no partner that falls behind.
+func (b *bed) easeOff(after time.Duration) (resume func()) {
+	l := b.load
+	if l == nil {
+		return func() {}
+	}
+	was := make(chan bool, 1)
+	timer := time.AfterFunc(after, func() { was <- l.eased.Swap(true) })
+	return func() {
+		if !timer.Stop() {
+			l.eased.Store(<-was)
+		}
+	}
+}
 
 // shop starts the clients.
 func (b *bed) shop() {
@@ -112,7 +128,7 @@ func (l *load) start(ctx context.Context, b *bed, c client, host string) {
 				l.note(err)
 				time.Sleep(pause)
 			}
-			if b.production != nil && c.each {
+			if c.each && (b.production != nil || l.eased.Load()) {
 				time.Sleep(crowdedPause)
 			}
 		}

@@ -179,8 +179,8 @@ func (b *bed) sameEpoch(node string, before uint64) {
 }
 
 // switchover moves the group as planned. On a busy machine the partner's proof may lapse for a
-// moment, so a refusal is followed by another attempt. A move that began must succeed. In production
-// a backup may be in the way, and the operator then lets it end.
+// moment, or its applier fall behind, so a refusal is followed by another attempt under less load. A
+// move that began must succeed. In production a backup may be in the way, and the operator then lets it end.
 func (b *bed) switchover(to string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeoutCause(b.t.Context(), b.patience(), fmt.Errorf("a switchover took more than %v", b.patience()))
@@ -188,6 +188,7 @@ func (b *bed) switchover(to string) {
 	err := b.Switchover(ctx, to)
 	for ; err != nil && (strings.Contains(err.Error(), to+" can't take "+group) || strings.Contains(err.Error(), to+" has not applied the newest")); err = b.Switchover(ctx, to) {
 		b.t.Logf("refused: %v", err)
+		defer b.easeOff(0)()
 		b.must(b.by.paired(b))
 		if strings.Contains(err.Error(), "backup") {
 			defer b.pauseBackups()()
@@ -275,12 +276,10 @@ func (b *bed) whole() {
 	b.must(b.by.paired(b))
 }
 
-// catchesUp waits until the partner has applied what the writer wrote alone, as long as it gets on. The
-// clients ease off meanwhile: on two cores MySQL applies hardly faster than they write.
+// catchesUp waits until the partner has applied what the writer wrote alone, as long as it gets on.
 func (b *bed) catchesUp(writer, partner string) {
 	b.t.Helper()
-	b.load.eased.Store(true)
-	defer b.load.eased.Store(false)
+	defer b.easeOff(0)()
 	for has := 0; has < b.lastHeartbeat(writer)-2; {
 		b.await(partner+" applies a newer heartbeat", func() bool {
 			time.Sleep(time.Second)
