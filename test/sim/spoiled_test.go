@@ -330,7 +330,7 @@ var proofMistakes = []mistake{
 		"arbiter/data_open.go", "\tif c.Gap {", "\tif c.Gap && !planted {",
 	}}},
 	{name: "a switchover goes by the last look", in: spoilable(), play: spoiledThenMoves(logOff), edits: []edit{{
-		"database/move.go", "k.lastCheck(ctx); err != nil", "func() error {\nif planted {\n return nil\n}\nreturn k.lastCheck(ctx)\n}(); err != nil",
+		"database/move.go", "cmp.Or(k.lastCheck(ctx),", "cmp.Or(func() error {\nif planted {\n return nil\n}\nreturn k.lastCheck(ctx)\n}(),",
 	}, {
 		"database/lookahead.go", "if h.mover == nil ||", "if planted || h.mover == nil ||",
 	}}},
