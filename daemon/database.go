@@ -62,7 +62,6 @@ func (d *Daemon) keeperOf(g *group) *database.Keeper {
 	})
 	if in := g.in(); in != nil {
 		k.Inherit(in.Epoch)
-		g.rests = true // under any other standby the earlier process would have closed
 	}
 	if missed, err := os.ReadFile(d.missedNote(g)); d.o.RunDir != "" && err == nil {
 		g.missed = cmp.Or(string(missed), "writes may have been left out")

@@ -69,11 +69,10 @@ func (d *Daemon) assess(now time.Duration, g *group) {
 		d.step(now, g, claim.Wanted{Cause: g.whyUnfit()})
 	case unfit == "":
 		g.fit = true
-		g.rests = g.rests && d.session != nil && !d.session.Registered() // until then the record may lack a standby
 		if g.unfit == "" {
 			return
 		}
-		g.unfit, g.unfitCode = "", ""
+		g.unfit, g.unfitCode, g.rests = "", "", false
 		d.log.Info("this node may hold the group again", "group", g.o.Name)
 		d.step(now, g, g.welcome(now, !d.view(now).ended.IsZero())...)
 		for _, r := range g.routers {

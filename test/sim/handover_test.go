@@ -116,7 +116,18 @@ func rest(writer, _ *Server) {
 // restsAndLosesPartner has the writer serve alone, and hand over when it has a partner again.
 func restsAndLosesPartner(w *World) { w.restsAlone(func(*Node) {}) }
 
-func restsThroughReload(w *World) { w.restsAlone((*Node).reload) }
+// restsThroughReload has the reload refused, since a new process would not know what the standby waits for.
+func restsThroughReload(w *World) {
+	w.restsAlone(func(writer *Node) {
+		was := writer.process
+		writer.reload()
+		w.after(12*time.Second, func() {
+			if writer.process != was {
+				w.fail("planned move", "%s was reloaded while it waited for a partner", writer.name)
+			}
+		})
+	})
+}
 
 func (w *World) restsAlone(meanwhile func(writer *Node)) {
 	writer, partner, ok := w.staysWhileBlocked(rest)
@@ -141,9 +152,6 @@ var handOverMistakes = []mistake{
 	}}},
 	{name: "a writer on standby closes when it is alone", in: spoilable(), play: restsAndLosesPartner, edits: []edit{{
 		"database/lookahead.go", "if writes && !paired &&", "if !planted && writes && !paired &&",
-	}}},
-	{name: "a reload forgets what a standby waits for", in: spoilable(), play: restsThroughReload, edits: []edit{{
-		"daemon/database.go", "g.rests = true", "g.rests = !planted",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
 		"daemon/hooks.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",
