@@ -1,8 +1,10 @@
 package durable_test
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/solevip/solevip/durable"
@@ -37,5 +39,43 @@ func TestWriteFileFailsWhole(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(path + ".*"); len(left) > 0 {
 		t.Errorf("left behind: %q", left)
+	}
+}
+
+// A command and the daemon write some files at the same time, such as the note beside PostgreSQL's data.
+func TestWritersOfOnePathTakeTurns(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "state.json")
+	const size = 4096
+	var writers sync.WaitGroup
+	for _, letter := range "abcd" {
+		writers.Go(func() {
+			for range 50 {
+				if err := durable.WriteFile(path, bytes.Repeat([]byte{byte(letter)}, size)); err != nil {
+					t.Error(err)
+					return
+				}
+				if got, err := os.ReadFile(path); err != nil || len(got) != size || bytes.Count(got, got[:1]) != size {
+					t.Errorf("read %d bytes, %v; want the whole text of one writer", len(got), err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
+	if left, _ := filepath.Glob(path + ".*"); len(left) > 0 {
+		t.Errorf("left behind: %q", left)
+	}
+}
+
+func TestWhatACrashLeftIsInNobodysWay(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "state.json")
+	if err := os.WriteFile(path+".new", []byte("half of a longer text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := durable.WriteFile(path, []byte("whole")); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != "whole" {
+		t.Errorf("read %q, %v", got, err)
 	}
 }

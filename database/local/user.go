@@ -65,15 +65,10 @@ func (u User) Replace(path string, text []byte, like string) error {
 		if resolved, err := filepath.EvalSymlinks(path); err == nil {
 			target = resolved
 		}
-		fresh := target + ".solevip"
-		if err := durable.WriteFile(fresh, text); err != nil {
-			return err
-		}
-		_ = ChownLike(fresh, like) // only root may give a file away
-		if err := errors.Join(os.Chmod(fresh, info.Mode().Perm()|0o400), os.Rename(fresh, target)); err != nil {
-			return errors.Join(err, os.Remove(fresh))
-		}
-		return durable.SyncDir(filepath.Dir(target))
+		return durable.WriteFileWith(target, text, func(f *os.File) error {
+			_ = f.Chown(ownerIn(info)) // only root may give a file away
+			return f.Chmod(info.Mode().Perm() | 0o400)
+		})
 	}
 	err := u.Do(write)
 	if errors.Is(err, fs.ErrPermission) && isRoots(path) {

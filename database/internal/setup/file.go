@@ -60,14 +60,7 @@ func Put(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	fresh := path + ".solevip" // the server's user can't read it at first
-	if err := durable.WriteFile(fresh, []byte(text)); err != nil {
-		return err
-	}
-	if err := os.Chmod(fresh, 0o644); err != nil {
-		return err
-	}
-	return errors.Join(os.Rename(fresh, path), durable.SyncDir(filepath.Dir(path)))
+	return durable.WriteFileWith(path, []byte(text), func(f *os.File) error { return f.Chmod(0o644) })
 }
 
 // DropIn is the step that writes a unit's drop-in and has systemd read it. If an earlier setup ended
