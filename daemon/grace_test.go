@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/hook"
 )
 
@@ -66,5 +67,26 @@ func TestRestoredLedgerShootsNobodyWell(t *testing.T) {
 		c.start("db1")
 		time.Sleep(2 * takeover)
 		c.want("shots", c.tape.count("db2 shoots db1"), 0)
+	})
+}
+
+// An import makes a holder without hooks the suspect, and an election delays its release.
+func TestAnElectionCostsNoSuspectItsPower(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.alter = func(_ string, o *daemon.Options) { o.Groups[0].Demote = hook.Hook{} }
+		c.held()
+		began := c.now()
+		c.machine["db1"].running.replica.set(leaderless)
+		c.ledger.mu.Lock()
+		c.ledger.rec = arbiter.Restored(c.ledger.rec)
+		c.ledger.rec.Origin.ID = "imported"
+		c.ledger.mu.Unlock()
+		c.machine["db2"].running.replica.set(reachable)
+		c.awaitFrom(began, "ledger db2: take", ttl)
+		time.Sleep(ttl / 2)
+		c.machine["db1"].running.replica.set(reachable)
+		time.Sleep(2 * takeover)
+		c.want("shots", c.tape.count("db2 shoots db1"), 0)
+		c.want("db2 holds the group", c.upOn("db2"), true)
 	})
 }
