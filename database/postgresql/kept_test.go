@@ -157,11 +157,16 @@ func newArchivingPair(t *testing.T) (a, b *node, archive string) {
 	return a, b, archive
 }
 
-// switchLog ends the present file of the log, and returns its name.
+// switchLog ends the present file of the log, and returns its name. A server that has just opened
+// may end that file first. The switch then does nothing, and returns the begin of the next one.
 func (n *node) switchLog() string {
 	n.t.Helper()
-	n.unconfirmed("SELECT pg_logical_emit_message(true, 'solevip', 'switch')")
-	return n.get("SELECT pg_walfile_name(pg_switch_wal())")
+	for {
+		n.unconfirmed("SELECT pg_logical_emit_message(true, 'solevip', 'switch')")
+		if name := n.get("SELECT CASE WHEN file_offset > 0 THEN file_name ELSE '' END FROM pg_walfile_name_offset(pg_switch_wal())"); name != "" {
+			return name
+		}
+	}
 }
 
 func (n *node) awaitFile(path string) {
