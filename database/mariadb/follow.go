@@ -18,13 +18,28 @@ var hopeless = map[string]string{
 	"1045": "the writer refuses the account for replication",
 }
 
-// Follow implements [database.Server].
+// errReplicaFiles is the answer of a server that can't read its relay log, or where it stood in it.
+const errReplicaFiles = 1201
+
+// Follow implements [database.Server]. A power cut may have torn the replica's files. None of its
+// threads starts then, so nothing is lost when it is set up from scratch.
 func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool) error {
 	c, err := s.session(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	if err := s.followAsIs(ctx, c, writer, partner); !mysqlbase.Is(err, errReplicaFiles) {
+		return err
+	}
+	if err := c.Exec(ctx, "RESET SLAVE ALL"); err != nil {
+		return err
+	}
+	return s.followAsIs(ctx, c, writer, partner)
+}
+
+// followAsIs keeps what is right about the replica.
+func (s *Server) followAsIs(ctx context.Context, c *session, writer database.Peer, partner bool) error {
 	if err := s.settle(ctx, c); err != nil {
 		return err
 	}

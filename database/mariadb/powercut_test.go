@@ -1,0 +1,61 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/unsynced"
+)
+
+const relayLogs = "*relay-bin.0*"
+
+// losePower restarts a partner that has orders in its relay log alone, and tears one of its files.
+func (n *node) losePower(orders *customers, fate unsynced.Fate, file string) {
+	n.t.Helper()
+	n.t.Logf("%s: %s", file, fate.Name)
+	life := n.look().Life
+	n.do("STOP SLAVE SQL_THREAD")
+	orders.more(10)
+	must(n.t, n.Kill(n.ctx()))
+	must(n.t, fate.Befall(n.dir+"/data/"+file))
+	must(n.t, n.Start(n.ctx(), database.Replica))
+	if n.look().Life == life {
+		n.t.Error("the life outlasts the relay log")
+	}
+}
+
+// A replica doesn't sync its files with each event. After a power cut it is not counted on, and
+// fetches what it lacks once more.
+func TestPartnerWithTornFilesFollows(t *testing.T) {
+	a, b := newPair(t)
+	orders := a.shop(2)
+	for _, file := range []string{relayLogs, "relay-log.info", "master.info"} {
+		for _, fate := range unsynced.Fates {
+			b.losePower(orders, fate, file)
+			must(t, b.Follow(b.ctx(), a.peer, true))
+			must(t, a.Pair(a.ctx(), b.peer))
+		}
+	}
+	orders.stop()
+	_, err := b.Complete(b.ctx())
+	must(t, err)
+	b.has(orders)
+}
+
+// The writer is gone for good as well, and a person accepts the loss.
+func TestPartnerWithTornFilesOpens(t *testing.T) {
+	t.Parallel()
+	for _, fate := range unsynced.Fates {
+		t.Run(fate.Name, func(t *testing.T) {
+			a, b := newPair(t)
+			b.losePower(a.shop(2), fate, relayLogs)
+			must(t, a.Kill(a.ctx()))
+			_, err := b.Complete(b.ctx())
+			must(t, err)
+			must(t, b.Open(b.ctx(), false))
+			b.shop(1).more(1)
+		})
+	}
+}
