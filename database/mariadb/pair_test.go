@@ -167,7 +167,7 @@ case $verb in
 start)
 	mkdir -p %[1]s/tmp # a server that starts deletes the temporary tables of others
 	setsid mariadbd --no-defaults --user=root --tmpdir=%[1]s/tmp --datadir=%[1]s/data --socket=%[1]s/sock --pid-file=%[1]s/pid --bind-address=127.0.0.1 --port=%[3]d --server-id=%[2]d \
-		--log-bin=binlog --log-slave-updates --gtid-strict-mode --sync-binlog=1 --sync-relay-log=1 --rpl-semi-sync-master-wait-point=AFTER_SYNC \
+		--log-bin=binlog --log-slave-updates --gtid-strict-mode --sync-binlog=1 --rpl-semi-sync-master-wait-point=AFTER_SYNC \
 		--skip-name-resolve --innodb-buffer-pool-size=24M --innodb-log-file-size=8M --max-connections=60 %[4]s "$@" >>%[1]s/log 2>&1 </dev/null &
 	;;
 stop)

@@ -15,8 +15,7 @@ import (
 type weight int
 
 const (
-	notes weight = iota
-	warns
+	warns weight = iota
 	breaks
 	breaksReplica // on the writer it warns
 )
@@ -38,7 +37,6 @@ var rules = []rule{
 	{name: "innodb_doublewrite", want: "ON", why: "a power cut can ruin the data", weight: warns, file: true},
 	{name: "slave_skip_errors", want: "OFF", why: "a replica leaves out what it can't apply", weight: breaksReplica, file: true},
 	{name: "slave_exec_mode", want: "STRICT", why: "a replica leaves out what it can't apply", weight: breaks, mends: true},
-	{name: "sync_relay_log", want: "1", why: "after a power cut of both machines the partner may lack what it acknowledged"},
 }
 
 // waiting are the rules for a server whose commits wait. To switch the wait on sets them.
@@ -65,7 +63,7 @@ func (r rule) problem(f facts) database.Problem {
 	}
 	p := database.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.mends}
 	p.Breaks = r.weight == breaks || r.weight == breaksReplica && f.replica != nil
-	p.Warns = r.weight != notes && !p.Breaks
+	p.Warns = !p.Breaks
 	return p
 }
 

@@ -26,7 +26,6 @@ func TestProblems(t *testing.T) {
 		{"SET GLOBAL sync_binlog = 0", "sync_binlog is 0", "SET GLOBAL sync_binlog = 1", true},
 		{"SET GLOBAL innodb_flush_log_at_trx_commit = 2", "innodb_flush_log_at_trx_commit is 2", "SET GLOBAL innodb_flush_log_at_trx_commit = 1", true},
 		{"SET GLOBAL slave_exec_mode = IDEMPOTENT", "slave_exec_mode is IDEMPOTENT", "SET GLOBAL slave_exec_mode = STRICT", true},
-		{"SET GLOBAL sync_relay_log = 10000", "sync_relay_log is 10000", "SET GLOBAL sync_relay_log = 1", false},
 		{"SET GLOBAL binlog_expire_logs_seconds = 3600", "deleted after 1h0m0s", "SET GLOBAL binlog_expire_logs_seconds = 0", false},
 		{"CREATE TABLE shop.old (id INT) ENGINE = MyISAM", "shop.old (MyISAM)", "ALTER TABLE shop.old ENGINE = InnoDB", false},
 		{"CREATE TABLE shop.aria (id INT) ENGINE = Aria", "shop.aria (Aria)", "ALTER TABLE shop.aria ENGINE = InnoDB", false},

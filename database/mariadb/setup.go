@@ -37,7 +37,6 @@ func settings(id uint32) []setting {
 		{name: "relay_log", value: "relay-bin", once: true}, // or the name changes with the host's, and the log is lost
 		{name: "gtid_strict_mode", value: "ON"},
 		{name: "sync_binlog", value: "1"},
-		{name: "sync_relay_log", value: "1"},
 		{name: "innodb_flush_log_at_trx_commit", value: "1"},
 		{name: "rpl_semi_sync_master_wait_point", value: "AFTER_SYNC"},
 		{name: "rpl_semi_sync_master_timeout", value: mysqlbase.WaitForever},

@@ -230,7 +230,6 @@ func TestProblems(t *testing.T) {
 		{a, "sync_binlog", "0", true},
 		{a, "innodb_flush_log_at_trx_commit", "2", true},
 		{a, "binlog_error_action", "IGNORE_ERROR", true},
-		{b, "sync_relay_log", "100", true},
 		{b, "super_read_only", "OFF", true},
 	} {
 		row.on.do("SET GLOBAL " + row.name + " = " + row.value)

@@ -54,7 +54,6 @@ var rules = []rule{
 	{"innodb_flush_log_at_trx_commit", "1", "a power cut loses acknowledged writes", warns, warns, false},
 	{"binlog_error_action", "ABORT_SERVER", "commits go on without replication when the log can't be written", warns, warns, false},
 	{"replica_exec_mode", "STRICT", "a replica leaves out what it can't apply", warns, gap, false},
-	{"sync_relay_log", "1", "after a power cut of both machines the partner may lack what it acknowledged", noted, noted, false},
 }
 
 var skipErrors = rule{"replica_skip_errors", "OFF", "a replica leaves out what it can't apply", warns, gap, true}
@@ -83,7 +82,7 @@ func (r rule) check(f facts) (database.Problem, bool) {
 		return h.problem(problem.UnsafeSetting, r.text(f), removeOption(r.name)), !r.holds(f)
 	}
 	p := h.problem(problem.UnsafeSetting, r.text(f), r.statement())
-	p.Mendable = h > noted
+	p.Mendable = true
 	return p, !r.holds(f)
 }
 

@@ -95,7 +95,6 @@ func (m mariaDB) furnish(dir string, n lab.Node) error {
 func (mariaDB) promise() string {
 	return `relay_log = relay-bin
 sync_binlog = 1
-sync_relay_log = 1
 innodb_flush_log_at_trx_commit = 1
 rpl_semi_sync_master_wait_point = AFTER_SYNC
 rpl_semi_sync_master_timeout = 31536000000

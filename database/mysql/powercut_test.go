@@ -1,0 +1,56 @@
+//go:build linux
+
+package mysql
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/test/unsynced"
+)
+
+// losePower restarts a partner that has an order in its relay log alone, and tears that.
+func (n *node) losePower(writer *node, order int, fate unsynced.Fate) {
+	n.t.Helper()
+	n.t.Log(fate.Name)
+	life, log := n.look().Life, n.get("SELECT @@relay_log_basename")
+	n.do("STOP REPLICA SQL_THREAD")
+	must(n.t, <-writer.order(order))
+	must(n.t, n.Kill(n.ctx))
+	must(n.t, fate.Befall(log+".0*"))
+	n.start()
+	if n.look().Life == life {
+		n.t.Error("the life outlasts the relay log")
+	}
+}
+
+// A replica doesn't sync its relay log with each event. After a power cut it is not counted on, and
+// fetches what it lacks once more.
+func TestPartnerWithTornRelayLogFollows(t *testing.T) {
+	a, b, _ := newPair(t, "")
+	if b.get("SELECT @@sync_relay_log") == "1" {
+		t.Error("the partner syncs each event that it receives")
+	}
+	var orders []string
+	for id, fate := range unsynced.Fates {
+		b.losePower(a, id, fate)
+		orders = append(orders, strconv.Itoa(id))
+		a.pairWith(b)
+		b.await("it has all orders", func() bool { return b.orders() == strings.Join(orders, ",") })
+	}
+}
+
+// The writer is gone for good as well, and a person accepts the loss.
+func TestPartnerWithTornRelayLogOpens(t *testing.T) {
+	t.Parallel()
+	for _, fate := range unsynced.Fates {
+		t.Run(fate.Name, func(t *testing.T) {
+			a, b, _ := newPair(t, "")
+			b.losePower(a, 1, fate)
+			must(t, a.Kill(a.ctx))
+			b.takeOver()
+			must(t, <-b.order(2))
+		})
+	}
+}
