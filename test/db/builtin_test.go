@@ -84,11 +84,30 @@ func (b *bed) gathered(node string) error {
 	})
 }
 
-// paired waits until the partner may take over, as the status of a member has it.
+// paired waits until the partner may take over. How long a backlog takes is the disk's matter, so
+// the wait is repeated for a member that is still behind, and gets on.
 func (builtIn) paired(b *bed) error {
 	defer b.easeOff(patience / 6)()
-	var last *api.Database
-	err := b.awaited("the partner may take over", func() bool {
+	const rounds, behind = 4, 5
+	var had uint64
+	for round := 1; ; round++ {
+		last, err := b.partnerMayTakeOver()
+		if err == nil || last == nil || len(last.Nodes) == 0 || round == rounds {
+			return err
+		}
+		byApplied := func(a, b api.DatabaseNode) int { return cmp.Compare(a.Applied, b.Applied) }
+		has, newest := slices.MinFunc(last.Nodes, byApplied).Applied, slices.MaxFunc(last.Nodes, byApplied).Applied
+		if has <= had || has+behind > newest {
+			return err
+		}
+		b.t.Logf("a member is at heartbeat %d of %d, and gets more time", has, newest)
+		had = has
+	}
+}
+
+// partnerMayTakeOver waits until the status of each member says so, and returns the last one.
+func (b *bed) partnerMayTakeOver() (last *api.Database, err error) {
+	err = b.awaited("the partner may take over", func() bool {
 		for _, node := range b.servers {
 			s, err := b.Status(b.t.Context(), node)
 			if err != nil {
@@ -109,5 +128,5 @@ func (builtIn) paired(b *bed) error {
 	if err != nil {
 		err = fmt.Errorf("%w; last: %v", err, (*standing)(last))
 	}
-	return err
+	return last, err
 }

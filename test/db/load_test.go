@@ -27,6 +27,8 @@ const (
 	strays = 2
 	// pause is a client's, between two writes.
 	pause = 25 * time.Millisecond
+	// easedPause lets one applier keep up on a disk that takes 8 ms for a sync.
+	easedPause = 25 * pause
 	// crowdedPause is between two connections of a visitor who eases off, or in production. Each
 	// takes it several logins there, and PostgreSQL starts a process for every one.
 	crowdedPause = 500 * time.Millisecond
@@ -37,7 +39,7 @@ type load struct {
 	stop    context.CancelFunc
 	done    sync.WaitGroup
 	last    atomic.Int64 // numbers clients
-	eased   atomic.Bool  // clients write a tenth as often
+	eased   atomic.Bool  // clients rest for easedPause
 	pooled  atomic.Int64 // counts the writes that were acknowledged through PgBouncer
 	mu      sync.Mutex
 	acks    []ack
@@ -70,7 +72,7 @@ type client struct {
 func now() time.Time { return time.Now().Round(0) }
 
 // easeOff has the clients write less from some time on, until its result is called. On a slow
-// machine they outrun MySQL's applier, and solevip rightly accepts no partner that falls behind.
+// machine they outrun an applier, and solevip rightly accepts no partner that falls behind.
 func (b *bed) easeOff(after time.Duration) (resume func()) {
 	l := b.load
 	if l == nil {
@@ -163,7 +165,7 @@ func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 		}
 		switch {
 		case l.eased.Load():
-			time.Sleep(10 * pause)
+			time.Sleep(easedPause)
 		case b.production != nil: // two cores must also feed a further replica and backups
 			time.Sleep(3 * pause)
 		default:

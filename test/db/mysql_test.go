@@ -89,8 +89,7 @@ func (m mySQL) install(dir string) error {
 	return mysqld.Initialize(dir)
 }
 
-// mySQLSettings leave all that the promise rests on to db init. One applier is enough: several
-// only wait for each other where all machines share a few cores.
+// mySQLSettings leave all that the promise rests on to db init.
 const mySQLSettings = `[mysqld]
 datadir = /srv/data
 tmpdir = /srv
@@ -99,7 +98,6 @@ pid_file = /srv/mysqld.pid
 port = %s
 skip_name_resolve
 read_only = ON
-replica_parallel_workers = 1
 general_log_file = %s
 server_id = %d
 %s`
