@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -102,5 +103,33 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	defer cancel()
 	if err := b.Follow(brief, a.peer, true); err == nil || b.change().Writable {
 		t.Errorf("ending the pause would open it without its last writes; it follows with %v", err)
+	}
+}
+
+// TestTheFirstLookAfterItsDeath finds the server gone, also while a child has no title yet.
+func TestTheFirstLookAfterItsDeath(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	a.tending.Wait()
+	silent, err := dialAs(a.ctx(), 0, a.socket())
+	must(t, err)
+	defer silent.Close()
+	_, err = silent.Write([]byte{0, 0, 0, 8, 4, 210, 22, 47}) // SSLRequest, which its own process answers
+	must(t, err)
+	_, err = silent.Read(make([]byte, 1))
+	must(t, err)
+	first := a.postmaster()
+	if a.PID() == 0 || a.PID() != first.ID {
+		t.Fatalf("PID is %d, and the postmaster %d", a.PID(), first.ID)
+	}
+	for _, p := range a.processes() {
+		if p != first {
+			must(t, p.Signal(syscall.SIGSTOP))
+		}
+	}
+	must(t, first.Kill(a.ctx()))
+	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone || a.PID() != 0 {
+		t.Errorf("PID is %d: %+v", a.PID(), s)
 	}
 }

@@ -100,6 +100,7 @@ type Server struct {
 
 	commits     commits.Watch
 	beating     atomic.Uint32                   // the process that commits a heartbeat now, or 0
+	ran         atomic.Bool                     // the last look found a postmaster
 	endsAtCrash atomic.Pointer[postmaster.Life] // as last seen; nil without restart_after_crash off
 
 	programDirs sync.Map // by major version: see [Server.programs]

@@ -21,6 +21,24 @@ func (s *Server) kernel() postmaster.Of      { return postmaster.Of(s.o.Data) }
 func (s *Server) postmaster() local.Process  { return s.kernel().First() }
 func (s *Server) processes() []local.Process { return s.kernel().All() }
 
+// PID is the number of the postmaster's process, or 0 if none runs. It needs no connection.
+func (s *Server) PID() int { return s.postmaster().ID }
+
+// orphanTime is how long a look waits for the newest children of a dead postmaster.
+const orphanTime = 200 * time.Millisecond
+
+// ended reports whether no postmaster runs or listens. A child that was forked a moment before its
+// death still has its socket, so the first look afterwards lets that child close it.
+func (s *Server) ended(ctx context.Context) bool {
+	runs := s.postmaster().Runs()
+	if ran := s.ran.Swap(runs); ran && !runs {
+		ctx, cancel := context.WithTimeout(ctx, orphanTime)
+		defer cancel()
+		_ = until(ctx, func() (bool, error) { return !listens(s.socket()) || s.postmaster().Runs(), nil })
+	}
+	return !runs && !listens(s.socket())
+}
+
 // process says whether a server that doesn't answer still runs.
 func (s *Server) process() database.Process {
 	switch p := s.kernel().Process(); {

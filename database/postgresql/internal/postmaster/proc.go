@@ -27,7 +27,11 @@ func uptime() ticks {
 type stat struct {
 	state      string
 	used, born ticks
+	forked     bool // and has started no program since
 }
+
+// forkNoExec is PF_FORKNOEXEC among the flags of a process: see PROCESS FLAGS in ps(1).
+const forkNoExec = 0x40
 
 func read(p local.Process) stat {
 	text := file(p, "stat")
@@ -39,7 +43,7 @@ func read(p local.Process) stat {
 		n, _ := strconv.ParseInt(fields[field-3], 10, 64)
 		return ticks(n)
 	}
-	return stat{fields[0], number(14) + number(15), number(22)}
+	return stat{fields[0], number(14) + number(15), number(22), number(9)&forkNoExec != 0}
 }
 
 func file(p local.Process, name string) string {
@@ -47,8 +51,12 @@ func file(p local.Process, name string) string {
 	return string(text)
 }
 
-// untitled is false of a child, which names its job, and of a process that is ending.
+// untitled is false of a child, and of a process that is ending. A child names its job only when
+// its client has spoken.
 func untitled(p local.Process) bool {
+	if read(p).forked {
+		return false
+	}
 	title := file(p, "cmdline")
 	return title != "" && !strings.HasPrefix(title, "postgres: ")
 }
