@@ -33,11 +33,12 @@ var members = []string{"db1", "db2"}
 
 // bed is a cluster with a database server on each member, its clients, and its judges.
 type bed struct {
-	t      *testing.T
-	engine engine
-	by     manager
-	answer time.Duration // how long clients wait for an answer
-	never  bool          // commits wait for a partner as long as it takes
+	t        testing.TB
+	engine   engine
+	by       manager
+	answer   time.Duration // how long clients wait for an answer
+	never    bool          // commits wait for a partner as long as it takes
+	measured bool          // see options
 	*lab.Lab
 	// servers are the members of this bed.
 	servers []string
@@ -49,6 +50,7 @@ type bed struct {
 	size       int64     // bytes of data beside the clients' rows
 	from       time.Time // of the fault that is judged
 	note       string    // what the table says beside the figures
+	checked    verdict   // the last one of a benchmark
 }
 
 // manager is who decides which server takes writes.
@@ -78,6 +80,7 @@ type options struct {
 	archive           bool  // PostgreSQL archives its log, and restores from the archive
 	production        bool  // backups, an archive, a pool at its limit and a further replica run beside the pair
 	size              int64 // bytes of data that the first server has before db init; they lie on a real disk
+	measured          bool  // the clients are those of the benchmark, and data and ledger lie on a real disk
 }
 
 // kind is the name of the kind of server, as in solevip's file.
@@ -117,7 +120,7 @@ var seeds = map[string]*seed{mariaDB{}.port(): {}, mySQL{}.port(): {}, postgreSQ
 // room is a directory in memory, if there is one: what a disk does is not judged, and many servers
 // share it here.
 func room(o options) (string, error) {
-	if o.size > 0 {
+	if o.size > 0 || o.measured && !*inMemory {
 		return roomOnDisk(o.size)
 	}
 	for _, dir := range []string{"/dev/shm", "/tmp"} {
@@ -129,7 +132,17 @@ func room(o options) (string, error) {
 	return os.MkdirTemp("/var/tmp", "sdb")
 }
 
-func newBed(t *testing.T, by manager, o options) *bed {
+// roomInMemory is removed when the test ends.
+func roomInMemory(t testing.TB) string {
+	dir, err := room(options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
+}
+
+func newBed(t testing.TB, by manager, o options) *bed {
 	t.Helper()
 	skipUnlessChosen(t, o)
 	o.production = o.production || *inProduction
@@ -150,6 +163,9 @@ func newBed(t *testing.T, by manager, o options) *bed {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
+	if o.measured {
+		lo.RunRoot = roomInMemory(t)
+	}
 	seed := seeds[e.port()]
 	seed.Do(func() {
 		seed.dir = filepath.Join(workshop, "seed"+e.port())
@@ -159,7 +175,7 @@ func newBed(t *testing.T, by manager, o options) *bed {
 		t.Fatal(seed.err)
 	}
 	lo.Name, lo.Dir, lo.Switch = "d"+unique(), dir+"/lab", []string{solevipLab}
-	b := &bed{t: t, engine: e, by: by, size: o.size, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
+	b := &bed{t: t, engine: e, by: by, size: o.size, measured: o.measured, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
 	if b.Lab, err = lab.Create(t.Context(), lo); err != nil {
 		t.Fatal(err)
 	}
@@ -422,8 +438,8 @@ func (b *bed) steps(o lab.Outage, node string, sights []sight) []stage {
 	return out
 }
 
-// story shows what happened, for whoever has to find out why.
-func (b *bed) story() {
+// timeline shows what happened since the fault.
+func (b *bed) timeline() {
 	r := b.judge.Report(b.from, now())
 	events, err := b.Timeline(r)
 	if err != nil {
@@ -434,6 +450,11 @@ func (b *bed) story() {
 		fmt.Fprintf(&s, "%+9.3f %-6s %s\n", e.At.Sub(r.From).Seconds(), e.Who, e.Text)
 	}
 	b.t.Logf("what happened:\n%s", s.String())
+}
+
+// story shows what happened, for whoever has to find out why.
+func (b *bed) story() {
+	b.timeline()
 	if b.load != nil {
 		b.t.Logf("errors that clients got:\n%v", b.load.errors())
 	}

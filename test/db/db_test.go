@@ -22,7 +22,7 @@ var (
 // chosen says that the flags have let a scenario through.
 var chosen atomic.Bool
 
-func skipUnlessChosen(t *testing.T, o options) {
+func skipUnlessChosen(t testing.TB, o options) {
 	t.Helper()
 	if *onlyKind != "" && *onlyKind != o.kind() || !strings.Contains(t.Name(), strings.ReplaceAll(*onlyName, " ", "_")) {
 		t.Skip("-db.kind or -db.scenario names others")

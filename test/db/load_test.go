@@ -3,6 +3,7 @@
 package db_test
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -66,6 +67,8 @@ type client struct {
 	server string
 	dial   time.Duration
 	answer time.Duration
+	login  time.Duration // for a connection with its login; 0 is no limit
+	pause  time.Duration // after a write or an error; the usual one unless given
 }
 
 // now is the time without Go's monotonic reading, as the lab's judge has it.
@@ -92,6 +95,12 @@ func (b *bed) shop() {
 	ctx, stop := context.WithCancel(context.Background())
 	l := &load{stop: stop, read: map[int64]time.Time{}, refused: map[string]int{}}
 	b.load = l
+	if b.measured {
+		for _, c := range measuringClients {
+			l.start(ctx, b, c, lab.VIP.String())
+		}
+		return
+	}
 	if b.hasPgBouncer() {
 		b.startPgBouncer()
 	}
@@ -128,7 +137,7 @@ func (l *load) start(ctx context.Context, b *bed, c client, host string) {
 			err := l.session(ctx, b, c, &id)
 			if err != nil && ctx.Err() == nil {
 				l.note(err)
-				time.Sleep(pause)
+				time.Sleep(cmp.Or(c.pause, pause))
 			}
 			if c.each && (b.production != nil || l.eased.Load()) {
 				time.Sleep(crowdedPause)
@@ -144,10 +153,20 @@ func (l *load) note(err error) {
 	l.refused[err.Error()]++
 }
 
+// connect dials and logs in.
+func (c client) connect(ctx context.Context) (*sql.Conn, error) {
+	if c.login == 0 {
+		return c.db.Conn(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.login)
+	defer cancel()
+	return c.db.Conn(ctx)
+}
+
 // session is one connection, which is given up at the first error. A stray on a full server keeps
 // it through refusals, or it would seldom get to try.
 func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
-	conn, err := c.db.Conn(ctx)
+	conn, err := c.connect(ctx)
 	if err != nil {
 		if c.past && b.engine.refuses(err) {
 			l.see(sight{server: c.server, source: byWrites, from: now(), to: now()})
@@ -169,7 +188,7 @@ func (l *load) session(ctx context.Context, b *bed, c client, id *int64) error {
 		case b.production != nil: // two cores must also feed a further replica and backups
 			time.Sleep(3 * pause)
 		default:
-			time.Sleep(pause)
+			time.Sleep(cmp.Or(c.pause, pause))
 		}
 	}
 	return nil
@@ -282,6 +301,17 @@ func (l *load) acked() []ack {
 	return slices.Clone(l.acks)
 }
 
+// ackedSince are those from a moment on.
+func (l *load) ackedSince(from time.Time) []ack {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first := len(l.acks)
+	for first > 0 && !l.acks[first-1].got.Before(from) { // they are nearly in order
+		first--
+	}
+	return slices.Clone(l.acks[first:])
+}
+
 // unanswered are the rows whose clients never learnt whether they were committed.
 func (l *load) unanswered() []int64 {
 	l.mu.Lock()
@@ -292,10 +322,7 @@ func (l *load) unanswered() []int64 {
 // since counts acknowledged writes through the virtual address that were begun after a moment.
 func (l *load) since(from time.Time) int {
 	n := 0
-	for _, a := range slices.Backward(l.acked()) {
-		if a.got.Before(from) {
-			break // they are nearly in order
-		}
+	for _, a := range l.ackedSince(from) {
 		if !a.past && a.sent.After(from) {
 			n++
 		}

@@ -11,14 +11,13 @@ package db_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
 )
@@ -68,11 +67,9 @@ func runAll(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	defer postgres.Remove()
-	workshop, solevip, solevipLab = dir, filepath.Join(dir, "solevip"), filepath.Join(dir, "solevip-lab")
-	build := exec.Command("go", "build", "-o", dir+"/", "../../cmd/solevip", "../../cmd/solevip-lab")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Printf("build: %v\n%s", err, out)
+	workshop = dir
+	if solevip, solevipLab, err = lab.Programs(dir); err != nil {
+		fmt.Println(err)
 		return 1
 	}
 	code := m.Run()
@@ -99,16 +96,5 @@ func tell() error {
 		text += tableHead + "\n" + strings.Join(table.lines, "\n") + "\n\n"
 	}
 	text += strings.Join(table.below, "\n") + "\n"
-	fmt.Print(text)
-	path := os.Getenv("SOLEVIP_FIGURES")
-	if path == "" {
-		return nil
-	}
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = f.WriteString(text)
-	return err
+	return figures.Print(text, os.Getenv("SOLEVIP_FIGURES"))
 }

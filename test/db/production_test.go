@@ -114,7 +114,7 @@ func (p *production) repeat(name string, pause time.Duration, run func(context.C
 }
 
 // end stops the companions and waits for them.
-func (p *production) end(t *testing.T) {
+func (p *production) end(t testing.TB) {
 	p.stop()
 	p.done.Wait()
 	if t.Failed() || *stories {

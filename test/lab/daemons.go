@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -144,7 +145,7 @@ func (l *Lab) tls(dir string) string {
 func (l *Lab) ConfigFile() string { return l.path("solevip.yaml") }
 
 // RunDir is a machine's /run: its daemon's control socket and pid files. It goes with the power.
-func (l *Lab) RunDir(node string) string { return l.path(node, "run") }
+func (l *Lab) RunDir(node string) string { return filepath.Join(cmp.Or(l.RunRoot, l.Dir), node, "run") }
 
 func (solevip) command(l *Lab, n Node) (argv, env []string) {
 	boot, _ := os.ReadFile(l.path(n.Name, "boot"))

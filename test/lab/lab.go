@@ -60,6 +60,9 @@ type Options struct {
 	OwnDirs    []string      `json:"own_dirs"`   // directories that each machine has for itself ([Lab.Own]); none unless given
 	Init       []string      `json:"init"`       // a program that a member's boot runs before the daemon, with its arguments; none unless given
 
+	// RunRoot has the run directories, for a lab whose other files are on a disk; Dir unless given.
+	RunRoot string `json:"run_root"`
+
 	Kernel      guest.Kernel `json:"kernel"`       // the machines are guests that boot it; namespaces unless given
 	Image       guest.Image  `json:"image"`        // what guests boot from; Create fills it in
 	Watchdog    bool         `json:"watchdog"`     // the members, which must be guests, use their hardware watchdog

@@ -299,8 +299,9 @@ func (l *Lab) startDaemon(n Node) error {
 func startFirst(cmd *exec.Cmd) error {
 	const first = -15
 	thread := syscall.Gettid()
-	if err := syscall.Setpriority(syscall.PRIO_PROCESS, thread, first); err == nil {
-		defer syscall.Setpriority(syscall.PRIO_PROCESS, thread, 0)
+	before, err := syscall.Getpriority(syscall.PRIO_PROCESS, thread) // the system call returns 20 - niceness
+	if err == nil && syscall.Setpriority(syscall.PRIO_PROCESS, thread, first) == nil {
+		defer syscall.Setpriority(syscall.PRIO_PROCESS, thread, 20-before)
 	}
 	return cmd.Start()
 }
