@@ -133,7 +133,7 @@ func (c *session) variables(ctx context.Context) (f facts, err error) {
 	f.process = c.s.host.Find()
 	if f.set, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables WHERE variable_name IN
 		('read_only', 'version', 'server_id', 'port', 'datadir', 'gtid_binlog_pos', 'gtid_binlog_state', 'gtid_slave_pos', 'gtid_strict_mode', 'log_bin',
-		'log_slave_updates', 'sync_binlog', 'innodb_flush_log_at_trx_commit', 'expire_logs_days', 'binlog_expire_logs_seconds',
+		'log_slave_updates', 'sync_binlog', 'sync_relay_log', 'innodb_flush_log_at_trx_commit', 'expire_logs_days', 'binlog_expire_logs_seconds',
 		'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
 		'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
 		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id',

@@ -23,6 +23,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/relaysync"
 )
 
 // Options say where the server is. What is empty is found; the unit is mariadb.service.
@@ -33,6 +34,8 @@ type Server struct {
 	o      *Options
 	host   *mysqlbase.Host
 	tables mysqlbase.Survey
+
+	relaySync relaysync.Leftover
 
 	trimmed atomic.Bool // Trim has seen the log since the last start
 

@@ -3,6 +3,8 @@ package mariadb
 import (
 	"context"
 	"errors"
+
+	"github.com/solevip/solevip/database/internal/relaysync"
 )
 
 // Mend implements [database.Prover]. It stops both threads of a replica only for a new login.
@@ -24,7 +26,8 @@ func (s *Server) Mend(ctx context.Context) error {
 	if f.waitsAsReplica() {
 		err = errors.Join(err, s.wait(ctx, false))
 	}
-	return errors.Join(err, c.mendApplier(ctx, f), s.mendAccount(ctx, c, f))
+	return errors.Join(err, c.mendApplier(ctx, f), s.mendAccount(ctx, c, f),
+		s.relaySync.Mend(ctx, func() error { return s.mendRelaySync(ctx, c, f) }))
 }
 
 func (c *session) mendApplier(ctx context.Context, f facts) error {
@@ -39,4 +42,16 @@ func (c *session) mendApplier(ctx context.Context, f facts) error {
 		return c.Do(ctx, "STOP SLAVE SQL_THREAD", "START SLAVE SQL_THREAD")
 	}
 	return nil
+}
+
+// mendRelaySync gives the running server the value of its next start, unless somebody has set another.
+func (s *Server) mendRelaySync(ctx context.Context, c *session, f facts) error {
+	if err := s.removeRelaySync(); err != nil || f.set[relaysync.Variable] != "1" {
+		return err
+	}
+	value, err := relaysync.Configured(ctx, f.process.ID, "--mysqld")
+	if err != nil {
+		return err
+	}
+	return c.Exec(ctx, "SET GLOBAL "+relaysync.Variable+" = "+value)
 }

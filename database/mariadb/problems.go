@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -105,6 +106,7 @@ func (s *Server) problems(f facts) []database.Problem {
 	out = append(out, s.host.Storage(f.set)...)
 	out = append(out, s.installationProblems(f)...)
 	out = append(out, s.replicaProblems(f)...)
+	out = append(out, s.relaySync.Problems(f.set[relaysync.Variable], s.storesRelaySync)...)
 	return append(out, s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.surveyNow)...)
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/relaysync"
 )
 
 func TestAdoptedSettingsOutlastARestart(t *testing.T) {
@@ -62,6 +63,47 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	for name, want := range map[string]string{"the list of missing authentication plugins": "ed25519", "the check of clients' certificates": "OFF"} {
 		if !slices.ContainsFunc(all, func(s database.Setting) bool { return s.Name == name && s.Value == want }) {
 			t.Errorf("%s isn't %s: %+v", name, want, all)
+		}
+	}
+}
+
+func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
+	t.Parallel()
+	const (
+		line  = "sync_relay_log = 1\n"
+		above = settingsHead + "gtid_strict_mode = ON\nsync_binlog = 1\n"
+		below = "innodb_flush_log_at_trx_commit = 1\n# the operator's\nwait_timeout = 600\n"
+		old   = above + line + below
+		clean = above + below
+	)
+	n := newPlain(t, "a", "log_bin = binlog")
+	must(t, n.Start(n.ctx(), database.Replica))
+	life := n.look().Life
+	for _, row := range []struct{ name, file, other, running, wantFile, want string }{
+		{"db init's", old, "", "1", clean, "10000"},
+		{"the operator's file has it too", old, line, "1", clean, "1"},
+		{"the operator's file has another", old, "sync-relay-log = 50\n", "1", clean, "50"},
+		{"the operator set another", old, "", "7", clean, "7"},
+		{"the operator set it", clean, "", "1", clean, "1"},
+		{"the operator added it", clean + line, "", "1", clean + line, "1"},
+	} {
+		must(t, os.WriteFile(n.o.Settings, []byte(row.file), 0o600))
+		must(t, os.WriteFile(n.dir+"/conf.d/50-server.cnf", []byte("[mysqld]\n"+row.other), 0o600))
+		n.do("SET GLOBAL sync_relay_log = " + row.running)
+		was := n.readSettings()
+		if again := was.with(wanted(Plan{}, facts{}, was)); strings.Contains(again, withRelaySync) != (row.file == old) {
+			t.Errorf("%s: another db init writes\n%s", row.name, again)
+		}
+		n.relaySync = relaysync.Leftover{} // a new daemon
+		n.look()
+		must(t, n.Mend(n.ctx()))
+		file, err := os.ReadFile(n.o.Settings)
+		must(t, err)
+		if got := n.get("SELECT @@sync_relay_log"); got != row.want || string(file) != row.wantFile {
+			t.Errorf("%s: the value is %s, and the file\n%s", row.name, got, file)
+		}
+		if s := n.look(); s.Life != life || strings.Contains(text(s), "sync_relay_log") != (row.want == "1") {
+			t.Errorf("%s: %+v", row.name, s)
 		}
 	}
 }

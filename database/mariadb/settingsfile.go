@@ -1,6 +1,7 @@
 package mariadb
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
+	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/durable"
 )
 
 // The server reads a directory's files in the order of their names, and the last value counts.
@@ -113,4 +116,30 @@ func (t settingsText) close(want []setting) []database.Step {
 	}
 	text := "add read_only = ON to " + t.path + ": from its next start on, the server waits for solevip to open it"
 	return []database.Step{setup.Change(text, func() error { return setup.Put(t.path, t.with(want)) }, t.path)}
+}
+
+// An earlier release wrote sync_relay_log between these two lines. In any other place it is the
+// operator's.
+const (
+	withRelaySync    = "\nsync_binlog = 1\nsync_relay_log = 1\ninnodb_flush_log_at_trx_commit = 1\n"
+	withoutRelaySync = "\nsync_binlog = 1\ninnodb_flush_log_at_trx_commit = 1\n"
+)
+
+func (t settingsText) hasRelaySync() bool {
+	return strings.Contains(strings.Join(t.lines, "\n")+"\n", withRelaySync)
+}
+
+func (s *Server) storesRelaySync() bool { return s.readSettings().hasRelaySync() }
+
+// removeRelaySync changes nothing else. The file keeps its name, and so its rank among the others.
+func (s *Server) removeRelaySync() error {
+	path := s.settingsFile()
+	text, err1 := os.ReadFile(path)
+	info, err2 := os.Stat(path)
+	user, group, err3 := local.Owner(path)
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return err
+	}
+	text = []byte(strings.Replace(string(text), withRelaySync, withoutRelaySync, 1))
+	return durable.WriteFileWith(path, text, func(f *os.File) error { return errors.Join(f.Chown(user, group), f.Chmod(info.Mode())) })
 }

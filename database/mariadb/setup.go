@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/internal/setup"
 )
 
@@ -122,6 +123,10 @@ func wanted(p Plan, f facts, file settingsText) []setting {
 	out := settings(mysqlbase.ServerID(p, f.set["server_id"]))
 	relay := slices.IndexFunc(out, func(set setting) bool { return set.name == "relay_log" })
 	out[relay].value = cmp.Or(f.set["relay_log"], out[relay].value)
+	if file.hasRelaySync() { // it stays in the place by which Mend knows it
+		above := slices.IndexFunc(out, func(set setting) bool { return set.name == "sync_binlog" })
+		out = slices.Insert(out, above+1, setting{name: relaysync.Variable, value: "1", once: true})
+	}
 	if name := file.values["log_bin"]; f.set["log_bin"] != "ON" || name != "" { // else it keeps its name
 		if now := f.set["log_bin_basename"]; now != "" && filepath.Base(now) != filepath.Base(name) {
 			name = now

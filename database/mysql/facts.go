@@ -44,7 +44,7 @@ const errNoVariable = 1193
 // The variables that are read: the server's own, and those of each plugin.
 var (
 	serverVariables = selectVariables(`version read_only super_read_only server_id server_uuid gtid_executed gtid_purged gtid_mode enforce_gtid_consistency
-		log_bin log_bin_index log_replica_updates sync_binlog innodb_flush_log_at_trx_commit innodb_doublewrite
+		log_bin log_bin_index log_replica_updates sync_binlog sync_relay_log innodb_flush_log_at_trx_commit innodb_doublewrite
 		replica_skip_errors replica_exec_mode replica_net_timeout binlog_expire_logs_seconds binlog_error_action event_scheduler offline_mode
 		log_bin_basename relay_log_basename innodb_log_group_home_dir max_connections`)
 	pluginVariables = selectVariables(pluginNames)

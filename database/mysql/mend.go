@@ -3,7 +3,11 @@ package mysql
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"strings"
+
+	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/database/local"
 )
 
 // Mend implements [database.Prover]. Strangers come first: they may acknowledge commits meanwhile.
@@ -22,7 +26,7 @@ func (s *Server) Mend(ctx context.Context) error {
 		if f.isReplica() {
 			err = errors.Join(err, s.mendReplica(ctx, c, f, outdated))
 		}
-		return errors.Join(err, unmended)
+		return errors.Join(err, unmended, s.relaySync.Mend(ctx, func() error { return s.mendRelaySync(ctx, c, f) }))
 	})
 }
 
@@ -57,4 +61,23 @@ func (f facts) displaced() bool {
 func (f facts) applierPauses() bool {
 	r := f.replica
 	return r["replica_io_running"] != "No" && r["last_sql_error"] == "" && (r["replica_sql_running"] == "No" || r["until_condition"] != "None")
+}
+
+func (s *Server) storesRelaySync() bool {
+	file, _ := local.OwnerOf(s.o.Data).ReadFile(filepath.Join(s.o.Data, "mysqld-auto.cnf"))
+	return relaysync.PersistedByInit(file, startClosed)
+}
+
+// mendRelaySync persists the value that the server would have without db init's. RESET PERSIST would
+// end the partnership: the server counts it with RESET REPLICA, so it changes [facts.life].
+func (s *Server) mendRelaySync(ctx context.Context, c session, f facts) error {
+	value, err := relaysync.Configured(ctx, f.process.ID, "server", "mysqld")
+	if err != nil || !s.storesRelaySync() { // the operator may have persisted a value since the look
+		return err
+	}
+	scope := "PERSIST"
+	if f.set[relaysync.Variable] != "1" { // the operator has set the running value
+		scope = "PERSIST_ONLY"
+	}
+	return c.Exec(ctx, "SET "+scope+" "+relaysync.Variable+" = "+value)
 }

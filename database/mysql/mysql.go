@@ -26,6 +26,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -50,6 +51,8 @@ type Server struct {
 	doubt   doubt
 	gaps    gaps
 	metered metered
+
+	relaySync relaysync.Leftover
 
 	mu          sync.Mutex
 	closed      local.Process // that Close found open, for Reopen

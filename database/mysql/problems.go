@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/database/internal/relaysync"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -105,7 +106,7 @@ func (f facts) takesEverything() error {
 
 func (s *Server) problems(f facts) []database.Problem {
 	out := slices.Concat(f.logProblems(), f.problems(), s.replicaProblems(f), s.host.Storage(f.set),
-		s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.survey), missingPrograms())
+		s.tables.Found(s.o.Log, mysqlbase.SurveyEvery, s.survey), missingPrograms(), s.relaySync.Problems(f.set[relaysync.Variable], s.storesRelaySync))
 	if s.o.Control == "" {
 		for _, p := range unitProblems(s.o.Unit, s.host.DropInFile()) { // only the writer's stop acknowledges
 			p.Warns, p.Breaks = f.on("read_only"), !f.on("read_only")

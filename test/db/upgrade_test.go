@@ -61,9 +61,26 @@ func (b *bed) upgrade(writer, partner string, order ...string) {
 		}
 	}
 	b.await("the partner has a heartbeat", func() bool { return b.lastHeartbeat(partner) > 0 })
+	b.relaySyncIsSettled(writer)
+	b.relaySyncIsSettled(partner)
 	b.keepsPairing(writer)
 	b.sameEpoch(writer, epoch)
 	b.isComplete(writer)
+}
+
+// relaySyncIsSettled checks what became of the released program's sync_relay_log = 1. A MariaDB that
+// a control program starts has no file of solevip's, so its value counts as the operator's.
+func (b *bed) relaySyncIsSettled(node string) {
+	b.t.Helper()
+	switch b.engine.(type) {
+	case mySQL:
+		b.answers(node, "SELECT @@sync_relay_log", "10000")
+		b.answers(node, "SELECT variable_value FROM performance_schema.persisted_variables WHERE variable_name = 'sync_relay_log'", "10000")
+	case mariaDB:
+		if b.mustDo(node, "SELECT @@sync_relay_log") == "1" {
+			b.tells(node, "sync_relay_log is 1")
+		}
+	}
 }
 
 // TestUpgrade begins with a pair that the released program set up, and never runs db init again.

@@ -57,7 +57,7 @@ func Install(bin string) error {
 		server = fmt.Sprintf(`%s/loader/mysqld %s/sbin/mysqld "$@" --basedir=%s/usr`, bin, with, root)
 		clients = fmt.Sprintf("%s %s/bin/", loader, with)
 	}
-	for _, name := range []string{"mysql", "mysqlbinlog", "mysqldump"} {
+	for _, name := range []string{"mysql", "mysqlbinlog", "mysqldump", "my_print_defaults"} {
 		err = errors.Join(err, os.WriteFile(bin+"/"+name, []byte("#!/bin/sh\nexec "+clients+name+" \"$@\"\n"), 0o755))
 	}
 	return errors.Join(err,
