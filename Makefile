@@ -21,7 +21,7 @@ SETUPS := $(addprefix setup-,systemd mysql root postgresql machines clouds)
 # Where test/setup-postgresql.sh puts the newest PostgreSQL.
 NEWEST := /var/cache/solevip/postgresql
 
-.PHONY: $(SETUPS) help build setup demo test test-db test-machines race sim fuzz bench lint install packages pictures clean
+.PHONY: $(SETUPS) setup-patroni help build setup demo test test-db test-machines race sim fuzz bench lint install packages pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
@@ -33,7 +33,7 @@ build: ## build bin/solevip and bin/solevip-lab
 setup: ## install what the demo and the tests need, if it is missing
 	@test/setup.sh
 
-$(SETUPS):
+$(SETUPS) setup-patroni:
 	@test/$@.sh
 
 demo: setup build ## show a failover with a fenced peer, beside keepalived (root)
@@ -99,10 +99,14 @@ fuzz: ## fuzz every parser for TIME each
 		done; \
 	done
 
-# The table that docs/performance.md explains goes to bin/bench.md; "make bench BENCH=Scale" measures a part of it.
+# The tables that docs/performance.md explains go to bin/bench.md. "make bench BENCH=Scale" measures a part of them, and
+# "make bench BENCH=Databases/mariadb/switchover DBFLAGS='-db.rounds 5 -db.stories'" a smaller one. The lab gives its
+# daemons a niceness of -15, which their servers inherit. So the clients and the other servers get it, too.
 BENCH ?= .
-bench: setup build ## measure, beside keepalived and fence agents (root)
-	SOLEVIP_BENCH_BIN=$(CURDIR)/bin SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test ./test/bench -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 30m
+MEASURE = SOLEVIP_BENCH_BIN=$(CURDIR)/bin SOLEVIP_BENCH=$(CURDIR)/bin/bench.md $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 1h
+bench: setup build $(if $(filter .,$(BENCH))$(findstring Databases,$(BENCH)),setup-mysql setup-patroni) ## measure, beside keepalived, Patroni and fence agents (root)
+	@rm -f bin/bench.md
+	code=0; $(MEASURE) -exec 'nice -n -15' ./test/db $(DBFLAGS) || code=1; $(MEASURE) ./test/bench || code=1; exit $$code
 
 lint: ## gofmt, vet, staticcheck, and the Go API against the released one
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -24,8 +25,8 @@ func BenchmarkFailover(b *testing.B) {
 		c.outages(tries, lab.Stopped, lease+": SIGTERM")
 		c.outages(tries, lab.Crash, lease+": crash")
 		all := c.switchovers(100)
-		noteTime(c.Program, lease+": switchover, outage, median of 100", percentile(all, 50))
-		noteTime(c.Program, lease+": switchover, outage, p99", percentile(all, 99))
+		noteTime(c.Program, lease+": switchover, outage, median of 100", figures.Percentile(all, 50))
+		noteTime(c.Program, lease+": switchover, outage, p99", figures.Percentile(all, 99))
 	})
 	with(b, lab.Options{Program: lab.Solevip, Protection: "fence"}, 0, func(c *cluster) {
 		c.outages(tries, lab.Crash, fence+": crash")
@@ -46,9 +47,9 @@ func (c *cluster) outages(times int, f lab.Fault, what string) {
 			claims = append(claims, m.last.Sub(c.decided(m)))
 		}
 	})
-	noteTime(c.Program, what+", outage", percentile(outages, 50))
+	noteTime(c.Program, what+", outage", figures.Percentile(outages, 50))
 	if len(claims) > 0 {
-		noteTime(c.Program, what+", decision to address", percentile(claims, 50))
+		noteTime(c.Program, what+", decision to address", figures.Percentile(claims, 50))
 	}
 }
 

@@ -2,41 +2,19 @@
 
 package bench_test
 
-import (
-	"time"
-
-	"github.com/solevip/solevip/test/lab"
-)
-
-const (
-	secondBurst = 4 * time.Second  // until the second round of announcements is over
-	window      = 12 * time.Second // of processor time
-)
+import "github.com/solevip/solevip/test/lab"
 
 // cost is what the members use while nothing happens.
-type cost struct {
-	active, standby float64 // percent of a core
-	resident        int64   // bytes, on the active node
-}
+type cost lab.Cost
 
 func (c *cluster) idle() cost {
-	holder := c.holder()
-	used := func(node string) float64 {
-		d, err := c.Processor(node)
-		c.must(err)
-		return d.Seconds()
-	}
-	c.watch(secondBurst)
-	active, standby, from := used(holder), used(lab.Other(holder)), time.Now()
-	c.watch(window)
-	percent := 100 / time.Since(from).Seconds()
-	resident, err := c.Memory(holder)
+	used, err := c.Idle(c.b.Context(), c.judge, c.holder())
 	c.must(err)
-	return cost{(used(holder) - active) * percent, (used(lab.Other(holder)) - standby) * percent, resident}
+	return cost(used)
 }
 
 func (c cost) note(program, what string) {
-	note(program, what+": processor, active", c.active, "% of a core")
-	note(program, what+": processor, standby", c.standby, "% of a core")
-	note(program, what+": resident memory", float64(c.resident)/1e6, "MB")
+	note(program, what+": processor, active", c.Active, "% of a core")
+	note(program, what+": processor, standby", c.Standby, "% of a core")
+	note(program, what+": resident memory", c.Resident, "MB")
 }

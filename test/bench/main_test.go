@@ -5,15 +5,12 @@
 package bench_test
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -29,14 +26,9 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	given := os.Getenv("SOLEVIP_BENCH_BIN") // a directory with both programs, of any release
-	dir = cmp.Or(given, dir)
-	solevip, solevipLab = filepath.Join(dir, "solevip"), filepath.Join(dir, "solevip-lab")
-	if given == "" && lab.Available(lab.Solevip) == nil {
-		build := exec.Command("go", "build", "-trimpath", "-tags", "grpcnotrace", "-ldflags", "-s -w", "-o", dir+"/", "../../cmd/solevip", "../../cmd/solevip-lab")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			fmt.Printf("build: %v\n%s", err, out)
+	if lab.Available(lab.Solevip) == nil {
+		if solevip, solevipLab, err = lab.Programs(dir, "-trimpath", "-tags", "grpcnotrace", "-ldflags", "-s -w"); err != nil {
+			fmt.Println(err)
 			return 1
 		}
 	}
@@ -91,33 +83,18 @@ func noteTime(program, what string, d time.Duration) { note(program, what, milli
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// print writes the table to the standard output, and to the file that SOLEVIP_BENCH names.
+// print writes the table to the standard output, and adds it to the file that SOLEVIP_BENCH names.
 func (t *table) print() error {
-	if len(t.order) == 0 {
-		return nil
-	}
-	var b strings.Builder
-	b.WriteString("\n| what | unit | others | solevip | ratio | kernel's floor |\n|---|---|---|---|---|---|\n")
-	figure := func(v float64) string {
-		switch {
-		case v < 0:
-			return "–"
-		case v < 10:
-			return fmt.Sprintf("%.2f", v)
-		}
-		return fmt.Sprintf("%.0f", v)
-	}
+	out := figures.Table{Head: []string{"what", "unit", "others", "solevip", "ratio", "kernel's floor"}}
 	for _, what := range t.order {
 		r := t.rows[what]
-		ratio := "–"
+		ratio := figures.None
 		if r.theirs >= 0.1 && r.ours >= 0 { // a ratio to almost nothing is noise
 			ratio = fmt.Sprintf("%.2f", r.ours/r.theirs)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", r.what, r.unit, figure(r.theirs), figure(r.ours), ratio, figure(r.floor))
+		for i, cell := range []string{r.unit, figures.Number(r.theirs), figures.Number(r.ours), ratio, figures.Number(r.floor)} {
+			out.Set(r.what, out.Head[1+i], cell)
+		}
 	}
-	fmt.Println(b.String())
-	if path := os.Getenv("SOLEVIP_BENCH"); path != "" {
-		return os.WriteFile(path, []byte(strings.TrimLeft(b.String(), "\n")), 0o644)
-	}
-	return nil
+	return figures.Print(out.String(), os.Getenv("SOLEVIP_BENCH"))
 }

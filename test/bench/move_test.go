@@ -5,7 +5,6 @@ package bench_test
 import (
 	"os"
 	"regexp"
-	"slices"
 	"testing"
 	"time"
 
@@ -72,10 +71,4 @@ func (c *cluster) decided(m move) time.Time {
 	}
 	c.b.Fatalf("the log of %s has no take", m.Heir)
 	return time.Time{}
-}
-
-// percentile is by nearest rank.
-func percentile(all []time.Duration, percent int) time.Duration {
-	slices.Sort(all)
-	return all[(len(all)*percent+99)/100-1]
 }

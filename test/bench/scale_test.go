@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -28,7 +29,7 @@ func scale(b *testing.B, o lab.Options, protections ...string) {
 		for _, p := range protections {
 			idle.note(o.Program, "250 x 4, "+p)
 			crash := "250 x 4, " + p + ": crash, first to last address"
-			noteTime(o.Program, crash, percentile(spreads, 50))
+			noteTime(o.Program, crash, figures.Percentile(spreads, 50))
 			noteTime(kernel, crash, floor)
 		}
 	})

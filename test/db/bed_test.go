@@ -132,9 +132,9 @@ func room(o options) (string, error) {
 	return os.MkdirTemp("/var/tmp", "sdb")
 }
 
-// roomInMemory is removed when the test ends.
-func roomInMemory(t testing.TB) string {
-	dir, err := room(options{})
+// tempRoom is removed when the test ends.
+func tempRoom(t testing.TB, o options) string {
+	dir, err := room(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,13 +158,9 @@ func newBed(t testing.TB, by manager, o options) *bed {
 			t.Skip(err)
 		}
 	}
-	dir, err := room(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := tempRoom(t, o)
 	if o.measured {
-		lo.RunRoot = roomInMemory(t)
+		lo.RunRoot = tempRoom(t, options{})
 	}
 	seed := seeds[e.port()]
 	seed.Do(func() {
@@ -176,6 +172,7 @@ func newBed(t testing.TB, by manager, o options) *bed {
 	}
 	lo.Name, lo.Dir, lo.Switch = "d"+unique(), dir+"/lab", []string{solevipLab}
 	b := &bed{t: t, engine: e, by: by, size: o.size, measured: o.measured, never: o.alone == "never", answer: max(o.answer, 5*time.Second), from: now()}
+	var err error
 	if b.Lab, err = lab.Create(t.Context(), lo); err != nil {
 		t.Fatal(err)
 	}
@@ -197,9 +194,7 @@ func newBed(t testing.TB, by manager, o options) *bed {
 		b.newProduction(dir, o)
 	}
 	b.must(by.prepare(b))
-	b.judge, err = b.Observe(context.Background(), 20*time.Millisecond)
-	b.must(err)
-	b.must(b.Up())
+	b.powerUp()
 	if o.size > 0 {
 		b.fill(members[0])
 	}
@@ -213,6 +208,14 @@ func newBed(t testing.TB, by manager, o options) *bed {
 	b.more(500)
 	b.from = now()
 	return b
+}
+
+// powerUp starts the judge, and then the machines.
+func (b *bed) powerUp() {
+	var err error
+	b.judge, err = b.Observe(context.Background(), 20*time.Millisecond)
+	b.must(err)
+	b.must(b.Up())
 }
 
 // install gives a machine a new server.

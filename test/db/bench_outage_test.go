@@ -51,6 +51,8 @@ var ms = lab.Milliseconds
 type fault struct {
 	name    string
 	inflict befall
+	// before and after are not measured. Both may be nil.
+	before, after func(b *bed, writer string)
 	// spread is the time over which the rounds' beginnings are spread. Otherwise each fault would come
 	// just after the beat that ended the wait for the pair.
 	spread time.Duration
@@ -60,17 +62,41 @@ type fault struct {
 }
 
 var (
-	plannedMove = fault{name: "switchover", planned: true, inflict: func(b *bed, _, partner string) {
-		b.must(b.Switchover(b.t.Context(), partner))
+	plannedMove = fault{name: "switchover", planned: true, inflict: func(b *bed, writer, partner string) {
+		if p, is := b.by.(patroni); is {
+			b.must(p.switchover(b, writer, partner))
+			return
+		}
+		b.switchover(partner)
 	}}
 	serverKilled = fault{name: "killed", spread: time.Second, inflict: func(b *bed, writer, _ string) {
 		b.signalServer(writer, syscall.SIGKILL)
 	}}
+	dirtyServerKilled = fault{name: "dirty", spread: time.Second, inflict: serverKilled.inflict, before: func(b *bed, writer string) {
+		b.sell(writer)
+		b.awaitApplied(writer)
+	}}
 	serverHangs = fault{name: "hangs", spread: time.Second, inflict: func(b *bed, writer, _ string) {
 		b.signalServer(writer, syscall.SIGSTOP)
+	}, after: func(b *bed, writer string) {
+		if b.Program != lab.Solevip { // Patroni leaves the server hanging
+			b.must(b.PowerOff(writer))
+		}
 	}}
 	machineCrashes = fault{name: "crash", spread: ttl / 4, explain: (*bed).splitCrash, inflict: func(b *bed, writer, _ string) {
 		b.must(b.PowerOff(writer))
+	}}
+	writerIsolated = fault{name: "isolated", spread: ttl / 4, inflict: func(b *bed, writer, _ string) {
+		b.must(b.Cut(b.FromPeers(writer)...))
+	}}
+	partnerCrashes = fault{name: "partner", spread: time.Second, inflict: func(b *bed, _, partner string) {
+		b.must(b.PowerOff(partner))
+	}}
+	linkThenPower = fault{name: "link", spread: ttl / 4, inflict: func(b *bed, writer, partner string) {
+		b.must(b.Cut(lab.Between(writer, partner)...))
+		time.Sleep(3 * time.Second)
+		b.must(b.PowerOff(writer))
+		b.must(b.Heal())
 	}}
 )
 
@@ -80,6 +106,9 @@ func (b *bed) measure(f fault, rounds int) samples {
 	all := samples{}
 	for i := range rounds {
 		b.whole()
+		if f.before != nil {
+			f.before(b, b.allWrite())
+		}
 		time.Sleep(f.spread * time.Duration(2*i+1) / time.Duration(2*rounds))
 		s := b.measureOnce(f)
 		line := fmt.Sprintf("%s %d", f.name, i+1)
@@ -117,6 +146,9 @@ func (b *bed) measureOnce(f fault) sample {
 	s[noWrite], s[slowestClient] = gap.Length(), slowest
 	if f.explain != nil && b.Program == lab.Solevip {
 		f.explain(b, partner, gap, s)
+	}
+	if f.after != nil {
+		f.after(b, writer)
 	}
 	return s
 }

@@ -3,6 +3,7 @@
 package db_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -21,22 +22,28 @@ var (
 // BenchmarkDatabases measures what users of a database feel, and prints it beside the goals. A missed
 // goal fails nothing; a lost row does. docs/performance.md has the method.
 func BenchmarkDatabases(b *testing.B) {
-	r := &results{goals: figures.Table{Head: []string{"as the client sees it", "goal", "MariaDB", "MySQL", "PostgreSQL"}}}
+	r := &results{goals: figures.Table{Head: []string{"what", "goal", "MariaDB", "MySQL", "PostgreSQL", noDatabase}}}
 	for i, o := range []options{{}, {mysql: true}, {postgresql: true}} {
-		o.measured = true
-		b.Run(o.kind(), func(b *testing.B) {
-			c := &column{results: r, parent: b, name: r.goals.Head[2+i], o: o}
-			c.measure()
-		})
+		o.measured, o.size = true, cmp.Or(*megabytes, 100)*megabyte
+		b.Run(o.kind(), func(b *testing.B) { (&column{results: r, parent: b, name: r.goals.Head[2+i], o: o}).measure() })
 	}
-	if err := figures.Print(r.goals.String(), os.Getenv("SOLEVIP_BENCH")); err != nil {
+	b.Run("plain", func(b *testing.B) { b.Run("idle", (&column{results: r, name: noDatabase}).idleWithoutDatabase) })
+	b.Run("patroni", r.beside.measurePatroni)
+	beside := r.beside.table(&column{results: r, name: "PostgreSQL"})
+	if err := figures.Print(r.goals.String()+beside.String(), os.Getenv("SOLEVIP_BENCH")); err != nil {
 		b.Error(err)
 	}
 }
 
+// noDatabase is the column of a plain group.
+const noDatabase = "no database"
+
+const lostRow = "acknowledged rows that were lost"
+
 // results are what the benchmark prints.
 type results struct {
-	goals figures.Table
+	goals  figures.Table
+	beside comparison
 }
 
 // column measures one kind of server under solevip. Its parts share a bed, until one of them fails.
@@ -52,14 +59,33 @@ type column struct {
 }
 
 func (c *column) measure() {
-	c.part("switchover", c.switchovers)
-	c.part("killed", c.kills)
-	c.part("hangs", c.hangs)
-	c.part("crash", c.crashes)
+	c.play(plannedMove, 100, c.switchovers)
+	c.play(serverKilled, 3, c.outages("the server is killed", 500*time.Millisecond))
+	c.play(dirtyServerKilled, 3, c.outages("the server is killed with 2,000 pages just changed", 500*time.Millisecond))
+	c.play(serverHangs, 3, c.outages("the server hangs", 5*time.Second))
+	c.play(machineCrashes, 3, c.crashes)
+	if c.o.postgresql { // only for the comparison with Patroni
+		for _, f := range []fault{writerIsolated, partnerCrashes, linkThenPower} {
+			c.play(f, 1, func(samples) {})
+		}
+	}
+	c.part("idle", c.idle) // the last two end the load
+	c.part("commits", c.commits)
 	c.endBed()
 	if c.acked > 0 {
-		c.judge("acknowledged rows that were lost", "0", fmt.Sprintf("%d of %d", c.lost, c.acked), c.lost == 0)
+		c.judge(lostRow, "0", fmt.Sprintf("%d of %d", c.lost, c.acked), c.lost == 0)
 	}
+}
+
+// play measures a fault in a sub-benchmark.
+func (c *column) play(f fault, rounds int, note func(samples)) {
+	c.part(f.name, func(b *bed) {
+		all := b.measure(f, rounds)
+		note(all)
+		if c.o.postgresql {
+			c.beside.add(b.by, f, all)
+		}
+	})
 }
 
 // part runs a sub-benchmark.
@@ -85,6 +111,9 @@ func (c *column) part(name string, measure func(*bed)) {
 func (c *column) endBed() {
 	if c.bed != nil {
 		c.acked, c.lost = c.acked+c.bed.checked.acked, c.lost+c.bed.checked.lost
+		if c.o.postgresql {
+			c.beside.count(c.bed)
+		}
 	}
 	if c.trial != nil {
 		c.trial.End()
@@ -104,8 +133,7 @@ func (c *column) below(row, goal string, took, limit time.Duration) {
 	c.judge(row, goal, ms(took), took < limit)
 }
 
-func (c *column) switchovers(b *bed) {
-	all := b.measure(plannedMove, 100)
+func (c *column) switchovers(all samples) {
 	median, alone := 100*time.Millisecond, time.Nanosecond
 	if c.o.postgresql {
 		median, alone = 300*time.Millisecond, time.Second
@@ -121,22 +149,15 @@ func (c *column) switchovers(b *bed) {
 }
 
 // outages notes the medians of a fault.
-func (c *column) outages(row, goal string, all samples, limit time.Duration) {
-	c.below(row+": no write", goal, all.median(noWrite), limit)
-	c.note(row+": slowest client", ms(all.median(slowestClient)))
+func (c *column) outages(row string, limit time.Duration) func(samples) {
+	return func(all samples) {
+		c.below(row+": no write", "< "+ms(limit), all.median(noWrite), limit)
+		c.note(row+": slowest client", ms(all.median(slowestClient)))
+	}
 }
 
-func (c *column) kills(b *bed) {
-	c.outages("the server is killed", "< 500 ms", b.measure(serverKilled, 3), 500*time.Millisecond)
-}
-
-func (c *column) hangs(b *bed) {
-	c.outages("the server hangs", "< 5 s", b.measure(serverHangs, 3), 5*time.Second)
-}
-
-func (c *column) crashes(b *bed) {
+func (c *column) crashes(all samples) {
 	const row = "the machine crashes: "
-	all := b.measure(machineCrashes, 3)
 	for _, s := range []span{noWrite, slowestClient, leaseWait, fenceTime} {
 		c.note(row+string(s), ms(all.median(s)))
 	}

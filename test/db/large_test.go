@@ -18,7 +18,7 @@ import (
 	"github.com/solevip/solevip/test/lab"
 )
 
-var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data, on the disk of /var/tmp")
+var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data, on the disk of /var/tmp; the benchmark has 100 unless given")
 
 const (
 	megabyte = 1_000_000

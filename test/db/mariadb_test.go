@@ -108,7 +108,7 @@ func (mariaDB) optional(o options) (settings string) {
 	if o.production {
 		settings += connectionLimit + "\nloose_extra_port = " + backupPort + "\nloose_extra_max_connections = 4"
 	}
-	if o.size > 0 {
+	if o.size > 0 || o.measured {
 		settings += "\ninnodb_buffer_pool_size = 256M\nloose_innodb_log_file_size = 128M\nloose_innodb_redo_log_capacity = 128M"
 	}
 	return settings

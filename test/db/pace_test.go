@@ -4,14 +4,17 @@ package db_test
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -19,19 +22,29 @@ import (
 type byHand struct{ keepalived }
 
 func (byHand) String() string                              { return "semi-sync by hand" }
-func (byHand) settings(e engine) string                    { return e.promise() }
-func (byHand) options(o *lab.Options, _ engine, _ options) { o.Program = lab.Keepalived }
-func (byHand) prepare(*bed) error                          { return nil }
+func (byHand) options(o *lab.Options, _ engine, _ options) { o.Program, o.Init = lab.Keepalived, nil }
+
+func (byHand) settings(e engine) string {
+	if _, is := e.(mySQL); is { // its commits are durable by default
+		return `gtid_mode = ON
+enforce_gtid_consistency = ON
+plugin_load_add = semisync_source.so
+plugin_load_add = semisync_replica.so
+rpl_semi_sync_source_timeout = 4000000000`
+	}
+	return e.promise()
+}
+
+// prepare has MySQL make a new identity for the second copy of the seed.
+func (byHand) prepare(b *bed) error { return os.RemoveAll(b.file(members[1], "data", "auto.cnf")) }
 
 func (byHand) pair(b *bed) error {
-	if err := b.replicate(); err != nil {
+	if err := b.startServers(); err != nil {
 		return err
 	}
-	for i, node := range []string{members[1], members[0]} { // the replica must be there when commits begin to wait
-		if _, err := b.do(node, b.engine.say([]phrase{answer, waitAndOpen}[i])...); err != nil {
-			return err
-		}
-	}
+	b.say(members[1], copyByHand)
+	b.say(members[1], answer) // the replica must be there when commits begin to wait
+	b.say(members[0], waitAndOpen)
 	return nil
 }
 
@@ -42,42 +55,58 @@ func TestPace(t *testing.T) {
 		t.Skip("a measurement, for make test-db")
 	}
 	with, without := newBed(t, builtIn{}, options{}), newBed(t, byHand{}, options{})
-	with.load.end()
-	without.load.end()
 	const rounds = 15
-	var ratios []float64
-	for range rounds {
-		a, b := with.pace(2*time.Second), without.pace(2*time.Second)
-		t.Logf("%.0f commits/s with solevip, %.0f without", a, b)
-		ratios = append(ratios, a/b)
-	}
-	slices.Sort(ratios)
-	median := ratios[rounds/2]
+	_, _, ratios := paces(with, without, clients, rounds, 2*time.Second)
+	median := figures.Percentile(ratios, 50)
 	addLine(fmt.Sprintf("commits per second, of those of the same pair without solevip: %.0f %% (median of %d rounds)", 100*median, rounds))
 	if median < 0.5 {
 		t.Errorf("%.0f %% of the commits", 100*median)
 	}
 }
 
-// pace is how many commits a second clients get who don't pause, at the writer's own address.
-func (b *bed) pace(d time.Duration) float64 {
+// paces measures two pairs in turns. Each goes first in every second round.
+func paces(with, without *bed, writers, rounds int, each time.Duration) (ours, theirs, ratios []float64) {
+	with.load.end()
+	without.load.end()
+	order := []*bed{with, without}
+	for range rounds {
+		got := map[*bed]float64{}
+		for _, b := range order {
+			got[b] = b.pace(writers, each)
+		}
+		slices.Reverse(order)
+		with.t.Logf("%.0f commits/s with solevip, %.0f without", got[with], got[without])
+		ours, theirs, ratios = append(ours, got[with]), append(theirs, got[without]), append(ratios, got[with]/got[without])
+	}
+	return ours, theirs, ratios
+}
+
+// paceStatement is the write that is counted.
+const paceStatement = "INSERT INTO orders VALUES (0)"
+
+// pace is how many commits a second clients get who don't pause, through the virtual address. It
+// returns when the partner has applied them, so that no backlog slows the next measurement.
+func (b *bed) pace(writers int, d time.Duration) float64 {
 	b.t.Helper()
-	n, _ := lab.NodeNamed(b.writer())
-	db := b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
-		return b.Dial(ctx, "client", net.JoinHostPort(n.Addr.String(), b.engine.port()))
-	})
+	b.must(b.by.paired(b))
+	db := b.throughAddress()
 	defer db.Close()
-	db.SetMaxIdleConns(clients)
+	ctx, cancel := context.WithTimeout(b.t.Context(), patience)
+	defer cancel()
+	var conns []*sql.Conn
+	for range writers {
+		conn, err := db.Conn(ctx)
+		b.must(err)
+		defer conn.Close()
+		conns = append(conns, conn)
+	}
 	var commits atomic.Int64
 	var done sync.WaitGroup
-	ctx, cancel := context.WithTimeout(b.t.Context(), d)
-	defer cancel()
-	for range clients {
+	from := time.Now()
+	for _, conn := range conns {
 		done.Go(func() {
-			for ctx.Err() == nil {
-				if _, err := db.ExecContext(ctx, "INSERT INTO orders VALUES (0)"); err == nil {
-					commits.Add(1)
-				} else if ctx.Err() == nil {
+			for ; time.Since(from) < d; commits.Add(1) {
+				if _, err := conn.ExecContext(ctx, paceStatement); err != nil {
 					b.t.Errorf("pace: %v", err)
 					return
 				}
@@ -85,5 +114,26 @@ func (b *bed) pace(d time.Duration) float64 {
 		})
 	}
 	done.Wait()
-	return float64(commits.Load()) / d.Seconds()
+	rate := float64(commits.Load()) / time.Since(from).Seconds()
+	b.awaitApplied(b.writer())
+	return rate
+}
+
+// throughAddress are connections of the application to the virtual address.
+func (b *bed) throughAddress() *sql.DB {
+	return b.engine.open("app", func(ctx context.Context) (net.Conn, error) {
+		return b.Dial(ctx, appHost, net.JoinHostPort(lab.VIP.String(), b.engine.port()))
+	})
+}
+
+// awaitApplied writes a row, and waits until the other member shows it.
+func (b *bed) awaitApplied(writer string) {
+	b.t.Helper()
+	id := beds.Add(1)
+	_, err := b.do(writer, fmt.Sprintf("INSERT INTO shop.odd VALUES (%d)", id))
+	b.must(err)
+	b.await("the partner has applied all", func() bool {
+		_, err := b.do(lab.Other(writer), fmt.Sprintf("SELECT id FROM shop.odd WHERE id = %d", id))
+		return err == nil
+	})
 }

@@ -167,7 +167,7 @@ restore_command = 'cp /srv/archive/%f %p 2>/dev/null'`
 	if o.production {
 		settings += connectionLimit + pgBackRestSettings
 	}
-	if o.size > 0 {
+	if o.size > 0 || o.measured {
 		settings += "\nshared_buffers = 256MB\nmax_wal_size = 1GB"
 	}
 	return settings
@@ -230,7 +230,8 @@ func (p postgreSQL) say(what phrase) []string {
 			"CREATE TABLE shop.orders (id bigint NOT NULL)", "CREATE INDEX ON shop.orders (id)", "CREATE TABLE shop.odd (id int PRIMARY KEY)",
 			"GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA shop TO app",
 		},
-		whoAreYou:   {"SELECT current_setting('cluster_name')"},
+		whoAreYou:   {"SELECT coalesce(current_setting('lab.node', true), current_setting('cluster_name'))"}, // Patroni sets cluster_name
+		waitAndOpen: {"ALTER SYSTEM SET synchronous_standby_names = 'by_hand'", "SELECT pg_reload_conf()"},
 		closed:      {"SELECT (pg_is_in_recovery() OR current_setting('listen_addresses') = '')::int"},
 		holdApplier: {"SELECT pg_wal_replay_pause()"},
 		freeApplier: {"SELECT pg_wal_replay_resume()"},

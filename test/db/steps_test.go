@@ -188,7 +188,9 @@ func (b *bed) switchover(to string) {
 	err := b.Switchover(ctx, to)
 	for ; err != nil && (strings.Contains(err.Error(), to+" can't take "+group) || strings.Contains(err.Error(), to+" has not applied the newest")); err = b.Switchover(ctx, to) {
 		b.t.Logf("refused: %v", err)
-		defer b.easeOff(0)()
+		if !b.measured { // a longer pause would count as an outage
+			defer b.easeOff(0)()
+		}
 		b.must(b.by.paired(b))
 		if strings.Contains(err.Error(), "backup") {
 			defer b.pauseBackups()()

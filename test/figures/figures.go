@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 )
 
 // None stands for a figure that was not measured.
@@ -76,9 +75,6 @@ func Judged(figure string, met bool) string {
 	}
 	return figure + ", **missed**"
 }
-
-// Milliseconds is a duration as a figure.
-func Milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // Percentile is by nearest rank, of at least one value.
 func Percentile[T cmp.Ordered](all []T, percent int) T {

@@ -22,11 +22,19 @@ type daemon interface {
 }
 
 func (l *Lab) daemon() daemon {
-	if l.Program == Keepalived {
+	switch l.Program {
+	case Keepalived:
 		return keepalived{}
+	case Custom:
+		return custom{}
 	}
 	return solevip{}
 }
+
+type custom struct{}
+
+func (custom) configure(*Lab) error                        { return nil }
+func (custom) command(l *Lab, _ Node) (argv, env []string) { return []string{l.Binary}, nil }
 
 type solevip struct{}
 

@@ -26,6 +26,7 @@ import (
 const (
 	Solevip    = "solevip"
 	Keepalived = "keepalived"
+	Custom     = "custom" // Binary, without arguments; the caller configures it
 )
 
 // DefaultRoot is where labs keep their files.
@@ -187,7 +188,7 @@ func (l *Lab) create(ctx context.Context) error {
 	if err := l.daemon().configure(l); err != nil {
 		return err
 	}
-	if l.Program == Keepalived {
+	if l.Program != Solevip {
 		return nil // nobody would ask a BMC
 	}
 	return l.startBMCs(ctx)

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 )
 
 // Up powers all machines on.
@@ -332,41 +331,4 @@ func pollEvery(ctx context.Context, interval time.Duration, ask func() bool) err
 		}
 	}
 	return nil
-}
-
-// Memory is the resident memory of all processes on a machine, in bytes.
-func (l *Lab) Memory(node string) (int64, error) {
-	pids, err := processes(l.Namespace(node))
-	if err != nil {
-		return 0, err
-	}
-	var total int64
-	for _, pid := range pids {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-		if err != nil {
-			continue // it ended meanwhile
-		}
-		_, after, _ := strings.Cut(string(text), "VmRSS:")
-		var kilobytes int64
-		fmt.Sscan(after, &kilobytes)
-		total += kilobytes * 1024
-	}
-	return total, nil
-}
-
-// Processor is the time that all processes on a machine have spent on a processor.
-func (l *Lab) Processor(node string) (time.Duration, error) {
-	pids, err := processes(l.Namespace(node))
-	if err != nil {
-		return 0, err
-	}
-	var total time.Duration
-	for _, pid := range pids {
-		// The clock of clock_getcpuclockid(3) counts nanoseconds; /proc counts in steps of 10 ms.
-		var used unix.Timespec
-		if unix.ClockGettime(int32(^pid<<3|2), &used) == nil { // or it ended meanwhile
-			total += time.Duration(used.Nano())
-		}
-	}
-	return total, nil
 }

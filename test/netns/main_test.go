@@ -9,33 +9,31 @@
 package netns_test
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 )
 
 // The binaries under test, built once.
 var solevip, solevipLab string
 
-// figures are printed at the end, one line per fault.
+// measurements are printed at the end, one line per fault.
 var (
-	figures []string
-	writing sync.Mutex
+	measurements []string
+	writing      sync.Mutex
 )
 
 func figure(line string) {
 	writing.Lock()
 	defer writing.Unlock()
-	figures = append(figures, line)
+	measurements = append(measurements, line)
 }
 
 // unique tells the namespaces of tests apart that run at the same time, and from those of other runs.
@@ -56,11 +54,8 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	solevip, solevipLab = filepath.Join(dir, "solevip"), filepath.Join(dir, "solevip-lab")
-	build := exec.Command("go", "build", "-o", dir+"/", "../../cmd/solevip", "../../cmd/solevip-lab")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Printf("build: %v\n%s", err, out)
+	if solevip, solevipLab, err = lab.Programs(dir); err != nil {
+		fmt.Println(err)
 		return 1
 	}
 	code := m.Run()
@@ -74,21 +69,11 @@ func run(m *testing.M) int {
 // tellFigures prints what was measured and, because go test keeps what passing tests print to itself unless -v
 // is given, adds it to the file that SOLEVIP_FIGURES names.
 func tellFigures() error {
-	if len(figures) == 0 {
+	if len(measurements) == 0 {
 		return nil
 	}
-	text := "\nmeasured on real packets:\n   " + strings.Join(figures, "\n   ") + "\n"
-	fmt.Print(text)
-	path := os.Getenv("SOLEVIP_FIGURES")
-	if path == "" {
-		return nil
-	}
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	return errors.Join(err, f.Close())
+	text := "\nmeasured on real packets:\n   " + strings.Join(measurements, "\n   ") + "\n"
+	return figures.Print(text, os.Getenv("SOLEVIP_FIGURES"))
 }
 
 // note keeps a fault's figures for the end.
