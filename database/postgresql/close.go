@@ -91,7 +91,9 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 			s.o.Log.Warn("the close disconnects a backup or a reader of the log", "name", r["name"])
 		}
 	}
-	return stop.Run(ctx)
+	err = stop.Run(ctx)
+	s.handedOver.Store(patient && err == nil)
+	return err
 }
 
 // handOver returns when the partner has all that was committed, also without waiting for it.

@@ -34,6 +34,20 @@ func (s *Server) write(name, text string) error {
 // setting is a parameter with its value; an empty value is written as such.
 type setting struct{ name, value string }
 
+// line is the setting as ALTER SYSTEM writes it.
+func (set setting) line() string { return set.name + " = " + quote(set.value) }
+
+// lineFor is the last line of the settings file that mentions a parameter, or "".
+func (s *Server) lineFor(name string) (last string, err error) {
+	text, err := s.read(settingsFile)
+	for line := range strings.Lines(string(text)) {
+		if strings.Contains(strings.ToLower(line), name) {
+			last = strings.TrimSpace(line)
+		}
+	}
+	return last, err
+}
+
 // configure does for a server that is down what ALTER SYSTEM does for one that runs.
 func (s *Server) configure(change ...setting) error {
 	text, err := s.read(settingsFile)
@@ -56,7 +70,7 @@ func configured(text string, change []setting) string {
 		}
 	}
 	for _, c := range change {
-		out.WriteString(c.name + " = " + quote(c.value) + "\n")
+		out.WriteString(c.line() + "\n")
 	}
 	return out.String()
 }

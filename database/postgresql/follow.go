@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/poll"
 )
 
 // conninfo is how a standby connects to the writer. The server writes it into its log, so the
@@ -94,8 +95,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		return err
 	}
 	if f.set["primary_slot_name"] != slot || f.set["primary_conninfo"] != source || f.set["synchronous_standby_names"] != "" {
-		err = c.reload(ctx, "ALTER SYSTEM SET primary_slot_name = "+quote(slot), "ALTER SYSTEM SET primary_conninfo = "+quote(source),
-			"ALTER SYSTEM SET synchronous_standby_names = ''")
+		err = c.alter(ctx, setting{"primary_slot_name", slot}, setting{"primary_conninfo", source}, setting{"synchronous_standby_names", ""})
 	}
 	if err != nil {
 		return err
@@ -113,6 +113,11 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		case f.receiver["status"] != "streaming" || words(f.receiver["conninfo"])["application_name"] != who:
 			return c.unconnected(ctx, f, time.Since(began))
 		}
+		// The writer looks when this step has ended, and pairs only with a standby that has caught up.
+		poll.Briefly(ctx, catchUpTime, func() (bool, error) { return there.has(ctx, who, 0) })
 		return true, c.resumeOnTimeline(ctx, f, there)
 	})
 }
+
+// catchUpTime is how long [Server.Follow] waits for a connected standby to catch up.
+const catchUpTime = 500 * time.Millisecond

@@ -22,6 +22,7 @@ const (
 type inquiry[T any] struct {
 	mu      sync.Mutex
 	running bool
+	silent  bool // the last one ran out of time, so no look waits for the next
 	answer  T
 }
 
@@ -37,6 +38,7 @@ func (q *inquiry[T]) ask(ctx context.Context, s *Server, find func(context.Conte
 	q.mu.Lock()
 	begins := !q.running && s.ctx.Err() == nil
 	q.running = q.running || begins
+	silent := q.silent
 	q.mu.Unlock()
 	if !begins {
 		return q.last()
@@ -49,8 +51,11 @@ func (q *inquiry[T]) ask(ctx context.Context, s *Server, find func(context.Conte
 		answer := find(ctx)
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		q.answer, q.running = answer, false
+		q.answer, q.running, q.silent = answer, false, ctx.Err() != nil
 	})
+	if silent {
+		return q.last()
+	}
 	select {
 	case <-done:
 	case <-time.After(inquiryWait):

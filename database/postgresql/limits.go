@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -42,6 +43,8 @@ const (
 	overrideMark = " # solevip: only for this start\n"
 	// overrideFile names the first process of a server that was started with such lines.
 	overrideFile = "solevip.override"
+	// restoredFile names the first process of a server whose lines for the start are removed.
+	restoredFile = "solevip.started"
 	// lowerWithin bounds the run that records the lower values.
 	lowerWithin = time.Minute
 )
@@ -58,19 +61,23 @@ func (f shortfall) String() string {
 
 // shortfalls compares the server's files with its control file. The server needn't run.
 func (s *Server) shortfalls(ctx context.Context) (out []shortfall, err error) {
+	values, failures := make([]string, len(limits)), make([]error, len(limits))
+	var asking sync.WaitGroup
+	for i, l := range limits { // the program tells one value at a time, and is slow to load
+		asking.Go(func() {
+			values[i], failures[i] = s.output(ctx, "postgres", append([]string{"-C", l.name}, s.whereSettingsAre()...)...)
+		})
+	}
 	control, err := s.output(ctx, "pg_controldata", s.o.Data)
-	if err != nil {
+	asking.Wait()
+	if err := cmp.Or(err, cmp.Or(failures...)); err != nil {
 		return nil, err
 	}
-	for _, l := range limits {
+	for i, l := range limits {
 		_, rest, _ := strings.Cut(control, "\n"+l.label+" setting:")
 		rest, _, _ = strings.Cut(rest, "\n")
-		value, err := s.output(ctx, "postgres", append([]string{"-C", l.name}, s.whereSettingsAre()...)...)
-		if err != nil {
-			return nil, err
-		}
 		needed, err1 := strconv.Atoi(strings.TrimSpace(rest))
-		configured, err2 := strconv.Atoi(strings.TrimSpace(value))
+		configured, err2 := strconv.Atoi(strings.TrimSpace(values[i]))
 		if err := cmp.Or(err1, err2); err != nil {
 			return nil, fmt.Errorf("value of %s: %w", l.name, err)
 		}
@@ -165,7 +172,8 @@ func (s *Server) OverrideLimits(ctx context.Context) error {
 }
 
 // RestoreLimits takes [Server.OverrideLimits] back once the server has read its files, and records
-// that this life of the server has overridden limits.
+// that this life of the server has overridden limits. It does so once in a life: the unit may call it
+// late, when a step of the daemon has paused the archive again.
 func (s *Server) RestoreLimits(ctx context.Context) error {
 	text, _ := s.read(settingsFile)
 	overridden := strings.Contains(string(text), overrideMark)
@@ -175,10 +183,16 @@ func (s *Server) RestoreLimits(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	err := until(ctx, func() (bool, error) { return s.postmaster().Runs(), nil })
+	if done, unknown := s.read(restoredFile); err == nil && unknown == nil && !overridden && string(done) == s.startedAs() {
+		return nil
+	}
 	if err == nil && overridden {
 		err = s.write(overrideFile, s.startedAs())
 	}
-	return errors.Join(err, s.override(nil), s.writeGuard(false))
+	if err := errors.Join(err, s.override(nil), s.writeGuard(false)); err != nil {
+		return err
+	}
+	return s.write(restoredFile, s.startedAs())
 }
 
 // limitLines are the lines of the drop-in that call those two. A failure of theirs stops no start.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -132,4 +133,19 @@ func TestTheFirstLookAfterItsDeath(t *testing.T) {
 	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone || a.PID() != 0 {
 		t.Errorf("PID is %d: %+v", a.PID(), s)
 	}
+}
+
+func TestOnlyOneLookWaitsForASilentMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{ctx: t.Context()}
+		var q inquiry[bool]
+		for _, want := range []time.Duration{inquiryWait, 0, 0} {
+			began := time.Now()
+			q.ask(t.Context(), s, func(ctx context.Context) bool { <-ctx.Done(); return false })
+			if waited := time.Since(began); waited != want {
+				t.Errorf("a look waits for %v, not %v", waited, want)
+			}
+			s.tending.Wait()
+		}
+	})
 }

@@ -64,7 +64,7 @@ func (r *releasing) stop() {
 
 const (
 	// releaseAfter is how long the checkpointer has to end the waits itself.
-	releaseAfter = time.Second
+	releaseAfter = 250 * time.Millisecond
 	// releasedAfter is how long no commit must have waited. A heartbeat comes every second.
 	releasedAfter = 3 * time.Second
 )

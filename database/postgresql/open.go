@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/poll"
 )
 
 // Complete implements [database.Server].
@@ -29,7 +30,7 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 				return database.State{}, err
 			}
 		}
-		if err := c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = ''", "ALTER SYSTEM SET primary_slot_name = ''"); err != nil {
+		if err := c.alter(ctx, setting{"primary_conninfo", ""}, setting{"primary_slot_name", ""}); err != nil {
 			return database.State{}, err
 		}
 	}
@@ -54,7 +55,7 @@ func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, e
 		}
 		switch {
 		case f.settled() && also(f):
-			return true, nil
+			return c.staysAt(ctx, f)
 		case restore.hangs(time.Now(), f):
 			return true, errRestoreHangs
 		case f.row["paused"] == "t":
@@ -65,10 +66,22 @@ func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, e
 			err = c.suspendDelay(ctx)
 		case f.activity["blocked"] == "t":
 			err = c.endReaders(ctx)
+		case f.restsShort():
+			c.searchAgain(ctx, f)
 		}
 		return err != nil, errors.Join(err, fmt.Errorf("the standby still applies what it has, and is at %s of %s", f.row["at"], f.row["received"]))
 	})
 	return f, err
+}
+
+// staysAt reports whether the facts have the place at which a standby without a receiver came to
+// rest. They read the place first, and the standby may have applied more before they saw it rest.
+func (c *session) staysAt(ctx context.Context, f facts) (bool, error) {
+	if f.receiver != nil {
+		return true, nil
+	}
+	r, err := c.row(ctx, "SELECT pg_last_wal_receive_lsn() AS received, pg_last_wal_replay_lsn() AS at")
+	return err != nil || r["at"] == f.row["at"] && r["received"] == f.row["received"], err
 }
 
 // Open implements [database.Server]. A promotion can't be taken back: the server opens when it is
@@ -101,8 +114,10 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	case wait:
 		names = []string{nobody}
 	}
-	if err := c.do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
-		return err
+	if line, err := s.lineFor("default_transaction_read_only"); err != nil || line != "" {
+		if err := c.do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
+			return err
+		}
 	}
 	if err := c.waitFor(ctx, names...); err != nil {
 		return err
@@ -163,6 +178,10 @@ func (c *session) promote(ctx context.Context) error {
 // switchIfArchived ends the present file of the log, on a server that has an archive.
 const switchIfArchived = "SELECT pg_switch_wal() WHERE current_setting('archive_mode') <> 'off'"
 
+// pairFirst is how long [Server.checkpoint] waits for a pairing. Commits can't begin to wait for a
+// partner while it runs, and it may write all of the server's buffers.
+const pairFirst = 2 * time.Second
+
 // checkpoint has the server note its new timeline soon. A former writer can't be rewound before.
 //
 // It also ends the file in which the timeline began. Another promotion within that file would rename
@@ -174,7 +193,9 @@ func (s *Server) checkpoint() {
 		c, err := s.connect(ctx, "postgres")
 		if err == nil {
 			defer c.drop()
-			err = errors.Join(c.do(ctx, switchIfArchived), c.do(ctx, "CHECKPOINT"))
+			err = c.do(ctx, switchIfArchived)
+			poll.Briefly(ctx, pairFirst, func() (bool, error) { return s.note().With != "", nil })
+			err = errors.Join(err, c.do(ctx, "CHECKPOINT"))
 		}
 		if err != nil {
 			s.o.Log.Debug("no checkpoint after the server opened", "err", err)

@@ -129,6 +129,7 @@ func TestOpenThatWaits(t *testing.T) {
 // the rest. The partner can never apply all that it has received, and opens all the same.
 func TestALogThatEndsInsideARecord(t *testing.T) {
 	a, b := newPair(t)
+	b.change("ALTER SYSTEM SET wal_retrieve_retry_interval = '1h'") // the take-over doesn't wait for that
 	orders := a.shop(1)
 	orders.more(5)
 	orders.stop()

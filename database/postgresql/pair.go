@@ -24,7 +24,7 @@ func (c *session) await(ctx context.Context, names ...string) error {
 	if c.s.releasing.stop(); len(names) == 0 {
 		defer c.s.release()
 	}
-	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_standby_names = "+quote(value)); err != nil {
+	if err := c.alter(ctx, setting{"synchronous_standby_names", value}); err != nil {
 		return err
 	}
 	return until(ctx, func() (bool, error) {

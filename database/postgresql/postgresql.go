@@ -105,6 +105,8 @@ type Server struct {
 
 	programDirs sync.Map // by major version: see [Server.programs]
 
+	handedOver atomic.Bool // a planned move has stopped the server, and solevip has not started it since
+
 	onTrial atomic.Bool // see [local.Exchange.OnTrial]
 	rewinds atomic.Bool // the data are being rewound, and so only look ruined
 	spaces  tablespace.Watch

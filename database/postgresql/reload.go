@@ -3,7 +3,10 @@ package postgresql
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
@@ -14,7 +17,7 @@ import (
 //
 // pg_reload_conf only signals the server's first process. That one reads the files and signals all
 // others before it does anything else. So any answer to a new connection is the proof, a refusal
-// too. Where logins are slow, the proof is that a second reload arrives after the first. Without
+// too. Where that is slow, the proof is that a second reload arrives after the first. Without
 // either in time the reload is still on its way, and that is no failure.
 func (c *session) reload(ctx context.Context, statements ...string) error {
 	if err := c.do(ctx, statements...); err != nil {
@@ -25,9 +28,7 @@ func (c *session) reload(ctx context.Context, statements ...string) error {
 	if err != nil {
 		return err
 	}
-	brief, cancel := context.WithTimeout(ctx, quickLogin)
-	defer cancel()
-	if c.s.knock(brief); brief.Err() == nil || !c.reloadedSince(ctx, before["loaded"]) {
+	if c.s.greets(ctx) || !c.reloadedSince(ctx, before["loaded"]) {
 		return nil
 	}
 	if before, err = c.row(ctx, signal); err == nil {
@@ -36,8 +37,36 @@ func (c *session) reload(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-// quickLogin is how long a reload waits for a login.
-const quickLogin = 100 * time.Millisecond
+// greetTime is how long a reload waits for an answer to a new connection.
+const greetTime = 100 * time.Millisecond
+
+// greets reports whether the server answers a new connection in time. It asks for TLS, which the
+// server declines on its unix socket before the costly part of a login, and without a line in its log.
+func (s *Server) greets(ctx context.Context) bool {
+	conn, err := dialAs(ctx, os.Geteuid(), s.socket())
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	request, _ := new(pgproto3.SSLRequest).Encode(nil)
+	if _, err := conn.Write(request); err != nil || conn.SetDeadline(time.Now().Add(greetTime)) != nil {
+		return false
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return err == nil
+}
+
+// alter is [session.reload] for settings. It leaves out those that the settings file has already,
+// because each ALTER SYSTEM syncs several times.
+func (c *session) alter(ctx context.Context, change ...setting) error {
+	var statements []string
+	for _, set := range change {
+		if line, err := c.s.lineFor(set.name); err != nil || line != set.line() {
+			statements = append(statements, "ALTER SYSTEM SET "+set.line())
+		}
+	}
+	return c.reload(ctx, statements...)
+}
 
 // reloadedSince waits until this session has read the files again, unless it refuses them.
 func (c *session) reloadedSince(ctx context.Context, loaded string) (reloaded bool) {

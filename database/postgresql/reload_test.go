@@ -87,3 +87,21 @@ func (n *node) holdUp(d time.Duration) {
 	must(n.t, first.Signal(syscall.SIGSTOP))
 	time.AfterFunc(d, func() { first.Signal(syscall.SIGCONT) })
 }
+
+// TestAWrittenSettingIsOnlyReloaded: a step may have ended between its statement and its reload.
+func TestAWrittenSettingIsOnlyReloaded(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a")
+	a.open()
+	a.change("ALTER SYSTEM SET synchronous_standby_names = " + nobody)
+	a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
+	before, err := os.Stat(a.file(settingsFile))
+	must(t, err)
+	must(t, a.Unpair(a.ctx()))
+	if after, err := os.Stat(a.file(settingsFile)); err != nil || !os.SameFile(before, after) {
+		t.Errorf("the file was written again: %v", err)
+	}
+	if names := a.get("current_setting('synchronous_standby_names')"); names != "" {
+		t.Errorf("commits wait for %s", names)
+	}
+}

@@ -86,7 +86,7 @@ func (s *Server) writeLine(set setting, on bool) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	own := set.name + " = " + quote(set.value) + "\n"
+	own := set.line() + "\n"
 	if !on && !strings.Contains(string(text), own) {
 		return nil
 	}
@@ -167,13 +167,13 @@ func (s *Server) fetchBy(ctx context.Context, command, name string) (path string
 	return path, nil
 }
 
-// factsAtRest asks again while a standby with an archive is between two rests: it runs
-// restore_command about twice a second, also when it has applied everything.
+// factsAtRest asks again while a standby is between two rests. It searches its disk and its archive
+// about twice a second and after each reload, also when it has applied everything.
 func (c *session) factsAtRest(ctx context.Context) (f facts, err error) {
 	since := time.Now()
 	err = until(ctx, func() (bool, error) {
 		f, err = c.facts(ctx)
-		return err != nil || !f.standby() || f.set["restore_command"] == "" || f.settled() || time.Since(since) > 3*time.Second, err
+		return err != nil || !f.standby() || f.set["restore_command"] == "" && f.receiver != nil || f.settled() || time.Since(since) > 3*time.Second, err
 	})
 	return f, err
 }

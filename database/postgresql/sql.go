@@ -8,34 +8,18 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/poll"
 )
 
 // pause is between two looks at something that will happen soon.
-const pause = 20 * time.Millisecond
+const pause = poll.Longest
 
-// until asks again and again, and gives up with ctx: then with what there was to say last.
-func until(ctx context.Context, is func() (bool, error)) error {
-	for {
-		done, err := is()
-		if done {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			if err == nil {
-				return context.Cause(ctx)
-			}
-			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(pause):
-		}
-	}
-}
+func until(ctx context.Context, is func() (bool, error)) error { return poll.Until(ctx, is) }
 
 // session is one connection.
 type session struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
 )
@@ -32,9 +33,7 @@ const orphanTime = 200 * time.Millisecond
 func (s *Server) ended(ctx context.Context) bool {
 	runs := s.postmaster().Runs()
 	if ran := s.ran.Swap(runs); ran && !runs {
-		ctx, cancel := context.WithTimeout(ctx, orphanTime)
-		defer cancel()
-		_ = until(ctx, func() (bool, error) { return !listens(s.socket()) || s.postmaster().Runs(), nil })
+		poll.Briefly(ctx, orphanTime, func() (bool, error) { return !listens(s.socket()) || s.postmaster().Runs(), nil })
 	}
 	return !runs && !listens(s.socket())
 }
@@ -71,6 +70,9 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 	})
 	if err != nil {
 		return err
+	}
+	if role != database.Replica {
+		s.handedOver.Store(false)
 	}
 	if !s.postmaster().Runs() {
 		if err := s.prepare(ctx, role); err != nil {
@@ -116,9 +118,12 @@ func (s *Server) prepare(ctx context.Context, role database.Role) error {
 // launch starts the server, and returns when it listens, or has ended.
 func (s *Server) launch(ctx context.Context) error {
 	var err error
-	if s.o.Control != "" {
+	switch {
+	case s.o.Control != "":
 		err = tool.Control(ctx, s.o.Control, "start")
-	} else {
+	case s.handedOver.Swap(false):
+		err = s.startUnitUntilItListens(ctx)
+	default:
 		err = s.startUnit(ctx)
 	}
 	if err != nil {
@@ -140,6 +145,8 @@ func (s *Server) launch(ctx context.Context) error {
 
 // answers waits until the server takes questions: a standby first applies what its data need.
 func (s *Server) answers(ctx context.Context) error {
+	// Each refused login costs the starting server a process, and a line in its log.
+	poll.Briefly(ctx, time.Second, func() (bool, error) { return !s.kernel().Starting(), nil })
 	return until(ctx, func() (bool, error) {
 		brief, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("no answer within a second"))
 		defer cancel()
@@ -172,12 +179,20 @@ func (s *Server) shutdown() shutdown.Fast {
 // Kill implements [database.Server]. A process that still works could acknowledge a commit after
 // the first one has died.
 func (s *Server) Kill(ctx context.Context) error {
-	if p := s.postmaster(); p.Runs() {
-		if err := p.Kill(ctx); err != nil {
+	first := s.postmaster()
+	if first.Runs() {
+		if err := first.Signal(syscall.SIGKILL); err != nil {
 			return err
 		}
 	}
-	for all := s.processes(); len(all) > 0; all = s.processes() {
+	all := s.processes()
+	if first.Runs() {
+		all = append(all, first)
+	}
+	for ; len(all) > 0; all = s.processes() {
+		for _, p := range all { // all at once: each takes long to give up a large shared memory
+			_ = p.Signal(syscall.SIGKILL) // the next loop reports a failure
+		}
 		for _, p := range all {
 			if err := p.Kill(ctx); err != nil {
 				return err

@@ -1,9 +1,14 @@
 package postgresql
 
 import (
+	"context"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
+
+	"github.com/solevip/solevip/database/postgresql/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 )
 
 // A writer sends its log in whole pages, so it may die in the middle of a record. The standby has
@@ -17,20 +22,50 @@ type torn struct {
 	mu           sync.Mutex
 	at, received string
 	since        time.Time
+	searches     int // of its disk since then, as far as they were seen
+}
+
+// searchesEnough is how many searches must have found nothing.
+const searchesEnough = 3
+
+// restsShort reports whether a standby without a receiver rests before the end of a page that it received.
+func (f facts) restsShort() bool {
+	received, err := parseLSN(f.row["received"])
+	return err == nil && received%walPage == 0 && f.receiver == nil && !f.applied() && f.activity["startup"] == "RecoveryRetrieveRetryInterval"
 }
 
 // endsTorn reports whether the log ends in such a record: the standby has searched its disk again
 // since it came to rest, and found nothing to apply.
 func (t *torn) endsTorn(now time.Time, f facts) bool {
-	received, err := parseLSN(f.row["received"])
-	if err != nil || received%walPage != 0 || f.receiver != nil || f.applied() || f.activity["startup"] != "RecoveryRetrieveRetryInterval" {
+	if !f.restsShort() {
 		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.at != f.row["at"] || t.received != f.row["received"] {
-		t.at, t.received, t.since = f.row["at"], f.row["received"], now
+		t.at, t.received, t.since, t.searches = f.row["at"], f.row["received"], now, 0
 	}
 	ms, _ := strconv.Atoi(f.set["wal_retrieve_retry_interval"])
-	return now.Sub(t.since) > time.Duration(ms)*time.Millisecond+time.Second
+	return t.searches >= searchesEnough || now.Sub(t.since) > time.Duration(ms)*time.Millisecond+time.Second
+}
+
+// searchAgain has a standby that rests short search its disk now. SIGHUP ends the rest of its startup
+// process, which reads pg_wal before the next one: see WaitForWALToBecomeAvailable in the server.
+// Where that process can't be seen, only time shows that it has searched.
+func (c *session) searchAgain(ctx context.Context, f facts) {
+	applier := c.s.kernel().Child(f.activity["applier"])
+	if !applier.Runs() || applier.Signal(syscall.SIGHUP) != nil {
+		return
+	}
+	rests := poll.Briefly(ctx, 5*pause, func() (bool, error) {
+		sleep := postmaster.SleepOf(applier)
+		r, err := c.row(ctx, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'")
+		return err != nil || r != nil && sleep.Lasts(), err
+	})
+	t := &c.s.torn
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if rests && t.at == f.row["at"] && t.received == f.row["received"] {
+		t.searches++
+	}
 }

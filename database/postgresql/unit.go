@@ -42,6 +42,24 @@ func (s *Server) startUnit(ctx context.Context) error {
 	return tool.Control(ctx, "systemctl", "start", s.o.Unit)
 }
 
+// startUnitUntilItListens leaves the rest of the start to systemd. Debian's pg_ctlcluster goes on
+// probing a ready server for two seconds, in which the writer would have no partner. It probes even
+// longer if the server stops meanwhile, so this is only for a server that should need no rewind.
+func (s *Server) startUnitUntilItListens(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	started := make(chan error, 1)
+	go func() {
+		defer cancel()
+		started <- s.startUnit(ctx)
+	}()
+	deaf := until(ctx, func() (bool, error) { return listens(s.socket()), nil })
+	cancel() // that ends systemctl, and not its job
+	if err := <-started; deaf != nil {
+		return err
+	}
+	return nil
+}
+
 // unitState is the service's ActiveState, or "" when systemd doesn't tell.
 func (s *Server) unitState(ctx context.Context) string {
 	path, err := exec.LookPath("systemctl")

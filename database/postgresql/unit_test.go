@@ -5,8 +5,11 @@ package postgresql
 import (
 	"log/slog"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/database"
 )
 
 func TestHowAUnitWithoutAServerIsStarted(t *testing.T) {
@@ -46,5 +49,28 @@ func TestAStartThatIsJoinedKeepsItsLimits(t *testing.T) {
 	err := s.launchWithLimits(t.Context())
 	if read, _ := os.ReadFile(dir + "/read"); string(read) != overridden {
 		t.Errorf("the server reads %q: %v", read, err)
+	}
+}
+
+// TestAFormerWriterFollowsWhileItsUnitStarts: the unit's last command then comes during a step.
+func TestAFormerWriterFollowsWhileItsUnitStarts(t *testing.T) {
+	a := newNode(t, "a", "restore_command = 'false'")
+	a.open()
+	must(t, a.Close(a.ctx(), true))
+	a.tending.Wait()
+	must(t, writeProgram(a.dir+"/systemctl", "#!/bin/sh\n[ $1 = start ] || exit 0\ntouch "+a.dir+"/asked\nexec sleep 1000\n"))
+	t.Setenv("PATH", a.dir+":"+os.Getenv("PATH"))
+	a.o.Control, a.o.Unit = "", "db.service"
+	started := make(chan error, 1)
+	go func() { started <- a.Start(a.ctx(), database.Replica) }()
+	a.awaitFile(a.dir + "/asked")
+	must(t, exec.Command(a.dir+"/control").Run())
+	must(t, <-started)
+
+	must(t, a.with((*session).pauseArchive)(a.ctx()))
+	paused, _ := a.lineFor("restore_command")
+	must(t, a.RestoreLimits(a.ctx()))
+	if now, _ := a.lineFor("restore_command"); now != paused {
+		t.Errorf("the unit has removed the step's line %q", paused)
 	}
 }

@@ -38,6 +38,12 @@ func (data Of) First() local.Process {
 // All are the server's processes. Those that wait for a client outlive the postmaster for a moment.
 func (data Of) All() []local.Process { return local.In(string(data), "postgres", "postmaster") }
 
+// Starting reports whether the server runs, and lets nobody log in yet.
+func (data Of) Starting() bool {
+	_, status, _ := data.pidFile()
+	return (status == "" || status == "starting") && data.First().Runs()
+}
+
 // Stopping reports whether the server was told to shut down. It lets nobody log in any more.
 func (data Of) Stopping() bool {
 	_, status, _ := data.pidFile()

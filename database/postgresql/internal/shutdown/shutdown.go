@@ -5,7 +5,6 @@ package shutdown
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/poll"
 )
 
 const (
@@ -23,8 +23,8 @@ const (
 	archiverTime = time.Second
 	// quitTime is how long processes have after an immediate shutdown, until they are killed.
 	quitTime = 500 * time.Millisecond
-
-	pause = 20 * time.Millisecond
+	// cleanEvery is how often the control file is read.
+	cleanEvery = 200 * time.Millisecond
 )
 
 // Fast is a fast shutdown. By itself that waits for each reader of the log, and for the archiver,
@@ -51,11 +51,14 @@ func (s Fast) Run(ctx context.Context) error {
 	began := time.Now()
 	var clean, asked time.Time
 	known := sync.OnceValue(s.Processes) // the search is slow on a busy machine, and nobody logs in any more
-	for s.runs() {
+	return poll.Until(ctx, func() (bool, error) {
+		if !s.runs() {
+			return true, nil
+		}
 		now := time.Now()
 		if now.Sub(began) > readerTime {
 			s.dismissReaders(known())
-			if clean.IsZero() && now.Sub(asked) > 10*pause && !slices.ContainsFunc(s.Partner, local.Process.Runs) {
+			if clean.IsZero() && now.Sub(asked) > cleanEvery && !slices.ContainsFunc(s.Partner, local.Process.Runs) {
 				if asked = now; s.Clean(ctx) {
 					clean = now
 				}
@@ -63,15 +66,12 @@ func (s Fast) Run(ctx context.Context) error {
 		}
 		switch {
 		case !clean.IsZero() && now.Sub(clean) > archiverTime:
-			return s.quit(ctx, known(), "the archiver doesn't end")
+			return true, s.quit(ctx, known(), "the archiver doesn't end")
 		case s.Within > 0 && now.Sub(began) > s.Within:
-			return s.quit(ctx, known(), "the shutdown takes too long")
+			return true, s.quit(ctx, known(), "the shutdown takes too long")
 		}
-		if err := rest(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+		return false, errRuns
+	})
 }
 
 func (s Fast) runs() bool { return s.Postmaster.Runs() || len(s.Processes()) > 0 }
@@ -99,26 +99,18 @@ func (s Fast) quit(ctx context.Context, all []local.Process, why string) error {
 	if err := s.signal(syscall.SIGQUIT); err != nil {
 		return err
 	}
-	for began := time.Now(); s.runs(); {
+	began := time.Now()
+	return poll.Until(ctx, func() (bool, error) {
+		if !s.runs() {
+			return true, nil
+		}
 		for _, p := range all {
 			if p != s.Postmaster && time.Since(began) > quitTime {
 				_ = p.Signal(syscall.SIGKILL) // likewise
 			}
 		}
-		if err := rest(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+		return false, errRuns
+	})
 }
 
 var errRuns = errors.New("the server hasn't ended yet")
-
-func rest(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return fmt.Errorf("%w (%w)", errRuns, context.Cause(ctx))
-	case <-time.After(pause):
-		return nil
-	}
-}
