@@ -80,6 +80,8 @@ func TestAFailoverSlotSurvivesMoves(t *testing.T) {
 		writer.consume("cdc")
 		return standby.slotProblem().Text == ""
 	})
+	const place = "SELECT (restart_lsn, confirmed_flush_lsn, catalog_xmin) FROM pg_replication_slots WHERE slot_name = 'cdc'"
+	standby.await("the copy has the consumer's last advance", func() bool { return standby.get(place) == writer.get(place) })
 	var want []string
 	for move := range 3 {
 		writer.slotProblem()

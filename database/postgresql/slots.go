@@ -192,5 +192,11 @@ func (s *Server) mendLogical(ctx context.Context, c *session, f facts) error {
 	if err != nil {
 		return err
 	}
-	return standby.Replace(ctx, c.rows)
+	return standby.Replace(ctx, c.rows, func(ctx context.Context, query string) (rows []row, err error) {
+		err = s.quietly(ctx, func(another *session) error {
+			rows, err = another.rows(ctx, query)
+			return err
+		})
+		return rows, err
+	})
 }

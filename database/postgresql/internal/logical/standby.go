@@ -98,7 +98,9 @@ func (s Standby) whyMissing() (remedy string, passes bool) {
 // Replace puts copies of the writer's slots in the place of the superseded ones. A new copy is only
 // of use if it can keep all old rows that the writer's slot needs. So a temporary slot keeps those
 // meanwhile, and the copy is ready without waiting for its consumer.
-func (s Standby) Replace(ctx context.Context, query Query) error {
+//
+// Any error drops a session's temporary slots, so the copies are requested in another session.
+func (s Standby) Replace(ctx context.Context, query, another Query) error {
 	names := s.superseded()
 	if len(names) == 0 {
 		return nil
@@ -118,7 +120,7 @@ func (s Standby) Replace(ctx context.Context, query Query) error {
 	if len(s.off(false)) > 0 {
 		return nil
 	}
-	return awaitCopies(ctx, query, names)
+	return awaitCopies(ctx, another, names)
 }
 
 // awaitCopies asks for copies for two seconds. Those that take longer show among the problems.
