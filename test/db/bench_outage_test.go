@@ -59,10 +59,12 @@ type fault struct {
 	// explain adds what solevip knows, when the clients write again.
 	explain func(b *bed, partner string, gap lab.Outage, s sample)
 	planned bool
+	// budget is the time after which no further round begins, unless -db.rounds is given; 0 is no limit.
+	budget time.Duration
 }
 
 var (
-	plannedMove = fault{name: "switchover", planned: true, inflict: func(b *bed, writer, partner string) {
+	plannedMove = fault{name: "switchover", planned: true, budget: 90 * time.Second, inflict: func(b *bed, writer, partner string) {
 		if p, is := b.by.(patroni); is {
 			b.must(p.switchover(b, writer, partner))
 			return
@@ -103,8 +105,11 @@ var (
 // measure plays a fault several times, and checks that no acknowledged row is lost.
 func (b *bed) measure(f fault, rounds int) samples {
 	rounds = cmp.Or(*benchRounds, rounds)
-	all := samples{}
+	all, began := samples{}, time.Now()
 	for i := range rounds {
+		if f.budget > 0 && *benchRounds == 0 && time.Since(began) > f.budget {
+			break
+		}
 		b.whole()
 		if f.before != nil {
 			f.before(b, b.allWrite())

@@ -90,7 +90,7 @@ func (c *comparison) play(parent *testing.B, p patroni, f fault, rounds int) {
 	t.Run(func() {
 		b := newBed(t, p, options{postgresql: true, measured: true})
 		defer c.count(b)
-		f.spread = time.Duration(p.loopWait) * time.Second
+		f.spread, f.budget = time.Duration(p.loopWait)*time.Second, 0
 		c.add(p, f, b.measure(f, rounds))
 	})
 }
