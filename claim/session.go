@@ -49,6 +49,7 @@ type Session struct {
 	unfit      string          // what the ledger should know of groups that can't be taken here
 	servers    string          // what the ledger should know of the database servers here
 	newsAt     time.Duration   // when a beat may be early, because others wait for what it says
+	burstAt    time.Duration   // the same for news of a database server; see newsBurst
 	end        problem.Problem // why this boot may do nothing more
 	reason     reason
 	twin       twin
@@ -119,11 +120,27 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 // newsPerGroup spaces the beats that are sent early, since every beat is work for each group.
 const newsPerGroup = 200 * time.Microsecond
 
+// newsBurst is how many beats with news of a database server may follow each other without that
+// pause. Each step of a move waits for one.
+const newsBurst = 8
+
+// earlyAt is when the next beat may be sent if it has news.
+func (s *Session) earlyAt() time.Duration {
+	if s.newLife() {
+		return min(s.newsAt, s.burstAt)
+	}
+	return s.newsAt
+}
+
 func (s *Session) proposed(now time.Duration, e Proposed) {
 	_, arm := e.Command.(arbiter.Arm)
 	_, succeed := e.Command.(arbiter.Succeed)
 	if _, beat := e.Command.(arbiter.Beat); beat {
-		s.newsAt = now + max(retryPause, time.Duration(len(s.rec.Groups))*newsPerGroup)
+		pause := max(retryPause, time.Duration(len(s.rec.Groups))*newsPerGroup)
+		s.newsAt, s.burstAt = now+pause, min(max(s.burstAt, now-(newsBurst-1)*retryPause), now)+pause
+		if e.Err != nil {
+			s.burstAt = s.newsAt
+		}
 	}
 	switch {
 	case e.Err != nil && arm: // the beat is due when it was: nothing that is told of a watchdog may cost the lease
@@ -166,7 +183,7 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 	case len(left) > 0 && !s.proposing && now >= s.succeedAt:
 		s.proposing = true
 		return Propose{arbiter.Succeed{Boot: s.self, Groups: left}}, registered
-	case s.proposing || now < s.beatAt && !(s.news() && now >= s.newsAt):
+	case s.proposing || now < s.beatAt && !(s.news() && now >= s.earlyAt()):
 		return nil, registered
 	case s.registered && s.understated(): // so it registers again
 	case s.registered:
@@ -275,8 +292,8 @@ func (s *Session) Wake() (time.Duration, bool) {
 	if s.succeedAt > s.now && len(s.left()) > 0 {
 		at = min(at, s.succeedAt)
 	}
-	if s.news() && s.newsAt > s.now {
-		at = min(at, s.newsAt)
+	if s.news() && s.earlyAt() > s.now {
+		at = min(at, s.earlyAt())
 	}
 	watched := s.pulse.SilentAt(s.ttl, s.margin)
 	if s.mayBeCopy() {
