@@ -136,6 +136,7 @@ func (k *Kernel) prepare(groups []*group) error {
 			continue
 		}
 		closed = append(closed, g)
+		g.endRefusal()
 		if now >= g.tenure {
 			fresh = append(fresh, g)
 		}

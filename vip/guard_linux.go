@@ -45,6 +45,7 @@ type guard struct {
 
 	balanced Balanced
 	holds    map[uint16][]netip.Addr // the ports whose answers are held back, and from which addresses
+	refusals map[string][]uint64     // the handles of the rules that drop SYNs, by group
 
 	clock      func() time.Duration
 	pool       map[subject]int // see members; nil: to be read back
@@ -213,6 +214,7 @@ func (g *guard) install(p plan) error {
 		return err
 	}
 	g.plan, g.settled, g.pool = p, false, nil
+	g.refusals = map[string][]uint64{}
 	if err := g.dissolve(); err != nil { // the new rules may know no pool
 		return err
 	}

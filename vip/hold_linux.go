@@ -203,8 +203,8 @@ func (g *guard) removeStaleHolds() error {
 
 // The TCP header (RFC 9293 section 3.1) and the IP headers before it, in bytes.
 const (
-	tcpSourcePort, tcpDataOffset, tcpFlags = 0, 12, 13
-	tcpSYN, tcpRST, tcpACK                 = 0x02, 0x04, 0x10
+	tcpSourcePort, tcpTargetPort, tcpDataOffset, tcpFlags = 0, 2, 12, 13
+	tcpSYN, tcpRST, tcpACK                                = 0x02, 0x04, 0x10
 
 	tcpHeader, tcpHeaderWithTimestamps = 20, 32
 	ip4Header, ip6Header               = 20, 40

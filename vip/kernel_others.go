@@ -42,6 +42,9 @@ func (*Kernel) Unbind(...string) error { return errNotLinux }
 // Hold fails: see Kernel.
 func (*Kernel) Hold(string) error { return errNotLinux }
 
+// Refuse fails: see Kernel.
+func (*Kernel) Refuse(string, uint16) error { return errNotLinux }
+
 // Release fails: see Kernel.
 func (*Kernel) Release(string) error { return errNotLinux }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/sockdiag"
 )
 
 // TCP doubles its pause after each segment that the guard dropped, so after a hold it would wait
@@ -35,7 +37,7 @@ func dialTickler() (*tickler, error) {
 func (k *Kernel) tickle(addrs []netip.Addr, port uint16) error {
 	all, err := k.sockets.at(addrs, port)
 	for _, c := range all {
-		if c.queued == 0 {
+		if c.Queued == 0 {
 			continue
 		}
 		if failed := k.tickler.send(c); err == nil {
@@ -45,16 +47,16 @@ func (k *Kernel) tickle(addrs []netip.Addr, port uint16) error {
 	return err
 }
 
-func (t *tickler) send(c connection) error {
-	from, to := c.local.Addr(), c.remote.Addr()
-	segment := tickleSegment(c.local, c.remote)
+func (t *tickler) send(c sockdiag.Socket) error {
+	from, to := c.Local.Addr(), c.Remote.Addr()
+	segment := tickleSegment(c.Local, c.Remote)
 	const hops = 64
 	if to.Is4() { // the kernel fills in length, identification and checksum
 		header := []byte{4<<4 | ip4Header/4, 0, 0, 0, 0, 0, 0, 0, hops, unix.IPPROTO_TCP, 0, 0}
 		return unix.Sendto(t.four, slices.Concat(header, from.AsSlice(), to.AsSlice(), segment), 0, &unix.SockaddrInet4{Addr: to.As4()})
 	}
 	header := []byte{6 << 4, 0, 0, 0, 0, tcpHeader, unix.IPPROTO_TCP, hops}
-	return unix.Sendto(t.six, slices.Concat(header, from.AsSlice(), to.AsSlice(), segment), 0, &unix.SockaddrInet6{Addr: to.As16(), ZoneId: uint32(c.link)})
+	return unix.Sendto(t.six, slices.Concat(header, from.AsSlice(), to.AsSlice(), segment), 0, &unix.SockaddrInet6{Addr: to.As16(), ZoneId: uint32(c.Link)})
 }
 
 // tickleSegment has 0 as its sequence number, its acknowledgement and its window.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 )
@@ -21,6 +22,7 @@ func ProcessOf(int) Process                   { return Process{} }
 func Listener(net.Conn) Process               { return Process{} }
 func In(string, ...string) []Process          { return nil }
 func (Process) IsInit() bool                  { return false }
+func (Process) Exiting() bool                 { return false }
 func (Process) Runs() bool                    { return false }
 func (Process) WorksIn(string) bool           { return false }
 func (Process) Signal(syscall.Signal) error   { return errSystem }
@@ -31,6 +33,9 @@ func Free(string) (uint64, float64, error)    { return 0, 0, errSystem }
 func Owner(string) (user, group int, e error) { return 0, 0, errSystem }
 func isMountPoint(string) bool                { return false }
 func ChownLike(string, string) error          { return errSystem }
+
+func (Process) AwaitExit(context.Context) error { return errSystem }
+func (Process) Disconnect(netip.AddrPort) error { return errSystem }
 
 func roomOf(string) (room, error) { return room{}, errors.ErrUnsupported }
 

@@ -26,17 +26,30 @@ func ProcessOf(id int) Process {
 	if id <= 0 {
 		return Process{} // it runs in a container that we can't see into
 	}
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id))
-	if err != nil {
-		return Process{}
-	}
-	// The name, in brackets, may hold spaces. What follows it are fields 3 and later (proc(5)).
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	fields := statOf(id)
 	if len(fields) < 20 || fields[0] == "Z" || fields[0] == "X" {
 		return Process{}
 	}
 	since, _ := strconv.ParseUint(fields[19], 10, 64)
 	return Process{id, since}
+}
+
+// statOf are the fields 3 and later of proc_pid_stat(5). The name before them may hold spaces.
+func statOf(id int) []string {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id)) // empty if the process is gone
+	return strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+}
+
+// Exiting reports whether its first thread has left its code, and the kernel is still taking the
+// process down. Its sockets close last, after seconds if it had much memory.
+func (p Process) Exiting() bool {
+	const state, flags, threads, born, exiting = 0, 6, 17, 19, 0x4 // the last is PF_EXITING
+	fields := statOf(p.ID)
+	if len(fields) <= born || fields[born] != strconv.FormatUint(p.since, 10) {
+		return false
+	}
+	bits, _ := strconv.ParseUint(fields[flags], 10, 64)
+	return bits&exiting != 0 && (fields[state] != "Z" || fields[threads] != "1")
 }
 
 // Listener is who listens at the other end of a unix socket; the kernel knows.
@@ -61,13 +74,13 @@ func Listener(conn net.Conn) Process {
 // server in a container may work in another one of the same name.
 func In(folder string, programs ...string) []Process {
 	var out []Process
-	names, _ := filepath.Glob("/proc/[0-9]*/comm")
+	names, _ := filepath.Glob("/proc/[0-9]*")
 	for _, name := range names {
-		comm, err := os.ReadFile(name)
+		comm, err := os.ReadFile(name + "/comm")
 		if err != nil || !slices.Contains(programs, strings.TrimSpace(string(comm))) {
 			continue
 		}
-		id, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
+		id, _ := strconv.Atoi(filepath.Base(name))
 		if p := ProcessOf(id); p.WorksIn(folder) && p.Runs() {
 			out = append(out, p)
 		}
@@ -120,6 +133,31 @@ func (p Process) signal(fd int, sig unix.Signal) error {
 		return fmt.Errorf("signal to process %d: %w", p.ID, err)
 	}
 	return nil
+}
+
+// AwaitExit returns nil when it has ended with all its threads. It takes no thread meanwhile.
+func (p Process) AwaitExit(ctx context.Context) error {
+	if p.ID == 0 {
+		return errors.New("the process isn't known")
+	}
+	fd, err := p.open()
+	if err != nil || fd < 0 {
+		return err
+	}
+	if err := unix.SetNonblock(fd, true); err != nil { // so that the runtime polls it
+		return errors.Join(err, unix.Close(fd))
+	}
+	file := os.NewFile(uintptr(fd), "pidfd")
+	defer file.Close()
+	defer context.AfterFunc(ctx, func() { file.Close() })()
+	raw, err := file.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return raw.Read(func(uintptr) bool {
+		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		return n > 0
+	})
 }
 
 // Kill ends it, and returns when it is gone.

@@ -1,0 +1,122 @@
+package sockdiag
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// Requests of linux/sock_diag.h and the layout of linux/inet_diag.h, in bytes.
+const (
+	diagByFamily = 20
+	diagDestroy  = 21
+
+	diagRequestLen = 56 // inet_diag_req_v2: family, protocol, ext, pad, states, id
+	diagID         = 8  // the id in a request
+	diagMessageID  = 4  // the id in an inet_diag_msg
+	diagIDLen      = 48 // ports, addresses, interface, cookie
+	diagSource     = 4  // the local address in an id
+	diagTarget     = 20 // the peer's address in an id
+	diagLink       = 36 // the interface in an id
+	diagQueued     = 60 // idiag_wqueue in an inet_diag_msg
+	diagInode      = 68 // idiag_inode in an inet_diag_msg
+)
+
+// connected are the states of sockets with a peer (net/tcp_states.h). Listeners and unconnected UDP
+// sockets are left out: they hold no conversation, and their owners would not notice their end.
+const connected = 1<<1 | 1<<2 | 1<<synReceived | 1<<4 | 1<<5 | 1<<8 | 1<<9 | 1<<11 | 1<<12
+
+const synReceived = 3
+
+// Socket is one with a peer. Its process may have ended.
+type Socket struct {
+	Local, Remote netip.AddrPort
+	Link          int    // that it is bound to, as link-local connections are; 0: none
+	Queued        uint32 // bytes that the peer has not acknowledged
+	Inode         uint32 // as /proc/PID/fd shows it
+	// HalfOpen says that it awaits the handshake's last segment. Its peer gets no reset.
+	HalfOpen bool
+
+	family, protocol byte
+	id               []byte
+}
+
+// Conn belongs to the network namespace in which it was dialled.
+type Conn struct{ conn *netlink.Conn }
+
+// Dial connects to the kernel.
+func Dial() (*Conn, error) {
+	conn, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
+	if err != nil {
+		return nil, fmt.Errorf("socket diagnosis: %w", err)
+	}
+	return &Conn{conn}, nil
+}
+
+// Close disconnects.
+func (c *Conn) Close() error { return c.conn.Close() }
+
+// List returns the matching sockets of a protocol. With an error it returns those that it found.
+func (c *Conn) List(protocol byte, matches func(Socket) bool) (all []Socket, failed error) {
+	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} { // IPv6 sockets may carry IPv4 connections
+		answers, err := c.conn.Execute(request(diagByFamily, netlink.Dump, family, protocol, nil))
+		if err != nil {
+			failed = fmt.Errorf("list of sockets (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG): %w", err)
+		}
+		for _, m := range answers {
+			if s, whole := decode(protocol, m.Data); whole && matches(s) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all, failed
+}
+
+// Destroy aborts sockets, and reports how many were still there. It needs CAP_NET_ADMIN.
+func (c *Conn) Destroy(all []Socket) (destroyed int, err error) {
+	for _, s := range all {
+		_, err := c.conn.Execute(request(diagDestroy, netlink.Acknowledge, s.family, s.protocol, s.id))
+		switch {
+		case err == nil:
+			destroyed++
+		case errors.Is(err, unix.ENOENT):
+		default:
+			return destroyed, fmt.Errorf("destruction of a socket (CONFIG_INET_DIAG_DESTROY): %w", err)
+		}
+	}
+	return destroyed, nil
+}
+
+func request(kind netlink.HeaderType, flags netlink.HeaderFlags, family, protocol byte, id []byte) netlink.Message {
+	body := make([]byte, diagRequestLen)
+	body[0], body[1] = family, protocol
+	binary.NativeEndian.PutUint32(body[4:], connected)
+	copy(body[diagID:], id)
+	return netlink.Message{Header: netlink.Header{Type: kind, Flags: flags | netlink.Request}, Data: body}
+}
+
+func decode(protocol byte, message []byte) (s Socket, whole bool) {
+	if len(message) < diagInode+4 {
+		return Socket{}, false
+	}
+	family, id := message[0], message[diagMessageID:diagMessageID+diagIDLen]
+	return Socket{
+		family: family, protocol: protocol, id: id, HalfOpen: message[1] == synReceived,
+		Local:  netip.AddrPortFrom(address(family, id[diagSource:]), binary.BigEndian.Uint16(id)),
+		Remote: netip.AddrPortFrom(address(family, id[diagTarget:]), binary.BigEndian.Uint16(id[2:])),
+		Link:   int(binary.NativeEndian.Uint32(id[diagLink:])),
+		Queued: binary.NativeEndian.Uint32(message[diagQueued:]),
+		Inode:  binary.NativeEndian.Uint32(message[diagInode:]),
+	}, true
+}
+
+func address(family byte, field []byte) netip.Addr {
+	if family == unix.AF_INET {
+		return netip.AddrFrom4([4]byte(field[:4]))
+	}
+	return netip.AddrFrom16([16]byte(field[:16])).Unmap()
+}
