@@ -14,7 +14,7 @@ type Database struct {
 	Alone time.Duration `mapstructure:"-"`
 	Never bool          `mapstructure:"-"`
 	// DownAfter is how long no commit may end on a writer, until it hands over to its partner.
-	DownAfter time.Duration `mapstructure:"down_after" default:"10s" range:"3s-1h"`
+	DownAfter time.Duration `mapstructure:"down_after" default:"4s" range:"3s-1h"`
 	// CloseWithin is how long a planned move waits for transactions to end.
 	CloseWithin time.Duration `mapstructure:"close_within" default:"10s" range:"100ms-10m"`
 	// HoldAnswers has the guard hold back answers to clients while commits wait for a silent partner.

@@ -25,12 +25,15 @@ type Database struct {
 	Peers      []database.Peer
 	AloneAfter time.Duration
 	Never      bool
-	// DownAfter is how long no commit may end on a writer, until it hands over. Zero means 10 s.
+	// DownAfter is how long no commit may end on a writer, until it hands over. Zero means 4 s.
 	DownAfter time.Duration
 	// CloseWithin is how long a planned move waits for transactions to end.
 	CloseWithin time.Duration
 	// Guard holds back answers to clients while commits wait for a silent partner. It may be nil.
 	Guard database.Guard
+	// Refuse resets the clients' connections, and refuses new ones. It is called when the server is
+	// closed, right before the addresses go down. It may be nil.
+	Refuse func() error
 	// Rebuild brings new data from a backup; if it is nil, they come from the writer.
 	Rebuild *database.RestoreCommand
 	// Drift lists the settings that differ between the servers, or wait for a restart. It must not
@@ -123,6 +126,7 @@ func (v *view) standing(g *group) database.Standing {
 		s.Epoch = in.Epoch
 	}
 	s.Holds = in.Holder.Node == in.Data.Writer && in.Data.Epoch == in.Epoch && in.Suspect.IsZero()
+	s.HandedOver = in.Evidence == arbiter.Released && (in.MovedTo == v.o.Node || standbyOf(v.record, in.Previous) != "")
 	s.Taken = !in.Holder.IsZero() && in.Holder.Node != v.o.Node
 	for _, p := range g.o.Database.Peers {
 		n := v.record.Nodes[p.Node]

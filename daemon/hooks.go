@@ -82,6 +82,9 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 		if err == nil || stage == "demote" && !kept {
 			err = errors.Join(err, d.o.runHook(ctx, h, stage, facts, d.log))
 		}
+		if demote, is := a.(claim.Demote); is && demote.Planned && !inDatabase {
+			g.refuseClients(d.log)
+		}
 		var stuck *proc.Hanging
 		if err != nil && !kept && stage != "post" {
 			stuck = d.o.Stuck(g.o.Name)
@@ -160,6 +163,15 @@ func (g *group) moveData(ctx context.Context, keeper *database.Keeper, a claim.A
 		}
 	}
 	return kept, err
+}
+
+// refuseClients only shortens the outage, so the move goes on when it fails.
+func (g *group) refuseClients(log *slog.Logger) {
+	if db := g.o.Database; db != nil && db.Refuse != nil {
+		if err := db.Refuse(); err != nil {
+			log.Warn("clients' connections were not reset, and may wait for a time-out", "group", g.o.Name, "error", err)
+		}
+	}
 }
 
 // handOverTime is how long a planned move may take on the node that gives the group up.

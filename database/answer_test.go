@@ -82,24 +82,29 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 	for name, row := range map[string]struct {
 		before, silent time.Duration
 		done           []string
+		downAfter      time.Duration
 	}{
-		"it has missed the last look": {2 * time.Second, 4 * time.Second, patient},
-		"it misses the move's look":   {0, time.Second, patient},
-		"it hangs":                    {2 * time.Second, time.Hour, []string{"server: close patient=false", "server: kill"}},
+		"it has missed the last look":      {2 * time.Second, 4 * time.Second, patient, defaultDownAfter},
+		"it misses the move's look":        {0, time.Second, patient, defaultDownAfter},
+		"it hangs":                         {2 * time.Second, time.Hour, []string{"server: kill"}, defaultDownAfter},
+		"it hangs, and down_after is long": {2 * time.Second, time.Hour, []string{"server: close patient=false", "server: kill"}, 12 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, time.Minute, open, serving)
 				b.prover.fails["close"], b.prover.fails["start"] = errHangs, errHangs
 				b.after(1100 * time.Millisecond)
+				b.Keeper.mu.Lock()
+				b.o.DownAfter = row.downAfter
+				b.Keeper.mu.Unlock()
 				b.prover.missesLooks(row.silent)
-				if row.silent > defaultDownAfter {
+				if row.silent == time.Hour {
 					b.stalls(func(*State) {})
 				}
 				b.after(row.before)
 				began := time.Now()
 				err := b.Demote(t.Context(), 2*time.Second, true)
-				if kept := errors.Is(err, ErrKept); kept != (row.silent < defaultDownAfter) || time.Since(began) > defaultDownAfter+lookEvery {
+				if kept := errors.Is(err, ErrKept); kept != (row.silent < time.Hour) || time.Since(began) > min(row.downAfter, leastTolerance)+lookEvery {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 				want(t, b.tape.take(), row.done...)

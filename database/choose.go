@@ -22,6 +22,8 @@ type Standing struct {
 	Members []Member
 	// Taken says that another node has claimed the group.
 	Taken bool
+	// HandedOver says that the former holder released the group for a switchover or a standby.
+	HandedOver bool
 	// Aside says that an operator works on the machines: servers are neither started nor rearranged.
 	Aside bool
 	// KnowsCopies says that the ledger keeps trusted copies and heartbeats. Heartbeat is the newest.
@@ -199,7 +201,11 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 	if paired {
 		verdict = proof.Judge(g.pair(r.own, g.Data.Partner))
 	}
-	lonely := since(&m.lonely, now, verdict.Level == proof.Silent && !r.stuck)
+	silent := verdict.Level == proof.Silent && !r.stuck
+	if silent && m.lonely == 0 { // commits waited before a look showed it; two more looks must show it, too
+		m.lonely = now - max(min(r.owed, lookOverdue, o.AloneAfter-2*lookEvery), 0)
+	}
+	lonely := since(&m.lonely, now, silent)
 	candidate, answers := g.answering(r.Answering)
 	unfit := "no other node has all of its writes"
 	if answers {

@@ -127,6 +127,9 @@ type State struct {
 	Process Process
 	// Hangs says that the process runs and provably accepts no client, although old sessions may go on.
 	Hangs bool
+	// Exiting says that the process runs no more of its code, and that the kernel is taking it down.
+	// It has crashed as far as clients are concerned, and can't be started yet.
+	Exiting bool
 	// Stall is set on a writer while a heartbeat is under way.
 	Stall Stall
 	// Commits changes whenever a write was committed, and never without one. It is "" where that

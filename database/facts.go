@@ -129,7 +129,7 @@ func (g Standing) pair(own proof.Facts, node string) proof.Pair {
 func (g Standing) gists() (all string) {
 	for _, m := range g.Members {
 		if m.Node != g.Self && g.Data.Writer == g.Self {
-			all += g.side(m.Node).Gist()
+			all += m.Life + g.side(m.Node).Gist()
 		}
 	}
 	return all

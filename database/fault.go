@@ -3,7 +3,14 @@ package database
 import "time"
 
 // defaultDownAfter stands in for an [Options.DownAfter] of zero.
-const defaultDownAfter = 10 * time.Second
+const defaultDownAfter = 4 * time.Second
+
+// leastTolerance is the shortest [Keeper.tolerance].
+const leastTolerance = 10 * time.Second
+
+// tolerance takes the place of down_after where no partner is ready to do better: for a writer that
+// starts or whose partner is behind, a replica that misses looks, a test of the disks, and warnings.
+func (k *Keeper) tolerance() time.Duration { return max(k.o.DownAfter, leastTolerance) }
 
 // endLimit takes the place of down_after while the server ends in order, which takes a large one
 // minutes. A move would kill it, and its unit has tried one already.
@@ -18,7 +25,7 @@ func (k *Keeper) Fault() string {
 	g, r, serves := k.standing, k.report, k.serves != 0
 	writer, _ := g.member(g.Data.Writer)
 	// Only a claim starts this server, and only a start shows whether the right data were put back.
-	mustStart := !r.Up && !serves && g.undecided() && now-k.memory.down >= k.o.DownAfter
+	mustStart := !r.Up && !serves && g.undecided() && now-k.memory.down >= k.tolerance()
 	switch {
 	case r.At == 0 || g.Data.Writer == "" || g.Data.IsDetached():
 		return ""
@@ -55,5 +62,5 @@ func (k *Keeper) stopFault(now time.Duration) string {
 // onlyMissesLooks reports whether a server that doesn't answer may still be the one that did a
 // moment ago. It is called with the lock.
 func (k *Keeper) onlyMissesLooks(now time.Duration) bool {
-	return !k.report.Up && !k.report.Stop.Ordered && k.vitals.answered.Up && now-k.memory.down < k.o.DownAfter
+	return !k.report.Up && !k.report.Stop.Ordered && k.vitals.answered.Up && now-k.memory.down < k.tolerance()
 }

@@ -110,7 +110,7 @@ func (h *handover) spares() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch r := k.report; {
-	case k.serves == 0 || r.At == 0 || r.Up || r.Process != ProcessRuns:
+	case k.serves == 0 || r.At == 0 || r.Up || r.Process != ProcessRuns || k.yield.decided:
 		return nil
 	case !k.standing.partnerIsAble():
 		return errors.New("its server doesn't answer, and no partner can take over")
@@ -139,6 +139,9 @@ func (h *handover) close(ctx context.Context, epoch uint64) error {
 	k := h.k
 	err := h.closePatiently(ctx)
 	if err == nil {
+		if server, can := k.o.Server.(Swapper); can && h.watch != nil && !h.forced() {
+			server.StepDown(ctx)
+		}
 		return nil
 	}
 	if h.forced() { // a server that ends can't be closed

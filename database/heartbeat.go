@@ -112,10 +112,7 @@ func (k *Keeper) wakeHeartbeat() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if b := &k.beating; k.writes() && b.committed.Epoch != k.serves && b.began == 0 && b.failed == nil {
-		select {
-		case k.opened <- struct{}{}:
-		default:
-		}
+		k.opened.send()
 	}
 }
 
@@ -197,14 +194,16 @@ func (k *Keeper) beaten(h arbiter.Heartbeat, position, life string, err error) {
 const heartbeatGrace = 200 * time.Millisecond
 
 // endHeartbeat returns when no heartbeat is under way. The caller has made sure that none begins.
-func (k *Keeper) endHeartbeat(ctx context.Context) {
+func (k *Keeper) endHeartbeat(ctx context.Context) { k.cancelHeartbeat(ctx, heartbeatGrace) }
+
+func (k *Keeper) cancelHeartbeat(ctx context.Context, grace time.Duration) {
 	k.mu.Lock()
 	cancel, done := k.beating.cancel, k.beating.done
 	k.mu.Unlock()
 	if done == nil {
 		return
 	}
-	for _, patience := range []time.Duration{heartbeatGrace, lookEvery} { // a server that hangs is closed all the same
+	for _, patience := range []time.Duration{grace, lookEvery} { // a server that hangs is closed all the same
 		select {
 		case <-done:
 		case <-ctx.Done():

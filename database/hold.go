@@ -62,7 +62,8 @@ type holder struct {
 	ledger func() hold.Ledger
 	clock  func() time.Duration
 	log    *slog.Logger
-	wake   chan struct{}
+	slow   func() // is called when the server begins to leave polls unanswered
+	wake   signal
 	held   atomic.Bool // as the guard has it
 
 	owed, clientWaited atomic.Int64 // [hold.Machine.Waited], as of the last step
@@ -72,18 +73,19 @@ type holder struct {
 	term    uint64        // counts begin and end, so that a poll from before either is ignored
 	machine hold.Machine
 	since   time.Duration // when the hold began
+	answers bool          // the last step had a sample
 	failed  string        // the guard's last error; it is logged once
 }
 
 // newHolder is nil unless the options have a guard, and a server that is a [Meter].
-func newHolder(o Options, ledger func() hold.Ledger) *holder {
+func newHolder(o Options, ledger func() hold.Ledger, slow func()) *holder {
 	meter, can := o.Server.(Meter)
 	if !can || o.Guard == nil {
 		return nil
 	}
 	return &holder{
 		meter: meter, guard: o.Guard, ledger: ledger, clock: o.Clock, log: o.Log.With("group", o.Group),
-		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		slow: slow, wake: newSignal(), turn: make(chan struct{}, 1),
 	}
 }
 
@@ -105,6 +107,14 @@ func (h *holder) lock() (unlock func()) {
 	return func() { <-h.turn }
 }
 
+// owedFor is how long the partner has owed its oldest answer.
+func (h *holder) owedFor() time.Duration {
+	if h == nil {
+		return 0
+	}
+	return time.Duration(h.owed.Load())
+}
+
 // holds reports whether answers are held back.
 func (h *holder) holds() bool { return h != nil && h.held.Load() }
 
@@ -119,10 +129,7 @@ func (h *holder) begin() {
 	}
 	h.open, h.machine = true, hold.Machine{}
 	h.term++
-	select {
-	case h.wake <- struct{}{}:
-	default:
-	}
+	h.wake.send()
 }
 
 // end discards what is held. The server must be closed: otherwise a client could connect again,
@@ -232,6 +239,10 @@ func (h *holder) step(term uint64, s *hold.Sample) bool {
 	if !h.open || h.term != term {
 		return false
 	}
+	if h.answers && s == nil {
+		h.slow()
+	}
+	h.answers = s != nil
 	switch err := h.apply(now, h.machine.Step(now, ledger, s)); {
 	case err == nil:
 		h.failed = ""

@@ -27,7 +27,7 @@ type Options struct {
 	AloneAfter time.Duration
 	Never      bool
 	// DownAfter is how long no commit may end on a writer, because of its server or its storage,
-	// until it hands over to its partner. Zero means 10 s.
+	// until it hands over to its partner. Zero means 4 s.
 	DownAfter time.Duration
 	// Guard holds back answers to clients while commits wait for a silent partner. It may be nil,
 	// and needs a Server that is a [Meter].
@@ -67,10 +67,11 @@ type Report struct {
 	Undecided bool
 
 	made   made
-	own    proof.Facts // only while a step is chosen
-	missed string      // likewise, and only while the ledger must be told
-	yields string      // likewise: why the group is left to the partner
-	stuck  bool        // likewise: see [Keeper.keepsPartner]
+	own    proof.Facts   // only while a step is chosen
+	missed string        // likewise, and only while the ledger must be told
+	yields string        // likewise: why the group is left to the partner
+	owed   time.Duration // likewise: how long the partner has owed an answer
+	stuck  bool          // likewise: see [Keeper.keepsPartner]
 }
 
 // Keeper looks after the server behind one group: it opens and closes it when the group moves, and in
@@ -79,11 +80,15 @@ type Keeper struct {
 	o      Options
 	prover Prover        // nil if the server is none
 	turn   chan struct{} // to change the server
-	kick   chan struct{}
-	opened chan struct{} // the next heartbeat needn't wait
+	kick   signal
+	opened signal        // the next heartbeat needn't wait
 	late   *time.Timer   // fires when the last heartbeat is no longer fresh
 	looks  atomic.Uint64 // that were begun
 	turns  atomic.Uint64 // that have ended
+
+	answered          signal      // a look has found the server up
+	told              signal      // the standing may have changed
+	downDue, aloneDue *time.Timer // fire when down_after and alone_after run out
 
 	holder *holder // nil: answers are never held back
 
@@ -133,10 +138,12 @@ func NewKeeper(o Options) *Keeper {
 		o.Changed = func() {}
 	}
 	o.DownAfter = cmp.Or(o.DownAfter, defaultDownAfter)
-	k := &Keeper{o: o, turn: make(chan struct{}, 1), kick: make(chan struct{}, 1), opened: make(chan struct{}, 1), late: time.NewTimer(0)}
-	k.late.Stop()
+	k := &Keeper{
+		o: o, turn: make(chan struct{}, 1), kick: newSignal(), opened: newSignal(), answered: newSignal(), told: newSignal(),
+		late: stoppedTimer(), downDue: stoppedTimer(), aloneDue: stoppedTimer(),
+	}
 	k.prover, _ = o.Server.(Prover)
-	k.holder = newHolder(o, k.ledgerForHold)
+	k.holder = newHolder(o, k.ledgerForHold, k.again)
 	k.turn <- struct{}{}
 	return k
 }
@@ -157,6 +164,7 @@ func (k *Keeper) Tell(g Standing) {
 	defer k.mu.Unlock()
 	was := k.standing
 	k.standing = g
+	k.told.send()
 	if g.losesHistory() {
 		k.gap.note()
 	}
@@ -217,8 +225,12 @@ func (k *Keeper) Run(ctx context.Context) {
 	if server, can := k.o.Server.(GapMarker); can {
 		steps.Go(func() { k.markGaps(ctx, server) })
 	}
+	if server, can := k.o.Server.(ExitWatcher); can {
+		steps.Go(func() { k.watchExits(ctx, server) })
+	}
+	steps.Go(func() { k.watchDeadlines(ctx) })
 	steps.Go(func() { k.holder.run(ctx) })
-	for ctx.Err() == nil {
+	for soon := lookEvery; ctx.Err() == nil; soon = min(2*soon, lookEvery) {
 		turns := k.turns.Load()
 		k.look(ctx)
 		k.wakeHeartbeat()
@@ -250,19 +262,13 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		select {
 		case <-tick.C:
+		case <-k.whilePairing(soon):
 		case <-k.kick:
+			soon = lookEvery / 64
 		case <-k.late.C:
 			k.announce()
 		case <-ctx.Done():
 		}
-	}
-}
-
-// again has the server looked at now.
-func (k *Keeper) again() {
-	select {
-	case k.kick <- struct{}{}:
-	default:
 	}
 }
 
@@ -279,7 +285,11 @@ func (k *Keeper) next() (step, string) {
 	k.noteBreach(now)
 	k.weigh(now)
 	r.yields, r.stuck = k.yield.why, k.keepsPartner(now)
+	r.owed = k.holder.owedFor()
 	what, why := k.memory.choose(now, &k.o, k.standing, r, serves)
+	if k.memory.lonely != 0 {
+		expire(k.aloneDue, now-k.memory.lonely, k.o.AloneAfter)
+	}
 	if why != "" {
 		k.report.Doing = why
 	}

@@ -14,7 +14,7 @@ import (
 func (k *Keeper) look(ctx context.Context) State {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	serial := k.looks.Add(1)
+	serial, began := k.looks.Add(1), k.o.Clock()
 	k.mu.Lock()
 	g := k.standing
 	k.mu.Unlock()
@@ -35,7 +35,7 @@ func (k *Keeper) look(ctx context.Context) State {
 	was, yielded := k.report, k.yield.why
 	if serial > k.reported { // a slow look may be overtaken
 		k.report.State, k.report.Stop, k.report.At, k.reported = s, stop, now, serial
-		k.lookedAt = g.Data.Serial
+		k.lookedAt, k.vitals.asked = g.Data.Serial, began
 		k.vitals.look(now, s)
 		k.noteProof(now, s, read)
 		k.waits.note(now, s, k.beating.underWay(now))
@@ -49,6 +49,9 @@ func (k *Keeper) look(ctx context.Context) State {
 	is := k.report
 	news := was.At == 0 || is.Life != was.Life || is.Up != was.Up || is.Writable != was.Writable || is.Stop != was.Stop || k.yield.why != yielded
 	k.mu.Unlock()
+	if s.Up {
+		k.answered.send()
+	}
 	if news {
 		k.o.Changed()
 	}
@@ -77,7 +80,7 @@ const busyLooks = 10
 // at once.
 func (k *Keeper) lookPatiently(ctx context.Context) State {
 	s := k.look(ctx)
-	for tries := 1; !s.Up && tries < busyLooks && ctx.Err() == nil; tries++ {
+	for tries := 1; !s.Up && tries < busyLooks && !k.yields() && ctx.Err() == nil; tries++ {
 		s = k.look(ctx)
 	}
 	return s

@@ -205,10 +205,7 @@ func (h *handover) heartbeat(ctx context.Context) (number uint64, committed bool
 		}
 		if b.began == 0 && b.at != asked { // once for each that has ended
 			asked = b.at
-			select {
-			case k.opened <- struct{}{}:
-			default:
-			}
+			k.opened.send()
 		}
 		if !wait.pause(ctx) {
 			return 0, false

@@ -27,6 +27,7 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 	if err := k.canWrite(ctx, g, full); err != nil {
 		return fmt.Errorf("the database can't write, and another node has all its data: %w", err)
 	}
+	swaps := k.swaps(ctx, g)
 	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
 	if err := k.o.Agree(ctx, open); err != nil {
 		return fmt.Errorf("the ledger does not let the database open: %w", err)
@@ -37,6 +38,9 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 	k.mu.Unlock()
 	if mayRestore {
 		return k.openOrRestore(ctx, g, epoch)
+	}
+	if swaps {
+		return k.openPaired(ctx, epoch, g.Data.Writer)
 	}
 	return k.o.Server.Open(ctx, k.o.Never)
 }
@@ -65,7 +69,7 @@ func (k *Keeper) testDisks(ctx context.Context) error {
 	if !can {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, k.o.DownAfter)
+	ctx, cancel := context.WithTimeout(ctx, k.tolerance())
 	defer cancel()
 	return server.TestDisks(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/solevip/solevip/arbiter"
 )
@@ -50,7 +51,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	case pair:
 		partner, _ := g.answering(k.Report().Answering)
 		log.Info("pairing", "partner", partner.Node)
-		err = k.pair(ctx, g, partner)
+		err = k.pair(ctx, g, partner, pairWithin)
 	case follow:
 		writer, _ := g.member(g.Data.Writer)
 		log.Info("following the writer", "writer", writer.Node)
@@ -161,8 +162,8 @@ func (k *Keeper) mend(ctx context.Context) error {
 
 // pair gives the writer a partner. From the moment at which the ledger says so, the partner may take the
 // group; before that, it must have every commit that ended, and each later one must wait for it.
-func (k *Keeper) pair(ctx context.Context, g Standing, partner Member) error {
-	limit, cancel := context.WithTimeout(ctx, pairWithin)
+func (k *Keeper) pair(ctx context.Context, g Standing, partner Member, within time.Duration) error {
+	limit, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	err := k.o.Server.Pair(limit, partner.Peer)
 	if err == nil {

@@ -53,7 +53,7 @@ const slowHeartbeat = proof.Fresh - proof.Every
 // excuses a full disk, and a heartbeat that gave up.
 func ailmentOf(s State, heartbeat time.Duration, failing bool) ailment {
 	switch on, late := s.Stall.On, heartbeat > slowHeartbeat || failing; {
-	case !s.Up && s.Process == ProcessGone:
+	case !s.Up && (s.Process == ProcessGone || s.Exiting):
 		return gone
 	case !s.Up && s.Process == ProcessRuns:
 		return silent
@@ -80,8 +80,10 @@ func ailmentOf(s State, heartbeat time.Duration, failing bool) ailment {
 // vitals are what the looks have shown of a server over time. The keeper's lock guards them.
 type vitals struct {
 	answered State         // the last look that got an answer; zero once the process was gone
+	asked    time.Duration // when the last look began
 	advanced time.Duration // when a replica last received or applied something
 	ended    time.Duration // when a commit was last seen to end on the open server
+	fed      bool          // the partner receives commits from a server that answers no look
 	crammed  bool          // only heartbeats commit, on a disk without any room; those don't count
 
 	// These are about a writer that holds the group.
@@ -129,6 +131,9 @@ func (v *vitals) note(now time.Duration, a ailment) {
 		v.ailing, v.waiting = 0, 0
 	}
 	v.ailment, v.noted = a, now
+	if a == silent && v.ailing == 0 { // the look has waited in vain
+		v.ailing = max(v.asked, now-lookEvery)
+	}
 	if a != noAilment || v.commitsEnd(now) {
 		since(&v.ailing, now, a.isOwn())
 	}
@@ -137,7 +142,7 @@ func (v *vitals) note(now time.Duration, a ailment) {
 
 // stalled is how long no commit has ended because of this node's storage or server.
 func (v *vitals) stalled(now time.Duration) time.Duration {
-	if !v.ailment.isOwn() {
+	if !v.ailment.isOwn() || v.fed && v.ailment == silent {
 		return 0
 	}
 	return now - max(v.ailing, v.ended)
@@ -155,8 +160,8 @@ func (k *Keeper) noteAilment(now time.Duration) {
 	}
 	// The partner may see commits end on a server that is too busy for looks. Its word is that old.
 	m, _ := g.member(g.Data.Partner)
-	if partner := g.side(m.Node); !s.Up && !s.Hangs && m.Alive && partner.Fed {
-		v.ended = max(v.ended, now-proof.Standstill-proof.Every)
+	if v.fed = !s.Up && !s.Hangs && m.Alive && g.side(m.Node).Fed; v.fed {
+		v.ended = max(v.ended, now-proof.Standstill-proof.Every/2)
 	}
 	crammed := v.crammed && s.FullDisk != ""
 	if crammed && k.beating.fresh(now) { // a heartbeat that ends waits for nothing
@@ -181,7 +186,7 @@ func (k *Keeper) hindrance(now time.Duration) (problem.Code, string) {
 	return code, text
 }
 
-// vitalProblems name a wait or a silence that has lasted for down_after. It is called with
+// vitalProblems name a wait or a silence that has outlasted the tolerance. It is called with
 // the lock.
 func (k *Keeper) vitalProblems(now time.Duration) []Problem {
 	r, v := k.report, &k.vitals
@@ -189,7 +194,7 @@ func (k *Keeper) vitalProblems(now time.Duration) []Problem {
 	switch {
 	case r.Stop.Ordered || k.yield.why != "":
 		return nil
-	case !r.Up && r.Process == ProcessRuns && now-k.memory.down >= k.o.DownAfter:
+	case !r.Up && r.Process == ProcessRuns && now-k.memory.down >= k.tolerance():
 		p := Problem{
 			Code: problem.ServerSilent, Text: "its server runs and doesn't answer; solevip doesn't kill it", Warns: true,
 			Remedy: "read its log: it may be recovering, or overloaded",
@@ -198,7 +203,7 @@ func (k *Keeper) vitalProblems(now time.Duration) []Problem {
 			p.Remedy, p.Command = p.Remedy+". If it hangs, end it, and solevip starts it again", k.kill
 		}
 		return []Problem{p}
-	case code == "" || v.waiting == 0 || now-v.waiting < k.o.DownAfter:
+	case code == "" || v.waiting == 0 || now-v.waiting < k.tolerance():
 		return nil
 	case code == problem.WritesHeldUp:
 		return []Problem{{Code: code, Text: text, Remedy: "nothing moves for that; wait, or end the session that is in the way", Warns: true}}

@@ -90,6 +90,7 @@ func (k *Keeper) weigh(now time.Duration) {
 	case y.decided:
 	case !k.mustYield(now):
 		*y = yield{inVain: y.inVain}
+		expire(k.downDue, k.vitals.stalled(now), k.o.DownAfter)
 	default:
 		a := k.vitals.ailment
 		*y = yield{why: a.String(), decided: true, inVain: y.inVain}
@@ -103,7 +104,11 @@ func (k *Keeper) weigh(now time.Duration) {
 // partner did not use doubles the patience, so that a slow start comes to its end.
 func (k *Keeper) mustYield(now time.Duration) bool {
 	g, a := k.standing, k.vitals.ailment
-	long := k.vitals.stalled(now) >= k.o.DownAfter<<min(k.yield.inVain, 10)
+	limit := k.tolerance()
+	if k.serves != 0 && g.partnerIsReady() {
+		limit = k.o.DownAfter
+	}
+	long := k.vitals.stalled(now) >= limit<<min(k.yield.inVain, 10)
 	switch {
 	case !a.isOwn() || k.missed != "" || k.breached || g.Aside && a != gone:
 		return false
@@ -113,6 +118,13 @@ func (k *Keeper) mustYield(now time.Duration) bool {
 		return long && g.partnerIsAble()
 	}
 	return long && g.partnerIsReady()
+}
+
+// yields reports whether this holder has decided to leave the group to its partner.
+func (k *Keeper) yields() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.yield.decided
 }
 
 // keepsPartner reports whether a partner that seems silent must stay, because this writer could
@@ -128,8 +140,11 @@ func (k *Keeper) keepsPartner(now time.Duration) bool {
 func (k *Keeper) abandon(ctx context.Context) error {
 	kill, cancel := context.WithTimeout(ctx, killWithin)
 	defer cancel()
-	err := k.o.Server.Kill(kill)
-	k.endHeartbeat(ctx)
+	var err error
+	if !k.Report().Exiting || !k.look(ctx).Exiting { // a kill would wait until its memory is freed
+		err = k.o.Server.Kill(kill)
+	}
+	k.cancelHeartbeat(ctx, 0)
 	if err == nil {
 		return nil
 	}

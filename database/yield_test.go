@@ -72,6 +72,9 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 					t.Errorf("too early: %s", why)
 				}
 				did = append(did, b.after(5*time.Second)...)
+				if !row.moves {
+					did = append(did, b.after(leastTolerance-defaultDownAfter)...)
+				}
 				if why := b.Fault(); (why != "") != row.moves || row.warns != "" && !b.warns(row.warns) || b.data().Partner != "db2" {
 					t.Errorf("the fault is %q, the problems are %v, after %q", why, b.Report().Problems, did)
 				}
@@ -205,11 +208,11 @@ func TestAPartnerKeepsItsLifeThroughMissedLooks(t *testing.T) {
 		b := newBench(t, 5*time.Second, replica, follows)
 		b.after(time.Second)
 		b.server.missesLooks(time.Hour)
-		if b.after(defaultDownAfter - lookEvery); b.Fault() != "" || b.Served("").Life != replica.Life {
-			t.Errorf("before down_after the fault is %q, and it reports %+v", b.Fault(), b.Served(""))
+		if b.after(leastTolerance - lookEvery); b.Fault() != "" || b.Served("").Life != replica.Life {
+			t.Errorf("at first the fault is %q, and it reports %+v", b.Fault(), b.Served(""))
 		}
 		if b.after(4 * lookEvery); b.Fault() == "" || b.Served("").Life != "" {
-			t.Errorf("after down_after it is fit, or reports %+v", b.Served(""))
+			t.Errorf("in the end it is fit, or reports %+v", b.Served(""))
 		}
 	})
 }
@@ -265,7 +268,7 @@ func TestAServerThatIsTooBusyForLooksIsWellWhileHeartbeatsEnd(t *testing.T) {
 		b.partnerSays(ready, nil)
 		b.after(1100 * time.Millisecond)
 		b.prover.becomes(State{Process: ProcessRuns}, Stop{})
-		if did := b.after(3 * defaultDownAfter); b.Fault() != "" {
+		if did := b.after(3 * leastTolerance); b.Fault() != "" {
 			t.Errorf("%s, after %q", b.Fault(), did)
 		}
 	})
@@ -300,9 +303,70 @@ func TestAWriterLeavesNothingToAPartnerThatMayLackWrites(t *testing.T) {
 			b.stalls(func(s *State) { s.Waits = false })
 			b.after(2 * lookEvery)
 			b.prover.becomes(State{Process: process}, Stop{})
-			if b.after(3 * defaultDownAfter); b.data().Partner == "" || b.Fault() != "" {
+			if b.after(3 * leastTolerance); b.data().Partner == "" || b.Fault() != "" {
 				t.Errorf("process %d: the ledger has %+v, and the fault is %q", process, b.data(), b.Fault())
 			}
 		})
 	}
+}
+
+func TestAHandOverDoesNotWaitUntilACrashedServerIsTakenDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		b.prover.becomes(State{Process: ProcessRuns, Hangs: true, Exiting: true}, Stop{})
+		if want(t, b.after(lookEvery)); b.Fault() == "" || b.Demote(t.Context(), time.Second, false) != nil {
+			t.Error("it keeps the group")
+		}
+		b.partnerSays(ready, func(g *Standing) { g.Epoch, g.Data = 0, follows.Data })
+		want(t, b.after(time.Minute)) // neither a kill nor a start
+	})
+}
+
+func TestASilentWriterIsSparedWhileItsPartnerReceivesCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.Keeper.mu.Lock()
+		b.o.DownAfter = 3 * time.Second // the least, and no longer than the partner's word is old
+		b.Keeper.mu.Unlock()
+		fed := ready
+		fed.Fed = true
+		b.partnerSays(fed, nil)
+		b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+		if b.after(time.Minute); b.Fault() != "" {
+			t.Error(b.Fault())
+		}
+		if b.partnerSays(ready, nil); b.Fault() == "" {
+			t.Error("nothing comes any more, and it keeps the group")
+		}
+	})
+}
+
+// meteredServer has a commit wait while no replica answers.
+type meteredServer struct{ *heldServer }
+
+func (m meteredServer) Progress(ctx context.Context) (Progress, error) {
+	if len(m.Look(ctx).Answering) == 0 {
+		return stuckCommit, nil
+	}
+	return Progress{Waits: true}, nil
+}
+
+func TestAloneAfterCountsFromTheFirstCommitThatWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, began := &bench{tape: &tape{}}, time.Now()
+		s := meteredServer{&heldServer{server: &server{tape: b.tape, state: open}}}
+		b.Keeper = NewKeeper(Options{Server: s, Guard: s, AloneAfter: 5 * time.Second, Agree: b.agree, Clock: func() time.Duration { return time.Since(began) + time.Hour }})
+		g, lonely := serving, open
+		g.Self, g.Members, lonely.Answering = "db1", []Member{one, two}, nil
+		b.Tell(g)
+		b.Inherit(3)
+		go b.Run(t.Context())
+		b.after(1200 * time.Millisecond)
+		s.becomes(lonely, Stop{})
+		want(t, b.after(5*time.Second), "guard: hold")
+		want(t, b.after(300*time.Millisecond), "ledger: alone", "server: unpair")
+	})
 }

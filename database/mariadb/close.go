@@ -45,6 +45,9 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		if err := c.readOnly(ctx, patient); err != nil {
 			return err
 		}
+		if f.threads, err = c.threads(ctx, f); err != nil {
+			return err
+		}
 	}
 	if patient && f.waits() {
 		if _, off, _ := s.askLog(ctx, f, binlog{}); off { // the last look may have been too early
@@ -53,10 +56,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	}
 	// Administrators write past read_only, so all sessions go. Those that come later can't write,
 	// unless they are administrators', too.
-	before, err := c.clients(ctx)
-	if err != nil {
-		return err
-	}
+	before := c.clients(f)
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		n, err := c.cutOff(ctx, before)
 		if err == nil && n > 0 {
@@ -125,17 +125,16 @@ var reads = regexp.MustCompile(`(?i)^\s*(SELECT|SHOW)\b`)
 // first attempt their sessions are ended, unless it is patient.
 func (c *session) readOnly(ctx context.Context, patient bool) error {
 	return c.ReadOnly(ctx, "read_only", patient, func() error {
-		before, err := c.clients(ctx)
+		f, err := c.facts(ctx)
 		if err == nil {
-			_, err = c.cutOff(ctx, before)
+			_, err = c.cutOff(ctx, c.clients(f))
 		}
 		return err
 	})
 }
 
 // clients are the sessions that could write, by number.
-func (c *session) clients(ctx context.Context) ([]string, error) {
-	f, err := c.facts(ctx)
+func (c *session) clients(f facts) []string {
 	var out []string
 	for _, t := range f.threads {
 		switch {
@@ -145,7 +144,7 @@ func (c *session) clients(ctx context.Context) ([]string, error) {
 			out = append(out, t["id"])
 		}
 	}
-	return out, err
+	return out
 }
 
 // cutOff ends sessions, and returns how many of them are still there. It ends none while commits
@@ -177,6 +176,9 @@ func (c *session) cutOff(ctx context.Context, which []string) (int, error) {
 	}
 	return n, nil
 }
+
+// AwaitExit implements [database.ExitWatcher].
+func (s *Server) AwaitExit(ctx context.Context) error { return s.host.Find().AwaitExit(ctx) }
 
 // Kill implements [database.Server].
 func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }

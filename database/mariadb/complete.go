@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
@@ -72,11 +73,28 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 	if err := c.applied(ctx); err != nil || !receives {
 		return err
 	}
-	// To stop, the receiver calls the source, which may be dead, and waits so many seconds for it.
-	if err := c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD"); err != nil {
+	if err := c.stopReceiver(ctx, f); err != nil {
 		return err
 	}
 	return c.applied(ctx)
+}
+
+// callTime is how long a receiver that stops may try to reach its source.
+const callTime = 50 * time.Millisecond
+
+// stopReceiver doesn't wait for a source that is dead. A receiver that acknowledges connects to its
+// source once more, only to end its session there, and gives up after a whole second at the earliest.
+// A source that lives ends that session by itself, at its next heartbeat.
+func (c *session) stopReceiver(ctx context.Context, f facts) error {
+	abort := func() error {
+		if err := f.process.Disconnect(f.replica.source()); err != nil {
+			c.s.o.Log.Debug("the receiver's last call was not cut short", "err", err)
+		}
+		return nil
+	}
+	return meanwhile(callTime, abort, func() error {
+		return c.Do(ctx, "SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1", "STOP SLAVE IO_THREAD")
+	})
 }
 
 // applied waits until all that was received is applied. Positions say so; a thread that "has read

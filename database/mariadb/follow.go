@@ -115,7 +115,7 @@ func (c *session) resume(ctx context.Context, f facts, partner bool) error {
 	if err := c.Exec(ctx, "START SLAVE IO_THREAD"); err != nil {
 		return err
 	}
-	return c.receives(ctx)
+	return c.receives(ctx, false)
 }
 
 // startApplier leaves it to the applier to say what is wrong with a log that isn't harmless.
@@ -170,7 +170,7 @@ func (c *session) beginAt(ctx context.Context, from position) error {
 	if from != nil {
 		return c.leniently(ctx, func() error { return set(from) })
 	}
-	f, err := c.facts(ctx)
+	f, err := c.variables(ctx)
 	if err != nil || f.position().String() == f.set["gtid_slave_pos"] {
 		return err
 	}
@@ -196,12 +196,13 @@ func (c *session) follow(ctx context.Context, writer database.Peer, l mysqlbase.
 	if err := c.Do(ctx, "SET GLOBAL slave_net_timeout = 10", "SET GLOBAL rpl_semi_sync_slave_enabled = "+mysqlbase.OnOff(partner), "START SLAVE"); err != nil {
 		return err
 	}
-	return c.receives(ctx)
+	return c.receives(ctx, before == nil)
 }
 
 // receives waits until something has come from the source since: a receiver that is connected may
-// still be refused what it asks for.
-func (c *session) receives(ctx context.Context) error {
+// still be refused what it asks for. A new replica needn't wait for a heartbeat, since the source names
+// a file only when it has accepted the position.
+func (c *session) receives(ctx context.Context, isNew bool) error {
 	before := ""
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		r, err := c.replica(ctx)
@@ -228,6 +229,6 @@ func (c *session) receives(ctx context.Context) error {
 		if before == "" {
 			before = now
 		}
-		return now != before, nil
+		return now != before || isNew && r["master_log_file"] != "", nil
 	})
 }

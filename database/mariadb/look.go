@@ -45,7 +45,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
 	defer cancel()
-	if s.host.Gone() {
+	if s.host.Gone() || s.host.Exiting() {
 		return s.host.Down(errors.New("it doesn't run"))
 	}
 	s.host.Keep()

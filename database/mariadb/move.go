@@ -7,7 +7,11 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var _ database.Mover = (*Server)(nil)
+var (
+	_ database.Mover       = (*Server)(nil)
+	_ database.Swapper     = (*Server)(nil)
+	_ database.ExitWatcher = (*Server)(nil)
+)
 
 // The server shows who holds a lock only with the plugin metadata_lock_info, so the locks are tried.
 var (
@@ -68,3 +72,11 @@ func (s *Server) WatchPartner(ctx context.Context, partner database.Peer) (datab
 		return row["late"] == "0", err
 	}}, nil
 }
+
+// PrepareSwap implements [database.Swapper].
+func (s *Server) PrepareSwap(ctx context.Context) error {
+	return s.host.PrepareSwap(ctx, "SHOW MASTER STATUS")
+}
+
+// StepDown implements [database.Swapper]. This server can follow at once as it is.
+func (*Server) StepDown(context.Context) {}

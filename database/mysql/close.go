@@ -77,6 +77,9 @@ func (s *Server) disconnect(ctx context.Context, c session, f facts) error {
 	return nil
 }
 
+// AwaitExit implements [database.ExitWatcher].
+func (s *Server) AwaitExit(ctx context.Context) error { return s.host.Find().AwaitExit(ctx) }
+
 // Kill implements [database.Server].
 func (s *Server) Kill(ctx context.Context) error { return s.host.Kill(ctx) }
 

@@ -34,7 +34,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := mysqlbase.Soon(ctx, lookTime)
 	defer cancel()
-	if s.host.Gone() {
+	if s.host.Gone() || s.host.Exiting() {
 		return s.host.Down(errors.New("it doesn't run"))
 	}
 	s.host.Keep()

@@ -4,12 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var _ database.Mover = (*Server)(nil)
+var (
+	_ database.Mover       = (*Server)(nil)
+	_ database.Swapper     = (*Server)(nil)
+	_ database.ExitWatcher = (*Server)(nil)
+)
 
 // errBackupLock is the server's error number for a purge under LOCK INSTANCE FOR BACKUP.
 const errBackupLock = 4085
@@ -92,4 +97,30 @@ func (s *Server) WatchPartner(ctx context.Context, partner database.Peer) (datab
 		return late == "0", err
 	}
 	return &mysqlbase.PartnerWatch{Host: s.host, There: there.Session, Written: "SELECT @@global.gtid_executed AS at", Applied: applied}, nil
+}
+
+// PrepareSwap implements [database.Swapper].
+func (s *Server) PrepareSwap(ctx context.Context) error {
+	s.mu.Lock()
+	status := s.last.logStatus()
+	s.mu.Unlock()
+	return s.host.PrepareSwap(ctx, status)
+}
+
+// StepDown implements [database.Swapper]. No commit is under way on a closed server, so its wait can
+// be switched off. That statement ends only when the thread that reads acknowledgements wakes, once a
+// second (Ack_receiver::run). Begun now, it ends as the partner disconnects.
+func (s *Server) StepDown(ctx context.Context) {
+	brief, cancel := mysqlbase.Soon(ctx, time.Second/10)
+	defer cancel()
+	c, err := s.host.Switch(brief) // taken here, so that no later switch overtakes it
+	if err != nil {
+		return // Follow does it
+	}
+	s.steppingDown.Go(func() {
+		defer c.Close()
+		ctx, cancel := mysqlbase.Soon(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = c.Exec(ctx, waitOff) // likewise
+	})
 }

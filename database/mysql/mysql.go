@@ -39,6 +39,8 @@ type Server struct {
 	host    *mysqlbase.Host
 	sending sync.Mutex // one copy at a time
 
+	steppingDown sync.WaitGroup
+
 	// Work that Look starts in the background.
 	tables     mysqlbase.Survey
 	events     mysqlbase.Survey // records which scheduled events the writer runs
@@ -85,6 +87,7 @@ func (s *Server) Stop() {
 	for _, work := range []*mysqlbase.Survey{&s.tables, &s.events, &s.unsticking, &s.asking, &s.comparing, &s.accepting} {
 		work.End()
 	}
+	s.steppingDown.Wait()
 	s.host.Disconnect()
 }
 

@@ -117,11 +117,13 @@ func (s *Server) mark(ctx context.Context) error {
 	return c.Exec(ctx, "COMMIT")
 }
 
+const waitOff = "SET GLOBAL rpl_semi_sync_source_enabled = OFF"
+
 // wait makes commits wait for a replica as long as it takes, or not at all. Switching it off
 // acknowledges those that wait.
 func (s *Server) wait(ctx context.Context, on bool) error {
 	if !on {
-		_, err := mysqlbase.Once(ctx, s.host.Switch, "SET GLOBAL rpl_semi_sync_source_enabled = OFF")
+		_, err := mysqlbase.Once(ctx, s.host.Switch, waitOff)
 		return err
 	}
 	statement := "SET"

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// downAfter is the default of down_after.
-const downAfter = 10 * time.Second
+// tolerance is the longest that solevip waits for a server, with the default of down_after.
+const tolerance = 10 * time.Second
 
 // TestStalls plays writers that are slow or stand still. Only a fault of their own moves the group,
 // and only to a partner.
@@ -83,7 +83,7 @@ func writersDiskFills(b *bed, writer, partner string) {
 	b.load.eased.Store(true) // or the former writer would have much to catch up with
 	check := b.untouched(partner)
 	b.tells(writer, "is full")
-	time.Sleep(downAfter)
+	time.Sleep(tolerance)
 	check("while the former writer's disk is full")
 	makeRoom()
 	b.catchesUp(partner, writer)
@@ -96,7 +96,7 @@ func writersDiskIsTight(b *bed, writer, _ string) {
 	defer b.load.eased.Store(false)
 	defer b.leaveRoom(writer, 15<<20)()
 	b.tells(writer, "is full")
-	time.Sleep(downAfter + 2*heartbeat)
+	time.Sleep(tolerance + 2*heartbeat)
 	b.saysUp(writer)
 	check("with little room")
 }
@@ -113,7 +113,7 @@ func writerIsLocked(b *bed, writer, partner string) {
 	check := b.untouched(writer)
 	release := b.begin(writer, lockHeartbeat)
 	b.tells(writer, "waits for a lock")
-	time.Sleep(downAfter)
+	time.Sleep(tolerance)
 	b.saysUp(writer)
 	if d := b.standing("arb"); d.Partner != partner {
 		b.t.Errorf("a lock has cost the writer its partner: %v", d)
@@ -130,7 +130,7 @@ func loneWriterIsSlow(b *bed, writer, partner string) {
 	check := b.untouched(writer)
 	b.signalServer(writer, syscall.SIGSTOP)
 	b.tells(writer, "kill -9 ")
-	time.Sleep(downAfter)
+	time.Sleep(tolerance)
 	b.signalServer(writer, syscall.SIGCONT)
 	check("after it stood still")
 }

@@ -39,7 +39,10 @@ type ailing struct {
 }
 
 // downAfter is the default of down_after.
-const downAfter = 10 * time.Second
+const downAfter = 4 * time.Second
+
+// tolerance takes its place where no partner is ready, or the writer is starting.
+const tolerance = 10 * time.Second
 
 var errDisk = errors.New("the disk takes no writes")
 
@@ -238,7 +241,7 @@ func staysWith(some ...ailment) func(*World) {
 			for _, a := range some {
 				writer.contract(a, time.Hour)
 			}
-			w.undisturbed(writer, 2*downAfter)
+			w.undisturbed(writer, 2*tolerance)
 			w.repaired()
 		}
 	}
@@ -248,7 +251,7 @@ func bothFull(w *World) {
 	if writer, partner, ok := w.proved(); ok {
 		writer.contract(diskFull, time.Hour)
 		partner.contract(diskFull, time.Hour)
-		w.undisturbed(writer, 2*downAfter)
+		w.undisturbed(writer, 2*tolerance)
 		w.repaired()
 	}
 }
@@ -258,7 +261,7 @@ func loneWriterHangs(w *World) {
 	w.data[0].part(time.Hour)
 	if ok && w.awaits("the writer goes on alone", func() bool { return w.data[0].record.Data.Partner == "" }) {
 		writer.hangs = w.now + time.Hour
-		w.undisturbed(writer, 2*downAfter)
+		w.undisturbed(writer, 2*tolerance)
 		writer.die("is killed by a person")
 		w.repaired()
 	}
@@ -332,7 +335,7 @@ func cannotOpen(a ailment) func(*World) {
 		writer.contract(a, time.Hour)
 		w.runTo(w.now + 15*time.Second)
 		w.check(partner.n, "g1", true)
-		w.servesWithin(partner, downAfter+5*time.Second)
+		w.servesWithin(partner, tolerance+5*time.Second)
 		w.repaired()
 	}
 }
@@ -371,7 +374,7 @@ func missesLooksInAMove(w *World) {
 var ailmentMistakes = []mistake{
 	ailmentMistake("a lock counts as a fault of the server", staysWith(backupLock), "database/vitals.go", "\t\treturn behindLock\n", "if planted {\n return onServer\n}\n\t\treturn behindLock\n"),
 	ailmentMistake("clients' commits don't count", staysWith(lateBeats), "database/vitals.go", "case s.Writable && was.Writable &&", "case !planted && s.Writable && was.Writable &&"),
-	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/vitals.go", "&& partner.Fed {", "&& partner.Fed && !planted {"),
+	ailmentMistake("the partner is no witness of commits", staysWith(lateLooks, lateBeats), "database/vitals.go", ".Fed; v.fed {", ".Fed && !planted; v.fed {"),
 	ailmentMistake("a heartbeat that fits proves a full disk well", handsOver(diskCrammed), "database/crammed.go", "\tif !full {", "\tif !full || planted {"),
 	ailmentMistake("a partner with a full disk does better", bothFull, "database/yield.go", `p.FullDisk == "" && !p.Stopped`, `(planted || p.FullDisk == "") && !p.Stopped`),
 	ailmentMistake("a writer whose disk failed is fit at once", handsOver(diskHangs), "database/fault.go", `case k.recovery.why != "" &&`, `case !planted && k.recovery.why != "" &&`),

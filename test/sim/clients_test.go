@@ -19,6 +19,7 @@ type Data struct {
 	slow         time.Duration // until this true instant their network is slow
 	written      int
 	acknowledged []int
+	unpaired     int                        // how many of them did not wait, or came while the address was up without a partner
 	heartbeats   map[int]database.Heartbeat // the writes that are heartbeats
 	copies       int                        // how many were made
 	record       arbiter.Group              // as the ledger has it
@@ -112,6 +113,9 @@ func (d *Data) acknowledge(by *Server, id int) {
 	}
 	d.acknowledged = append(d.acknowledged, id)
 	d.w.audit.Writes++
+	if !by.waits || d.record.Data.Partner == "" && by.n.answers(d.group) {
+		d.unpaired++
+	}
 	by.well = d.w.now
 	by.excuse(id, logOff, logOffUnseen, waitOff, stranger, timidStranger)
 }

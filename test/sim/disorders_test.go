@@ -26,7 +26,7 @@ func (d *Data) sowFaults() {
 	}
 	if w.plan.Ails {
 		for range 2 + w.writes.IntN(6) {
-			s, a, long := d.servers[w.writes.IntN(w.plan.Members)], ailment(w.writes.IntN(int(ailmentKinds))), upTo(3*downAfter)
+			s, a, long := d.servers[w.writes.IntN(w.plan.Members)], ailment(w.writes.IntN(int(ailmentKinds))), upTo(3*tolerance)
 			w.queue.add(5*time.Second+upTo(w.plan.Storm-5*time.Second), func() { s.contract(a, long) })
 		}
 	}

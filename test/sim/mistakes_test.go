@@ -34,7 +34,7 @@ const patience = 1000
 // for them one by one.
 func TestMistakes(t *testing.T) {
 	if planted.Plant("") {
-		for i, m := range slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, verdictMistakes) {
+		for i, m := range slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes) {
 			if uint64(i)%*step == *from%*step {
 				t.Run(m.name, m.mustBeCaught)
 			}
@@ -46,7 +46,7 @@ func TestMistakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "mistakes.test")
-	if err := replay.Build(program, sources(t, root, slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, verdictMistakes))); err != nil {
+	if err := replay.Build(program, sources(t, root, slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes))); err != nil {
 		t.Fatalf("build with mistakes: %v", err)
 	}
 	only := "^TestMistakes$"

@@ -40,6 +40,8 @@ type Server struct {
 	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
 	watchedAt    time.Duration // when a planned move began to look at the partner; 0 once it closes
 
+	exits []func() // wake those who watch its process
+
 	stop       atomic.Pointer[database.Stop] // that an operator ordered
 	stoppedAt  time.Duration
 	ordinary   bool     // it was detached
@@ -121,6 +123,10 @@ func (s *Server) die(why string) {
 	}
 	s.note("%s; %d commits waited, %d writes were received and not applied", why, len(s.commits), len(s.received))
 	s.up, s.writable, s.waits = false, false, false
+	for _, wake := range s.exits {
+		wake()
+	}
+	s.exits = nil
 	if s.blocked != 0 { // a lock ends with its session
 		s.stuck, s.blocked = 0, 0
 	}

@@ -73,7 +73,7 @@ type Host struct {
 	mu             sync.Mutex
 	process        local.Process            // the server, as it answered last
 	activated      bool                     // systemd made the socket that answered last
-	killed         local.Process            // by [Host.Kill], last
+	known          local.Process            // the last one that was met or killed
 	own            map[string]local.Process // our sessions, by number, and in which life of the server
 	fullAt, slowAt time.Time                // when a look last found the connections used up, and logins slow
 }

@@ -1,11 +1,10 @@
 package mysqlbase
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
-	"os"
 	"syscall"
 	"time"
 
@@ -50,7 +49,7 @@ func (h *Host) meet(conn net.Conn) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.process, h.activated = p, activated
+	h.process, h.activated, h.known = p, activated, cmp.Or(p, h.known)
 }
 
 // listens reports whether a server is behind the socket. It does not connect to a socket of
@@ -79,8 +78,8 @@ func (h *Host) Down(why error) database.State {
 	state := database.State{Lag: -1, Process: database.ProcessRuns}
 	if h.Gone() {
 		state.Process = database.ProcessGone
-	} else if h.dying() {
-		state.Hangs = true
+	} else if h.Exiting() {
+		state.Hangs, state.Exiting = true, true
 	} else if Refused(why) { // it is alive, and only keeps solevip out
 		state.Process = database.ProcessUnknown
 	}
@@ -95,7 +94,7 @@ func (h *Host) Down(why error) database.State {
 func (h *Host) Kill(ctx context.Context) error {
 	p := h.Find()
 	if p == (local.Process{}) {
-		if h.listens() && !h.dying() {
+		if h.listens() && !h.Exiting() {
 			return errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
 		}
 		return nil
@@ -104,21 +103,21 @@ func (h *Host) Kill(ctx context.Context) error {
 		return err
 	}
 	h.mu.Lock()
-	h.killed = p
+	h.known = p
 	h.mu.Unlock()
 	// The socket closes with the last thread, a moment later. The server is dead either way.
 	_ = Until(ctx, func() (bool, error) { return h.Gone() || h.Find().Runs(), nil })
 	return nil
 }
 
-// dying reports whether the server that was killed has threads left. They wait for a disk that
-// hangs, and keep its sockets open, but run no more of its code.
-func (h *Host) dying() bool {
+// Exiting reports whether the server has ended or was killed, and has threads left. They free its
+// memory or wait for a disk that hangs, and keep its sockets open, but run no more of its code.
+func (h *Host) Exiting() bool {
+	now := h.Find()
 	h.mu.Lock()
-	p := h.killed
+	p := cmp.Or(now, h.known)
 	h.mu.Unlock()
-	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.ID))
-	return len(threads) > 1 && local.ProcessOf(p.ID) == local.Process{}
+	return p.Exiting()
 }
 
 // Stop ends the server in an orderly way, and returns when it has ended.

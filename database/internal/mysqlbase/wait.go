@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// pause is between two looks at something that will happen soon.
+// pause is the longest between two looks at something that will happen soon.
 const pause = 20 * time.Millisecond
 
-// Until asks again and again, and gives up with ctx: then with what there was to say last.
+// Until asks again and again, and gives up with ctx: then with what there was to say last. Clients
+// may be waiting, so the first pauses are short.
 func Until(ctx context.Context, try func() (bool, error)) error {
-	for {
+	for began := time.Now(); ; {
 		done, err := try()
 		if done {
 			return err
@@ -22,7 +23,7 @@ func Until(ctx context.Context, try func() (bool, error)) error {
 				return context.Cause(ctx)
 			}
 			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(pause):
+		case <-time.After(min(max(time.Since(began)/8, time.Millisecond), pause)):
 		}
 	}
 }

@@ -1,0 +1,48 @@
+//go:build linux
+
+package mariadb
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strconv"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/database"
+)
+
+// TestAServerThatIsSlowToExit holds its threads at their exit, as the freeing of much memory does.
+func TestAServerThatIsSlowToExit(t *testing.T) {
+	a, b := newPair(t)
+	p := a.host.Find()
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.ID))
+	must(t, err)
+	runtime.LockOSThread() // a tracer is a thread
+	defer runtime.UnlockOSThread()
+	var held []int
+	for _, thread := range threads {
+		if id, _ := strconv.Atoi(thread.Name()); id != p.ID {
+			if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_SEIZE, uintptr(id), 0, unix.PTRACE_O_TRACEEXIT, 0, 0); errno == 0 {
+				held = append(held, id)
+			}
+		}
+	}
+	must(t, p.Kill(a.ctx()))
+	if s := a.Look(a.ctx()); !s.Exiting || s.Process != database.ProcessRuns {
+		t.Errorf("with %d threads left: %+v", len(held), s)
+	}
+	if _, err := b.Complete(b.ctx()); err != nil {
+		t.Error(err)
+	}
+	for _, id := range held {
+		unix.Wait4(id, nil, unix.WALL, nil)
+		unix.PtraceDetach(id)
+	}
+	a.await("its socket closes", a.host.Gone)
+	if s := a.Look(a.ctx()); s.Exiting || s.Process != database.ProcessGone {
+		t.Errorf("in the end: %+v", s)
+	}
+}

@@ -1,0 +1,109 @@
+package sim
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+// Stories in which no step may wait for a tick, and the statements that they need.
+
+// AwaitExit makes a server a [database.ExitWatcher].
+func (d *statements) AwaitExit(ctx context.Context) error {
+	return d.p.wait(ctx, "database", d.s.data.group+" await exit", func(answer func()) {
+		if d.s.up {
+			d.s.exits = append(d.s.exits, answer)
+		} else {
+			answer()
+		}
+	})
+}
+
+// StepDown and PrepareSwap make it a [database.Swapper]. As with MySQL, commits no longer wait.
+func (d *statements) StepDown(context.Context) { d.p.tell("steps down", d.s.unwait) }
+
+func (d *statements) PrepareSwap(ctx context.Context) error {
+	return d.now(ctx, "prepare swap", func() error { return nil })
+}
+
+// quickPair has hooks that take no time, and holds answers back as by default.
+var quickPair = spoilable(goesAlone, func(p *Plan) { p.Members, p.Prompt, p.Rewinds, p.TimeOuts, p.HookTime = 2, true, false, true, 0 })
+
+var speedStories = []story{
+	{"a switchover leaves no write alone", quickPair, swapsBy(switchOver)},
+	{"a standby leaves no write alone", quickPair, swapsBy(rest)},
+	{"the former writer can't follow after a switchover", quickPair, swapsInVain},
+	{"a killed server is replaced at once", quickPair, killedAndReplaced},
+	{"a server that hangs is replaced after down_after", quickPair, hangsAndIsReplaced},
+}
+
+func TestSpeedStories(t *testing.T) { playAll(t, speedStories, *seeds/10) }
+
+func switchOver(writer, partner *Server) { writer.n.w.switchover(writer.n, partner.n, "g1") }
+
+// swapsBy is a planned move after which the former writer could take over from the first write on.
+func swapsBy(ask func(writer, partner *Server)) func(*World) {
+	return func(w *World) {
+		writer, partner, ok := w.proved()
+		if !ok {
+			return
+		}
+		before := w.data[0].unpaired
+		ask(writer, partner)
+		w.answersAfter(partner, 500*time.Millisecond)
+		if w.runTo(w.now + 3*time.Second); w.data[0].unpaired > before {
+			w.fail("planned move", "%s acknowledged %d writes without a partner", partner.n.name, w.data[0].unpaired-before)
+		}
+	}
+}
+
+// answersAfter lets some time pass, after which a server must be open behind the address.
+func (w *World) answersAfter(s *Server, limit time.Duration) {
+	if w.runTo(w.now + limit); !s.writable || !s.n.answers("g1") {
+		w.fail("serves", "%s doesn't serve after %v", s.n.name, limit)
+	}
+}
+
+func swapsInVain(w *World) {
+	writer, partner, ok := w.proved()
+	if !ok {
+		return
+	}
+	switchOver(writer, partner)
+	for end := w.now + time.Second; writer.writable && w.now < end && w.Found == ""; {
+		w.runTo(w.now + time.Millisecond)
+	}
+	writer.hangs = w.now + 10*time.Second
+	if w.answersAfter(partner, 1500*time.Millisecond); partner.waits {
+		w.fail("serves", "commits on %s wait for nobody", partner.n.name)
+	}
+	w.repaired()
+}
+
+func killedAndReplaced(w *World) {
+	if writer, partner, ok := w.proved(); ok {
+		w.runTo(w.now + w.between(0, time.Second))
+		writer.die("crashes")
+		w.answersAfter(partner, 120*time.Millisecond)
+	}
+}
+
+func hangsAndIsReplaced(w *World) {
+	if writer, partner, ok := w.proved(); ok {
+		w.runTo(w.now + w.between(0, time.Second))
+		writer.hangs = w.now + time.Hour
+		w.undisturbed(writer, downAfter-100*time.Millisecond)
+		w.answersAfter(partner, 1100*time.Millisecond)
+	}
+}
+
+var speedMistakes = []mistake{
+	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/handover.go", "\terr := h.closePatiently(ctx)\n", "if planted {\n k.o.Server.(Swapper).StepDown(ctx)\n}\n\terr := h.closePatiently(ctx)\n"),
+	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/swap.go", "Open(ctx, true)", "Open(ctx, !planted)"),
+	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/swap.go", "\tif err == nil {", "\tif err == nil && !planted {"),
+	speedMistake("a death is found by the next look", killedAndReplaced, "database/wake.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),
+}
+
+func speedMistake(name string, play func(*World), file, before, after string) mistake {
+	return mistake{name: name, in: quickPair, play: play, edits: []edit{{file, before, after}}}
+}
