@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -29,7 +30,7 @@ const reserve = time.Second
 
 // Close implements [database.Server]. A standby is closed already; any other server is stopped.
 func (s *Server) Close(ctx context.Context, patient bool) error {
-	if !s.runs() && !listens(s.socket()) {
+	if s.lingers() || !s.runs() && !listens(s.socket()) {
 		return nil
 	}
 	polite, cancel := context.WithTimeout(ctx, politeTime(ctx))
@@ -61,20 +62,20 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		return err
 	}
 	defer c.Close()
-	f, err := c.facts(ctx)
+	all, err := c.all(ctx, `SELECT pg_is_in_recovery() AS standby, max(pid) AS checkpointer FROM pg_stat_get_activity(NULL) WHERE backend_type = 'checkpointer';
+		SELECT pid, sync_priority > 0 AS partner, application_name AS name FROM pg_stat_replication WHERE application_name NOT LIKE 'solevip%' OR sync_priority > 0`)
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(s.file("promote")); f.standby() && err != nil { // with that file it is about to open
+	standby, senders := all[0][0]["standby"] == "t", all[1]
+	if _, err := os.Stat(s.file("promote")); standby && err != nil { // with that file it is about to open
 		return nil
 	}
 	stop := s.shutdown()
 	stop.Within = lastCheckpointTime
-	senders, err := c.rows(ctx, "SELECT pid, sync_priority > 0 AS partner, application_name AS name FROM pg_stat_replication WHERE application_name NOT LIKE 'solevip%' OR sync_priority > 0")
-	if err != nil {
-		return err
-	}
-	if patient && !f.standby() {
+	if patient && !standby {
+		life := postmaster.Life{First: stop.Postmaster, Checkpointer: s.kernel().Child(all[0][0]["checkpointer"])}
+		stop.Done = func() bool { return s.kernel().Emptied(life) }
 		if err := c.handOver(ctx); err != nil {
 			return err
 		}
@@ -91,8 +92,9 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 			s.o.Log.Warn("the close disconnects a backup or a reader of the log", "name", r["name"])
 		}
 	}
-	err = stop.Run(ctx)
-	s.handedOver.Store(patient && err == nil)
+	if err = stop.Run(ctx); err == nil && patient {
+		s.handedOver.Store(&stop.Postmaster)
+	}
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 )
 
 // TestClose: a closed server acknowledges nothing, and comes back as a standby with all that it
@@ -122,4 +123,35 @@ func TestKillEndsAll(t *testing.T) {
 		t.Error("some are left")
 	}
 	must(t, a.Start(a.ctx(), database.Writer))
+}
+
+// TestAMoveWaitsForAllButThePostmaster: that one takes long to free a large shared memory.
+func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
+	t.Parallel()
+	a := newNode(t, "a", "logging_collector = on")
+	a.open()
+	a.tending.Wait()
+	first, checkpointer, logger := a.postmaster(), a.process("checkpointer"), a.process("logger")
+	must(t, checkpointer.Signal(syscall.SIGSTOP))
+	closed := make(chan error, 1)
+	go func() { closed <- a.Close(a.ctx(), true) }()
+	a.await("it shuts down", func() bool { return a.kernel().Stopping() || !first.Runs() })
+	must(t, first.Signal(syscall.SIGSTOP))
+	if a.kernel().Emptied(postmaster.Life{First: first}) && checkpointer.Runs() {
+		t.Error("a server with a child counts as empty")
+	}
+	for _, p := range a.processes() {
+		if p != first && p != logger {
+			must(t, p.Kill(a.ctx()))
+		}
+	}
+	must(t, <-closed)
+	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone {
+		t.Errorf("%+v", s)
+	}
+	time.AfterFunc(10*pause, func() { first.Signal(syscall.SIGCONT) })
+	must(t, a.Start(a.ctx(), database.Replica))
+	if a.postmaster() == first || a.look().Writable {
+		t.Error("the old server goes on")
+	}
 }

@@ -99,7 +99,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 
 // look has the kernel's facts go first: sessions go on while the postmaster lets nobody in.
 func (s *Server) look(ctx context.Context) database.State {
-	if s.ended(ctx) {
+	if s.lingers() || s.ended(ctx) {
 		switch {
 		case s.rewinds.Load():
 			return s.down(errRewinding)

@@ -105,7 +105,7 @@ type Server struct {
 
 	programDirs sync.Map // by major version: see [Server.programs]
 
-	handedOver atomic.Bool // a planned move has stopped the server, and solevip has not started it since
+	handedOver atomic.Pointer[local.Process] // the postmaster that a planned move has stopped; nil after a start
 
 	onTrial atomic.Bool // see [local.Exchange.OnTrial]
 	rewinds atomic.Bool // the data are being rewound, and so only look ruined

@@ -43,7 +43,7 @@ func (s *Server) process() database.Process {
 	switch p := s.kernel().Process(); {
 	case p == database.ProcessGone && listens(s.socket()): // see [errUnseen]
 		return database.ProcessUnknown
-	case p == database.ProcessRuns && s.crashed():
+	case p == database.ProcessRuns && (s.crashed() || s.lingers()):
 		return database.ProcessGone
 	default:
 		return p
@@ -56,14 +56,20 @@ func (s *Server) crashed() bool {
 	return l != nil && s.kernel().Crashed(*l)
 }
 
-func (s *Server) runs() bool { return s.postmaster().Runs() || len(s.processes()) > 0 }
+func (s *Server) runs() bool { return s.postmaster().Runs() || len(s.kernel().Working()) > 0 }
+
+// lingers reports whether the postmaster that a planned move has stopped still frees its memory.
+func (s *Server) lingers() bool {
+	first := s.handedOver.Load()
+	return first != nil && first.Runs()
+}
 
 // Start implements [database.Server]. A standby keeps all that is in its log, whatever its role:
 // [Server.Follow] removes what it has too much.
 func (s *Server) Start(ctx context.Context, role database.Role) error {
 	// A crashed server ends by itself, and one that has just been started writes its pid file.
 	err := until(ctx, func() (bool, error) {
-		if s.crashed() || !s.postmaster().Runs() && s.kernel().Process() == database.ProcessRuns {
+		if s.crashed() || s.lingers() || !s.postmaster().Runs() && s.kernel().Process() == database.ProcessRuns {
 			return false, errors.New("a process of the server is starting or ending")
 		}
 		return true, nil
@@ -72,7 +78,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		return err
 	}
 	if role != database.Replica {
-		s.handedOver.Store(false)
+		s.handedOver.Store(nil)
 	}
 	if !s.postmaster().Runs() {
 		if err := s.prepare(ctx, role); err != nil {
@@ -93,7 +99,7 @@ func (s *Server) prepare(ctx context.Context, role database.Role) error {
 	if listens(s.socket()) {
 		return errUnseen
 	}
-	if err := s.Kill(ctx); err != nil { // what a killed server left behind
+	if err := s.kill(ctx, s.processes); err != nil { // no server starts while the old shared memory is in use
 		return err
 	}
 	if err := s.exchange().Mend(); err != nil {
@@ -121,7 +127,7 @@ func (s *Server) launch(ctx context.Context) error {
 	switch {
 	case s.o.Control != "":
 		err = tool.Control(ctx, s.o.Control, "start")
-	case s.handedOver.Swap(false):
+	case s.handedOver.Swap(nil) != nil:
 		err = s.startUnitUntilItListens(ctx)
 	default:
 		err = s.startUnit(ctx)
@@ -177,28 +183,37 @@ func (s *Server) shutdown() shutdown.Fast {
 }
 
 // Kill implements [database.Server]. A process that still works could acknowledge a commit after
-// the first one has died.
+// the first one has died. It doesn't wait until the kernel has freed their memory.
 func (s *Server) Kill(ctx context.Context) error {
-	first := s.postmaster()
-	if first.Runs() {
-		if err := first.Signal(syscall.SIGKILL); err != nil {
+	if err := s.kill(ctx, s.kernel().Working); !errors.Is(err, errUnseen) {
+		return err
+	}
+	return s.kill(ctx, s.processes) // a new child has the socket until its very end
+}
+
+// kill ends the postmaster, and then signals the listed processes until none is left.
+func (s *Server) kill(ctx context.Context, list func() []local.Process) error {
+	if p := s.postmaster(); p.Runs() {
+		if err := p.Kill(ctx); err != nil {
 			return err
 		}
 	}
-	all := s.processes()
-	if first.Runs() {
-		all = append(all, first)
-	}
-	for ; len(all) > 0; all = s.processes() {
-		for _, p := range all { // all at once: each takes long to give up a large shared memory
-			_ = p.Signal(syscall.SIGKILL) // the next loop reports a failure
+	err := until(ctx, func() (bool, error) {
+		left := list()
+		if len(left) == 0 {
+			return true, nil
 		}
-		for _, p := range all {
-			if err := p.Kill(ctx); err != nil {
-				return err
+		for _, p := range left {
+			if err := p.Signal(syscall.SIGKILL); err != nil {
+				return true, err
 			}
 		}
+		return false, fmt.Errorf("process %d was killed and is still there", left[0].ID)
+	})
+	if err != nil {
+		return err
 	}
+	poll.Briefly(ctx, orphanTime, func() (bool, error) { return !listens(s.socket()), nil })
 	if listens(s.socket()) {
 		return errUnseen
 	}

@@ -38,6 +38,18 @@ func (data Of) First() local.Process {
 // All are the server's processes. Those that wait for a client outlive the postmaster for a moment.
 func (data Of) All() []local.Process { return local.In(string(data), "postgres", "postmaster") }
 
+// Working are those that may still do something. The kernel is taking the memory from the others,
+// which lasts seconds with large shared buffers.
+func (data Of) Working() []local.Process {
+	return slices.DeleteFunc(data.All(), func(p local.Process) bool { return read(p).exiting })
+}
+
+// Emptied reports whether a shutdown has left only the postmaster, which frees the shared memory
+// and ends. The status is read before the processes, because no session begins after it.
+func (data Of) Emptied(l Life) bool {
+	return !l.Checkpointer.Runs() && data.Stopping() && slices.Equal(slices.DeleteFunc(data.Working(), collectsLog), []local.Process{l.First})
+}
+
 // Starting reports whether the server runs, and lets nobody log in yet.
 func (data Of) Starting() bool {
 	_, status, _ := data.pidFile()

@@ -28,10 +28,14 @@ type stat struct {
 	state      string
 	used, born ticks
 	forked     bool // and has started no program since
+	exiting    bool // it runs none of its code any more
 }
 
-// forkNoExec is PF_FORKNOEXEC among the flags of a process: see PROCESS FLAGS in ps(1).
-const forkNoExec = 0x40
+// Flags of a process: PF_EXITING and PF_FORKNOEXEC in the kernel's sched.h.
+const (
+	exiting    = 0x4
+	forkNoExec = 0x40
+)
 
 func read(p local.Process) stat {
 	text := file(p, "stat")
@@ -43,7 +47,7 @@ func read(p local.Process) stat {
 		n, _ := strconv.ParseInt(fields[field-3], 10, 64)
 		return ticks(n)
 	}
-	return stat{fields[0], number(14) + number(15), number(22), number(9)&forkNoExec != 0}
+	return stat{fields[0], number(14) + number(15), number(22), number(9)&forkNoExec != 0, number(9)&exiting != 0}
 }
 
 func file(p local.Process, name string) string {
@@ -59,6 +63,11 @@ func untitled(p local.Process) bool {
 	}
 	title := file(p, "cmdline")
 	return title != "" && !strings.HasPrefix(title, "postgres: ")
+}
+
+// collectsLog is true of the logging collector, which outlives the postmaster and has no part in the data.
+func collectsLog(p local.Process) bool {
+	return strings.HasSuffix(strings.TrimRight(file(p, "cmdline"), " \x00"), ": logger")
 }
 
 // Sleep is a process at one instant.

@@ -37,6 +37,8 @@ type Fast struct {
 	Partner []local.Process
 	// Clean reports whether the control file says that the server is shut down.
 	Clean func(context.Context) bool
+	// Done, unless it is nil, reports whether the rest of the shutdown needn't be waited for.
+	Done func() bool
 	// Within, unless it is zero, is how long the last checkpoint may take. An immediate shutdown
 	// follows then. It writes no more log, so the data can still follow the partner's.
 	Within time.Duration
@@ -74,7 +76,9 @@ func (s Fast) Run(ctx context.Context) error {
 	})
 }
 
-func (s Fast) runs() bool { return s.Postmaster.Runs() || len(s.Processes()) > 0 }
+func (s Fast) runs() bool {
+	return (s.Postmaster.Runs() || len(s.Processes()) > 0) && (s.Done == nil || !s.Done())
+}
 
 func (s Fast) signal(sig syscall.Signal) error {
 	if !s.Postmaster.Runs() {
