@@ -223,7 +223,8 @@ func (b *belonging) follow(ctx context.Context, reload func(context.Context)) {
 				return
 			}
 			// A peer may lead the descendant of an embedded ledger that is sealed, or is only on this disk.
-			if b.place.Backend != lineage.Raft || b.holds() || !r.Sealed() && b.ledger.Status().Quorum {
+			// holds reads each group's file, which is too much work for every record.
+			if peek != nil && (b.place.Backend != lineage.Raft || b.holds() || !r.Sealed() && b.ledger.Status().Quorum) {
 				peek = nil
 			}
 			b.see(r)
