@@ -190,3 +190,20 @@ func TestASnapshotReplacesEntriesThatWereNotAgreed(t *testing.T) {
 		})
 	}
 }
+
+// A member's log is locked in its memory.
+func TestAnIdleClustersLogStaysShort(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		c.propose(arbiter.Register{Boot: boot("a")})
+		for range 1100 {
+			c.propose(arbiter.Beat{Boot: boot("a")})
+		}
+		time.Sleep(2*snapshotEvery + time.Second)
+		for name, n := range c.nodes {
+			if snaps, err := n.store.snaps.List(); len(snaps) == 0 {
+				t.Errorf("%s has no snapshot after the beats of five minutes (%v)", name, err)
+			}
+		}
+	})
+}
