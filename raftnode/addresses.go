@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter/wire"
@@ -39,7 +40,7 @@ func openBook(opt *Options, s *store, t Timing) *paths.Book {
 }
 
 // tendAddresses tries the file's address of each node that is reached at its former one, and saves
-// what has changed, until the node closes.
+// what has changed. It ends when all nodes have answered at the file's addresses: that is final.
 func (n *Node) tendAddresses(ctx context.Context, saved map[string]string) {
 	stopListening := n.listenAtFormer(ctx)
 	defer stopListening()
@@ -49,6 +50,9 @@ func (n *Node) tendAddresses(ctx context.Context, saved map[string]string) {
 			raw, _ := json.Marshal(known) // it is a map of strings
 			// The watchdog reports a failure, as of any write.
 			_ = n.guard.write("addresses", func() error { return n.store.bolt.Set(keyAddresses, raw) })
+		}
+		if !slices.ContainsFunc(n.opt.Peers, func(p Peer) bool { return saved[p.Name] != p.Address }) {
+			return
 		}
 		if n.book.Former(n.opt.Self) == "" {
 			stopListening()

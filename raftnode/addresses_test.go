@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -89,4 +90,15 @@ func TestAMistypedAddressCostsNoVote(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestConfirmedAddressesAreNotPolled(t *testing.T) {
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.startAll()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if c.nodes["a"].tendAddresses(ctx, nil); ctx.Err() != nil {
+			t.Error("all nodes answer at the file's addresses, and the polls go on")
+		}
+	})
 }

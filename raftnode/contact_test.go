@@ -19,3 +19,17 @@ func TestAHeartbeatWaitsOnlyForSilence(t *testing.T) {
 		}
 	})
 }
+
+func TestAFollowerSleepsUntilItLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, begun := &leadership{}, time.Now()
+		time.AfterFunc(time.Second, func() { l.fromRaft("b", 1) })
+		time.AfterFunc(time.Minute, func() { l.fromRaft("a", 2) })
+		if waited := l.awaitLeader(t.Context(), "a"); !waited || time.Since(begun) != time.Minute {
+			t.Errorf("it leads after a minute, and wakes after %v", time.Since(begun))
+		}
+		if l.awaitLeader(t.Context(), "a") {
+			t.Error("a leader waits")
+		}
+	})
+}

@@ -52,6 +52,23 @@ func (l *leadership) route() (route, context.Context) {
 	return l.now, l.reign
 }
 
+// awaitChange returns when a reign or ctx has ended.
+func awaitChange(ctx, reign context.Context) {
+	select {
+	case <-reign.Done():
+	case <-ctx.Done():
+	}
+}
+
+// awaitLeader returns when a node leads or ctx is done, and reports whether it had to wait.
+func (l *leadership) awaitLeader(ctx context.Context, name string) (waited bool) {
+	for leader, reign := l.get(); leader != name && ctx.Err() == nil; leader, reign = l.get() {
+		awaitChange(ctx, reign)
+		waited = true
+	}
+	return waited
+}
+
 // change makes a change under the lock, and chooses the route anew.
 func (l *leadership) change(do func()) {
 	l.mu.Lock()
@@ -184,7 +201,7 @@ func (n *Node) trackLeader(ctx context.Context) {
 			n.leader.fromRaft(nodeOf(id), term)
 			n.adaptTimeouts(r)
 			if id != "" { // the end of a known leader is announced
-				pause = n.timing.Pace
+				pause = n.steadyPause()
 			}
 		}
 		tick.Reset(pause)
@@ -197,13 +214,22 @@ func (n *Node) trackLeader(ctx context.Context) {
 	}
 }
 
+// steadyPause is how often Raft is asked while a leader is known. With guests the time-outs must
+// follow their strain, which nothing announces.
+func (n *Node) steadyPause() time.Duration {
+	if n.opt.arbitersOnly() || n.fsm.hasGuests() {
+		return n.timing.Pace
+	}
+	return 10 * n.timing.Pace
+}
+
 // follow takes the leader's pushes: without them this node's log would learn of a commit one
 // commit time-out later, and one that the leader doesn't send its log to would learn nothing.
 func (n *Node) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		to, reign := n.leader.route()
 		if to.leader == "" || to.leader == n.opt.Self {
-			wire.Pause(ctx, reign.Done(), n.timing.Pace)
+			awaitChange(ctx, reign)
 			continue
 		}
 		sub, cancel := context.WithCancel(ctx)

@@ -124,3 +124,15 @@ func (m *machine) lease(space, node string) (holds bool, since time.Time) {
 	n, beats := s.record.Nodes[node], s.beats[node]
 	return s.record.Involves(n.Boot), beats.with(time.Now(), n.TTL()).since
 }
+
+// hasGuests reports whether another cluster has a ledger here.
+func (m *machine) hasGuests() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for name := range m.spaces {
+		if name != proposal.Own {
+			return true
+		}
+	}
+	return false
+}
