@@ -74,8 +74,9 @@ func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, former string)
 				return g, m, nil
 			}
 		}
-		switch {
-		case !g.mayFollow(former):
+		// A look in the middle of its step may show a fault that passes, so only these end the wait.
+		switch m, _ := g.member(former); {
+		case !m.Alive || m.Told.Note != "":
 			return g, Member{}, errors.New(former + " can't follow")
 		case !k.told.await(ctx):
 			return g, Member{}, context.Cause(ctx)
