@@ -109,9 +109,13 @@ func (s *site) rebootWriter() {
 	}
 }
 
+// cutWriter leaves a commit on the writer that nobody has acknowledged, which its next boot must set aside.
 func (s *site) cutWriter() {
 	before := s.awaitPair()
+	s.must(s.lab.Unplug(before.writer))
+	_, _ = s.try(before.writer, "("+s.engine.sql("insert into t values (-1)")+") >/dev/null 2>&1 & sleep 0.3") // a fence may end it
 	s.must(s.lab.PowerOff(before.writer))
+	s.must(s.lab.Plug(before.writer))
 	s.awaitWrites()
 	s.expectRows(before.partner)
 	s.must(s.lab.PowerOn(before.writer))

@@ -38,8 +38,7 @@ After=solevip.service
 `)
 	if parts.Asks {
 		b.WriteString("# At boot the daemon may not know the role yet. It starts the server as soon as it does.\n")
-		// Without JOURNAL_STREAM its refusal, which is part of most boots, is not marked as an error.
-		fmt.Fprintf(&b, `ExecCondition=+/bin/sh -c '[ "$$(systemctl is-system-running)" != starting ] || JOURNAL_STREAM= %s db role %s --run-dir %s >/dev/null'`+"\n",
+		fmt.Fprintf(&b, `ExecCondition=+/bin/sh -c '[ "$$(systemctl is-system-running)" != starting ] || %s db role %s --condition --run-dir %s >/dev/null'`+"\n",
 			p.Program, p.Group, p.RunDir)
 	}
 	fmt.Fprintf(&b, "ExecStartPre=+/bin/sh -c 'rm -f %s %s %s'\n", u.stopping(), u.stopped(), u.own())
