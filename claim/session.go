@@ -120,9 +120,11 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 // newsPerGroup spaces the beats that are sent early, since every beat is work for each group.
 const newsPerGroup = 200 * time.Microsecond
 
-// newsBurst is how many beats with news of a database server may follow each other without that
-// pause. Each step of a move waits for one.
-const newsBurst = 8
+// Each step of a move waits for a beat with news of a database server, and a move has about six.
+const (
+	newsBurst = 8                     // how many may follow each other at once
+	newsPause = 25 * time.Millisecond // between further ones, with few groups
+)
 
 // earlyAt is when the next beat may be sent if it has news.
 func (s *Session) earlyAt() time.Duration {
@@ -136,8 +138,9 @@ func (s *Session) proposed(now time.Duration, e Proposed) {
 	_, arm := e.Command.(arbiter.Arm)
 	_, succeed := e.Command.(arbiter.Succeed)
 	if _, beat := e.Command.(arbiter.Beat); beat {
-		pause := max(retryPause, time.Duration(len(s.rec.Groups))*newsPerGroup)
-		s.newsAt, s.burstAt = now+pause, min(max(s.burstAt, now-(newsBurst-1)*retryPause), now)+pause
+		work := time.Duration(len(s.rec.Groups)) * newsPerGroup
+		s.newsAt = now + max(retryPause, work)
+		s.burstAt = min(max(s.burstAt, now-(newsBurst-1)*newsPause), now) + max(newsPause, work)
 		if e.Err != nil {
 			s.burstAt = s.newsAt
 		}
