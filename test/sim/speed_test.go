@@ -32,6 +32,7 @@ var quickPair = spoilable(goesAlone, func(p *Plan) { p.Members, p.Prompt, p.Rewi
 var speedStories = []story{
 	{"a switchover leaves no write alone", quickPair, swapsBy(switchOver)},
 	{"a standby leaves no write alone", quickPair, swapsBy(rest)},
+	{"a passing fault of the former writer leaves no write alone", quickPair, swapsBy(switchOverWithPassingFault)},
 	{"the former writer can't follow after a switchover", quickPair, swapsInVain},
 	{"a killed server is replaced at once", quickPair, killedAndReplaced},
 	{"a server that hangs is replaced after down_after", quickPair, hangsAndIsReplaced},
@@ -40,6 +41,16 @@ var speedStories = []story{
 func TestSpeedStories(t *testing.T) { playAll(t, speedStories, *seeds/10) }
 
 func switchOver(writer, partner *Server) { writer.n.w.switchover(writer.n, partner.n, "g1") }
+
+// switchOverWithPassingFault has the former writer report a full disk while the new one waits for it.
+func switchOverWithPassingFault(writer, partner *Server) {
+	w := writer.n.w
+	switchOver(writer, partner)
+	for end := w.now + time.Second; !partner.writable && w.now < end && w.Found == ""; {
+		w.runTo(w.now + 50*time.Microsecond)
+	}
+	writer.contract(diskFull, 100*time.Millisecond)
+}
 
 // swapsBy is a planned move after which the former writer could take over from the first write on.
 func swapsBy(ask func(writer, partner *Server)) func(*World) {
@@ -101,6 +112,7 @@ var speedMistakes = []mistake{
 	speedMistake("a writer steps down before it is closed", swapsBy(switchOver), "database/handover.go", "\terr := h.closePatiently(ctx)\n", "if planted {\n k.o.Server.(Swapper).StepDown(ctx)\n}\n\terr := h.closePatiently(ctx)\n"),
 	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/swap.go", "Open(ctx, true)", "Open(ctx, !planted)"),
 	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/swap.go", "\tif err == nil {", "\tif err == nil && !planted {"),
+	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/swap.go", "case !m.Alive ||", "case planted && !g.mayFollow(former) || !m.Alive ||"),
 	speedMistake("a death is found by the next look", killedAndReplaced, "database/wake.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),
 }
 
