@@ -293,6 +293,10 @@ func (s *Server) life(f facts) string {
 			log = cmp.Or(f.applierThread(), "?")
 		}
 		fmt.Fprint(h, " ", log)
+		// With skip-slave-start the index outlasts a reboot, and the process may look the same, too.
+		if !f.replica.receives() && !f.replica.applies() && f.replica["master_server_id"] == "0" {
+			fmt.Fprint(h, " never started")
+		}
 	}
 	return strconv.FormatUint(h.Sum64(), 16)
 }

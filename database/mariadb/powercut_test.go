@@ -59,3 +59,21 @@ func TestPartnerWithTornFilesOpens(t *testing.T) {
 		})
 	}
 }
+
+// After a reboot the server may get the same process id at the same clock tick.
+func TestLifeEndsAlthoughTheProcessLooksTheSame(t *testing.T) {
+	for _, option := range []string{"--skip-slave-start=0", "--skip-slave-start=1"} {
+		t.Run(option, func(t *testing.T) {
+			a, b := newPair(t, option)
+			life, former := b.look().Life, b.host.Find()
+			must(t, a.Kill(a.ctx()))
+			must(t, b.Kill(b.ctx()))
+			must(t, b.Start(b.ctx(), database.Replica))
+			f, err := b.ask(b.ctx())
+			must(t, err)
+			if f.process = former; b.life(f) == life {
+				t.Error("the life outlasts the reboot")
+			}
+		})
+	}
+}

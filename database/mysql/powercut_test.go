@@ -15,6 +15,7 @@ func (n *node) losePower(writer *node, order int, fate unsynced.Fate) {
 	n.t.Helper()
 	n.t.Log(fate.Name)
 	life, log := n.look().Life, n.get("SELECT @@relay_log_basename")
+	former := n.host.Find()
 	n.do("STOP REPLICA SQL_THREAD")
 	must(n.t, <-writer.order(order))
 	must(n.t, n.Kill(n.ctx))
@@ -23,6 +24,12 @@ func (n *node) losePower(writer *node, order int, fate unsynced.Fate) {
 	if n.look().Life == life {
 		n.t.Error("the life outlasts the relay log")
 	}
+	must(n.t, n.with(n.ctx, func(_ session, f facts) error {
+		if f.process = former; f.life() == life { // a reboot may bring the same process id at the same clock tick
+			n.t.Error("only the process tells the lives apart")
+		}
+		return nil
+	}))
 }
 
 // A replica doesn't sync its relay log with each event. After a power cut it is not counted on, and
