@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/postgresql/internal/poll"
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 // conninfo is how a standby connects to the writer. The server writes it into its log, so the

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/postgresql/internal/poll"
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
 // Complete implements [database.Server].

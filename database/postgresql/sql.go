@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
-	"github.com/solevip/solevip/database/postgresql/internal/poll"
 )
 
 // pause is between two looks at something that will happen soon.

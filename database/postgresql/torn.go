@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/database/postgresql/internal/poll"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 )
 

@@ -4,29 +4,15 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/poll"
 )
 
-// pause is the longest between two looks at something that will happen soon.
-const pause = 20 * time.Millisecond
+// pause is between two looks at something that will happen soon.
+const pause = poll.Longest
 
-// Until asks again and again, and gives up with ctx: then with what there was to say last. Clients
-// may be waiting, so the first pauses are short.
-func Until(ctx context.Context, try func() (bool, error)) error {
-	for began := time.Now(); ; {
-		done, err := try()
-		if done {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			if err == nil {
-				return context.Cause(ctx)
-			}
-			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(min(max(time.Since(began)/8, time.Millisecond), pause)):
-		}
-	}
-}
+// Until is [poll.Until].
+func Until(ctx context.Context, try func() (bool, error)) error { return poll.Until(ctx, try) }
 
 // Soon is what is left of ctx, and at most so long.
 func Soon(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {

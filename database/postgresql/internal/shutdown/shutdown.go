@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
-	"github.com/solevip/solevip/database/postgresql/internal/poll"
 )
 
 const (
