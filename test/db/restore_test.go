@@ -292,8 +292,6 @@ func backupIsUnfit(b *bed, writer, partner string) {
 			b.t.Errorf("the backup's restore_command stays: %s", command)
 		}
 		b.shell("", `find "$0" -name '00000002????????????????-*' -delete`, b.backups()+"/repo/archive")
-		_, err := b.do(writer, "ALTER SYSTEM SET wal_keep_size = '64MB'", "SELECT pg_reload_conf()")
-		b.must(err)
 	} else {
 		b.say(writer, purgeLogs)
 	}
