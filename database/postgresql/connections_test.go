@@ -181,10 +181,12 @@ func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 // TestABusyCheckpointer: it switches the waiting on and off, and reads no settings during a long sync.
 func TestABusyCheckpointer(t *testing.T) {
 	a, b := newServers(t)
+	a.tending.Wait() // for the checkpoint that follows the promotion
 	a.do("CHECKPOINT")
 	const checkpoint = "SELECT checkpoint_lsn FROM pg_control_checkpoint()"
 	before := a.get(checkpoint)
 	must(t, a.Pair(a.ctx(), b.peer))
+	a.tending.Wait() // and nothing that it has begun makes one
 	if a.get(checkpoint) != before {
 		t.Error("the pairing has made a checkpoint")
 	}

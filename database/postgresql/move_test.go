@@ -84,6 +84,7 @@ func TestAStopWaitsForNoStranger(t *testing.T) {
 // TestAMoveWaitsForNoCheckpoint, and moves commits that didn't wait for the partner, too.
 func TestAMoveWaitsForNoCheckpoint(t *testing.T) {
 	a, b := newPair(t, "wal_writer_delay = 10s")
+	a.tending.Wait() // a checkpointer that is stopped at its work may hold a lock
 	must(t, a.Flush(a.ctx()))
 	must(t, a.process("checkpointer").Signal(syscall.SIGSTOP))
 	must(t, b.process("checkpointer").Signal(syscall.SIGSTOP))
