@@ -129,20 +129,6 @@ func (c *session) facts(ctx context.Context) (facts, error) {
 	return c.activity(ctx, f)
 }
 
-func (c *session) variables(ctx context.Context) (f facts, err error) {
-	f.process = c.s.host.Find()
-	if f.set, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_variables WHERE variable_name IN
-		('read_only', 'version', 'server_id', 'port', 'datadir', 'gtid_binlog_pos', 'gtid_binlog_state', 'gtid_slave_pos', 'gtid_strict_mode', 'log_bin',
-		'log_slave_updates', 'sync_binlog', 'sync_relay_log', 'innodb_flush_log_at_trx_commit', 'expire_logs_days', 'binlog_expire_logs_seconds',
-		'rpl_semi_sync_master_enabled', 'rpl_semi_sync_master_timeout', 'rpl_semi_sync_master_wait_point', 'rpl_semi_sync_master_wait_no_slave',
-		'rpl_semi_sync_slave_enabled', 'relay_log_index', 'event_scheduler', 'wsrep_on', 'binlog_storage_engine', 'have_ssl', 'read_binlog_speed_limit',
-		'innodb_doublewrite', 'slave_net_timeout', 'slave_skip_errors', 'slave_exec_mode', 'gtid_domain_id',
-		'log_bin_basename', 'log_bin_index', 'max_connections', 'tmpdir', 'relay_log_basename', 'innodb_log_group_home_dir') OR variable_name LIKE 'replicate\_%'`); err != nil {
-		f.set = nil
-	}
-	return f, err
-}
-
 // activity adds what the server is doing.
 func (c *session) activity(ctx context.Context, f facts) (_ facts, err error) {
 	if f.counts, err = c.Pairs(ctx, `SELECT variable_name AS name, variable_value AS value FROM information_schema.global_status

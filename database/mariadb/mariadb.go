@@ -37,7 +37,8 @@ type Server struct {
 
 	relaySync relaysync.Leftover
 
-	trimmed atomic.Bool // Trim has seen the log since the last start
+	trimmed   atomic.Bool // Trim has seen the log since the last start
+	variables atomic.Pointer[variableList]
 
 	calling sync.Mutex // one call of the roll at a time, and no bar is lifted meanwhile
 
