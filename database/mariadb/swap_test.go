@@ -2,7 +2,11 @@
 
 package mariadb
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/solevip/solevip/database/internal/mysqlbase"
+)
 
 func TestRolesAreSwapped(t *testing.T) {
 	a, b := newPair(t)
@@ -28,5 +32,25 @@ func TestRolesAreSwapped(t *testing.T) {
 		b.has(orders)
 		b.do("DELETE FROM shop.orders")
 		a, b = b, a
+	}
+}
+
+// TestTheWatchedPartnerNeedsNoNewLogin, so the former writer follows it sooner.
+func TestTheWatchedPartnerNeedsNoNewLogin(t *testing.T) {
+	a, b := newPair(t)
+	a.barTending() // it would ask the partner, too
+	watch, err := a.WatchPartner(a.ctx(), b.peer)
+	must(t, err)
+	must(t, watch.(*mysqlbase.PartnerWatch).There.Exec(a.ctx(), "SET @watched = 'yes'"))
+	watch.Close()
+
+	c, err := a.session(a.ctx())
+	must(t, err)
+	defer c.Close()
+	there, err := a.logIn(a.ctx(), c, b.peer)
+	must(t, err)
+	defer there.Close()
+	if row, err := there.Row(a.ctx(), "SELECT @watched AS watched"); row["watched"] != "yes" {
+		t.Errorf("it has logged in anew: %v", err)
 	}
 }

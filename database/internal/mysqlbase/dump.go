@@ -19,7 +19,7 @@ const (
 // and hangs up at the first answer. It serves for what the server does when a replica connects.
 func (h *Host) BeginDump(ctx context.Context, variables, file string, position uint32) error {
 	var wire net.Conn // the driver has no such command, and reads nothing between two statements
-	c := &Session{release: (*link).close}
+	c := &Session{}
 	if err := h.squeezeIn(ctx, true, func() (err error) {
 		c.link, wire, err = h.connectHere(ctx)
 		return err

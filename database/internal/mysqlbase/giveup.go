@@ -96,8 +96,12 @@ func (c *Session) Close() {
 		return
 	}
 	c.closed = true
-	if c.host == nil {
-		c.release(c.link)
+	switch {
+	case c.host == nil && (c.again || c.link.hard):
+		c.park(c.link)
+		return
+	case c.host == nil:
+		c.link.close()
 		return
 	}
 	k, l := c.host.kept, c.link.lane

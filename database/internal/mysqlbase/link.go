@@ -16,6 +16,7 @@ type link struct {
 	conn *sql.Conn
 	db   *sql.DB // of this connection alone
 	id   int64   // of its session
+	hard bool    // it leads to another server, and its login was slow or was refused at first
 
 	lane      *lane // that used it last
 	idleSince time.Time

@@ -32,5 +32,9 @@ func (w *PartnerWatch) AwaitApplied(ctx context.Context) error {
 	return nil
 }
 
-// Close implements [database.PartnerWatch].
-func (w *PartnerWatch) Close() { w.There.Close() }
+// Close implements [database.PartnerWatch]. The connection is parked, so that this server can follow
+// the partner without a new login.
+func (w *PartnerWatch) Close() {
+	w.There.again = true
+	w.There.Close()
+}

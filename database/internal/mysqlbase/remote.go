@@ -22,7 +22,8 @@ const (
 	mostOrphans = 3
 )
 
-// remotes are connections to other servers that were hard to get: those are slow or full.
+// remotes are connections to other servers that are needed again at once, or were hard to get
+// because those are slow or full.
 type remotes struct {
 	mu      sync.Mutex
 	parked  map[string]*link // one for each address, user and password
@@ -76,7 +77,7 @@ func (h *Host) reach(ctx context.Context, peer database.Peer, config *mysql.Conf
 		brief, cancel := Soon(ctx, dialTime)
 		defer cancel()
 		if l.conn.PingContext(brief) == nil {
-			return &Session{Conn: l.conn, link: l, release: keep}, nil
+			return &Session{Conn: l.conn, link: l, park: keep}, nil
 		}
 		l.close()
 	}
@@ -91,11 +92,8 @@ func (h *Host) reach(ctx context.Context, peer database.Peer, config *mysql.Conf
 		defer close(ended)
 		defer cancel()
 		var hard bool
-		if c.link, hard, err = h.knock(patient, ctx, peer, config); err != nil {
-			return
-		}
-		if c.Conn, c.release = c.link.conn, (*link).close; hard {
-			c.release = keep
+		if c.link, hard, err = h.knock(patient, ctx, peer, config); err == nil {
+			c.Conn, c.park, c.link.hard = c.link.conn, keep, hard
 		}
 	})
 	select {

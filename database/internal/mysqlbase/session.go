@@ -29,15 +29,16 @@ const (
 // Session is one connection. A statement that is given up is ended in the server, too.
 type Session struct {
 	*sql.Conn
-	Login   Login // set by [Host.LogIn]
-	link    *link
-	host    *Host       // nil on another node's server, where giving up closes the connection
-	release func(*link) // of such a connection
-	kills   bool
-	stray   chan struct{} // closed when the statement that was given up last has ended
-	closed  bool
-	began   bool // a transaction
-	spent   bool // its writes aren't logged, so nobody else may get it
+	Login  Login // set by [Host.LogIn]
+	link   *link
+	host   *Host       // nil on another node's server, where giving up closes the connection
+	park   func(*link) // keeps such a connection for the next login at that server
+	again  bool        // it is needed again at once
+	kills  bool
+	stray  chan struct{} // closed when the statement that was given up last has ended
+	closed bool
+	began  bool // a transaction
+	spent  bool // its writes aren't logged, so nobody else may get it
 }
 
 // begin starts a transaction. Close rolls it back unless it was committed.
