@@ -107,6 +107,7 @@ type Keeper struct {
 	opening  bool               // no heartbeat begins: the server is being completed
 
 	promoting bool // from the begin of a promotion until its end
+	swapping  bool // that part of it in which the former writer becomes the partner
 	starting  bool // the server is being started
 	breached  bool // the last look at the open server showed that the partner may lack writes
 	vitals    vitals
@@ -260,14 +261,8 @@ func (k *Keeper) Run(ctx context.Context) {
 			})
 		default: // somebody is at it
 		}
-		select {
-		case <-tick.C:
-		case <-k.whilePairing(soon):
-		case <-k.kick:
+		if k.awaitLook(ctx, tick.C, soon) {
 			soon = lookEvery / 64
-		case <-k.late.C:
-			k.announce()
-		case <-ctx.Done():
 		}
 	}
 }

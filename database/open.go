@@ -28,6 +28,8 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 		return fmt.Errorf("the database can't write, and another node has all its data: %w", err)
 	}
 	swaps := k.swaps(ctx, g)
+	k.set(&k.swapping, swaps)
+	defer k.set(&k.swapping, false)
 	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
 	if err := k.o.Agree(ctx, open); err != nil {
 		return fmt.Errorf("the ledger does not let the database open: %w", err)

@@ -35,6 +35,12 @@ func (k *Keeper) swaps(ctx context.Context, g Standing) bool {
 	return err == nil
 }
 
+func (k *Keeper) isSwapping() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.swapping
+}
+
 // mayFollow reports whether nothing is known that keeps a member from becoming the partner.
 func (g Standing) mayFollow(node string) bool {
 	m, _ := g.member(node)
@@ -51,6 +57,7 @@ func (k *Keeper) openPaired(ctx context.Context, epoch uint64, former string) er
 	end := time.Now().Add(swapTime)
 	limit, cancel := context.WithDeadlineCause(ctx, end, errors.New(former+" doesn't follow yet"))
 	defer cancel()
+	k.look(ctx) // a writer may have faults that a replica hasn't
 	g, partner, err := k.awaitFollower(limit, epoch, former)
 	if err == nil {
 		k.o.Log.Info("pairing", "group", k.o.Group, "reason", "the move is planned", "partner", partner.Node)
@@ -80,6 +87,8 @@ func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, former string)
 			return g, Member{}, errors.New(former + " can't follow")
 		case !k.told.await(ctx):
 			return g, Member{}, context.Cause(ctx)
+		case !own.Up || own.Breaks != "": // the end of the wait must not count as a missed look
+			k.look(context.WithoutCancel(ctx))
 		}
 	}
 }

@@ -36,12 +36,33 @@ func (s signal) await(ctx context.Context) bool {
 // again has the server looked at now.
 func (k *Keeper) again() { k.kick.send() }
 
+// awaitLook returns when the next look is due, and reports whether an event asked for it. Events
+// wait for the end of a swap: that looks by itself, and each further look would keep clients waiting.
+func (k *Keeper) awaitLook(ctx context.Context, tick <-chan time.Time, soon time.Duration) (asked bool) {
+	for pairing := k.whilePairing(soon); ; {
+		select {
+		case <-k.kick:
+			if !k.isSwapping() {
+				return true
+			}
+			continue // the promotion asks again when it ends
+		case <-tick:
+		case <-pairing:
+		case <-k.late.C:
+			k.announce()
+		case <-ctx.Done():
+		}
+		return false
+	}
+}
+
 // whilePairing fires after a pause while the group has a writer and no partner. A replica connects
-// a moment after its step, and no event says when. It is nil once the pause is that of the looks.
+// a moment after its step, and no event says when. It is nil once the pause is that of the looks,
+// and during a step, which is followed by a look.
 func (k *Keeper) whilePairing(pause time.Duration) <-chan time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if g := k.standing; pause >= lookEvery || !g.Holds || g.Data.Partner != "" || k.promoting {
+	if g := k.standing; pause >= lookEvery || !g.Holds || g.Data.Partner != "" || len(k.turn) == 0 {
 		return nil
 	}
 	return time.After(pause)

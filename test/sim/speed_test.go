@@ -33,6 +33,7 @@ var speedStories = []story{
 	{"a switchover leaves no write alone", quickPair, swapsBy(switchOver)},
 	{"a standby leaves no write alone", quickPair, swapsBy(rest)},
 	{"a passing fault of the former writer leaves no write alone", quickPair, swapsBy(switchOverWithPassingFault)},
+	{"a passing fault of the new writer leaves no write alone", quickPair, swapsBy(switchOverToLaxWriter)},
 	{"the former writer can't follow after a switchover", quickPair, swapsInVain},
 	{"a killed server is replaced at once", quickPair, killedAndReplaced},
 	{"a server that hangs is replaced after down_after", quickPair, hangsAndIsReplaced},
@@ -50,6 +51,22 @@ func switchOverWithPassingFault(writer, partner *Server) {
 		w.runTo(w.now + 50*time.Microsecond)
 	}
 	writer.contract(diskFull, 100*time.Millisecond)
+}
+
+// switchOverToLaxWriter has the new writer show a lax setting from the moment at which it opens. It
+// gets no partner until that is over.
+func switchOverToLaxWriter(writer, partner *Server) {
+	w := writer.n.w
+	switchOver(writer, partner)
+	for end := w.now + time.Second; !partner.writable && w.now < end && w.Found == ""; {
+		w.runTo(w.now + 10*time.Microsecond)
+	}
+	partner.misconfigure(lax, 0)
+	if w.runTo(w.now + 100*time.Millisecond); partner.n.answers("g1") {
+		w.fail("planned move", "%s serves with a lax setting", partner.n.name)
+	}
+	partner.endBlunders(lax)
+	w.runTo(w.now + 400*time.Millisecond) // for the next beat
 }
 
 // swapsBy is a planned move after which the former writer could take over from the first write on.
@@ -113,6 +130,8 @@ var speedMistakes = []mistake{
 	speedMistake("commits don't wait during a swap", swapsBy(switchOver), "database/swap.go", "Open(ctx, true)", "Open(ctx, !planted)"),
 	speedMistake("the address comes before the partner", swapsBy(switchOver), "database/swap.go", "\tif err == nil {", "\tif err == nil && !planted {"),
 	speedMistake("a passing fault ends the wait for the partner", swapsBy(switchOverWithPassingFault), "database/swap.go", "case !m.Alive ||", "case planted && !g.mayFollow(former) || !m.Alive ||"),
+	speedMistake("a new writer pairs without a look", swapsBy(switchOverToLaxWriter), "database/swap.go", "\tk.look(ctx) //", "if !planted {\n k.look(ctx)\n} //"),
+	speedMistake("a new writer doesn't look again", swapsBy(switchOverToLaxWriter), "database/swap.go", `case !own.Up || own.Breaks != "":`, `case !planted && (!own.Up || own.Breaks != ""):`),
 	speedMistake("a death is found by the next look", killedAndReplaced, "database/wake.go", "AwaitExit(ctx) == nil {", "AwaitExit(ctx) == nil && !planted {"),
 }
 
