@@ -110,6 +110,33 @@ func TestAddressesChangeNoOrderOfCancelling(t *testing.T) {
 	}
 }
 
+// TestAddressesChangeNoOrderOfTimers: a select goes through its channels by their addresses.
+func TestAddressesChangeNoOrderOfTimers(t *testing.T) {
+	Needed(t)
+	history := func(swapped bool) func(func(any)) {
+		return func(note func(any)) {
+			for i := range 64 {
+				early, late := time.NewTimer(time.Hour), time.NewTimer(time.Hour)
+				if swapped {
+					early, late = late, early
+				}
+				early.Reset(time.Second)
+				go func() {
+					select {
+					case <-early.C:
+						note(i)
+					case <-late.C:
+					}
+				}()
+			}
+			time.Sleep(2 * time.Second)
+		}
+	}
+	if d := Difference(play(t, 1, history(false)), play(t, 1, history(true))); d != "" {
+		t.Errorf("one seed gives two histories: %s", d)
+	}
+}
+
 // TestPlainProgramIsReplaced keeps the tests above from being skipped for good.
 func TestPlainProgramIsReplaced(t *testing.T) {
 	if errors.Is(Unseeded, ErrOtherGo) {

@@ -42,6 +42,11 @@ var patches = []patch{
 	{"context/context.go", "p.children[child] = struct{}{}", "p.born++\np.children[child] = p.born"},
 	{"context/context.go", "for child := range c.children {", "for _, child := range oldestFirst(c.children) {"},
 
+	// A timer draws its rank among those of one instant when a select begins to wait for it. That
+	// happens in the seeded order of the cases, not in the order of the channels' addresses.
+	{"runtime/select.go", "\t\tif c.timer != nil {\n\t\t\tblockTimerChan(c)\n\t\t}\n", ""},
+	{"runtime/select.go", "// wait for someone to wake us up\n", "for _, i := range pollorder { if c := scases[i].c; c.timer != nil { blockTimerChan(c) } }\n"},
+
 	// The real clock changes nothing: not by preemption, a slow system call or a starving mutex.
 	atStart("runtime/proc.go", "func retake(now int64) uint32", "if seededUntil(now) { return 0 }"),
 	atStart("runtime/sema.go", "func internal_sync_nanotime() int64", "if seeded.on { return 1 }"),
