@@ -35,8 +35,7 @@ func (g *guard) removeBalancedChains() error {
 	for _, c := range []*nftables.Chain{g.balancedIn, g.balancedOut} {
 		same := func(p *nftables.Chain) bool { return p.Name == c.Name && p.Table.Name == g.name }
 		if slices.ContainsFunc(present, same) && !slices.Contains(g.balancedChains(), c) {
-			g.conn.FlushChain(c)
-			g.conn.DelChain(c)
+			g.queue.deleteChain(c)
 		}
 	}
 	return nil

@@ -117,7 +117,7 @@ func alter(kind uint16, set *nftables.Set, entries []entry) (messages []netlink.
 			}
 			return b
 		})
-		messages = append(messages, message(nftType(kind), netlink.Acknowledge|netlink.Create, byte(set.Table.Family), 0, body))
+		messages = append(messages, message(nftType(kind), netlink.Create, byte(set.Table.Family), 0, body))
 	}
 	return messages
 }
@@ -136,8 +136,7 @@ func (e entry) write(b []byte, timed bool) []byte {
 
 // nameOf says which set it is about.
 func nameOf(set *nftables.Set) []byte {
-	b := attribute(nil, unix.NFTA_SET_ELEM_LIST_TABLE, func(b []byte) []byte { return append(append(b, set.Table.Name...), 0) })
-	return attribute(b, unix.NFTA_SET_ELEM_LIST_SET, func(b []byte) []byte { return append(append(b, set.Name...), 0) })
+	return attribute(attribute(nil, unix.NFTA_SET_ELEM_LIST_TABLE, text(set.Table.Name)), unix.NFTA_SET_ELEM_LIST_SET, text(set.Name))
 }
 
 // attribute appends a netlink attribute.

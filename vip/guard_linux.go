@@ -29,6 +29,7 @@ type guard struct {
 	conn    *nftables.Conn
 	sock    *netlink.Conn // conn's own socket: the owner of the tables
 	answers answers
+	queue   batch // the next transaction; see commit
 	name    string
 	owned   bool // wanted before the tables are claimed, got afterwards
 
@@ -38,10 +39,12 @@ type guard struct {
 	translatedIn, translatedOut        *nftables.Chain
 	balancedIn, balancedOut            *nftables.Chain
 	four, six, local, gates            sets // in inet
+	targets, localTargets              sets // in inet: six and local again, for neighbour discovery
 	arpFour, arpGates                  sets // in arp
 
-	plan        // what the sets must have
-	judges bool // there are rules about translated connections
+	plan               // what the sets must have
+	judges        bool // there are rules about translated connections
+	guardsTargets bool // the sets of targets are in use
 
 	balanced Balanced
 	holds    map[uint16][]netip.Addr // the ports whose answers are held back, and from which addresses
@@ -112,7 +115,7 @@ func (g *guard) describe() {
 	g.inet = &nftables.Table{Name: g.name, Family: nftables.TableFamilyINet}
 	g.arp = &nftables.Table{Name: g.name, Family: nftables.TableFamilyARP}
 	set := func(t *nftables.Table, name string, key nftables.SetDatatype, expires bool) *nftables.Set {
-		s := &nftables.Set{Table: t, Name: name, KeyType: key, HasTimeout: expires, Concatenation: key == onLink}
+		s := &nftables.Set{Table: t, Name: name, KeyType: key, HasTimeout: expires, Concatenation: key == onLink || key == targetOnLink}
 		if key == nftables.TypeIFName {
 			s.KeyByteOrder = binaryutil.NativeEndian // or nft shows no names
 		}
@@ -131,6 +134,8 @@ func (g *guard) describe() {
 	g.four.lenient = set(g.inet, "lenient4", nftables.TypeIPAddr, false)
 	g.six.lenient = set(g.inet, "lenient6", nftables.TypeIP6Addr, false)
 	g.local = of(g.inet, onLink, "guarded6local", "live6local", "deaf6local")
+	g.targets = of(g.inet, anyTarget, "guardedtarget", "livetarget", "")
+	g.localTargets = of(g.inet, targetOnLink, "guardedtargetlocal", "livetargetlocal", "")
 	g.gates = of(g.inet, nftables.TypeIFName, "gated", "open", "")
 	g.arpFour = of(g.arp, nftables.TypeIPAddr, "guarded4", "live4", "")
 	g.arpGates = of(g.arp, nftables.TypeIFName, "gated", "open", "")
@@ -167,13 +172,23 @@ func (g *guard) of(s subject) []sets {
 		return []sets{g.gates, g.arpGates}
 	case s.addr.Is4():
 		return []sets{g.four, g.arpFour}
+	case s.link != "" && g.guardsTargets:
+		return []sets{g.local, g.localTargets}
 	case s.link != "":
 		return []sets{g.local}
+	case g.guardsTargets:
+		return []sets{g.six, g.targets}
 	}
 	return []sets{g.six}
 }
 
-func (g *guard) all() []sets { return []sets{g.four, g.arpFour, g.six, g.local, g.gates, g.arpGates} }
+func (g *guard) all() []sets {
+	all := []sets{g.four, g.arpFour, g.six, g.local, g.gates, g.arpGates}
+	if g.guardsTargets {
+		all = append(all, g.targets, g.localTargets)
+	}
+	return all
+}
 
 // guards reports whether a subject of these sets is guarded.
 func (g *guard) guards(kind sets) bool {
@@ -181,8 +196,8 @@ func (g *guard) guards(kind sets) bool {
 }
 
 // fixed lists what each set without time-outs must have.
-func (g *guard) fixed() map[*nftables.Set][]nftables.SetElement {
-	fixed := map[*nftables.Set][]nftables.SetElement{}
+func (g *guard) fixed() map[*nftables.Set][]subject {
+	fixed := map[*nftables.Set][]subject{}
 	for _, kind := range g.all() {
 		for _, set := range []*nftables.Set{kind.guarded, kind.deaf, kind.lenient} {
 			if set != nil {
@@ -192,16 +207,16 @@ func (g *guard) fixed() map[*nftables.Set][]nftables.SetElement {
 	}
 	for _, s := range g.guarded {
 		for _, kind := range g.of(s) {
-			fixed[kind.guarded] = append(fixed[kind.guarded], nftables.SetElement{Key: s.key()})
+			fixed[kind.guarded] = append(fixed[kind.guarded], s)
 		}
 	}
 	for _, s := range g.deaf {
 		deaf := g.of(s)[0].deaf
-		fixed[deaf] = append(fixed[deaf], nftables.SetElement{Key: s.key()})
+		fixed[deaf] = append(fixed[deaf], s)
 	}
 	for _, s := range g.lenient {
 		if lenient := g.of(s)[0].lenient; lenient != nil {
-			fixed[lenient] = append(fixed[lenient], nftables.SetElement{Key: s.key()})
+			fixed[lenient] = append(fixed[lenient], s)
 		}
 	}
 	return fixed
@@ -210,49 +225,51 @@ func (g *guard) fixed() map[*nftables.Set][]nftables.SetElement {
 // install makes the tables what they should be, in one transaction: what was live stays live, for no longer
 // than before; all else is closed from then on. Tables of an earlier life are taken over.
 func (g *guard) install(p plan) error {
-	if err := g.claimTables(); err != nil {
+	if err := g.claimTables(func() error { g.addTables(); return g.commit() }); err != nil {
 		return err
 	}
-	g.plan, g.settled, g.pool = p, false, nil
-	g.refusals = map[string][]uint64{}
+	g.settled, g.pool = false, nil
 	if err := g.dissolve(); err != nil { // the new rules may know no pool
 		return err
 	}
-	if err := g.removeBalancedChains(); err != nil {
+	g.use(p)
+	if err := errors.Join(g.removeBalancedChains(), g.removeStaleHolds()); err != nil {
+		g.queue = batch{}
 		return err
 	}
-	if err := g.removeStaleHolds(); err != nil {
-		return err
+	g.addContent()
+	if err := g.commit(); err != nil {
+		return fmt.Errorf("nftables table %s: %w (the kernel needs nftables for inet and arp with fib: CONFIG_NF_TABLES_INET, "+
+			"CONFIG_NF_TABLES_ARP, CONFIG_NFT_FIB_INET; a table of that name that isn't ours goes by: nft delete table inet %s; nft delete table arp %s)",
+			g.name, err, g.name, g.name)
 	}
+	return g.settle()
+}
+
+// use makes a plan the one that the tables are about to get.
+func (g *guard) use(p plan) {
+	g.plan, g.settled, g.refusals = p, false, map[string][]uint64{}
+	g.guardsTargets = slices.ContainsFunc(p.guarded, func(s subject) bool { return s.addr.Is6() })
+}
+
+// addContent queues the sets, chains and rules of both tables. Live elements stay as they are.
+func (g *guard) addContent() {
 	fixed := g.fixed()
 	all := slices.AppendSeq(g.timed(), maps.Keys(fixed))
 	if g.pools() {
 		all = append(all, g.poolSets()...)
 	}
 	for _, s := range all {
-		if err := g.conn.AddSet(s, nil); err != nil {
-			return fmt.Errorf("nftables set %s: %w", s.Name, err)
-		}
+		g.queue.addSet(s)
 	}
 	for _, c := range g.chains() {
-		g.conn.AddChain(c)
-		g.conn.FlushChain(c) // not the whole table: the rules of judge stay until they are replaced
+		g.queue.emptyChain(c) // not the whole table: the rules of judge stay until they are replaced
 	}
 	g.addRules()
-	for set, elements := range fixed {
-		g.conn.FlushSet(set)
-		for chunk := range slices.Chunk(elements, elementsPerMessage) {
-			if err := g.conn.SetAddElements(set, chunk); err != nil {
-				return fmt.Errorf("nftables set %s: %w", set.Name, err)
-			}
-		}
+	for set, subjects := range fixed {
+		g.queue.flushSet(set)
+		g.queue.addElements(set, subjects)
 	}
-	if err := g.committed(g.conn.Flush()); err != nil {
-		return fmt.Errorf("nftables table %s: %w (the kernel needs nftables for inet and arp with fib: CONFIG_NF_TABLES_INET, "+
-			"CONFIG_NF_TABLES_ARP, CONFIG_NFT_FIB_INET; a table of that name that isn't ours goes by: nft delete table inet %s; nft delete table arp %s)",
-			g.name, err, g.name, g.name)
-	}
-	return g.settle()
 }
 
 // settle records the tables and the rules' handles as the ones to find again.
@@ -365,10 +382,8 @@ func (s subject) appendKey(b []byte) []byte {
 	return append(b, s.addr.AsSlice()...)
 }
 
-func (s subject) key() []byte { return s.appendKey(nil) }
-
 func subjectOf(set *nftables.Set, key []byte) (s subject) {
-	if set.KeyType == nftables.TypeIFName || set.KeyType == onLink {
+	if set.KeyType == nftables.TypeIFName || set.Concatenation {
 		s.link, key = unix.ByteSliceToString(key[:unix.IFNAMSIZ]), key[unix.IFNAMSIZ:]
 	}
 	s.addr, _ = netip.AddrFromSlice(key)
@@ -448,10 +463,10 @@ func (g *guard) drain() {
 
 // remove deletes both tables.
 func (g *guard) remove() error {
-	g.conn.DelTable(g.inet)
-	g.conn.DelTable(g.arp)
+	g.queue.deleteTable(g.inet)
+	g.queue.deleteTable(g.arp)
 	g.settled = false
-	if err := g.committed(g.conn.Flush()); err != nil && !errors.Is(err, errLapsed) {
+	if err := g.commit(); err != nil && !errors.Is(err, errLapsed) {
 		return fmt.Errorf("delete nftables table %s: %w", g.name, err)
 	}
 	return nil

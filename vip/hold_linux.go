@@ -146,10 +146,9 @@ func (g *guard) holdChains() (all []*nftables.Chain) {
 // hold makes a hold's chain, or replaces its rules, in one transaction.
 func (g *guard) hold(port uint16, addrs []netip.Addr) error {
 	c := g.holdChain(port)
-	g.conn.AddChain(c)
-	g.conn.FlushChain(c)
+	g.queue.emptyChain(c)
 	g.addHoldRules(port, addrs)
-	if err := g.committed(g.conn.Flush()); err != nil {
+	if err := g.commit(); err != nil {
 		return fmt.Errorf("nftables chain %s %s: %w", g.name, c.Name, err)
 	}
 	g.holds[port] = addrs
@@ -163,9 +162,8 @@ func (g *guard) hold(port uint16, addrs []netip.Addr) error {
 // unhold deletes a hold's chain. One that is gone already is no error.
 func (g *guard) unhold(port uint16) error {
 	c := g.holdChain(port)
-	g.conn.FlushChain(c)
-	g.conn.DelChain(c)
-	if err := g.committed(g.conn.Flush()); err != nil && !errors.Is(err, errLapsed) {
+	g.queue.deleteChain(c)
+	if err := g.commit(); err != nil && !errors.Is(err, errLapsed) {
 		return fmt.Errorf("nftables chain %s %s: %w", g.name, c.Name, err)
 	}
 	delete(g.holds, port)
@@ -194,8 +192,7 @@ func (g *guard) removeStaleHolds() error {
 	ports, err := g.heldPorts()
 	for _, port := range ports {
 		if _, held := g.holds[port]; !held {
-			g.conn.FlushChain(g.holdChain(port))
-			g.conn.DelChain(g.holdChain(port))
+			g.queue.deleteChain(g.holdChain(port))
 		}
 	}
 	return err
@@ -216,7 +213,7 @@ func (g *guard) addHoldRules(port uint16, addrs []netip.Addr) {
 	from := append(carries(expr.CmpOpEq, unix.IPPROTO_TCP), load(transportHeader, tcpSourcePort, 2), equal(binary.BigEndian.AppendUint16(nil, port)))
 	add := func(verdict expr.VerdictKind, matches ...[]expr.Any) {
 		rule := append(slices.Concat(matches...), &expr.Counter{}, &expr.Verdict{Kind: verdict})
-		g.conn.AddRule(&nftables.Rule{Table: g.inet, Chain: g.holdChain(port), Exprs: rule})
+		g.queue.addRule(g.holdChain(port), rule)
 	}
 	add(expr.VerdictAccept, from, tcpBits(tcpFlags, tcpSYN|tcpRST, expr.CmpOpNeq, 0))
 	for _, header := range []uint32{tcpHeader, tcpHeaderWithTimestamps} {

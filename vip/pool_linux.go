@@ -198,7 +198,7 @@ func (g *guard) emptying() (batch []netlink.Message) {
 	clear(g.pool)
 	g.poolRead = false
 	for _, kind := range g.all() {
-		batch = append(batch, message(nftType(unix.NFT_MSG_DELSETELEM), netlink.Acknowledge, byte(kind.pooled.Table.Family), 0, nameOf(kind.pooled)))
+		batch = append(batch, message(nftType(unix.NFT_MSG_DELSETELEM), 0, byte(kind.pooled.Table.Family), 0, nameOf(kind.pooled)))
 	}
 	return batch
 }

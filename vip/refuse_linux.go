@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
@@ -82,7 +81,7 @@ func (g *guard) dropSYNs(group string, addrs []netip.Addr, port uint16) error {
 		}
 		g.rule(g.input, family, []expr.Any{target, equal(a.AsSlice())}, to, tcpBits(tcpFlags, tcpSYN|tcpACK, expr.CmpOpEq, tcpSYN))
 	}
-	if err := g.committed(g.conn.Flush()); err != nil {
+	if err := g.commit(); err != nil {
 		return fmt.Errorf("nftables chain %s %s: %w", g.name, g.input.Name, err)
 	}
 	handles, err := g.handles()
@@ -100,12 +99,11 @@ func (g *guard) passSYNs(group string) {
 		return
 	}
 	delete(g.refusals, group)
-	var err error
 	for _, handle := range handles {
-		err = errors.Join(err, g.conn.DelRule(&nftables.Rule{Table: g.inet, Chain: g.input, Handle: handle}))
+		g.queue.deleteRule(g.input, handle)
 	}
 	g.rules[key] = slices.DeleteFunc(g.rules[key], func(handle uint64) bool { return slices.Contains(handles, handle) })
-	if errors.Join(err, g.committed(g.conn.Flush())) != nil {
+	if g.commit() != nil {
 		g.settled = false
 	}
 }

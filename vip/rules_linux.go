@@ -47,15 +47,13 @@ func (g *guard) addRules() {
 	g.rule(g.prerouting, ip4(), four(networkHeader, ip4Target), local())
 	g.rule(g.prerouting, ip6(), six(networkHeader, ip6Target), local())
 
-	// In, whatever made it end here. Neighbour solicitations go to a multicast group: they're known by their target.
+	// In, whatever made it end here.
 	g.rule(g.input, ip4(), four(networkHeader, ip4Target))
 	g.rule(g.input, ip6(), six(networkHeader, ip6Target))
-	g.rule(g.input, ip6(), icmp6(neighbourSolicit), six(transportHeader, ndTarget))
 
-	// Out: nothing speaks as the address, and no advertisement claims it.
+	// Out: nothing speaks as the address.
 	g.rule(g.output, ip4(), four(networkHeader, ip4Source))
 	g.rule(g.output, ip6(), six(networkHeader, ip6Source))
-	g.rule(g.output, ip6(), icmp6(neighbourAdvertise), six(transportHeader, ndTarget))
 
 	// ARP: questions about the address go unheard, unless they are the holder's own announcement (RFC 5227 §3: sender
 	// and target are the address), which must still update our neighbour table. Nothing is said in its name.
@@ -63,6 +61,7 @@ func (g *guard) addRules() {
 	g.rule(g.arpOutput, arp(networkHeader, arpSender))
 
 	g.addLocalRules()
+	g.addDiscoveryRules()
 	g.addGateRules()
 	g.addAcceptRules()
 	g.addBalancedRules()
@@ -80,17 +79,12 @@ func (g *guard) addLocalRules() {
 	in, out := aboutOn(expr.MetaKeyIIFNAME, g.local), aboutOn(expr.MetaKeyOIFNAME, g.local)
 	g.rule(g.prerouting, ip6(), in(networkHeader, ip6Target), local())
 	g.rule(g.input, ip6(), in(networkHeader, ip6Target))
-	g.rule(g.input, ip6(), icmp6(neighbourSolicit), in(transportHeader, ndTarget))
 	g.rule(g.output, ip6(), out(networkHeader, ip6Source))
-	g.rule(g.output, ip6(), icmp6(neighbourAdvertise), out(transportHeader, ndTarget))
 }
 
 func (g *guard) rule(c *nftables.Chain, matches ...[]expr.Any) {
 	for _, rule := range g.withPool(c.Table, slices.Concat(matches...)) {
-		g.conn.AddRule(&nftables.Rule{
-			Table: c.Table, Chain: c,
-			Exprs: append(rule, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}),
-		})
+		g.queue.addRule(c, append(rule, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}))
 	}
 }
 
@@ -138,15 +132,6 @@ func protocol(family byte) []expr.Any {
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: firstRegister},
 		equal([]byte{family}),
-	}
-}
-
-func icmp6(kind byte) []expr.Any {
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: firstRegister},
-		equal([]byte{unix.IPPROTO_ICMPV6}),
-		load(transportHeader, 0, 1),
-		equal([]byte{kind}),
 	}
 }
 

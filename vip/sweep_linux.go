@@ -14,17 +14,29 @@ func (k *Kernel) takeOver() error {
 	if err != nil {
 		return err
 	}
-	if k.succeeds = old; old {
-		before, err := k.guard.formerly()
-		if err != nil {
-			k.log.Warn("can't read what an earlier daemon guarded; addresses that only it knew are not removed", "err", err)
-		}
-		k.former = slices.DeleteFunc(before, func(s subject) bool { return k.owner[s] != nil })
-		if err := k.inheritHolds(); err != nil {
-			return err
-		}
+	copied, err := k.guard.isCopy()
+	if err != nil {
+		return err
 	}
-	return k.install()
+	if k.succeeds = old && !copied; !k.succeeds {
+		return k.install()
+	}
+	before, err := k.guard.formerly()
+	if err != nil {
+		k.log.Warn("can't read what an earlier daemon guarded; addresses that only it knew are not removed", "err", err)
+	}
+	k.former = slices.DeleteFunc(before, func(s subject) bool { return k.owner[s] != nil })
+	if err := k.inheritHolds(); err != nil {
+		return err
+	}
+	// A pool that was left is dissolved first, and it has the sets of the life that made it.
+	if k.guard.guardsTargets, _, err = k.guard.findSet(k.guard.targets.pooled); err != nil {
+		return err
+	}
+	if err := k.install(); err != nil {
+		return err
+	}
+	return k.guard.addMissingTargets()
 }
 
 // Sweep clears what an earlier life left behind, on any link, but for the groups in keep: those stay up, without a

@@ -24,64 +24,51 @@ const (
 
 const tableHandle = 4 // NFTA_TABLE_HANDLE
 
-// claimTables makes the empty tables, or takes over those of an earlier life. The nftables library
-// always sends flags 0, hence by hand.
-func (g *guard) claimTables() error {
-	flags := uint32(tableOwner | tablePersist)
-	if !g.owned {
-		flags = 0
+// claimTables runs a transaction that makes the tables or takes them over: as their owner if that
+// is wanted and possible, and otherwise without one.
+func (g *guard) claimTables(transaction func() error) error {
+	wanted := g.owned
+	err := transaction()
+	denied := errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES)
+	if err != nil && !denied && wanted {
+		g.owned = false // an older kernel, or tables that were made without ownership
+		err = transaction()
 	}
-	for {
-		err := g.sendTables(flags)
-		switch {
-		case err == nil:
-			g.owned = flags != 0
-			return nil
-		case errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES):
-			if owned, listErr := g.anyFlag(tableOwner); listErr == nil && owned {
-				return fmt.Errorf("nftables table %s is owned by another process: a daemon of the same cluster runs in this network namespace; stop it first", g.name)
-			}
-			return fmt.Errorf("nftables table %s: %w", g.name, err)
-		case flags != 0:
-			flags = 0 // an older kernel, or tables that were made without ownership
-		default:
-			return fmt.Errorf("nftables table %s: %w", g.name, err)
-		}
+	if err == nil {
+		return nil
 	}
+	g.owned = wanted
+	if owned, listErr := g.anyFlag(tableOwner); denied && listErr == nil && owned {
+		return fmt.Errorf("nftables table %s is owned by another process: a daemon of the same cluster runs in this network namespace; stop it first", g.name)
+	}
+	return fmt.Errorf("nftables table %s: %w", g.name, err)
 }
 
-func (g *guard) sendTables(flags uint32) error {
-	var tables []netlink.Message
-	for _, family := range []nftables.TableFamily{g.inet.Family, g.arp.Family} {
-		attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
-			{Type: unix.NFTA_TABLE_NAME, Data: append([]byte(g.name), 0)},
-			{Type: unix.NFTA_TABLE_FLAGS, Data: binary.BigEndian.AppendUint32(nil, flags)},
-		})
-		if err != nil {
-			return err
-		}
-		tables = append(tables, message(nftType(unix.NFT_MSG_NEWTABLE), netlink.Acknowledge|netlink.Create, byte(family), 0, attributes))
+// addTables queues the empty tables. Those that exist keep their content.
+func (g *guard) addTables() {
+	var flags uint32
+	if g.owned {
+		flags = tableOwner | tablePersist
 	}
-	if err := g.transact(tables); err != nil {
-		g.drain()
-		return err
-	}
-	return nil
+	g.queue.addTable(g.inet, flags)
+	g.queue.addTable(g.arp, flags)
 }
 
-// transact sends messages that ask for an answer as one transaction.
+// transact sends messages as one transaction. Only the last asks for an answer, because some
+// hundred answers overflow the socket. The kernel reports any failure before that answer.
 func (g *guard) transact(messages []netlink.Message) error {
+	if len(messages) == 0 {
+		return nil
+	}
 	begin := message(unix.NFNL_MSG_BATCH_BEGIN, 0, unix.NFPROTO_UNSPEC, unix.NFNL_SUBSYS_NFTABLES, nil)
 	end := message(unix.NFNL_MSG_BATCH_END, 0, unix.NFPROTO_UNSPEC, unix.NFNL_SUBSYS_NFTABLES, nil)
-	if _, err := g.sock.SendMessages(slices.Concat([]netlink.Message{begin}, messages, []netlink.Message{end})); err != nil {
+	all := slices.Concat([]netlink.Message{begin}, messages, []netlink.Message{end})
+	all[len(messages)].Header.Flags |= netlink.Acknowledge
+	if _, err := g.sock.SendMessages(all); err != nil {
 		return err
 	}
-	for range messages {
-		if _, err := g.sock.Receive(); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := g.sock.Receive()
+	return err
 }
 
 // message is a request with netfilter's header: family, version, resource id.
@@ -250,7 +237,7 @@ func (g *guard) intact() (bool, error) {
 		if err := g.elements(set, func(s subject, _ time.Duration) { have[s] = true }); err != nil {
 			return false, nil // a set that can't be read is no guard
 		}
-		if len(have) != len(want) || slices.ContainsFunc(want, func(e nftables.SetElement) bool { return !have[subjectOf(set, e.Key)] }) {
+		if len(have) != len(want) || slices.ContainsFunc(want, func(s subject) bool { return !have[s] }) {
 			return false, nil
 		}
 	}

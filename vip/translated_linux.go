@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -56,25 +55,12 @@ func (k *Kernel) judge() error {
 func (g *guard) judge() error {
 	g.judges = false
 	for _, c := range g.judging() {
-		g.conn.AddChain(c)
-	}
-	if err := g.committed(g.conn.Flush()); err != nil {
-		return fmt.Errorf("nftables table %s: %w", g.name, err)
-	}
-	var batch []netlink.Message
-	for _, c := range g.judging() {
-		family := byte(c.Table.Family)
-		batch = append(batch, message(nftType(unix.NFT_MSG_DELRULE), netlink.Acknowledge, family, 0, nameOfChain(c)))
+		g.queue.emptyChain(c)
 		for _, rule := range g.judgements() {
-			words, err := inWords(rule)
-			if err != nil {
-				return err
-			}
-			body := attribute(nameOfChain(c), unix.NFTA_RULE_EXPRESSIONS|unix.NLA_F_NESTED, func(b []byte) []byte { return append(b, words...) })
-			batch = append(batch, message(nftType(unix.NFT_MSG_NEWRULE), netlink.Acknowledge|netlink.Create|netlink.Append, family, 0, body))
+			g.queue.addRule(c, rule)
 		}
 	}
-	if err := g.committed(g.transact(batch)); err != nil {
+	if err := g.commit(); err != nil {
 		return fmt.Errorf("nftables table %s: %w", g.name, err)
 	}
 	g.judges = true
@@ -120,38 +106,4 @@ func translated(op expr.CmpOp, bits uint32) []expr.Any {
 		},
 		&expr.Cmp{Op: op, Register: firstRegister, Data: make([]byte, 4)},
 	}
-}
-
-// inWords is a rule as the kernel reads it.
-func inWords(rule []expr.Any) (words []byte, err error) {
-	for _, e := range rule {
-		var word []byte
-		if ct, is := e.(*expr.Ct); is && ct.Key != expr.CtKeySTATUS {
-			word = addressOf(ct)
-		} else if word, err = expr.Marshal(unix.NFPROTO_INET, e); err != nil {
-			return nil, err
-		}
-		words = attribute(words, unix.NFTA_LIST_ELEM|unix.NLA_F_NESTED, func(b []byte) []byte { return append(b, word...) })
-	}
-	return words, nil
-}
-
-// addressOf words what loads an address of a connection. The nftables library leaves out the
-// direction.
-func addressOf(ct *expr.Ct) []byte {
-	number := func(n uint32) func([]byte) []byte {
-		return func(b []byte) []byte { return binary.BigEndian.AppendUint32(b, n) }
-	}
-	b := attribute(nil, unix.NFTA_EXPR_NAME, func(b []byte) []byte { return append(b, "ct\x00"...) })
-	return attribute(b, unix.NFTA_EXPR_DATA|unix.NLA_F_NESTED, func(b []byte) []byte {
-		b = attribute(b, unix.NFTA_CT_KEY, number(uint32(ct.Key)))
-		b = attribute(b, unix.NFTA_CT_DREG, number(ct.Register))
-		return attribute(b, unix.NFTA_CT_DIRECTION, func(b []byte) []byte { return append(b, byte(ct.Direction)) })
-	})
-}
-
-// nameOfChain says which chain it is about.
-func nameOfChain(c *nftables.Chain) []byte {
-	b := attribute(nil, unix.NFTA_RULE_TABLE, func(b []byte) []byte { return append(append(b, c.Table.Name...), 0) })
-	return attribute(b, unix.NFTA_RULE_CHAIN, func(b []byte) []byte { return append(append(b, c.Name...), 0) })
 }
