@@ -11,7 +11,7 @@ needs="ip=iproute2 nft=nftables fence_ipmilan=fence-agents ping=iputils-ping ps=
 	mariadb-backup=mariadb-backup mariadb-binlog=mariadb-client nova=python3-novaclient"
 # The same, but only unpacked here, in bin/tools: to install it would start a service.
 unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql pgbackrest=pgbackrest
-	pgbouncer=pgbouncer"
+	pgbouncer=pgbouncer conntrackd=conntrackd"
 # Only a run that has the lock changes bin/tools. One that was interrupted leaves bin/tools/deb.
 if [ "$(id -u)" = 0 ]; then
 	lock bin/tools

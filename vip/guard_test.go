@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mdlayher/ndp"
+	"github.com/vishvananda/netlink"
 )
 
 // Every layer of the guard is enough alone: with all other chains emptied, an address without a permit that
@@ -142,6 +143,33 @@ func TestRoutedTrafficPasses(t *testing.T) {
 			s.run("ip", "-n", s.client, "addr", "add", vip4.String()+"/32", "dev", "wire") // the holder
 			within(t, patience, "a machine behind the node reaches the holder", func() bool { return s.pings(s.node+"i", vip4) })
 		})
+	}
+}
+
+// Gateways copy tracked connections to each other. With plain VRRP no start, take-over or move deletes them.
+func TestLenientAddressKeepsItsTrackedConnections(t *testing.T) {
+	s := newStage(t)
+	s.firewall()
+	s.onNode("sysctl", "-qw", "net.netfilter.nf_conntrack_icmp_timeout=600")
+	lenient := func(o *Options) {
+		o.Addresses = map[string][]Address{"db": slices.Clone(addrs["db"]), "web": addrs["web"]}
+		o.Addresses["db"][0].Lenient = true
+	}
+	k := s.kernel(lenient)
+	s.bind(k, "db", time.Minute)
+	s.bind(k, "web", time.Minute)
+	within(t, patience, "both answer", func() bool { return s.pings(s.client, vip4) && s.pings(s.client, spare4) })
+	s.must(k.Unbind("db", "web"))
+	s.must(k.Close()) // waits for the deletion
+	k = s.kernel(lenient)
+	s.must(k.Sweep(nil))
+	s.bind(k, "db", time.Minute)
+	tracked := map[string]bool{}
+	for _, f := range must(k.links.handle.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)) {
+		tracked[f.Forward.DstIP.String()] = true
+	}
+	if !tracked[vip4.String()] || tracked[spare4.String()] {
+		t.Errorf("connections to %v are tracked; want those to %v, and none to %v", tracked, vip4, spare4)
 	}
 }
 
