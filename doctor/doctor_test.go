@@ -309,6 +309,8 @@ func TestFirewall(t *testing.T) {
 		{"everything from a subnet", closed("\t\tip saddr 10.0.0.0/24 accept\n"), []string{fine}},
 		{"what nft can't read", closed("\t\tmeta l4proto tcp xt match \"multiport\" accept\n"), []string{noVRRP}},
 		{"closed by its last rule, as firewalld does", strings.ReplaceAll(closed("\t\tjump zones\n\t\treject with icmpx admin-prohibited\n"), "policy drop", "policy accept"), []string{noVRRP, noPort}},
+		{"a chain that nothing coming in reaches, as ufw has", closed("\t}\n\tchain limited {\n\t\taccept\n"), []string{noVRRP, noPort}},
+		{"a zone that is trusted", closed("\t\tiifname vmap { \"eth0\" : goto trusted, \"eth1\" : drop }\n\t}\n\tchain trusted {\n\t\taccept\n"), []string{fine}},
 		{"a drop that isn't the last", strings.ReplaceAll(closed("\t\tct state invalid drop\n"), "policy drop", "policy accept"), []string{fine}},
 		{"not for what comes in", strings.ReplaceAll(closed(""), "hook input", "hook forward"), []string{fine}},
 		{"our own guard", strings.ReplaceAll(closed(""), "table inet filter", "table inet solevip_orders"), []string{fine}},

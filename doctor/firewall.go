@@ -14,7 +14,8 @@ import (
 type filter struct {
 	family, name string
 	closed       string // the chain for what comes in that drops what no rule lets through; "": there is none
-	accepts      []string
+	accepts      []rule
+	jumps        []rule // the text is the target; "" is the chain of input hooks and of maps
 	drops        []rule // in chains that this machine's own packets may pass
 }
 
@@ -23,6 +24,7 @@ type rule struct{ chain, text string }
 var (
 	tableLine = regexp.MustCompile(`^table (\w+) (\S+) \{`)
 	chainLine = regexp.MustCompile(`^chain (\S+) \{`)
+	jump      = regexp.MustCompile(`\b(?:jump|goto) ([^\s,]+)`)
 	// counters stand between what a rule looks at and what it does.
 	counters = regexp.MustCompile(`counter packets \d+ bytes \d+ ?`)
 	// narrow is what makes a rule be about something else than where a packet is from.
@@ -38,7 +40,7 @@ var (
 func filters(ruleset string) []filter {
 	var out []filter
 	var t *filter
-	chain, hooked, last := "", false, ""
+	chain, hooked, forwards, last := "", false, false, ""
 	for line := range strings.Lines(ruleset) {
 		line = strings.TrimSpace(counters.ReplaceAllString(line, ""))
 		if m := tableLine.FindStringSubmatch(line); m != nil {
@@ -47,39 +49,65 @@ func filters(ruleset string) []filter {
 			continue
 		}
 		if m := chainLine.FindStringSubmatch(line); m != nil {
-			chain, hooked, last = m[1], false, ""
+			chain, hooked, forwards, last = m[1], false, false, ""
 			continue
 		}
+		if t == nil {
+			continue
+		}
+		for _, m := range jump.FindAllStringSubmatch(line, -1) {
+			t.jumps = append(t.jumps, rule{chain, m[1]})
+		}
 		switch {
-		case t == nil || chain == "":
+		case chain == "":
 		case strings.Contains(line, "hook input"):
 			hooked = true
+			t.jumps = append(t.jumps, rule{"", chain})
 			if strings.Contains(line, "policy drop") {
 				t.closed = chain
 			}
 		case strings.Contains(line, "hook forward"):
-			chain = ""
+			forwards = true
 		case line == "}":
 			if hooked && (strings.HasPrefix(last, "drop") || strings.HasPrefix(last, "reject")) {
 				t.closed = chain
 			}
 			chain = ""
-		default:
+		case !forwards:
 			last = line
 			if bare := comment.ReplaceAllString(line, ""); dropping.MatchString(bare) {
 				t.drops = append(t.drops, rule{chain, bare})
 			}
 			if strings.HasSuffix(line, "accept") || strings.Contains(line, "accept comment") {
-				t.accepts = append(t.accepts, line)
+				t.accepts = append(t.accepts, rule{chain, line})
 			}
 		}
 	}
 	return out
 }
 
+// incoming lists the accepting rules that a packet for this machine can reach. ufw has chains that
+// accept everything, but only for what leaves.
+func (t filter) incoming() (accepts []string) {
+	reached := []string{""}
+	for i := 0; i < len(reached); i++ {
+		for _, j := range t.jumps {
+			if j.chain == reached[i] && !slices.Contains(reached, j.text) {
+				reached = append(reached, j.text)
+			}
+		}
+	}
+	for _, r := range t.accepts {
+		if slices.Contains(reached, r.chain) {
+			accepts = append(accepts, r.text)
+		}
+	}
+	return accepts
+}
+
 // lets reports whether some rule of the table accepts what about finds in it, or everything from somewhere.
 func (t filter) lets(about func(rule string) bool) bool {
-	return slices.ContainsFunc(t.accepts, func(rule string) bool { return about(rule) || !narrow.MatchString(rule) })
+	return slices.ContainsFunc(t.incoming(), func(rule string) bool { return about(rule) || !narrow.MatchString(rule) })
 }
 
 // unread is what nft can't put into words, and so may be about anything: a match of iptables.
@@ -188,7 +216,7 @@ func (t filter) obstacles(kind traffic) (out []Finding) {
 		what := fmt.Sprintf("chain %s of table %s %s drops what no rule lets in, and none speaks of %s", t.closed, t.family, t.name, kind.name)
 		out = append(out, fault(level, problem.FirewallRule, "firewall", what, kind.remedy))
 	}
-	if kind.tried == Warning && !slices.ContainsFunc(t.accepts, kind.matches) { // no reply came, and the drop has no exception
+	if kind.tried == Warning && !slices.ContainsFunc(t.incoming(), kind.matches) { // no reply came, and the drop has no exception
 		level = Problem
 	}
 	for _, r := range t.drops {
