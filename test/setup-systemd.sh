@@ -1,6 +1,6 @@
 #!/bin/sh
 # Makes the disks of the lab with systemd, once: a Debian 12 in "base", and a layer on top of it for
-# each kind that is named as an argument (default: mariadb postgresql). A folder gets its name only
+# each kind that is named as an argument (default: all). A folder gets its name only
 # when it is whole, so an interrupted run leaves nothing that the next one trusts.
 # On Debian, as root, a failure is an error. Elsewhere this says why the tests are skipped.
 set -eu
@@ -8,7 +8,7 @@ umask 022
 . "$(dirname "$0")/setup-common.sh"
 
 folder=$cache/systemd-lab
-[ $# -gt 0 ] || set -- mariadb postgresql
+[ $# -gt 0 ] || set -- mariadb postgresql firewalls
 
 without() {
 	echo "setup: tests with systemd are skipped: $*"
@@ -31,7 +31,7 @@ make_base() {
 }
 
 # make_layer NAME PACKAGE... keeps what the packages add to the base. Their .debs stay in apt's cache,
-# so that a machine can reinstall them.
+# so that a machine can reinstall them. So do those of $later, which are not installed.
 make_layer() {
 	layer=$folder/$1
 	shift
@@ -39,7 +39,7 @@ make_layer() {
 	echo "setup: installing into $layer: $*"
 	discard "$layer.new"
 	mkdir -p "$layer.new/upper" "$layer.new/work" "$layer.new/root"
-	quietly env LC_ALL=C.UTF-8 timeout --foreground 1200 unshare --mount --pid --fork --kill-child sh -ec '
+	quietly env LC_ALL=C.UTF-8 later="${later:-}" timeout --foreground 1200 unshare --mount --pid --fork --kill-child sh -ec '
 		mount -t overlay overlay -o "lowerdir=${0%/*}/base,upperdir=$0/upper,workdir=$0/work" "$0/root"
 		cd "$0/root"
 		mount -t proc proc proc
@@ -47,6 +47,7 @@ make_layer() {
 		chmod +x usr/sbin/policy-rc.d
 		chroot . apt-get update
 		chroot . apt-get install -y -o Dpkg::Options::=--force-unsafe-io "$@"
+		for package in $later; do chroot . apt-get install -y --download-only "$package"; done
 		rm usr/sbin/policy-rc.d' "$layer.new" "$@"
 	mv -T "$layer.new/upper" "$layer"
 	discard "$layer.new"
@@ -65,6 +66,7 @@ for kind; do
 	none) ;;
 	mariadb) make_layer mariadb mariadb-server mariadb-backup ;;
 	postgresql) make_layer postgresql postgresql ;;
-	*) fail "there are none, mariadb and postgresql, but no $kind" ;;
+	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
+	*) fail "there are none, mariadb, postgresql and firewalls, but no $kind" ;;
 	esac
 done

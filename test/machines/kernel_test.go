@@ -44,6 +44,7 @@ func TestGuestKernels(t *testing.T) {
 		c.story(s.name+" is recreated", func(c cluster) { c.followsInterface(s) })
 	}
 	c.story("ruleset is flushed", cluster.keepsGuard)
+	c.story("saved ruleset is loaded", cluster.replacesCopy)
 	c.story("daemon is killed", cluster.fallsSilentAndIsFenced)
 }
 
@@ -89,6 +90,30 @@ func (c cluster) keepsGuard() {
 		_, err := c.RunOn(c.ctx(), holder, "sh", "-c", "nft list set inet solevip_lab live4 | grep -F "+lab.VIP.String())
 		return err
 	})
+}
+
+// replacesCopy loads the holder's ruleset on both members. Before Linux 6.9 that works, and puts a
+// copy with an open address in the guard's place.
+func (c cluster) replacesCopy() {
+	holder, backup := c.roles()
+	saved := c.sh(holder, "nft list ruleset")
+	const table = "nft -a list table inet solevip_lab | head -n 1" // a new table has a new handle
+	for _, node := range []string{holder, backup} {
+		copied, err := c.RunOn(c.ctx(), node, "sh", "-c",
+			`pid=$(cat /run/daemon.pid); trap "kill -CONT $pid" EXIT; kill -STOP $pid; printf 'flush ruleset\n%s\n' "$0" | nft -f - && `+table, saved)
+		if loads := c.Kernel == guest.Debian12; (err == nil) != loads {
+			c.t.Fatalf("on %s the file loads: %v, want %v", node, err, loads)
+		} else if !loads {
+			continue
+		}
+		c.eventually(func() error {
+			live := c.sh(node, "nft list set inet solevip_lab live4")
+			if c.sh(node, table) == strings.TrimSpace(copied) || strings.Contains(live, lab.VIP.String()) != (node == holder) {
+				return fmt.Errorf("%s has the copy, or a wrong guard:\n%s", node, live)
+			}
+			return nil
+		})
+	}
 }
 
 // fallsSilentAndIsFenced checks that the guard outlives the daemon and closes by itself, even for an

@@ -31,6 +31,8 @@ const (
 	None       Database = "none"
 	MariaDB    Database = "mariadb"
 	PostgreSQL Database = "postgresql"
+	// Firewalls is no database. The members can install firewalld, ufw or iptables-persistent.
+	Firewalls Database = "firewalls"
 )
 
 // The account of each BMC.
@@ -56,7 +58,7 @@ type Lab struct {
 
 // Available says why machines with that database can't run here, or nil.
 func Available(database Database) error {
-	if !slices.Contains([]Database{None, MariaDB, PostgreSQL}, database) {
+	if !slices.Contains([]Database{None, MariaDB, PostgreSQL, Firewalls}, database) {
 		return fmt.Errorf("database %q: there are mariadb and postgresql", database)
 	}
 	if os.Geteuid() != 0 {

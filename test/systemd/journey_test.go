@@ -93,11 +93,7 @@ func (s *site) killWriter() {
 
 func (s *site) rebootWriter() {
 	before := s.awaitPair()
-	const bootID = "cat /proc/sys/kernel/random/boot_id"
-	oldBoot := s.run(before.writer, bootID)
-	s.run(before.writer, "systemd-run --no-block systemctl reboot") // a plain one may end the shell that asks
-	s.await("a new boot", func() error { return s.onAll([]string{before.writer}, "test $("+bootID+") != "+oldBoot) })
-	s.awaitBoot(before.writer)
+	oldBoot := s.reboot(before.writer)
 	s.expectOneMove(before)
 	life := s.journal(before.writer, "UNIT="+s.engine.unit, "_BOOT_ID="+strings.ReplaceAll(oldBoot, "-", ""))
 	stop := life[max(0, strings.LastIndex(life, "Stopping ")):]

@@ -163,6 +163,17 @@ func (s *site) onAll(machines []string, commands string) (err error) {
 	return err
 }
 
+// reboot returns the id of the boot that it ended.
+func (s *site) reboot(machine string) (oldBoot string) {
+	s.t.Helper()
+	const bootID = "cat /proc/sys/kernel/random/boot_id"
+	oldBoot = s.run(machine, bootID)
+	s.run(machine, "systemd-run --no-block systemctl reboot") // a plain one may end the shell that asks
+	s.await("a new boot", func() error { return s.onAll([]string{machine}, "test $("+bootID+") != "+oldBoot) })
+	s.awaitBoot(machine)
+	return oldBoot
+}
+
 func (s *site) awaitBoot(machine string) {
 	s.t.Helper()
 	s.must(s.lab.AwaitBoot(s.ctx, machine))
