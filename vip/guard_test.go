@@ -81,6 +81,7 @@ func TestGuardCanBeListed(t *testing.T) {
 	for _, rule := range []string{
 		"iifname @gated iifname != @open", "ip daddr @guarded4 ip daddr != @live4", "arp saddr ip @guarded4 arp saddr ip != @live4", "ip daddr @deaf4",
 		`elements = { "vrrp.50" }`, `elements = { "vrrp.50" . fe80::100 }`, "iifname . ip6 daddr @guarded6local iifname . ip6 daddr != @live6local", "iifname . ip6 daddr @deaf6local",
+		"@th,0,8 0x87 @th,64,128 @guardedtarget @th,64,128 != @livetarget meta l4proto ipv6-icmp", // in this order for nft 1.0.9 and later
 		"ct status ! snat,dnat accept", "ct original ip daddr @guarded4 ct original ip daddr != @live4 ct original ip daddr != @lenient4", "ct reply ip6 daddr @guarded6",
 	} {
 		if !strings.Contains(out, rule) {
