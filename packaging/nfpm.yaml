@@ -20,7 +20,7 @@ contents:
     type: tree
     expand: true
     # These belong to the system. nfpm knows the other such directories by itself.
-    disown_subtree: [/lib/systemd, /lib/systemd/system, /usr/share/zsh/vendor-completions]
+    disown_subtree: [/lib/systemd, /lib/systemd/system, /usr/share/zsh/vendor-completions, /usr/share/zsh/site-functions]
   - {dst: /etc/solevip, type: dir, file_info: {mode: 0750}}
 scripts:
   postinstall: packaging/scripts/postinstall.sh

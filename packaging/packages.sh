@@ -42,8 +42,9 @@ chmod -R u=rwX,go=rX $root # a copy has the modes of the checkout
 
 name=solevip-$PACKAGE_VERSION-linux-$ARCH
 tar -C $root --owner=0 --group=0 --sort=name --mtime=@"$SOURCE_DATE_EPOCH" --transform "s,^\.,$name," -czf "$dist/$name.tar.gz" .
-for kind in deb rpm; do
-	GOARCH='' $GO run $NFPM package --config packaging/nfpm.yaml --packager $kind --target "$dist/"
-done
+package() { GOARCH='' $GO run $NFPM package --config packaging/nfpm.yaml --packager "$1" --target "$dist/"; }
+package deb
+mv $root/usr/share/zsh/vendor-completions $root/usr/share/zsh/site-functions # where zsh looks on Red Hat and SUSE
+package rpm
 rm -rf $root
 ls -1 "$dist"

@@ -4,23 +4,53 @@ package packages
 
 import (
 	"encoding/binary"
+	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// rpm refuses a package that has another package's directory with another mode.
-func TestTheRPMOwnsOnlyItsOwnDirectories(t *testing.T) {
-	found, _ := filepath.Glob(filepath.Join(packages(t), "*.rpm"))
+// packageFile is the one package whose name has this ending.
+func packageFile(t *testing.T, ending string) string {
+	t.Helper()
+	found, _ := filepath.Glob(filepath.Join(packages(t), "*"+ending))
 	if len(found) != 1 {
-		t.Fatal("no .rpm was built")
+		t.Fatalf("no %s was built", ending)
 	}
-	rpm, err := os.ReadFile(found[0])
+	return found[0]
+}
+
+func filesOfRPM(t *testing.T) map[string]uint16 {
+	t.Helper()
+	rpm, err := os.ReadFile(packageFile(t, ".rpm"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	modes := modesInRPM(rpm)
+	return modesInRPM(rpm)
+}
+
+func TestZshCompletionIsWhereEachSystemLooks(t *testing.T) {
+	deb, err := exec.Command("dpkg-deb", "--contents", packageFile(t, ".deb")).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, paths := range map[string][]string{
+		"/usr/share/zsh/vendor-completions/_solevip": strings.Fields(strings.ReplaceAll(string(deb), " ./", " /")),
+		"/usr/share/zsh/site-functions/_solevip":     slices.Collect(maps.Keys(filesOfRPM(t))),
+	} {
+		got := slices.DeleteFunc(paths, func(path string) bool { return filepath.Base(path) != "_solevip" })
+		if !slices.Equal(got, []string{want}) {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+}
+
+// rpm refuses a package that has another package's directory with another mode.
+func TestTheRPMOwnsOnlyItsOwnDirectories(t *testing.T) {
+	modes := filesOfRPM(t)
 	if modes["/usr/sbin/solevip"] != 0o100755 {
 		t.Errorf("the program has mode %o", modes["/usr/sbin/solevip"])
 	}
