@@ -7,8 +7,9 @@ set -eu
 [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || exit 0
 finish_dpkg
 missing=
-for need in aws=awscli hcloud=hcloud-cli openstack=python3-openstackclient; do
-	[ ! -x "/usr/bin/${need%%=*}" ] || continue
+for need in bin/aws=awscli bin/hcloud=hcloud-cli bin/openstack=python3-openstackclient bin/jq=jq \
+	lib/python3/dist-packages/jmespath=python3-jmespath; do
+	[ ! -e "/usr/${need%%=*}" ] || continue
 	apt_update
 	if apt-cache policy "${need#*=}" | grep -q 'Candidate: [0-9]'; then
 		missing="$missing ${need#*=}"
