@@ -33,6 +33,7 @@ type hook struct {
 	node, args string
 	env        []string
 	at         time.Duration // when it starts; later, when its next request arrives
+	stall      time.Duration // delays its first request about db2
 
 	code int
 	out  bytes.Buffer
@@ -101,6 +102,9 @@ func (c *cloud) inTurn(h *hook) http.HandlerFunc {
 		}
 		if writes(r) {
 			t.takes = writeTime
+		}
+		if strings.Contains(r.URL.Path, "db2") {
+			t.takes, h.stall = t.takes+h.stall, 0
 		}
 		h.turns <- t
 		c.t.Log(<-t.now, h.node, r.Method, r.URL.Path, r.FormValue("Action"))

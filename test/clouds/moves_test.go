@@ -3,10 +3,13 @@
 package clouds_test
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 )
 
 // at runs a story at some providers.
@@ -33,7 +36,8 @@ func (c *cloud) throttle(selects func(*http.Request) bool) {
 	}
 }
 
-func always(*http.Request) bool { return true }
+// always selects every request but that for OpenStack's list of versions.
+func always(r *http.Request) bool { return r.Method != http.MethodGet || r.URL.Path != "/" }
 
 func TestProvidersOwnCommands(t *testing.T) {
 	t.Parallel()
@@ -87,6 +91,21 @@ func TestCrosswiseInEveryOrder(t *testing.T) {
 			c.succeed(c.promote("db2", a), c.promote("db1", x).after(delay))
 			c.wantOn("db2", a, y)
 			c.wantOn("db1", b, x)
+		}
+	})
+}
+
+// db1 reads db2's list just before db2 adds its address, and writes it after db2 could read it back.
+func TestRemovalFromAnOlderList(t *testing.T) {
+	at(t, []provider{azure, google}, func(c *cloud) {
+		c.put("db2", x, y)
+		late := c.promote("db1", x)
+		late.stall = map[string]time.Duration{"azure": 5500 * time.Millisecond, "gcp": 6500 * time.Millisecond}[c.kind]
+		c.succeed(c.promote("db2", a), late)
+		c.wantOn("db2", a, y)
+		c.wantOn("db1", b, x)
+		if undone := fmt.Sprint(entry{address: a}, " to ", place{}); strings.Count(strings.Join(c.changes, ";"), undone) != 2 {
+			c.t.Errorf("the removal didn't undo the addition, so the test's times are out of date: %q", c.changes)
 		}
 	})
 }

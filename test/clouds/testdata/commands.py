@@ -30,7 +30,7 @@ def one(name, *default):
 def query(answer):
     import jmespath
 
-    return jmespath.search(one("query"), answer)
+    return jmespath.search(one("query"), answer) or []
 
 
 def aws(service, verb):
