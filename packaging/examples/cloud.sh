@@ -464,7 +464,7 @@ done
 [ -n "$addresses" ] || [ "${SOLEVIP_ADDRESSES+$stage}" != promote ] || exit 0 # a group without any
 [ -n "$addresses" ] || fail "list the group's addresses as the last arguments"
 
-# A bad check takes the group from this node. An API that is down, slow or throttled must not do that.
+# A bad check takes the group from this node, which an API that is down or slow must not cause.
 if [ "$stage" = check ]; then
 	timeout --signal KILL 20 /bin/sh "$0" compare "$@" && exit
 	[ $? != 3 ] || exit 1

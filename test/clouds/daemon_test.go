@@ -33,7 +33,7 @@ const clusterFile = `cluster:
 ledger: {ttl: 10s}
 `
 
-// documentedGroup is the example of the manual. Its check asks more often, and acts on one bad answer.
+// documentedGroup is the example of the manual, with a check that reacts sooner.
 func (c *cluster) documentedGroup() string {
 	manual, err := os.ReadFile("../../docs/clouds.md")
 	c.must(err)

@@ -95,7 +95,7 @@ func TestCrosswiseInEveryOrder(t *testing.T) {
 	})
 }
 
-// db1 reads db2's list just before db2 adds its address, and writes it after db2 could read it back.
+// db1 reads db2's list just before db2 adds its address, and writes it a few seconds later.
 func TestRemovalFromAnOlderList(t *testing.T) {
 	at(t, []provider{azure, google}, func(c *cloud) {
 		c.put("db2", x, y)
