@@ -10,10 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownGroup has the program lead a new process group, run as its user, and die with the thread that starts it.
-func ownGroup(cmd *exec.Cmd, as User) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if as.other() {
+// ownGroup has the program lead a new process group and run as its user. Unless it is detached, it
+// dies with the thread that starts it.
+func ownGroup(cmd *exec.Cmd, c Command) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if c.Detached == nil {
+		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	}
+	if as := c.User; as.other() {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: as.uid, Gid: as.gid, Groups: as.groups}
 	}
 	return nil

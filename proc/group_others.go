@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"time"
 )
 
 // ownGroup refuses: a program whose children can't be killed for certain isn't run at all.
-func ownGroup(*exec.Cmd, User) error {
+func ownGroup(*exec.Cmd, Command) error {
 	return fmt.Errorf("process groups that die with the daemon need Linux: %w", errors.ErrUnsupported)
 }
 
@@ -39,6 +40,15 @@ func forget(int) {}
 
 // EndLeftovers has nothing to do where no program is run.
 func EndLeftovers(string) (int, error) { return 0, nil }
+
+// EndDetached has nothing to do where no program is run.
+func EndDetached(time.Duration) {}
+
+func noteDetached(int) func() { return func() {} }
+
+func terminateTree(int) []process { return nil }
+
+func killRemaining([]process) []process { return nil }
 
 func detach(*exec.Cmd) {}
 

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -19,7 +20,7 @@ const headLength = 256
 
 // CheckStart says why the kernel would not start a script, with the remedy behind a semicolon. The
 // kernel's own errors mislead: it says "no such file" of a script with Windows line endings. A file
-// that can't be read is not judged.
+// that can't be read is not judged. The error wraps ENOEXEC if [RunText] runs the script all the same.
 func CheckStart(path string) error {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -48,15 +49,26 @@ func interpreterOf(path string, head []byte) ([]string, error) {
 	case strings.HasPrefix(line, "\xff\xfe"), strings.HasPrefix(line, "\xfe\xff"):
 		return nil, cannotStart(path+" is saved as UTF-16", "save it as UTF-8 without a byte-order mark")
 	case strings.HasPrefix(line, "\ufeff"):
-		return nil, cannotStart(path+" begins with a byte-order mark", "save it as UTF-8 without one")
+		return nil, needsShell{cannotStart(path+" begins with a byte-order mark", "save it as UTF-8 without one")}
 	case !script && bytes.IndexByte(head, 0) >= 0:
 		return nil, nil
+	case !script && strings.HasSuffix(line, "\r"):
+		return nil, windowsLines(path)
 	case !script || strings.TrimSpace(rest) == "":
-		return nil, cannotStart(path+" doesn't begin with #! and an interpreter", "make its first line #!/bin/sh")
+		return nil, needsShell{cannotStart(path+" doesn't begin with #! and an interpreter", "make its first line #!/bin/sh")}
 	case strings.Contains(rest, "\r") && !toleratesCR(rest):
-		return nil, cannotStart(path+" has Windows line endings (CRLF)", "run "+problem.Command("sed", "-i", `s/\r$//`, path))
+		return nil, windowsLines(path)
 	}
 	return strings.Fields(rest), nil
+}
+
+// needsShell is the error of a text that the kernel doesn't start, and that [RunText] has /bin/sh read.
+type needsShell struct{ error }
+
+func (e needsShell) Unwrap() []error { return []error{e.error, syscall.ENOEXEC} }
+
+func windowsLines(path string) error {
+	return cannotStart(path+" has Windows line endings (CRLF)", "run "+problem.Command("sed", "-i", `s/\r$//`, path))
 }
 
 func cannotStart(why, remedy string) error {

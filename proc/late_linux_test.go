@@ -11,7 +11,7 @@ import (
 func TestALateTimeLimitSparesWhatAProgramLeftRunning(t *testing.T) {
 	pids := filepath.Join(t.TempDir(), "pids")
 	cmd := exec.Command(program(t, `sleep 1000 & echo $! >"$1"`), pids)
-	if err := ownGroup(cmd, User{}); err != nil {
+	if err := ownGroup(cmd, Command{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := cmd.Start(); err != nil {

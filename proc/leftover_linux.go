@@ -13,7 +13,7 @@ import (
 
 // noteDir is the directory in which the next daemon finds what this one ran; empty: there is none.
 // A program that runs has a file named for its group, and a killed process one named by
-// [killedName]. The first line says where that number counts, and the others are the subjects.
+// [killedName]; for a detached program see [detachedName]. The first line says where that number counts, and the others are the subjects.
 var noteDir string
 
 // killedName is the file of a killed process, by its number and its start.
@@ -66,6 +66,9 @@ func endLeftover(name string) (killed []process, subjects []string, err error) {
 	}
 	place, subjects := lines[0], lines[1:]
 	var p process
+	if detached, is := detachedOf(name); is && detached.exists() {
+		return nil, nil, nil
+	}
 	if _, err := fmt.Sscanf(name, killedName, &p.pid, &p.start); err == nil {
 		if now, err := readProcess(p.pid); err == nil && now.is(p) {
 			p = now

@@ -8,7 +8,8 @@
 // that nobody but that user and the system's owner can change it ([Check]). It doesn't know what programs mean by their
 // exit status. A killed program has ended only when all of its processes are gone ([Hanging], [Stuck]).
 // A process that leaves the group, and whose parent has ended, is out of its reach, unless it stays
-// in the session and the program has a subject ([For]).
+// in the session and the program has a subject ([For]). A notification may also go without a time
+// limit ([Detached]).
 package proc
 
 import (
@@ -46,6 +47,11 @@ type Command struct {
 	User User
 	// Timeout is the time limit; zero: only ctx limits it.
 	Timeout time.Duration
+	// Grace lets a program whose time is up clean up: it gets SIGTERM, and is killed so much later.
+	// It has failed, whatever its exit status. When ctx is merely cancelled, it is killed at once.
+	Grace time.Duration
+	// Detached is nil for a program that is waited for.
+	Detached *Detached
 	// KeepChildren leaves alone what a program that ended in time left running in its group:
 	// for hooks, which may start a service. Otherwise, and when a signal ended it, all of it is killed.
 	KeepChildren bool
@@ -69,7 +75,7 @@ func (r Result) LastLine() string { return lastLine(r.Output) }
 // Run runs the program and waits for it. Any exit status is a result; an error says that the
 // program couldn't be started, was killed, or had to be, and carries the cause of ctx.
 func Run(ctx context.Context, c Command) (Result, error) {
-	if c.Timeout > 0 {
+	if c.Timeout > 0 && c.Detached == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, c.Timeout,
 			fmt.Errorf("time limit of %v: %w", c.Timeout, context.DeadlineExceeded))
@@ -78,6 +84,9 @@ func Run(ctx context.Context, c Command) (Result, error) {
 	if ctx.Err() != nil {
 		return Result{}, fmt.Errorf("run %s: %w", c.Path, context.Cause(ctx))
 	}
+	if c.Detached != nil {
+		return c.Detached.run(ctx, c)
+	}
 	r := &run{subjects: subjectsOf(ctx), reaped: make(chan struct{}), ended: make(chan struct{})}
 	go func() {
 		r.run(c)
@@ -85,7 +94,7 @@ func Run(ctx context.Context, c Command) (Result, error) {
 		awaitEnd(r.victims)
 		close(r.ended)
 	}()
-	r.await(ctx)
+	r.await(ctx, c.Grace)
 	if !r.endsWithin(killGrace) {
 		return Result{}, fmt.Errorf("run %s: %w", c.Path, r.hanging(context.Cause(ctx)))
 	}
@@ -103,6 +112,8 @@ type run struct {
 	killed    bool      // by us, or to be killed as soon as it starts
 	victims   []process // that were killed; final once reaped is closed
 
+	terminated []process // that got SIGTERM first; final once reaped is closed
+
 	reaped chan struct{} // closed when the program itself has ended; what follows is then final
 	ended  chan struct{} // closed when its victims are gone, too
 	err    error         // from starting or waiting
@@ -115,25 +126,12 @@ type run struct {
 func (r *run) run(c Command) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cmd := exec.Command(c.Path, c.Args...)
-	cmd.Args[0] = c.Path
-	cmd.Dir = "/"
-	cmd.Env = append([]string{}, c.Env...) // never nil, which would mean ours
-	if c.Stdin != nil {
-		cmd.Stdin = bytes.NewReader(c.Stdin)
-	}
-	cmd.WaitDelay = outputGrace // for standard input
+	cmd := c.prepare()
 	defer r.finishOutput(c.KeepChildren)
 	if r.err = r.connectOutput(cmd, c.Stdout, c.Tee); r.err != nil {
 		return
 	}
-	if r.err = ownGroup(cmd, c.User); r.err != nil {
-		return
-	}
-	if r.err = ordinarily(cmd.Start); r.err != nil {
-		if why := CheckStart(c.Path); why != nil {
-			r.err = fmt.Errorf("%w: %w", withoutPath(r.err), why)
-		}
+	if r.err = c.start(cmd); r.err != nil {
 		return
 	}
 	r.started(cmd.Process.Pid)
@@ -160,6 +158,34 @@ func (r *run) run(c Command) {
 		defer r.mu.Unlock()
 		r.addVictims(dyingIn(r.groups(cmd.Process.Pid)))
 	}
+}
+
+// prepare returns the command without its output.
+func (c Command) prepare() *exec.Cmd {
+	cmd := exec.Command(c.Path, c.Args...)
+	cmd.Args[0] = c.Path
+	cmd.Dir = "/"
+	cmd.Env = append([]string{}, c.Env...) // never nil, which would mean ours
+	if c.Stdin != nil {
+		cmd.Stdin = bytes.NewReader(c.Stdin)
+	}
+	cmd.WaitDelay = outputGrace // for standard input
+	return cmd
+}
+
+// start starts what prepare returned. The caller is bound to its thread.
+func (c Command) start(cmd *exec.Cmd) error {
+	if err := ownGroup(cmd, c); err != nil {
+		return err
+	}
+	err := ordinarily(cmd.Start)
+	if err == nil {
+		return nil
+	}
+	if why := CheckStart(c.Path); why != nil {
+		return fmt.Errorf("%w: %w", withoutPath(err), why)
+	}
+	return err
 }
 
 // connectOutput leads the program's output to r.output, or its standard output to stdout.
@@ -242,6 +268,7 @@ func (r *run) killGroups() {
 	for _, group := range r.groups(r.group) {
 		r.addVictims(killTree(group, ""))
 	}
+	r.addVictims(killRemaining(r.terminated))
 }
 
 // addVictims is called with the lock.
@@ -279,6 +306,7 @@ func (r *run) result(ctx context.Context, c Command) (Result, error) {
 	res := Result{Code: -1, Output: r.output.bytes()}
 	var exit *exec.ExitError
 	switch {
+	case r.terminated != nil: // its exit status says only how it cleaned up
 	case r.err == nil:
 		res.Code = 0
 		return res, nil

@@ -14,7 +14,7 @@ import (
 const subgroupPause = 250 * time.Millisecond
 
 // await waits until the program is reaped, or kills it when ctx ends.
-func (r *run) await(ctx context.Context) {
+func (r *run) await(ctx context.Context, grace time.Duration) {
 	for {
 		var search <-chan time.Time
 		if len(r.subjects) > 0 {
@@ -24,6 +24,7 @@ func (r *run) await(ctx context.Context) {
 		case <-r.reaped:
 			return
 		case <-ctx.Done():
+			r.terminate(ctx, grace)
 			r.kill()
 			return
 		case <-search:
