@@ -7,7 +7,8 @@ import (
 	"github.com/solevip/solevip/proc"
 )
 
-// Script runs a program: exit status 0 is good. There is no shell, and at the time limit its whole process group is killed.
+// Script runs a program: exit status 0 is good. There is no shell. What it leaves running stays, as
+// a check may restart its service. At the time limit all its processes get SIGTERM, and are then killed.
 // It isn't run when somebody else could have changed it ([proc.CheckAs]), which is a bad answer.
 type Script struct {
 	Path string // absolute
@@ -26,7 +27,9 @@ func (s Script) run(ctx context.Context) (int, error) {
 	if err := proc.CheckAs(s.Path, s.User); err != nil {
 		return 0, err
 	}
-	res, err := proc.RunText(ctx, proc.Command{Path: s.Path, Args: s.Args, Env: proc.Env(s.Env...), User: s.User})
+	res, err := proc.RunText(ctx, proc.Command{
+		Path: s.Path, Args: s.Args, Env: proc.Env(s.Env...), User: s.User, KeepChildren: true, Grace: proc.CleanupTime,
+	})
 	if hangs, ok := errors.AsType[*proc.Hanging](err); ok {
 		<-hangs.Ended // or each question would leave a process and a thread behind
 	}
