@@ -199,7 +199,7 @@ func (r reader) checks(g *Group, path string) {
 			continue
 		case c.Script != nil:
 			r.user(p+".script.user", c.Script.User)
-			r.program(p+".script.path", c.Script.Path, c.Script.User)
+			r.script(p+".script", c.Script.Path, c.Script.Args, c.Script.User)
 		case c.HTTP != nil:
 			c.HTTP.CA = r.present(p+".http.ca_file", c.HTTP.CAFile)
 		case c.TLS != nil:

@@ -194,16 +194,16 @@ func (r reader) notify(n *Notify, p string) {
 	switch {
 	case n.Script != nil:
 		r.user(p+".script.user", n.Script.User)
-		r.program(p+".script.path", n.Script.Path, n.Script.User)
+		r.script(p+".script", n.Script.Path, nil, n.Script.User)
 	case n.Keepalived != nil:
 		r.user(p+".keepalived.user", n.Keepalived.User)
 		programs := n.Keepalived.Programs()
 		for _, key := range slices.Sorted(maps.Keys(programs)) {
-			r.program(p+".keepalived."+key+".path", programs[key].Path, n.Keepalived.User)
+			r.script(p+".keepalived."+key, programs[key].Path, programs[key].Args, n.Keepalived.User)
 		}
 	case n.FIFO != nil:
 		r.user(p+".fifo.user", n.FIFO.User)
-		r.program(p+".fifo.reader.path", n.FIFO.Reader.Path, n.FIFO.User)
+		r.script(p+".fifo.reader", n.FIFO.Reader.Path, n.FIFO.Reader.Args, n.FIFO.User)
 	case n.Mail != nil:
 		n.Mail.CA = r.present(p+".mail.ca_file", n.Mail.CAFile)
 		if n.Mail.PasswordFile != "" || n.Mail.PasswordEnv != "" {

@@ -139,16 +139,16 @@ func (r reader) virtualServers() {
 
 func (r reader) server(path string, checks []ServerCheck, up, down *ScriptCheck) {
 	if up != nil {
-		r.runnable(path+".on_up", up.Path, up.User)
+		r.runnable(path+".on_up", up.Path, up.Args, up.User)
 	}
 	if down != nil {
-		r.runnable(path+".on_down", down.Path, down.User)
+		r.runnable(path+".on_down", down.Path, down.Args, down.User)
 	}
 	for i, c := range checks {
 		p, before := fmt.Sprintf("%s.checks[%d]", path, i), r.told()
 		switch {
 		case c.Script != nil:
-			r.runnable(p+".script", c.Script.Path, c.Script.User)
+			r.runnable(p+".script", c.Script.Path, c.Script.Args, c.Script.User)
 			continue
 		case c.HTTP != nil:
 			c.HTTP.CA = r.present(p+".http.ca_file", c.HTTP.CAFile)
@@ -163,7 +163,7 @@ func (r reader) server(path string, checks []ServerCheck, up, down *ScriptCheck)
 	}
 }
 
-func (r reader) runnable(p, file, user string) {
+func (r reader) runnable(p, file string, args []string, user string) {
 	r.user(p+".user", user)
-	r.program(p+".path", file, user)
+	r.script(p, file, args, user)
 }

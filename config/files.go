@@ -93,7 +93,7 @@ func (r reader) devices(f *Fencing) {
 				dev.Webhook.CA = r.present(p+".ca_file", dev.Webhook.CAFile)
 			case dev.Script != nil:
 				p += ".script"
-				r.program(p+".path", dev.Script.Path, "")
+				r.program(invocation{key: p + ".path", path: dev.Script.Path, args: dev.Script.Args})
 			}
 			if dev.Agent == nil && r.o.CheckDevice != nil && r.fine(p, before) {
 				r.unfit(p, r.o.CheckDevice(dev))
@@ -125,14 +125,14 @@ func (r reader) group(g *Group) {
 		return
 	}
 	p := "groups." + g.Name
-	r.program(p+".hooks.promote.path", g.Hooks.Promote.Path, "")
-	r.program(p+".hooks.demote.path", g.Hooks.Demote.Path, "")
-	r.program(p+".hooks.post.path", g.Hooks.Post.Path, "")
+	r.program(invocation{key: p + ".hooks.promote.path", path: g.Hooks.Promote.Path})
+	r.program(invocation{key: p + ".hooks.demote.path", path: g.Hooks.Demote.Path})
+	r.program(invocation{key: p + ".hooks.post.path", path: g.Hooks.Post.Path})
 	r.checks(g, p+".checks")
 	if b := g.Database; b != nil {
-		r.program(p+".database.control", b.Control, "")
+		r.program(invocation{key: p + ".database.control", path: b.Control})
 		r.user(p+".database.rebuild_command.user", b.RebuildCommand.User)
-		r.program(p+".database.rebuild_command.path", b.RebuildCommand.Path, b.RebuildCommand.User)
+		r.program(invocation{key: p + ".database.rebuild_command.path", path: b.RebuildCommand.Path, args: b.RebuildCommand.Args, user: b.RebuildCommand.User})
 		if t := b.ReplicationTLS; t != nil {
 			r.present(p+".database.replication_tls.ca_file", t.CAFile)
 			r.present(p+".database.replication_tls.cert_file", t.CertFile)
@@ -322,31 +322,6 @@ func (r reader) private(path, file string) ([]byte, bool) {
 func (r reader) present(path, file string) []byte {
 	b, _, _ := r.read(path, file)
 	return b
-}
-
-// program makes sure that a file can be run, as a user who is there, and that nobody else can change it.
-func (r reader) program(path, file, user string) {
-	if file == "" || r.anyWrong(path) {
-		return
-	}
-	switch info, err := os.Stat(file); {
-	case err != nil && strings.Contains(file, " "):
-		r.report(path, reason(err), "a program's arguments stand beside it: {path: "+strings.Fields(file)[0]+", args: [...]}")
-	case err != nil:
-		r.report(path, reason(err), "put the program there")
-	case !info.Mode().IsRegular():
-		r.report(path, "is not a regular file", "write the program's path")
-	case info.Mode().Perm()&0o111 == 0:
-		r.refused(path, problem.ProgramCannotRun, problem.OfPath(problem.ProgramCannotRun, "is not executable", file, "chmod", "+x"))
-	case r.machine.Program != nil && r.there(user) == nil:
-		r.refused(path, problem.PathExposed, r.machine.Program(file, user))
-	}
-	if r.o.CheckStart != nil && !r.anyWrong(path) {
-		if !r.o.MustStart {
-			r.faults = &r.warnings
-		}
-		r.refused(path, problem.ProgramCannotRun, r.o.CheckStart(file))
-	}
 }
 
 // link makes sure that an interface is there.
