@@ -15,6 +15,8 @@ type Route struct {
 	Table     uint32            `mapstructure:"table" default:"254" range:"1-2147483647"`
 	Metric    uint32            `mapstructure:"metric" default:"0" range:"0-2147483647"`
 	Type      string            `mapstructure:"type" default:"unicast" oneof:"unicast blackhole unreachable prohibit"`
+	// Optional lets the group come up without the route, which is set as soon as it can be.
+	Optional bool `mapstructure:"optional" default:"false"`
 	// NextHops are several, in place of Via and Interface.
 	NextHops []NextHop `mapstructure:"next_hops" each:"via" hint:"write next_hops: [10.0.0.1, 10.0.0.2]"`
 }

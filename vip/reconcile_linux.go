@@ -192,7 +192,9 @@ func (k *Kernel) restore(seen sight) ([]Change, error) {
 		_, there := on[f.subject]
 		return !there && (!placed[g] || failed[g.name] != nil)
 	})
-	return changes, errors.Join(append(errs, k.drop(outgrown))...)
+	errs = append(errs, k.drop(outgrown))
+	optional, err := k.restoreOptional(up)
+	return append(changes, optional...), errors.Join(append(errs, err)...)
 }
 
 // lostAddresses lists a group's addresses that aren't on their link, or that something gave a longer life.

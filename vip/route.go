@@ -19,6 +19,7 @@ type Route struct {
 	Metric    uint32
 	Kind      RouteKind
 	Hops      []Hop // several next hops, among which the kernel spreads connections; then there is no Via and no Interface
+	Optional  bool  // the group is up without it while the kernel refuses it; Reconcile tries again
 }
 
 // Hop is one of several next hops.

@@ -42,23 +42,10 @@ func (g *group) leads() bool { return len(g.routes)+len(g.rules) > 0 }
 
 func (k *Kernel) directGroup(g *group, have ways) error {
 	for _, r := range g.routes {
-		if have.route(r) >= 0 || g.lacks(r.Source) {
-			continue
-		}
-		if i := have.remains(r); i >= 0 {
-			if err := k.dropRoute(have.routes[i]); err != nil {
-				return err
-			}
-		}
-		n, err := k.asNetlink(r)
-		if err == nil {
-			err = k.links.handle.RouteAdd(n)
-		}
-		if errors.Is(err, unix.EEXIST) {
-			err = errors.New("there is another route to it in the same table with the same metric; give one of them another metric")
-		}
-		if err != nil {
-			return fmt.Errorf("%v: %w", r, err)
+		if err := k.setRoute(g, r, have); r.Optional {
+			k.noteOptional(g, r, err)
+		} else if err != nil {
+			return err
 		}
 	}
 	for _, r := range g.rules {
@@ -68,6 +55,29 @@ func (k *Kernel) directGroup(g *group, have ways) error {
 		if err := k.links.handle.RuleAdd(ruleAsNetlink(r)); err != nil {
 			return fmt.Errorf("%v: %w", r, err)
 		}
+	}
+	return nil
+}
+
+// setRoute adds a route, unless it is there or its source isn't.
+func (k *Kernel) setRoute(g *group, r Route, have ways) error {
+	if have.route(r) >= 0 || g.lacks(r.Source) {
+		return nil
+	}
+	if i := have.remains(r); i >= 0 {
+		if err := k.dropRoute(have.routes[i]); err != nil {
+			return err
+		}
+	}
+	n, err := k.asNetlink(r)
+	if err == nil {
+		err = k.links.handle.RouteAdd(n)
+	}
+	if errors.Is(err, unix.EEXIST) {
+		err = errors.New("there is another route to it in the same table with the same metric; give one of them another metric")
+	}
+	if err != nil {
+		return fmt.Errorf("%v: %w", r, err)
 	}
 	return nil
 }
@@ -87,6 +97,9 @@ func (k *Kernel) undirect(groups []*group) error {
 			}
 		}
 		for _, r := range g.routes {
+			if r.Optional {
+				k.waiting.Delete(waitingKey(g, r))
+			}
 			if i := have.remains(r); i >= 0 {
 				errs = append(errs, k.dropRoute(have.routes[i]))
 			}
@@ -161,9 +174,16 @@ func (k *Kernel) strayWays(groups []*group) ([]Change, error) {
 	return changes, k.undirect(groups)
 }
 
-// lostWays lists what is missing of a group's ways, which are then put in place anew.
+// lostWays lists what is missing of a group's ways, which are then put in place anew. Optional
+// routes are left to [Kernel.restoreOptional].
 func (g *group) lostWays(have ways) []Change {
-	changes := have.that([]*group{g}, Restored, ways.route, func(i int) bool { return i < 0 })
+	required := func(w ways, r Route) int {
+		if r.Optional {
+			return 0
+		}
+		return w.route(r)
+	}
+	changes := have.that([]*group{g}, Restored, required, func(i int) bool { return i < 0 })
 	if len(changes) > 0 {
 		g.directed = false
 	}
