@@ -28,6 +28,8 @@ type VirtualServer struct {
 	OnUp           *ScriptCheck  `mapstructure:"on_up" short:"path"`
 	OnDown         *ScriptCheck  `mapstructure:"on_down" short:"path"`
 	DownAtStop     bool          `mapstructure:"down_at_stop" default:"false"`
+	// ScriptTimeout limits each OnUp and OnDown, also those of the real servers; 0 is no limit.
+	ScriptTimeout time.Duration `mapstructure:"script_timeout" default:"30s" range:"0s-1h"`
 	// Checks are run against each real server, beside its own.
 	Checks      []ServerCheck `mapstructure:"checks" hint:"write checks: [{tcp: {}}]: a list, one kind in each"`
 	RealServers []RealServer  `mapstructure:"real_servers" each:"address" required:"true" hint:"write real_servers: [10.0.0.11, 10.0.0.12]"`

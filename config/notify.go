@@ -39,7 +39,7 @@ type NotifyKeepalived struct {
 	As      string        `mapstructure:"as" computed:"group if the group has several instances, else instance" oneof:"instance group"`
 	Name    string        `mapstructure:"name" computed:"the instance's name, or the group's"`
 	User    string        `mapstructure:"user" computed:"the daemon's"`
-	Timeout time.Duration `mapstructure:"timeout" default:"30s" range:"100ms-1h"`
+	Timeout time.Duration `mapstructure:"timeout" default:"30s" range:"0s-1h"` // 0 is no limit
 }
 
 // Programs are those that are set, by their keys.

@@ -99,7 +99,11 @@ func (k checker) timing(b *block) (p pairs) {
 	interval := b.timer("delay_loop", "checks[].interval", time.Minute, least)
 	p.add("interval", interval)
 	if b.head.keyword() == "MISC_CHECK" {
-		p.add("timeout", b.timer("misc_timeout", "checks[].timeout", 0, 0).Round(least))
+		// Without misc_timeout the limit is the virtual server's delay_loop, and not the checker's own.
+		limit := b.parent.parent.timer("delay_loop", "checks[].interval", time.Minute, least)
+		if own := b.timer("misc_timeout", "checks[].timeout", 0, 0).Round(least); own != 0 || limit != interval {
+			p.add("timeout", cmp.Or(own, limit))
+		}
 	} else {
 		p.add("timeout", b.timer("connect_timeout", "checks[].timeout", 5*time.Second, least))
 	}

@@ -22,6 +22,7 @@ type virtualServer struct {
 	inhibit    bool
 	suspend    bool // ha_suspend
 	mixed      bool // a tunnel leads to another address family
+	notifies   bool // a real server has a script
 	keys       pairs
 	reals      []realServer
 }
@@ -229,6 +230,7 @@ func (v *virtualServer) readReal(b *block) {
 	r.keys.add("resume_connections", b.number("lthreshold", key+"resume_connections", 0, 0, upper))
 	r.keys.add("on_up", b.program("notify_up", key+"on_up", v.r.defaults.user))
 	r.keys.add("on_down", b.program("notify_down", key+"on_down", v.r.defaults.user))
+	v.notifies = v.notifies || len(b.all("notify_up notify_down")) > 0
 	written, _ := endpoint(b.head.word(0), b.head.word(1))
 	r.checks = checkersOf(b, cmp.Or(written.Port(), v.services[0].address.Port()), r.address.Port())
 	b.close()
@@ -253,6 +255,9 @@ func (v *virtualServer) readQuorum() {
 	v.keys.add("hysteresis", hysteresis)
 	v.keys.add("on_up", v.program("quorum_up", "on_up", v.r.defaults.user))
 	v.keys.add("on_down", v.program("quorum_down", "on_down", v.r.defaults.user))
+	if len(v.all("quorum_up quorum_down")) > 0 || v.notifies {
+		v.keys = append(v.keys, "script_timeout: 0s") // keepalived sets no limit
+	}
 	v.keys.add("down_at_stop", v.flag("omega", "down_at_stop", false))
 }
 

@@ -50,7 +50,7 @@ func TestMeaning(t *testing.T) {
 		{"rules without a priority", "static_rules {\nfrom 10.0.0.1 table 9\n}\n" + vi("A", "eth0", "1", "192.0.2.1", "virtual_rules {\nfrom 192.0.2.1 table 5\nto 10.0.0.0/8 table 6\nfrom 2001:db8::1 table 7\n}"),
 			"- {from: 192.0.2.1/32, table: 5, priority: 16383}\n          - {to: 10.0.0.0/8, table: 6, priority: 16382}\n          - {from: \"2001:db8::1/128\", table: 7, priority: 16384}", ""},
 		{"several next hops", vi("A", "eth0", "1", "192.0.2.1", "virtual_routes {\n10.0.0.0/8 metric 5 nexthop via 192.0.2.7 weight 2 nexthop via 192.0.2.8 dev eth0\n10.9.0.0/16 via 192.0.2.7 or 192.0.2.8\n}"),
-			"- {to: 10.0.0.0/8, next_hops: [{via: 192.0.2.7, weight: 2}, {via: 192.0.2.8, interface: eth0}], metric: 5}\n          - {to: 10.9.0.0/16, next_hops: [{via: 192.0.2.7}, {via: 192.0.2.8}]}", ""},
+			"- {to: 10.0.0.0/8, next_hops: [{via: 192.0.2.7, weight: 2}, {via: 192.0.2.8, interface: eth0}], metric: 5, optional: true}\n          - {to: 10.9.0.0/16, next_hops: [{via: 192.0.2.7}, {via: 192.0.2.8}], optional: true}", ""},
 		{"a mark before the text", "\xef\xbb\xbf" + vi("A", "eth0", "1", "192.0.2.1", ""), "vrid: 1", ""},
 		{"UTF-16", utf16le(vi("A", "eth0", "1", "192.0.2.1", "")), "vrid: 1", ""},
 	} {

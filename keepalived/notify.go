@@ -18,6 +18,8 @@ const (
 	noForeign  = "the addresses are announced again, and an alarm is raised. To run a script for alarms: notify: [{script: ..., events: [alarm]}]"
 	noPriority = "changes of a priority are in the log and the status only"
 	noReload2  = "a daemon that starts tells every state"
+
+	readerRestarts = "notify[].fifo.reader: when it ends, what it left running is killed and it is started again, so it must read in the foreground"
 )
 
 // program is a script of notify_*.
@@ -178,7 +180,7 @@ func (r *router) fifoReader(s statement) {
 	if len(c.user) > 0 {
 		f.reader.user = r.user(statement{words: append([]string{s.keyword()}, c.user...), at: s.at}, "notify[].fifo.user")
 	}
-	r.note(s, Mapped, "notify[].fifo.reader")
+	r.note(s, Changed, readerRestarts)
 }
 
 func (r *router) fifoOf(keyword string) *fifo {
@@ -386,6 +388,7 @@ func (c *cluster) writeNotify(p func(string, ...any)) {
 		if t.user != "" {
 			keys = append(keys, fmt.Sprintf("user: %q", t.user))
 		}
+		keys = append(keys, "timeout: 0s") // keepalived sets no limit
 		p("  - keepalived: {%s}", strings.Join(keys, ", "))
 		p("    groups: [%s]", strings.Join(each(t.groups, quote), ", "))
 		nodes(t.nodes)

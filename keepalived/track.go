@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -63,6 +64,7 @@ func (in *instance) resolve() {
 		}
 	}
 	in.trackSource()
+	in.reportRouteLinks()
 }
 
 // linkCheck looks at an interface.
@@ -195,6 +197,7 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 			usable = strings.HasPrefix(s.word(0), "/")
 		case "interval", "timeout":
 			t, ok := seconds(s.word(0))
+			t = cmp.Or(t, time.Second) // keepalived takes 0 for 1
 			if t = min(max(t.Round(time.Millisecond), 100*time.Millisecond), time.Hour); !ok {
 				r.note(s, Dropped, fmt.Sprintf("%q is not a number of seconds", s.word(0)))
 			} else if k == "interval" {

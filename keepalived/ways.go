@@ -15,6 +15,8 @@ type way struct {
 	rule bool
 	of   string // what it is for: no two routes or rules may have the same
 	yaml string
+
+	tracks string // the interface that keepalived tracks for it, if any
 }
 
 const (
@@ -55,13 +57,30 @@ func (in *instance) readWays(s statement, key string, read func(words []string) 
 		case len(ignored) > 0:
 			in.change(l, "it is carried over without its "+strings.Join(ignored, ", "))
 		}
-		w := way{l.at, key == "rules", fmt.Sprint(slices.Sorted(slices.Values(e))), e.yaml()}
+		w := way{at: l.at, rule: key == "rules", of: fmt.Sprint(slices.Sorted(slices.Values(e))), yaml: e.yaml()}
 		if !w.rule {
 			w.of = fmt.Sprint(e.value("to"), e.value("table"), e.value("metric"))
+		}
+		switch {
+		case w.rule:
+		case slices.Contains(l.words, "no_track"):
+			in.change(l, "no_track is optional: true: the route is set as soon as it can be, and is put back when somebody removes it")
+		case e.value("interface") != "":
+			w.tracks = cmp.Or(wordAfter(l, "dev"), wordAfter(l, "oif"))
 		}
 		in.ways = append(in.ways, w)
 	}
 	in.mapped(s, "groups.GROUP.instances[]."+key)
+}
+
+// reportRouteLinks names the interfaces that keepalived tracks only because a route leads over them.
+func (in *instance) reportRouteLinks() {
+	for _, w := range in.ways {
+		if w.tracks != "" && w.tracks != in.iface && !in.tracksForAddress(w.tracks) && !in.tracksAlready("interface", w.tracks) {
+			in.router.log.add(w.at, Changed, w.yaml, fmt.Sprintf(
+				"%skeepalived hands over when %s loses its carrier; for that add the check {interface: {name: %[2]s}}", in.label(), w.tracks))
+		}
+	}
 }
 
 // number gives a rule without a priority the one that keepalived gives it: down from 16384 in the order of the file, for each family.
@@ -157,7 +176,7 @@ func addressText(s string) string {
 
 // routeOf reads a route: [TYPE] DESTINATION and options, as ip route has them.
 func routeOf(words []string) (e entry, ignored []string, why string) {
-	kind := "unicast"
+	kind, untracked := "unicast", slices.Contains(words, "no_track")
 	if len(words) > 0 && slices.Contains([]string{"unicast", "blackhole", "unreachable", "prohibit"}, words[0]) {
 		kind, words = words[0], words[1:]
 	}
@@ -231,10 +250,10 @@ func routeOf(words []string) (e entry, ignored []string, why string) {
 			}
 		case "scope", "proto", "protocol", "mtu", "advmss", "pref", "window", "initcwnd", "initrwnd", "hoplimit", "rtt", "rttvar", "tos", "dsfield", "realms":
 			ignored = append(ignored, w)
-		case "no_track", "onlink":
+		case "onlink":
 			ignored = append(ignored, w)
 			continue
-		case "inet", "inet6":
+		case "inet", "inet6", "no_track":
 			continue
 		default:
 			return nil, nil, fmt.Sprintf("%q is nothing that solevip's routes have", w)
@@ -246,6 +265,10 @@ func routeOf(words []string) (e entry, ignored []string, why string) {
 			return nil, nil, "a route of the type " + kind + " with a next hop, a source or an interface"
 		}
 		e.add("type: %s", kind)
+	}
+	// keepalived becomes master without a route that it doesn't track, and it tracks none without a dev.
+	if untracked || leads && e.value("interface") == "" {
+		e.add("optional: true")
 	}
 	return e, ignored, ""
 }

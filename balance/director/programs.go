@@ -1,6 +1,7 @@
 package director
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -20,12 +21,13 @@ type Program struct {
 }
 
 const (
-	programTimeout = 30 * time.Second
+	programTimeout = 30 * time.Second // of a command that has none and is not detached
 	closeTimeout   = 10 * time.Second // for all that wait when the director closes
 	queuedEach     = 16               // room in the queue for each program
 )
 
 // programs runs one program at a time, so that a server's "up" never overtakes its "down".
+// A detached program is waited for only briefly.
 type programs struct {
 	all    []Program
 	log    *slog.Logger
@@ -52,7 +54,7 @@ func run(ctx context.Context, c proc.Command) error {
 	if err := proc.CheckAs(c.Path, c.User); err != nil {
 		return err
 	}
-	c.Timeout, c.KeepChildren = programTimeout, true
+	c.Timeout, c.KeepChildren = cmp.Or(c.Timeout, programTimeout), true
 	res, err := proc.RunText(ctx, c)
 	if err == nil && res.Code != 0 {
 		return fmt.Errorf("exit status %d: %s", res.Code, res.LastLine())

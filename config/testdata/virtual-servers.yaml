@@ -21,6 +21,7 @@ groups:
         inhibit_on_failure: true
         drain: 1m
         down_at_stop: true
+        script_timeout: 0s
         checks:
           - {name: all, tcp: {}, address: 10.0.1.1, port: 81, source: 10.0.0.5, interface: eth0, mark: 9, holder_only: false, interval: 1s, retry_interval: 1s, timeout: 1s, warmup: 1s, rise: 1, fall: 1, initial: good}
           - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, match_headers: true, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}
@@ -75,6 +76,7 @@ virtual_servers:
     inhibit_on_failure: true
     drain: 1m
     down_at_stop: true
+    script_timeout: 2m
     checks:
       - {name: all, tcp: {}, address: 10.0.1.1, port: 81, source: 10.0.0.5, interface: eth0, mark: 9, holder_only: false, interval: 1s, retry_interval: 1s, timeout: 1s, warmup: 1s, rise: 1, fall: 1, initial: good}
       - http: {uri: /up, host: www, status: [200, 301-302], body: up, not_body: down, match_headers: true, md5: 900150983cd24fb0d6963f7d28e17f72, https: true, server_name: www, insecure: false, ca_file: /ca}

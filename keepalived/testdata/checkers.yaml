@@ -50,6 +50,7 @@ virtual_servers:
     scheduler_flags: [fallback, port]
     on_up: {path: "/etc/solevip/note", args: ["quorum-up"]}
     on_down: {path: "/etc/solevip/note", args: ["quorum-down"]}
+    script_timeout: 0s
     down_at_stop: true
     real_servers:
       - address: "10.1.0.11:25"

@@ -72,20 +72,20 @@ groups:
         advert_interval: 1s
         addresses: [{address: 192.0.2.13/24, keep_prefix: true}]
 notify:
-  - keepalived: {master: {path: "/usr/local/bin/master", args: ["a", "b"]}, fault: {path: "/usr/local/bin/fault"}, notify: {path: "/usr/local/bin/notify"}, as: instance, name: FRONT, user: "notifier"}
+  - keepalived: {master: {path: "/usr/local/bin/master", args: ["a", "b"]}, fault: {path: "/usr/local/bin/fault"}, notify: {path: "/usr/local/bin/notify"}, as: instance, name: FRONT, user: "notifier", timeout: 0s}
     groups: [PAIR]
-  - keepalived: {backup: {path: "/usr/local/bin/backup"}, as: instance, name: FRONT, user: "root:wheel"}
+  - keepalived: {backup: {path: "/usr/local/bin/backup"}, as: instance, name: FRONT, user: "root:wheel", timeout: 0s}
     groups: [PAIR]
-  - keepalived: {notify: {path: "/usr/local/bin/notify", args: ["--group"]}, as: group}
+  - keepalived: {notify: {path: "/usr/local/bin/notify", args: ["--group"]}, as: group, timeout: 0s}
     groups: [PAIR]
-  - keepalived: {stop: {path: "/usr/local/bin/stopped"}, as: group, user: "notifier"}
+  - keepalived: {stop: {path: "/usr/local/bin/stopped"}, as: group, user: "notifier", timeout: 0s}
     groups: [PAIR]
-  - keepalived: {notify: {path: "/usr/local/bin/notify"}, as: instance, user: "notifier"}
+  - keepalived: {notify: {path: "/usr/local/bin/notify"}, as: instance, user: "notifier", timeout: 0s}
     groups: [WEB1, WEB2]
-  - keepalived: {master: {path: "/usr/bin/env", args: ["logger", "-t", "vrrp", "now master"]}, backup: {path: "/usr/local/bin/only-here"}, as: instance, user: "notifier"}
+  - keepalived: {master: {path: "/usr/bin/env", args: ["logger", "-t", "vrrp", "now master"]}, backup: {path: "/usr/local/bin/only-here"}, as: instance, user: "notifier", timeout: 0s}
     groups: [ODD]
     nodes: [lb-a]
-  - keepalived: {master: {path: "/usr/bin/env", args: ["logger", "-t", "vrrp", "now master"]}, backup: {path: "/usr/local/bin/only-there"}, as: instance, user: "notifier"}
+  - keepalived: {master: {path: "/usr/bin/env", args: ["logger", "-t", "vrrp", "now master"]}, backup: {path: "/usr/local/bin/only-there"}, as: instance, user: "notifier", timeout: 0s}
     groups: [ODD]
     nodes: [lb-b]
   - fifo: {path: "/run/keepalived/fifo", format: keepalived, reader: {path: "/usr/local/bin/reader"}, user: "notifier"}

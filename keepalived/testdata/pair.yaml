@@ -39,5 +39,5 @@ groups:
         fall: 2
         weight: -150
 notify:
-  - keepalived: {master: {path: "/etc/keepalived/notify.sh", args: ["master"]}, as: instance}
+  - keepalived: {master: {path: "/etc/keepalived/notify.sh", args: ["master"]}, as: instance, timeout: 0s}
     groups: [VI_1]

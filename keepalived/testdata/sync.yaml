@@ -41,10 +41,10 @@ groups:
         addresses: [10.9.0.1/16]
         routes:
           - {to: 0.0.0.0/0, via: 10.9.0.254, interface: eth1}
-          - {to: 198.51.100.0/24, via: 10.9.0.253, metric: 20, source: 10.9.0.1}
+          - {to: 198.51.100.0/24, via: 10.9.0.253, metric: 20, source: 10.9.0.1, optional: true}
           - {to: 192.0.2.0/24, table: 200, type: blackhole}
-          - {to: "2001:db8:7::/48", interface: eth1}
-          - {to: 10.8.0.0/16, next_hops: [{via: 10.9.0.2}, {via: 10.9.0.3}]}
+          - {to: "2001:db8:7::/48", interface: eth1, optional: true}
+          - {to: 10.8.0.0/16, next_hops: [{via: 10.9.0.2}, {via: 10.9.0.3}], optional: true}
         rules:
           - {from: 10.9.0.1/32, table: 200, priority: 300}
           - {to: "2001:db8:7::/48", mark: 5, table: 254, priority: 301}
@@ -60,5 +60,5 @@ groups:
     # not carried over: virtual_rules from all table 201 priority 302
     # not carried over: virtual_rules from 10.9.0.1 goto 400 priority 303
 notify:
-  - keepalived: {notify: {path: "/usr/local/bin/notify"}, as: group}
+  - keepalived: {notify: {path: "/usr/local/bin/notify"}, as: group, timeout: 0s}
     groups: [FW]

@@ -26,6 +26,8 @@ type Program struct {
 type Options struct {
 	Timeout time.Duration // a longer one is killed, with all that it started
 	User    proc.User
+	// Detached, unless it is nil, takes the time limit away. The next program then waits only briefly.
+	Detached *proc.Detached
 }
 
 // Script runs one program for every event.
@@ -55,6 +57,7 @@ func (s *Script) Deliver(ctx context.Context, events []notify.Event, missed int)
 func (o Options) run(ctx context.Context, p Program, env []string) error {
 	res, err := proc.RunText(ctx, proc.Command{
 		Path: p.Path, Args: p.Args, Env: proc.Env(env...), User: o.User, Timeout: o.Timeout, KeepChildren: true,
+		Detached: o.Detached,
 	})
 	switch {
 	case err != nil:

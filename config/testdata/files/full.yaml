@@ -73,7 +73,7 @@ groups:
         routes:
           - {to: 0.0.0.0/0, via: 10.0.0.1, source: 10.0.0.100, interface: {db1: eth0, "*": eth4}, table: 100, metric: 50}
           - {to: 10.9.0.0/16, type: blackhole, metric: 9}
-          - {to: "2001:db8:9::/48"}
+          - {to: "2001:db8:9::/48", optional: true}
         rules:
           - {from: 10.0.0.100/32, table: 100, priority: 100}
           - {to: "2001:db8:9::/48", mark: 7, in: eth0, out: eth4, table: 101, priority: 101}

@@ -27,15 +27,18 @@ func (w *Wiring) read(f *config.NotifyFIFO) error {
 	if err != nil || f.Reader.Path == "" {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancelCause(context.Background())
 	ending, done := make(chan struct{}), make(chan struct{})
-	c := proc.Command{Path: f.Reader.Path, Args: append(append([]string{}, f.Reader.Args...), f.Path), Env: proc.Env("SOLEVIP_NODE=" + w.Node), User: as}
+	c := proc.Command{
+		Path: f.Reader.Path, Args: append(append([]string{}, f.Reader.Args...), f.Path), Env: proc.Env("SOLEVIP_NODE=" + w.Node), User: as,
+		Grace: proc.CleanupTime,
+	}
 	go func() {
 		defer close(done)
 		for {
 			err := proc.CheckAs(c.Path, as)
 			if err == nil {
-				_, err = proc.Run(ctx, c)
+				_, err = proc.RunText(ctx, c)
 			}
 			select {
 			case <-ending:
@@ -51,7 +54,7 @@ func (w *Wiring) read(f *config.NotifyFIFO) error {
 		case <-done:
 		case <-time.After(readerFarewell):
 		}
-		cancel()
+		cancel(context.DeadlineExceeded)
 		<-done
 		return nil
 	})

@@ -132,7 +132,7 @@ func (w *Wiring) keepalivedRoutes(n config.Notify) ([]courier.Route, error) {
 		t := script.NewKeepalived(script.KeepalivedOptions{
 			Master: program(k.Master), Backup: program(k.Backup), Fault: program(k.Fault), Stop: program(k.Stop), Any: program(k.Notify),
 			Group: group, Name: k.Name,
-		}, script.Options{Timeout: k.Timeout, User: user})
+		}, script.Options{Timeout: k.Timeout, User: user, Detached: w.detachedWithout(k.Timeout)})
 		fits := func(e notify.Event) bool {
 			if k.As != "" {
 				return group == (k.As == "group")

@@ -33,6 +33,7 @@ import (
 	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/metrics"
+	"github.com/solevip/solevip/proc"
 	"github.com/solevip/solevip/raftnode"
 	"github.com/solevip/solevip/vip"
 	"github.com/solevip/solevip/vrrp"
@@ -62,6 +63,8 @@ type Wiring struct {
 	counters  *metrics.Counters
 	metrics   net.Listener // nil: no metrics are served
 	Stopped   bool         // the daemon has handed everything over, and no process takes its place
+
+	detached *proc.Detached // how scripts without a time limit run
 }
 
 // New can translate the file, and has started nothing. That is enough for doctor.
@@ -94,6 +97,8 @@ func (w *Wiring) Options(ctx context.Context) (daemon.Options, error) {
 	for _, n := range w.Conf.Cluster.Nodes {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: n.Name, Arbiter: n.Role == config.Arbiter, Address: n.Address, Watchdog: n.Watchdog != nil, Adverts: w.adverts(n.Name)})
 	}
+	scriptsMade := w.detachedScripts()
+	defer scriptsMade()
 	err := w.notifications(&o)
 	if err != nil {
 		return o, err
@@ -113,6 +118,7 @@ func (w *Wiring) Options(ctx context.Context) (daemon.Options, error) {
 		if o.Kernel, err = w.kernel(); err != nil {
 			return o, err
 		}
+		Inspect(&o, w.vip.WaitingRoutes)
 	}
 	for _, g := range w.Conf.Groups {
 		dg, err := w.group(ctx, g, o.Arbiter)
@@ -273,6 +279,7 @@ var routeKinds = map[string]vip.RouteKind{"blackhole": vip.Blackhole, "unreachab
 func (w *Wiring) route(r config.Route) vip.Route {
 	return vip.Route{
 		To: r.To, Via: r.Via, Source: r.Source, Interface: r.Interface[w.Node], Table: r.Table, Metric: r.Metric, Kind: routeKinds[r.Type], Hops: w.nextHops(r),
+		Optional: r.Optional,
 	}
 }
 
