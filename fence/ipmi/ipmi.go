@@ -3,8 +3,9 @@
 //
 // It owns sessions: a fresh one for each call, with cipher suites named explicitly (asking a BMC
 // which it has costs seconds, and some answer wrongly), ended whatever happens. It tells a BMC that
-// refuses the password from one that is silent. It retries lost datagrams and nothing else; the
-// order of commands is package fence's. The password is in no name and no error.
+// refuses the password from one that is silent. Only authenticated answers count. It retries lost
+// datagrams and nothing else; the order of commands is package fence's. The password is in no name
+// and no error.
 package ipmi
 
 import (
@@ -40,6 +41,8 @@ var (
 	ErrCipher      = problem.Mark(problem.FenceNoCipher, errors.New("the BMC accepts none of the cipher suites"))
 	ErrStarting    = problem.Mark(problem.FenceStarting, errors.New("the BMC says off, and that it is still starting: it may not know yet"))
 	ErrFull        = problem.Mark(problem.FenceNoSession, errors.New("the BMC has no free session; other programs keep them"))
+	// ErrNotAuthentic means that answers came inside the session, and all of them failed its checks.
+	ErrNotAuthentic = errors.New("no authentic answer from the BMC")
 )
 
 // Options name a BMC and how to log in.
@@ -128,12 +131,15 @@ func suites(numbers []int) ([]types.CipherSuiteID, error) {
 	}
 	var ids []types.CipherSuiteID
 	for _, n := range numbers {
-		if n == 0 {
-			return nil, problem.Mistake("cipher suite 0 has no authentication: anybody could say off", "use 17 or 3")
-		}
 		id := types.CipherSuiteID(n)
-		if _, _, _, known := types.GetCipherSuiteAlgorithms(id); !known || int(id) != n || id == types.CipherSuiteIDReserved {
+		_, integrity, encryption, known := types.GetCipherSuiteAlgorithms(id)
+		switch {
+		case !known || int(id) != n:
 			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d isn't known", n), "use 17 or 3")
+		case integrity == types.IntegrityAlg_None:
+			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d doesn't authenticate answers: anybody could say off", n), "use 17 or 3")
+		case encryption != types.CryptAlg_None && encryption != types.CryptAlg_AES_CBC_128:
+			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d encrypts with RC4, which isn't supported", n), "use 17 or 3")
 		}
 		ids = append(ids, id)
 	}

@@ -21,6 +21,8 @@ func TestOptionsThatCannotWork(t *testing.T) {
 		{"no password", func(o *Options) { o.Password = "" }, "no password"},
 		{"password too long", func(o *Options) { o.Password = strings.Repeat("p", 21) }, "password has 21 bytes"},
 		{"suite without authentication", func(o *Options) { o.Ciphers = []int{17, 0} }, "anybody could say off"},
+		{"suite without an integrity code", func(o *Options) { o.Ciphers = []int{1} }, "anybody could say off"},
+		{"suite with RC4", func(o *Options) { o.Ciphers = []int{4} }, "RC4"},
 		{"suite that doesn't exist", func(o *Options) { o.Ciphers = []int{99} }, "cipher suite 99"},
 		{"suite beyond a byte", func(o *Options) { o.Ciphers = []int{256 + 17} }, "cipher suite 273"},
 		{"privilege", func(o *Options) { o.Privilege = "root" }, "operator or administrator"},

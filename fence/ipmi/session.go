@@ -8,8 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/fence/ipmi/internal/verify"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -101,9 +100,11 @@ func (r *refusals) add(suite types.CipherSuiteID, err error) {
 	text := flat(err)
 	if silent(err) {
 		text = "no answer" // the library's text for it is long, and adds nothing
+	} else if dropped, is := errors.AsType[*droppedError](err); is {
+		text = dropped.reason.Error()
 	}
 	r.texts = append(r.texts, fmt.Sprintf("suite %d: %s", suite, text))
-	r.auth = r.auth || says(err, loginRefusals)
+	r.auth = r.auth || says(err, loginRefusals) || errors.Is(err, verify.ErrLoginCode)
 	r.full = r.full || says(err, fullRefusals)
 }
 
@@ -135,7 +136,7 @@ func (d *Device) try(ctx context.Context, suite types.CipherSuiteID, do func(*cl
 	if err != nil {
 		return false, err
 	}
-	conn := &socket{Conn: plain}
+	conn := &socket{Conn: plain, grace: min(d.timeout/4, maxGrace), session: verify.Session{Password: d.password, Key: d.key}}
 	defer conn.Close()
 	// The library waits out its timeouts after ctx has ended.
 	stop := context.AfterFunc(ctx, conn.interrupt)
@@ -148,14 +149,14 @@ func (d *Device) try(ctx context.Context, suite types.CipherSuiteID, do func(*cl
 	c.WithUDPProxy(conn).WithTimeout(d.timeout).WithRetry(retries).
 		WithCipherSuiteID(suite).WithMaxPrivilegeLevel(d.privilege)
 	setKey(c, d.key)
-	if err := c.Connect(ctx); err != nil {
+	if err := conn.withReason(c.Connect(ctx)); err != nil {
 		if strings.Contains(err.Error(), "SetSessionPrivilegeLevel") {
 			end(ctx, c, conn) // the session is open, though of no use
 		}
 		return false, err
 	}
 	defer end(ctx, c, conn)
-	return true, do(c)
+	return true, conn.withReason(do(c))
 }
 
 // end ends a session, also after ctx; what the BMC thinks of it changes nothing. To be called once: the
@@ -168,77 +169,19 @@ func end(ctx context.Context, c *client.Client, conn *socket) {
 	_ = c.WithTimeout(closeTimeout / Sends).WithRetry(retries).Close(ctx)
 }
 
-// socket is handed to the library. It is ours to close, knows IPv6, and can end the library's waiting.
-type socket struct {
-	net.Conn
-	mu          sync.Mutex
-	interrupted bool         // no read waits
-	asked       atomic.Int32 // the loginStep of the last datagram that was sent
-}
-
-// loginStep is the payload type of a message that opens a session, and 0 for any other datagram. The
-// types rise in the order in which they are exchanged (IPMI 2.0 §13.27.3).
-func loginStep(datagram []byte) int32 {
-	const rmcpPlus, openSessionRequest, rakp4 = 6, 0x10, 0x15
-	if len(datagram) < 6 || datagram[4] != rmcpPlus {
-		return 0
-	}
-	if step := int32(datagram[5] & 0x3f); step >= openSessionRequest && step <= rakp4 {
-		return step
-	}
-	return 0
-}
-
-func (s *socket) Write(datagram []byte) (int, error) {
-	s.asked.Store(loginStep(datagram))
-	return s.Conn.Write(datagram)
-}
-
-// Read skips answers to earlier steps of the login. A slow BMC answers twice what was sent twice, and
-// the library would take the second answer for that to its next step.
-func (s *socket) Read(datagram []byte) (int, error) {
-	for {
-		n, err := s.Conn.Read(datagram)
-		if err != nil || loginStep(datagram[:n]) >= s.asked.Load() {
-			return n, err
-		}
-	}
-}
-
-// Dial is how the library takes it.
-func (s *socket) Dial(string, string) (net.Conn, error) { return s, nil }
-
-// SetReadDeadline sets a deadline, which is past while the socket is interrupted.
-func (s *socket) SetReadDeadline(t time.Time) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.interrupted {
-		t = time.Unix(1, 0)
-	}
-	return s.Conn.SetReadDeadline(t)
-}
-
-func (s *socket) interrupt() {
-	s.mu.Lock()
-	s.interrupted = true
-	s.mu.Unlock()
-	_ = s.SetReadDeadline(time.Time{})
-}
-
-func (s *socket) resume() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.interrupted = false
-}
-
 // explain says in our words what the library met. Its own errors end here: they run over several
 // lines, and join causes as text.
 func (d *Device) explain(ctx context.Context, err error) error {
+	dropped, _ := errors.AsType[*droppedError](err)
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, fence.ErrRevoked), ctx.Err() == nil && inOurWords(err):
 		return err
+	case dropped != nil && timedOut(err) && errors.Is(err, verify.ErrLate):
+		return fmt.Errorf("%w at %s, only %w", ErrUnreachable, d.address, dropped.reason)
+	case dropped != nil && timedOut(err):
+		return problem.Mark(problem.FenceDeviceError, fmt.Errorf("%w: %w", ErrNotAuthentic, dropped.reason))
 	case ctx.Err() == nil && unreachable(err):
 		return fmt.Errorf("%w at %s: %s", ErrUnreachable, d.address, flat(err))
 	case ctx.Err() == nil && timedOut(err): // the library's text for it is long, and adds nothing
@@ -281,7 +224,6 @@ var opening = []string{"connect20 failed"}
 
 // loginRefusals are the library's texts for a name, password, K_g or privilege that the BMC doesn't take.
 var loginRefusals = []string{
-	client.ErrRAKPAuthentication.Error(),
 	types.NewRmcpStatusError(types.RmcpStatusCodeUnauthorizedName).Error(),
 	types.NewRmcpStatusError(types.RmcpStatusCodeInvalidIntegrityCheckValue).Error(),
 	types.NewRmcpStatusError(types.RmcpStatusCodeUnauthorizedRoleOfPriLevel).Error(),
