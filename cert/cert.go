@@ -23,6 +23,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/internal/input"
@@ -43,6 +44,9 @@ const (
 
 // nodeName is what a node may be called: a DNS label or a dotted name.
 var nodeName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$`)
+
+// hostName is a name in DNS, which may be longer than a node's.
+var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,251}[A-Za-z0-9])?$`)
 
 // Files are the paths that were written, or that a node's configuration names.
 type Files struct {
@@ -129,11 +133,12 @@ func filesOf(dir, cluster, node string) Files {
 // reachedAt writes into a node's certificate by which names and addresses it is reached.
 func reachedAt(c *x509.Certificate, addresses []string) error {
 	c.DNSNames, c.IPAddresses = []string{c.Subject.CommonName}, nil
-	for _, a := range addresses {
+	// TLS looks for a name like 10.0.0.5, as router_id often has it, among the IP addresses only.
+	for _, a := range slices.Compact(append([]string{c.Subject.CommonName}, addresses...)) {
 		switch ip, err := netip.ParseAddr(a); {
 		case err == nil:
 			c.IPAddresses = append(c.IPAddresses, ip.AsSlice())
-		case !nodeName.MatchString(a):
+		case !hostName.MatchString(a):
 			return fmt.Errorf("%q is neither an IP address nor a host name", a)
 		case a != c.Subject.CommonName:
 			c.DNSNames = append(c.DNSNames, a)

@@ -35,6 +35,20 @@ func issued(t *testing.T, dir, node string, addresses ...string) *TLS {
 	return x
 }
 
+func TestNodesAreKnownByNamesWithDots(t *testing.T) {
+	dir := authorityIn(t)
+	long := strings.Repeat("a", 63) + ".example.com"
+	for _, name := range []string{"DB1.example.com", "db1", "10.0.0.5"} {
+		node := issued(t, dir, name, long)
+		if got, errC, errS := handshake(t, node.Client, node.Server, name); got != name || errC != nil || errS != nil {
+			t.Errorf("%s is known as %q: %v, %v", name, got, errC, errS)
+		}
+		if _, err, _ := handshake(t, node.Client, node.Server, "db1.example.net"); err == nil {
+			t.Errorf("%s passes for db1.example.net", name)
+		}
+	}
+}
+
 // handshake connects two nodes and returns what each learned.
 func handshake(t *testing.T, client, server *tls.Config, name string) (atServer string, clientErr, serverErr error) {
 	t.Helper()

@@ -33,7 +33,7 @@ func Renew(dir, cluster, node string, addresses ...string) (Files, error) {
 	}
 	tmpl.KeyUsage, tmpl.ExtKeyUsage = old.KeyUsage, old.ExtKeyUsage
 	tmpl.DNSNames, tmpl.IPAddresses, tmpl.URIs = old.DNSNames, old.IPAddresses, old.URIs
-	if len(addresses) > 0 {
+	if nameless := len(old.URIs) == 0 && old.VerifyHostname(node) != nil; nameless || len(addresses) > 0 {
 		if err := reachedAt(tmpl, addresses); err != nil {
 			return Files{}, fmt.Errorf("%s: %w", what, err)
 		}
