@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/go-viper/mapstructure/v2"
@@ -131,6 +132,30 @@ func Parse(name string, b []byte, o Options) (Config, error) {
 		return Config{Warnings: c.Warnings}, Errors(inOrder(d.wrongs))
 	}
 	return c, nil
+}
+
+// NodeNames lists the nodes of a file, so that a machine can find its own before it calls [Parse].
+// It reports no mistakes: a file that has no readable list of nodes has no names.
+func NodeNames(b []byte) (names []string) {
+	d := quietly()
+	n := d.parse(b)
+	for _, key := range []string{"cluster", "nodes"} {
+		if n == nil || n.Kind != yaml.MappingNode {
+			return nil
+		}
+		all := d.pairs(n, "")
+		i := slices.IndexFunc(all, func(p pair) bool { return p.name == key })
+		if i < 0 {
+			return nil
+		}
+		n = all[i].value
+	}
+	if n.Kind == yaml.MappingNode {
+		for _, p := range d.pairs(n, "") {
+			names = append(names, p.name)
+		}
+	}
+	return names
 }
 
 // decode has viper read the file, with the document as its decoder.

@@ -50,8 +50,12 @@ func nodeFlags(c *cobra.Command) *app.Paths {
 }
 
 func loadFor(f *app.Paths) (node string, conf config.Config, err error) {
-	if node, err = app.NodeName(f.Node); err == nil {
-		conf, err = config.Load(f.Config, config.Options{Node: node, Files: config.WarnFiles}) // etcd may want a password
+	text, err := config.Read(f.Config)
+	if err != nil {
+		return "", conf, err
+	}
+	if node, err = app.NodeIn(f.Node, text); err == nil {
+		conf, err = config.Parse(f.Config, text, config.Options{Node: node, Files: config.WarnFiles}) // etcd may want a password
 	}
 	return node, conf, err
 }

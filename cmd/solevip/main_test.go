@@ -51,7 +51,7 @@ func TestCommand(t *testing.T) {
 			e.Setenv("PACKAGING", packaging)
 			return err
 		},
-		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"code": wantCode, "waitsocket": waitSocket, "awaitfile": awaitFile, "waitout": waitOut,
+		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"code": wantCode, "waitsocket": waitSocket, "awaitfile": awaitFile, "waitout": waitOut, "on": onHost,
 			"isolated": isolated, "begin": begin, "halt": halt, "crash": crash, "in": inside, "small": small, "roomy": roomy, "fill": fill, "ends": ends, "eventually": eventually, "next": next},
 	})
 }

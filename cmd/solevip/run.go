@@ -13,7 +13,7 @@ const runUsage = `run is the daemon of a node. It needs root (CAP_NET_ADMIN and 
   solevip run -c /etc/solevip/solevip.yaml
   solevip run -c /etc/solevip/solevip.yaml --node db1
 
-The node's name is --node, else $SOLEVIP_NODE, else the host name.
+The node's name is --node, else $SOLEVIP_NODE, else the host name, with or without its domain.
 SIGTERM hands all groups over, then stops the daemon. SIGHUP does the same as solevip reload.
 
 A crashed daemon keeps its addresses if it restarts before its lease ends. If the configuration was

@@ -114,6 +114,24 @@ func (s *Source) isTrial() bool {
 	return s.isNew() || !s.IsBack() && s.Kept != nil && !reflect.DeepEqual(s.texts, *s.Kept)
 }
 
+// NodeName is the node that this machine is. While something may be up, a new text can't make it
+// another node: that one would not know what this one holds.
+func (s *Source) NodeName(flag string) (string, error) {
+	next, err := app.NodeIn(flag, s.text)
+	if err != nil || !s.isNew() {
+		return next, err
+	}
+	is, err := app.NodeIn(flag, s.Former)
+	switch {
+	case err != nil, is == next, !slices.Contains(config.NodeNames(s.Former), is):
+		return next, nil
+	case !slices.Contains(config.NodeNames(s.text), next):
+		return is, nil // Configure reports what is wrong with the text
+	}
+	return "", hint.With(fmt.Errorf("by its host name this machine would be node %s, and it runs as %s", next, is),
+		"rename the node that fits by mistake, or give this node's name with --node or SOLEVIP_NODE")
+}
+
 // Configure reads the text for a node. While something may be up there is no time to have fence agents check their
 // options, which they did before. Their metadata is needed in any case, to make the devices.
 func (s *Source) Configure(o config.Options, f app.Paths) (config.Config, error) {

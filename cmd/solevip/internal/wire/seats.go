@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/app"
 )
 
 // machines finds the node of the file that has an address or a host name.
@@ -11,6 +13,7 @@ type machines struct {
 	self      string
 	byAddress map[netip.Addr]string
 	byName    map[string]string // in lower case
+	nodes     []string
 }
 
 // machines knows the addresses that the file gives each node, and this machine's other ones.
@@ -24,6 +27,7 @@ func (w *Wiring) machines() machines {
 	}
 	for _, n := range w.Conf.Cluster.Nodes {
 		m.byName[strings.ToLower(n.Name)] = n.Name
+		m.nodes = append(m.nodes, n.Name)
 		for _, a := range append(w.adverts(n.Name), n.Address) {
 			m.byAddress[a] = n.Name
 		}
@@ -43,12 +47,15 @@ func (m machines) nodeAt(names ...string) string {
 
 func (m machines) find(name string) string {
 	a, err := netip.ParseAddr(name)
-	host, _, _ := strings.Cut(name, ".")
-	switch {
+	switch fit := app.NodesOfHost(name, m.nodes); {
 	case err != nil && m.byName[name] != "":
 		return m.byName[name]
+	case err != nil && len(fit) == 1:
+		return fit[0]
+	case err != nil && strings.HasPrefix(name, "localhost."):
+		return m.self
 	case err != nil:
-		return m.byName[host]
+		return ""
 	case m.byAddress[a.Unmap()] == "" && a.IsLoopback():
 		return m.self
 	}

@@ -8,6 +8,18 @@ import (
 	"github.com/solevip/solevip/config"
 )
 
+func TestTheMachineOfASeatAmongFullHostNames(t *testing.T) {
+	w := Wiring{Node: "db1.example.com"}
+	w.Conf.Cluster.Nodes = []config.Node{{Name: "db1.example.com"}, {Name: "db2.east.example.com"}, {Name: "db2.west.example.com"}}
+	for name, want := range map[string]string{
+		"db1": "db1.example.com", "DB2.west.example.com": "db2.west.example.com", "localhost.localdomain": "db1.example.com", "db2": "", "db1.example.net": "",
+	} {
+		if got := w.machines().nodeAt(name); got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}
+
 func TestTheMachineOfASeat(t *testing.T) {
 	w := Wiring{Node: "db1"}
 	w.Conf.Cluster.Nodes = []config.Node{{Name: "db1", Address: netip.MustParseAddr("198.51.100.1")}, {Name: "db2", Address: netip.MustParseAddr("2001:db8::2")}}
