@@ -1,12 +1,15 @@
 package account
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
+
+	"github.com/solevip/solevip/internal/input"
 )
 
 // Mode is how much a member demands of another's server, in the words of libpq's sslmode.
@@ -32,6 +35,9 @@ func (t TLS) Required() bool { return t.Mode != "" && t.Mode != Prefer }
 // Config is the client's side for the server at an address. It reads the files, which may be renewed.
 func (t TLS) Config(at netip.Addr) (*tls.Config, error) {
 	c := &tls.Config{ServerName: bare(at).String(), InsecureSkipVerify: t.Mode != VerifyFull}
+	if err := unmarked(t.CA, t.Cert, t.Key); err != nil {
+		return nil, err
+	}
 	if t.Cert != "" {
 		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
 		if err != nil {
@@ -53,6 +59,17 @@ func (t TLS) Config(at netip.Addr) (*tls.Config, error) {
 		c.VerifyConnection = func(state tls.ConnectionState) error { return verifyChain(state.PeerCertificates, c.RootCAs) }
 	}
 	return c, nil
+}
+
+// unmarked refuses a file with a byte-order mark. The database server reads these files, too, and
+// not every TLS library skips one.
+func unmarked(paths ...string) error {
+	for _, path := range paths {
+		if text, err := os.ReadFile(path); err == nil && !bytes.Equal(input.DecodedPEM(text), text) {
+			return fmt.Errorf("TLS for replication: %s has a byte-order mark; save it as plain ASCII", path)
+		}
+	}
+	return nil
 }
 
 func verifyChain(chain []*x509.Certificate, roots *x509.CertPool) error {

@@ -76,7 +76,11 @@ func PEM(path string) ([]byte, error) {
 	if IsSpecial(path) {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	return Read(path, maxPEM)
+	b, err := Read(path, maxPEM)
+	if err != nil {
+		return nil, err
+	}
+	return DecodedPEM(b), nil
 }
 
 // KeyPair is [tls.LoadX509KeyPair] with the checks of [PEM].

@@ -26,3 +26,9 @@ func Decoded(b []byte) []byte {
 	}
 	return []byte(string(utf16.Decode(units)))
 }
+
+// DecodedPEM is [Decoded] for certificates and keys. A bundle that was joined from several files
+// has their marks between its blocks, and package pem would silently skip those blocks.
+func DecodedPEM(b []byte) []byte {
+	return bytes.ReplaceAll(Decoded(b), []byte("\ufeff-----BEGIN"), []byte("-----BEGIN"))
+}

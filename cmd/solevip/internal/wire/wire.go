@@ -31,6 +31,7 @@ import (
 	"github.com/solevip/solevip/fence/script"
 	"github.com/solevip/solevip/fence/webhook"
 	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/input"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/metrics"
 	"github.com/solevip/solevip/proc"
@@ -497,7 +498,7 @@ func redfishDevice(r *config.Redfish) (fence.Device, error) {
 
 // authority is what a file of certificates says; nothing when none is named. One without a certificate would stand for the system's.
 func authority(file string, text []byte) ([]byte, error) {
-	if file != "" && !x509.NewCertPool().AppendCertsFromPEM(text) {
+	if text = input.DecodedPEM(text); file != "" && !x509.NewCertPool().AppendCertsFromPEM(text) {
 		return nil, config.KeyError{Key: "ca_file", Err: problem.Mistake("no certificate is in "+file, "put the authority's there, in PEM form")}
 	}
 	return text, nil
