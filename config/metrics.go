@@ -80,11 +80,6 @@ func (r reader) tls(section string, t TLS) {
 	t = t.For(r.node)
 	r.present(section+".cert", t.Cert)
 	r.private(section+".key", t.Key)
-	for _, f := range [][2]string{{".ca", t.CA}, {".cert", t.Cert}, {".key", t.Key}} {
-		if f[1] != "" && marked(f[1]) { // TLS reads it by itself
-			r.report(section+f[0], "the file begins with a byte-order mark, which TLS doesn't know", "copy it again as it was made, or save it as plain ASCII")
-		}
-	}
 	if t.CA == "" || len(r.wrongs) > before {
 		return
 	}

@@ -77,13 +77,3 @@ func TestABlankAtTheEndOfAPasswordIsDoubted(t *testing.T) {
 		}
 	}
 }
-
-// TLS reads these files by itself, and finds no certificate in them.
-func TestAMarkedCertificateIsNamed(t *testing.T) {
-	dir, text := machine(t)
-	put(t, dir, "ca.crt", "\ufeffca", 0o644)
-	_, err := load(t, dir, text, Options{Node: "db1", Files: NeedFiles})
-	if err == nil || !strings.Contains(err.Error(), "cluster.tls.ca: the file begins with a byte-order mark") {
-		t.Error(err)
-	}
-}
