@@ -132,6 +132,10 @@ func (d *document) parse(b []byte) *yaml.Node {
 		d.wrong("", "this is a configuration of keepalived", "convert it: "+problem.Solevip("import", d.file, "-f", "solevip.yaml"))
 		return nil
 	}
+	if p, ok := d.zeroWidth(b, inIndentation); ok {
+		d.wrongs = append(d.wrongs, p)
+		return nil
+	}
 	dec := yaml.NewDecoder(bytes.NewReader(b))
 	var doc, next yaml.Node
 	if err := dec.Decode(&doc); errors.Is(err, io.EOF) || err == nil && len(doc.Content) == 0 {
@@ -155,6 +159,9 @@ var yamlError = regexp.MustCompile(`(?s)^yaml: (?:line (\d+): )?(.*)$`)
 
 // syntax tells where the text stops being YAML.
 func (d *document) syntax(b []byte, err error) Problem {
+	if p, ok := d.pasted(b); ok {
+		return p
+	}
 	at, what := mark{line: lastYAML(b) + 1}, err.Error()
 	if m := yamlError.FindStringSubmatch(what); m != nil {
 		if n, err := strconv.Atoi(m[1]); err == nil && at.line == 1 {

@@ -77,3 +77,26 @@ func TestABlankAtTheEndOfAPasswordIsDoubted(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstMistakeNamesWhatWasPasted(t *testing.T) {
+	const vrrp = "cluster: {nodes: {a: {}}}\ngroups:\n  web:\n    protection: vrrp\n    instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.9/24]}]\n"
+	with := func(from, to string) string { return strings.Replace(vrrp, from, to, 1) }
+	for _, row := range []struct{ name, text, want string }{
+		{"a fence around it", "```yaml\n" + vrrp + "```\n", ":1:1: a Markdown code fence (```)"},
+		{"an answer around the fence", "Here is your file:\n\n```yaml\n" + vrrp + "```\nGood luck!\n", ":3:1: a Markdown code fence"},
+		{"only its end", vrrp + "```\n", ":6:1: a Markdown code fence"},
+		{"a fence of tildes", "~~~ yaml\n" + vrrp + "~~~\n", ":1:1: a Markdown code fence (~~~)"},
+		{"a zero-width space in a required key", with("vrid", "vr\u200bid"), "instances[0].vrid: the key has an invisible character (U+200B) in it"},
+		{"in the first key", "\u200b" + vrrp, ":1:1: cluster: the key has an invisible character (U+200B)"},
+		{"in a name", with("web", "web\u200b"), ":3:3: groups.web: the key has an invisible character (U+200B)"},
+		{"before the indentation", with("    instances", "\u200b    instances"), ":5:1: an invisible character (U+200B) stands here"},
+		{"after a colon", with("protection:", "protection:\u200b"), ":4:16: an invisible character (U+200B) stands here"},
+		{"a no-break space after a key", with("vrid", "vrid\u00a0"), "vrid: the key has a no-break space in it"},
+	} {
+		c, err := Parse("f", []byte(row.text), Options{})
+		all := append(said(c, err), "")
+		if !strings.Contains(all[0], row.want) {
+			t.Errorf("%s: no %q in the first of:\n%s", row.name, row.want, strings.Join(all, "\n"))
+		}
+	}
+}

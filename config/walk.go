@@ -201,7 +201,7 @@ func (d *document) pairs(n *yaml.Node, path string) []pair {
 	first := map[string]*yaml.Node{}
 	var ps []pair
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		k, v := n.Content[i], n.Content[i+1]
+		k, v := d.asSeen(n.Content[i], path), n.Content[i+1]
 		before, again := first[k.Value]
 		switch {
 		case k.Tag == "!!merge":
