@@ -79,13 +79,10 @@ func TestBMCThatAnswersNoLoginIsUnreachable(t *testing.T) {
 
 // A BMC keeps a session that isn't closed for a minute, and some have two.
 func TestBrokenOffCallsLeaveNoSession(t *testing.T) {
-	address, chassis, b := serve(t, "127.0.0.1:0", library.WithCipherSuites([]types.CipherSuiteID{types.CipherSuiteID17}))
-	d := device(t, Options{Address: address})
 	ctx, cancel := context.WithCancelCause(t.Context())
-	chassis.SetPowerHook = func(bool) error {
-		cancel(errors.New("the epoch is another's"))
-		return nil
-	}
+	address, _, b := serve(t, "127.0.0.1:0", library.WithCipherSuites([]types.CipherSuiteID{types.CipherSuiteID17}),
+		atPowerCommand(func() { cancel(errors.New("the epoch is another's")) }))
+	d := device(t, Options{Address: address})
 	if err := d.Off(ctx, shot); err != nil && !strings.Contains(err.Error(), "the epoch is another's") {
 		t.Errorf("got %v", err)
 	}

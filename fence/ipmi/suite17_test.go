@@ -55,6 +55,14 @@ func serve(t *testing.T, address string, options ...bmc.Option) (string, *mock.C
 	return conn.LocalAddr().String(), chassis, b
 }
 
+// atPowerCommand replaces the power switch. It is an option, because a change to a BMC that already
+// serves would be a data race.
+func atPowerCommand(do func()) bmc.Option {
+	return func(b *bmc.BMC) {
+		b.HAL().Chassis().(*mock.Chassis).SetPowerHook = func(bool) error { do(); return nil }
+	}
+}
+
 // deviceID answers Get Device ID with all of the firmware's major revision, whose bit 7 says that the BMC isn't ready. The
 // library's own answer leaves that out.
 func deviceID(_ context.Context, h *handlers.HandlerContext, _ []byte) ([]byte, types.CompletionCode, error) {
@@ -104,8 +112,7 @@ func TestIPv6(t *testing.T) {
 // A stuck BMC of the other implementation: it accepts, and the power stays.
 func TestStuckBMCWithSuite17(t *testing.T) {
 	t.Parallel()
-	address, chassis := inProcess(t, "127.0.0.1:0", types.CipherSuiteID17)
-	chassis.SetPowerHook = func(bool) error { return nil }
+	address, _, _ := serve(t, "127.0.0.1:0", bmc.WithCipherSuites([]types.CipherSuiteID{types.CipherSuiteID17}), atPowerCommand(func() {}))
 	if r := runStuck(t, device(t, Options{Address: address})); r.Outcome != fence.NotOff {
 		t.Errorf("got %+v", r)
 	}
