@@ -165,10 +165,7 @@ func (c *Conn) Stats() Stats {
 // Send sends adverts, as one batch, to the group or to every peer. An error means that some were not
 // sent; the others were.
 func (c *Conn) Send(adverts ...vrrp.Advert) error {
-	to := c.opts.Peers
-	if len(to) == 0 {
-		to = []netip.Addr{c.opts.Group}
-	}
+	to := c.opts.destinations()
 	from := c.wire.source(c.opts.Source, c.index)
 	var wrong []error
 	packets := make([]message, 0, len(adverts)*len(to))
@@ -241,6 +238,14 @@ func (c *Conn) ours(src netip.Addr) bool {
 	return src == c.opts.Source || c.own.has(src) && !slices.Contains(c.opts.Virtual, src)
 }
 
+// meant reports whether a packet was sent to where this Conn expects adverts.
+func (c *Conn) meant(p packet) bool {
+	if len(c.opts.Peers) == 0 {
+		return p.dst == c.opts.Group
+	}
+	return p.dst == c.opts.Source || c.opts.AnySource && c.own.has(p.dst) && !c.ours(p.src)
+}
+
 // inspect is RFC 9568 section 7.1, as far as it needs no virtual router: the advert in a packet, or why it
 // is dropped. Order is policy: what isn't meant for us first, so that it can't raise other alarms.
 // An echo that passes the same checks is handled here, and the result is empty.
@@ -252,13 +257,13 @@ func (c *Conn) inspect(m message) (vrrp.Heard, *drop) {
 	out := func(why Reason, text string) (vrrp.Heard, *drop) { return vrrp.Heard{}, &drop{why, p.src, text} }
 	unicast, least := len(c.opts.Peers) > 0, c.opts.leastTTL(p.src)
 	switch {
-	case unicast && p.dst != c.opts.Source, !unicast && p.dst != c.opts.Group:
+	case !c.meant(p):
 		r := c.stray(p)
 		_, d := out(Elsewhere, fmt.Sprintf("sent to %v", p.dst))
 		return r, d
 	case c.ours(p.src):
 		return out(OwnSource, "it comes from an address of our own: a loop, or an address that is used twice")
-	case unicast && !slices.Contains(c.opts.Peers, p.src):
+	case unicast && !c.opts.AnySource && !slices.Contains(c.opts.Peers, p.src):
 		return out(NotPeer, "it is not a configured peer")
 	case p.ttl < least:
 		return out(WrongTTL, fmt.Sprintf("ttl %d: it was routed farther than is allowed (%d is required)", p.ttl, least))

@@ -118,7 +118,7 @@ func Try(ctx context.Context, o Options, nodes []string, listen time.Duration) (
 	reader.Go(func() { err = c.Run(ctx, t.noteAdvert) })
 	for began := time.Now(); ctx.Err() == nil && (len(t.silent()) > 0 || time.Since(began) < listen); {
 		for _, node := range t.silent() {
-			t.Unsent = c.sendEcho(echo{echoRequest, tagOf(node), t.nonce}, o.Peers...)
+			t.Unsent = c.sendEcho(echo{echoRequest, tagOf(node), t.nonce}, c.opts.destinations()...)
 		}
 		select {
 		case <-time.After(requestPause):

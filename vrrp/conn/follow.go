@@ -91,14 +91,15 @@ func (is place) serves(was place) bool {
 	return is.index == was.index && is.mac == was.mac && is.source == was.source && (was.running || !is.running)
 }
 
-// find looks at the interface. The address that adverts come from stays the same for as long as it is there.
+// find looks at the interface. The address that adverts come from stays the same for as long as it is there,
+// unless the peers' list decides it: the listed address may come after another one.
 func (f *Follower) find() (place, error) {
 	ifi, err := findInterface(f.asked.Interface)
 	if err != nil {
 		return place{}, err
 	}
 	o := f.asked
-	if !o.Source.IsValid() && f.conn != nil {
+	if !o.Source.IsValid() && !o.SharedPeers && f.conn != nil {
 		o.Source = f.on.source
 	}
 	err = o.complete(ifi)

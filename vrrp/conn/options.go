@@ -15,7 +15,7 @@ var (
 	Group6 = netip.MustParseAddr("ff02::12")
 )
 
-// ErrNoSource says that the interface hasn't got the address that adverts are to come from. It may get it: a link-local
+// ErrNoSource says that the machine hasn't got the address that adverts are to come from. It may get it: a link-local
 // one of IPv6 comes a moment after the cable.
 var ErrNoSource = errors.New("no address to send adverts from")
 
@@ -24,9 +24,16 @@ type Options struct {
 	Interface string       // the link, for example eth0
 	IPv6      bool         // which family carries the adverts; it is that of the virtual addresses
 	Group     netip.Addr   // zero: 224.0.0.18 or ff02::12; not used with Peers
-	Source    netip.Addr   // our address in adverts; zero: the interface's first, of IPv6 its link-local one
+	Source    netip.Addr   // our address in adverts, of any interface; zero: the interface's first, of IPv6 its link-local one
 	Virtual   []netip.Addr // addresses that move between nodes: not taken for the Source, nor for our own where adverts come from them
 	Peers     []netip.Addr // unicast when set: adverts go to each, and are taken from these alone
+
+	// SharedPeers says that all nodes have the same Peers, so that this node's address may be among
+	// them. That one is the Source, unless another is given, and gets no adverts.
+	SharedPeers bool
+	// AnySource takes unicast adverts from every sender, at each address of this machine. A sender
+	// that is no peer needs the lowest TTL that a peer is allowed.
+	AnySource bool
 
 	// TTL is that of unicast adverts, and MinTTL the least that is taken from a peer. Zero, and no entry: 255.
 	// Less than that gives up the proof that nobody but the link's own routers sends them.
@@ -62,47 +69,9 @@ func (o *Options) complete(ifi *net.Interface) error {
 	if err := o.findSource(ifi); err != nil {
 		return err
 	}
-	if slices.Contains(o.Peers, o.Source) {
+	if slices.Contains(o.Peers, o.Source) && !o.SharedPeers {
 		return fmt.Errorf("peer %v is this node itself", o.Source)
 	}
-	return nil
-}
-
-// findSource settles the address that adverts come from. That of an IPv6 multicast is link-local (RFC 9568
-// section 5.1.2.1); a unicast one is of its peers' kind.
-func (o *Options) findSource(ifi *net.Interface) error {
-	local, kind := o.IPv6 && (len(o.Peers) == 0 || o.Peers[0].IsLinkLocalUnicast()), o.family()
-	if local {
-		kind = "link-local IPv6"
-	}
-	all, err := addressesOf(ifi)
-	if err != nil {
-		return fmt.Errorf("addresses: %w", err)
-	}
-	var have []netip.Addr
-	for _, a := range all {
-		if a.Is6() == o.IPv6 && (!o.IPv6 || a.IsLinkLocalUnicast() == local) {
-			have = append(have, a)
-		}
-	}
-	if o.IPv6 {
-		slices.SortFunc(have, netip.Addr.Compare) // the kernel's order begins with the newest
-	}
-	if o.Source.IsValid() {
-		if !slices.Contains(have, o.Source) {
-			return fmt.Errorf("%w: source %v is not one of the interface's %s addresses (it has %v)", ErrNoSource, o.Source, kind, have)
-		}
-		return nil
-	}
-	have = slices.DeleteFunc(have, func(a netip.Addr) bool { return slices.Contains(o.Virtual, a) })
-	if len(have) == 0 {
-		hint := "add one, or choose another interface"
-		if local {
-			hint = "see that the interface is up and IPv6 is not turned off there (net.ipv6.conf.*.disable_ipv6)"
-		}
-		return fmt.Errorf("%w: the interface has no %s address; %s", ErrNoSource, kind, hint)
-	}
-	o.Source = have[0]
 	return nil
 }
 
@@ -113,12 +82,24 @@ func (o *Options) family() string {
 	return "IPv4"
 }
 
+// destinations are where adverts go: to the group, or to each peer but this node.
+func (o *Options) destinations() []netip.Addr {
+	if len(o.Peers) == 0 {
+		return []netip.Addr{o.Group}
+	}
+	return slices.DeleteFunc(slices.Clone(o.Peers), func(p netip.Addr) bool { return p == o.Source })
+}
+
 // leastTTL is what an advert from there must have left.
 func (o *Options) leastTTL(from netip.Addr) int {
-	if least, ok := o.MinTTL[from]; ok && len(o.Peers) > 0 {
-		return int(least)
+	least := mostTTL
+	known := slices.Contains(o.Peers, from)
+	for _, p := range o.Peers {
+		if ttl, ok := o.MinTTL[p]; ok && (p == from || !known) {
+			least = min(least, int(ttl))
+		}
 	}
-	return mostTTL
+	return least
 }
 
 // to is a destination as the socket wants it: link-local ones name the link.
