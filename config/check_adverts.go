@@ -101,12 +101,48 @@ func (d *document) checkSource(c *Config, g *Group, in *Instance, path string) {
 		switch a := in.Source[n]; {
 		case !a.IsValid():
 		case len(in.Addresses) > 0 && a.Is6() != in.IPv6():
-			d.wrong(join(path, n), fmt.Sprintf("%v is not %s, as the addresses are", a, in.family()), "write an address of their family that "+n+" has on the interface")
+			d.wrong(join(path, n), fmt.Sprintf("%v is not %s, as the addresses are", a, in.family()), "write an address of their family that "+n+" has")
 		case a.Is6() && !a.IsLinkLocalUnicast():
 			d.wrong(join(path, n), fmt.Sprintf("%v is not link-local, and adverts over IPv6 are sent from such (RFC 9568 §5.1.2.1)", a), "write "+n+"'s link-local address on the interface")
 		case slices.ContainsFunc(in.All(), func(v Address) bool { return v.Prefix.Addr() == a }):
 			d.wrong(join(path, n), fmt.Sprintf("%v moves with the group", a), "write an address that stays on "+n)
 		}
+	}
+}
+
+// checkPeers looks at the keys for unicast routers whose addresses the file doesn't know for sure.
+func (d *document) checkPeers(g *Group, in *Instance, path string) {
+	for _, key := range []string{".unicast_peers", ".unicast_any_source"} {
+		if d.mentions(path+key) && !in.Unicast && !d.anyWrong(path+".unicast") {
+			d.wrong(path+key, "is of no use while unicast is false", "add unicast: true, or remove it")
+		}
+	}
+	if in.UnicastAnySource && g.Protection != ProtectVRRP && !d.anyWrong("groups."+g.Name+".protection") {
+		d.wrong(path+".unicast_any_source", fmt.Sprintf("a group with protection: %s takes unicast adverts from its peers only", g.Protection), "remove it")
+	}
+	p := path + ".unicast_peers"
+	if d.mentions(p) && len(in.UnicastPeers) == 0 && !d.anyWrong(p) {
+		d.wrong(p, "is empty", "list the routers' addresses, or remove it")
+	}
+	for i, a := range in.UnicastPeers {
+		switch at := fmt.Sprintf("%s[%d]", p, i); {
+		case !a.IsValid():
+		case a.IsMulticast() || a.IsUnspecified() || len(in.Addresses) > 0 && a.Is6() != in.IPv6():
+			d.wrong(at, fmt.Sprintf("%v is not an %s unicast address", a, in.family()), "write a router's address of the adverts' family")
+		case slices.Contains(in.UnicastPeers[:i], a):
+			d.wrong(at, fmt.Sprintf("%v is here twice", a), "remove one")
+		}
+	}
+	if len(in.UnicastPeers) == 0 {
+		return
+	}
+	for _, m := range g.Members {
+		if a := in.UnicastAddresses[m]; a.IsValid() && len(g.Members) > 1 && !slices.Contains(in.UnicastPeers, a) {
+			d.doubt(p, fmt.Sprintf("lacks %v, the address of %s, which may then hear no adverts", a, m), "add it")
+		}
+	}
+	if len(in.UnicastPeers) < len(g.Members) {
+		d.doubt(p, "has fewer addresses than the group has members, and a member that hears no adverts becomes active", "list the address of each member")
 	}
 }
 

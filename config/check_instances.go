@@ -17,6 +17,7 @@ func (d *document) checkInstance(c *Config, g *Group, in *Instance, path string)
 	d.checkFamily(in, path)
 	d.checkVersion(in, path)
 	d.checkMulticast(c, g, in, path)
+	d.checkPeers(g, in, path)
 	d.checkUnicast(c, g, in, path)
 	d.checkTTLs(c, g, in, path)
 	if in.DownTimerAdverts == 1 {
@@ -178,7 +179,7 @@ func (d *document) checkVersion(in *Instance, path string) {
 	}
 }
 
-// checkUnicast gives every member its address.
+// checkUnicast gives every member its address; beside unicast_peers a member needs none.
 func (d *document) checkUnicast(c *Config, g *Group, in *Instance, path string) {
 	p := path + ".unicast_addresses"
 	d.checkTable(c, g, p, slices.Sorted(maps.Keys(in.UnicastAddresses)))
@@ -193,6 +194,9 @@ func (d *document) checkUnicast(c *Config, g *Group, in *Instance, path string) 
 	for _, m := range g.Members {
 		n, _ := c.Node(m)
 		a, given := in.UnicastAddresses[m]
+		if !given && d.mentions(path+".unicast_peers") {
+			continue
+		}
 		if !given {
 			a = n.Address
 		}

@@ -80,6 +80,11 @@ type Instance struct {
 	// UnicastAddresses has, where Unicast is set, an address for each member of the group: a
 	// node's own is the source of its adverts, the others are its peers.
 	UnicastAddresses map[string]netip.Addr `mapstructure:"unicast_addresses" computed:"cluster.nodes.NODE.address" entry:"NODE"`
+	// UnicastPeers, where it is set, are the addresses that adverts go to, without saying whose they
+	// are. UnicastAddresses then has only the members that the file gives a source.
+	UnicastPeers []netip.Addr `mapstructure:"unicast_peers" json:",omitempty" hint:"write unicast_peers: [10.0.0.1, 10.0.0.2]"`
+	// UnicastAnySource takes adverts from every sender; only a group with protection vrrp may.
+	UnicastAnySource bool `mapstructure:"unicast_any_source" default:"false" json:",omitempty"`
 	// UnicastTTL is sent, UnicastMinTTL is required of each member's adverts; IPv6: the hop limit.
 	UnicastTTL    uint8            `mapstructure:"unicast_ttl" default:"255" range:"1-255"`
 	UnicastMinTTL map[string]uint8 `mapstructure:"unicast_min_ttl" computed:"255" short:"*" range:"1-255" entry:"NODE" hint:"write unicast_min_ttl: 254, or {db1: 254, db2: 255} where the nodes differ"`

@@ -140,7 +140,7 @@ groups:
         weight: -1
       - process: {name: nginx, least: 2}
         weight: 10
-    instances: [{interface: eth3, vrid: 50, addresses: [10.3.0.1/24], version: 2, auth: {password_env: VRRP_PASSWORD}}]
+    instances: [{interface: eth3, vrid: 50, addresses: [10.3.0.1/24], version: 2, auth: {password_env: VRRP_PASSWORD}, unicast: true, unicast_peers: [10.3.0.5, 10.3.0.6, 10.3.0.8], unicast_any_source: true}]
 metrics:
   listen: "[::]:9420"
   tls: {ca: /etc/solevip/metrics-ca.crt, cert: "/etc/solevip/metrics-{node}.crt", key: "/etc/solevip/metrics-{node}.key"}

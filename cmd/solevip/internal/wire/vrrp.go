@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -83,10 +84,17 @@ func (w *Wiring) ConnOptions(g config.Group, in config.Instance) conn.Options {
 		return o
 	}
 	o.Source, o.TTL, o.MinTTL = in.UnicastAddresses[w.Node], in.UnicastTTL, map[netip.Addr]uint8{}
+	o.AnySource, o.SharedPeers, o.Peers = in.UnicastAnySource, len(in.UnicastPeers) > 0, in.UnicastPeers
+	for _, a := range in.UnicastPeers { // it may be any member's
+		o.MinTTL[a] = slices.Min(slices.Collect(maps.Values(in.UnicastMinTTL)))
+	}
 	for _, m := range g.Members {
-		if m != w.Node {
-			o.Peers = append(o.Peers, in.UnicastAddresses[m])
-			o.MinTTL[in.UnicastAddresses[m]] = in.UnicastMinTTL[m]
+		a, known := in.UnicastAddresses[m]
+		if !known || m == w.Node {
+			continue
+		}
+		if o.MinTTL[a] = in.UnicastMinTTL[m]; !o.SharedPeers {
+			o.Peers = append(o.Peers, a)
 		}
 	}
 	return o
@@ -121,7 +129,7 @@ func (w *Wiring) EchoName(node string) string { return w.Conf.Cluster.Name + "/"
 
 // LinkKey is the same for virtual routers that can share a socket.
 func LinkKey(o conn.Options) string {
-	return fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.Peers, o.TTL, o.MinTTL, o.Frames)
+	return fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.Peers, o.SharedPeers, o.AnySource, o.TTL, o.MinTTL, o.Frames)
 }
 
 // link is a VRRP socket that sends one advert at a time, as the daemon does.
