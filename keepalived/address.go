@@ -3,6 +3,7 @@ package keepalived
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ type address struct {
 	untracked bool // no_track
 	excluded  bool // from the adverts
 	unbound   bool // scripts move it, or there is none
+	nth       int  // of a link-local one of IPv6: on how many other links the instance has it before
 }
 
 // mostAddresses is more than a machine is likely to have; it bounds what a file can make of the importer.
@@ -28,7 +30,6 @@ const mostAddresses = 4096
 // readAddresses reads the lines of virtual_ipaddress and virtual_ipaddress_excluded. What doesn't fit into an advert is
 // excluded from it, as keepalived does.
 func (in *instance) readAddresses(s statement, excluded bool) {
-	advertised := 0
 	for _, l := range s.body {
 		if len(in.addresses) >= mostAddresses {
 			in.drop(l, fmt.Sprintf("there are more than %d addresses; this one and what follows is left out", mostAddresses))
@@ -38,26 +39,14 @@ func (in *instance) readAddresses(s statement, excluded bool) {
 		if !ok {
 			continue
 		}
-		if advertised++; advertised > maxAddresses && !excluded {
-			a.excluded = true
-			in.change(l, fmt.Sprintf("an advert holds %d addresses; this one goes to excluded, as keepalived does", maxAddresses))
-		}
 		in.addresses = append(in.addresses, a)
 	}
 }
 
 // readAddress reads one line: IP[/mask] and options.
 func (in *instance) readAddress(l statement, excluded bool) (address, bool) {
-	text := l.keyword()
-	if i := strings.IndexByte(text, '-'); i > 0 { // a range, which only IPVS has
-		in.drop(l, "is not an address")
-		return address{}, false
-	}
-	p, err := netip.ParsePrefix(text)
-	if a, err1 := netip.ParseAddr(text); err1 == nil {
-		p, err = netip.PrefixFrom(a, a.BitLen()), nil
-	}
-	if err != nil {
+	p, ok := in.readPrefix(l)
+	if !ok {
 		in.drop(l, "is not an address")
 		return address{}, false
 	}
@@ -65,13 +54,68 @@ func (in *instance) readAddress(l statement, excluded bool) (address, bool) {
 		in.drop(l, "an advert has addresses of one family, and keepalived ignores it, too; write it under excluded to have it moved with the others")
 		return address{}, false
 	}
+	excluded = excluded || !in.advertise(l, p.Addr())
 	if why := unfit(p); why != "" {
 		in.drop(l, why)
 		return address{}, false
 	}
-	a := address{at: l.at, prefix: p, excluded: excluded}
+	// keepalived deprecates an IPv6 address only if it stands alone (keepalived.conf(5), preferred_lft).
+	a := address{at: l.at, prefix: p, excluded: excluded, preferred: p.Addr().Is6() && !p.IsSingleIP()}
 	in.options(l, &a)
 	return a, true
+}
+
+// readPrefix reads an address and its length. keepalived takes an address alone if it can't read the length.
+func (in *instance) readPrefix(l statement) (netip.Prefix, bool) {
+	host, length, hasLength := strings.Cut(l.keyword(), "/")
+	a, err := netip.ParseAddr(host)
+	if err != nil || !plainAddress(a) {
+		return netip.Prefix{}, false
+	}
+	bits, ok := between(length, 0, int64(a.BitLen()))
+	if !ok {
+		bits = int64(a.BitLen())
+	}
+	if !ok && hasLength {
+		in.change(l, fmt.Sprintf("%q is not a prefix length; /%d is taken, as by keepalived", length, bits))
+	}
+	return netip.PrefixFrom(a, int(bits)), true
+}
+
+// mostSix is how many IPv6 addresses keepalived puts into an advert on a link with an MTU of 1500.
+const mostSix = (1500 - 14 - 40 - 8) / 16
+
+// advertise counts an address among those of keepalived's adverts, and reports whether it has room there.
+func (in *instance) advertise(l statement, a netip.Addr) bool {
+	switch n := len(in.sent); {
+	case a.Is6() && n >= mostSix:
+		in.change(l, fmt.Sprintf("an advert holds %d addresses where the MTU is 1500; this one goes to excluded, as keepalived does there", mostSix))
+	case n >= maxAddresses:
+		in.change(l, fmt.Sprintf("an advert holds %d addresses; this one goes to excluded, as keepalived does", maxAddresses))
+	default:
+		in.sent = append(in.sent, a)
+		return true
+	}
+	return false
+}
+
+// perLink reports whether the same address on another link is another one (RFC 4007 section 6).
+func (a address) perLink() bool { return a.prefix.Addr().Is6() && a.linkLocal() }
+
+// numberLinkLocals tells the same link-local address on several links apart. A number does that and
+// not the link's name, which may differ from node to node.
+func (in *instance) numberLinkLocals() {
+	links := map[netip.Addr][]string{}
+	for i, a := range in.addresses {
+		if !a.perLink() {
+			continue
+		}
+		ip := a.prefix.Addr()
+		if !slices.Contains(links[ip], a.iface) {
+			links[ip] = append(links[ip], a.iface)
+		}
+		in.addresses[i].nth = slices.Index(links[ip], a.iface)
+	}
 }
 
 // options looks at what follows an address. What is only about how it is written down in the kernel solevip decides itself.
@@ -94,11 +138,13 @@ func (in *instance) options(l statement, a *address) {
 				a.label = value
 			}
 		case "scope":
-			a.scope, carried = scopeNames[value]
-			carried = carried && a.prefix.Addr().Is4()
+			carried = a.setScope(value)
 		case "preferred_lft":
-			a.preferred = a.prefix.Addr().Is6() && value != "0"
-			carried = a.preferred
+			seconds, limited := between(value, 0, math.MaxUint32)
+			if a.prefix.Addr().Is6() && (limited || value == "forever") {
+				a.preferred = !limited || seconds > 0
+				carried = !limited || seconds == 0 || seconds == math.MaxUint32
+			}
 		case "noprefixroute":
 			a.alone = true
 			continue
@@ -119,6 +165,16 @@ func (in *instance) options(l statement, a *address) {
 	if len(ignored) > 0 {
 		in.change(l, "the address is carried over without its "+strings.Join(ignored, ", "))
 	}
+}
+
+// setScope reports whether the address gets that scope. That of an IPv6 address is in the address itself.
+func (a *address) setScope(name string) bool {
+	scope, known := scopeNames[name]
+	if a.prefix.Addr().Is6() {
+		return known && (scope == "link" && a.linkLocal() || scope == "" && !a.linkLocal())
+	}
+	a.scope = scope
+	return known
 }
 
 // standIn is what the adverts of a virtual router without an address name, as solevip's name at least one. It is for documentation (RFC
@@ -205,19 +261,22 @@ func (v *virtual) tracks(a address) bool {
 	return tracked
 }
 
+// links has the interface of an address on each node, and reports whether any differs from the instance's.
+func (v *virtual) links(a address) (on []string, other bool) {
+	for _, in := range v.instances() {
+		name := a.iface
+		if j := slices.IndexFunc(in.addresses, a.same); j >= 0 {
+			name = in.addresses[j].iface
+		}
+		other = other || name != ""
+		on = append(on, cmp.Or(name, in.iface))
+	}
+	return on, other
+}
+
 // where is the interface of an address, or that of each node; "" when it is the instance's.
 func (v *virtual) where(a address) string {
-	other := false
-	on := make([]string, len(v.nodes))
-	for i, node := range v.nodes {
-		in := v.at[node]
-		on[i] = a.iface
-		if j := slices.IndexFunc(in.addresses, a.same); j >= 0 {
-			on[i] = in.addresses[j].iface
-		}
-		other = other || on[i] != ""
-		on[i] = cmp.Or(on[i], in.iface)
-	}
+	on, other := v.links(a)
 	switch {
 	case !other:
 		return ""

@@ -25,6 +25,14 @@ func TestNodesThatDiffer(t *testing.T) {
 			check + vi("A", "eth0", "1", "192.0.2.1", tracked), "preempt: true", "", "weights could move nothing"},
 		{"nopreempt beside MASTER has no effect", vi("A", "eth0", "1", "192.0.2.1", "state MASTER\npriority 101\nnopreempt"),
 			vi("A", "eth0", "1", "192.0.2.1", ""), "preempt: true", "", "ignores nopreempt beside state MASTER"},
+		{"and the other's has none at the lower priority", vi("A", "eth0", "1", "192.0.2.1", "state MASTER\npriority 100\nnopreempt"),
+			vi("A", "eth0", "1", "192.0.2.1", "priority 90\nnopreempt"), "preempt: true", "", "two.conf:1: changed: nopreempt: A: it has no effect"},
+		{"but it counts at the higher", vi("A", "eth0", "1", "192.0.2.1", "state MASTER\npriority 90\nnopreempt"),
+			vi("A", "eth0", "1", "192.0.2.1", "priority 100\nnopreempt"), "", "preempt: true", ""},
+		{"a list without peers is multicast", vi("A", "eth0", "1", "192.0.2.1", "unicast_src_ip 192.0.2.8\nunicast_peer {\n}"),
+			vi("A", "eth0", "1", "192.0.2.1", "unicast_src_ip 192.0.2.9\nunicast_peer {\n}"), "source: {one: 192.0.2.8, two: 192.0.2.9}", "unicast", "no usable peer"},
+		{"each lists all", vi("A", "eth0", "1", "192.0.2.1", "unicast_peer {\n192.0.2.8\n192.0.2.9\n}"),
+			vi("A", "eth0", "1", "192.0.2.1", "unicast_peer {\n192.0.2.8\n192.0.2.9\n}"), "unicast_peers: [192.0.2.8, 192.0.2.9]", "unicast_addresses", "whose address is which"},
 		{"vrrp_strict sends no password", "vrrp_strict\n" + vi("A", "eth0", "1", "192.0.2.1", "authentication {\nauth_type PASS\nauth_pass 1111\n}"),
 			"global_defs {\nvrrp_strict\n}\n" + vi("A", "eth0", "1", "192.0.2.1", "authentication {\nauth_type PASS\nauth_pass 1111\n}"), "", "auth:", "vrrp_strict has no authentication"},
 		{"a network of its own", vi("A", "eth0", "1", "192.0.2.1/24", ""), vi("A", "eth0", "1", "192.0.2.1/24", ""), "keep_prefix: true", "", ""},
@@ -36,6 +44,9 @@ func TestNodesThatDiffer(t *testing.T) {
 			}
 			file, told := string(res.File), report(res)
 			sound(t, file)
+			if strings.Contains(told, "Remove preempt: true") && !strings.Contains(file, "preempt: true") {
+				t.Error("the report names a line that the file doesn't have")
+			}
 			if !strings.Contains(file, x.file) || x.not != "" && strings.Contains(file, x.not) || !strings.Contains(told, x.told) {
 				t.Errorf("%s\n%s", file, told)
 			}

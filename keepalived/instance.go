@@ -3,6 +3,8 @@ package keepalived
 import (
 	"fmt"
 	"math"
+	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,12 +29,9 @@ var instanceRules = func() map[string]func(*instance, statement) {
 		"mcast_src_ip":      (*instance).readSource,
 		"mcast_dst_ip":      (*instance).readGroup,
 		"unicast_ttl":       (*instance).readTTL,
-		"nopreempt": func(in *instance, s statement) {
-			in.nopreempt = true
-			in.mapped(s, "groups.GROUP.preempt: false, the default")
-		},
-		"preempt":       mapped("groups.GROUP.preempt"),
-		"preempt_delay": (*instance).readDelay,
+		"nopreempt":         (*instance).readPreempt,
+		"preempt":           (*instance).readPreempt,
+		"preempt_delay":     (*instance).readDelay,
 		"v3_checksum_as_v2": func(in *instance, s statement) {
 			in.checksum = truth(s.word(0))
 			in.mapped(s, "groups.GROUP.instances[].checksum")
@@ -50,10 +49,16 @@ var instanceRules = func() map[string]func(*instance, statement) {
 			in.deaf = true
 			in.mapped(s, "groups.GROUP.instances[].accept_mode")
 		},
-		"check_unicast_src":   mapped(sameGuard),
+		"check_unicast_src": func(in *instance, s statement) {
+			in.checksSource = true
+			in.mapped(s, sourcesChecked)
+		},
 		"promote_secondaries": mapped("the sysctl net.ipv4.conf.INTERFACE.promote_secondaries, which solevip asks for at its start where it matters"),
 
-		"unicast_fault_no_peer": mapped(sameGuard),
+		"unicast_fault_no_peer": func(in *instance, s statement) {
+			in.needsPeer = true
+			in.mapped(s, sameGuard)
+		},
 		"virtual_ipaddress_excluded": func(in *instance, s statement) {
 			in.readAddresses(s, true)
 			in.mapped(s, "groups.GROUP.instances[].excluded")
@@ -116,7 +121,7 @@ var instanceRules = func() map[string]func(*instance, statement) {
 			in.mapped(s, "weights of a sync group's members count")
 		},
 		"global_tracking":      dropped("it has no effect in keepalived either"),
-		"old_unicast_checksum": dropped("the checksum before keepalived 1.3.6 is not sent"),
+		"old_unicast_checksum": dropped("the checksum before keepalived 1.3.6 is neither sent nor accepted: unless it says never, remove it on all routers first, or both would be active"),
 	}
 	for text, words := range map[string]string{
 		noVMAC:                                  "use_vmac_addr use_ipvlan",
@@ -194,6 +199,12 @@ func (in *instance) readPriority(s statement) {
 	}
 }
 
+// readPreempt reads preempt and nopreempt, of which the last counts.
+func (in *instance) readPreempt(s statement) {
+	in.nopreempt = s.keyword() == "nopreempt"
+	in.mapped(s, "groups.GROUP.preempt")
+}
+
 func (in *instance) readDownTimer(s statement) { in.downTimer = in.router.downTimer(s, in.label()) }
 
 // downTimer reads after how many adverts a router counts as down; 0: it isn't said.
@@ -223,7 +234,7 @@ func (r *router) startDelay(s statement) {
 }
 
 func (in *instance) readState(s statement) {
-	in.master = strings.EqualFold(s.word(0), "MASTER")
+	in.master = s.word(0) == "MASTER" // keepalived takes every other spelling for BACKUP
 	in.drop(s, "the priorities decide alone; keepalived's MASTER begins as a backup, too, and is active a moment later")
 }
 
@@ -233,6 +244,9 @@ func (in *instance) readVersion(s statement) {
 		return
 	}
 	in.version = int(s.word(0)[0] - '0')
+	if in.version == 2 && !in.six() && !in.source.Is6() && !slices.ContainsFunc(in.peers, netip.Addr.Is6) {
+		in.earlyTwo = s
+	}
 	in.mapped(s, "groups.GROUP.instances[].version")
 }
 
@@ -244,8 +258,8 @@ func (r *router) version(s statement) {
 
 func (in *instance) readInterval(s statement) {
 	d, ok := seconds(s.word(0))
-	if !ok || d <= 0 {
-		in.drop(s, fmt.Sprintf("%q is not a number of seconds; 1 is taken", s.word(0)))
+	if !ok || d < 10*time.Millisecond || d > 255*time.Second {
+		in.drop(s, fmt.Sprintf("%q is not a number of seconds from 0.01 to 255; 1 is taken, as by keepalived", s.word(0)))
 		return
 	}
 	in.interval = d
@@ -280,11 +294,11 @@ func (in *instance) readAuth(s statement) {
 	for _, m := range s.body {
 		switch m.keyword() {
 		case "auth_type":
-			kind = strings.ToUpper(m.word(0))
+			kind = m.word(0)
 		case "auth_pass":
 			password = m.word(0) != ""
 		default:
-			in.router.note(m, Unknown, unknownText)
+			in.router.log.add(m.at, Unknown, leadingName(m.keyword()), unknownText) // the rest may be the password
 		}
 	}
 	switch {
@@ -292,6 +306,8 @@ func (in *instance) readAuth(s statement) {
 		in.drop(s, "IPSEC-AH is not spoken: routers that want it won't accept these adverts, and both would be active; use PASS, or none, on all of them first")
 	case kind == "PASS" && password:
 		in.pass, in.auth = true, s // the version decides what becomes of it
+	case password && kind != "":
+		in.drop(s, "keepalived knows the auth_type only as PASS or AH, in capitals, so its adverts have no password; these have none either")
 	default:
 		in.drop(s, "there is no auth_type with a password")
 	}

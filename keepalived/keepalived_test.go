@@ -64,7 +64,7 @@ func TestRaised(t *testing.T) {
 }
 
 var (
-	lower  = regexp.MustCompile(`(?m)^( +protection: vrrp| +preempt: true| +preempt_delay: .*| +weight: .*| +priority: .*255.*|    [^ #:]+: \{\})\n`)
+	lower  = regexp.MustCompile(`(?m)^( +protection: vrrp| +preempt: true| +preempt_delay: .*| +weight: .*| +unicast_any_source: .*| +priority: .*255.*|    [^ #:]+: \{\})\n`)
 	raised = regexp.MustCompile(`(?m)^( *)#([A-Za-z"]|  )`)
 )
 
@@ -125,7 +125,7 @@ func TestEveryKeywordIsKnown(t *testing.T) {
 	for k := range instanceRules {
 		fmt.Fprintf(&b, "%s\n", k)
 	}
-	b.WriteString("virtual_router_id 1\nvirtual_ipaddress {\n192.0.2.1\n}\nvirtual_ipadress {\n192.0.2.2\n}\n}\n")
+	b.WriteString("unicast_peer {\n192.0.2.9\n}\nvirtual_router_id 1\nvirtual_ipaddress {\n192.0.2.1\n}\nvirtual_ipadress {\n192.0.2.2\n}\n}\n")
 	res, err := Import([]Source{{Path: "f"}}, memory(map[string]string{"f": b.String()}))
 	if err != nil {
 		t.Fatal(err)
@@ -164,7 +164,7 @@ func TestFilesThatMultiply(t *testing.T) {
 	}
 }
 
-// FuzzImport: nothing panics, nothing takes for ever, and what is written is always a file that solevip takes, as it is and raised.
+// FuzzImport: nothing panics, nothing takes for ever, what is written is always a file that solevip takes, and unicast stays unicast.
 func FuzzImport(f *testing.F) {
 	files, _ := filepath.Glob("testdata/*/*.conf")
 	for _, name := range files {
@@ -175,21 +175,22 @@ func FuzzImport(f *testing.F) {
 		f.Add(string(b), "")
 		f.Add(string(b), string(b))
 	}
+	for seed := range uint64(20) {
+		files := append(newDice(seed).routers(), "")
+		f.Add(files[0], files[1])
+	}
 	f.Add("~LST({A,B},{1,2}) ${A} {\n", "$A= \\\n${B} \\\n}")
 	f.Fuzz(func(t *testing.T, one, two string) {
 		if len(one)+len(two) > 20_000 {
 			return
 		}
-		o := memory(map[string]string{"one.conf": one, "two.conf": two})
-		sources := []Source{{Path: "one.conf"}}
-		if two != "" {
-			sources = append(sources, Source{Path: "two.conf"})
+		files := []string{one, two}
+		if two == "" {
+			files = files[:1]
 		}
-		res, err := Import(sources, o)
-		if err != nil || len(res.File) > 60_000 { // the configuration's own limit
-			return
+		if err := keepsPromises(files); err != nil {
+			t.Error(err)
 		}
-		sound(t, string(res.File))
 	})
 }
 

@@ -38,6 +38,8 @@ const (
 	sameClaim  = "a foreign claim is answered with the same bursts as a move: groups.GROUP.announce.repeat and delay"
 	sameLinks  = "every refresh goes out on the interface of each address: groups.GROUP.announce.refresh"
 	noPacing   = "announcements are paced for each group: groups.GROUP.announce.interval"
+
+	sourcesChecked = "sources are checked, unless groups.GROUP.instances[].unicast_any_source is written"
 	// sameLate is what solevip does of itself where keepalived has an option.
 	sameLate    = "solevip always does this without preempt; and a daemon that was stopped for longer loses its addresses by itself, in the kernel"
 	noDeafOwner = "an address owner listens here, so that two of them don't both stay active (erratum 8298 of RFC 9568)"
@@ -63,7 +65,7 @@ var globalRules = func() map[string]globalRule {
 		"vrrp_garp_lower_prio_delay":  {Mapped, sameClaim, nil},
 		"vrrp_garp_lower_prio_repeat": {Mapped, sameClaim, nil},
 
-		"vrrp_check_unicast_src": {Mapped, sameGuard, nil},
+		"vrrp_check_unicast_src": {Mapped, sourcesChecked, func(r *router, _ statement) { r.defaults.checksSource = true }},
 		"vrrp_mcast_group4":      {read: func(r *router, s statement) { r.group(s, false) }},
 		"vrrp_mcast_group6":      {read: func(r *router, s statement) { r.group(s, true) }},
 		"vrrp_strict": {Changed, "solevip is strict where the standard is, and answers pings to its addresses, which vrrp_strict forbids: write accept_mode: false to have that",

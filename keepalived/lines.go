@@ -61,17 +61,16 @@ func (r *reader) file(path string, depth int) error {
 	if err != nil {
 		return fmt.Errorf("keepalived configuration: %w", err)
 	}
-	all, err := decoded(b)
+	raw, err := linesOf(b)
 	if err != nil {
 		return fmt.Errorf("keepalived configuration: %s: %w", path, err)
 	}
 	pwd := r.macros["_PWD"]
 	r.macros["_PWD"] = r.home.onRouter(filepath.Dir(path))
 	defer func() { r.macros["_PWD"] = pwd }()
-	raw := strings.Split(strings.ReplaceAll(all, "\r", ""), "\n")
 	for i := 0; i < len(raw); i++ {
 		at := Place{path, i + 1}
-		text := strings.TrimSpace(uncomment(raw[i]))
+		text := r.content(raw[i], at)
 		if text == "@" && r.ids == nil {
 			r.log.add(at, Dropped, "@!", "keepalived passes over the line, as a ! begins a comment: not this router is @^ID")
 		}
@@ -81,7 +80,7 @@ func (r *reader) file(path string, depth int) error {
 		if _, _, ok := definition(strings.TrimSpace(condition.ReplaceAllString(text, ""))); ok {
 			for strings.HasSuffix(text, `\`) && i+1 < len(raw) {
 				i++
-				next := strings.TrimSpace(uncomment(raw[i]))
+				next := r.content(raw[i], Place{path, i + 1})
 				if next == "" { // keepalived's reader doesn't see empty lines at all
 					continue
 				}
@@ -199,7 +198,7 @@ func (r *reader) include(pattern, strict string, at Place, files int) error {
 		if r.work += includeCost; r.work > maxWork {
 			return fmt.Errorf("%v: include %s: %w; see whether files include each other", at, pattern, errTooMuch)
 		}
-		if err := r.file(p, files+1); errors.Is(err, errTooMuch) || errors.Is(err, errNotText) {
+		if err := r.file(p, files+1); errors.Is(err, errTooMuch) || errors.Is(err, errNotText) || errors.Is(err, errOnlyCR) {
 			return err
 		} else if err != nil {
 			r.log.add(at, Dropped, "include"+strict, err.Error())

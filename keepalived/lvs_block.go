@@ -33,6 +33,7 @@ var lvsNotes = map[string]Note{
 	"snmp_name":          {Fate: Dropped, Text: noSNMP},
 	"nat_mask":           {Fate: Dropped, Text: "keepalived ignores it, too"},
 	"dynamic":            {Fate: Dropped, Text: "keepalived ignores it, too"},
+	"nb_get_retry":       {Fate: Dropped, Text: "keepalived knows it in HTTP_GET and SSL_GET only, and ignores it here; its word for all checks is retry"},
 	"hashed":             {Fate: Mapped, Text: "the kernel always does this"},
 	"smtp_alert":         {Fate: Changed, Text: lvsAlarms},
 	"log_all_failures":   {Fate: Changed, Text: lvsFailures},
@@ -82,7 +83,7 @@ func (b *block) close() {
 // setting returns the last valid value of a keyword, else the inherited one, else the default.
 func setting[T any](b *block, keywords, key string, value T, parse func(statement) (T, bool)) T {
 	if first, _, _ := strings.Cut(keywords, " "); b.parent != nil && inherited[first] {
-		value = setting(b.parent, keywords, key, value, parse)
+		value = setting(b.parent, first, key, value, parse)
 	}
 	for _, s := range b.all(keywords) {
 		if v, ok := parse(s); ok {
@@ -169,9 +170,9 @@ func between(text string, least, most int64) (int64, bool) {
 
 // endpoint reads a host's address, and a port that may be missing.
 func endpoint(host, port string) (netip.AddrPort, bool) {
-	a, err := netip.ParseAddr(host)
+	a, valid := hostAddress(host)
 	n, ok := between(port, 0, math.MaxUint16)
-	return netip.AddrPortFrom(a, uint16(n)), err == nil && (ok || port == "") && a.Zone() == "" && !a.Is4In6() && !a.IsUnspecified() && !a.IsMulticast()
+	return netip.AddrPortFrom(a, uint16(n)), valid && (ok || port == "") && !a.IsMulticast()
 }
 
 func endpointYAML(a netip.AddrPort) string {

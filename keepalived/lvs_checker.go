@@ -108,7 +108,11 @@ func (k checker) timing(b *block) (p pairs) {
 		p.add("timeout", b.timer("connect_timeout", "checks[].timeout", 5*time.Second, least))
 	}
 	p.add("rise", 1)
-	retries := b.number("retry nb_get_retry", "checks[].fall", k.retries, 0, 999)
+	keywords := "retry"
+	if strings.HasSuffix(b.head.keyword(), "_GET") {
+		keywords += " nb_get_retry"
+	}
+	retries := b.number(keywords, "checks[].fall", k.retries, 0, 999)
 	p.add("fall", retries+1)
 	if pause := b.timer("delay_before_retry", "checks[].retry_interval", k.pause, least); retries > 0 && pause != interval {
 		p.add("retry_interval", pause)

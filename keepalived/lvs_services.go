@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -30,7 +31,11 @@ func familyOf(a netip.Addr) string {
 // services reads the head of a virtual_server.
 func (r *router) services(s statement) (all []service) {
 	if s.word(0) != "group" {
-		return servicesOf(statement{words: s.words[1:]})
+		words := slices.Clone(s.words[1:])
+		if a, ok := hostAddress(s.word(0)); ok { // only a group has ranges
+			words[0] = a.String()
+		}
+		return servicesOf(statement{words: words})
 	}
 	for _, l := range r.lvs.groups[s.word(1)].body {
 		found := servicesOf(l)

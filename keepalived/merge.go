@@ -45,13 +45,23 @@ type virtual struct {
 	nodes     []string             // the keys of at, in the order of the cluster's
 	addresses []address
 	unicast   map[string]netip.Addr // nil: multicast
-	asked     bool                  // for unicast, but somebody's address isn't known
-	anyFirst  bool                  // IPv6: its first address is not link-local
+	peers     []netip.Addr          // where adverts go if unicast lacks a node; otherwise nil
+	anySource bool                  // adverts are taken from every sender
+	anyFirst  bool                  // IPv6: a router's first address is not link-local
 	grouped   bool
 	vmacName  string // of the virtual MAC's interface; "": the name that solevip gives
+	password  string // the name of its file, without directory and ending
 }
 
 func (v *virtual) first() *instance { return v.at[v.nodes[0]] }
+
+// instances are those of the nodes, in their order.
+func (v *virtual) instances() (all []*instance) {
+	for _, node := range v.nodes {
+		all = append(all, v.at[node])
+	}
+	return all
+}
 
 // merge finds the virtual routers that are the same on several nodes, and what moves together.
 func merge(routers []*router, log *journal) *cluster {
@@ -71,6 +81,10 @@ func merge(routers []*router, log *journal) *cluster {
 	all = c.withoutConflicts(all)
 	for _, v := range all {
 		c.findPeers(v)
+	}
+	all = c.withoutConflicts(all) // peers without a file are nodes by now, on which more may meet
+	for _, v := range all {
+		c.compareAdverts(v)
 		c.linkLocal(v)
 	}
 	c.syncGroups(all)
@@ -87,19 +101,23 @@ func merge(routers []*router, log *journal) *cluster {
 	}
 	c.compareNotify()
 	c.nameVMACs()
+	c.namePasswords()
 	c.withoutDoubles()
 	c.mergeBalancers()
 	return c
 }
 
 // join adds an instance to the virtual router that it is part of: one with its number that another node has, and an
-// address, the name, or else the interface in common.
+// address, the name, or else the interface in common. A link-local address counts last: every LAN may have its fe80::1.
 func (c *cluster) join(all []*virtual, in *instance) []*virtual {
 	node := in.router.name
 	same := []func(v *virtual) bool{
-		func(v *virtual) bool { return slices.ContainsFunc(v.addresses, in.has) },
+		func(v *virtual) bool {
+			return slices.ContainsFunc(v.addresses, func(a address) bool { return !a.perLink() && in.has(a) })
+		},
 		func(v *virtual) bool { return v.first().name == in.name },
 		func(v *virtual) bool { return v.first().iface == in.iface },
+		func(v *virtual) bool { return slices.ContainsFunc(v.addresses, in.has) },
 	}
 	for _, is := range same {
 		for _, v := range all {
@@ -117,7 +135,7 @@ func (c *cluster) join(all []*virtual, in *instance) []*virtual {
 func (in *instance) has(a address) bool { return slices.ContainsFunc(in.addresses, a.same) }
 
 // same reports whether it is the same address, however it is to be bound.
-func (a address) same(o address) bool { return a.prefix.Addr() == o.prefix.Addr() }
+func (a address) same(o address) bool { return a.prefix.Addr() == o.prefix.Addr() && a.nth == o.nth }
 
 func (v *virtual) add(c *cluster, node string, in *instance) {
 	missing := 0
@@ -144,19 +162,20 @@ func (v *virtual) add(c *cluster, node string, in *instance) {
 
 // withoutConflicts leaves out what can't be twice: an address, and a number on an interface.
 func (c *cluster) withoutConflicts(all []*virtual) []*virtual {
-	owner := map[netip.Addr]*instance{}
+	owner := map[site]*instance{}
 	var kept []*virtual
 	for _, v := range all {
 		in := v.first()
 		v.addresses = slices.DeleteFunc(v.addresses, func(a address) bool {
-			ip := a.prefix.Addr()
-			other := owner[ip]
-			if other == nil {
-				owner[ip] = in
-				return false
+			sites := v.sites(a)
+			if i := slices.IndexFunc(sites, func(s site) bool { return owner[s] != nil }); i >= 0 {
+				c.log.add(in.at, Dropped, a.prefix.Addr().String(), in.label()+"the address is in "+owner[sites[i]].name+", too; it stays there")
+				return true
 			}
-			c.log.add(in.at, Dropped, ip.String(), in.label()+"the address is in "+other.name+", too; it stays there")
-			return true
+			for _, s := range sites {
+				owner[s] = in
+			}
+			return false
 		})
 		if n := len(v.advertised()); n > maxAddresses {
 			c.log.add(in.at, Changed, "virtual_ipaddress", in.label()+fmt.Sprintf("an advert holds %d addresses; %d more go to excluded", maxAddresses, n-maxAddresses))
@@ -173,6 +192,38 @@ func (c *cluster) withoutConflicts(all []*virtual) []*virtual {
 		}
 	}
 	return kept
+}
+
+// site is where an address can be once: anywhere, or, if it is link-local, on one interface of a node.
+type site struct {
+	addr       netip.Addr
+	node, link string
+}
+
+func (v *virtual) sites(a address) (all []site) {
+	if !a.perLink() {
+		return []site{{addr: a.prefix.Addr()}}
+	}
+	on, _ := v.links(a)
+	for i, node := range v.nodes {
+		all = append(all, site{a.prefix.Addr(), node, on[i]})
+	}
+	return all
+}
+
+// compareAdverts reports a router whose keepalived won't accept the adverts: it wants just its own addresses there, in any order.
+func (c *cluster) compareAdverts(v *virtual) {
+	var ours []netip.Addr
+	for _, a := range v.advertised() {
+		ours = append(ours, a.prefix.Addr())
+	}
+	slices.SortFunc(ours, netip.Addr.Compare)
+	for _, in := range v.instances() {
+		if len(in.sent) > 0 && !slices.Equal(ours, slices.SortedFunc(slices.Values(in.sent), netip.Addr.Compare)) {
+			c.log.add(in.at, Changed, "virtual_ipaddress", in.label()+
+				"the adverts list other addresses than this file; keepalived discards them, and both would be active: give it the same list first")
+		}
+	}
 }
 
 // advertised are the addresses in the adverts.
@@ -325,40 +376,6 @@ func (c *cluster) compare(g *group) {
 		}
 		if v.first().announce.keys() != lead.first().announce.keys() {
 			c.log.add(v.first().at, Changed, "garp_master_*", v.first().label()+"the group has one announce, that of "+lead.first().name)
-		}
-	}
-}
-
-// preempts settles for the group what keepalived has for each node. Weights move a group only to a node that preempts, so
-// one that does is enough where there are any; and a delay is then the shortest, as it delays that move, too.
-func (c *cluster) preempts(g *group) {
-	weighted := slices.ContainsFunc(g.checks, func(k placed) bool { return k.weight != 0 })
-	var all []*instance
-	for _, v := range g.virtual {
-		for _, node := range v.nodes {
-			all = append(all, v.at[node])
-		}
-	}
-	stays := func(in *instance) bool { return in.nopreempt }
-	g.preempt = !slices.ContainsFunc(all, stays) || weighted && slices.ContainsFunc(all, func(in *instance) bool { return !in.nopreempt })
-	for i, in := range all {
-		if shorter := in.delay < g.delay; i == 0 || shorter == weighted {
-			g.delay = in.delay
-		}
-	}
-	for _, in := range all {
-		switch {
-		case in.nopreempt && g.preempt:
-			c.log.add(in.at, Changed, "nopreempt", in.label()+"another node preempts, and weights could move nothing without; the group preempts, so this node takes it back, too")
-		case !in.nopreempt && !g.preempt:
-			c.log.add(in.at, Changed, "nopreempt", in.label()+"one says nopreempt and another doesn't; the group doesn't preempt")
-		case in.nopreempt && weighted:
-			c.log.add(in.at, Changed, "nopreempt", in.label()+"no node preempts, so that weights don't move the group, as in keepalived: write preempt: true, or leave the weight out")
-		}
-		if in.delay > 0 && !g.preempt {
-			c.log.add(in.at, Changed, "preempt_delay", in.label()+"there is nothing to delay beside nopreempt")
-		} else if in.delay != g.delay && g.preempt {
-			c.log.add(in.at, Changed, "preempt_delay", fmt.Sprintf("%sthe nodes have different ones; %v is taken for all", in.label(), g.delay))
 		}
 	}
 }

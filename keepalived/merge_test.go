@@ -24,6 +24,8 @@ func TestJoin(t *testing.T) {
 		{"the name in common", vi("A", "eth0", "1", "192.0.2.1", ""), vi("A", "ens3", "1", "192.0.2.2", ""), []string{"A = one two"}},
 		{"the interface in common", vi("A", "eth0", "1", "192.0.2.1", ""), vi("B", "eth0", "1", "192.0.2.2", ""), []string{"A = one two"}},
 		{"nothing but the number", vi("A", "eth0", "1", "192.0.2.1", ""), vi("B", "ens3", "1", "192.0.2.2", ""), []string{"A = one", "B = two"}},
+		{"a name goes before a link-local address",
+			vi("A", "eth0", "1", "fe80::1", "") + vi("B", "eth1", "1", "fe80::1", ""), vi("B", "eth1", "1", "fe80::1", ""), []string{"A = one", "B = one two"}},
 		{"an address goes before a name",
 			vi("A", "eth0", "1", "192.0.2.1", "") + vi("B", "eth1", "1", "192.0.2.2", ""),
 			vi("B", "eth0", "1", "192.0.2.1", "") + vi("A", "eth1", "1", "192.0.2.2", ""), []string{"A = one two", "B = one two"}},
@@ -64,6 +66,13 @@ func TestUnicastAddresses(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestPeerWithoutFileHasAnAddressOnce: two routers that know nothing of each other get the same made-up peer.
+func TestPeerWithoutFileHasAnAddressOnce(t *testing.T) {
+	sound(t, imported(t,
+		vi("A", "eth0", "1", "fe80::1", "unicast_src_ip fd00::1\nunicast_peer {\nfd00::3\n}"),
+		vi("B", "eth0", "2", "fe80::2\nfe80::1", "unicast_src_ip fd00::2\nunicast_peer {\nfd00::3\n}")))
 }
 
 func imported(t *testing.T, one, two string) string {

@@ -35,6 +35,8 @@ type defaults struct {
 	group6   netip.Addr
 	announce announce
 
+	checksSource bool // vrrp_check_unicast_src
+
 	strict     bool // vrrp_strict
 	downTimer  int  // 0: not said
 	startDelay time.Duration
@@ -56,16 +58,23 @@ type instance struct {
 	iface     string
 	vrid      int
 	version   int
-	priority  int // 0: not said
+	earlyTwo  statement // version 2 before any IPv6 address, where keepalived doesn't correct it
+	priority  int       // 0: not said
 	master    bool
 	interval  time.Duration
 	downTimer int // adverts; 0: not said
 	addresses []address
-	listed    bool // virtual_ipaddress says some
-	bare      bool // no_virtual_ipaddress
+	sent      []netip.Addr // in keepalived's adverts, also those that can't be carried over
+	listed    bool         // virtual_ipaddress says some
+	bare      bool         // no_virtual_ipaddress
 
 	unicast bool
-	source  netip.Addr
+	// unicastLine is a statement that asks for unicast; without words: there is none.
+	unicastLine  statement
+	needsPeer    bool // unicast_fault_no_peer
+	checksSource bool // check_unicast_src, or a limit of a peer's TTL
+	capsTTL      bool // a peer has a max_ttl
+	source       netip.Addr
 	// sourceTracked is track_src_ip; without words: it isn't there.
 	sourceTracked statement
 	peers         []netip.Addr
@@ -75,6 +84,7 @@ type instance struct {
 
 	strict    bool // vrrp_strict, strict_mode
 	nopreempt bool
+	overruled bool // it says nopreempt, which keepalived ignores beside state MASTER
 	delay     time.Duration
 	checksum  bool // without the pseudo-header
 	pass      bool
@@ -228,7 +238,7 @@ const maxInstances = 4096
 func (r *router) instance(s statement) {
 	in := &instance{
 		router: r, name: s.word(0), at: s.at, version: r.defaults.version, interval: time.Second, checksum: r.defaults.checksum,
-		announce: r.defaults.announce, downTimer: r.defaults.downTimer, strict: r.defaults.strict,
+		announce: r.defaults.announce, downTimer: r.defaults.downTimer, strict: r.defaults.strict, checksSource: r.defaults.checksSource,
 	}
 	for _, m := range s.body { // addresses say whether they are on another one
 		if m.keyword() == "interface" {
@@ -260,6 +270,9 @@ func (in *instance) usable(s statement) bool {
 	case in.vrid == 0:
 		in.drop(s, "the virtual router is left out: it has no virtual_router_id from 1 to 255")
 		return false
+	case in.needsPeer && !slices.ContainsFunc(in.peers, in.fits):
+		in.drop(s, "the virtual router is left out: it has no usable peer, and unicast_fault_no_peer keeps keepalived from running it")
+		return false
 	case slices.ContainsFunc(in.addresses, func(a address) bool { return !a.excluded }):
 		return true
 	case in.listed:
@@ -268,10 +281,6 @@ func (in *instance) usable(s statement) bool {
 	case !in.bare && (in.version == 3 || in.strict):
 		in.drop(s, "the virtual router is left out, as by keepalived: version 3 and vrrp_strict want an address. Write one with bind: false if a script moves it")
 		return false
-	}
-	if in.vmac.used && len(in.addresses) == 0 {
-		in.vmac = vmac{}
-		in.change(s, "it has no virtual MAC, as there is no address that would be on it")
 	}
 	a := in.standIn()
 	in.addresses = append(in.addresses, a)
@@ -296,7 +305,11 @@ func (in *instance) settle(s statement) {
 	case in.priority == 0:
 		in.priority = 100
 	}
+	if owner := in.priority == 255; owner || in.strict { // keepalived corrects the state
+		in.master = owner
+	}
 	in.settleVMAC()
+	in.numberLinkLocals()
 	in.settleFamily(s)
 	in.settleInterval(s)
 	switch {
@@ -307,16 +320,15 @@ func (in *instance) settle(s statement) {
 		in.pass = false
 		in.drop(in.auth, "vrrp_strict has no authentication: keepalived ignores it, and sends and takes adverts without")
 	case in.pass:
-		in.change(in.auth, "no password stands in solevip's file: write it, or its first 8 characters, into the password_file, mode 0600, on every node. It protects nothing from attackers")
+		in.change(in.auth, "no password stands in solevip's file: write it, or its first 8 characters, into the password_file, mode 0600, on every node; outside of quotes keepalived ends it at a # or !. It protects nothing from attackers")
 	}
 	if in.checksum && in.version == 2 {
 		in.checksum = false
 	}
 	if in.nopreempt && in.master {
-		in.nopreempt = false
-		in.change(s, "keepalived ignores nopreempt beside state MASTER, and preempts; so does this. Remove preempt: true to have what it says")
+		in.nopreempt, in.overruled = false, true // the group decides what is reported
 	}
-	if in.delay > 0 && (in.master || in.priority == 255) {
+	if in.delay > 0 && in.master {
 		in.delay = 0
 		in.change(s, "keepalived ignores preempt_delay beside state MASTER")
 	}

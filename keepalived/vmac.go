@@ -32,8 +32,9 @@ func (in *instance) readVMAC(s statement) {
 
 // settleVMAC takes the interface off the addresses that name the virtual one: they go there anyway.
 func (in *instance) settleVMAC() {
+	name := cmp.Or(in.vmac.name, fmt.Sprintf("vrrp.%d", in.vrid)) // keepalived's default
 	for i := range in.addresses {
-		if a := &in.addresses[i]; in.vmac.used && a.iface != "" && a.iface == in.vmac.name {
+		if a := &in.addresses[i]; in.vmac.used && a.iface == name {
 			a.iface = ""
 		}
 	}
@@ -58,17 +59,23 @@ func (v *virtual) vmacKey() string {
 	return "{" + keys + "}"
 }
 
-// nameVMACs names the interfaces that solevip's own names would not tell apart on some node.
+// nameVMACs names the interfaces that solevip's own names would not tell apart on some node. A virtual
+// MAC that no address would be on is left out.
 func (c *cluster) nameVMACs() {
 	used := map[string]bool{} // by node and name
 	for _, g := range c.groups {
 		for _, v := range g.virtual {
-			m := v.first().vmac
+			in, m := v.first(), v.first().vmac
 			if !m.used {
 				continue
 			}
+			if !slices.ContainsFunc(v.addresses, func(a address) bool { return !a.unbound && v.where(a) == "" }) {
+				in.vmac = vmac{}
+				c.log.add(in.at, Changed, "use_vmac", in.label()+"it has no virtual MAC, as there is no address that would be on it")
+				continue
+			}
 			name := unique(cmp.Or(m.name, v.vmacDefault()), labelLength, func(n string) bool {
-				return slices.ContainsFunc(v.nodes, func(node string) bool { return used[node+" "+n] })
+				return v.uses(n) || slices.ContainsFunc(v.nodes, func(node string) bool { return used[node+" "+n] })
 			})
 			for _, node := range v.nodes {
 				used[node+" "+name] = true
@@ -76,8 +83,18 @@ func (c *cluster) nameVMACs() {
 			if m.name != "" || name != v.vmacDefault() {
 				v.vmacName = name
 			}
+			if m.name != "" && name != m.name {
+				c.log.add(in.at, Changed, "use_vmac", fmt.Sprintf("%sanother interface is called %s, so this one becomes %s", in.label(), m.name, name))
+			}
 		}
 	}
+}
+
+// uses reports whether a node has the virtual router, or one of its addresses, on an interface.
+func (v *virtual) uses(name string) bool {
+	return slices.ContainsFunc(v.instances(), func(in *instance) bool {
+		return in.iface == name || slices.ContainsFunc(in.addresses, func(a address) bool { return a.iface == name })
+	})
 }
 
 // vmacDefault is the name that solevip gives.

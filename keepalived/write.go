@@ -123,14 +123,15 @@ func (c *cluster) writeGroup(p func(string, ...any), g *group) {
 		p("    start_delay: %v", d)
 	}
 	p("    instances:")
-	for _, v := range g.virtual {
-		c.writeInstance(p, g, v)
+	for i, name := range c.instanceNames(g) {
+		c.writeInstance(p, g.virtual[i], name)
 	}
 	if len(g.checks) > 0 {
 		p("    checks:")
 	}
-	for _, k := range g.checks {
-		p("      - name: %s", quote(comment(g.called(k))))
+	names := g.checkNames()
+	for i, k := range g.checks {
+		p("      - name: %s", quote(names[i]))
 		p("        %s", k.probe)
 		if len(k.nodes) < len(lead.nodes) {
 			p("        nodes: [%s]", strings.Join(each(k.nodes, quote), ", "))
@@ -171,10 +172,10 @@ func (v *virtual) owned() bool {
 	return slices.ContainsFunc(v.nodes, func(n string) bool { return v.at[n].priority == 255 })
 }
 
-func (c *cluster) writeInstance(p func(string, ...any), g *group, v *virtual) {
+func (c *cluster) writeInstance(p func(string, ...any), v *virtual, name string) {
 	in := v.first()
 	p("      - interface: %s", v.interfaces())
-	if name := c.nameOf(g, v); name != "" {
+	if name != "" {
 		p("        name: %s", quote(name))
 	}
 	if in.untracked {
@@ -209,7 +210,7 @@ func (c *cluster) writeInstance(p func(string, ...any), g *group, v *virtual) {
 	}
 	c.writeWire(p, v)
 	if in.pass {
-		p("        auth: {password_file: %s}         # write keepalived's auth_pass into it, mode 0600", filepath.Join("/etc/solevip", fmt.Sprintf("%s-%d.vrrp", g.name, v.vrid)))
+		p("        auth: {password_file: %s}         # write keepalived's auth_pass into it, mode 0600", filepath.Join("/etc/solevip", v.password+".vrrp"))
 	}
 }
 

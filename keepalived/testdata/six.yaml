@@ -35,8 +35,9 @@ groups:
         vrid: 20
         version: 3
         advert_interval: 500ms
-        addresses: ["fe80::10/64", {address: "2001:db8::10/64", keep_prefix: true}]
+        addresses: [{address: "fe80::10/64", preferred: true}, {address: "2001:db8::10/64", keep_prefix: true, preferred: true}]
         excluded: [{address: 192.0.2.12/24, keep_prefix: true}]
+        link_local_first: false
         multicast_group: "ff02::7512"
         source: {gw-a: "fe80::a", gw-b: "fe80::b"}
   GLOBAL:
@@ -49,7 +50,7 @@ groups:
         vrid: 21
         version: 3
         advert_interval: 1s
-        addresses: [{address: "2001:db8::21/64", keep_prefix: true}]
+        addresses: [{address: "2001:db8::21/64", keep_prefix: true, preferred: true}]
         link_local_first: false
         multicast_group: "ff02::7512"
   SITE:
@@ -62,9 +63,10 @@ groups:
         vrid: 22
         version: 3
         advert_interval: 1s
-        addresses: ["fe80::22/64"]
+        addresses: [{address: "fe80::22/64", preferred: true}]
         unicast: true
         unicast_addresses: {gw-a: "2001:db8:1::a", gw-b: "2001:db8:2::b"}
+        unicast_ttl: 64
         unicast_min_ttl: {gw-a: 61, gw-b: 60}
   SITE4:
     protection: vrrp

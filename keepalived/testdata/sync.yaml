@@ -29,7 +29,7 @@ groups:
         version: 3
         advert_interval: 200ms
         addresses: [203.0.113.1/24]
-        excluded: [203.0.113.2/24, "2001:db8::2/64"]
+        excluded: [203.0.113.2/24, {address: "2001:db8::2/64", preferred: true}]
         accept_mode: false
         virtual_mac: true
         checksum: no-pseudo-header
@@ -54,7 +54,7 @@ groups:
         vrid: 11
         version: 3
         advert_interval: 1s
-        addresses: ["fe80::1/128", {address: "2001:db8:9::1/64", keep_prefix: true}]
+        addresses: ["fe80::1/128", {address: "2001:db8:9::1/64", keep_prefix: true, preferred: true}]
     announce: {repeat: 3, interval: 100ms, refresh: 1m0s, refresh_repeat: 2}
     # not carried over: virtual_routes 10.7.0.0/16 via 10.9.0.2 via 10.9.0.3
     # not carried over: virtual_rules from all table 201 priority 302

@@ -46,5 +46,8 @@ groups:
         version: 2
         advert_interval: 1s
         addresses: [10.1.0.10/24]
-        virtual_mac: {name: app.21, adverts: base}
-        # keepalived's adverts were unicast: write unicast: true with unicast_addresses for every node
+        virtual_mac: {name: app.21}
+        unicast: true
+        unicast_peers: [10.1.0.12]
+        unicast_any_source: true         # remove it when all routers run solevip, and before you raise the protection
+        unicast_min_ttl: 1
