@@ -4,6 +4,7 @@ package netns_test
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -96,55 +97,89 @@ type pair struct {
 	t       *testing.T
 	name    string // of the namespaces, but for what they stand for
 	dir     string
+	virtual string // the address that moves, if it isn't 192.0.2.100
 	daemons map[string]*exec.Cmd
 	log     map[string]*bytes.Buffer
 }
 
+// newPair runs one of the two programs on both routers, with oneOfAPair.
 func newPair(t *testing.T, keepalived bool) *pair {
+	t.Helper()
+	p := cablePair(t)
+	for i, node := range []string{"a", "b"} {
+		p.write(node+"/runs", "")
+		p.write(node+"/check", "#!/bin/sh\n[ \"$1/$2/$#\" = 'the service/a&b/2' ] && [ -e \"${0%/*}/runs\" ]\n")
+		text := strings.NewReplacer("NODE", node, "HERE", filepath.Join(p.dir, node), "PRIORITY", fmt.Sprint(150-50*i), "EVERY", fmt.Sprint(1+i)).Replace(oneOfAPair)
+		p.write(node+"/keepalived.conf", text)
+	}
+	if !keepalived {
+		p.convert("a", "b")
+	}
+	p.start("a", keepalived)
+	p.start("b", keepalived)
+	return p
+}
+
+// cablePair makes the two routers, at 192.0.2.1 and 192.0.2.2, and starts nothing.
+func cablePair(t *testing.T) *pair {
 	t.Helper()
 	dir, err := os.MkdirTemp("/root", ".solevip-test-") // programs below /tmp could be anybody's
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &pair{t: t, name: "svpair" + unique(), dir: dir, daemons: map[string]*exec.Cmd{}, log: map[string]*bytes.Buffer{}}
+	p := &pair{
+		t: t, name: "svpair" + unique(), dir: dir,
+		daemons: map[string]*exec.Cmd{}, log: map[string]*bytes.Buffer{"a": {}, "b": {}},
+	}
 	t.Cleanup(p.end)
 	p.run("ip", "netns", "add", p.name+"sw")
 	p.ip("sw", "link", "add", "br0", "type", "bridge")
 	p.ip("sw", "link", "set", "br0", "up")
-	var files []string
 	for i, node := range []string{"a", "b"} {
 		p.run("ip", "netns", "add", p.name+node)
 		p.ip(node, "link", "add", "eth0", "type", "veth", "peer", "name", node, "netns", p.name+"sw")
 		p.ip("sw", "link", "set", "dev", node, "master", "br0", "up")
+		// A namespace inherits this from the machine, and it decides what goes with a node's own address.
+		p.run("ip", "netns", "exec", p.name+node, "sysctl", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0")
 		p.ip(node, "address", "add", fmt.Sprintf("192.0.2.%d/24", i+1), "dev", "eth0")
 		p.ip(node, "link", "set", "eth0", "up")
 		p.ip(node, "link", "set", "lo", "up")
-		// A namespace inherits this from the machine, and it decides what goes with a node's own address.
-		p.run("ip", "netns", "exec", p.name+node, "sysctl", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0")
-		p.write(node+"/runs", "")
-		p.write(node+"/check", "#!/bin/sh\n[ \"$1/$2/$#\" = 'the service/a&b/2' ] && [ -e \"${0%/*}/runs\" ]\n")
-		text := strings.NewReplacer("NODE", node, "HERE", filepath.Join(dir, node), "PRIORITY", fmt.Sprint(150-50*i), "EVERY", fmt.Sprint(1+i)).Replace(oneOfAPair)
-		p.write(node+"/keepalived.conf", text)
-		files = append(files, filepath.Join(dir, node, "keepalived.conf"))
-	}
-	if !keepalived {
-		p.run(solevip, append([]string{"import", "-f", filepath.Join(dir, "solevip.yaml")}, files...)...)
-	}
-	for i, node := range []string{"a", "b"} {
-		at := func(name string) string { return filepath.Join(dir, node, name) }
-		argv := []string{"keepalived", "-n", "-l", "-P", "-f", files[i], "-p", at("k.pid"), "-r", at("v.pid")}
-		if !keepalived {
-			argv = []string{solevip, "run", "-c", filepath.Join(dir, "solevip.yaml"), "--node", node, "--state-dir", at("state"), "--run-dir", at("run")}
-		}
-		cmd := exec.Command("ip", append([]string{"netns", "exec", p.name + node}, argv...)...)
-		p.log[node] = &bytes.Buffer{}
-		cmd.Stdout, cmd.Stderr = p.log[node], p.log[node]
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		p.daemons[node] = cmd
 	}
 	return p
+}
+
+// convert imports the files of some routers, and gives each of them the result.
+func (p *pair) convert(nodes ...string) {
+	p.t.Helper()
+	var files []string
+	for _, node := range nodes {
+		files = append(files, filepath.Join(p.dir, node, "keepalived.conf"))
+	}
+	for _, node := range nodes {
+		p.run(solevip, append([]string{"import", "-f", filepath.Join(p.dir, node, "solevip.yaml")}, files...)...)
+	}
+}
+
+// verb is a command of solevip with a router's own paths.
+func (p *pair) verb(name, node string) []string {
+	at := func(name string) string { return filepath.Join(p.dir, node, name) }
+	return []string{solevip, name, "-c", at("solevip.yaml"), "--node", node, "--state-dir", at("state"), "--run-dir", at("run")}
+}
+
+// start runs keepalived or solevip on a router.
+func (p *pair) start(node string, keepalived bool) {
+	p.t.Helper()
+	at := func(name string) string { return filepath.Join(p.dir, node, name) }
+	argv := []string{"keepalived", "-n", "-l", "-P", "-f", at("keepalived.conf"), "-p", at("k.pid"), "-r", at("v.pid")}
+	if !keepalived {
+		argv = p.verb("run", node)
+	}
+	cmd := exec.Command("ip", append([]string{"netns", "exec", p.name + node}, argv...)...)
+	cmd.Stdout, cmd.Stderr = p.log[node], p.log[node]
+	if err := cmd.Start(); err != nil {
+		p.t.Fatal(err)
+	}
+	p.daemons[node] = cmd
 }
 
 func (p *pair) run(program string, args ...string) {
@@ -204,7 +239,7 @@ func (p *pair) end() {
 func (p *pair) holders() string {
 	var out []string
 	for _, node := range []string{"a", "b"} {
-		if all, _ := exec.Command("ip", "-n", p.name+node, "-o", "address", "show").Output(); strings.Contains(string(all), " 192.0.2.100/") {
+		if all, _ := exec.Command("ip", "-n", p.name+node, "-o", "address", "show").Output(); strings.Contains(string(all), " "+cmp.Or(p.virtual, "192.0.2.100")+"/") {
 			out = append(out, node)
 		}
 	}
