@@ -91,6 +91,7 @@ func TestMeaning(t *testing.T) {
 		{"typographic quotes", script("script \u201c/x a\u201d"), "", "typographic quote"},
 		{"a byte of Latin-1", script("script /pr\xfcfe"), `"/pr?fe"`, "isn't UTF-8"},
 		{"a CR in a comment", vi("A", "eth0", "1", "192.0.2.1", "# first\rpriority 7"), "priority: {x: 100}", "a CR alone ends no line"},
+		{"a file in a script's block", script("script /x\nfile /f\nweight 5 reverse"), `script: {path: "/x"}`, "dropped: file"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			o := memory(map[string]string{"x.conf": x.conf})

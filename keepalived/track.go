@@ -72,19 +72,16 @@ func linkCheck(name string, d linkDelay) check {
 	return check{kind: "interface", name: name, probe: fmt.Sprintf("interface: {name: %s}", quote(name)), timing: d.timing()}
 }
 
-// trackSource is track_src_ip: a source that the file names must be there. keepalived looks for it at its start only: later it compares
-// the address with the beginning of a structure that holds it, in every release up to 2.4.3.
+// trackSource is track_src_ip, which needs no check: a node that lacks its source, on whatever interface, is never active.
+// keepalived looks for it at its start only: later it compares the address with the beginning of a structure that holds
+// it, in every release up to 2.4.3.
 func (in *instance) trackSource() {
 	switch {
 	case in.sourceTracked.keyword() == "":
 	case !in.source.IsValid():
 		in.mapped(in.sourceTracked, "a node that has no address to send adverts from is never active")
 	default:
-		in.checks = append(in.checks, check{
-			kind: "interface", name: "address " + in.source.String(), timing: "interval: 200ms, rise: 1, fall: 1",
-			probe: fmt.Sprintf("interface: {name: %s, address: %s}", quote(in.iface), ip(in.source)),
-		})
-		in.change(in.sourceTracked, checksKey+"[].interface.address: the node gives the group up when the address is gone, which keepalived notices at its start only")
+		in.change(in.sourceTracked, "the node always gives the group up when the address is gone, which keepalived notices at its start only")
 	}
 }
 
@@ -189,6 +186,10 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 	}
 	usable := true
 	for _, s := range def.body {
+		if k := s.keyword(); (k == "script" || k == "file") && k != kind {
+			r.note(s, Dropped, "it belongs into another kind of block, and keepalived ignores it here")
+			continue
+		}
 		switch k := s.keyword(); k {
 		case "script":
 			c.probe, usable = in.script(s)
@@ -344,7 +345,7 @@ const maxChecks = 64
 
 // called is the name of a check in solevip's file, which has one list for all kinds.
 func (g *group) called(k placed) string {
-	if k.kind == "interface" && !strings.HasPrefix(k.name, "address ") {
+	if k.kind == "interface" {
 		return "interface " + k.name
 	}
 	for _, o := range g.checks {

@@ -215,14 +215,14 @@ func routeOf(words []string) (e entry, ignored []string, why string) {
 				return nil, nil, "a next hop of another family"
 			}
 			a, err := netip.ParseAddr(value)
-			if err != nil || a.Is6() != to.Addr().Is6() {
+			if err != nil || !plainAddress(a) || a.Is6() != to.Addr().Is6() {
 				return nil, nil, bad
 			}
 			e.add("via: %s", addressText(a.String()))
 			leads = true
 		case "src", "from":
 			a, err := netip.ParseAddr(value)
-			if err != nil || a.Is6() != to.Addr().Is6() || w == "from" {
+			if err != nil || !plainAddress(a) || a.Is6() != to.Addr().Is6() || w == "from" {
 				return nil, nil, bad
 			}
 			e.add("source: %s", addressText(a.String()))
@@ -259,6 +259,9 @@ func routeOf(words []string) (e entry, ignored []string, why string) {
 			return nil, nil, fmt.Sprintf("%q is nothing that solevip's routes have", w)
 		}
 		i++
+	}
+	if hops != "" && e.value("via")+e.value("interface") != "" {
+		return nil, nil, "it has several next hops, and a via or dev beside them"
 	}
 	if kind != "unicast" {
 		if leads || e.value("source") != "" {
@@ -315,7 +318,7 @@ func hopOf(words []string, six bool) (yaml, why string) {
 		switch w := words[i]; {
 		case w == "onlink":
 			i--
-		case w == "via" && err == nil && a.Is6() == six && a.Zone() == "":
+		case w == "via" && err == nil && a.Is6() == six && plainAddress(a):
 			e.add("via: %s", addressText(a.String()))
 		case w == "dev" && interfaceName(value) != "":
 			e.add("interface: %s", quote(value))
