@@ -198,7 +198,7 @@ func (d *document) checkUnicast(c *Config, g *Group, in *Instance, path string) 
 			continue
 		}
 		if !given {
-			a = n.Address
+			a, in.UnicastByDefault = n.Address, append(in.UnicastByDefault, m)
 		}
 		at := join(p, m)
 		switch {

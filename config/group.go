@@ -80,6 +80,8 @@ type Instance struct {
 	// UnicastAddresses has, where Unicast is set, an address for each member of the group: a
 	// node's own is the source of its adverts, the others are its peers.
 	UnicastAddresses map[string]netip.Addr `mapstructure:"unicast_addresses" computed:"cluster.nodes.NODE.address" entry:"NODE"`
+	// UnicastByDefault are the members whose entry in UnicastAddresses is only their node's address.
+	UnicastByDefault []string `mapstructure:"-" json:"-"`
 	// UnicastPeers, where it is set, are the addresses that adverts go to, without saying whose they
 	// are. UnicastAddresses then has only the members that the file gives a source.
 	UnicastPeers []netip.Addr `mapstructure:"unicast_peers" json:",omitempty" hint:"write unicast_peers: [10.0.0.1, 10.0.0.2]"`

@@ -28,6 +28,9 @@ type Options struct {
 	Virtual   []netip.Addr // addresses that move between nodes: not taken for the Source, nor for our own where adverts come from them
 	Peers     []netip.Addr // unicast when set: adverts go to each, and are taken from these alone
 
+	// SourceOnInterface refuses a Source of another interface. It is for a source that nobody chose:
+	// that may belong to another network, and the peers' reverse path filter would drop its adverts.
+	SourceOnInterface bool
 	// SharedPeers says that all nodes have the same Peers, so that this node's address may be among
 	// them. That one is the Source, unless another is given, and gets no adverts.
 	SharedPeers bool

@@ -37,6 +37,10 @@ func (o *Options) checkSource(have []netip.Addr) error {
 	if slices.Contains(have, o.Source) {
 		return nil
 	}
+	if o.SourceOnInterface {
+		return fmt.Errorf("%w: source %v is not one of the interface's %s addresses (it has %v); write each member's address on this link under unicast_addresses",
+			ErrNoSource, o.Source, o.family(), have)
+	}
 	all, err := net.InterfaceAddrs()
 	if err != nil {
 		return fmt.Errorf("addresses: %w", err)

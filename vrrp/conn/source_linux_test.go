@@ -41,6 +41,7 @@ func TestSourcesThatNoOtherInterfaceProvides(t *testing.T) {
 	for name, o := range map[string]conn.Options{
 		"link-local": {IPv6: true, Source: netip.MustParseAddr("fe80::9"), Peers: []netip.Addr{right6}},
 		"loopback":   {Source: netip.MustParseAddr("127.0.0.1"), Peers: []netip.Addr{right}},
+		"not chosen": {Source: netip.MustParseAddr("198.51.100.1"), SourceOnInterface: true, Peers: []netip.Addr{right}},
 		"virtual":    {Source: netip.MustParseAddr("198.51.100.1"), Virtual: []netip.Addr{netip.MustParseAddr("198.51.100.1")}},
 	} {
 		o.Interface = "left"

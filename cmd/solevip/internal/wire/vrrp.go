@@ -84,6 +84,7 @@ func (w *Wiring) ConnOptions(g config.Group, in config.Instance) conn.Options {
 		return o
 	}
 	o.Source, o.TTL, o.MinTTL = in.UnicastAddresses[w.Node], in.UnicastTTL, map[netip.Addr]uint8{}
+	o.SourceOnInterface = slices.Contains(in.UnicastByDefault, w.Node)
 	o.AnySource, o.SharedPeers, o.Peers = in.UnicastAnySource, len(in.UnicastPeers) > 0, in.UnicastPeers
 	for _, a := range in.UnicastPeers { // it may be any member's
 		o.MinTTL[a] = slices.Min(slices.Collect(maps.Values(in.UnicastMinTTL)))
@@ -129,7 +130,7 @@ func (w *Wiring) EchoName(node string) string { return w.Conf.Cluster.Name + "/"
 
 // LinkKey is the same for virtual routers that can share a socket.
 func LinkKey(o conn.Options) string {
-	return fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.Peers, o.SharedPeers, o.AnySource, o.TTL, o.MinTTL, o.Frames)
+	return fmt.Sprint(o.Interface, o.IPv6, o.Group, o.Source, o.SourceOnInterface, o.Peers, o.SharedPeers, o.AnySource, o.TTL, o.MinTTL, o.Frames)
 }
 
 // link is a VRRP socket that sends one advert at a time, as the daemon does.
