@@ -54,13 +54,16 @@ func (o *Options) checkSource(have []netip.Addr) error {
 	return nil
 }
 
-// chooseSource takes an address of the interface: the one at which the peers expect this node, or
-// else the first. Over IPv6 that is link-local for multicast, and of its peers' kind for unicast.
+// chooseSource takes the address at which the peers expect this node, of the interface or of lo, or
+// else the interface's first. Over IPv6 that is link-local for multicast, and of its peers' kind for
+// unicast.
 func (o *Options) chooseSource(have []netip.Addr) error {
 	have = slices.DeleteFunc(have, func(a netip.Addr) bool { return slices.Contains(o.Virtual, a) })
-	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return o.SharedPeers && slices.Contains(o.Peers, a) }); i >= 0 {
-		o.Source = have[i]
-		return nil
+	if o.SharedPeers {
+		var err error
+		if o.Source, err = o.listedSource(have); err != nil || o.Source.IsValid() {
+			return err
+		}
 	}
 	local := o.IPv6 && (len(o.Peers) == 0 || o.Peers[0].IsLinkLocalUnicast())
 	i := slices.IndexFunc(have, func(a netip.Addr) bool { return !o.IPv6 || a.IsLinkLocalUnicast() == local })
@@ -72,4 +75,24 @@ func (o *Options) chooseSource(have []netip.Addr) error {
 		return fmt.Errorf("%w: the interface has no link-local IPv6 address; see that the interface is up and IPv6 is not turned off there (net.ipv6.conf.*.disable_ipv6)", ErrNoSource)
 	}
 	return fmt.Errorf("%w: the interface has no %s address; add one, or choose another interface", ErrNoSource, o.family())
+}
+
+// loopbackIndex is that of lo in every network namespace.
+const loopbackIndex = 1
+
+// listedSource finds this node among the shared peers, or returns the zero address.
+func (o *Options) listedSource(have []netip.Addr) (netip.Addr, error) {
+	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return slices.Contains(o.Peers, a) }); i >= 0 {
+		return have[i], nil
+	}
+	onLo, err := addressesOf(&net.Interface{Index: loopbackIndex})
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("addresses: %w", err)
+	}
+	for _, a := range o.Peers {
+		if a.IsGlobalUnicast() && slices.Contains(onLo, a) && !slices.Contains(o.Virtual, a) {
+			return a, nil
+		}
+	}
+	return netip.Addr{}, nil
 }

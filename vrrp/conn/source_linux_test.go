@@ -74,6 +74,26 @@ func TestSharedPeers(t *testing.T) {
 	}
 }
 
+// The peer would drop adverts from the interface's own address, which isn't listed.
+func TestSharedPeersWithAnAddressOnLo(t *testing.T) {
+	l := newLink(t)
+	routed := netip.MustParseAddr("198.51.100.1")
+	addAddress(t, l.a, "lo", "198.51.100.1/32")
+	command(t, "ip", "-n", l.b, "route", "add", "198.51.100.1/32", "dev", "right")
+	all := []netip.Addr{routed, right}
+	a := listen(t, l.a, conn.Options{Interface: "left", Peers: all, SharedPeers: true})
+	b := listen(t, l.b, conn.Options{Interface: "right", Peers: all, SharedPeers: true})
+	if a.Source() != routed {
+		t.Fatalf("adverts come from %v, want %v", a.Source(), routed)
+	}
+	if err := errors.Join(a.Send(advert(7)), b.Send(advert(8))); err != nil {
+		t.Fatal(err)
+	}
+	if atA, atB := a.next(t), b.next(t); atA.From != right || atB.From != routed {
+		t.Errorf("a heard %+v, and b %+v", atA, atB)
+	}
+}
+
 // TestAnySource sends the same packets to a Conn that checks sources and to one that doesn't.
 func TestAnySource(t *testing.T) {
 	l := newLink(t)
