@@ -2,7 +2,9 @@ package reload
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 
 	"github.com/solevip/solevip/config"
@@ -131,6 +133,9 @@ func changesSender(was, will config.Group) bool {
 			if before.VRID != after.VRID || before.IPv6() != after.IPv6() {
 				continue
 			}
+			if slices.Equal(was.Members, will.Members) && replacesPeer(before, after) {
+				return true
+			}
 			for member := range before.UnicastAddresses {
 				if a, stays := after.UnicastAddresses[member]; stays && a != before.UnicastAddresses[member] {
 					return true
@@ -139,4 +144,17 @@ func changesSender(was, will config.Group) bool {
 		}
 	}
 	return false
+}
+
+// replacesPeer reports whether one address of unicast adverts goes and another comes. A list of
+// peers doesn't say whose they are.
+func replacesPeer(before, after config.Instance) bool {
+	all := func(in config.Instance) []netip.Addr {
+		return slices.AppendSeq(slices.Clone(in.UnicastPeers), maps.Values(in.UnicastAddresses))
+	}
+	exceeds := func(some, others []netip.Addr) bool {
+		return slices.ContainsFunc(some, func(a netip.Addr) bool { return !slices.Contains(others, a) })
+	}
+	was, will := all(before), all(after)
+	return exceeds(was, will) && exceeds(will, was)
 }

@@ -57,6 +57,24 @@ func TestANewAddressForUnicastAdvertsIsWarnedOfWhereTheyDecide(t *testing.T) {
 	}
 }
 
+func TestANewAddressAmongUnicastPeersIsWarnedOf(t *testing.T) {
+	with := func(keys string) config.Config {
+		return parse(t, strings.Replace(runs, "vrid: 52", "vrid: 52, unicast: true, "+keys, 1))
+	}
+	const split = "members with different files all become active"
+	is := InForce{Known: true, Conf: with("unicast_peers: [10.0.0.5, 10.0.0.6]")}
+	for keys, want := range map[string]string{
+		"unicast_peers: [10.0.0.6, 10.0.0.5]":                "",
+		"unicast_peers: [10.0.0.5, 10.0.0.6, 10.0.0.16]":     "",
+		"unicast_addresses: {db1: 10.0.0.5, db2: 10.0.0.6}":  "",
+		"unicast_peers: [10.0.0.5, 10.0.0.16]":               split,
+		"unicast_addresses: {db1: 10.0.0.5, db2: 10.0.0.16}": split,
+	} {
+		_, warnings := TryAddresses("solevip.yaml", "db1", is, with(keys), network{})
+		says(t, keys, warnings, want)
+	}
+}
+
 func says(t *testing.T, what string, got config.Errors, want string) {
 	t.Helper()
 	if (len(got) == 0) != (want == "") || len(got) > 0 && !strings.Contains(got.Error(), want) {
