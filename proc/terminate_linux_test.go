@@ -77,3 +77,12 @@ func TestADetachedProgramThatFailsLate(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A bad check ends with an error at every interval, and the machine may have thousands of processes.
+func TestAGroupThatIsGoneIsNotSearchedFor(t *testing.T) {
+	const noGroup = 1<<22 + 1 // above the highest pid_max
+	search := testing.AllocsPerRun(3, func() { processes() })
+	if got := testing.AllocsPerRun(3, func() { dyingIn([]int{noGroup}) }); got > search/4 {
+		t.Errorf("%v allocations, and reading all processes takes %v", got, search)
+	}
+}

@@ -33,6 +33,9 @@ func killTree(group int, session string) (killed []process) {
 
 // dyingIn lists the processes of some groups that somebody has killed.
 func dyingIn(groups []int) []process {
+	if !slices.ContainsFunc(groups, groupExists) { // the usual case, and reading all processes is slow
+		return nil
+	}
 	return slices.DeleteFunc(processes(), func(p process) bool { return !slices.Contains(groups, p.group) || !p.dying })
 }
 
