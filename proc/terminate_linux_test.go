@@ -42,12 +42,16 @@ func TestAProgramWhoseTimeIsUpMayCleanUp(t *testing.T) {
 			// The child ignores SIGTERM, and is in a session of its own.
 			script := `trap '` + row.onTerm + `' TERM; setsid sh -c 'trap "" TERM; echo $$ >$0/child; exec sleep 1000' $0 & wait`
 			ctx, cancel := context.WithCancelCause(t.Context())
-			failed := make(chan error)
+			failed, started := make(chan error), make(chan struct{})
 			go func() {
-				_, err := Run(ctx, Command{Path: "/bin/sh", Args: []string{"-c", script, dir}, Env: Env(), Grace: row.grace, KeepChildren: true})
+				_, err := Run(ctx, Command{
+					Path: "/bin/sh", Args: []string{"-c", script, dir}, Env: Env(), Grace: row.grace, KeepChildren: true,
+					Started: func(int) { close(started) },
+				})
 				failed <- err
 			}()
 			child := numberIn(t, filepath.Join(dir, "child"))
+			<-started // on a busy machine the script gets this far before Run knows its number
 			cancel(row.cause)
 			err := <-failed
 			if hangs, is := errors.AsType[*Hanging](err); is { // a busy machine
