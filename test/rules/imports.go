@@ -56,6 +56,7 @@ func thirdParty(p string) bool {
 
 // stranger says why a package may not see a third-party module, or "".
 func stranger(f source, p string) string {
+	why := "it is not in the module table of test/rules: say there which adapter needs it, and why"
 	for _, m := range modules {
 		if p != m.path && !strings.HasPrefix(p, m.path+"/") {
 			continue
@@ -65,7 +66,7 @@ func stranger(f source, p string) string {
 				return ""
 			}
 		}
-		return m.why
+		why = m.why
 	}
-	return "it is not in the module table of test/rules: say there which adapter needs it, and why"
+	return why
 }

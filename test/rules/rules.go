@@ -2,7 +2,7 @@
 // who may know whom, what the pure packages may not do, where third-party types stop.
 //
 // It only parses: nothing is built or resolved, so it is fast and works on any system's files. The
-// rules themselves are the tables in tables.go, each row with its reason.
+// rules themselves are the tables in tables.go and layout_*.go, each row with its reason.
 package rules
 
 import (

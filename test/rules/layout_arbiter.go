@@ -1,0 +1,20 @@
+package rules
+
+// arbiterArea covers the folder arbiter.
+var arbiterArea = area{
+	rows: map[string]row{
+		"arbiter":             {why: "it is pure: the ledger as values"},
+		"arbiter/arbitertest": {may: []string{"arbiter"}, why: "one suite for every backend knows none of them"},
+		"arbiter/etcd":        {may: []string{"arbiter", "arbiter/feed", "durable", "internal/input"}, why: adapter},
+		"arbiter/feed":        {may: []string{"arbiter"}, why: "every backend shows its newest record by it"},
+		"arbiter/remote":      {may: []string{"arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire"}, why: adapter + "; Raft runs elsewhere"},
+		"arbiter/wire":        {may: []string{"arbiter"}, why: "it carries the ledger's words between nodes, and knows neither Raft nor who may say what"},
+	},
+	modules: []foreign{
+		{"go.etcd.io/etcd", []string{"arbiter/etcd"}, "etcd's types stop at arbiter/etcd"},
+		{"go.uber.org/zap", []string{"arbiter/etcd"}, "etcd's logger stops at arbiter/etcd"},
+		{"github.com/anishathalye/porcupine", []string{"arbiter/arbitertest"}, "the judge of histories is the suite's"},
+		{"google.golang.org/grpc", []string{"arbiter/etcd"}, "etcd's transport stops at arbiter/etcd"},
+		{"github.com/google/go-cmp", []string{"arbiter/arbitertest"}, "it compares in tests"},
+	},
+}

@@ -1,0 +1,41 @@
+package rules
+
+// databaseArea covers the folder database.
+var databaseArea = area{
+	rows: map[string]row{
+		"database":                                {may: []string{"database/internal/gauge", "arbiter", "internal/hold", "internal/private", "internal/proof", "proc"}, why: "it keeps the order between a server and the ledger, and knows neither which server nor who asks"},
+		"database/account":                        {may: []string{"database", "database/local", "durable", "internal/input"}, why: "it keeps the members' login, and knows no kind of server and no transport"},
+		"database/internal/backup":                {may: []string{"database", "database/internal/gauge", "database/internal/tool", "database/local", "proc"}, why: "it runs the operator's command, and knows no kind of server"},
+		"database/internal/backuptest":            {may: []string{"arbiter", "database"}, why: "one test bench for every kind of server knows none of them"},
+		"database/internal/gauge":                 {why: leaf},
+		"database/internal/logfile":               {may: []string{"database/local", "durable"}, why: "it knows the files of binary logs, and no server"},
+		"database/internal/mysqlbase":             {may: []string{"database/internal/poll", "database/internal/backup", "database/internal/gauge", "database", "database/account", "database/internal/logfile", "database/internal/setup", "database/internal/tool", "database/internal/unit", "database/local", "internal/private", "proc"}, why: "it has what two adapters share, and knows neither"},
+		"database/internal/poll":                  {why: "it waits, and knows no question"},
+		"database/internal/relaysync":             {may: []string{"database", "proc"}, why: "it removes one setting, and has no connection"},
+		"database/internal/setup":                 {may: []string{"database", "database/internal/unit", "durable"}, why: "it has the steps that every setup shares, and knows no kind of server"},
+		"database/internal/tool":                  {may: []string{"database/internal/gauge", "internal/mask", "internal/private", "proc"}, why: "it runs programs, and knows no kind of server"},
+		"database/internal/unit":                  {may: []string{"database", "proc"}, why: "it has what the units of all servers share, and knows no kind"},
+		"database/local":                          {may: []string{"proc", "database/internal/gauge", "database", "durable", "internal/sockdiag"}, why: "it knows this machine, and no kind of server"},
+		"database/mariadb":                        {may: []string{"database/internal/relaysync", "database/internal/backup", "database/internal/gauge", "database", "database/account", "database/internal/logfile", "durable", "database/internal/setup", "database/internal/unit", "database/internal/mysqlbase", "database/internal/tool", "database/local", "internal/private", "proc"}, why: adapter},
+		"database/mysql":                          {may: []string{"database/internal/relaysync", "database/internal/backup", "database/internal/gauge", "database", "database/account", "database/internal/logfile", "database/internal/setup", "database/internal/unit", "database/internal/mysqlbase", "database/internal/tool", "database/local", "durable", "internal/private", "proc"}, why: adapter},
+		"database/postgresql":                     {may: []string{"database/internal/poll", "database/internal/backup", "database/postgresql/internal/basebackup", "database/postgresql/internal/restored", "database/postgresql/internal/tablespace", "database/internal/gauge", "database", "database/account", "database/postgresql/internal/hba", "database/internal/setup", "database/internal/tool", "database/internal/unit", "database/local", "database/postgresql/internal/backlog", "database/postgresql/internal/shutdown", "database/postgresql/internal/commits", "database/postgresql/internal/kept", "database/postgresql/internal/logical", "database/postgresql/internal/logins", "database/postgresql/internal/postmaster", "database/postgresql/internal/relay", "durable", "internal/mask", "internal/private", "proc"}, why: adapter},
+		"database/postgresql/internal/backlog":    {may: []string{"database", "database/local", "internal/problem"}, why: "it knows the archiver's files, and is handed the commands"},
+		"database/postgresql/internal/basebackup": {may: []string{"database/internal/gauge", "database/local"}, why: "it carries a copy, and knows nothing of the server that gets it"},
+		"database/postgresql/internal/commits":    {may: []string{"database"}, why: "it reads answers, and has no connection"},
+		"database/postgresql/internal/hba":        {why: "it makes lines of a file, and reads none"},
+		"database/postgresql/internal/kept":       {why: "it keeps connections, and knows no step"},
+		"database/postgresql/internal/logical":    {may: []string{"database"}, why: adapter},
+		"database/postgresql/internal/logins":     {may: []string{"database", "database/postgresql/internal/kept", "database/postgresql/internal/postmaster"}, why: "it tries logins, and decides nothing"},
+		"database/postgresql/internal/postmaster": {may: []string{"database", "database/local"}, why: "it reads what the kernel says of the server's processes"},
+		"database/postgresql/internal/relay":      {may: []string{"database/postgresql/internal/kept"}, why: "it passes statements on, and knows no step"},
+		"database/postgresql/internal/restored":   {may: []string{"database/internal/backup", "database/local"}, why: "it reads a backup's files, and asks no server"},
+		"database/postgresql/internal/shutdown":   {may: []string{"database/local", "database/internal/poll"}, why: "it signals processes, and has no connection"},
+		"database/postgresql/internal/tablespace": {may: []string{"database", "database/local"}, why: "it reads what a log needs, and asks no server"},
+		"database/transfer":                       {may: []string{"database/account", "cert", "internal/limit"}, why: adapter + "; what a copy consists of is the servers'"},
+	},
+	modules: []foreign{
+		{"golang.org/x/sys/unix", []string{"database/local", "database/postgresql"}, "system calls are the adapters', and the clock is daemon's"},
+		{"github.com/go-sql-driver/mysql", []string{"database/internal/mysqlbase"}, "a database's protocol stops at its probe and its adapter"},
+		{"github.com/jackc/pgx", []string{"database/postgresql", "database/postgresql/internal/basebackup", "database/postgresql/internal/kept", "database/postgresql/internal/logins", "database/postgresql/internal/relay"}, "a database's protocol stops at its probe and its adapter"},
+	},
+}
