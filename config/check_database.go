@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 // shortestAlone is how soon a writer may give its partner up: a lost packet must not do it.
@@ -28,7 +30,7 @@ func (d *document) checkDatabase(c *Config, g *Group, path string) {
 		if other.Name == g.Name {
 			break
 		}
-		if other.Database != nil && other.Database.Port == b.Port {
+		if other.Database != nil && b.Port != 0 && other.Database.Port == b.Port {
 			d.wrong(path, "group "+other.Name+" has the server at port "+strconv.Itoa(int(b.Port))+", too, and one server can't be open for one group and closed for another",
 				"put the addresses of both into one group, or write the port of another server")
 		}
@@ -53,13 +55,12 @@ func (d *document) checkDatabase(c *Config, g *Group, path string) {
 	}
 }
 
-// complete fills in what depends on the kind. The rest is found on the machine.
+// complete fills in the defaults of the kind; the driver finds the rest on the node. An unknown
+// kind gets none, and the decoder has reported it already.
 func (b *Database) complete() {
-	if b.Kind == "postgresql" {
-		b.Port = cmp.Or(b.Port, 5432)
-		return
+	if kind, err := dbkind.Lookup(b.Kind); err == nil {
+		b.Port, b.Username = cmp.Or(b.Port, kind.Port), cmp.Or(b.Username, kind.User)
 	}
-	b.Port, b.Username = cmp.Or(b.Port, 3306), cmp.Or(b.Username, "root")
 }
 
 // checkServers finds out where each member's server is.
@@ -130,14 +131,15 @@ func (d *document) checkReplicationTLS(b *Database, path string) {
 			d.wrong(path+"."+key, "the server can't be given this path", "use one without spaces, quotes and backslashes")
 		}
 	}
+	kind, err := dbkind.Lookup(b.Kind)
 	verifies := strings.HasPrefix(t.Mode, "verify-")
 	switch {
 	case verifies && t.CAFile == "":
 		d.wrong(path+".mode", t.Mode+" needs a CA", "write ca_file: /etc/ssl/db-ca.crt")
 	case !verifies && t.CAFile != "" && !d.anyWrong(path+".mode"):
 		d.wrong(path+".ca_file", "with "+t.Mode+" nothing is verified", "write mode: verify-full")
-	case t.Mode == "verify-ca" && b.Kind == "mariadb":
-		d.wrong(path+".mode", "a replica of MariaDB verifies the CA only together with the address", "write mode: verify-full")
+	case t.Mode == "verify-ca" && err == nil && !kind.VerifiesCAAlone:
+		d.wrong(path+".mode", "a replica of "+kind.Title+" verifies the CA only together with the address", "write mode: verify-full")
 	case (t.CertFile == "") != (t.KeyFile == ""):
 		d.wrong(path, "a certificate needs its key", "write both cert_file and key_file")
 	}

@@ -32,6 +32,7 @@ var databaseArea = area{
 		"database/postgresql/internal/shutdown":   {may: []string{"database/local", "database/internal/poll"}, why: "it signals processes, and has no connection"},
 		"database/postgresql/internal/tablespace": {may: []string{"database", "database/local"}, why: "it reads what a log needs, and asks no server"},
 		"database/transfer":                       {may: []string{"database/account", "cert", "internal/limit"}, why: adapter + "; what a copy consists of is the servers'"},
+		"internal/dbkind":                         {why: "config reads it, and must link no driver"},
 	},
 	modules: []foreign{
 		{"golang.org/x/sys/unix", []string{"database/local", "database/postgresql"}, "system calls are the adapters', and the clock is daemon's"},

@@ -1,0 +1,54 @@
+// Package dbkind is the table of the kinds of database server that solevip manages. A row has all
+// that code outside the kind's own package must know, so that no such code compares a kind's name.
+//
+// The table imports nothing, so that a program that only reads the configuration links no driver.
+// That is why the constructors are in package dbdriver, beside the contract that they fulfil.
+package dbkind
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Kind is one kind of database server.
+type Kind struct {
+	// Name is the value of database.kind in the file, and the component in the driver's log lines.
+	Name string
+	// Title is the product's name in messages.
+	Title string
+	// Port is the default of database.port.
+	Port uint16
+	// User is the default of database.username. It is "" if the driver finds the user on the node.
+	User string
+	// VerifiesCAAlone says that a replica can verify the primary's CA without verifying its
+	// address. The mode verify-ca of replication_tls needs that.
+	VerifiesCAAlone bool
+}
+
+// All returns the table. After a row is added, the tests of dbdriver say what else the kind needs.
+func All() []Kind {
+	return []Kind{
+		{Name: "mariadb", Title: "MariaDB", Port: 3306, User: "root"},
+		{Name: "mysql", Title: "MySQL", Port: 3306, User: "root", VerifiesCAAlone: true},
+		{Name: "postgresql", Title: "PostgreSQL", Port: 5432, VerifiesCAAlone: true},
+	}
+}
+
+// Names returns the names of all kinds, in the order of the table.
+func Names() []string {
+	var names []string
+	for _, k := range All() {
+		names = append(names, k.Name)
+	}
+	return names
+}
+
+// Lookup returns the kind with this name. There is no default kind.
+func Lookup(name string) (Kind, error) {
+	for _, k := range All() {
+		if k.Name == name {
+			return k, nil
+		}
+	}
+	return Kind{}, fmt.Errorf("unknown kind of database %q (known: %s)", name, strings.Join(Names(), ", "))
+}
