@@ -21,6 +21,9 @@ import (
 
 // Server is the database server on this machine. Every method may be repeated, and returns soon after ctx
 // ends. Those that change something are never called side by side; Look is, at any time.
+//
+// It is the least that a [Keeper] works with. The whole contract of a kind that solevip ships is in
+// internal/dbdriver/contract.go.
 type Server interface {
 	// Look changes nothing, and answers even when the server hangs or is down: then with Up false, and
 	// a problem that says why. It takes a second at most.

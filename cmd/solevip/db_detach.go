@@ -150,7 +150,7 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	case state.Writable && !writer:
 		return hint.With(fmt.Errorf("this server accepts writes, and %s is the writer", d.Writer), "make it read-only, and run this again")
 	}
-	own, err := server.(database.Detacher).Detach(ctx, writer)
+	own, err := server.Detach(ctx, writer)
 	if err != nil {
 		return fmt.Errorf("the server of %s: %w", group, err)
 	}

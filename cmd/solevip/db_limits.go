@@ -1,20 +1,13 @@
 package main
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/journal"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/internal/dbdriver"
 )
-
-// limited is a server that refuses to start closed with limits that are lower than before.
-type limited interface {
-	OverrideLimits(context.Context) error
-	RestoreLimits(context.Context) error
-}
 
 func newDBLimits() *cobra.Command {
 	c := &cobra.Command{
@@ -35,7 +28,7 @@ func newDBLimits() *cobra.Command {
 			return err
 		}
 		defer own.Stop()
-		server, has := own.(limited)
+		server, has := own.(dbdriver.LimitOverrider)
 		switch {
 		case !has:
 			return nil

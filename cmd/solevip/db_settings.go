@@ -21,11 +21,7 @@ type alignment struct {
 }
 
 // plan returns the steps that take the writer's settings over, and a note for each difference.
-func (a alignment) plan(ctx context.Context, of database.Server) (steps []database.Step, notes []string, err error) {
-	server, can := of.(database.Configurable)
-	if !can {
-		return nil, nil, nil
-	}
+func (a alignment) plan(ctx context.Context, server database.Configurable) (steps []database.Step, notes []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, compareWithin)
 	defer cancel()
 	conf, err := config.Load(a.file, config.Options{Node: a.node, Files: config.NeedFiles})

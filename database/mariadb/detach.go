@@ -15,8 +15,6 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 )
 
-var _ database.Detacher = (*Server)(nil)
-
 // Detach implements [database.Detacher]. The drop-in goes last: while it is there, the package
 // can't be removed.
 func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, error) {

@@ -10,8 +10,6 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var _ database.Prover = (*Server)(nil)
-
 // Expect implements [database.Prover].
 func (s *Server) Expect(e database.Expected) {
 	s.mu.Lock()

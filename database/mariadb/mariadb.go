@@ -57,8 +57,6 @@ type Server struct {
 	harmful  string // the log's state when the applier could not be let past its end
 }
 
-var _ database.Server = (*Server)(nil)
-
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
 	o.Unit = cmp.Or(o.Unit, "mariadb.service")

@@ -7,12 +7,6 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var (
-	_ database.Mover       = (*Server)(nil)
-	_ database.Swapper     = (*Server)(nil)
-	_ database.ExitWatcher = (*Server)(nil)
-)
-
 // The server shows who holds a lock only with the plugin metadata_lock_info, so the locks are tried.
 var (
 	// backupRuns is held by mariadb-backup, and by whatever else uses BACKUP STAGE.

@@ -9,8 +9,6 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 )
 
-var _ database.Renewer = (*Server)(nil)
-
 // IsTail implements [database.Renewer].
 func (*Server) IsTail(extra database.Extra, fork string) bool { return tailBegins(extra, fork) != nil }
 

@@ -13,11 +13,6 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var (
-	_ database.Restorer  = (*Server)(nil)
-	_ database.GapMarker = (*Server)(nil)
-)
-
 // MarkGap implements [database.GapMarker].
 func (s *Server) MarkGap(ctx context.Context, name string) error { return s.host.MarkGap(ctx, name) }
 

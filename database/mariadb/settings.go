@@ -13,8 +13,6 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var _ database.Configurable = (*Server)(nil)
-
 // Settings implements [database.Configurable].
 func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 	return s.host.Settings(ctx, "SELECT 1 FROM DUAL WHERE @@have_ssl = 'YES'")

@@ -8,13 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/durable"
 )
-
-var _ database.Trimmer = (*Server)(nil)
 
 // Trim implements [database.Trimmer]. A server that starts as a replica after a crash cuts its log
 // by itself, so Trim only saves what that may remove. The fork may be "".

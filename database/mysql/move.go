@@ -10,12 +10,6 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var (
-	_ database.Mover       = (*Server)(nil)
-	_ database.Swapper     = (*Server)(nil)
-	_ database.ExitWatcher = (*Server)(nil)
-)
-
 // errBackupLock is the server's error number for a purge under LOCK INSTANCE FOR BACKUP.
 const errBackupLock = 4085
 

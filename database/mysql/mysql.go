@@ -65,12 +65,6 @@ type Server struct {
 	dismissedAt time.Time
 }
 
-var (
-	_ database.Server  = (*Server)(nil)
-	_ database.Trimmer = (*Server)(nil)
-	_ database.Prover  = (*Server)(nil)
-)
-
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
 	o.Unit = cmp.Or(o.Unit, defaultUnit())

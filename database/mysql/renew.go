@@ -12,8 +12,6 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 )
 
-var _ database.Renewer = (*Server)(nil)
-
 // oneRange matches a GTID set with one server's transactions, without a gap.
 var oneRange = regexp.MustCompile(`^([0-9a-f-]{36}):(\d+)(?:-\d+)?$`)
 

@@ -8,8 +8,6 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var _ database.Configurable = (*Server)(nil)
-
 // Settings implements [database.Configurable]. A number that was set with SET PERSIST_ONLY is
 // pending. Other values have several spellings, so they can't be compared with the running ones.
 func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {

@@ -13,11 +13,6 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-var (
-	_ database.Mover   = (*Server)(nil)
-	_ database.Flusher = (*Server)(nil)
-)
-
 // lastCheckpointTime is how long clients are kept out for the checkpoint of a shutdown. Without that
 // checkpoint the server's next start replays its log, while the partner serves.
 const lastCheckpointTime = 3 * time.Second

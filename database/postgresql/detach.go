@@ -14,8 +14,6 @@ import (
 	"github.com/solevip/solevip/database/internal/unit"
 )
 
-var _ database.Detacher = (*Server)(nil)
-
 // ownSlots selects the replication slots that solevip made.
 const ownSlots = "FROM pg_replication_slots WHERE starts_with(slot_name, '" + slotPrefix + "')"
 

@@ -3,11 +3,8 @@ package postgresql
 import (
 	"context"
 
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 )
-
-var _ database.ExitWatcher = (*Server)(nil)
 
 // AwaitExit implements [database.ExitWatcher].
 func (s *Server) AwaitExit(ctx context.Context) error { return local.ProcessOf(s.PID()).AwaitExit(ctx) }

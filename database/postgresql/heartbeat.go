@@ -11,8 +11,6 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-var _ database.Prover = (*Server)(nil)
-
 // heartbeatRow is a sequence in the database postgres. Its value is the heartbeat's number, and its
 // comment names the data. A heartbeat leaves one record of the resource manager Sequence in the log,
 // and a commit that waits like any other.

@@ -146,8 +146,6 @@ type lineage struct {
 	Password string
 }
 
-var _ database.Restorer = (*Server)(nil)
-
 // Describe implements [database.Restorer].
 func (s *Server) Describe(ctx context.Context) (any, error) {
 	c, err := s.connect(ctx, "postgres")

@@ -117,8 +117,6 @@ type Server struct {
 	lowering  atomic.Bool // see [Server.lowerLimits] and [Server.restartWithoutArchive]
 }
 
-var _ database.Server = (*Server)(nil)
-
 // New finds the server. It needn't run.
 func New(o Options) (*Server, error) {
 	if o.Log == nil {

@@ -14,8 +14,6 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-var _ database.Configurable = (*Server)(nil)
-
 // adoptable are the settings that both servers should share, and that ALTER SYSTEM can take over.
 var adoptable = slices.Concat(limitNames(), strings.Fields(`max_pred_locks_per_transaction max_replication_slots wal_level
 	track_commit_timestamp shared_preload_libraries password_encryption ssl_min_protocol_version TimeZone DateStyle IntervalStyle

@@ -5,7 +5,7 @@ var cmdArea = area{
 	rows: map[string]row{
 		"cmd/solevip": {
 			may: []string{
-				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/drift", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/printable", "internal/tasks",
+				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/dbdriver", "internal/drift", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/printable", "internal/tasks",
 			},
 			why: "the product does not contain its tests",
 		},
@@ -22,7 +22,7 @@ var cmdArea = area{
 		"cmd/solevip/internal/reload":   {may: []string{"api", "arbiter", "cmd/solevip/internal/app", "cmd/solevip/internal/hint", "cmd/solevip/internal/perm", "config", "daemon", "hook", "proc"}, why: part},
 		"cmd/solevip/internal/scaffold": {may: []string{"cert", "cmd/solevip/internal/app", "cmd/solevip/internal/cli", "cmd/solevip/internal/hint", "cmd/solevip/internal/perm", "cmd/solevip/internal/wire", "config"}, why: part},
 		"cmd/solevip/internal/server":   {may: []string{"api", "arbiter", "cmd/solevip/internal/app", "cmd/solevip/internal/hint", "cmd/solevip/internal/journal", "cmd/solevip/internal/reload", "cmd/solevip/internal/wire", "config", "daemon", "internal/limit", "proc", "signals"}, why: part},
-		"cmd/solevip/internal/wire":     {may: []string{"api", "api/page", "arbiter", "arbiter/etcd", "arbiter/remote", "balance", "balance/director", "cert", "claim", "cmd/solevip/internal/app", "cmd/solevip/internal/hint", "cmd/solevip/internal/lineage", "cmd/solevip/internal/perm", "cmd/solevip/internal/reload", "config", "daemon", "database", "database/account", "database/mariadb", "database/mysql", "database/postgresql", "database/transfer", "fence", "fence/agent", "fence/ipmi", "fence/redfish", "fence/script", "fence/webhook", "health", "hook", "internal/drift", "internal/input", "internal/limit", "ipvs", "metrics", "notify", "notify/courier", "notify/fifo", "notify/mail", "notify/script", "notify/webhook", "proc", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog"}, why: part},
+		"cmd/solevip/internal/wire":     {may: []string{"api", "api/page", "arbiter", "arbiter/etcd", "arbiter/remote", "balance", "balance/director", "cert", "claim", "cmd/solevip/internal/app", "cmd/solevip/internal/hint", "cmd/solevip/internal/lineage", "cmd/solevip/internal/perm", "cmd/solevip/internal/reload", "config", "daemon", "database", "database/account", "database/transfer", "fence", "fence/agent", "fence/ipmi", "fence/redfish", "fence/script", "fence/webhook", "health", "hook", "internal/dbdriver", "internal/drift", "internal/input", "internal/limit", "ipvs", "metrics", "notify", "notify/courier", "notify/fifo", "notify/mail", "notify/script", "notify/webhook", "proc", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog"}, why: part},
 	},
 	modules: []foreign{
 		{"github.com/spf13/cobra", []string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold", "cmd/solevip-lab"}, "verbs and flags are the commands'"},

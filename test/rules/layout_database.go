@@ -32,6 +32,7 @@ var databaseArea = area{
 		"database/postgresql/internal/shutdown":   {may: []string{"database/local", "database/internal/poll"}, why: "it signals processes, and has no connection"},
 		"database/postgresql/internal/tablespace": {may: []string{"database", "database/local"}, why: "it reads what a log needs, and asks no server"},
 		"database/transfer":                       {may: []string{"database/account", "cert", "internal/limit"}, why: adapter + "; what a copy consists of is the servers'"},
+		"internal/dbdriver":                       {may: []string{"database", "database/account", "database/mariadb", "database/mysql", "database/postgresql", "internal/dbkind"}, why: "it alone knows every driver, and it knows neither the file nor the daemon"},
 		"internal/dbkind":                         {why: "config reads it, and must link no driver"},
 	},
 	modules: []foreign{

@@ -1,0 +1,203 @@
+// Package dbdriver states all that the driver of a kind of database must do, and constructs the
+// driver of each kind in [dbkind]. It decides nothing: [database.Keeper] chooses the steps.
+//
+// To add a kind, implement [Driver] in a package below database, add its row to dbkind, and add its
+// constructor to drivers.go. The compiler and this package's tests then name what is missing.
+//
+// The code says writer for the primary, and partner for its synchronous standby. A server is open
+// while it accepts writes, and closed while it is read-only or down.
+package dbdriver
+
+import (
+	"context"
+	"io"
+	"net/netip"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
+)
+
+// Driver controls the database server on this node. Every method may be repeated, and returns soon
+// after ctx ends. A step is a method that changes the server's role or data; steps never overlap.
+// Commands such as db init construct a driver of their own while the daemon has one, too.
+type Driver interface {
+	// Monitoring. These methods change nothing, and may run beside any step.
+
+	// Look returns the server's role, replication state and problems within a second. For a server
+	// that hangs or is down it returns Up false, with a problem that says why.
+	Look(ctx context.Context) database.State
+	// Progress reports cheaply whether commits wait for the synchronous standby. It is called
+	// several times a second on the primary, and never beside itself.
+	Progress(ctx context.Context) (database.Progress, error)
+	// AwaitExit returns nil when the running server process has ended. It fails if it sees none.
+	AwaitExit(ctx context.Context) error
+	// Stopped reports at once whether an operator stopped the service. Such a server stays down.
+	Stopped() database.Stop
+	// TestDisks writes and syncs a block on each disk of the data and the log, and removes it. An
+	// error proves that a disk is full, refuses writes, or took none before ctx ended.
+	TestDisks(ctx context.Context) error
+
+	// The server's process.
+
+	// Start starts a server that is down. It must come up read-only, whatever its role.
+	Start(ctx context.Context, role database.Role) error
+	// Environment returns the environment file with which systemd starts the server in a role.
+	Environment(role database.Role) string
+	// Kill ends the server at once, so that it acknowledges no further commit.
+	Kill(ctx context.Context) error
+	// KillCommand returns the shell command with which an operator does the same, or "".
+	KillCommand() string
+	// Stop closes the driver's connections and ends its goroutines. The server keeps running.
+	Stop()
+
+	// Promotion and demotion. A failover calls Complete, and then Open.
+
+	// Complete stops receiving and applies all of the log that was received. It fails rather than
+	// skip a transaction. The server stays read-only, and the result is its state at that moment.
+	Complete(ctx context.Context) (database.State, error)
+	// Open promotes the server. With wait, a commit ends only when a replica has it.
+	Open(ctx context.Context, wait bool) error
+	// Close sets the server read-only or shuts it down, and ends all sessions that could write.
+	// Afterwards no commit is acknowledged, not even one that waited for the standby.
+	//
+	// If that fails before ctx expires, Close kills the server; an error then means that it may
+	// still run. A cancelled ctx kills nothing. With patient, running writes may finish, nothing is
+	// killed, and an error means that the server is not closed.
+	Close(ctx context.Context, patient bool) error
+	// Reopen undoes Drain and Close, unless the server has ended since.
+	Reopen(ctx context.Context) error
+
+	// Replication.
+
+	// Follow makes the server a read-only replica of the primary. With partner it acknowledges what
+	// it receives. If it has errant transactions, Follow changes nothing and returns a
+	// [*database.Extra].
+	Follow(ctx context.Context, writer database.Peer, partner bool) error
+	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
+	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
+	// waits. After any other error, commits may or may not wait.
+	Pair(ctx context.Context, partner database.Peer) error
+	// Unpair makes replication asynchronous, which also releases the commits that wait now.
+	Unpair(ctx context.Context) error
+	// Admit lets another member log in to the replication account from the address seen. It may be
+	// called at any time; [account.Store.Admit] does most of the work.
+	Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error)
+
+	// The proof, once a second, that a failover would lose nothing. The three heartbeat methods may
+	// run beside each other, and beside any step except Complete, Close and Replace.
+
+	// Expect passes on the members and the synchronous standby that the ledger names. It is called
+	// before the first Look and after each change, and returns at once.
+	Expect(database.Expected)
+	// CommitHeartbeat commits the heartbeat row like a client's write, and returns its position in
+	// the log. It creates the table if needed, and writes nothing on a read-only server. It fails
+	// with [database.ErrNotLogged] or [database.ErrUnconfirmed] if the standby may lack the commit.
+	CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error)
+	// LastHeartbeat reads the heartbeat row. Without one it returns zero and no error.
+	LastHeartbeat(ctx context.Context) (database.Heartbeat, error)
+	// HasReceived reports whether this replica has the log up to such a position, applied or not.
+	HasReceived(ctx context.Context, position string) (bool, error)
+	// Mend corrects the problems that Look marked as Mendable. It loses nothing, restarts nothing,
+	// and releases no waiting commit.
+	Mend(ctx context.Context) error
+
+	// A switchover calls these in order, and then Close with patient.
+
+	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
+	WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error)
+	// Unfinished lists the clients' open write transactions and backups, never from a cache.
+	Unfinished(ctx context.Context) ([]database.Work, error)
+	// Drain lets no new transaction write, and waits for those that have written. It aborts none.
+	// If ctx ends first, the error is that of [database.Work.Holds].
+	Drain(ctx context.Context) error
+
+	// Seeding a replica, from the primary or from the operator's backup.
+
+	// Send streams a hot backup of all data, for Replace on another node.
+	Send(ctx context.Context, to io.Writer) error
+	// Replace installs such a stream, and starts the server read-only. The old data stay until the
+	// copy is complete, and come back if it is not.
+	Replace(ctx context.Context, from io.Reader) error
+	// Received returns how many bytes of a copy under way are on this node's disk.
+	Received() uint64
+	// Describe returns, on the primary, what a backup must match. Restore gets it as JSON.
+	Describe(ctx context.Context) (any, error)
+	// Restore is Replace with the data of rebuild_command. The old data also come back unless the
+	// backup's Identify and CatchUp succeed.
+	Restore(ctx context.Context, b database.Backup) error
+
+	// The commands db init and db detach. These methods change nothing. They return steps, which
+	// the command shows to the operator before it runs them.
+
+	// Contents lists the users' databases by name.
+	Contents(ctx context.Context) ([]database.Content, error)
+	// Cautions lists what Setup can't correct, and what the server loses under solevip.
+	Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error)
+	// Setup lists what is still missing: settings, the replication account, the systemd drop-in.
+	Setup(ctx context.Context, p database.Plan) ([]database.Step, error)
+	// Settings returns the settings that the members should share. The daemon also calls it, at any
+	// time, to report drift.
+	Settings(ctx context.Context) ([]database.Setting, error)
+	// PlanAdoption lists the steps that give this server the primary's settings, without a restart.
+	PlanAdoption(ctx context.Context, wanted []database.Setting) (database.Adoption, error)
+	// Detach lists the steps that make the server independent of solevip, without a restart.
+	// Afterwards only the writer accepts writes, also after a restart, and no commit waits.
+	Detach(ctx context.Context, writer bool) ([]database.Step, error)
+}
+
+// These abilities are optional, because only some servers need them. Decide on each, and list the
+// ones that a driver has in drivers.go.
+type (
+	// Trimmer cuts unacknowledged commits from a former primary's log before it starts. Without it
+	// Follow must remove them, as PostgreSQL does by a rewind, or report them as errant.
+	Trimmer = database.Trimmer
+
+	// Renewer seeds a third member again after it applied commits that the standby never received.
+	// Without it Follow must remove them, or the member waits for an operator's db rebuild.
+	Renewer = database.Renewer
+
+	// GapMarker records in the data that writes bypassed the log. Without it Restore can't refuse a
+	// backup from before such a gap, so it is needed wherever logging can be switched off.
+	GapMarker = database.GapMarker
+
+	// Swapper lets a former primary follow its successor without a restart. Without it the new
+	// primary runs asynchronously after a switchover, until the former one is back.
+	Swapper = database.Swapper
+
+	// Flusher writes dirty pages before a switchover. Without it that work is left to Close.
+	Flusher = database.Flusher
+
+	// StopPreparer is for a server whose orderly shutdown would acknowledge waiting commits.
+	// Without it systemd stops the server as it is.
+	StopPreparer interface {
+		// PrepareStop closes or kills the server. The unit calls it through db leave.
+		PrepareStop(ctx context.Context) error
+	}
+
+	// LimitOverrider is for a server that refuses to start as a standby after a limit such as
+	// max_connections was lowered. Without it the unit's command db limits does nothing.
+	LimitOverrider interface {
+		// OverrideLimits raises the limits for the next start.
+		OverrideLimits(ctx context.Context) error
+		// RestoreLimits undoes that after the server has read its settings.
+		RestoreLimits(ctx context.Context) error
+	}
+)
+
+// The keeper and the daemon accept a bare [database.Server], and find its other abilities by type
+// assertion. The compiler proves here that each of these assertions succeeds for a Driver.
+var _ interface {
+	database.Server
+	database.Configurable
+	database.Detacher
+	database.DiskTester
+	database.ExitWatcher
+	database.Inspector
+	database.Killable
+	database.Meter
+	database.Mover
+	database.Prover
+	database.Restorer
+	database.Stoppable
+	account.Admitter
+} = Driver(nil)
