@@ -1,13 +1,17 @@
 package config
 
 import (
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -32,9 +36,15 @@ func said(c Config, err error) []string {
 	return lines
 }
 
-// TestFiles reads whole files. Of a right one the expectation is the Config, with every default;
-// of a wrong one what is said about it.
+// TestFiles compares whole files with their problems and, if they are valid, with their Config.
+// Only defaults.txt has every value. The others list what differs from it, so a new key changes
+// defaults.txt and the files that set the key.
 func TestFiles(t *testing.T) {
+	const defaultsFile = "testdata/files/defaults.yaml"
+	defaults, err := Load(defaultsFile, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
 	files, _ := filepath.Glob("testdata/files/*.yaml")
 	if len(files) < 10 {
 		t.Fatalf("%d files in testdata/files", len(files))
@@ -47,17 +57,85 @@ func TestFiles(t *testing.T) {
 			}
 			c, err := Parse(filepath.Base(file), b, Options{})
 			got := strings.Join(said(c, err), "\n") + "\n"
-			if err == nil {
-				c.Warnings = nil
+			switch c.Warnings = nil; {
+			case filepath.ToSlash(file) == defaultsFile:
 				values, err := json.MarshalIndent(c, "", "  ")
 				if err != nil {
 					t.Fatal(err)
 				}
 				got += string(values) + "\n"
+			case err == nil:
+				got += differences(t, defaults, c)
 			}
 			golden.Compare(t, strings.TrimSuffix(file, ".yaml")+".txt", got)
 		})
 	}
+}
+
+var listIndex = regexp.MustCompile(`\[\d+\]`)
+
+// differences lists each optional section and list item of c, and each value that differs from the
+// first value of the same field in defaults. A field that defaults lacks is listed unless it is
+// zero. So c can be rebuilt from the result and defaults.
+func differences(t *testing.T, defaults, c Config) string {
+	first := map[string]any{}
+	visit("", reflect.ValueOf(defaults), func(string) {}, func(path string, v reflect.Value) {
+		if field := listIndex.ReplaceAllString(path, ""); first[field] == nil {
+			first[field] = v.Interface()
+		}
+	})
+	var out strings.Builder
+	section := func(path string) { fmt.Fprintln(&out, path) }
+	visit("", reflect.ValueOf(c), section, func(path string, v reflect.Value) {
+		value := v.Interface()
+		usual, pinned := first[listIndex.ReplaceAllString(path, "")]
+		if reflect.DeepEqual(usual, value) || !pinned && v.IsZero() {
+			return
+		}
+		if d, ok := value.(time.Duration); ok {
+			value = d.String()
+		}
+		text, err := json.Marshal(value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintf(&out, "%s = %s\n", path, text)
+	})
+	return out.String()
+}
+
+// visit calls section for each struct behind a pointer or in a list, and value for each plain
+// value. It skips the fields that JSON skips.
+func visit(path string, v reflect.Value, section func(string), value func(string, reflect.Value)) {
+	switch {
+	case !holdsSections(v.Type()):
+		value(path, v)
+	case v.Kind() == reflect.Struct:
+		for f, inner := range v.Fields() {
+			if f.Tag.Get("json") != "-" {
+				visit(strings.TrimPrefix(path+"."+f.Name, "."), inner, section, value)
+			}
+		}
+	case v.IsNil():
+	case v.Kind() == reflect.Pointer:
+		section(path)
+		visit(path, v.Elem(), section, value)
+	case v.Len() == 0:
+		section(path + " = []")
+	default:
+		for i := range v.Len() {
+			item := fmt.Sprintf("%s[%d]", path, i)
+			section(item)
+			visit(item, v.Index(i), section, value)
+		}
+	}
+}
+
+func holdsSections(t reflect.Type) bool {
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	return t.Kind() == reflect.Struct && !t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
 // edit is one change to the example, and what is said about the file then.
