@@ -12,7 +12,7 @@
 // beat depends on its own node's key only, and beats of two nodes never meet. Otherwise the
 // transaction's answer brings the change along, and the command is applied again. A refusal is
 // believed only of a ledger that was read, linearizably, after the command was proposed.
-// Commands about single groups that come at the same time share a transaction (bundle.go).
+// Commands about single groups that come at the same time share a transaction (batch.go).
 //
 // An attempt that isn't answered in time is made again at another endpoint, with the same
 // conditions. That is safe, because its own writes break them: at most one of them is carried out,

@@ -31,7 +31,7 @@ type Ledger struct {
 	stir    chan struct{} // something is to be kept
 	moved   chan struct{} // a read showed something new
 	turns   turns
-	bundles bundles
+	batcher *batcher
 
 	compacted int64        // the revision that etcd was compacted to; only inspect uses it
 	requests  requestLimit // the same
@@ -80,7 +80,7 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 		opt: opt, prefix: opt.keyPrefix(), timing: t, log: opt.Log, ends: ends, feed: feed.New(), life: life, stop: stop,
 		session: rand.Text()[:10], stir: make(chan struct{}, 1), moved: make(chan struct{}, 1), turns: newTurns(), newest: past, kept: past,
 	}
-	l.bundles = bundles{propose: l.proposeBundle, gather: l.gathering, pace: t.attempt}
+	l.batcher = newBatcher(l.proposeBatch, l.batchDelay, t.attempt)
 	first, cancel := context.WithTimeout(ctx, 4*t.attempt)
 	_, err = l.fetch(first)
 	cancel()

@@ -40,19 +40,19 @@ func (l *Ledger) agree(ctx context.Context, seen arbiter.Record, cmd arbiter.Com
 	return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, out.err)
 }
 
-// dispatch proposes a command alone, or in a bundle.
+// dispatch proposes a command alone, or in a batch.
 func (l *Ledger) dispatch(ctx context.Context, seen arbiter.Record, cmd arbiter.Command) outcome {
 	if _, beat := cmd.(arbiter.Beat); beat {
 		defer l.turns.beat(ctx, l.timing.attempt/2)()
 	}
-	group, size := bundled(seen, cmd)
+	group, size := batched(seen, cmd)
 	if size == 0 {
 		return l.propose(ctx, cmd)
 	}
 	if err := l.admit(ctx, cmd); err != nil { // here it holds up no other
 		return outcome{err: err}
 	}
-	return l.bundles.add(ctx, &errand{command: cmd, group: group, size: size})
+	return l.batcher.do(ctx, groupCommand{command: cmd, group: group, size: size})
 }
 
 // outcome is what commands came to. Without an error it has a refusal or nil for each.
@@ -113,8 +113,8 @@ func applyAll(r arbiter.Record, cmds []arbiter.Command) (_ arbiter.Record, refus
 	return batch.Record(), refusals
 }
 
-func (l *Ledger) proposeBundle(ctx context.Context, cmds ...arbiter.Command) outcome {
-	defer l.turns.bundle(ctx, len(cmds))()
+func (l *Ledger) proposeBatch(ctx context.Context, cmds ...arbiter.Command) outcome {
+	defer l.turns.batch(ctx, len(cmds))()
 	return l.propose(ctx, cmds...)
 }
 

@@ -40,7 +40,7 @@ func TestSpansCoverEveryName(t *testing.T) {
 	}
 }
 
-// spansOnEtcd has another node take one group between a bundle's read and its transaction.
+// spansOnEtcd has another node take one group between a batch's read and its transaction.
 func spansOnEtcd(t *testing.T, e *members) {
 	for between, wantDone := range map[int]bool{9: true, 10: false, 50: false, 109: false, 110: true} {
 		ls := newCluster(t, e, longTTL, "a", "b")

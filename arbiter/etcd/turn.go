@@ -5,28 +5,28 @@ import (
 	"time"
 )
 
-// turns keeps a node's beats and bundles apart. Both depend on the node's key and write it, so they
+// turns keeps a node's beats and batches apart. Both depend on the node's key and write it, so they
 // would break each other's conditions. It only saves attempts: the conditions decide.
-type turns struct{ beating, bundling busy }
+type turns struct{ beating, batching busy }
 
 func newTurns() turns { return turns{make(busy, 1), make(busy, 1)} }
 
-// beat waits a little for a large bundle that is under way. No other begins until done is called.
+// beat waits a little for a large batch that is under way. No other begins until done is called.
 func (t turns) beat(ctx context.Context, patience time.Duration) (done func()) {
 	done = t.beating.begin()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	t.bundling.await(ctx)
+	t.batching.await(ctx)
 	return done
 }
 
-// bundle waits for a beat that is under way, unless it is a single command.
-func (t turns) bundle(ctx context.Context, commands int) (done func()) {
+// batch waits for a beat that is under way, unless it is a single command.
+func (t turns) batch(ctx context.Context, commands int) (done func()) {
 	if commands > 1 {
 		t.beating.await(ctx)
 	}
 	if commands > maxOps {
-		return t.bundling.begin()
+		return t.batching.begin()
 	}
 	return func() {}
 }

@@ -14,16 +14,16 @@ func TestABeatWaitsALittleAndThenComesFirst(t *testing.T) {
 				t.Errorf("%s began after %v, want %v", what, got, want)
 			}
 		}
-		small := turns.bundle(t.Context(), 2)
+		small := turns.batch(t.Context(), 2)
 		turns.beat(t.Context(), time.Second)()
-		at("a beat beside a small bundle", 0)
+		at("a beat beside a small batch", 0)
 		small()
-		large := turns.bundle(t.Context(), 1000)
+		large := turns.batch(t.Context(), 1000)
 		time.AfterFunc(time.Second, turns.beat(t.Context(), time.Second))
 		large()
-		turns.bundle(t.Context(), 1)()
-		at("a beat beside a large bundle, and then a single command,", time.Second)
-		turns.bundle(t.Context(), 1000)()
-		at("the next bundle", 2*time.Second)
+		turns.batch(t.Context(), 1)()
+		at("a beat beside a large batch, and then a single command,", time.Second)
+		turns.batch(t.Context(), 1000)()
+		at("the next batch", 2*time.Second)
 	})
 }

@@ -16,6 +16,7 @@ var generalArea = area{
 		"internal/problem":   {why: "every part may import it, so it imports none"},
 		"internal/tasks":     {may: []string{"api", "internal/verdict"}, why: "it is pure: one list of problems from a status"},
 		"internal/hold":      {why: "it is pure: when answers to clients are held back"},
+		"internal/batch":     {why: leaf},
 		"internal/input":     {why: leaf},
 		"internal/limit":     {why: leaf},
 		"internal/printable": {why: leaf},

@@ -151,7 +151,7 @@ func (s *Server) accepts(t *request) error {
 
 // serveTicket has a guest's command agreed, or reads its space, with this node as the leader.
 func (s *Server) serveTicket(ctx context.Context, t *request) (wire.Agreed, error) {
-	add := s.commands.Add
+	add := s.commands.Do
 	switch err := s.accepts(t); {
 	case err != nil:
 		return wire.Agreed{}, err
@@ -160,7 +160,7 @@ func (s *Server) serveTicket(ctx context.Context, t *request) (wire.Agreed, erro
 	case t.command == nil:
 		return s.node.Read(ctx, t.item.Space)
 	case t.beat():
-		add = s.beats.Add
+		add = s.beats.Do
 	}
 	out, err := add(ctx, t.item)
 	return out.Agreed, errors.Join(err, out.Err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/internal/batch"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/reply"
 )
@@ -55,10 +56,10 @@ type Server struct {
 	log     *slog.Logger
 
 	load      loadMonitor
-	beats     proposal.Timed // of few guests
-	commands  proposal.Queue // their other commands
-	rounds    rounds         // of many guests
-	readers   workerPool[*Conn]
+	beats     *proposal.Batcher // of few guests
+	commands  *proposal.Batcher // their other commands
+	rounds    rounds            // of many guests
+	readers   *workerPool[*Conn]
 	broadcast *broadcaster
 	relays    atomic.Int64 // commands on their way to the leader, except beats
 	detours   detours
@@ -67,9 +68,10 @@ type Server struct {
 // NewServer returns a server whose goroutines end with ctx.
 func NewServer(ctx context.Context, node Backend, o Options) *Server {
 	s := &Server{node: node, self: o.Self, pace: o.Pace, encoded: o.Cache, start: o.Start, life: ctx, log: o.Log}
-	s.beats = proposal.Timed{Propose: node.Agree, Start: o.Start}
-	s.commands = proposal.Queue{Propose: node.Agree, Start: o.Start}
+	s.beats = proposal.NewBeatBatcher(node.Agree, o.Start)
+	s.commands = proposal.NewBatcher(node.Agree, o.Start)
 	s.rounds = rounds{server: s, urgent: make(chan struct{}, 1)}
+	s.rounds.queue = batch.NewQueue[*request](o.Start, s.rounds.run)
 	s.rounds.admission = admission{
 		span: o.Attempt * 6 / 5, guests: s.load.guests.Load,
 		excused: map[Caller]time.Time{}, releasing: map[Caller]time.Time{},
@@ -78,7 +80,7 @@ func NewServer(ctx context.Context, node Backend, o Options) *Server {
 			return standing{holds, since}
 		},
 	}
-	s.readers = workerPool[*Conn]{do: (*Conn).read, start: o.Start, gather: s.load.gather}
+	s.readers = newWorkerPool((*Conn).read, o.Start, s.load.gather)
 	s.broadcast = newBroadcaster(s)
 	return s
 }
@@ -117,7 +119,7 @@ func (s *Server) Serve(ctx context.Context, who Caller, c *Conn) {
 	defer a.wg.Wait()
 	defer cancel()
 	defer s.broadcast.remove(a)
-	c.receive(&s.readers, func(req wire.Request, came time.Time) { a.takeFromGuest(ctx, req, came) })
+	c.receive(s.readers, func(req wire.Request, came time.Time) { a.takeFromGuest(ctx, req, came) })
 }
 
 // Caller is who is at the other end: a node of this cluster (space is own), or a guest.

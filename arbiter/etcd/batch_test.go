@@ -16,11 +16,11 @@ import (
 	"github.com/solevip/solevip/arbiter/arbitertest"
 )
 
-// someBundle has commands of one node, which may build on each other.
-func someBundle(cs *arbitertest.Commands, r arbiter.Record) (cmds []arbiter.Command) {
+// someBatch has commands of one node, which may build on each other.
+func someBatch(cs *arbitertest.Commands, r arbiter.Record) (cmds []arbiter.Command) {
 	for range 40 {
 		c := cs.Next(r)
-		if _, size := bundled(r, c); size > 0 && (cmds == nil || c.Actor() == cmds[0].Actor()) {
+		if _, size := batched(r, c); size > 0 && (cmds == nil || c.Actor() == cmds[0].Actor()) {
 			cmds = append(cmds, c)
 			r, _ = arbiter.Apply(r, c)
 		}
@@ -28,7 +28,7 @@ func someBundle(cs *arbitertest.Commands, r arbiter.Record) (cmds []arbiter.Comm
 	return cmds
 }
 
-func TestABundleDependsOnNothingButItsNeeds(t *testing.T) {
+func TestABatchDependsOnNothingButItsNeeds(t *testing.T) {
 	outcome := func(v *view, cmds []arbiter.Command) (d difference, codes []arbiter.Code) {
 		next, refusals := applyAll(v.record, cmds)
 		for _, err := range refusals {
@@ -47,7 +47,7 @@ func TestABundleDependsOnNothingButItsNeeds(t *testing.T) {
 				continue
 			}
 			s.write(base.difference(between, "other"))
-			cmds, now := someBundle(cs, base.record), s.view(t)
+			cmds, now := someBatch(cs, base.record), s.view(t)
 			if !needsOfAll(base.record, cmds).holds(base, now) {
 				continue
 			}
@@ -62,13 +62,13 @@ func TestABundleDependsOnNothingButItsNeeds(t *testing.T) {
 		}
 	}
 	if stayed < 100 {
-		t.Errorf("only %d bundles were carried out with something else in between", stayed)
+		t.Errorf("only %d batches were carried out with something else in between", stayed)
 	}
 }
 
-// A take of a new address must see every group, wherever it stands in its bundle. Otherwise two nodes
+// A take of a new address must see every group, wherever it stands in its batch. Otherwise two nodes
 // could take one address under two names.
-func TestEachCommandOfABundleKeepsItsNeeds(t *testing.T) {
+func TestEachCommandOfABatchKeepsItsNeeds(t *testing.T) {
 	a, b := arbitertest.Boot("a"), arbitertest.Boot("b")
 	take := func(group string, by arbiter.Boot, address string) arbiter.Command {
 		return arbiter.Take{Group: group, Boot: by, Protection: arbiter.ProtectFence, Addresses: address}
@@ -77,8 +77,8 @@ func TestEachCommandOfABundleKeepsItsNeeds(t *testing.T) {
 	s.write(difference{puts: map[string]string{metaKey: encode(meta{Schema: schema, ID: "id"})}})
 	s.beginDatabase(t, taken)
 	base := s.view(t)
-	rival, code := outcomeOf(base, take("shop", b, "192.0.2.10"))
-	s.write(rival)
+	other, code := outcomeOf(base, take("shop", b, "192.0.2.10"))
+	s.write(other)
 	now, mine, release := s.view(t), take("web", a, "192.0.2.10"), arbiter.Release{Group: "mysql", Boot: a, Epoch: 1}
 	if _, refused := outcomeOf(now, mine); code != "" || refused == "" {
 		t.Fatalf("the first take of the address: %q, the second: %q", code, refused)
@@ -89,24 +89,24 @@ func TestEachCommandOfABundleKeepsItsNeeds(t *testing.T) {
 		}
 	}
 	if !needsOfAll(base.record, []arbiter.Command{arbiter.Intent{Group: "mysql", Boot: a}, release}).fences {
-		t.Error("an intent that is not the last of its bundle doesn't depend on the fences")
+		t.Error("an intent that is not the last of its batch doesn't depend on the fences")
 	}
 }
 
 func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sizes []int
-		b := bundles{gather: func() time.Duration { return 0 }, propose: func(ctx context.Context, cmds ...arbiter.Command) outcome {
+		b := newBatcher(func(ctx context.Context, cmds ...arbiter.Command) outcome {
 			sizes = append(sizes, len(cmds))
 			<-ctx.Done()
 			return outcome{err: errors.New("etcd is silent")}
-		}}
+		}, func() time.Duration { return 0 }, 0)
 		var got [4]error
 		for i, seconds := range []time.Duration{2, 1, 3, 4} {
 			go func() {
 				ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
 				defer cancel()
-				got[i] = b.add(ctx, &errand{command: arbiter.Release{}, size: groupBytes}).err
+				got[i] = b.do(ctx, groupCommand{command: arbiter.Release{}, size: groupBytes}).err
 			}()
 			synctest.Wait()
 		}
@@ -118,12 +118,12 @@ func TestOnlyACommandThatNeverLeftIsNotProposed(t *testing.T) {
 			}
 		}
 		if fmt.Sprint(sizes, got[3]) != "[1 2] etcd is silent" {
-			t.Errorf("bundles of %v, and the last is told: %v", sizes, got[3])
+			t.Errorf("batches of %v, and the last caller gets: %v", sizes, got[3])
 		}
 	})
 }
 
-func TestALargeBundleNeedsItsGroupsAndItsNodes(t *testing.T) {
+func TestALargeBatchNeedsItsGroupsAndItsNodes(t *testing.T) {
 	r, cmds := arbiter.Record{Groups: map[string]arbiter.Group{"7": {Holder: arbitertest.Boot("b")}}}, []arbiter.Command{}
 	for i := range 100 {
 		cmds = append(cmds, arbiter.Take{Group: fmt.Sprint(i), Boot: arbitertest.Boot("a")})
@@ -133,7 +133,7 @@ func TestALargeBundleNeedsItsGroupsAndItsNodes(t *testing.T) {
 	}
 }
 
-func TestBundlesGrowWhereTheyAreQuick(t *testing.T) {
+func TestBatchesGrowWhereTheyAreQuick(t *testing.T) {
 	for perCommand, want := range map[time.Duration]string{
 		100 * time.Microsecond: "[g0000 g0512 g2260]",
 		time.Millisecond:       "[g0000 g0512 g1512 g2512 g3512]",
@@ -141,16 +141,15 @@ func TestBundlesGrowWhereTheyAreQuick(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var firsts []string
-			b := bundles{pace: time.Second, gather: func() time.Duration { return time.Millisecond }}
-			b.propose = func(_ context.Context, cmds ...arbiter.Command) outcome {
+			b := newBatcher(func(_ context.Context, cmds ...arbiter.Command) outcome {
 				firsts = append(firsts, cmds[0].(arbiter.Take).Group)
 				time.Sleep(perCommand * time.Duration(len(cmds)))
 				return outcome{refusals: make([]error, len(cmds))}
-			}
+			}, func() time.Duration { return time.Millisecond }, time.Second)
 			var wg sync.WaitGroup
 			for _, c := range takes("a", 0, 4000) {
-				group, size := bundled(arbiter.Record{}, c)
-				wg.Go(func() { b.add(t.Context(), &errand{command: c, group: group, size: size}) })
+				group, size := batched(arbiter.Record{}, c)
+				wg.Go(func() { b.do(t.Context(), groupCommand{command: c, group: group, size: size}) })
 			}
 			if wg.Wait(); fmt.Sprint(firsts) != want {
 				t.Errorf("at %v a command, the transactions begin with %v", perCommand, firsts)
@@ -159,16 +158,16 @@ func TestBundlesGrowWhereTheyAreQuick(t *testing.T) {
 	}
 }
 
-func TestABundleThatIsTooLargeGoesInParts(t *testing.T) {
+func TestABatchThatIsTooLargeGoesInParts(t *testing.T) {
 	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--max-request-bytes=100000")
 	l := newCluster(t, e, longTTL, "a")["a"]
 	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
 	cmds := takes("a", 0, 3500) // beyond gRPC's limit, too
-	l.bundles.agree(ctx, cmds)
+	l.batcher.commit(ctx, cmds)
 	for tries := 1; len(l.known().record.Groups) < len(cmds); tries++ { // a part may have met a busy machine
-		if out := l.bundles.agree(ctx, cmds); tries == 10 {
+		if out := l.batcher.commit(ctx, cmds); tries == 10 {
 			t.Fatalf("%d groups are taken: %v", len(l.known().record.Groups), out[0].err)
 		}
 	}
