@@ -96,7 +96,7 @@ func (n *Node) stranded() bool {
 // rescue hands leadership over when a follower is stranded: to a node that this follower can ask, and
 // that can win the election without this one.
 func (n *Node) rescue(ctx context.Context, r *raft.Raft, peers map[string]introduction) {
-	if n.guests.Strain() != wire.Calm { // then a leader that seems out of reach is just slow
+	if n.guests.LoadLevel() != wire.Calm { // then a leader that seems out of reach is just slow
 		return
 	}
 	voters := votersOf(r.GetConfiguration().Configuration().Servers)

@@ -17,7 +17,7 @@ import (
 // tenantBackend is the node as package tenant sees it.
 type tenantBackend struct{ n *Node }
 
-func (b tenantBackend) Agree(ctx context.Context, items []proposal.Item) ([]proposal.Outcome, error) {
+func (b tenantBackend) Commit(ctx context.Context, items []proposal.Item) ([]proposal.Outcome, error) {
 	return b.n.agree(ctx, items)
 }
 
@@ -31,7 +31,7 @@ func (b tenantBackend) Leader() (string, context.Context) { return b.n.leader.ge
 
 func (b tenantBackend) Link(peer string) *wire.Link { return b.n.linkTo(peer) }
 
-func (b tenantBackend) Beacon() wire.Beacon { return b.n.beacon() }
+func (b tenantBackend) Keepalive() wire.Beacon { return b.n.beacon() }
 
 func (b tenantBackend) Lease(space, node string) (bool, time.Time) { return b.n.fsm.lease(space, node) }
 
@@ -73,12 +73,12 @@ func (p *port) judgeGuest(g wire.Greeting, who tenant.Caller, proved error) erro
 		return fmt.Errorf("%s runs without TLS, and so can't tell clusters apart: nodes of other clusters are not served", p.opt.Self)
 	case proved != nil:
 		return proved
-	case g.Cluster != who.Space || g.From != who.Node:
-		return fmt.Errorf("the certificate is for node %q of cluster %q, not for %q of %q", who.Node, who.Space, g.From, g.Cluster)
+	case g.Cluster != who.Tenant || g.From != who.Node:
+		return fmt.Errorf("the certificate is for node %q of cluster %q, not for %q of %q", who.Node, who.Tenant, g.From, g.Cluster)
 	case g.Ledger != "" && ledger != "" && g.Ledger != ledger:
 		return fmt.Errorf("%s is part of ledger %s, not of %s, where node %s of cluster %s has been: the arbiters were reinstalled, or these are the wrong arbiters", p.opt.Self, ledger, g.Ledger, g.From, g.Cluster)
 	}
-	return p.record(who.Space).KnownTo(who.Node, g.Version)
+	return p.record(who.Tenant).KnownTo(who.Node, g.Version)
 }
 
 // overloadedTimeouts is by how much overloaded arbiters lengthen their time-outs. A pause is then
@@ -88,7 +88,7 @@ const overloadedTimeouts = 4
 // adaptTimeouts gives Raft and the disk's monitor the time-outs for the present strain.
 func (n *Node) adaptTimeouts(r *raft.Raft) {
 	stretch, c := time.Duration(1), r.ReloadableConfig()
-	if n.guests.Strain() == wire.Overloaded {
+	if n.guests.LoadLevel() == wire.Overloaded {
 		stretch = overloadedTimeouts
 	}
 	n.guard.stretch(stretch)

@@ -71,14 +71,14 @@ func TestBeatsThatComeTogetherAreOneEntry(t *testing.T) {
 			sizes = append(sizes, len(items))
 			out := make([]Outcome, len(items))
 			for i, it := range items {
-				out[i].Refusal = &arbiter.Refusal{Detail: it.Space}
+				out[i].Refusal = &arbiter.Refusal{Detail: it.Tenant}
 			}
 			return out, nil
 		}, wg.Go)
 		tick := func(n int) {
 			for i := range n {
 				wg.Go(func() {
-					out, err := b.Do(t.Context(), Item{Space: fmt.Sprint(i)})
+					out, err := b.Do(t.Context(), Item{Tenant: fmt.Sprint(i)})
 					if err != nil || out.Refusal.Detail != fmt.Sprint(i) {
 						t.Errorf("%d got the outcome of %v, %v", i, out.Refusal, err)
 					}

@@ -26,7 +26,7 @@ type detours struct{ beats, others atomic.Int64 }
 func (a *session) relay(ctx context.Context, leader string, t *request) (wire.Agreed, error) {
 	s := a.server
 	cutOff := a.cutOff(t.came)
-	if !cutOff && s.Strain() == wire.Overloaded && !s.savesAMachine(t) {
+	if !cutOff && s.LoadLevel() == wire.Overloaded && !s.savesAMachine(t) {
 		count := &s.detours.others
 		if t.beat() {
 			count = &s.detours.beats
@@ -37,8 +37,8 @@ func (a *session) relay(ctx context.Context, leader string, t *request) (wire.Ag
 		}
 	}
 	s.broadcast.relaying(a)
-	got, err := s.passOn(ctx, leader, t, a.Pending.Load())
-	if err == nil && t.beat() && (cutOff || s.Strain() < wire.Overloaded) {
+	got, err := s.passOn(ctx, leader, t, a.Pending())
+	if err == nil && t.beat() && (cutOff || s.LoadLevel() < wire.Overloaded) {
 		a.relayedUntil.Store(new(t.came.Add(max(got.Record.Nodes[a.peer].TTL(), wire.ComeBack))))
 	}
 	return got, err
@@ -47,7 +47,7 @@ func (a *session) relay(ctx context.Context, leader string, t *request) (wire.Ag
 // savesAMachine reports whether a guest may be fenced or reset if its request is not served.
 func (s *Server) savesAMachine(t *request) bool {
 	_, release := t.command.(arbiter.Release)
-	return release || t.beat() && s.node.Record(t.item.Space).Nodes[t.guest].Watchdog.Armed()
+	return release || t.beat() && s.node.Record(t.item.Tenant).Nodes[t.guest].Watchdog.Armed()
 }
 
 // cutOff reports whether a guest has renewed by way of this node since before an overload.
@@ -58,8 +58,8 @@ func (a *session) cutOff(now time.Time) bool {
 
 // passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
 // wasn't asked for leaves it nothing; the leader's word is passed on as it is.
-func (s *Server) passOn(ctx context.Context, leader string, t *request, asking int32) (wire.Agreed, error) {
-	what, ask := AskProposeFor, askFor{t.item.Space, t.guest, t.item.Command}
+func (s *Server) passOn(ctx context.Context, leader string, t *request, asking int) (wire.Agreed, error) {
+	what, ask := AskProposeFor, askFor{t.item.Tenant, t.guest, t.item.Command}
 	if t.command == nil {
 		what = AskReadFor
 	}

@@ -19,7 +19,7 @@ import (
 
 // askFor is the body of a request on a guest's behalf.
 type askFor struct {
-	Space   string `json:"space"`
+	Tenant  string `json:"space"`
 	Guest   string `json:"guest"` // its node
 	Command []byte `json:"command,omitempty"`
 }
@@ -34,7 +34,7 @@ const (
 func (a *session) takeFromGuest(ctx context.Context, req wire.Request, came time.Time) {
 	switch {
 	case req.Ask == wire.AskWatch:
-		a.Lean.Store(req.Lean)
+		a.Negotiate(req)
 		a.server.broadcast.add(a, req.ID)
 	case !a.Begin(req):
 	case a.server.servesInRounds():
@@ -46,7 +46,7 @@ func (a *session) takeFromGuest(ctx context.Context, req wire.Request, came time
 
 // serveGuest answers a pending request, and waits for that.
 func (a *session) serveGuest(ctx context.Context, req wire.Request) {
-	defer a.Pending.Add(-1)
+	defer a.End()
 	ctx, cancel := context.WithTimeout(ctx, reply.Budget(req))
 	defer cancel()
 	var got wire.Agreed
@@ -56,7 +56,7 @@ func (a *session) serveGuest(ctx context.Context, req wire.Request) {
 	} else if err == nil {
 		got, err = a.server.serveTicket(ctx, t)
 	}
-	a.Agreed(req.ID, got, err)
+	a.AnswerAgreed(req.ID, got, err)
 }
 
 // servesInRounds reports whether this node leads, and has many guests.
@@ -68,8 +68,8 @@ func (s *Server) servesInRounds() bool {
 // enqueue has a pending request answered in a round.
 func (a *session) enqueue(req wire.Request, came time.Time) {
 	answer := func(got wire.Agreed, err error) {
-		a.Agreed(req.ID, got, err)
-		a.Pending.Add(-1)
+		a.AnswerAgreed(req.ID, got, err)
+		a.End()
 	}
 	t, err := a.ticket(req)
 	if err == nil {
@@ -94,22 +94,22 @@ func (a *session) enqueue(req wire.Request, came time.Time) {
 func (a *session) ticket(req wire.Request) (*request, error) {
 	switch req.Ask {
 	case wire.AskRead:
-		return a.server.ticketFor(askFor{Space: a.Space, Guest: a.peer}, AskReadFor)
+		return a.server.ticketFor(askFor{Tenant: a.tenant, Guest: a.peer}, AskReadFor)
 	case wire.AskPropose:
 		command, err := req.Command()
 		if err != nil {
 			return nil, reply.Denied("%v", err)
 		}
-		return a.server.ticketFor(askFor{a.Space, a.peer, command}, AskProposeFor)
+		return a.server.ticketFor(askFor{a.tenant, a.peer, command}, AskProposeFor)
 	}
 	return nil, reply.Denied("%s doesn't answer request %q of other clusters' nodes", a.server.self, req.Ask)
 }
 
-// HandleFor answers what a fellow node asks on a guest's behalf. Only a leader does, so that no
+// ServeRelayed answers what a fellow node asks on a guest's behalf. Only a leader does, so that no
 // request goes in circles.
-func (s *Server) HandleFor(ctx context.Context, req wire.Request) (any, error) {
+func (s *Server) ServeRelayed(ctx context.Context, req wire.Request) (any, error) {
 	var ask askFor
-	if err := json.Unmarshal(req.Body, &ask); err != nil || ask.Space == proposal.Own {
+	if err := json.Unmarshal(req.Body, &ask); err != nil || ask.Tenant == proposal.Own {
 		return nil, reply.Denied("request %q on behalf of no cluster: %v", req.Ask, err)
 	}
 	if !s.node.Leads() {
@@ -120,12 +120,15 @@ func (s *Server) HandleFor(ctx context.Context, req wire.Request) (any, error) {
 		return nil, err
 	}
 	got, err := s.serveTicket(ctx, t)
-	return s.encoded.Answer(ask.Space, got, err)
+	if err != nil {
+		return nil, err
+	}
+	return s.encoded.AgreedBody(ask.Tenant, got)
 }
 
 // ticketFor reads a request. A command must act in the guest's name.
 func (s *Server) ticketFor(ask askFor, what string) (*request, error) {
-	t := &request{item: proposal.Item{Space: ask.Space}, guest: ask.Guest, came: time.Now()}
+	t := &request{item: proposal.Item{Tenant: ask.Tenant}, guest: ask.Guest, came: time.Now()}
 	if what == AskReadFor {
 		return t, nil
 	}
@@ -134,7 +137,7 @@ func (s *Server) ticketFor(ask askFor, what string) (*request, error) {
 		return nil, reply.Denied("%v", err)
 	}
 	if cmd.Actor() != ask.Guest {
-		s.log.Warn("ledger proposal denied", "cluster", ask.Space, "peer", ask.Guest, "command", cmd.String())
+		s.log.Warn("ledger proposal denied", "cluster", ask.Tenant, "peer", ask.Guest, "command", cmd.String())
 		return nil, reply.Denied("%v: proposed by %s: %v", cmd, ask.Guest, arbiter.ErrNotYou)
 	}
 	t.command, t.item.Command = cmd, ask.Command
@@ -143,7 +146,7 @@ func (s *Server) ticketFor(ask askFor, what string) (*request, error) {
 
 // accepts says why this node, as the leader, doesn't serve a request.
 func (s *Server) accepts(t *request) error {
-	if err := s.admits(t.item.Space); err != nil || t.command == nil {
+	if err := s.admits(t.item.Tenant); err != nil || t.command == nil {
 		return err
 	}
 	return s.node.Accepts(t.command)
@@ -158,7 +161,7 @@ func (s *Server) serveTicket(ctx context.Context, t *request) (wire.Agreed, erro
 	case s.load.large():
 		return s.rounds.ask(ctx, t)
 	case t.command == nil:
-		return s.node.Read(ctx, t.item.Space)
+		return s.node.Read(ctx, t.item.Tenant)
 	case t.beat():
 		add = s.beats.Do
 	}

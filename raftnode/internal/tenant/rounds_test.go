@@ -50,7 +50,7 @@ func TestARoundOfReadsWaitsForABarrier(t *testing.T) {
 			defer cancel()
 			s := NewServer(ctx, &leaderOfOld{barrier: row.barrier, index: 1}, Options{Attempt: time.Second, Start: wg.Go})
 			s.load.guests.Store(fewGuests + 1)
-			read, _ := s.ticketFor(askFor{Space: "shop", Guest: "db2"}, AskReadFor)
+			read, _ := s.ticketFor(askFor{Tenant: "shop", Guest: "db2"}, AskReadFor)
 			if got, err := s.serveTicket(ctx, read); !errors.Is(err, row.barrier) || got.Record.Index != row.want {
 				t.Errorf("%s: record %d, %v", name, got.Record.Index, err)
 			}

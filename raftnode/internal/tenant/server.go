@@ -16,8 +16,8 @@ import (
 
 // Backend is all that the server knows of the Raft node below it.
 type Backend interface {
-	// Agree commits one entry as the leader, and returns an outcome for each item.
-	Agree(ctx context.Context, items []proposal.Item) ([]proposal.Outcome, error)
+	// Commit commits one entry as the leader, and returns an outcome for each item.
+	Commit(ctx context.Context, items []proposal.Item) ([]proposal.Outcome, error)
 	// Read returns a cluster's record after a barrier, as the leader.
 	Read(ctx context.Context, space string) (wire.Agreed, error)
 	// Record returns a cluster's newest applied record.
@@ -33,7 +33,7 @@ type Backend interface {
 	Leader() (string, context.Context)
 	// Link returns the connection to another arbiter, or nil.
 	Link(peer string) *wire.Link
-	Beacon() wire.Beacon
+	Keepalive() wire.Beacon
 }
 
 // Options configure a server.
@@ -68,8 +68,8 @@ type Server struct {
 // NewServer returns a server whose goroutines end with ctx.
 func NewServer(ctx context.Context, node Backend, o Options) *Server {
 	s := &Server{node: node, self: o.Self, pace: o.Pace, encoded: o.Cache, start: o.Start, life: ctx, log: o.Log}
-	s.beats = proposal.NewBeatBatcher(node.Agree, o.Start)
-	s.commands = proposal.NewBatcher(node.Agree, o.Start)
+	s.beats = proposal.NewBeatBatcher(node.Commit, o.Start)
+	s.commands = proposal.NewBatcher(node.Commit, o.Start)
 	s.rounds = rounds{server: s, urgent: make(chan struct{}, 1)}
 	s.rounds.queue = batch.NewQueue[*request](o.Start, s.rounds.run)
 	s.rounds.admission = admission{
@@ -88,8 +88,8 @@ func NewServer(ctx context.Context, node Backend, o Options) *Server {
 // Changed notes that a cluster has a new record.
 func (s *Server) Changed(space string) { s.broadcast.changed(space) }
 
-// Crowded reports whether so many nodes are connected that the server saves work on them.
-func (s *Server) Crowded() bool { return s.load.large() }
+// HasManyNodes reports whether so many nodes are connected that the server saves work on them.
+func (s *Server) HasManyNodes() bool { return s.load.large() }
 
 // leaderElsewhere is the other node that leads, if this one knows of one.
 func (s *Server) leaderElsewhere() (string, bool) {
@@ -104,6 +104,7 @@ func (s *Server) leaderElsewhere() (string, bool) {
 type session struct {
 	*reply.Writer
 	server *Server
+	tenant string
 	peer   string
 	wg     sync.WaitGroup
 
@@ -115,7 +116,7 @@ type session struct {
 // Serve answers a guest's requests until its connection ends.
 func (s *Server) Serve(ctx context.Context, who Caller, c *Conn) {
 	ctx, cancel := context.WithCancel(ctx)
-	a := &session{Writer: reply.NewWriter(s.self, who.Space, c, s.encoded, s.Strain), server: s, peer: who.Node}
+	a := &session{Writer: reply.NewWriter(s.self, who.Tenant, c, s.encoded, s.LoadLevel), server: s, tenant: who.Tenant, peer: who.Node}
 	defer a.wg.Wait()
 	defer cancel()
 	defer s.broadcast.remove(a)
@@ -124,5 +125,5 @@ func (s *Server) Serve(ctx context.Context, who Caller, c *Conn) {
 
 // Caller is who is at the other end: a node of this cluster (space is own), or a guest.
 type Caller struct {
-	Node, Space string
+	Node, Tenant string
 }

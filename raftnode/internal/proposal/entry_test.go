@@ -1,4 +1,4 @@
-package raftnode
+package proposal
 
 import (
 	"strings"
@@ -8,25 +8,24 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/raftnode/internal/proposal"
 )
 
 var someBeat = arbiter.Encode(arbiter.Beat{Boot: arbiter.Boot{Node: "db1"}, Seen: 7})
 
 // asParsed fails unless an entry means the same to releases that only parse it. With a space in front it can't be cut.
-func asParsed(t *testing.T, entry []byte) ([]proposal.Item, []arbiter.Command) {
+func asParsed(t *testing.T, entry []byte) ([]Item, []arbiter.Command) {
 	t.Helper()
-	items, commands, err := proposal.DecodeEntry(entry)
-	wantItems, want, wantErr := proposal.DecodeEntry(append([]byte(" "), entry...))
-	if (err == nil) != (wantErr == nil) || !cmp.Equal(commands, want) || !cmp.Equal(items, wantItems, cmpopts.IgnoreFields(proposal.Item{}, "Command")) {
+	items, commands, err := DecodeEntry(entry)
+	wantItems, want, wantErr := DecodeEntry(append([]byte(" "), entry...))
+	if (err == nil) != (wantErr == nil) || !cmp.Equal(commands, want) || !cmp.Equal(items, wantItems, cmpopts.IgnoreFields(Item{}, "Command")) {
 		t.Fatalf("%q is %v (%v), and parsed %v (%v)", entry, commands, err, want, wantErr)
 	}
 	return items, commands
 }
 
 func FuzzEntryIsCutAsItIsParsed(f *testing.F) {
-	entry, _ := proposal.EncodeEntry(proposal.Item{Space: proposal.Own, Command: someBeat}, proposal.Item{Space: "c1", Command: someBeat})
-	if len(proposal.CutEntry(entry)) != 2 {
+	entry, _ := EncodeEntry(Item{Tenant: Own, Command: someBeat}, Item{Tenant: "c1", Command: someBeat})
+	if len(cutEntry(entry)) != 2 {
 		f.Fatalf("%q can't be cut", entry)
 	}
 	f.Add(entry)
@@ -46,8 +45,8 @@ func FuzzACommandStaysInItsSpace(f *testing.F) {
 			return
 		}
 		for _, space := range []string{"mine", `ü"`} {
-			entry, _ := proposal.EncodeEntry(proposal.Item{Space: space, Command: command})
-			if items, got := asParsed(t, entry); len(got) != 1 || items[0].Space != space || !cmp.Equal(got[0], want) {
+			entry, _ := EncodeEntry(Item{Tenant: space, Command: command})
+			if items, got := asParsed(t, entry); len(got) != 1 || items[0].Tenant != space || !cmp.Equal(got[0], want) {
 				t.Fatalf("%q is read as %v", entry, got)
 			}
 		}
