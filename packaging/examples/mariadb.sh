@@ -1,4 +1,7 @@
 #!/bin/sh
+# DEPRECATED: write "database: mariadb" in the group instead; see docs/databases.md.
+# This hook still works, but a failover with it can lose committed transactions.
+#
 # Promote and demote hook for a pair of MariaDB servers (10.6 or later) behind a solevip group.
 #
 # What it does NOT promise: nothing records which server is complete. When the primary crashes, what the replica had not received yet is lost,

@@ -1,4 +1,7 @@
 #!/bin/sh
+# DEPRECATED: write "database: mysql" in the group instead; see docs/databases.md.
+# This hook still works, but a failover with it can lose committed transactions.
+#
 # Promote and demote hook for a pair of MySQL servers (8.0.26 or later) behind a solevip group; mariadb.sh is for MariaDB.
 #
 # What it does NOT promise: nothing records which server is complete. When the primary crashes, what the replica had not received yet is lost,

@@ -1,4 +1,7 @@
 #!/bin/sh
+# DEPRECATED: write "database: postgresql" in the group instead; see docs/databases.md.
+# This hook still works, but a failover with it can lose committed transactions.
+#
 # Promote and demote hook for PostgreSQL 12 or later behind a solevip group. Runs as root, works as
 # the server's user.
 #
