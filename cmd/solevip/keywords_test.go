@@ -45,9 +45,9 @@ func treatment(t *testing.T, f app.Paths, group, node, lack string) string {
 		t.Fatal(err)
 	}
 	_, err = source.Configure(wire.ConfigOptions(t.Context(), node, wire.NewAgents()), f)
-	fmt.Fprintf(&out, "run: %v\nfault: %q\n", err, source.Apart.Fault(group))
+	fmt.Fprintf(&out, "run: %v\nfault: %q\n", err, source.Excluded().Fault(group))
 	// The empty hook fails at once, if it is tried.
-	fmt.Fprintln(&out, "hook:", source.Apart.RunHook(t.Context(), hook.Hook{}, "promote", hook.Facts{Group: group}))
+	fmt.Fprintln(&out, "hook:", source.Excluded().RunHook(t.Context(), hook.Hook{}, "promote", hook.Facts{Group: group}))
 	return strings.NewReplacer("promote of "+group+":", "promote of web:", "groups."+group+".", "groups.web.", ".interface."+node+":", ".interface.lb1:").Replace(out.String())
 }
 

@@ -6,10 +6,11 @@ import (
 	"github.com/solevip/solevip/daemon"
 )
 
-// Programs is where the daemon notes which of its programs run.
+// Programs returns the path at which the daemon records its running hooks and scripts.
 func (f Paths) Programs() string { return filepath.Join(f.RunDir, "programs") }
 
-// Refusal is a file that exists while the daemon refuses its file's ledger, as the state directory belongs to another.
+// Refusal returns the path of a marker file. It exists while the daemon refuses the configured
+// ledger because the state directory belongs to another one.
 func (f Paths) Refusal() string { return filepath.Join(f.RunDir, "ledger-refused") }
 
 const (
@@ -21,4 +22,5 @@ const (
 // Paths say which node this is and where its files are. run and doctor share them.
 type Paths struct{ Config, Node, StateDir, RunDir string }
 
+// Home returns the two directories that hold the node's identity.
 func (f Paths) Home() daemon.Home { return daemon.Home{State: f.StateDir, Run: f.RunDir} }

@@ -2,7 +2,7 @@ package app
 
 import "runtime/debug"
 
-// Release is what the linker gave package main, or "".
+// Release is the version that the linker set in package main, or "".
 var Release string
 
 // Version is the release, or what the Go toolchain recorded of the source.

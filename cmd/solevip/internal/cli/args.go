@@ -49,6 +49,7 @@ func Exactly(names ...string) cobra.PositionalArgs {
 // UsageError marks an error as a mistake in the command line.
 func UsageError(err error) error { return Usage{err} }
 
+// AddOutputFlag adds the flag -o, and rejects unknown formats.
 func AddOutputFlag(c *cobra.Command, to *string) {
 	c.Flags().StringVarP(to, "output", "o", "text", "output format: text or json")
 	CompleteFlag(c, "output", func(*cobra.Command) []string { return []string{"text", "json"} })

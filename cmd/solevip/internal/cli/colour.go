@@ -25,6 +25,7 @@ func PaletteFor(w io.Writer) palette {
 	return palette{"yes": "32", "no": "1;31", "unknown": "1;33", "todo": "1;33"}
 }
 
+// Paint wraps a text in the colour of its class.
 func (p palette) Paint(class, text string) string {
 	if p[class] == "" {
 		return text

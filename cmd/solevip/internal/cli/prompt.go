@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Ask is what the operator types; an error when there is nobody.
+// Ask prints a question and returns the operator's answer. It fails at the end of the input.
 func Ask(c *cobra.Command, question string) (string, error) {
 	fmt.Fprint(c.ErrOrStderr(), question, " ")
 	in := bufio.NewReader(c.InOrStdin())

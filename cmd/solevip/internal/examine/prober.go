@@ -71,7 +71,7 @@ func greet(ctx context.Context, o raftnode.Options, peer string, at netip.AddrPo
 	case err == nil:
 		return reload.Greeted
 	case connected:
-		return reload.Stranger
+		return reload.WrongPeer
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return reload.Closed
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Answer is what came of a connection to a node's address.
+// Answer is the result of connecting to a node's address.
 type Answer int
 
 // The answers, from the worst to the best.
 const (
-	Silent   Answer = iota // no machine answers
-	Stranger               // something listens that isn't the node
-	Closed                 // a machine answers, and nothing listens
-	Greeted                // the node itself answers; without the built-in Raft, any machine
+	Silent    Answer = iota // no machine answers
+	WrongPeer               // something listens that isn't the node
+	Closed                  // a machine answers, and nothing listens
+	Greeted                 // the node itself answers; without the built-in Raft, any machine
 )
 
 // Prober tries addresses with real packets.
@@ -30,8 +30,8 @@ type Prober interface {
 	IsLocal(netip.Addr) bool
 }
 
-// trial is a node's address in the file in force and in the next one, each with its answer.
-type trial struct {
+// addressChange holds a node's current and next address, and what answered at each.
+type addressChange struct {
 	node          string
 	from, to      netip.AddrPort
 	before, after Answer
@@ -43,15 +43,15 @@ func TryAddresses(file, node string, is InForce, next config.Config, p Prober) (
 	if !is.Known || node == "" {
 		return nil, nil
 	}
-	var trials []*trial
+	var changes []*addressChange
 	var tries sync.WaitGroup
 	for _, will := range next.Cluster.Nodes {
 		was, _ := is.Conf.Node(will.Name)
-		t := &trial{node: will.Name, from: netip.AddrPortFrom(was.Address, is.Conf.Cluster.Port), to: netip.AddrPortFrom(will.Address, next.Cluster.Port)}
+		t := &addressChange{node: will.Name, from: netip.AddrPortFrom(was.Address, is.Conf.Cluster.Port), to: netip.AddrPortFrom(will.Address, next.Cluster.Port)}
 		switch {
 		case t.from == t.to || !t.from.IsValid() || !t.to.IsValid():
 		case t.node != node:
-			trials = append(trials, t)
+			changes = append(changes, t)
 			tries.Go(func() { t.before = p.Try(t.node, t.from) })
 			tries.Go(func() { t.after = p.Try(t.node, t.to) })
 		case p.IsLocal(was.Address) && !p.IsLocal(will.Address):
@@ -59,7 +59,7 @@ func TryAddresses(file, node string, is InForce, next config.Config, p Prober) (
 		}
 	}
 	tries.Wait()
-	for _, t := range trials {
+	for _, t := range changes {
 		if p, refuses := t.judge(file); refuses {
 			mistakes = append(mistakes, p)
 		} else if p.What != "" {
@@ -67,27 +67,27 @@ func TryAddresses(file, node string, is InForce, next config.Config, p Prober) (
 			warnings = append(warnings, p)
 		}
 	}
-	if is.Conf.Cluster.Port != next.Cluster.Port && isAlone(trials) {
+	if is.Conf.Cluster.Port != next.Cluster.Port && losesAllPeers(changes) {
 		mistakes = append(mistakes, config.Problem{
 			Code: problem.FileCannotReload, Section: "cluster",
 			File: file, Key: "cluster.port", What: fmt.Sprintf("no other node listens at port %d", next.Cluster.Port),
 			Hint: "correct it; to change the port, restart the daemon of a node that holds nothing, then reload the others",
 		})
 	}
-	return inOrder(mistakes), inOrder(append(warnings, splitRouters(file, node, is.Conf, next)...))
+	return sortByKey(mistakes), sortByKey(append(warnings, splitBrainWarnings(file, node, is.Conf, next)...))
 }
 
-func (t *trial) problem(file, what, hint string) config.Problem {
+func (t *addressChange) problem(file, what, hint string) config.Problem {
 	return config.Problem{Code: problem.FileCannotReload, Section: "cluster", File: file, Key: "cluster.nodes." + t.node + ".address", What: what, Hint: hint}
 }
 
 // judge returns the zero problem when the node answers at its new address.
-func (t *trial) judge(file string) (_ config.Problem, refuses bool) {
+func (t *addressChange) judge(file string) (_ config.Problem, refuses bool) {
 	stays := fmt.Sprintf(", and %s still answers at %v", t.node, t.from)
 	switch {
 	case t.after == Greeted:
 		return config.Problem{}, false
-	case t.after == Stranger && t.before == Greeted:
+	case t.after == WrongPeer && t.before == Greeted:
 		return t.problem(file, fmt.Sprintf("something else than %s answers at %v", t.node, t.to)+stays, "correct the address"), true
 	case t.after == Silent && t.before >= Closed:
 		return t.problem(file, fmt.Sprintf("nothing answers at %v", t.to)+stays,
@@ -100,9 +100,10 @@ func (t *trial) judge(file string) (_ config.Problem, refuses bool) {
 		fmt.Sprintf("check the address, and that the daemon of %s runs; solevip doctor says more", t.node)), false
 }
 
-// isAlone reports whether the next file reaches no other node, and the one in force does.
-func isAlone(trials []*trial) (alone bool) {
-	for _, t := range trials {
+// losesAllPeers reports whether the current file reaches another node and the next file reaches
+// none.
+func losesAllPeers(changes []*addressChange) (alone bool) {
+	for _, t := range changes {
 		if t.after == Greeted {
 			return false
 		}
@@ -111,9 +112,9 @@ func isAlone(trials []*trial) (alone bool) {
 	return alone
 }
 
-// splitRouters are the groups that rest on unicast adverts alone, and in which a member's address
-// changes. Members with different files discard each other's adverts.
-func splitRouters(file, node string, is, next config.Config) (all config.Errors) {
+// splitBrainWarnings finds the vrrp groups in which a member's unicast address changes. Members
+// with different files discard each other's adverts, so all of them become active.
+func splitBrainWarnings(file, node string, is, next config.Config) (all config.Errors) {
 	old := groupsOf(is)
 	for _, g := range next.Groups {
 		if g.Protection == config.ProtectVRRP && g.MayHold(node) && changesSender(old[g.Name], g) {
@@ -146,8 +147,8 @@ func changesSender(was, will config.Group) bool {
 	return false
 }
 
-// replacesPeer reports whether one address of unicast adverts goes and another comes. A list of
-// peers doesn't say whose they are.
+// replacesPeer reports whether one unicast address is removed and another is added. A list of peers
+// doesn't say which member has which address.
 func replacesPeer(before, after config.Instance) bool {
 	all := func(in config.Instance) []netip.Addr {
 		return slices.AppendSeq(slices.Clone(in.UnicastPeers), maps.Values(in.UnicastAddresses))

@@ -32,7 +32,7 @@ func TestAReloadTriesTheAddressesThatItChanges(t *testing.T) {
 		"the node is down":                    {db2, nil, "", "db2 answers neither at 10.0.0.16:7420 nor at 10.0.0.6:7420"},
 		"a dead address":                      {db2, network{was: Greeted}, "nothing answers at 10.0.0.16:7420, and db2 still answers at 10.0.0.6:7420", ""},
 		"a dead address, and no daemon":       {db2, network{was: Closed}, "nothing answers at 10.0.0.16:7420", ""},
-		"another node's address":              {db2, network{was: Greeted, will: Stranger}, "something else than db2 answers at 10.0.0.16:7420", ""},
+		"another node's address":              {db2, network{was: Greeted, will: WrongPeer}, "something else than db2 answers at 10.0.0.16:7420", ""},
 		"this machine's second address":       {[]string{"10.0.0.5", "10.0.0.15"}, nil, "", ""},
 		"an address that this machine lacks":  {[]string{"10.0.0.5", "10.0.0.51"}, nil, "10.0.0.51 isn't on this machine", ""},
 		"a port that nobody has": {port, network{was: Greeted, "10.0.0.6:7421": Closed, "10.0.0.7:7421": Closed},

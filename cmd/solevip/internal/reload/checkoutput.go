@@ -8,19 +8,20 @@ import (
 	"github.com/solevip/solevip/config"
 )
 
-// verdict is what a reload needs to know of the answer of solevip check -o json.
-type verdict struct {
+// checkOutput is the part of the output of "solevip check -o json" that a reload needs.
+type checkOutput struct {
 	ok       bool
-	ledger   int           // the newest version of the ledger that the program knows; 0: it doesn't say, and knows the first
-	groups   []string      // that the node may hold
-	mistakes config.Errors // the first ones
-	more     int           // mistakes beside them
-	refusals []string      // all that speaks against the file, for an operator
+	ledger   int           // the newest ledger version that the program knows; 0 means 1
+	groups   []string      // the groups that may stay up
+	mistakes config.Errors // at most maxLines
+	more     int           // the number of further mistakes
+	refusals []string      // every reason to refuse the file, as lines for the operator
 	warnings config.Errors // about the node addresses that change
 }
 
-// readVerdict reads an answer of any length, and keeps little of it: a daemon's memory stays locked.
-func readVerdict(from io.Reader) (v verdict, err error) {
+// readCheckOutput streams output of any length and keeps only a bounded part, because the daemon's
+// memory is locked.
+func readCheckOutput(from io.Reader) (v checkOutput, err error) {
 	d := json.NewDecoder(from)
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return v, fmt.Errorf("the answer is no object: %v, %w", t, err)
@@ -46,12 +47,12 @@ func readVerdict(from io.Reader) (v verdict, err error) {
 		}
 	}
 	if err == nil {
-		_, err = d.Token() // the end: what was cut off is no answer
+		_, err = d.Token() // truncated output lacks the closing brace
 	}
 	return v, err
 }
 
-func (v *verdict) readMistakes(d *json.Decoder) error {
+func (v *checkOutput) readMistakes(d *json.Decoder) error {
 	if t, err := d.Token(); err != nil || t != json.Delim('[') {
 		return err // null is an empty list
 	}
@@ -60,7 +61,7 @@ func (v *verdict) readMistakes(d *json.Decoder) error {
 		if err := d.Decode(&p); err != nil {
 			return err
 		}
-		if len(v.mistakes) < mostLines {
+		if len(v.mistakes) < maxLines {
 			v.mistakes = append(v.mistakes, p)
 		} else {
 			v.more++
@@ -70,7 +71,7 @@ func (v *verdict) readMistakes(d *json.Decoder) error {
 	return err
 }
 
-// skip passes over a value.
+// skip discards the next JSON value.
 func skip(d *json.Decoder) error {
 	for depth := 0; ; {
 		t, err := d.Token()

@@ -12,12 +12,13 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// InForce is what the daemon with a run directory works with. It is read once: with thousands of groups that takes a second.
+// InForce describes the running daemon's configuration. Read it only once: with thousands of groups
+// that takes a second.
 type InForce struct {
 	RunDir  string
-	Known   bool // a daemon left a copy of its file, and this release can read that
+	Known   bool // the daemon saved a copy of its file, and this release can parse it
 	Conf    config.Config
-	cost    time.Duration // the processor time of this process while it parsed that
+	cost    time.Duration // the processor time spent on parsing that copy
 	held    []string      // the groups that are up
 	refuses bool          // the daemon takes no part in the file's ledger
 }
@@ -25,6 +26,7 @@ type InForce struct {
 // InLedger reports whether the daemon takes part in a ledger.
 func (is InForce) InLedger() bool { return is.Known && is.Conf.Protected() && !is.refuses }
 
+// ReadInForce reads what the daemon saved in its run directory.
 func ReadInForce(file, runDir string) InForce {
 	is := InForce{RunDir: runDir}
 	if runDir == "" {
@@ -47,11 +49,12 @@ func processorTime() time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// A new process renews its leases after about parsesPerStart times what it takes to parse its file.
-// Where the file in force is too small to measure that, it is taken to be parsePerGroup.
+// A new process renews its leases after about parsesPerStart times the parse time of its file. If
+// the current file is too small to measure, each group counts as parsePerGroup.
 const parsesPerStart, parsePerGroup = 4, 200 * time.Microsecond
 
-// TooSlow refuses a reload that the leases would not outlast: the addresses would go down, and the node might be fenced.
+// TooSlow refuses a reload that would take longer than the leases last. The addresses would go
+// down, and the node might be fenced.
 func (is InForce) TooSlow(file, node string, next config.Config) config.Errors {
 	groups, each := max(len(is.Conf.Groups), len(next.Groups)), parsePerGroup
 	if len(is.Conf.Groups) >= app.ManyGroups {

@@ -7,7 +7,7 @@ import (
 
 // Two operators, or a script and systemd, ask for one: it isn't the daemon that ends.
 func TestAReloadThatComesDuringAnotherSaysSo(t *testing.T) {
-	r := &Reloader{source: &Source{}, turn: make(chan struct{}, 1), left: true}
+	r := &Reloader{source: &Source{}, reloading: make(chan struct{}, 1), replaced: true}
 	if _, err := r.Reload(t.Context()); err == nil || !strings.Contains(err.Error(), "another reload is being put into force") {
 		t.Errorf("%v", err)
 	}

@@ -23,31 +23,33 @@ import (
 	"github.com/solevip/solevip/proc"
 )
 
-// Reloader has the daemon replaced by one with the file, and the program, as they are now. A process that was killed and started again within
-// its lease keeps what it had up; this is the same, with everything done first that a kill would cut off.
+// Reloader replaces the daemon with a new process that uses the current file and binary. The
+// addresses stay up as they do when a killed daemon restarts within its lease. Unlike a kill, a
+// reload first lets running work finish.
 type Reloader struct {
 	*daemon.Daemon
 	source *Source
 	flags  app.Paths
 	node   string
-	hooks  time.Duration // that the longest hook may take
+	hooks  time.Duration // the longest timeout of any hook
 	log    *slog.Logger
 
-	turn     chan struct{} // is full while a reload is under way
-	left     bool          // the next process is about to begin; whose turn it is may look
-	requests sync.RWMutex  // read-locked by what operators ask for, which isn't cut off
+	reloading chan struct{} // a lock, held during a reload
+	replaced  bool          // the next process is about to start; protected by reloading
+	requests  sync.RWMutex  // read-locked during each request of an operator
 }
 
+// NewReloader wraps a daemon that was built from conf.
 func NewReloader(d *daemon.Daemon, s *Source, f app.Paths, node string, conf config.Config, log *slog.Logger) *Reloader {
-	r := &Reloader{Daemon: d, source: s, flags: f, node: node, log: log, turn: make(chan struct{}, 1)}
+	r := &Reloader{Daemon: d, source: s, flags: f, node: node, log: log, reloading: make(chan struct{}, 1)}
 	for _, g := range conf.Groups {
 		r.hooks = max(r.hooks, g.Hooks.Promote.Timeout, g.Hooks.Demote.Timeout, g.Hooks.Post.Timeout)
 	}
 	return r
 }
 
-// OnSignal reloads at each hang-up signal, until the undo stack ends it.
-func (r *Reloader) OnSignal(undo *app.Cleanup, hup <-chan os.Signal) {
+// OnSignal reloads at each SIGHUP, until the cleanup runs.
+func (r *Reloader) OnSignal(cleanup *app.Cleanup, hup <-chan os.Signal) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -55,13 +57,13 @@ func (r *Reloader) OnSignal(undo *app.Cleanup, hup <-chan os.Signal) {
 		for {
 			select {
 			case <-hup:
-				_, _ = r.Reload(ctx) // the log says what came of it
+				_, _ = r.Reload(ctx) // Reload logs the result
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
-	undo.OnStop("hang-up signals", func() error {
+	cleanup.OnStop("hang-up signals", func() error {
 		cancel()
 		<-ended
 		return nil
@@ -69,24 +71,25 @@ func (r *Reloader) OnSignal(undo *app.Cleanup, hup <-chan os.Signal) {
 }
 
 const (
-	checkTimeout = time.Minute      // fence agents are asked as well
-	settleTime   = 20 * time.Second // how long a reload waits for a fence or an operator's request, beside the hooks
+	checkTimeout = time.Minute      // long, because check also runs the fence agents
+	settleTime   = 20 * time.Second // for a running fence or request, on top of the hooks' timeout
 	settlePause  = 10 * time.Millisecond
 )
 
-// Reload implements api.Node. When nothing is refused the daemon ends, and run goes on with [proc.Replace].
+// Reload implements api.Node. If the file is accepted, the daemon's Run returns, and its caller
+// goes on with [Source.Exec].
 func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	c := r.source.configuration()
-	if len(r.turn) > 0 {
+	if len(r.reloading) > 0 {
 		r.log.Info("reload waits for an earlier reload to finish")
 	}
 	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
+	case r.reloading <- struct{}{}:
+		defer func() { <-r.reloading }()
 	case <-ctx.Done():
 		return c, context.Cause(ctx)
 	}
-	if r.left {
+	if r.replaced {
 		return c, &api.Error{What: "another reload is being put into force at this moment", Hint: "if the file was changed since, ask again"}
 	}
 	app.NotifySystemd(r.log, sd.SdNotifyReloading+"\n"+sd.SdNotifyMonotonicUsec())
@@ -100,18 +103,18 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 		for _, p := range found.warnings {
 			r.log.Warn("configuration", "warning", p.String())
 		}
-		err = r.source.secure()
+		err = r.source.ensureSaved()
 	}
 	if err == nil && len(refused) == 0 {
 		if err = r.leave(ctx, keep); err == nil {
-			r.left = true
+			r.replaced = true
 			for _, p := range found.warnings {
 				c.Warnings = append(c.Warnings, p.String())
 			}
 			return c, nil
 		}
 	}
-	TellRefused(r.log, refused)
+	LogRefused(r.log, refused)
 	if err != nil {
 		r.log.Warn("not reloaded", "reason", err)
 	}
@@ -119,22 +122,23 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	return c, err
 }
 
-// check has the program that is to begin look at the file as its run will, and returns its verdict with all mistakes.
-func (r *Reloader) check(ctx context.Context) (verdict, error) {
+// check runs "solevip check" with the binary that the next process will use, and collects all
+// reasons to refuse the file.
+func (r *Reloader) check(ctx context.Context) (checkOutput, error) {
 	if info, err := os.Stat(r.source.file); err == nil && !info.Mode().IsRegular() {
-		return verdict{refusals: []string{r.source.file + ": is not a regular file, so it can't be read again; write the file's path after run -c, and restart"}}, nil
+		return checkOutput{refusals: []string{r.source.file + ": is not a regular file, so it can't be read again; write the file's path after run -c, and restart"}}, nil
 	}
 	self, err := proc.Self()
 	if err != nil {
-		return verdict{}, err
+		return checkOutput{}, err
 	}
 	answer, write := io.Pipe()
-	var found verdict
+	var found checkOutput
 	var unread error
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
-		found, unread = readVerdict(answer)
+		found, unread = readCheckOutput(answer)
 		_, _ = io.Copy(io.Discard, answer) // the program would wait for a reader
 	}()
 	res, err := proc.Run(ctx, proc.Command{
@@ -146,19 +150,20 @@ func (r *Reloader) check(ctx context.Context) (verdict, error) {
 	says := strings.TrimSpace(string(res.Output))
 	switch {
 	case err != nil:
-		return verdict{}, err
-	case unread != nil && says != "": // it isn't about what is in the file
+		return checkOutput{}, err
+	case unread != nil && says != "": // check failed before it read the file
 		lines := strings.Split(says, "\n")
-		return verdict{refusals: r.source.brief(lines, 0)}, nil
+		return checkOutput{refusals: r.source.truncate(lines, 0)}, nil
 	case unread != nil:
-		return verdict{}, fmt.Errorf("solevip check gave no answer that can be read: %w", unread)
+		return checkOutput{}, fmt.Errorf("solevip check gave no answer that can be read: %w", unread)
 	}
-	more := slices.DeleteFunc(perm.ExposedPaths(r.flags, proc.Me()), func(p config.Problem) bool { return perm.ToldIn(found.mistakes, p) })
-	// check knows nothing of the state directory, and that of an earlier release nothing of who may write.
-	found.refusals = linesOf(slices.Concat(found.mistakes, perm.OncePerRemedy(more)))
+	more := slices.DeleteFunc(perm.ExposedPaths(r.flags, proc.Me()), func(p config.Problem) bool { return perm.Contains(found.mistakes, p) })
+	// The check command doesn't look at the state directory, and older releases check no
+	// permissions.
+	found.refusals = linesOf(slices.Concat(found.mistakes, perm.MergeByRemedy(more)))
 	is, err := r.LedgerInForce(ctx)
 	if err != nil {
-		return verdict{}, err
+		return checkOutput{}, err
 	}
 	if knows := max(found.ledger, 1); found.ok && knows < is {
 		found.refusals = append(found.refusals, fmt.Sprintf("%s knows version %d of the ledger, and version %d is in force: install the newer release again", self, knows, is))
@@ -166,11 +171,11 @@ func (r *Reloader) check(ctx context.Context) (verdict, error) {
 	if !found.ok && len(found.refusals) == 0 {
 		found.refusals = []string{"solevip check refuses it"}
 	}
-	found.refusals = r.source.brief(found.refusals, found.more)
+	found.refusals = r.source.truncate(found.refusals, found.more)
 	return found, nil
 }
 
-// leave ends the daemon with everything left up, when nothing is under way.
+// leave waits for running requests, then ends the daemon with its addresses left up.
 func (r *Reloader) leave(ctx context.Context, keep []string) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTime+r.hooks)
 	defer cancel()
@@ -185,7 +190,8 @@ func (r *Reloader) leave(ctx context.Context, keep []string) error {
 	return r.Leave(ctx, keep)
 }
 
-// Wrap serves operators, and keeps a reload from cutting off what they asked for.
+// Wrap makes a reload wait for the operators' running requests, and rejects new ones during a
+// reload.
 func (r *Reloader) Wrap(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.Method == http.MethodPost && req.URL.Path != api.ReloadPath {

@@ -27,65 +27,66 @@ import (
 	"github.com/solevip/solevip/proc"
 )
 
-// Source is the text that this process works with, and the one to go back to: what was in force when another process left something up, which
-// is kept in the run directory. What the text's files and variables said is kept beside it: they may have changed, or be gone, by the time that
-// somebody goes back.
+// Source holds the configuration text that this process uses, and the previous text for a rollback.
+// Each daemon saves its text in the run directory, with the contents of the files and variables
+// that the text refers to, because those may change or vanish before a rollback.
 type Source struct {
-	message
-	file   string // the operator's
-	copy   string // of what is in force
-	text   []byte
-	texts  config.Texts // that the text was read with
-	Former []byte       // nil: there is nothing to go back to
-	Kept   *config.Texts
-	began  time.Time
-	node   string   // that this is
-	Apart  Excluded // groups that this machine isn't fit for
+	received      execMessage  // from the previous process
+	file          string       // the operator's file
+	copy          string       // the path of the saved copy
+	text          []byte       // the configuration that this process uses
+	texts         config.Texts // the files and variables that text refers to
+	previous      []byte       // nil if there is nothing to roll back to
+	previousTexts *config.Texts
+	began         time.Time
+	node          string
+	excluded      Excluded
 
 	mu      sync.Mutex
-	inForce bool // the text has proved good: there is no way back from it
-	noted   bool // and is in the run directory
+	inForce bool // the daemon has started with text, so it no longer rolls back
+	saved   bool // text is saved in the run directory
 }
 
-// message is what a process tells the one that takes its place.
-type message struct {
-	Refused []string // what is wrong with the file: go on with the former text
-	Stopped bool     // it was told to stop when it had left everything up already: hand over, and end
+// execMessage is passed to the next process, as JSON in the environment.
+type execMessage struct {
+	Refused []string // the file's mistakes; if set, roll back
+	Stopped bool     // SIGTERM came during the reload: hand over and exit
 }
 
 const messageEnv = "SOLEVIP_REPLACES"
 
 func copyIn(runDir string) string { return filepath.Join(runDir, "in-force.yaml") }
 
-// textsBeside is where the files and variables of a copy are kept.
+// textsBeside returns the path at which a copy's files and variables are saved.
 func textsBeside(copy string) string { return strings.TrimSuffix(copy, ".yaml") + ".files.json" }
 
-// keptTexts are those of a copy. An earlier release wrote none.
-type keptTexts struct {
+// savedTexts is the format of that file. Older releases don't write it.
+type savedTexts struct {
 	Of string // the copy's text
 	config.Texts
 }
 
 func readTexts(copy string, text []byte) *config.Texts {
-	var k keptTexts
-	if json.Unmarshal(ownCopy(textsBeside(copy)), &k) != nil || k.Of != string(text) {
+	var k savedTexts
+	if json.Unmarshal(readTrusted(textsBeside(copy)), &k) != nil || k.Of != string(text) {
 		return nil
 	}
 	return &k.Texts
 }
 
+// OpenSource reads the operator's file, or the saved copy if this process is a rollback.
 func OpenSource(f app.Paths) (s *Source, err error) {
 	s = &Source{file: f.Config, copy: copyIn(f.RunDir), began: time.Now()}
 	text, replaces := os.LookupEnv(messageEnv)
 	if replaces {
-		err = errors.Join(json.Unmarshal([]byte(text), &s.message), os.Unsetenv(messageEnv))
+		err = errors.Join(json.Unmarshal([]byte(text), &s.received), os.Unsetenv(messageEnv))
 	}
 	if replaces || len(daemon.Held(f.RunDir)) > 0 {
-		s.Former = ownCopy(s.copy) // the first process has none
-		s.Kept = readTexts(s.copy, s.Former)
+		s.previous = readTrusted(s.copy) // the first process has none
+		s.previousTexts = readTexts(s.copy, s.previous)
 	}
-	if s.IsBack() {
-		s.text = s.Former
+	if s.RolledBack() {
+		s.text = s.previous
 		return s, err
 	}
 	if err == nil {
@@ -94,8 +95,9 @@ func OpenSource(f app.Paths) (s *Source, err error) {
 	return s, err
 }
 
-// ownCopy is what a daemon wrote; nil when there is none, or somebody else could have written it.
-func ownCopy(path string) []byte {
+// readTrusted reads a file that a daemon saved. It returns nil if the file is missing or another
+// user could have written it.
+func readTrusted(path string) []byte {
 	if proc.CheckFile(path, proc.Me()) != nil {
 		return nil
 	}
@@ -103,27 +105,40 @@ func ownCopy(path string) []byte {
 	return text
 }
 
-// IsBack reports whether this process works with the former text, as the operator's file was refused.
-func (s *Source) IsBack() bool { return s.Refused != nil && s.Former != nil }
+// RolledBack reports whether this process uses the previous text because the operator's file was
+// refused.
+func (s *Source) RolledBack() bool { return s.received.Refused != nil && s.previous != nil }
 
-// isNew reports whether the text is another one than that by which a former process brought up what it left.
-func (s *Source) isNew() bool { return s.Former != nil && !bytes.Equal(s.text, s.Former) }
+// HasPredecessor reports whether an earlier process may have left groups up for this one.
+func (s *Source) HasPredecessor() bool { return s.previous != nil }
 
-// isTrial reports whether it, or what its files and variables say, is.
+// Refusals lists why the previous process rejected the operator's file.
+func (s *Source) Refusals() []string { return s.received.Refused }
+
+// Excluded lists the groups that this node can't hold. Call it after [Source.Configure].
+func (s *Source) Excluded() Excluded { return s.excluded }
+
+// PreviousTexts returns what the previous configuration's files and variables contained, or nil.
+func (s *Source) PreviousTexts() *config.Texts { return s.previousTexts }
+
+// isNew reports whether the text differs from the one that the previous process used.
+func (s *Source) isNew() bool { return s.previous != nil && !bytes.Equal(s.text, s.previous) }
+
+// isTrial reports whether the text, or a file or variable that it refers to, has changed.
 func (s *Source) isTrial() bool {
-	return s.isNew() || !s.IsBack() && s.Kept != nil && !reflect.DeepEqual(s.texts, *s.Kept)
+	return s.isNew() || !s.RolledBack() && s.previousTexts != nil && !reflect.DeepEqual(s.texts, *s.previousTexts)
 }
 
-// NodeName is the node that this machine is. While something may be up, a new text can't make it
-// another node: that one would not know what this one holds.
+// NodeName returns this node's name. While groups may be up, a new text can't change the name,
+// because the renamed node would not know what it holds.
 func (s *Source) NodeName(flag string) (string, error) {
 	next, err := app.NodeIn(flag, s.text)
 	if err != nil || !s.isNew() {
 		return next, err
 	}
-	is, err := app.NodeIn(flag, s.Former)
+	is, err := app.NodeIn(flag, s.previous)
 	switch {
-	case err != nil, is == next, !slices.Contains(config.NodeNames(s.Former), is):
+	case err != nil, is == next, !slices.Contains(config.NodeNames(s.previous), is):
 		return next, nil
 	case !slices.Contains(config.NodeNames(s.text), next):
 		return is, nil // Configure reports what is wrong with the text
@@ -132,86 +147,88 @@ func (s *Source) NodeName(flag string) (string, error) {
 		"rename the node that fits by mistake, or give this node's name with --node or SOLEVIP_NODE")
 }
 
-// Configure reads the text for a node. While something may be up there is no time to have fence agents check their
-// options, which they did before. Their metadata is needed in any case, to make the devices.
+// Configure parses and validates the text for a node. While groups may be up, the leases leave no
+// time for fence agents to validate their options again. Their metadata is still read, to build the
+// devices.
 func (s *Source) Configure(o config.Options, f app.Paths) (config.Config, error) {
 	node := o.Node
 	s.node = node
-	if s.Former != nil {
+	if s.previous != nil {
 		o.CheckAgent = nil
 	}
-	if s.IsBack() { // whatever became of hooks and users since: it worked
-		o = config.Options{Node: node, Files: config.WarnFiles, Kept: s.Kept, AgentTime: o.AgentTime}
+	if s.RolledBack() { // this text has worked, so missing hooks or users don't stop it
+		o = config.Options{Node: node, Files: config.WarnFiles, Kept: s.previousTexts, AgentTime: o.AgentTime}
 	}
 	o.Read = &s.texts
-	if !s.IsBack() {
-		s.Apart = Excluded{}
-		o.Apart = s.Apart
+	if !s.RolledBack() {
+		s.excluded = Excluded{}
+		o.Apart = s.excluded
 	}
 	former := sync.OnceValue(func() InForce { return ReadInForce(s.file, f.RunDir) })
 	if s.isNew() {
-		go former() // meanwhile, as the leases run
+		go former() // in parallel, because the leases are running out
 	}
 	conf, err := config.Parse(s.file, s.text, o)
-	if !s.IsBack() {
-		err = s.Apart.Judge(f.RunDir, err)
-		err = perm.WithMistakes(append(perm.ExposedPaths(f, proc.Me()), perm.CloseDirs(f)...), err)
+	if !s.RolledBack() {
+		err = s.excluded.JoinErrors(f.RunDir, err)
+		err = perm.WithMistakes(append(perm.ExposedPaths(f, proc.Me()), perm.RestrictDirs(f)...), err)
 	}
 	if err != nil || !s.isNew() {
 		return conf, err
 	}
 	is := former()
-	if bad := append(Obstacles(s.file, node, is, conf), orphans(s.file, is.Conf, conf, node, is.held)...); len(bad) > 0 {
+	if bad := append(Obstacles(s.file, node, is, conf), releasedGroups(s.file, is.Conf, conf, node, is.held)...); len(bad) > 0 {
 		return conf, bad
 	}
 	return conf, nil
 }
 
-// Follow has the daemon go on where a former process left, and be followed by another one.
-func (s *Source) Follow(ctx context.Context, o *daemon.Options, end context.CancelCauseFunc) {
+// Attach sets the daemon's options that concern reloads: which file it uses, and what happens when
+// it has started and when it leaves.
+func (s *Source) Attach(ctx context.Context, o *daemon.Options, end context.CancelCauseFunc) {
 	o.File, o.Trial = s.configuration(), s.isTrial()
 	o.Ready = func() {
-		if err := s.keep(); err != nil {
+		if err := s.commit(); err != nil {
 			o.Log.Warn("can't save a copy of the file in force: no reload until that works", "error", err)
 		}
 		app.NotifySystemd(o.Log, sd.SdNotifyReady)
-		if s.Stopped {
+		if s.received.Stopped {
 			end(errors.New("terminated while it was reloaded"))
 		}
 	}
-	o.Leaves = func(why error) { // what takes long to end then is ended by the kernel
-		time.AfterFunc(o.TTL/8, func() { o.Log.Error("not replaced", "error", s.Next(ctx, why)) })
+	o.Leaves = func(why error) { // if the cleanup is slow, exec anyway
+		time.AfterFunc(o.TTL/8, func() { o.Log.Error("not replaced", "error", s.Exec(ctx, why)) })
 	}
 }
 
 func (s *Source) configuration() api.Configuration {
-	return api.Configuration{File: s.file, Since: s.began.Format(time.RFC3339Nano), Refused: s.Refused}
+	return api.Configuration{File: s.file, Since: s.began.Format(time.RFC3339Nano), Refused: s.received.Refused}
 }
 
-// keep notes that the text is in force.
-func (s *Source) keep() error {
+// commit records that the daemon has started with the text.
+func (s *Source) commit() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inForce = true
-	return s.note()
+	return s.save()
 }
 
-// secure makes sure that the next process could go back to what is in force.
-func (s *Source) secure() error {
+// ensureSaved makes sure that the next process can roll back to this text.
+func (s *Source) ensureSaved() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.inForce || s.noted {
+	if !s.inForce || s.saved {
 		return nil
 	}
-	if err := s.note(); err != nil {
+	if err := s.save(); err != nil {
 		return &api.Error{What: fmt.Sprintf("can't save a copy of the file in force, so the next process could not go back to it: %v", err),
 			Hint: fmt.Sprintf("nothing has changed; make room in %s, or make it writable, and ask again", filepath.Dir(s.copy))}
 	}
 	return nil
 }
 
-func (s *Source) note() error {
-	texts, err := json.Marshal(keptTexts{string(s.text), s.texts})
+func (s *Source) save() error {
+	texts, err := json.Marshal(savedTexts{string(s.text), s.texts})
 	if err != nil {
 		return err
 	}
@@ -226,12 +243,12 @@ func (s *Source) note() error {
 			return err
 		}
 	}
-	s.noted = true
+	s.saved = true
 	return nil
 }
 
-// Drop is for a clean end: nothing is up any more.
-func (s *Source) Drop() error {
+// RemoveCopies deletes the saved files. Call it after a clean stop, when no group is up.
+func (s *Source) RemoveCopies() error {
 	all, err := filepath.Glob(strings.TrimSuffix(s.copy, "yaml") + "*")
 	for _, path := range all {
 		err = errors.Join(err, os.Remove(path))
@@ -239,22 +256,23 @@ func (s *Source) Drop() error {
 	return err
 }
 
-// Next has another process take the place of this one, whose work ended with an error, where there is a way on: with the newest text after a
-// reload, and with the former one when a new one failed. Otherwise, or when that fails, it returns the error.
-func (s *Source) Next(ctx context.Context, err error) error {
-	var m message
+// Exec replaces this process after the daemon ended with err. After a reload the next process reads
+// the operator's file. If a new file failed to start, the next process rolls back. In any other
+// case, or if exec fails, it returns the error.
+func (s *Source) Exec(ctx context.Context, err error) error {
+	var m execMessage
 	s.mu.Lock()
 	proved := s.inForce
 	s.mu.Unlock()
 	switch {
 	case errors.Is(err, daemon.ErrLeft):
-	case s.Former != nil && !s.IsBack() && !proved:
+	case s.previous != nil && !s.RolledBack() && !proved:
 		m.Refused = s.mistakes(err)
 	default:
 		return err
 	}
 	return errors.Join(err, proc.Replace(func() []string {
-		m.Stopped = s.Stopped || ctx.Err() != nil
+		m.Stopped = s.received.Stopped || ctx.Err() != nil
 		text, err := json.Marshal(m)
 		if err != nil {
 			panic(err) // it is plain values
@@ -263,19 +281,19 @@ func (s *Source) Next(ctx context.Context, err error) error {
 	}))
 }
 
-// TellRefused logs what is wrong with a file.
-func TellRefused(log *slog.Logger, mistakes []string) {
+// LogRefused logs what is wrong with a file.
+func LogRefused(log *slog.Logger, mistakes []string) {
 	for _, line := range mistakes {
 		log.Error("the file is not put into force, and all goes on as before", "mistake", line)
 	}
 }
 
-// mistakes are an error's lines for an operator, with what to do about it.
+// mistakes formats an error and its remedy as lines for the operator.
 func (s *Source) mistakes(err error) []string {
 	if bad, ok := errors.AsType[config.Errors](err); ok {
-		return s.brief(linesOf(bad), 0)
+		return s.truncate(linesOf(bad), 0)
 	}
-	return s.brief([]string{strings.ReplaceAll(hint.Problem(err).String(), "\n", "; ")}, 0)
+	return s.truncate([]string{strings.ReplaceAll(hint.Problem(err).String(), "\n", "; ")}, 0)
 }
 
 func linesOf(all config.Errors) (lines []string) {
@@ -285,19 +303,20 @@ func linesOf(all config.Errors) (lines []string) {
 	return lines
 }
 
-// What is said of a file goes into each status, and to the next process through its environment, where Linux takes 128 KiB: these two keep it
-// below that even when JSON writes six bytes for one.
+// A file's mistakes go into every status, and into the next process's environment, where Linux
+// allows 128 KiB. These limits keep them below that even if JSON escapes every byte as six.
 const (
-	mostLines   = 40
-	longestLine = 400 // bytes
+	maxLines     = 40
+	maxLineBytes = 400 // bytes
 )
 
-// brief is the beginning of a list of mistakes, beside which there are more, and says how to see the rest.
-func (s *Source) brief(lines []string, more int) []string {
-	kept := slices.Clone(lines[:min(len(lines), mostLines)])
+// truncate applies those limits, and adds a line that says how to see the rest. more counts the
+// mistakes that were left out before.
+func (s *Source) truncate(lines []string, more int) []string {
+	kept := slices.Clone(lines[:min(len(lines), maxLines)])
 	for i, line := range kept {
-		if len(line) > longestLine {
-			kept[i] = strings.ToValidUTF8(line[:longestLine/2]+" ... "+line[len(line)-longestLine/2:], "")
+		if len(line) > maxLineBytes {
+			kept[i] = strings.ToValidUTF8(line[:maxLineBytes/2]+" ... "+line[len(line)-maxLineBytes/2:], "")
 		}
 	}
 	if more += len(lines) - len(kept); more > 0 {

@@ -34,7 +34,7 @@ func yamlText(text string) string {
 	return strconv.Quote(text)
 }
 
-// render is the configuration for nodes that have their files in a directory.
+// render returns the configuration for nodes that keep their files in dir.
 func (s *setup) render(dir string) []byte {
 	var b bytes.Buffer
 	file := func(name string) string { return yamlText(filepath.Join(dir, name)) }
@@ -102,7 +102,7 @@ groups:
 // write makes a new directory with the files of all nodes, and checks them. After an error nothing
 // is left of it.
 func (s *setup) write(dir string) (warnings []config.Problem, err error) {
-	conf, err := config.Parse("solevip.yaml", s.render(perm.OwnDir), config.Options{})
+	conf, err := config.Parse("solevip.yaml", s.render(perm.ConfigDir), config.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (s *setup) writeNode(dir, authority, node string) error {
 	if err != nil {
 		return err
 	}
-	files := map[string][]byte{filepath.Base(app.DefaultConfig): s.render(perm.OwnDir)}
+	files := map[string][]byte{filepath.Base(app.DefaultConfig): s.render(perm.ConfigDir)}
 	for _, path := range []string{issued.CA, issued.Cert, issued.Key} {
 		if files[filepath.Base(path)], err = os.ReadFile(path); err != nil {
 			return err

@@ -19,7 +19,7 @@ import (
 	"github.com/solevip/solevip/config"
 )
 
-// setup is a new cluster, as init was told it.
+// setup holds the answers that describe a new cluster.
 type setup struct {
 	Cluster, Group, Interface string
 	Members, Arbiters, BMCs   []host
@@ -43,21 +43,21 @@ type question struct {
 	flag, text string
 	suggested  string      // what an empty answer means
 	needed     func() bool // nil: always
-	take       func(answer string) error
+	parse      func(answer string) error
 }
 
 func (s *setup) questions() []question {
 	fenced := func() bool { return s.Protection == config.ProtectFence }
 	return []question{
-		{flag: "cluster", text: "name of the cluster", take: takeName(&s.Cluster)},
-		{flag: "members", text: "nodes that may hold the address, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", take: s.takeMembers},
-		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for a majority", take: takeHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 }},
-		{flag: "group", text: "name of the service behind the address, such as mysql", take: takeName(&s.Group)},
-		{flag: "vip", text: "virtual IP, such as 10.0.0.100/24", take: s.takeVIP},
-		{flag: "interface", text: "network interface on the members, such as eth0", take: func(text string) error { s.Interface = text; return nil }},
-		{flag: "protection", text: "protection: fence (cuts a failed node's power by IPMI) or lease (needs no device, not for databases)", suggested: "fence", take: s.takeProtection, needed: func() bool { return s.Protection == "" }},
-		{flag: "ipmi", text: "each member's BMC, as HOSTNAME=IP,HOSTNAME=IP", take: s.takeBMCs, needed: fenced},
-		{flag: "ipmi-user", text: "user name on the BMCs", take: func(text string) error { s.BMCUser = text; return nil }, needed: fenced},
+		{flag: "cluster", text: "name of the cluster", parse: parseName(&s.Cluster)},
+		{flag: "members", text: "nodes that may hold the address, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", parse: s.parseMembers},
+		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for a majority", parse: parseHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 }},
+		{flag: "group", text: "name of the service behind the address, such as mysql", parse: parseName(&s.Group)},
+		{flag: "vip", text: "virtual IP, such as 10.0.0.100/24", parse: s.parseVIP},
+		{flag: "interface", text: "network interface on the members, such as eth0", parse: func(text string) error { s.Interface = text; return nil }},
+		{flag: "protection", text: "protection: fence (cuts a failed node's power by IPMI) or lease (needs no device, not for databases)", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
+		{flag: "ipmi", text: "each member's BMC, as HOSTNAME=IP,HOSTNAME=IP", parse: s.parseBMCs, needed: fenced},
+		{flag: "ipmi-user", text: "user name on the BMCs", parse: func(text string) error { s.BMCUser = text; return nil }, needed: fenced},
 	}
 }
 
@@ -79,7 +79,7 @@ func (j *listFlag) String() string { return strings.Join(*j, ",") }
 
 func (j *listFlag) Type() string { return "string" }
 
-// complete takes the flags, and asks for the rest.
+// complete parses the flags, and asks for the settings that they leave open.
 func (s *setup) complete(c *cobra.Command) error {
 	terminal := cli.IsTerminal(c.InOrStdin()) // before ask puts a buffer in front of it
 	if c.Flags().Changed("ipmi") {
@@ -87,7 +87,7 @@ func (s *setup) complete(c *cobra.Command) error {
 	}
 	for _, q := range s.questions() {
 		if flag := c.Flags().Lookup(q.flag); flag.Changed {
-			if err := q.take(flag.Value.String()); err != nil {
+			if err := q.parse(flag.Value.String()); err != nil {
 				return cli.UsageError(fmt.Errorf("--%s: %w", q.flag, err))
 			}
 		} else if q.needed == nil || q.needed() {
@@ -113,7 +113,7 @@ func (q question) ask(c *cobra.Command) error {
 		if answer = cmp.Or(answer, q.suggested); answer == "" {
 			continue
 		}
-		if err = q.take(answer); err == nil {
+		if err = q.parse(answer); err == nil {
 			return nil
 		}
 		fmt.Fprintln(c.ErrOrStderr(), " ", err)
@@ -127,7 +127,7 @@ func unanswered(c *cobra.Command, flag string) error {
 
 var plainName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*$`)
 
-func takeName(to *string) func(string) error {
+func parseName(to *string) func(string) error {
 	return func(text string) error {
 		if !plainName.MatchString(text) {
 			return fmt.Errorf("%q is not a name: use letters, digits, hyphens and underscores", text)
@@ -137,7 +137,7 @@ func takeName(to *string) func(string) error {
 	}
 }
 
-func takeHosts(to *[]host) func(string) error {
+func parseHosts(to *[]host) func(string) error {
 	return func(text string) error {
 		*to = nil
 		for pair := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
@@ -153,8 +153,8 @@ func takeHosts(to *[]host) func(string) error {
 	}
 }
 
-func (s *setup) takeMembers(text string) error {
-	if err := takeHosts(&s.Members)(text); err != nil {
+func (s *setup) parseMembers(text string) error {
+	if err := parseHosts(&s.Members)(text); err != nil {
 		return err
 	}
 	if len(s.Members) < 2 {
@@ -163,11 +163,11 @@ func (s *setup) takeMembers(text string) error {
 	return nil
 }
 
-func (s *setup) takeBMCs(text string) error {
+func (s *setup) parseBMCs(text string) error {
 	if s.Protection != config.ProtectFence {
 		return errors.New("protection lease uses no BMC; leave out one of the two flags")
 	}
-	if err := takeHosts(&s.BMCs)(text); err != nil {
+	if err := parseHosts(&s.BMCs)(text); err != nil {
 		return err
 	}
 	for _, m := range s.Members {
@@ -181,7 +181,7 @@ func (s *setup) takeBMCs(text string) error {
 	return nil
 }
 
-func (s *setup) takeVIP(text string) (err error) {
+func (s *setup) parseVIP(text string) (err error) {
 	if a, err := netip.ParseAddr(text); err == nil {
 		text += "/" + strconv.Itoa(a.BitLen())
 	}
@@ -192,7 +192,7 @@ func (s *setup) takeVIP(text string) (err error) {
 	return nil
 }
 
-func (s *setup) takeProtection(text string) error {
+func (s *setup) parseProtection(text string) error {
 	s.Protection = config.Protection(strings.ToLower(text))
 	if s.Protection != config.ProtectFence && s.Protection != config.ProtectLease {
 		return fmt.Errorf("write fence or lease, not %q", text)
@@ -222,7 +222,7 @@ func (s *setup) readPasswords(c *cobra.Command, terminal bool) (err error) {
 	return nil
 }
 
-// askSecret is ask without an echo.
+// askSecret asks a question without echoing the answer.
 func askSecret(c *cobra.Command, terminal bool, question string) ([]byte, error) {
 	if !terminal {
 		text, err := cli.Ask(c, question)

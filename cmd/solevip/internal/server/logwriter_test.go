@@ -63,7 +63,7 @@ func TestLogDoesNotHoldUpTheEnd(t *testing.T) {
 		read := make(chan struct{})
 		w := newLogWriter(blocked(read))
 		fmt.Fprintln(w, "a line")
-		time.Sleep(logPatience)
+		time.Sleep(logStallWarning)
 		if text := w.trouble(); !strings.HasPrefix(text, "nobody has read the log since 2000-01-01 ") {
 			t.Errorf("the status says %q", text)
 		}

@@ -21,25 +21,25 @@ import (
 // readersGroup is the system group whose members may read the status.
 const readersGroup = "solevip"
 
-// serve answers at the two sockets of the run directory until the undo stack closes them. Their
-// file modes decide who may connect. Readers have a socket of their own, so they cannot use up the
-// connections that orders need.
-func serve(undo *app.Cleanup, runDir string, r *reload.Reloader) error {
+// serve answers at the two sockets of the run directory until the cleanup closes them. Their file
+// modes decide who may connect. Readers have a socket of their own, so they can't use up the
+// connections that operators' commands need.
+func serve(cleanup *app.Cleanup, log *slog.Logger, runDir string, r *reload.Reloader) error {
 	h := api.Handler(r)
-	if err := serveSocket(undo, api.Socket(runDir), r.Wrap(h), time.Second); err != nil {
+	if err := serveSocket(cleanup, log, api.Socket(runDir), r.Wrap(h), time.Second); err != nil {
 		return fmt.Errorf("control socket: %w", err)
 	}
 	group, err := user.LookupGroup(readersGroup)
 	if err != nil {
-		undo.Log.Debug("no status socket", "reason", err)
+		log.Debug("no status socket", "reason", err)
 		return nil
 	}
 	path := api.StatusSocket(runDir)
-	if err = serveSocket(undo, path, api.ReadOnly(h), 0); err == nil {
+	if err = serveSocket(cleanup, log, path, api.ReadOnly(h), 0); err == nil {
 		err = openToGroup(path, group)
 	}
 	if err != nil {
-		undo.Log.Warn("group solevip cannot read the status; if the daemon lacks CAP_CHOWN, add its user to that group", "error", err)
+		log.Warn("group solevip cannot read the status; if the daemon lacks CAP_CHOWN, add its user to that group", "error", err)
 	}
 	return nil
 }
@@ -58,7 +58,7 @@ func openToGroup(path string, group *user.Group) error {
 // serveSocket answers at a socket to which only the daemon's user may connect. The run directory
 // is locked, so a socket that is already there is a leftover. When the daemon stops, requests get
 // the grace time to finish. During a reload that time comes out of the lease.
-func serveSocket(undo *app.Cleanup, path string, h http.Handler, grace time.Duration) error {
+func serveSocket(cleanup *app.Cleanup, log *slog.Logger, path string, h http.Handler, grace time.Duration) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -71,12 +71,12 @@ func serveSocket(undo *app.Cleanup, path string, h http.Handler, grace time.Dura
 	}
 	s := &http.Server{
 		Handler: h, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(undo.Log.Handler(), slog.LevelWarn),
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
-	limit.Server(s, limit.Clients(), undo.Log)
+	limit.Server(s, limit.Clients(), log)
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
-	undo.OnStop(path, func() error {
+	cleanup.OnStop(path, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), grace)
 		defer cancel()
 		err := s.Shutdown(ctx) // the daemon has ended, so requests find that out and end too

@@ -122,7 +122,7 @@ func (b *belonging) judge(ctx context.Context) error {
 // inUse reports whether the process before this one took part in the file's ledger. That is better
 // proof than the traces of a former release, and an upgrade must not cost a lease.
 func (b *belonging) inUse() bool {
-	if b.w.source == nil || b.w.source.Former == nil {
+	if b.w.source == nil || !b.w.source.HasPredecessor() {
 		return false
 	}
 	is := reload.ReadInForce(b.w.Flags.Config, b.w.Flags.RunDir)

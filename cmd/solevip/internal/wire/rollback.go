@@ -19,12 +19,12 @@ func (w *Wiring) away() reload.Excluded {
 	if w.source == nil {
 		return nil
 	}
-	return w.source.Apart
+	return w.source.Excluded()
 }
 
 // isBack reports whether the daemon is built from a former file, with something up. That has worked, so what has changed on the machine since is
 // no reason to end: an address would go with it.
-func (w *Wiring) isBack() bool { return w.source != nil && w.source.IsBack() }
+func (w *Wiring) isBack() bool { return w.source != nil && w.source.RolledBack() }
 
 // doWithout reports whether a part that can't be made is left out, and has the status say so.
 func (w *Wiring) doWithout(what string, err error) bool {
@@ -59,7 +59,7 @@ func (u unmade) Off(context.Context, fence.Shot) error { return u.err }
 // tlsFiles are the files of a section for this node. When those of a former file don't fit any more, they are used as they were.
 func (w *Wiring) tlsFiles(section string, t config.TLS) config.TLS {
 	t = t.For(w.Node)
-	if t.CA == "" || !w.isBack() || w.source.Kept == nil {
+	if t.CA == "" || !w.isBack() || w.source.PreviousTexts() == nil {
 		return t
 	}
 	unfit := fits(section, t)
@@ -68,7 +68,7 @@ func (w *Wiring) tlsFiles(section string, t config.TLS) config.TLS {
 	}
 	was := t
 	for ending, path := range map[string]*string{"ca": &was.CA, "crt": &was.Cert, "key": &was.Key} {
-		text, kept := w.source.Kept.Files[*path]
+		text, kept := w.source.PreviousTexts().Files[*path]
 		if !kept {
 			continue
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/cmd/solevip/internal/keyrules"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
@@ -84,7 +85,7 @@ func (w *Wiring) Options(ctx context.Context) (daemon.Options, error) {
 	o := daemon.Options{
 		Node: w.Node, Cluster: w.Conf.Cluster.Name, Version: app.Version(), Boot: w.boot, Machine: app.MachineID(), UUID: app.MachineUUID(), Disown: w.Flags.Home().Disown, Arbiter: self.Role == config.Arbiter,
 		TTL: w.Conf.Timing.TTL, Margin: w.Conf.Timing.Margin, RunDir: w.Flags.RunDir, Clock: daemon.Clock, Log: w.log,
-		Reachable: w.reachable, Shared: shared(w.Conf), Certificates: w.certificates,
+		Reachable: w.reachable, Shared: keyrules.Shared(w.Conf), Certificates: w.certificates,
 		RejoinManually: self.Rejoin == config.RejoinManual, PublishEvery: w.Conf.Timing.TTL, ShortHistory: len(w.Conf.Ledger.Arbiters) > 0,
 	}
 	if self.Watchdog != nil {

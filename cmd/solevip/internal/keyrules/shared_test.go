@@ -1,4 +1,4 @@
-package wire
+package keyrules
 
 import (
 	"strings"
@@ -21,7 +21,7 @@ func TestSharedTellsWhatNodesMustHaveAlike(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return shared(c)
+		return Shared(c)
 	}
 	was := read(instance)
 	for name, tt := range map[string]struct {

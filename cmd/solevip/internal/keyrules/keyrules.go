@@ -1,0 +1,152 @@
+// Package keyrules answers two questions about each key of the configuration: must it be equal on
+// all nodes, and may a reload change it? A key that this file doesn't mention may differ between
+// nodes, and takes effect at a reload. testdata/keys.txt lists the answers for all keys. A key
+// that only sets the default of another, such as cluster.watchdog, follows that one.
+//
+// The package only looks at values. It reads no file and asks no daemon.
+package keyrules
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Shared returns the values that must be equal on all nodes, by key. The nodes compare them through
+// the ledger, so it must contain no secret. Older releases compare them too: a new key must leave
+// the result unchanged while it has its default.
+func Shared(c config.Config) map[string]string {
+	out := map[string]string{
+		"cluster.port":   fmt.Sprint(c.Cluster.Port),
+		"ledger.backend": c.Ledger.Backend,
+		"ledger.ttl":     c.Timing.TTL.String(),
+		"ledger.margin":  c.Timing.Margin.String(),
+	}
+	for _, n := range c.Cluster.Nodes {
+		out["cluster.nodes."+n.Name] = fmt.Sprintf("%s %s", n.Role, n.Address)
+		if n.Watchdog != nil {
+			out["cluster.nodes."+n.Name] += " watchdog " + n.Watchdog.Timeout.String()
+		}
+	}
+	for _, g := range c.Groups {
+		key := "groups." + g.Name + "."
+		out[key+"protection"] = string(g.Protection)
+		out[key+"accept"] = strings.Join(g.Accept, " ")
+		out[key+"preempt"] = fmt.Sprintf("%t %v", g.Preempt, g.PreemptDelay)
+		for _, m := range g.Members {
+			out[key+"priority."+m] = fmt.Sprint(g.Priority[m])
+		}
+		for i, in := range byVRID(g.Instances) {
+			out[fmt.Sprintf("%sinstances.%d", key, i+1)] = instanceText(in)
+		}
+	}
+	return out
+}
+
+// RestartOnly lists the changes from current to next that a reload must refuse. held names the
+// groups that are up on the node.
+func RestartOnly(file string, current, next config.Config, node string, held []string) (all config.Errors) {
+	add := func(key, hint, what string, args ...any) {
+		all = append(all, config.Problem{Code: problem.FileCannotReload, File: file, Key: key, What: fmt.Sprintf(what, args...), Hint: hint})
+	}
+	const restartHint = "restart this daemon instead: that hands over first"
+	withLedger := current.Protected() && next.Protected()
+	switch {
+	case current.Cluster.Name == next.Cluster.Name:
+	case withLedger:
+		add("cluster.name", "stop the daemons of all nodes, run solevip ledger forget on each, then start them with the new file", "can't change from %s to %s while the cluster runs", current.Cluster.Name, next.Cluster.Name)
+	default:
+		add("cluster.name", restartHint, "can't change from %s to %s while the daemon runs", current.Cluster.Name, next.Cluster.Name)
+	}
+	if was, will := ledgerOf(current), ledgerOf(next); was != will && withLedger {
+		add("ledger", "move it with solevip ledger export --seal and solevip ledger import, then restart the daemons; see solevip ledger --help", "can't move from %s to %s while the cluster runs: nobody there knows who holds what", was, will)
+	}
+	was, _ := current.Node(node)
+	if will, _ := next.Node(node); was.Watchdog != nil && (will.Watchdog == nil || *will.Watchdog != *was.Watchdog) {
+		add("cluster.nodes."+node, restartHint, "its watchdog changes, and the one before may be armed")
+	}
+	old, coming := protections(current), protections(next)
+	for _, name := range held {
+		before := old[name]
+		after, there := coming[name]
+		if there && (before == config.ProtectVRRP) != (after == config.ProtectVRRP) {
+			add("groups."+name+".protection", restartHint, "changes from %s to %s, and the group is up here", before, after)
+		}
+	}
+	slices.SortFunc(all, func(a, b config.Problem) int { return cmp.Compare(a.Key, b.Key) })
+	return all
+}
+
+func protections(c config.Config) map[string]config.Protection {
+	byGroup := make(map[string]config.Protection, len(c.Groups))
+	for _, g := range c.Groups {
+		byGroup[g.Name] = g.Protection
+	}
+	return byGroup
+}
+
+// ledgerOf returns a name that differs between ledgers.
+func ledgerOf(c config.Config) string {
+	if c.Ledger.Etcd != nil {
+		return c.Ledger.Backend + " " + c.Ledger.Etcd.Prefix
+	}
+	return c.Ledger.Backend
+}
+
+func byVRID(in []config.Instance) []config.Instance {
+	return slices.SortedStableFunc(slices.Values(in), func(a, b config.Instance) int { return cmp.Compare(a.VRID, b.VRID) })
+}
+
+// instanceText describes a virtual router in one line. It sorts the addresses, because their order
+// doesn't matter.
+func instanceText(in config.Instance) string {
+	cast := "multicast"
+	if in.Unicast {
+		cast = "unicast"
+	}
+	down := ""
+	if in.DownTimerAdverts != 3 {
+		down = fmt.Sprintf(" down after %d", in.DownTimerAdverts)
+	}
+	text := fmt.Sprintf("vrid %d v%d %v%s %s %s", in.VRID, in.Version, in.AdvertInterval, down, cast, addressesText(in.Addresses))
+	if in.VirtualMAC.Enabled {
+		text += " virtual-mac"
+	}
+	if len(in.Excluded) > 0 {
+		text += " excluded " + addressesText(in.Excluded)
+	}
+	if !in.AcceptMode {
+		text += " accept-mode off"
+	}
+	return text + routesText(in)
+}
+
+// routesText describes the routes and rules without their interfaces, which may differ between
+// nodes.
+func routesText(in config.Instance) string {
+	text := ""
+	for _, r := range in.Routes {
+		text += fmt.Sprintf(" route %s %v", r.Type, r.To)
+		if r.Via.IsValid() {
+			text += fmt.Sprintf(" via %v", r.Via)
+		}
+		text += fmt.Sprintf(" table %d metric %d", r.Table, r.Metric)
+	}
+	for _, r := range in.Rules {
+		text += fmt.Sprintf(" rule %d table %d", r.Priority, r.Table)
+	}
+	return text
+}
+
+func addressesText(addresses []config.Address) string {
+	var text []string
+	for _, a := range addresses {
+		text = append(text, a.Prefix.String())
+	}
+	slices.Sort(text)
+	return strings.Join(text, ",")
+}
