@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/internal/printable"
 )
 
@@ -101,7 +102,7 @@ func (c *client) conclude(ctx context.Context, command arbiter.Command) {
 			return
 		}
 		c.log.Warn("the outcome of a fence is not agreed yet", "command", command.String(), "error", err)
-		pause(ctx, c.ttl)
+		sysclock.Sleep(ctx, c.ttl)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -86,7 +87,7 @@ func (q *requests) UnsealLedger(ctx context.Context, req api.SealRequest) error 
 // stillHere returns the sealed ledger once it is proved that no import of its export has given out a group.
 func (q *requests) stillHere(ctx context.Context) (arbiter.Record, error) {
 	var before arbiter.Record
-	for until := time.Now().Add(2 * q.o.TTL); ; pause(ctx, claim.Beat(q.o.TTL)/2) {
+	for until := time.Now().Add(2 * q.o.TTL); ; sysclock.Sleep(ctx, claim.Beat(q.o.TTL)/2) {
 		r, err := q.client.readNow(ctx)
 		switch {
 		case err != nil:

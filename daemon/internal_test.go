@@ -136,32 +136,6 @@ func TestIdentityOutlivesTheProcessAndNotTheState(t *testing.T) {
 	}
 }
 
-func TestLockIsForOne(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "made")
-	unlock, err := Lock(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Lock(dir); err == nil || !strings.Contains(err.Error(), "another solevip uses") {
-		t.Errorf("a second lock: %v", err)
-	}
-	if err := unlock(); err != nil {
-		t.Fatal(err)
-	}
-	if unlock, err = Lock(dir); err != nil {
-		t.Fatal(err)
-	}
-	if err := unlock(); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestClockGoesForward(t *testing.T) {
-	if a, b := Clock(), Clock(); a <= 0 || b < a {
-		t.Errorf("%v, then %v", a, b)
-	}
-}
-
 // TestCommandsThatTellWhenAreStamped takes one of every kind: a new one that has a time gets it, too.
 func TestCommandsThatTellWhenAreStamped(t *testing.T) {
 	for _, c := range []arbiter.Command{

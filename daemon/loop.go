@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
 )
@@ -170,7 +171,7 @@ func (d *Daemon) checkOncePerSecond(now time.Duration) {
 }
 
 // never is a wake-up that does not come.
-const never = time.Duration(1<<63 - 1)
+const never = sysclock.Never
 
 // untilNext is how long the loop may sleep.
 func (d *Daemon) untilNext(now time.Duration) time.Duration {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/verdict"
@@ -108,23 +109,15 @@ func levelsOff(checks []fence.Health) map[int]bool {
 func (c *client) beatsOn(ctx context.Context, node string) bool {
 	was := c.newest().Nodes[node]
 	if was.Boot.IsZero() && c.Arbiter != nil { // this daemon has just begun, and knows nothing yet
-		pause(ctx, c.ttl)
+		sysclock.Sleep(ctx, c.ttl)
 		was = c.newest().Nodes[node]
 	}
 	if was.Boot.IsZero() || was.Fenced {
 		return false
 	}
-	pause(ctx, c.ttl)
+	sysclock.Sleep(ctx, c.ttl)
 	is := c.newest().Nodes[node]
 	return is.Boot == was.Boot && is.Beat > was.Beat+1
-}
-
-// pause waits, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // noteChecks keeps what a check found, unless a fence took the devices away from it: then the

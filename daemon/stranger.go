@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
 )
 
 // Neighbours is a [Kernel] that can also find other machines that have the addresses of groups.
@@ -85,7 +86,7 @@ func (i *inquirer) listen(ctx context.Context, deliver func(group string, s clai
 			return
 		}
 		i.log.Warn("can't find out whether other machines have the addresses; trying again", "error", err)
-		pause(ctx, listenAgain)
+		sysclock.Sleep(ctx, listenAgain)
 	}
 }
 

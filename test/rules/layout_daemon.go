@@ -4,11 +4,13 @@ package rules
 var daemonArea = area{
 	rows: map[string]row{
 		"daemon": {
-			may: []string{"api", "arbiter", "claim", "database", "durable", "fence", "health", "hook", "notify", "proc", "vrrp", "internal/findings", "internal/lasterror", "internal/printable", "internal/private", "internal/proof", "internal/substance", "internal/tasks", "internal/verdict"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "durable", "fence", "health", "hook", "internal/findings", "internal/lasterror", "internal/printable", "internal/private", "internal/proof", "internal/substance", "internal/tasks", "internal/verdict", "notify", "proc", "vrrp"},
 			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
 		},
+		"daemon/internal/host":     {why: leaf},
+		"daemon/internal/sysclock": {why: leaf},
 	},
 	modules: []foreign{
-		{"golang.org/x/sys/unix", []string{"daemon"}, "system calls are the adapters', and the clock is daemon's"},
+		{"golang.org/x/sys/unix", []string{"daemon", "daemon/internal/host", "daemon/internal/sysclock"}, "system calls are the adapters', and the clock is daemon's"},
 	},
 }

@@ -1,8 +1,8 @@
-package daemon
+package sysclock
 
 import "math"
 
-// nominalTick is the length of a tick in microseconds on which nothing is slewed: USER_HZ is 100.
+// nominalTick is the length of an unslewed tick in microseconds: USER_HZ is 100.
 const nominalTick = 10_000
 
 // Bits of adjtimex(2): the unit of the offset, and the phase-locked loop that works it off.
@@ -12,9 +12,9 @@ const (
 	shiftPLL   = 2 // of include/linux/timex.h
 )
 
-// slewOf is the rate at which what adjtimex(2) tells moves the kernel's time away from its raw
-// clock: the tick, the frequency in 2^-16 ppm, and what is left of an offset, of which the loop
-// works off so much in a second (second_overflow in kernel/time/ntp.c).
+// slewOf computes from the values of adjtimex(2) how fast the kernel's time leaves its raw clock.
+// It adds the tick, the frequency in 2^-16 ppm, and the part of the remaining offset that the loop
+// works off in a second (second_overflow in kernel/time/ntp.c).
 func slewOf(tick, freq, offset, constant int64, status int32) float64 {
 	rate := float64(tick-nominalTick)/nominalTick + float64(freq)/(1<<16)/1e6
 	if status&statusPLL == 0 || offset == 0 {

@@ -1,4 +1,4 @@
-package daemon
+package sysclock
 
 import (
 	"testing"
@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestClockOfAnInterruptedThread reads the clocks of a machine that was suspended for an hour, and is interrupted after
-// some of the readings.
+// TestClockOfAnInterruptedThread reads the clocks of a machine that was suspended for an hour, and
+// is interrupted after some of the readings.
 func TestClockOfAnInterruptedThread(t *testing.T) {
 	const hour, tick = time.Hour, 100 * time.Nanosecond
 	for name, interrupted := range map[string][]int{
@@ -66,5 +66,11 @@ func TestClockKeepsTheRawRateAndSeesEachSuspension(t *testing.T) {
 		if calls > readings*3/2 {
 			t.Errorf("%d system calls for %d readings", calls, readings)
 		}
+	}
+}
+
+func TestClockGoesForward(t *testing.T) {
+	if a, b := Now(), Now(); a <= 0 || b < a {
+		t.Errorf("%v, then %v", a, b)
 	}
 }

@@ -1,4 +1,4 @@
-package daemon
+package host
 
 import (
 	"errors"
@@ -11,13 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// realTime is before everything that isn't in real time, and behind the kernel's own threads, such as those of network cards (50).
-const realTime = 10
+// realTimePriority is above all ordinary processes, and below the kernel's own threads, such as
+// those of network cards (50).
+const realTimePriority = 10
 
-// TakeRealTime has the kernel run this process before ordinary ones: on a busy machine a holder must renew, and let go, in time. It is for
-// the start of a process, before that runs any program: each thread is raised, and those that are started later inherit it. A process that
-// was given another policy than the ordinary one, by its service manager for instance, keeps that. The kernel leaves a twentieth of each
-// processor to ordinary programs, whatever this process does (sched_rt_runtime_us).
+// TakeRealTime gives this process real-time priority, so that a holder renews and releases in time
+// on a busy node. Call it at the start, before any program is run. It raises each thread, and later
+// threads inherit the priority. A process that already has another policy, for example from its
+// service manager, keeps it. The kernel always leaves a twentieth of each processor to ordinary
+// programs (sched_rt_runtime_us).
 func TakeRealTime() error {
 	if own, err := unix.SchedGetAttr(os.Getpid(), 0); err == nil && own.Policy != unix.SCHED_NORMAL {
 		return nil
@@ -25,7 +27,7 @@ func TakeRealTime() error {
 	for {
 		raised, err := raiseThreads()
 		if err != nil {
-			return fmt.Errorf("real time: %w (%s)", err, whyOrdinary())
+			return fmt.Errorf("real time: %w (%s)", err, whyRefused())
 		}
 		if len(raised) == 0 { // else an ordinary thread may have started another one meanwhile
 			return nil
@@ -34,8 +36,8 @@ func TakeRealTime() error {
 	}
 }
 
-// raiseThreads raises those that are ordinary, and returns them. One that has ended meanwhile is
-// among them, because it may have started another one first.
+// raiseThreads raises the ordinary threads and returns them. It includes a thread that has ended
+// meanwhile, because that thread may have started another one first.
 func raiseThreads() (raised []int, err error) {
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
@@ -51,7 +53,7 @@ func raiseThreads() (raised []int, err error) {
 			continue
 		}
 		if err == nil {
-			err = unix.SchedSetAttr(id, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realTime}, 0)
+			err = unix.SchedSetAttr(id, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realTimePriority}, 0)
 		}
 		if err != nil && !errors.Is(err, unix.ESRCH) {
 			return raised, err
@@ -94,12 +96,12 @@ func isPending(thread int, signal unix.Signal) bool {
 	return false
 }
 
-// whyOrdinary is why the kernel refuses, as far as that can be known, and what to do.
-func whyOrdinary() string {
+// whyRefused returns the likely reason why the kernel refuses real time, with a remedy.
+func whyRefused() string {
 	caps := [2]unix.CapUserData{}
 	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &caps[0])
 	if err == nil && caps[0].Effective&(1<<unix.CAP_SYS_NICE) == 0 {
-		return "give it CAP_SYS_NICE, or LimitRTPRIO=" + strconv.Itoa(realTime)
+		return "give it CAP_SYS_NICE, or LimitRTPRIO=" + strconv.Itoa(realTimePriority)
 	}
 	return "its control group has no share of real time, or RestrictRealtime or a container forbids it; where beats are late, give it a higher CPUWeight"
 }

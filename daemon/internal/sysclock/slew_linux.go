@@ -1,9 +1,9 @@
-package daemon
+package sysclock
 
 import "golang.org/x/sys/unix"
 
-// Slew is how far the rate of the kernel's own time, by which its timers run, is from that of its
-// raw clock now, as a fraction: 0.01 is 1 %, in either direction. See adjtimex(2).
+// Slew is how far the rate of the kernel's timers is from that of its raw clock, in either
+// direction. It is a fraction: 0.01 is 1 %. See adjtimex(2).
 func Slew() (float64, error) {
 	var t unix.Timex // Modes is 0: nothing is set
 	if _, err := unix.Adjtimex(&t); err != nil {

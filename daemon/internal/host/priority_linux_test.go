@@ -1,4 +1,4 @@
-package daemon
+package host
 
 import (
 	"errors"
@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestEveryThreadIsInRealTime, those that exist and those that Go starts later. It is tried in a process of its own, which starts threads all
-// the while.
+// TestEveryThreadIsInRealTime, those that exist and those that Go starts later. It is tried in a
+// process of its own, which starts threads all the while.
 func TestEveryThreadIsInRealTime(t *testing.T) {
 	if os.Getenv(startsThreads) != "" {
 		takesRealTime(t)
@@ -85,7 +85,8 @@ func takesRealTime(t *testing.T) {
 	t.Errorf("%d threads: %v", len(threads), found)
 }
 
-// Go blocks all signals while it starts a thread, so this thread looks like one that is in clone(2).
+// Go blocks all signals while it starts a thread, so this thread looks like one that is in
+// clone(2).
 func TestAThreadThatStartsAnotherIsWaitedFor(t *testing.T) {
 	var finished atomic.Bool
 	thread := make(chan int)
