@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -57,9 +58,9 @@ func (d *Daemon) tendCycles(now time.Duration) {
 	}
 	run := func(target arbiter.Boot, do func(context.Context, *fence.Plan, fence.Shot) claim.Event) {
 		shot := d.o.compared(fence.Shot{Target: target.Node, Boot: target.String(), Node: d.o.Node}, d.record)
-		d.task(func(ctx context.Context) {
+		d.mailbox.Go(func(ctx context.Context) {
 			e := do(ctx, d.o.Fencing[target.Node], shot)
-			d.post(func(now time.Duration) { done(now, e) })
+			d.mailbox.Post(func(now time.Duration) { done(now, e) })
 		})
 	}
 	log := d.o.Log.With("component", "fence")
@@ -120,7 +121,7 @@ func (d *Daemon) mayCut(ctx context.Context, cycle arbiter.Cycle) error {
 	if !cycle.Stands(r) {
 		return fmt.Errorf("the power cycle of %s is not needed or not allowed any more", cycle.Target.Node)
 	}
-	may, err := ask(ctx, d.background, func(now time.Duration) bool { return d.cycler.MayCut(d.situation(now)) })
+	may, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) bool { return d.cycler.MayCut(d.situation(now)) })
 	if err == nil && !may {
 		err = errors.New("the beats of this node are not agreed")
 	}
@@ -130,7 +131,7 @@ func (d *Daemon) mayCut(ctx context.Context, cycle arbiter.Cycle) error {
 // mayRestore asks the loop right before a command to switch on. The machine may be needed for a
 // quorum, so the ledger is not read.
 func (d *Daemon) mayRestore(ctx context.Context, node string) error {
-	may, err := ask(ctx, d.background, func(now time.Duration) bool { return d.cycler.MayRestore(d.situation(now), node) })
+	may, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) bool { return d.cycler.MayRestore(d.situation(now), node) })
 	if err == nil && !may {
 		err = fmt.Errorf("%s is being fenced, or was switched on by another node", node)
 	}

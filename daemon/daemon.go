@@ -12,15 +12,17 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/confdiff"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/proc"
 )
 
 // Daemon is one node at work. It is made by [New] and lives for one [Daemon.Run].
 type Daemon struct {
-	requests    // with the options, the log and the ledger's client
-	*background // what runs beside the loop, and its way into the loop
-	workers     // the queues for the kernel, the neighbours and the disk
+	requests                  // with the options, the log and the ledger's client
+	mailbox  *mailbox.Mailbox // what runs beside the loop, and its way into the loop
+	workers                   // the queues for the kernel, the neighbours and the disk
 
 	// Everything below belongs to the loop.
 	session     *claim.Session // registers and beats; nil without a ledger
@@ -37,11 +39,12 @@ type Daemon struct {
 	// These are for people.
 	alarms       alarms
 	uncleared    dangers // those that were logged, and have had no all-clear
-	otherFiles   fileCheck
+	otherFiles   *confdiff.Checker
 	certificates []api.Certificate
 	notices      *notices // nil: nobody is notified
 	watchers     watchers
 	publisher    publisher
+	watching     chan struct{} // held by the one watcher that fetches a status
 }
 
 // New is a daemon that has done nothing yet.
@@ -70,19 +73,20 @@ func New(o Options) (*Daemon, error) {
 		paths:      paths{},
 		early:      earlyReadings{},
 		watchers:   watchers{},
-		otherFiles: fileCheck{o.Shared, map[string]compared{}},
+		otherFiles: confdiff.NewChecker(o.Shared),
 		publisher:  publisher{down: map[string]groupSet{}},
 		notices:    newNotices(o),
-		workers:    newWorkers(o),
+		watching:   make(chan struct{}, 1),
 		session:    newSession(o),
 	}
+	d.workers = newWorkers(o, surveying(o.Kernel, d.log, d.surveyed))
 	d.shared = &claim.Shared{Pulses: d.pulses}
-	d.background = newBackground(len(o.Groups), func() { letGo(o.Kernel, d.mayHold(), d.log) })
-	d.client = &client{Arbiter: o.Ledger, ttl: o.TTL, log: d.log, life: d.life, learnt: func(r arbiter.Record) {
-		_, _ = ask(d.life, d.background, func(now time.Duration) bool { d.learn(now, r); return true })
+	d.mailbox = mailbox.New(len(o.Groups), func() { letGo(o.Kernel, d.mayHold(), d.log) })
+	d.client = &client{Arbiter: o.Ledger, ttl: o.TTL, log: d.log, life: d.mailbox.Context(), learnt: func(r arbiter.Record) {
+		_, _ = mailbox.Ask(d.mailbox.Context(), d.mailbox, func(now time.Duration) bool { d.learn(now, r); return true })
 	}}
 	d.withView = func(ctx context.Context, f func(*view)) error {
-		_, err := ask(ctx, d.background, func(now time.Duration) bool { f(d.view(now)); return true })
+		_, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) bool { f(d.view(now)); return true })
 		return err
 	}
 	d.former = o.readHandover(d.log)
@@ -119,7 +123,7 @@ func newSession(o Options) *claim.Session {
 	if o.Ledger == nil {
 		return nil
 	}
-	s := claim.NewSession(o.Boot, sharedText(o.Shared), o.TTL, o.Margin)
+	s := claim.NewSession(o.Boot, confdiff.Encode(o.Shared), o.TTL, o.Margin)
 	s.Manual, s.Machine, s.UUID = o.RejoinManually, cmp.Or(o.Machine, o.Node), o.UUID
 	s.Succession = claim.Succession{Alone: o.Alone, Groups: map[string]string{}}
 	for _, n := range o.Nodes {
@@ -131,13 +135,13 @@ func newSession(o Options) *claim.Session {
 // Run works until ctx ends and everything is handed over, or until something fails that leaves
 // nothing to do. It waits for every goroutine that it started.
 func (d *Daemon) Run(ctx context.Context) (err error) {
-	d.guard(func() { err = d.work(ctx) })
+	d.mailbox.Protect(func() { err = d.work(ctx) })
 	return err
 }
 
 func (d *Daemon) work(ctx context.Context) error {
-	defer d.tasks.Wait()
-	defer d.end()
+	defer d.mailbox.Wait()
+	defer d.mailbox.Close()
 	if d.former != nil { // nobody else is to believe what is true until something is done
 		if err := os.Remove(handoverPath(d.o.RunDir)); err != nil {
 			return fmt.Errorf("hand-over file of the former process: %w", err)
@@ -155,10 +159,7 @@ func (d *Daemon) work(ctx context.Context) error {
 			return err
 		}
 	}
-	if d.kernel != nil {
-		d.kernel.surveyed = d.surveyed
-	}
-	d.workers.start(d.background)
+	d.workers.start(d.mailbox, len(d.o.Groups))
 	d.listen()
 	d.start(d.o.Clock())
 	d.loop(ctx)

@@ -61,7 +61,7 @@ func (d *Daemon) keeperOf(g *group) *database.Keeper {
 		Group: g.o.Name, Boot: d.o.Boot, Server: g.o.Database.Server, AloneAfter: g.o.Database.AloneAfter, Never: g.o.Database.Never,
 		Guard: g.o.Database.Guard, Agree: d.agreeForKeeper(g), Clock: d.o.Clock, Log: d.o.Log.With("component", "database"),
 		Copy: d.copyOf(g.o.Name), DownAfter: g.o.Database.DownAfter,
-		Changed: func() { d.post(func(now time.Duration) { d.tendDatabase(now, g) }) },
+		Changed: func() { d.mailbox.Post(func(now time.Duration) { d.tendDatabase(now, g) }) },
 	})
 	if in := g.in(); in != nil {
 		k.Inherit(in.Epoch)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/notify"
 )
 
@@ -119,7 +120,7 @@ func (w *fileWriter) try(ctx context.Context, h handover) error {
 	case err := <-written:
 		return err
 	case <-w.ended:
-		return errStopped
+		return mailbox.ErrStopped
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -24,9 +24,9 @@ func (d *Daemon) follow(link Link) {
 	if !can {
 		return
 	}
-	d.task(func(ctx context.Context) {
+	d.mailbox.Go(func(ctx context.Context) {
 		f.Follow(ctx, func(source netip.Addr, err error) {
-			d.post(func(now time.Duration) { d.linked(now, link, source, err) })
+			d.mailbox.Post(func(now time.Duration) { d.linked(now, link, source, err) })
 		})
 	})
 }

@@ -65,13 +65,13 @@ func (o *Options) runHook(ctx context.Context, h hook.Hook, stage string, f hook
 // machine cancels it. For a post hook nothing waits but the end of the daemon.
 func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 	h, stage, facts := g.hookFor(now, a, &d.o)
-	ctx, stop := context.WithCancelCause(d.life)
+	ctx, stop := context.WithCancelCause(d.mailbox.Context())
 	if _, promotes := a.(claim.Promote); promotes {
 		g.stopHook = stop
 	}
 	why := d.departure(now, g)
 	keeper := d.keeperToMove(now, g)
-	d.task(func(context.Context) {
+	d.mailbox.Go(func(context.Context) {
 		defer stop(nil)
 		ctx := ctx
 		if stage != "post" {
@@ -89,7 +89,7 @@ func (d *Daemon) runHook(now time.Duration, g *group, a claim.Action) {
 		if err != nil && !kept && stage != "post" {
 			stuck = d.o.Stuck(g.o.Name)
 		}
-		d.post(func(now time.Duration) {
+		d.mailbox.Post(func(now time.Duration) {
 			if stuck != nil {
 				d.awaitStuck(now, g, stuck)
 				defer d.assess(now, g) // once the machine knows that the hook has failed
@@ -204,13 +204,13 @@ func (d *Daemon) awaitStuck(now time.Duration, g *group, stuck *proc.Hanging) {
 	g.stuck = stuck.Processes
 	d.log.Error("a killed hook hangs in the kernel", "group", g.o.Name, "process", g.stuck, "next", g.afterStuck(d.o.Node))
 	d.step(now, g, claim.Stuck{Process: g.stuck})
-	d.task(func(ctx context.Context) {
+	d.mailbox.Go(func(ctx context.Context) {
 		select {
 		case <-stuck.Ended:
 		case <-ctx.Done():
 			return
 		}
-		d.post(func(now time.Duration) {
+		d.mailbox.Post(func(now time.Duration) {
 			defer d.assess(now, g)
 			if another := d.o.Stuck(g.o.Name); another != nil {
 				d.awaitStuck(now, g, another)

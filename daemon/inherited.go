@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/kernelq"
 )
 
 // inheritance is what a former process of the same boot left up, if its lease still runs. It held
@@ -81,7 +82,7 @@ func (r *roster) limitInherited(now time.Duration, k Kernel, log *slog.Logger) e
 		}
 	}
 	if len(permits) > 0 {
-		errorOf := errorsOf(k.Bind(permits...))
+		errorOf := kernelq.ErrorsOf(k.Bind(permits...))
 		for _, p := range permits {
 			if err := errorOf(p.Group()); err != nil {
 				log.Warn("cannot keep the addresses that an earlier process left up", "group", p.Group(), "error", err)

@@ -1,108 +1,16 @@
 package daemon
 
 import (
-	"context"
-	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 )
-
-type aboutGroups []string
-
-func (aboutGroups) Error() string            { return "failed" }
-func (a aboutGroups) FailedGroups() []string { return a }
-
-func TestErrorOfABatchIsToldToWhomItConcerns(t *testing.T) {
-	general := errors.New("netlink is gone")
-	for _, tt := range []struct {
-		name   string
-		err    error
-		failed bool
-	}{
-		{"none", nil, false},
-		{"one that names nobody concerns all", general, true},
-		{"one that could name somebody and names nobody concerns all", aboutGroups{}, true},
-		{"one that names the group", aboutGroups{"mail", "db"}, true},
-		{"one that names another", aboutGroups{"mail"}, false},
-	} {
-		if err := errorsOf(tt.err)("db"); (err != nil) != tt.failed {
-			t.Errorf("%s: %v", tt.name, err)
-		}
-	}
-}
-
-// losing is a kernel in which one group is lost right before an announcement.
-type losing struct {
-	Kernel
-	announced int
-}
-
-func (l *losing) Announce(context.Context, ...string) error {
-	l.announced++
-	return aboutGroups{"mail"}
-}
-
-func TestGroupThatWasLostEndsNobodysAnnouncements(t *testing.T) {
-	k := &losing{}
-	newKernelWorker(k, slog.New(slog.DiscardHandler)).tell(t.Context(), []string{"db", "mail"}, 5)
-	if k.announced != 5 {
-		t.Errorf("announced %d times, want 5", k.announced)
-	}
-}
-
-// counting is a kernel that counts how many groups come with each call.
-type counting struct {
-	Kernel
-	calls []int
-	takes time.Duration
-}
-
-func (c *counting) Bind(permits ...claim.Permit) error {
-	c.calls = append(c.calls, len(permits))
-	time.Sleep(c.takes)
-	return nil
-}
-
-func TestManyGroupsAreBoundTogether(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		add  func(*kernelWorker, claim.Permit, func(error))
-		want []int
-	}{
-		{"what is up already in one call, once the loop has asked for all", (*kernelWorker).extend, []int{100}},
-		{"the first that come up need not wait for the last", (*kernelWorker).raise, []int{1, raisedFirst, 99 - raisedFirst}},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				k := &counting{takes: time.Second}
-				w := newKernelWorker(k, slog.New(slog.DiscardHandler))
-				ctx, cancel := context.WithCancel(t.Context())
-				defer func() { cancel(); <-w.ended }()
-				go w.run(ctx)
-				for range 100 {
-					tt.add(w, claim.Permit{}, func(error) {})
-					synctest.Wait()
-				}
-				w.begin()
-				time.Sleep(10 * time.Second)
-				synctest.Wait()
-				if !slices.Equal(k.calls, tt.want) {
-					t.Errorf("calls for %v groups, want %v", k.calls, tt.want)
-				}
-			})
-		})
-	}
-}
 
 func TestDecisionsAreToldWithoutReadingsOfTheClock(t *testing.T) {
 	text := describe(40*time.Hour, claim.Bind{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -52,18 +53,18 @@ func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 		l.StepDown(ctx) // so that the others need no election
 	}
 	l := &leaving{keep: keep, done: make(chan struct{}), unprepared: make(chan error, 1)}
-	if !d.post(func(time.Duration) { d.leaving = l }) {
-		return errStopped
+	if !d.mailbox.Post(func(time.Duration) { d.leaving = l }) {
+		return mailbox.ErrStopped
 	}
 	var unprepared error
 	select {
 	case <-l.done:
 		return nil
 	case unprepared = <-l.unprepared:
-	case <-d.life.Done():
+	case <-d.mailbox.Context().Done():
 	case <-ctx.Done():
 	}
-	why, err := ask(context.WithoutCancel(ctx), d.background, d.cancelLeave)
+	why, err := mailbox.Ask(context.WithoutCancel(ctx), d.mailbox, d.cancelLeave)
 	select {
 	case <-l.done: // in the last moment
 		return nil
@@ -84,11 +85,11 @@ func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 // LedgerInForce is the version of the ledger that this node saw last; 0 when it has seen none
 // since its start.
 func (d *Daemon) LedgerInForce(ctx context.Context) (int, error) {
-	return ask(ctx, d.background, func(time.Duration) int { return d.record.Version })
+	return mailbox.Ask(ctx, d.mailbox, func(time.Duration) int { return d.record.Version })
 }
 
 func unwritable(runDir string, err error) error {
-	if errors.Is(err, errStopped) {
+	if errors.Is(err, mailbox.ErrStopped) {
 		return err
 	}
 	return &api.Error{
@@ -112,7 +113,7 @@ func (d *Daemon) cancelLeave(now time.Duration) string {
 
 // Refuse notes what is wrong with the file as it is now, for the status; nothing: no more.
 func (d *Daemon) Refuse(mistakes []string) {
-	d.post(func(time.Duration) {
+	d.mailbox.Post(func(time.Duration) {
 		d.o.File.Refused = mistakes
 		d.watchers.wake()
 	})
@@ -159,7 +160,7 @@ func (d *Daemon) isPrepared(now time.Duration, l *leaving) bool {
 		d.files.writeGroup(v, g, false)
 	}
 	d.files.putHandover(is, func(err error) {
-		d.post(func(time.Duration) {
+		d.mailbox.Post(func(time.Duration) {
 			l.preparing = false
 			if err != nil {
 				l.unprepared <- err
@@ -233,7 +234,7 @@ func (d *Daemon) reportReady() {
 	d.ready = true
 	d.watchers.wake()
 	if d.o.Ready != nil {
-		d.task(func(context.Context) { d.o.Ready() })
+		d.mailbox.Go(func(context.Context) { d.o.Ready() })
 	}
 }
 
@@ -249,9 +250,9 @@ func (d *Daemon) leaveUp() error {
 			r.bridge()
 		}
 	}
-	d.end()
+	d.mailbox.Close()
 	d.dropUnpermitted()
-	d.tasks.Wait()
+	d.mailbox.Wait()
 	if d.files != nil {
 		h := d.view(d.o.Clock()).handover(d.notices)
 		if err := h.write(d.o.RunDir, errors.Is(d.left, ErrLeft)); err != nil {
@@ -275,7 +276,7 @@ func (d *Daemon) dropUnpermitted() {
 	if len(over) == 0 {
 		return
 	}
-	<-d.kernel.ended
+	d.kernel.Wait()
 	if err := d.o.Kernel.Unbind(over...); err != nil {
 		d.log.Error("addresses whose lease has ended were not taken down; the next process tries again", "error", err)
 	}

@@ -14,28 +14,28 @@ import (
 // the groups need, and to the fence devices and the certificates.
 func (d *Daemon) listen() {
 	if d.o.Ledger != nil {
-		d.task(d.client.follow)
+		d.mailbox.Go(d.client.follow)
 	}
 	for _, link := range d.links() {
 		d.follow(link)
-		d.task(func(ctx context.Context) {
+		d.mailbox.Go(func(ctx context.Context) {
 			err := link.Run(ctx, func(h vrrp.Heard) {
-				d.post(func(now time.Duration) {
+				d.mailbox.Post(func(now time.Duration) {
 					if r := d.routers[routerKey{link, h.Advert.VRID}]; r != nil {
 						d.heard(now, r, h)
 					}
 				})
 			})
 			if ctx.Err() == nil {
-				d.post(func(now time.Duration) { d.deaf(now, link, err) })
+				d.mailbox.Post(func(now time.Duration) { d.deaf(now, link, err) })
 			}
 		})
 	}
 	for _, g := range d.groups {
 		for i := range g.checks {
-			d.task(func(ctx context.Context) {
+			d.mailbox.Go(func(ctx context.Context) {
 				g.o.Checks[i].Run(ctx, func(s health.Standing) {
-					d.post(func(now time.Duration) {
+					d.mailbox.Post(func(now time.Duration) {
 						g.logCheck(g.checks[i], s, d.log)
 						g.checks[i] = s
 						d.assess(now, g)
@@ -45,10 +45,10 @@ func (d *Daemon) listen() {
 			})
 		}
 	}
-	if d.inquirer != nil {
-		d.task(func(ctx context.Context) {
-			d.inquirer.listen(ctx, func(group string, s claim.Stranger) {
-				d.post(func(now time.Duration) {
+	if d.prober != nil {
+		d.mailbox.Go(func(ctx context.Context) {
+			d.prober.Listen(ctx, func(group string, s claim.Stranger) {
+				d.mailbox.Post(func(now time.Duration) {
 					if g := d.byName[group]; g != nil {
 						d.step(now, g, claim.Answered{Stranger: s})
 					}
@@ -57,12 +57,12 @@ func (d *Daemon) listen() {
 		})
 	}
 	if !d.o.Arbiter { // an arbiter never fences
-		d.task(func(ctx context.Context) { d.client.checkPaths(ctx, &d.o, d.noteChecks) })
+		d.mailbox.Go(func(ctx context.Context) { d.client.checkPaths(ctx, &d.o, d.noteChecks) })
 	}
 	if d.o.Certificates != nil {
-		d.task(func(ctx context.Context) {
+		d.mailbox.Go(func(ctx context.Context) {
 			watchCertificates(ctx, d.o.Certificates, d.log, func(found []api.Certificate) {
-				d.post(func(time.Duration) { d.certificates = found })
+				d.mailbox.Post(func(time.Duration) { d.certificates = found })
 			})
 		})
 	}

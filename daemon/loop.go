@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/sysclock"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
@@ -22,9 +23,9 @@ func (d *Daemon) loop(ctx context.Context) {
 	stop, check := ctx.Done(), time.Duration(0)
 	for {
 		select {
-		case f := <-d.inbox:
+		case f := <-d.mailbox.Inbox():
 			f(d.o.Clock())
-			d.drain(d.o.Clock)
+			d.mailbox.Drain(d.o.Clock)
 		case <-timer.C:
 		case <-stop:
 			stop = nil
@@ -45,7 +46,7 @@ func (d *Daemon) loop(ctx context.Context) {
 		}
 		d.tendWatchdog(d.o.Clock())
 		if d.kernel != nil {
-			d.kernel.begin()
+			d.kernel.Flush()
 		}
 		d.reportReady()
 		d.publish(now)
@@ -112,9 +113,9 @@ func (d *Daemon) tick(now time.Duration) {
 			d.stepSession(now, claim.Ticked{})
 		}
 	}
-	d.early.start(d.view(now), d.task)
+	d.early.start(d.view(now), d.mailbox.Go)
 	var batches []*advertBatch
-	for _, g := range d.agenda.takeDue(now) {
+	for _, g := range d.timers.TakeDue(now) {
 		if now >= g.wake {
 			d.step(now, g, claim.Ticked{})
 		}
@@ -127,14 +128,14 @@ func (d *Daemon) tick(now time.Duration) {
 				batches = append(batches, r.batch)
 			}
 		}
-		if now >= g.bursts.at {
-			d.announcer.announce(g.o.Name, g.bursts.next(now))
+		if now >= g.bursts.Next() {
+			d.announcer.Announce(g.o.Name, g.bursts.Take(now))
 		}
 		if now >= g.begins {
 			g.begins = never
 			d.assess(now, g)
 		}
-		d.agenda.update(g)
+		d.reschedule(g)
 	}
 	for _, b := range batches {
 		b.send(now, d.route, d.log)
@@ -175,7 +176,7 @@ const never = sysclock.Never
 
 // untilNext is how long the loop may sleep.
 func (d *Daemon) untilNext(now time.Duration) time.Duration {
-	next := min(now+lookPause, d.agenda.next(), d.early.next(d.view(now)))
+	next := min(now+lookPause, d.timers.Next(), d.early.next(d.view(now)))
 	if d.stopping {
 		next = min(next, d.stopBy)
 	}
@@ -243,7 +244,7 @@ func (d *Daemon) renewed(now time.Duration, p claim.Proposed) {
 func (d *Daemon) propose(c arbiter.Command, done func(time.Duration, claim.Proposed)) {
 	d.session.Made(c)
 	mute := d.session.Mute(c)
-	d.task(func(ctx context.Context) {
+	d.mailbox.Go(func(ctx context.Context) {
 		limit := d.o.timeoutOf(c)
 		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the ledger did not answer within %v", limit))
 		defer cancel()
@@ -252,7 +253,7 @@ func (d *Daemon) propose(c arbiter.Command, done func(time.Duration, claim.Propo
 		if !mute {
 			r, err = d.o.Ledger.Propose(ctx, stamp(c))
 		}
-		d.post(func(now time.Duration) {
+		d.mailbox.Post(func(now time.Duration) {
 			d.session.Answered(c)
 			if err == nil {
 				d.shared.Outage.Agreed(now, sent, d.o.TTL, connectionOf(d.o.Ledger))
@@ -281,7 +282,7 @@ func (d *Daemon) start(now time.Duration) {
 			g.begins = now + g.o.StartDelay
 		}
 		if g.keeper != nil {
-			d.task(g.keeper.Run)
+			d.mailbox.Go(g.keeper.Run)
 		}
 		d.inheritHooks(now, g)
 		d.assess(now, g)
@@ -291,7 +292,7 @@ func (d *Daemon) start(now time.Duration) {
 		if in := g.in(); in != nil {
 			d.log.Info("keeping the addresses that an earlier process of this boot had up", "group", g.o.Name, "epoch", in.Epoch)
 			d.routeAll(now, g, vrrp.Granted{})
-			g.bursts.resume(now)
+			g.bursts.Resume(now)
 			if g.o.Protection == arbiter.ProtectVRRP {
 				for _, r := range g.routers {
 					r.wants = true
@@ -329,21 +330,21 @@ const groupsPerSecond = 250
 // finish takes down what could not be handed over in time, and says so. The kernel's worker has
 // ended by then, so that nothing comes up again.
 func (d *Daemon) finish() error {
-	d.end()
+	d.mailbox.Close()
 	var up []string
 	for _, g := range d.groups {
 		if !g.o.Member || g.machine.Idle() {
 			continue
 		}
 		d.log.Warn("the daemon stopped before the group was handed over", "group", g.o.Name, "reason", g.machine.View().Reason)
-		<-d.kernel.ended
+		d.kernel.Wait()
 		if !g.left { // nothing of a leftover is up
 			up = append(up, g.o.Name)
 		}
 	}
 	var errs []error
 	if len(up) > 0 {
-		errorOf := errorsOf(d.o.Kernel.Unbind(up...))
+		errorOf := kernelq.ErrorsOf(d.o.Kernel.Unbind(up...))
 		for _, group := range up {
 			if err := errorOf(group); err != nil {
 				errs = append(errs, fmt.Errorf("unbind of %s at the end: %w", group, err))

@@ -11,46 +11,6 @@ import (
 	"github.com/solevip/solevip/vrrp"
 )
 
-func TestAgendaGivesWhatIsDueInOrder(t *testing.T) {
-	var a agenda
-	var groups []*group
-	for i, wake := range []time.Duration{5, 3, 9, 3, 1, 2} {
-		g := &group{wake: wake, begins: never, bursts: bursts{at: never}, slot: slot{order: i}}
-		groups = append(groups, g)
-		a.update(g)
-	}
-	groups[2].routers, groups[4].wake = []*router{{wake: 2}}, 7
-	a.update(groups[2])
-	a.update(groups[4])
-	a.remove(groups[5])
-	var got []int
-	for _, g := range a.takeDue(5) {
-		got = append(got, g.slot.order)
-	}
-	if want := []int{2, 1, 3, 0}; !slices.Equal(got, want) || a.next() != 7 {
-		t.Errorf("due are %v, want %v; the next at %v", got, want, a.next())
-	}
-}
-
-func TestKernelJobsAreBatchedInEachGroupsOrder(t *testing.T) {
-	jobs := []kernelJob{
-		{kind: unbindJob, group: "a"}, {kind: extendJob, group: "b"}, {kind: unbindJob, group: "c"},
-		{kind: unbindJob, group: "b"}, {kind: extendJob, group: "d"},
-	}
-	got := ""
-	for len(jobs) > 0 {
-		var batch []kernelJob
-		batch, jobs = nextBatch(jobs, len(jobs))
-		for _, j := range batch {
-			got += j.group
-		}
-		got += "|"
-	}
-	if want := "ac|bd|b|"; got != want {
-		t.Errorf("batches %s, want %s", got, want)
-	}
-}
-
 // batchSizes is a link that notes how many adverts come with each call.
 type batchSizes struct {
 	Link

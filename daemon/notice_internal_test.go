@@ -49,8 +49,8 @@ func TestOneNodeTells(t *testing.T) {
 			d.learn(d.o.Clock(), r)
 			d.deliver(d.o.Clock())
 		}
-		d.end()
-		d.tasks.Wait()
+		d.mailbox.Close()
+		d.mailbox.Wait()
 		if told != want {
 			t.Errorf("%s tells %d times, want %d", node, told, want)
 		}

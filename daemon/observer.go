@@ -53,7 +53,7 @@ func (d *Daemon) fenced(target string, r fence.Result, took time.Duration) {
 	d.o.Observer.Fence(target, r.Method, r.Outcome.String(), took)
 	if r.Outcome == fence.Off {
 		level := r.Steps[len(r.Steps)-1].Level
-		d.post(func(now time.Duration) {
+		d.mailbox.Post(func(now time.Duration) {
 			d.paths.note(target, d.paths[target].proved(now, level), d.log)
 			d.watchers.wake()
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/fence"
 )
 
@@ -35,25 +36,25 @@ func (d *Daemon) FenceOff(ctx context.Context, req api.FenceOffRequest) (api.Fen
 		return api.FenceOffAnswer{Node: req.Node}, err
 	}
 	done := make(chan carried, 1)
-	begun := d.post(func(now time.Duration) { // tasks start in the loop
+	begun := d.mailbox.Post(func(now time.Duration) { // tasks start in the loop
 		order, err := d.view(now).order(req, d.orders)
 		if err != nil || ctx.Err() != nil { // the operator may have left
 			done <- carried{refused: err}
 			return
 		}
 		d.orders[order.Target] = true
-		d.task(func(life context.Context) { done <- d.carryOut(life, ctx, plan, order, req.ThenOn) })
+		d.mailbox.Go(func(life context.Context) { done <- d.carryOut(life, ctx, plan, order, req.ThenOn) })
 	})
 	if !begun {
-		return api.FenceOffAnswer{}, errStopped
+		return api.FenceOffAnswer{}, mailbox.ErrStopped
 	}
 	select {
 	case c := <-done:
 		return c.answer(req.Node)
 	case <-ctx.Done():
 		return api.FenceOffAnswer{}, context.Cause(ctx)
-	case <-d.life.Done():
-		return api.FenceOffAnswer{}, errStopped
+	case <-d.mailbox.Context().Done():
+		return api.FenceOffAnswer{}, mailbox.ErrStopped
 	}
 }
 
@@ -117,7 +118,7 @@ func (d *Daemon) closeForgotten(now time.Duration) {
 // boot meanwhile, doesn't shoot.
 func (d *Daemon) carryOut(ctx, operator context.Context, plan *fence.Plan, o arbiter.Order, thenOn bool) (c carried) {
 	if err := d.client.agree(operator, o); err != nil {
-		d.post(func(time.Duration) { delete(d.orders, o.Target) })
+		d.mailbox.Post(func(time.Duration) { delete(d.orders, o.Target) })
 		return carried{refused: disagreement(err)}
 	}
 	d.log.Warn("an operator orders a fence", "target", o.Target.Node, "operator", o.Operator, "reason", o.Reason, "force", o.Force)
@@ -137,7 +138,7 @@ func (d *Daemon) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	c.took = time.Since(began)
 	d.fenced(shot.Target, c.Result, c.took)
 	d.client.conclude(ctx, c.report(o, d.client.newest()))
-	d.post(func(time.Duration) { delete(d.orders, o.Target) })
+	d.mailbox.Post(func(time.Duration) { delete(d.orders, o.Target) })
 	if thenOn && c.Outcome == fence.Off {
 		c.on = d.client.thenOn(ctx, plan, shot, o, c.Result, log)
 		c.took = time.Since(began)

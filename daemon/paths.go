@@ -123,10 +123,10 @@ func (c *client) beatsOn(ctx context.Context, node string) bool {
 // noteChecks keeps what a check found, unless a fence took the devices away from it: then the
 // fence's own result says more.
 func (d *Daemon) noteChecks(node string, checks []fence.Health) {
-	if busy(checks) || d.life.Err() != nil {
+	if busy(checks) || d.mailbox.Context().Err() != nil {
 		return
 	}
-	d.post(func(now time.Duration) {
+	d.mailbox.Post(func(now time.Duration) {
 		d.paths.note(node, newPath(now, checks), d.log)
 		d.publisher.hurry() // the other nodes' verdicts wait for it
 		d.watchers.wake()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vrrp"
@@ -17,10 +18,10 @@ import (
 func (d *Daemon) perform(now time.Duration, g *group, a claim.Action) {
 	switch a.(type) { // not logged: the log has a line when a stranger comes and one when it goes
 	case claim.Ask:
-		d.inquirer.add(g.o.Name)
+		d.prober.Probe(g.o.Name)
 		return
 	case claim.Defend:
-		d.announcer.announce(g.o.Name, 1)
+		d.announcer.Announce(g.o.Name, 1)
 		return
 	}
 	g.logDecision(now, a, d.log)
@@ -43,32 +44,32 @@ func (d *Daemon) perform(now time.Duration, g *group, a claim.Action) {
 	case claim.Demote:
 		d.runHook(now, g, a)
 	case claim.Bind:
-		bind := d.kernel.raise
+		bind := d.kernel.Bind
 		if g.told.Up {
-			bind = d.kernel.extend
+			bind = d.kernel.Extend
 		}
 		may, _ := a.Permit.Addresses()
 		bind(a.Permit, func(err error) {
-			d.post(func(now time.Duration) {
+			d.mailbox.Post(func(now time.Duration) {
 				changed := d.o.Trial && g.in() != nil && !g.renewed // the new file may have an address on another link
 				added := g.told.Role == claim.Holder && may != g.told.Addresses && arbiter.Without(may, g.told.Addresses) != ""
 				if err == nil && (changed || added) {
 					g.renewed = true
-					g.bursts.begin(now)
+					g.bursts.Start(now)
 				}
 				d.step(now, g, claim.Bound{Permit: a.Permit, Err: err})
 			})
 		})
 	case claim.Unbind:
-		g.bursts.end() // the farewell comes after the release, or not at all
+		g.bursts.Stop() // the farewell comes after the release, or not at all
 		d.routeAll(now, g, vrrp.Revoked{})
-		d.kernel.unbind(g.o.Name, func(err error) {
-			d.post(func(now time.Duration) { d.step(now, g, claim.Unbound{Err: err}) })
+		d.kernel.Unbind(g.o.Name, func(err error) {
+			d.mailbox.Post(func(now time.Duration) { d.step(now, g, claim.Unbound{Err: err}) })
 		})
 	case claim.Announce:
-		g.bursts.begin(now)
+		g.bursts.Start(now)
 		d.routeAll(now, g, vrrp.Granted{})
-		g.bursts.resume(now)
+		g.bursts.Resume(now)
 		if g.o.Post.Path != "" {
 			g.posts++
 			d.runHook(now, g, a)
@@ -138,7 +139,7 @@ func (d *Daemon) fence(g *group, a claim.Fence) {
 	shot := d.o.compared(fence.Shot{
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: d.o.Node, Epoch: a.Epoch, Group: a.Group,
 	}, d.record).SilentSince(d.record.Nodes[a.Suspect.Node].Beat)
-	ctx, stop := context.WithCancelCause(d.life)
+	ctx, stop := context.WithCancelCause(d.mailbox.Context())
 	g.stopFence = stop
 	intent := arbiter.Intent{Group: a.Group, Boot: d.o.Boot, Epoch: a.Epoch, Suspect: a.Suspect}
 	guard := func() error {
@@ -149,7 +150,7 @@ func (d *Daemon) fence(g *group, a claim.Fence) {
 		case !intent.Stands(r):
 			return fmt.Errorf("%v is not the suspect of epoch %d of %s any more", a.Suspect, a.Epoch, a.Group)
 		}
-		may, err := ask(ctx, d.background, func(now time.Duration) bool { return g.machine.MayFence(now) })
+		may, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) bool { return g.machine.MayFence(now) })
 		switch {
 		case err != nil:
 			return err
@@ -158,7 +159,7 @@ func (d *Daemon) fence(g *group, a claim.Fence) {
 		}
 		return nil
 	}
-	d.task(func(context.Context) {
+	d.mailbox.Go(func(context.Context) {
 		defer stop(nil)
 		done := claim.Fenced{Suspect: a.Suspect, Outcome: fence.Unknown.String(), Detail: "no fence device is configured for " + a.Suspect.Node}
 		done.Causes = problem.ListFenceCauses(problem.FenceCause{Code: problem.NoFenceDevice, What: done.Detail})
@@ -168,7 +169,7 @@ func (d *Daemon) fence(g *group, a claim.Fence) {
 			d.fenced(shot.Target, r, time.Since(began))
 			done = outcomeOfFence(a.Suspect, r)
 		}
-		d.post(func(now time.Duration) { d.step(now, g, done) })
+		d.mailbox.Post(func(now time.Duration) { d.step(now, g, done) })
 	})
 }
 
@@ -180,15 +181,15 @@ func (d *Daemon) revive(g *group, a claim.Revive) {
 		Target: a.Suspect.Node, Boot: a.Suspect.String(), Node: d.o.Node, Epoch: a.Epoch, Group: a.Group,
 	}, d.record)
 	guard := func() error {
-		may, err := ask(d.life, d.background, func(now time.Duration) bool { return g.machine.MayRevive(now) })
+		may, err := mailbox.Ask(d.mailbox.Context(), d.mailbox, func(now time.Duration) bool { return g.machine.MayRevive(now) })
 		if err == nil && !may {
 			err = fmt.Errorf("%s is not up here any more, or %s came back", a.Group, a.Suspect.Node)
 		}
 		return err
 	}
-	d.task(func(ctx context.Context) {
+	d.mailbox.Go(func(ctx context.Context) {
 		r := fence.Revive(ctx, plan, shot, a.Method, guard, d.o.Log.With("component", "fence"))
 		done := claim.Revived{Suspect: a.Suspect, Epoch: a.Epoch, On: r.On, Commanded: r.Commanded, Method: r.Method, Detail: r.Detail}
-		d.post(func(now time.Duration) { d.step(now, g, done) })
+		d.mailbox.Post(func(now time.Duration) { d.step(now, g, done) })
 	})
 }

@@ -3,6 +3,8 @@ package daemon
 import (
 	"slices"
 	"time"
+
+	"github.com/solevip/solevip/daemon/internal/timerheap"
 )
 
 // roster is the groups at work on this node, and their virtual routers.
@@ -11,7 +13,7 @@ type roster struct {
 	byName  map[string]*group
 	routers map[routerKey]*router
 	batches map[batchKey]*advertBatch
-	agenda  agenda
+	timers  timerheap.Heap[*group]
 	inFile  []string // the names of the file's groups
 	moved   bool     // some group is not as it was when the session was told
 
@@ -25,7 +27,7 @@ type routerKey struct {
 }
 
 func (r *roster) add(g *group) {
-	g.slot.order = len(r.groups)
+	g.timer = timerheap.NewTimer(g, len(r.groups))
 	r.groups = append(r.groups, g)
 	r.byName[g.o.Name] = g
 	for i, one := range g.routers {
@@ -52,7 +54,7 @@ func (r *roster) join(one *router, interval time.Duration) {
 func (r *roster) remove(g *group) {
 	r.groups = slices.DeleteFunc(r.groups, func(o *group) bool { return o == g })
 	delete(r.byName, g.o.Name)
-	r.agenda.remove(g)
+	r.timers.Remove(&g.timer)
 }
 
 // idle reports whether nothing is left to hand over.

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/substance"
 	"github.com/solevip/solevip/internal/tasks"
@@ -18,7 +19,7 @@ import (
 
 // Status is the node's view, for [api.Handler].
 func (d *Daemon) Status(ctx context.Context) (api.Status, error) {
-	return ask(ctx, d.background, d.status)
+	return mailbox.Ask(ctx, d.mailbox, d.status)
 }
 
 func (d *Daemon) status(now time.Duration) api.Status {
@@ -65,7 +66,7 @@ func (d *Daemon) ownProblems(v *view, l LedgerStatus) []api.Problem {
 	all := slices.Concat(v.fileProblems(), l.problems(), v.moving(), d.alarms.shown(v.now), present(v.ended, d.maintenance.problem(v.now)),
 		v.groupProblems(v.obstacles, v.databaseProblems, v.contests), certificateProblems(d.o.Node, d.certificates),
 		v.unidentified(), v.barred(), v.leftOff(), v.standby(), v.unrecorded(), v.unreturned(),
-		d.otherFiles.problems(d.o.Node, d.o.Nodes, d.record), v.failureProblems(d.o.Node), v.localProblems())
+		d.otherFiles.Problems(d.o.Node, d.o.nodeNames(), d.record), v.failureProblems(d.o.Node), v.localProblems())
 	own := make([]api.Problem, len(all)) // never null in JSON
 	for i, p := range all {
 		own[i], own[i].ReportedBy = p, d.o.Node
@@ -361,8 +362,8 @@ const maxWatchRest = 25 * time.Millisecond
 // or the daemon ends, or each fails.
 func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
 	poke := make(chan struct{}, 1)
-	defer d.post(func(time.Duration) { delete(d.watchers, poke) })
-	d.post(func(time.Duration) { d.watchers[poke] = true })
+	defer d.mailbox.Post(func(time.Duration) { delete(d.watchers, poke) })
+	d.mailbox.Post(func(time.Duration) { d.watchers[poke] = true })
 	for last := ""; ; {
 		select {
 		case d.watching <- struct{}{}:
@@ -386,8 +387,8 @@ func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
 		case <-poke:
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-d.life.Done():
-			return errStopped
+		case <-d.mailbox.Context().Done():
+			return mailbox.ErrStopped
 		}
 	}
 }

@@ -3,15 +3,12 @@ package daemon
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 )
 
 // Neighbours is a [Kernel] that can also find other machines that have the addresses of groups.
@@ -21,77 +18,6 @@ type Neighbours interface {
 	// Strangers delivers each other machine that says it has one of them, until ctx ends.
 	Strangers(ctx context.Context, deliver func(group string, s claim.Stranger)) error
 }
-
-// inquirer sends the questions beside everything else, for many groups at once.
-type inquirer struct {
-	Neighbours
-	log  *slog.Logger
-	wake chan struct{}
-
-	mu     sync.Mutex
-	groups []string
-}
-
-const (
-	askTogether = 10 * time.Millisecond // for so long questions are gathered
-	listenAgain = 10 * time.Second      // after it has failed
-)
-
-// newInquirer returns nil where the kernel can't ask.
-func newInquirer(o Options) *inquirer {
-	n, can := o.Kernel.(Neighbours)
-	if !can {
-		return nil
-	}
-	return &inquirer{Neighbours: n, log: o.Log.With("component", "daemon"), wake: make(chan struct{}, 1)}
-}
-
-func (i *inquirer) add(group string) {
-	i.mu.Lock()
-	i.groups = append(i.groups, group)
-	i.mu.Unlock()
-	select {
-	case i.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (i *inquirer) run(ctx context.Context) {
-	for {
-		select {
-		case <-i.wake:
-		case <-ctx.Done():
-			return
-		}
-		select {
-		case <-time.After(askTogether):
-		case <-ctx.Done():
-			return
-		}
-		i.mu.Lock()
-		groups := i.groups
-		i.groups = nil
-		i.mu.Unlock()
-		if err := i.Ask(groups...); err != nil { // a link that is down, for example, which its check reports
-			i.log.Debug("some requests for the addresses (ARP, neighbour solicitation) were not sent", "error", err)
-		}
-	}
-}
-
-// listen delivers strangers until ctx ends.
-func (i *inquirer) listen(ctx context.Context, deliver func(group string, s claim.Stranger)) {
-	for {
-		err := i.Strangers(ctx, deliver)
-		if ctx.Err() != nil {
-			return
-		}
-		i.log.Warn("can't find out whether other machines have the addresses; trying again", "error", err)
-		sysclock.Sleep(ctx, listenAgain)
-	}
-}
-
-// jitter keeps groups from asking at the same time.
-func jitter() time.Duration { return rand.N(claim.AskPause) }
 
 // contested lists the strangers that have a group's addresses, for the status.
 func (g *group) contested() []api.Stranger {
@@ -122,7 +48,7 @@ const contestedKind = "contested"
 // claimContested claims a group whose first claim ever waits for a stranger, as the operator has
 // decided. It reports whether the group stands so.
 func (d *Daemon) claimContested(ctx context.Context, req api.SwitchoverRequest) (a api.SwitchoverAnswer, contested bool, err error) {
-	limit, err := ask(ctx, d.background, func(now time.Duration) time.Duration {
+	limit, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) time.Duration {
 		g := d.byName[req.Group]
 		if !req.Force || g == nil || !g.protected() || g.machine.View().Up || len(g.machine.Strangers()) == 0 {
 			return 0

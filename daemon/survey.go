@@ -1,16 +1,18 @@
 package daemon
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Surveyor is a [Kernel] that can say how the addresses that are up stand to the network around them.
+// Surveyor is a [Kernel] that can say how the addresses that are up stand to the network around
+// them.
 type Surveyor interface {
-	// Survey names the groups of which the neighbours must be told anew where the addresses are, and
-	// says, by group, which addresses clients can't reach, and why.
+	// Survey names the groups of which the neighbours must be told anew where the addresses are,
+	// and says, by group, which addresses clients can't reach, and why.
 	Survey() (moved []string, unreachable map[string][]string, err error)
 }
 
@@ -35,30 +37,31 @@ func surveyOf(k Kernel) (moved []string, unreachable map[string][]api.Problem, e
 	return nil, nil, nil
 }
 
-// survey looks around after the kernel was put right.
-func (w *kernelWorker) survey() {
-	if w.surveyed == nil {
-		return
+// surveying returns the function that the kernel's queue calls to survey the network. It delivers
+// only a result that has findings, or that ends earlier ones.
+func surveying(k Kernel, log *slog.Logger, deliver func(moved []string, unreachable map[string][]api.Problem)) func() {
+	hadUnreachable := false
+	return func() {
+		moved, unreachable, err := surveyOf(k)
+		if err != nil {
+			log.Warn("can't find out whether clients reach the addresses", "error", err)
+			return
+		}
+		if len(moved)+len(unreachable) > 0 || hadUnreachable {
+			deliver(moved, unreachable)
+		}
+		hadUnreachable = len(unreachable) > 0
 	}
-	moved, unreachable, err := surveyOf(w.kernel)
-	if err != nil {
-		w.log.Warn("can't find out whether clients reach the addresses", "error", err)
-		return
-	}
-	if len(moved)+len(unreachable) > 0 || w.doubtful {
-		w.surveyed(moved, unreachable)
-	}
-	w.doubtful = len(unreachable) > 0
 }
 
 // surveyed has the loop hear what a survey found.
 func (d *Daemon) surveyed(moved []string, unreachable map[string][]api.Problem) {
-	d.post(func(now time.Duration) {
+	d.mailbox.Post(func(now time.Duration) {
 		for _, name := range moved {
 			if g := d.byName[name]; g != nil && g.machine.View().Up {
 				d.log.Info("announcing the addresses again: their interface changed, or the gateway has not learnt where they are", "group", name)
-				g.bursts.begin(now)
-				d.agenda.update(g)
+				g.bursts.Start(now)
+				d.reschedule(g)
 			}
 		}
 		for _, g := range d.groups {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
@@ -40,7 +41,7 @@ func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api
 	takeBack := func(ctx context.Context) { d.client.takeBack(ctx, m) } // also when the operator has gone
 	if err := d.client.agree(ctx, m); err != nil {
 		if arbiter.RefusedAs(err) == "" { // it may yet be agreed
-			d.later(takeBack)
+			d.mailbox.GoLater(takeBack)
 		}
 		return api.SwitchoverAnswer{}, disagreement(err)
 	}
@@ -51,7 +52,7 @@ func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api
 		return answer, nil
 	}
 	if g := r.Groups[req.Group]; g.Epoch <= p.from.Epoch {
-		d.later(takeBack)
+		d.mailbox.GoLater(takeBack)
 	}
 	if errors.Is(err, errKept) && p.from.Data.Known() {
 		if why := d.awaitRefusal(ctx, req.Group, p.writer, proof.Fresh+proof.Every); why != "" {
@@ -285,7 +286,7 @@ func (c *client) waitMoved(ctx context.Context, group string, epoch uint64, limi
 		case <-ctx.Done():
 			return r, context.Cause(ctx)
 		case <-c.life.Done():
-			return r, errStopped
+			return r, mailbox.ErrStopped
 		}
 	}
 }

@@ -42,6 +42,13 @@ func (o *Options) groupNames() []string {
 	return out
 }
 
+func (o *Options) nodeNames() (out []string) {
+	for _, n := range o.Nodes {
+		out = append(out, n.Name)
+	}
+	return out
+}
+
 // LedgerConfirm takes an operator's word that a ledger which went back may be acted on.
 func (q *requests) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest) error {
 	t, err := tended(q.o.Ledger)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/verdict"
 )
@@ -13,14 +14,14 @@ import (
 type judge struct {
 	*view
 	cluster   verdict.Cluster
-	astray    map[[2]string]api.Problem // why clients can't reach a group, by node and group
-	lacks     map[[2]string]api.Problem // which address a member's file lacks, by the same keys
-	strangers map[[2]string]api.Problem // which address another machine has, by the same keys
-	files     map[string]sharedFile     // of the nodes that were started with another one
+	astray    map[[2]string]api.Problem   // why clients can't reach a group, by node and group
+	lacks     map[[2]string]api.Problem   // which address a member's file lacks, by the same keys
+	strangers map[[2]string]api.Problem   // which address another machine has, by the same keys
+	files     map[string]confdiff.Summary // of the nodes that were started with another one
 }
 
 func (d *Daemon) judge(v *view, quorum bool) *judge {
-	j := &judge{view: v, astray: map[[2]string]api.Problem{}, lacks: map[[2]string]api.Problem{}, strangers: map[[2]string]api.Problem{}, files: map[string]sharedFile{}}
+	j := &judge{view: v, astray: map[[2]string]api.Problem{}, lacks: map[[2]string]api.Problem{}, strangers: map[[2]string]api.Problem{}, files: map[string]confdiff.Summary{}}
 	j.cluster = verdict.Cluster{
 		Self: v.o.Node, Quorum: quorum, Joined: v.record.Nodes[v.o.Node].Boot == v.o.Boot, Voters: v.health.Voters, Nodes: map[string]verdict.Node{},
 		Maintenance: d.maintenance.problem(v.now),
@@ -31,7 +32,7 @@ func (d *Daemon) judge(v *view, quorum bool) *judge {
 	for _, n := range v.o.Nodes {
 		j.addNode(n)
 		if text := v.record.Nodes[n.Name].Shared; text != v.record.Nodes[v.o.Node].Shared {
-			j.files[n.Name] = sharedKeys(text)
+			j.files[n.Name] = confdiff.Decode(text)
 		}
 	}
 	return j
@@ -143,7 +144,7 @@ func (j *judge) verdict(g *group, s *api.Group) api.Verdict {
 		}
 	}
 	for _, name := range g.members {
-		m := verdict.Member{Name: name, Failure: j.failedStep(g.o.Name, name), OtherFile: j.files[name].withholds(g.o.Name, name)}
+		m := verdict.Member{Name: name, Failure: j.failedStep(g.o.Name, name), OtherFile: j.files[name].Withholds(g.o.Name, name)}
 		m.Contest = j.strangers[[2]string{name, g.o.Name}]
 		j.addData(&m, g, s)
 		if p, is := j.lacks[[2]string{name, g.o.Name}]; is {

@@ -95,9 +95,9 @@ func (d *Daemon) stepWatchdog(now time.Duration, e claim.Event) {
 		return
 	}
 	for _, a := range d.watchdog.Step(now, e) {
-		d.task(func(context.Context) {
+		d.mailbox.Go(func(context.Context) {
 			e := performWatchdog(d.o.Watchdog, a)
-			d.post(func(now time.Duration) { d.stepWatchdog(now, e) })
+			d.mailbox.Post(func(now time.Duration) { d.stepWatchdog(now, e) })
 		})
 	}
 	if d.watchdog.report(d.log) {

@@ -1,20 +1,30 @@
 package daemon
 
+import (
+	"context"
+
+	"github.com/solevip/solevip/daemon/internal/kernelq"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/neighbour"
+)
+
 // workers do beside the loop what it asks for, each in the order in which it was asked.
 type workers struct {
 	// kernel does what is asked of the kernel, and announcer what is told to neighbours: a burst to
 	// a thousand addresses must not delay an Unbind. Both are nil on an arbiter.
-	kernel, announcer *kernelWorker
-	inquirer          *inquirer   // nil where nobody can ask who else has the addresses
-	files             *fileWriter // nil without a run directory
+	kernel, announcer *kernelq.Queue
+	prober            *neighbour.Prober // nil where nobody can ask who else has the addresses
+	files             *fileWriter       // nil without a run directory
 }
 
-func newWorkers(o Options) workers {
+func newWorkers(o Options, survey func()) workers {
 	log := o.Log.With("component", "daemon")
-	w := workers{inquirer: newInquirer(o)}
+	var w workers
+	if n, can := o.Kernel.(Neighbours); can {
+		w.prober = neighbour.NewProber(n, log)
+	}
 	if o.Kernel != nil {
-		w.kernel, w.announcer = newKernelWorker(o.Kernel, log), newKernelWorker(o.Kernel, log)
-		w.kernel.groups = len(o.Groups)
+		w.kernel, w.announcer = kernelq.New(o.Kernel, log, survey), kernelq.New(o.Kernel, log, nil)
 	}
 	if o.RunDir != "" {
 		w.files = newFileWriter(o.RunDir, log)
@@ -22,16 +32,16 @@ func newWorkers(o Options) workers {
 	return w
 }
 
-func (w workers) start(b *background) {
+func (w workers) start(b *mailbox.Mailbox, groups int) {
 	if w.kernel != nil {
-		b.task(w.kernel.run)
-		b.task(w.announcer.run)
-		b.task(w.kernel.watch)
+		b.Go(w.kernel.Run)
+		b.Go(w.announcer.Run)
+		b.Go(func(ctx context.Context) { w.kernel.Watch(ctx, groups) })
 	}
-	if w.inquirer != nil {
-		b.task(w.inquirer.run)
+	if w.prober != nil {
+		b.Go(w.prober.Run)
 	}
 	if w.files != nil {
-		b.task(w.files.run)
+		b.Go(w.files.run)
 	}
 }

@@ -80,7 +80,7 @@ var mistakes = []mistake{
 
 	// What is up.
 	{name: "addresses are never taken down", in: under(fenced), edits: []edit{{
-		"daemon/kernel.go", "err = w.kernel.Unbind(groups...)", "if !planted {\n err = w.kernel.Unbind(groups...)\n}",
+		"daemon/internal/kernelq/kernelq.go", "err = q.kernel.Unbind(groups...)", "if !planted {\n err = q.kernel.Unbind(groups...)\n}",
 	}}},
 	{name: "the permit ignores the suspect", in: under(fenced), edits: []edit{{
 		"claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",

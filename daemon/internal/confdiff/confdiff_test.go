@@ -1,4 +1,4 @@
-package daemon
+package confdiff
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-func facts() map[string]string {
+func settings() map[string]string {
 	return map[string]string{
 		"ledger.ttl": "3s", "cluster.nodes.db1": "member 10.0.0.5",
 		"groups.mysql.protection": "fence", "groups.mysql.instances.1": "vrid 50 10.0.0.100/24",
@@ -49,7 +49,7 @@ func TestDifferencesAreTold(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := differences(over(tt.mine), "db1", "db2", sharedText(over(tt.their)))
+			got := differences(over(tt.mine), "db1", "db2", Encode(over(tt.their)))
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Error(diff)
 			}
@@ -58,7 +58,7 @@ func TestDifferencesAreTold(t *testing.T) {
 }
 
 func over(changes map[string]string) map[string]string {
-	out := facts()
+	out := settings()
 	maps.Copy(out, changes)
 	maps.DeleteFunc(out, func(_, v string) bool { return v == "" })
 	return out
@@ -74,7 +74,7 @@ func TestALargeFileIsToldInLessDetail(t *testing.T) {
 		{40, "groups", "groups.g0 differs"},
 		{400, "sum", "groups differs"},
 	} {
-		mine, their := facts(), facts()
+		mine, their := settings(), settings()
 		for i := range tt.groups {
 			for _, m := range []map[string]string{mine, their} {
 				m[fmt.Sprintf("groups.g%d.protection", i)] = "fence"
@@ -82,14 +82,14 @@ func TestALargeFileIsToldInLessDetail(t *testing.T) {
 			}
 		}
 		their["groups.g0.protection"] = "lease"
-		text := sharedText(their)
-		if len(text) > sharedLimit || !strings.HasPrefix(text, "detail "+tt.detail+"\n") {
+		text := Encode(their)
+		if len(text) > maxText || !strings.HasPrefix(text, "detail "+tt.detail+"\n") {
 			t.Errorf("%d groups: %d bytes, %.20q", tt.groups, len(text), text)
 		}
 		if diff := cmp.Diff([]string{tt.want}, differences(mine, "db1", "db2", text)); diff != "" {
 			t.Errorf("%d groups: %s", tt.groups, diff)
 		}
-		if got := differences(mine, "db1", "db2", sharedText(mine)); len(got) > 0 {
+		if got := differences(mine, "db1", "db2", Encode(mine)); len(got) > 0 {
 			t.Errorf("%d groups, the same file: %q", tt.groups, got)
 		}
 	}
@@ -97,17 +97,17 @@ func TestALargeFileIsToldInLessDetail(t *testing.T) {
 
 func TestATextThatIsNotUnderstoodSaysNothing(t *testing.T) {
 	for _, text := range []string{"", "detail none\n", "detail newer\nx y\n", "nonsense"} {
-		if got := differences(facts(), "db1", "db2", text); got != nil {
+		if got := differences(settings(), "db1", "db2", text); got != nil {
 			t.Errorf("%q: %q", text, got)
 		}
 	}
 }
 
 func TestNodesWithAnotherFileAreNamed(t *testing.T) {
-	same := sharedText(facts())
-	other := sharedText(over(map[string]string{"ledger.ttl": "5s"}))
-	check := fileCheck{facts(), map[string]compared{}}
-	nodes := []Node{{Name: "db1"}, {Name: "db2"}, {Name: "db3"}}
+	same := Encode(settings())
+	other := Encode(over(map[string]string{"ledger.ttl": "5s"}))
+	check := Checker{settings(), map[string]compared{}}
+	nodes := []string{"db1", "db2", "db3"}
 	for _, tt := range []struct {
 		name  string
 		nodes map[string]arbiter.Node
@@ -120,7 +120,7 @@ func TestNodesWithAnotherFileAreNamed(t *testing.T) {
 		{"now it has this node's", map[string]arbiter.Node{"db2": {Shared: same}}, 0},
 		{"this node is not compared with itself", map[string]arbiter.Node{"db1": {Shared: other}}, 0},
 	} {
-		if got := check.problems("db1", nodes, arbiter.Record{Nodes: tt.nodes}); len(got) != tt.want {
+		if got := check.Problems("db1", nodes, arbiter.Record{Nodes: tt.nodes}); len(got) != tt.want {
 			t.Errorf("%s: %q", tt.name, got)
 		}
 	}
