@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/confdiff"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/proc"
 )
@@ -89,7 +89,10 @@ func New(o Options) (*Daemon, error) {
 		_, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) bool { f(d.view(now)); return true })
 		return err
 	}
-	d.former = o.readHandover(d.log)
+	var err error
+	if d.former, err = rundir.ReadHandover(o.RunDir, o.Boot, o.Clock(), o.TTL); err != nil {
+		d.log.Warn("hand-over file of the former process not read", "error", err)
+	}
 	d.notices.know(d.former)
 	now := o.Clock()
 	left := leftovers(d.o)
@@ -143,7 +146,7 @@ func (d *Daemon) work(ctx context.Context) error {
 	defer d.mailbox.Wait()
 	defer d.mailbox.Close()
 	if d.former != nil { // nobody else is to believe what is true until something is done
-		if err := os.Remove(handoverPath(d.o.RunDir)); err != nil {
+		if err := rundir.RemoveHandover(d.o.RunDir); err != nil {
 			return fmt.Errorf("hand-over file of the former process: %w", err)
 		}
 	}

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
@@ -66,15 +65,12 @@ func (d *Daemon) keeperOf(g *group) *database.Keeper {
 	if in := g.in(); in != nil {
 		k.Inherit(in.Epoch)
 	}
-	if missed, err := os.ReadFile(d.missedNote(g)); d.o.RunDir != "" && err == nil {
-		g.missed = cmp.Or(string(missed), "writes may have been left out")
+	if missed, ok := rundir.Missed(d.o.RunDir, g.o.Name).Read(); ok {
+		g.missed = cmp.Or(missed, "writes may have been left out")
 		k.Recall(g.missed)
 	}
 	return k
 }
-
-// missedNote is the file that takes [database.Keeper.Missed] from a sealed ledger to the new one.
-func (d *Daemon) missedNote(g *group) string { return filepath.Join(d.o.RunDir, g.o.Name+".missed") }
 
 // noteMissed writes that file while the ledger is sealed, and removes it once a ledger knows.
 func (d *Daemon) noteMissed(g *group, sealed bool) {
@@ -82,9 +78,9 @@ func (d *Daemon) noteMissed(g *group, sealed bool) {
 	switch missed := g.keeper.Missed(); {
 	case d.o.RunDir == "" || (missed == "") == (g.missed == ""):
 	case missed == "":
-		g.missed, err = "", removeNote(d.missedNote(g))
+		g.missed, err = "", rundir.Missed(d.o.RunDir, g.o.Name).Remove()
 	case sealed:
-		g.missed, err = missed, os.WriteFile(d.missedNote(g), []byte(missed), 0o600)
+		g.missed, err = missed, rundir.Missed(d.o.RunDir, g.o.Name).Write(missed)
 	}
 	if err != nil {
 		d.log.Error("missed writes are not noted for the new ledger; after the move run solevip db rebuild on each replica", "group", g.o.Name, "error", err)

@@ -2,15 +2,12 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -21,9 +18,9 @@ func (q *requests) Detach(ctx context.Context, req api.DetachRequest) error {
 	if err != nil || req.DryRun {
 		return err
 	}
-	note := detachedNote(q.o.RunDir, req.Group)
+	note := rundir.Detached(q.o.RunDir, req.Group)
 	if req.Undo {
-		if err := removeNote(note); err != nil {
+		if err := note.Remove(); err != nil {
 			return err
 		}
 	}
@@ -33,35 +30,19 @@ func (q *requests) Detach(ctx context.Context, req api.DetachRequest) error {
 	if req.Undo || req.Forget {
 		return nil
 	}
-	if err := p.keeper.AwaitDetached(ctx); err != nil || note == "" {
+	if err := p.keeper.AwaitDetached(ctx); err != nil {
 		return err
 	}
-	return os.WriteFile(note, nil, 0o600)
-}
-
-// detachedNote is the file by which a daemon that starts without a quorum knows of a detach; ""
-// without a run directory.
-func detachedNote(runDir, group string) string {
-	if runDir == "" {
-		return ""
-	}
-	return filepath.Join(runDir, group+".detached")
-}
-
-func removeNote(path string) error {
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return note.Write("")
 }
 
 // agreeForKeeper has the ledger agree to the commands of a group's keeper. The note of a detach goes
 // before the server opens: another node may have ended that detach, and the note would keep it open.
 func (d *Daemon) agreeForKeeper(g *group) func(context.Context, arbiter.Command) error {
-	note := detachedNote(d.o.RunDir, g.o.Name)
+	note := rundir.Detached(d.o.RunDir, g.o.Name)
 	return func(ctx context.Context, c arbiter.Command) error {
 		if _, opens := c.(arbiter.Open); opens {
-			if err := removeNote(note); err != nil {
+			if err := note.Remove(); err != nil {
 				return err
 			}
 		}
@@ -77,7 +58,7 @@ func (d *Daemon) keeperToMove(now time.Duration, g *group) *database.Keeper {
 	}
 	v := d.view(now)
 	if !v.known {
-		if _, err := os.Stat(detachedNote(d.o.RunDir, g.o.Name)); err == nil {
+		if rundir.Detached(d.o.RunDir, g.o.Name).Exists() {
 			return nil
 		}
 	}

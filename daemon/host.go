@@ -3,7 +3,10 @@ package daemon
 import (
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/host"
+	"github.com/solevip/solevip/daemon/internal/identity"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/sysclock"
 )
 
@@ -31,3 +34,46 @@ func LockMemory() error { return host.LockMemory() }
 // TakeRealTime gives this process real-time priority, unless it was started with a special
 // scheduling policy. Call it before the process runs any program.
 func TakeRealTime() error { return host.TakeRealTime() }
+
+// Identity returns the node's boot: the kernel's boot id (or kernel, if that isn't empty) and the
+// incarnation in the state directory, which is created if there is none. Call it with the state
+// directory locked: two processes with one incarnation must never run.
+func Identity(node, stateDir, kernel string) (arbiter.Boot, error) {
+	return Home{State: stateDir}.Identity(node, kernel)
+}
+
+// Home is the directories in which a daemon keeps state for later ones.
+type Home struct {
+	State string // survives a reboot
+	Run   string // does not survive one; "" if there is none
+}
+
+// Identity is [Identity] for a daemon with a run directory. A state directory gets a new
+// incarnation if it was copied, or is now used in another network namespace.
+func (h Home) Identity(node, kernel string) (arbiter.Boot, error) {
+	return identity.Home(h).Identity(node, kernel)
+}
+
+// Disown makes the next daemon of this state directory a new incarnation. It is for a daemon that
+// has found a running copy of itself.
+func (h Home) Disown() error { return identity.Home(h).Disown() }
+
+// Held names the groups that a daemon has up, or left up, by the files in its run directory.
+func Held(runDir string) []string {
+	var out []string
+	for _, f := range rundir.Groups(runDir) {
+		if f.Keeps(f.Boot, Clock()) {
+			out = append(out, f.Group)
+		}
+	}
+	return out
+}
+
+// LedgerVersion is the ledger's version that a daemon last recorded in its run directory, or 0.
+func LedgerVersion(runDir string) int {
+	newest := 0
+	for _, f := range rundir.Groups(runDir) {
+		newest = max(newest, f.Ledger)
+	}
+	return newest
+}

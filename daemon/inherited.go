@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/kernelq"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 )
 
 // inheritance is what a former process of the same boot left up, if its lease still runs. It held
@@ -19,7 +20,7 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 	if o.RunDir == "" {
 		return nil
 	}
-	f, err := readGroup(groupPath(o.RunDir, g.Name))
+	f, err := rundir.ReadGroup(o.RunDir, g.Name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -27,7 +28,7 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 		log.Warn("group file of the former process not read", "group", g.Name, "error", err)
 		return nil
 	}
-	if !f.keeps(o.Boot, now+o.Margin) {
+	if !f.Keeps(o.Boot, now+o.Margin) {
 		return nil
 	}
 	deadline := time.Duration(f.Clock)
@@ -44,7 +45,7 @@ func (o *Options) abandoned(g Group) uint64 {
 	if !o.LedgerChanged || g.Protection == arbiter.ProtectVRRP {
 		return 0
 	}
-	f, err := readGroup(groupPath(o.RunDir, g.Name))
+	f, err := rundir.ReadGroup(o.RunDir, g.Name)
 	if err != nil || f.Boot != o.Boot || f.Holder != o.Node {
 		return 0
 	}

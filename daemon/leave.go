@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -31,7 +31,7 @@ type leaving struct {
 	why  string        // what it waits for
 	done chan struct{} // closed when the loop has ended for it
 
-	prepared   *handover // is on the disk
+	prepared   *rundir.Handover // is on the disk
 	preparing  bool
 	unprepared chan error // why it can't be written
 }
@@ -41,11 +41,11 @@ type leaving struct {
 // ends before, all goes on as it was; so it does when the run directory can't be written, as the successor would run hooks again.
 func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 	if d.files != nil { // before anything is done for the successor
-		h, err := decide(ctx, d.withView, func(v *view) (handover, error) { return v.handover(d.notices), nil })
+		h, err := decide(ctx, d.withView, func(v *view) (rundir.Handover, error) { return v.handover(d.notices), nil })
 		if err != nil {
 			return err
 		}
-		if err := d.files.try(ctx, h); err != nil {
+		if err := d.files.TryHandover(ctx, h); err != nil {
 			return unwritable(d.o.RunDir, err)
 		}
 	}
@@ -71,7 +71,7 @@ func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 	default:
 	}
 	if d.files != nil {
-		_ = os.Remove(preparedPath(d.o.RunDir)) // nobody reads it
+		rundir.DiscardPrepared(d.o.RunDir)
 	}
 	switch {
 	case err != nil:
@@ -157,9 +157,9 @@ func (d *Daemon) isPrepared(now time.Duration, l *leaving) bool {
 	}
 	l.preparing = true
 	for _, g := range d.groups {
-		d.files.writeGroup(v, g, false)
+		g.writeFile(v, d.files, false)
 	}
-	d.files.putHandover(is, func(err error) {
+	d.files.PrepareHandover(is, func(err error) {
 		d.mailbox.Post(func(time.Duration) {
 			l.preparing = false
 			if err != nil {
@@ -245,7 +245,7 @@ func (d *Daemon) leaveUp() error {
 	}
 	v := d.view(d.o.Clock())
 	for _, g := range d.groups {
-		d.files.writeGroup(v, g, true)
+		g.writeFile(v, d.files, true)
 		for _, r := range g.routers {
 			r.bridge()
 		}
@@ -255,7 +255,7 @@ func (d *Daemon) leaveUp() error {
 	d.mailbox.Wait()
 	if d.files != nil {
 		h := d.view(d.o.Clock()).handover(d.notices)
-		if err := h.write(d.o.RunDir, errors.Is(d.left, ErrLeft)); err != nil {
+		if err := h.Commit(d.o.RunDir, errors.Is(d.left, ErrLeft)); err != nil {
 			d.log.Warn("hand-over file not written; hooks may run again", "error", err)
 		}
 	}

@@ -2,14 +2,13 @@ package daemon
 
 import (
 	"cmp"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
-	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -18,24 +17,16 @@ import (
 // ever take the group, if the next daemon did not demote it and give it back. The hook for that is
 // in no file any more, so the former daemon leaves it in the run directory.
 
-// leftover is what the next process of this boot needs to give a group back.
-type leftover struct {
-	Protection arbiter.Protection `json:"protection"`
-	Demote     hook.Hook          `json:"demote"`
-	// Addresses are those of a group with a database: its server is that of the group that has them now.
-	Addresses string `json:"addresses,omitempty"`
-}
-
 // leftover is nil where this node has nothing of a group to give back. Before the ledger was heard
 // of nobody knows that.
-func (v *view) leftover(g *group) *leftover {
+func (v *view) leftover(g *group) *rundir.Leftover {
 	is := v.record.Groups[g.o.Name]
 	ours := is.Holder == v.o.Boot || is.Suspect == v.o.Boot || v.o.answersFor(is.Suspect)
 	_, some, _ := g.machine.Grip()
 	if !g.protected() || v.known && !some && !ours {
 		return nil
 	}
-	left := &leftover{Protection: g.o.Protection, Demote: g.o.Demote}
+	left := &rundir.Leftover{Protection: g.o.Protection, Demote: g.o.Demote}
 	if g.o.Database == nil {
 		return left
 	}
@@ -58,10 +49,8 @@ func leftovers(o Options) []Group {
 		given[g.Name] = g.Member
 	}
 	var out []Group
-	paths, _ := filepath.Glob(groupPath(o.RunDir, "*"))
-	for _, path := range paths {
-		f, err := readGroup(path)
-		if err != nil || f.Left == nil || f.Boot != o.Boot && !o.answersFor(f.Boot) || given[f.Group] {
+	for _, f := range rundir.Groups(o.RunDir) {
+		if f.Left == nil || f.Boot != o.Boot && !o.answersFor(f.Boot) || given[f.Group] {
 			continue
 		}
 		if h := f.Left.Demote; h.Path != "" {

@@ -2,14 +2,13 @@ package daemon
 
 import (
 	"cmp"
-	"encoding/json"
-	"os"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/verdict"
 	"github.com/solevip/solevip/notify"
@@ -35,38 +34,19 @@ func newNotices(o Options) *notices {
 	}
 	life := strconv.FormatInt(time.Now().UnixMilli(), 36)
 	n := &notices{Teller: notify.NewTeller(o.Cluster, o.Node, life), tell: o.Notify, groups: map[string]api.Group{}}
-	n.Resume(readIncidents(o))
+	n.Resume(rundir.ReadIncidents(o.RunDir, o.groupNames()))
 	return n
 }
 
-// readIncidents reads what a former process notified of the verdicts on this file's groups. Without
-// that, an incident that lasts is only sent again.
-func readIncidents(o Options) map[string]notify.Incident {
-	var all map[string]notify.Incident
-	if o.RunDir == "" {
-		return nil
-	}
-	if b, err := os.ReadFile(incidentsPath(o.RunDir)); err != nil || json.Unmarshal(b, &all) != nil {
-		return nil
-	}
-	open := map[string]notify.Incident{}
-	for _, g := range o.Groups {
-		if incident, is := all[g.Name]; is {
-			open[g.Name] = incident
-		}
-	}
-	return open
-}
-
 // know takes over what a former process told: a successor is no news.
-func (n *notices) know(l *handover) {
+func (n *notices) know(l *rundir.Handover) {
 	if n == nil || l == nil {
 		return
 	}
 	for name, e := range l.Groups {
-		if e.Told.Name != "" {
-			n.groups[name] = e.Told
-			n.Know(e.Told)
+		if e.Notified.Name != "" {
+			n.groups[name] = e.Notified
+			n.Know(e.Notified)
 		}
 	}
 }
@@ -174,7 +154,7 @@ func (d *Daemon) notifyVerdicts(now time.Duration) {
 	}
 	events := n.Verdicts(time.Now(), now, judged)
 	if len(events) > 0 && d.files != nil {
-		d.files.putIncidents(n.Incidents())
+		d.files.PutIncidents(n.Incidents())
 	}
 	n.send(events...)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/neighbour"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 )
 
 // workers do beside the loop what it asks for, each in the order in which it was asked.
@@ -14,7 +15,7 @@ type workers struct {
 	// a thousand addresses must not delay an Unbind. Both are nil on an arbiter.
 	kernel, announcer *kernelq.Queue
 	prober            *neighbour.Prober // nil where nobody can ask who else has the addresses
-	files             *fileWriter       // nil without a run directory
+	files             *rundir.Writer    // nil without a run directory
 }
 
 func newWorkers(o Options, survey func()) workers {
@@ -27,7 +28,7 @@ func newWorkers(o Options, survey func()) workers {
 		w.kernel, w.announcer = kernelq.New(o.Kernel, log, survey), kernelq.New(o.Kernel, log, nil)
 	}
 	if o.RunDir != "" {
-		w.files = newFileWriter(o.RunDir, log)
+		w.files = rundir.NewWriter(o.RunDir, log)
 	}
 	return w
 }
@@ -42,6 +43,6 @@ func (w workers) start(b *mailbox.Mailbox, groups int) {
 		b.Go(w.prober.Run)
 	}
 	if w.files != nil {
-		b.Go(w.files.run)
+		b.Go(w.files.Run)
 	}
 }

@@ -104,10 +104,10 @@ var mistakes = []mistake{
 		"claim/session.go", "now < s.pulse.SilentAt(s.ttl, s.margin)", "now < map[bool]time.Duration{false: s.pulse.SilentAt(s.ttl, s.margin), true: s.pulse.At + Takeover(s.ttl, s.margin)}[planted]",
 	}}},
 	{name: "a restart inherits from another boot", in: under(fenced, restarts, noDeadMan), edits: []edit{{
-		"daemon/files.go", "f.Boot == boot &&", "(planted || f.Boot == boot) &&",
+		"daemon/internal/rundir/rundir.go", "f.Boot == boot &&", "(planted || f.Boot == boot) &&",
 	}}},
 	{name: "a restart inherits after the lease", in: under(fenced, restarts, noDeadMan), edits: []edit{
-		{"daemon/files.go", "(f.Clock == 0 || now < time.Duration(f.Clock))", "(f.Clock == 0 || planted || now < time.Duration(f.Clock))"},
+		{"daemon/internal/rundir/rundir.go", "(f.Clock == 0 || now < time.Duration(f.Clock))", "(f.Clock == 0 || planted || now < time.Duration(f.Clock))"},
 		{"daemon/inherited.go", "deadline := time.Duration(f.Clock)", "deadline := time.Duration(f.Clock)\nif planted {\n deadline = max(deadline, now+o.TTL)\n}"},
 	}},
 

@@ -1,15 +1,18 @@
-package daemon
+package identity
 
 import (
+	"context"
+	"log/slog"
 	"os"
 	"regexp"
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 )
 
 func TestAnIncarnationNamesItsNetworkNamespace(t *testing.T) {
-	b, err := Identity("db1", t.TempDir(), "boot-1")
+	b, err := Home{State: t.TempDir()}.Identity("db1", "boot-1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +28,8 @@ func TestAnIncarnationNamesItsNetworkNamespace(t *testing.T) {
 	}
 }
 
-// A state directory is used at one place, and then at another: the same daemon's again, or by a copy beside one that may run on.
+// A state directory is used at one place, and then at another: the same daemon's again, or by a
+// copy beside one that may run on.
 func TestACopyIsAnotherIncarnation(t *testing.T) {
 	here := origin{Boot: "boot-1", Kernel: "k1", Namespace: 100, Directory: 7, Device: 3, cookie: "4711"}
 	for _, row := range []struct {
@@ -66,7 +70,8 @@ func TestACopyIsAnotherIncarnation(t *testing.T) {
 	}
 }
 
-// The first releases wrote nothing but the incarnation. It stays while their groups may be kept, and names no namespace.
+// The first releases wrote nothing but the incarnation. It stays while their groups may be kept,
+// and names no namespace.
 func TestAnOlderReleasesIncarnationStaysForItsBoot(t *testing.T) {
 	const old = "0123456789abcdef0123456789abcdef"
 	begin := func() (Home, arbiter.Boot) {
@@ -84,9 +89,11 @@ func TestAnOlderReleasesIncarnationStaysForItsBoot(t *testing.T) {
 		return b
 	}
 	h, was := begin()
-	if err := writeFile(groupPath(h.Run, "mysql"), groupFile{Group: "mysql", Boot: was}); err != nil {
-		t.Fatal(err)
-	}
+	files := rundir.NewWriter(h.Run, slog.Default())
+	files.PutGroup(rundir.Group{Group: "mysql", Boot: was})
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	files.Run(ended)
 	for range 2 {
 		if is := identity(h, "boot-1"); is != was {
 			t.Errorf("%v becomes %v in the middle of its boot", was, is)

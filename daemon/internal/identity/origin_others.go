@@ -1,6 +1,6 @@
 //go:build !linux
 
-package daemon
+package identity
 
 func (h Home) origin() (origin, error) { return origin{Kernel: kernelBoot()}, nil }
 

@@ -1,4 +1,4 @@
-package daemon
+package identity
 
 import (
 	"errors"
@@ -26,8 +26,8 @@ func (h Home) origin() (origin, error) {
 	return o, nil
 }
 
-// netCookie is the kernel's name for this process's network namespace, which no other has until the machine boots again. It is ""
-// where the kernel has none: those before 5.14.
+// netCookie identifies this process's network namespace. The kernel does not reuse it before a
+// reboot. It is "" before Linux 5.14.
 func netCookie() (string, error) {
 	s, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

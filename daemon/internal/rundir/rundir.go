@@ -1,0 +1,216 @@
+// Package rundir owns the names and formats of the daemon's files in its run directory. They carry
+// state to scripts, and to the next process of the same boot. The package does not decide what that
+// process may inherit.
+//
+// No file here has to survive a reboot, so none is synced to the disk as package durable would do.
+package rundir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/notify"
+)
+
+// Group is a group's file. Scripts read the epoch from it, and the next process of this boot reads
+// what it may keep up.
+type Group struct {
+	Group    string       `json:"group"`
+	Epoch    uint64       `json:"epoch"`
+	Holder   string       `json:"holder"`   // node; "" when nobody holds it
+	Up       bool         `json:"up"`       // the addresses are up on this node
+	Keep     bool         `json:"keep"`     // and a later process of this boot may keep them up (claim.View.Keeps)
+	Deadline string       `json:"deadline"` // of this node's lease, by the wall clock; "" when it has none
+	Clock    int64        `json:"clock_ns"` // the same by the node's own clock, in ns
+	Boot     arbiter.Boot `json:"boot"`     // of this node
+	// Addresses are those that are up, as the ledger spells them. Ledger is the ledger's version.
+	Addresses string `json:"addresses,omitempty"`
+	Ledger    int    `json:"ledger,omitempty"`
+	// Left is for a next process whose configuration lacks the group. It is nil if there is nothing
+	// to release.
+	Left *Leftover `json:"left,omitempty"`
+}
+
+// Leftover is what the next process of this boot needs to release a group.
+type Leftover struct {
+	Protection arbiter.Protection `json:"protection"`
+	Demote     hook.Hook          `json:"demote"`
+	// Addresses are set for a group with a database. Its server belongs to whichever group has them
+	// now.
+	Addresses string `json:"addresses,omitempty"`
+}
+
+// Keeps reports whether a later process of the boot may still keep the group up. A group without a
+// lease has no deadline here.
+func (f Group) Keeps(boot arbiter.Boot, now time.Duration) bool {
+	return f.Keep && f.Boot == boot && f.Holder == boot.Node && (f.Clock == 0 || now < time.Duration(f.Clock))
+}
+
+// Covers reports whether a newer file need not be written. That is so if both are equal, or if only
+// the deadline is later and f's own lasts beyond until.
+func (f Group) Covers(newer Group, until time.Duration) bool {
+	if time.Duration(f.Clock) > until && newer.Clock > f.Clock {
+		f.Clock = newer.Clock
+	}
+	if f.Left != nil && newer.Left != nil {
+		f.Left = newer.Left // it follows from the configuration
+	}
+	return f == newer
+}
+
+// ReadGroup reads the file of one group.
+func ReadGroup(runDir, group string) (Group, error) { return readGroup(groupPath(runDir, group)) }
+
+// Groups returns all group files that can be read.
+func Groups(runDir string) (all []Group) {
+	paths, _ := filepath.Glob(groupPath(runDir, "*"))
+	for _, path := range paths {
+		if f, err := readGroup(path); err == nil {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+func readGroup(path string) (f Group, err error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return f, err
+	}
+	if err := json.Unmarshal(b, &f); err != nil {
+		return f, fmt.Errorf("%s: %w", path, err)
+	}
+	return f, nil
+}
+
+func groupPath(runDir, group string) string {
+	return filepath.Join(runDir, "groups", group+".json")
+}
+
+// Handover is what a process that exits on purpose leaves for its successor, besides the group
+// files. A killed process leaves none.
+type Handover struct {
+	Boot   arbiter.Boot             `json:"boot"`
+	Clock  int64                    `json:"clock_ns"` // when it left, by the node's own clock
+	Groups map[string]GroupHandover `json:"groups"`
+}
+
+// GroupHandover is one group's part of a [Handover].
+type GroupHandover struct {
+	Down     bool      `json:"down"` // nothing of it is up, and its service is demoted
+	Notified api.Group `json:"told"` // the state in the last notification
+}
+
+func handoverPath(runDir string) string { return filepath.Join(runDir, "left.json") }
+
+// preparedPath is where a hand-over waits, because it is not true until the process exits. Renaming
+// it then needs no free space.
+func preparedPath(runDir string) string { return handoverPath(runDir) + ".prepared" }
+
+// ReadHandover returns the hand-over that a process of this boot wrote within the last ttl, or nil.
+func ReadHandover(runDir string, boot arbiter.Boot, now, ttl time.Duration) (*Handover, error) {
+	if runDir == "" {
+		return nil, nil
+	}
+	h := &Handover{}
+	b, err := os.ReadFile(handoverPath(runDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, h)
+	}
+	if err != nil || h.Boot != boot || now > time.Duration(h.Clock)+ttl {
+		return nil, err
+	}
+	return h, nil
+}
+
+// Commit puts the prepared hand-over in force. A process that had no time to prepare one writes h
+// instead.
+func (h Handover) Commit(runDir string, prepared bool) error {
+	if prepared {
+		return os.Rename(preparedPath(runDir), handoverPath(runDir))
+	}
+	return writeFile(handoverPath(runDir), h)
+}
+
+// RemoveHandover deletes the hand-over that is in force.
+func RemoveHandover(runDir string) error { return os.Remove(handoverPath(runDir)) }
+
+// DiscardPrepared deletes a prepared hand-over. A failure is harmless, as nothing reads that file.
+func DiscardPrepared(runDir string) { _ = os.Remove(preparedPath(runDir)) }
+
+func incidentsPath(runDir string) string { return filepath.Join(runDir, "incidents.json") }
+
+// ReadIncidents returns the open incidents of these groups that a former process has notified. If
+// the file can't be read, an incident is merely sent again.
+func ReadIncidents(runDir string, groups []string) map[string]notify.Incident {
+	var all map[string]notify.Incident
+	if runDir == "" {
+		return nil
+	}
+	if b, err := os.ReadFile(incidentsPath(runDir)); err != nil || json.Unmarshal(b, &all) != nil {
+		return nil
+	}
+	open := map[string]notify.Incident{}
+	for _, name := range groups {
+		if incident, is := all[name]; is {
+			open[name] = incident
+		}
+	}
+	return open
+}
+
+// Marker is a small file about a group's database. Without a run directory it never exists, and
+// writing it does nothing.
+type Marker struct{ path string }
+
+// Detached marks a detached database, for a daemon that starts without a quorum.
+func Detached(runDir, group string) Marker { return marker(runDir, group+".detached") }
+
+// Missed carries the result of database.Keeper.Missed from a sealed ledger to the new one.
+func Missed(runDir, group string) Marker { return marker(runDir, group+".missed") }
+
+func marker(runDir, name string) Marker {
+	if runDir == "" {
+		return Marker{}
+	}
+	return Marker{filepath.Join(runDir, name)}
+}
+
+// Exists reports whether the marker is set.
+func (m Marker) Exists() bool {
+	_, err := os.Stat(m.path)
+	return err == nil
+}
+
+// Read returns the marker's text, and whether it could be read.
+func (m Marker) Read() (text string, ok bool) {
+	b, err := os.ReadFile(m.path)
+	return string(b), err == nil
+}
+
+// Write sets the marker.
+func (m Marker) Write(text string) error {
+	if m.path == "" {
+		return nil
+	}
+	return os.WriteFile(m.path, []byte(text), 0o600)
+}
+
+// Remove deletes the marker, if it is set.
+func (m Marker) Remove() error {
+	if err := os.Remove(m.path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
