@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
 )
 
@@ -48,7 +49,7 @@ func TestExampleForEachCloud(t *testing.T) {
 		text += fmt.Sprintf("    %s: {address: 10.0.0.%d}\n", node, n)
 	}
 	text += "groups:\n  mysql: {instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]}\n"
-	o := wire.ConfigOptions(t.Context(), "", wire.NewAgents())
+	o := wire.ConfigOptions(t.Context(), "", fencing.NewAgents())
 	o.Machine = config.Machine{}
 	c, err := config.Parse("solevip.yaml", []byte(text), o)
 	if err != nil {

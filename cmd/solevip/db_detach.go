@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
-	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/database"
 )
 
@@ -135,7 +135,7 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 			return err
 		}
 	}
-	server, err := wire.ServerOf(g, f.runDir, slog.New(slog.DiscardHandler))
+	server, err := databases.LocalDriver(g, f.runDir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/journal"
-	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/internal/dbdriver"
 )
 
@@ -23,7 +23,7 @@ func newDBLimits() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		own, err := wire.ServerOf(g, "", journal.CommandLog(c.ErrOrStderr()))
+		own, err := databases.LocalDriver(g, "", journal.CommandLog(c.ErrOrStderr()))
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/drift"
@@ -32,7 +32,7 @@ func (a alignment) plan(ctx context.Context, server database.Configurable) (step
 	if err != nil {
 		return nil, nil, fmt.Errorf("settings of this server: %w", err)
 	}
-	theirs, err := wire.SettingsOf(ctx, conf, a.node, a.writer, a.group)
+	theirs, err := databases.SettingsOf(ctx, conf, a.node, a.writer, a.group)
 	if err != nil { // a writer of an older version can't answer, and can still give a copy
 		return nil, []string{fmt.Sprintf("settings and access rules were not compared with those of %s; compare them yourself: %v", a.writer, err)}, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/hook"
 )
@@ -44,7 +45,7 @@ func treatment(t *testing.T, f app.Paths, group, node, lack string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = source.Configure(wire.ConfigOptions(t.Context(), node, wire.NewAgents()), f)
+	_, err = source.Configure(wire.ConfigOptions(t.Context(), node, fencing.NewAgents()), f)
 	fmt.Fprintf(&out, "run: %v\nfault: %q\n", err, source.Excluded().Fault(group))
 	// The empty hook fails at once, if it is tried.
 	fmt.Fprintln(&out, "hook:", source.Excluded().RunHook(t.Context(), hook.Hook{}, "promote", hook.Facts{Group: group}))

@@ -19,7 +19,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
-	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/ledgers"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/raftnode"
@@ -84,7 +84,7 @@ func newLedgerImport() *cobra.Command {
 		if err := i.read(c.Context(), args[0]); err != nil {
 			return err
 		}
-		if i.export.Sealed() && i.place.Backend == lineage.Raft && wire.ImportedByPeer(c.Context(), i.conf, i.node, i.export.Seal.ID) {
+		if i.export.Sealed() && i.place.Backend == lineage.Raft && ledgers.ImportedByPeer(c.Context(), i.conf, i.node, i.export.Seal.ID) {
 			// A second ledger would keep this node out of the first, which may wait for it.
 			_, err := fmt.Fprintf(c.OutOrStdout(), "%v came from this export already; nothing has changed\nnext: restart the daemon here with this file\n", i.place)
 			return err
@@ -239,10 +239,10 @@ const importTime = time.Minute
 func (i *importer) intoOther(ctx context.Context, out io.Writer, r arbiter.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, importTime)
 	defer cancel()
-	now, err := wire.Import(ctx, i.conf, i.node, r)
+	now, err := ledgers.Import(ctx, i.conf, i.node, r)
 	refusal, refused := errors.AsType[*arbiter.Refusal](err)
 	switch {
-	case errors.Is(err, wire.ErrSameLedger):
+	case errors.Is(err, ledgers.ErrSameLedger):
 		return hint.With(err, "name the new file with -c; to call the move off: solevip ledger unseal")
 	case refused:
 		return fmt.Errorf("nothing was imported into %v: %s", i.place, refusal.Detail)

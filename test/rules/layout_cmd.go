@@ -1,5 +1,10 @@
 package rules
 
+const (
+	parts   = "cmd/solevip/internal/"
+	section = "it translates one section of the file, and knows neither the verbs nor the order of the start"
+)
+
 // cmdArea covers the folder cmd.
 var cmdArea = area{
 	rows: map[string]row{
@@ -9,21 +14,31 @@ var cmdArea = area{
 			},
 			why: "the product does not contain its tests",
 		},
-		"cmd/solevip-lab":               {may: []string{"test/bmc", "test/fleet", "test/guest", "test/lab", "test/nspawn"}, why: "the lab drives the built binary from outside, as a user does"},
-		"cmd/solevip/internal/app":      {may: []string{"arbiter", "cmd/solevip/internal/hint", "config", "daemon", "internal/hardware"}, why: part},
-		"cmd/solevip/internal/cli":      {may: []string{"cmd/solevip/internal/hint", "config"}, why: part},
-		"cmd/solevip/internal/dbinit":   {may: []string{"api", "cmd/solevip/internal/hint", "database"}, why: part},
-		"cmd/solevip/internal/examine":  {may: []string{"api", "arbiter", "arbiter/remote", "cmd/solevip/internal/app", "cmd/solevip/internal/cli", "cmd/solevip/internal/lineage", "cmd/solevip/internal/perm", "cmd/solevip/internal/reload", "cmd/solevip/internal/wire", "config", "daemon", "doctor", "fence", "internal/hardware", "internal/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog"}, why: part},
-		"cmd/solevip/internal/hint":     {why: leaf},
-		"cmd/solevip/internal/journal":  {why: leaf},
-		"cmd/solevip/internal/keyrules": {may: []string{"config"}, why: part},
-		"cmd/solevip/internal/lineage":  {may: []string{"arbiter", "arbiter/etcd", "config", "durable", "raftnode"}, why: part},
-		"cmd/solevip/internal/outage":   {may: []string{"api", "config"}, why: part},
-		"cmd/solevip/internal/perm":     {may: []string{"cmd/solevip/internal/app", "config", "proc"}, why: part},
-		"cmd/solevip/internal/reload":   {may: []string{"api", "arbiter", "cmd/solevip/internal/app", "cmd/solevip/internal/hint", "cmd/solevip/internal/keyrules", "cmd/solevip/internal/perm", "config", "daemon", "hook", "proc"}, why: part},
-		"cmd/solevip/internal/scaffold": {may: []string{"cert", "cmd/solevip/internal/app", "cmd/solevip/internal/cli", "cmd/solevip/internal/hint", "cmd/solevip/internal/perm", "cmd/solevip/internal/wire", "config"}, why: part},
-		"cmd/solevip/internal/server":   {may: []string{"api", "arbiter", "cmd/solevip/internal/app", "cmd/solevip/internal/hint", "cmd/solevip/internal/journal", "cmd/solevip/internal/reload", "cmd/solevip/internal/wire", "config", "daemon", "internal/limit", "proc", "signals"}, why: part},
-		"cmd/solevip/internal/wire":     {may: []string{"api", "api/page", "arbiter", "arbiter/etcd", "arbiter/remote", "balance", "balance/director", "cert", "claim", "cmd/solevip/internal/app", "cmd/solevip/internal/hint", "cmd/solevip/internal/keyrules", "cmd/solevip/internal/lineage", "cmd/solevip/internal/perm", "cmd/solevip/internal/reload", "config", "daemon", "database", "database/account", "database/transfer", "fence", "fence/agent", "fence/ipmi", "fence/redfish", "fence/script", "fence/webhook", "health", "hook", "internal/dbdriver", "internal/drift", "internal/input", "internal/limit", "ipvs", "metrics", "notify", "notify/courier", "notify/fifo", "notify/mail", "notify/script", "notify/webhook", "proc", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog"}, why: part},
+		"cmd/solevip-lab":                  {may: []string{"test/bmc", "test/fleet", "test/guest", "test/lab", "test/nspawn"}, why: "the lab drives the built binary from outside, as a user does"},
+		parts + "app":                      {may: []string{"arbiter", parts + "hint", "config", "daemon", "internal/hardware"}, why: part},
+		parts + "cli":                      {may: []string{parts + "hint", "config"}, why: part},
+		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database"}, why: part},
+		parts + "examine":                  {may: []string{"api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/hardware", "internal/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog"}, why: part},
+		parts + "hint":                     {why: leaf},
+		parts + "journal":                  {why: leaf},
+		parts + "keyrules":                 {may: []string{"config"}, why: part},
+		parts + "lineage":                  {may: []string{"arbiter", "arbiter/etcd", "config", "durable", "raftnode"}, why: part},
+		parts + "outage":                   {may: []string{"api", "config"}, why: part},
+		parts + "perm":                     {may: []string{parts + "app", "config", "proc"}, why: part},
+		parts + "reload":                   {may: []string{"api", "arbiter", parts + "app", parts + "hint", parts + "keyrules", parts + "perm", "config", "daemon", "hook", "proc"}, why: part},
+		parts + "scaffold":                 {may: []string{"cert", parts + "app", parts + "cli", parts + "hint", parts + "perm", parts + "wire/certs", parts + "wire/fencing", "config"}, why: part},
+		parts + "server":                   {may: []string{"api", "arbiter", parts + "app", parts + "hint", parts + "journal", parts + "reload", parts + "wire", parts + "wire/fencing", parts + "wire/startup", "config", "daemon", "internal/limit", "proc", "signals"}, why: part},
+		parts + "wire":                     {may: []string{"api/page", "arbiter", "cert", "claim", parts + "app", parts + "keyrules", parts + "perm", parts + "wire/balancing", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/notifiers", parts + "wire/startup", "config", "daemon", "hook", "internal/limit", "metrics", "proc", "watchdog"}, why: part},
+		parts + "wire/balancing":           {may: []string{"balance", "balance/director", "claim", parts + "hint", parts + "wire/checks", parts + "wire/network", parts + "wire/startup", "config", "daemon", "ipvs", "notify", "proc"}, why: section},
+		parts + "wire/certs":               {may: []string{"api", "arbiter/etcd", "cert", parts + "wire/startup", "config", "internal/input"}, why: section},
+		parts + "wire/checks":              {may: []string{"api", "balance", "balance/director", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "health", "metrics"}, why: section},
+		parts + "wire/databases":           {may: []string{parts + "wire/certs", parts + "wire/startup", "config", "daemon", "database", "database/account", "database/transfer", "internal/dbdriver", "internal/drift", "vip"}, why: section},
+		parts + "wire/fencing":             {may: []string{parts + "wire/certs", parts + "wire/startup", "config", "fence", "fence/agent", "fence/ipmi", "fence/redfish", "fence/script", "fence/webhook"}, why: section},
+		parts + "wire/ledgers":             {may: []string{"api", "arbiter", "arbiter/etcd", "arbiter/remote", parts + "app", parts + "hint", parts + "lineage", parts + "reload", parts + "wire/certs", parts + "wire/network", parts + "wire/startup", "config", "daemon", "raftnode"}, why: section},
+		parts + "wire/network":             {may: []string{"api", "arbiter", "claim", parts + "hint", parts + "wire/startup", "config", "daemon", "metrics", "vip", "vrrp", "vrrp/conn"}, why: section},
+		parts + "wire/notifiers":           {may: []string{parts + "app", parts + "wire/certs", parts + "wire/startup", "config", "daemon", "notify", "notify/courier", "notify/fifo", "notify/mail", "notify/script", "notify/webhook", "proc"}, why: section},
+		parts + "wire/startup":             {may: []string{"api", parts + "app", parts + "reload", "config", "daemon", "proc"}, why: part},
+		parts + "wire/startup/startuptest": {may: []string{parts + "app", parts + "reload", parts + "wire/startup", "config", "daemon"}, why: part},
 	},
 	modules: []foreign{
 		{"github.com/spf13/cobra", []string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold", "cmd/solevip-lab"}, "verbs and flags are the commands'"},

@@ -1,13 +1,13 @@
 package examine
 
 import (
-	"context"
 	"slices"
 	"time"
 
-	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
 
@@ -19,7 +19,7 @@ const (
 // advertPath is one way that adverts take, with the virtual routers that share it.
 type advertPath struct {
 	options conn.Options
-	members []string // but for this node
+	members []string // the other members
 	routers map[uint8]groupInstance
 
 	trial conn.Trial
@@ -31,70 +31,24 @@ type groupInstance struct {
 	config.Instance
 }
 
-// tryAdverts sends test packets on each path. Without a daemon it also listens to other routers.
-func (e *exam) tryAdverts(ctx context.Context) []*advertPath {
-	ctx, cancel := context.WithTimeout(ctx, replyTime)
-	defer cancel()
-	listen := listenTime
-	if e.machine.Daemon {
-		listen = 0
-	}
-	return atOnce(e.advertPaths(), func(p *advertPath) *advertPath {
-		var names []string
-		for _, m := range p.members {
-			names = append(names, e.EchoName(m))
-		}
-		p.trial, p.err = conn.Try(ctx, p.options, names, listen)
-		return p
-	})
-}
-
-func (e *exam) advertPaths() (all []*advertPath) {
-	known := map[string]*advertPath{}
-	for _, g := range e.ownGroups() {
-		for _, in := range g.Instances {
-			o := e.ConnOptions(g, in)
-			o.Frames = false
-			p := known[wire.LinkKey(o)]
-			if p == nil {
-				p = &advertPath{options: o, routers: map[uint8]groupInstance{}}
-				known[wire.LinkKey(o)], all = p, append(all, p)
-			}
-			p.routers[in.VRID] = groupInstance{g.Name, in}
-			for _, m := range g.Members {
-				if m != e.Node && !slices.Contains(p.members, m) {
-					p.members = append(p.members, m)
-				}
-			}
-		}
-	}
-	return all
-}
-
-func (e *exam) ownGroups() []config.Group {
-	return slices.DeleteFunc(slices.Clone(e.Conf.Groups), func(g config.Group) bool { return !g.MayHold(e.Node) })
-}
-
 // sent reports whether the test packets left this node.
 func (p *advertPath) sent() bool { return p.err == nil && p.trial.Unsent == nil }
 
 func (p *advertPath) unicast() bool { return len(p.options.Peers) > 0 }
 
-func (e *exam) judgeAdverts(p *advertPath) []doctor.Finding {
-	a := doctor.Adverts{Way: "on " + p.options.Interface + " by multicast", Members: p.members, Unsent: p.trial.Unsent, Err: p.err}
-	if p.unicast() {
-		a.Way = "on " + p.options.Interface + " by unicast"
-	}
-	if p.options.IPv6 {
-		a.Way += " over IPv6"
-	}
-	for _, m := range p.members {
-		if slices.Contains(p.trial.Replied, e.EchoName(m)) {
-			a.Replied = append(a.Replied, m)
-		}
-		if u := e.status.Upgrade; doctor.Beats(e.status, m) && (u == nil || !slices.Contains(u.WaitsFor, m)) {
-			a.Running = append(a.Running, m)
+// otherRouters sorts the adverts that were heard for our VRIDs: it returns the groups that another
+// router is active for, and a finding for each router of another cluster.
+func (p *advertPath) otherRouters() (active []string, conflicts []doctor.Finding) {
+	for _, h := range p.trial.Heard {
+		r, ours := p.routers[h.Advert.VRID]
+		listed := func(a config.Address) bool { return slices.Contains(h.Advert.Addresses, a.Prefix.Addr()) }
+		switch {
+		case !ours || h.Advert.Priority == vrrp.PriorityReleased:
+		case slices.ContainsFunc(r.Addresses, listed):
+			active = append(active, r.group)
+		default:
+			conflicts = append(conflicts, doctor.Of(doctor.Problem, "group "+r.group, api.Rival(h.From, r.VRID, h.Advert.Addresses)))
 		}
 	}
-	return a.Judge()
+	return active, conflicts
 }

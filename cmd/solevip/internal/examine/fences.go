@@ -10,18 +10,20 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/fence"
 )
 
-// askFences asks the devices, as a daemon would. Nobody is shot.
-func (e *exam) askFences(ctx context.Context) ([]doctor.Fence, error) {
-	plans, err := e.Fencing(ctx)
+// askFences reads the power state from each fence device. It switches nothing off.
+func askFences(ctx context.Context, env *startup.Env, agents *fencing.Agents) ([]doctor.Fence, error) {
+	plans, err := fencing.Plans(ctx, env, agents)
 	if err != nil {
 		return nil, err
 	}
-	return atOnce(slices.Sorted(maps.Keys(plans)), func(node string) doctor.Fence {
-		checks := fence.Check(ctx, plans[node], fence.Shot{Target: node, Node: e.Node}.WithMachines(fence.Machines{e.Node: app.MachineUUID()}))
+	return inParallel(slices.Sorted(maps.Keys(plans)), func(node string) doctor.Fence {
+		checks := fence.Check(ctx, plans[node], fence.Shot{Target: node, Node: env.Node}.WithMachines(fence.Machines{env.Node: app.MachineUUID()}))
 		f := doctor.Fence{Node: node, Works: fence.Fault(checks) == nil}
 		f.Off = f.Works
 		for _, h := range checks {
@@ -36,12 +38,13 @@ func (e *exam) askFences(ctx context.Context) ([]doctor.Fence, error) {
 	}), nil
 }
 
-// knownFences are as the daemon checked them last.
-func (e *exam) knownFences() (out []doctor.Fence) {
-	// An older daemon's text about a group names a broken path, and can't be matched with it.
-	told := e.status.Problems == nil && slices.ContainsFunc(e.status.Groups, func(g api.Group) bool { return len(g.Unprotected) > 0 })
-	for _, n := range e.status.Nodes {
-		if n.FencePathOK == nil || !*n.FencePathOK && told {
+// knownFences returns the results of the daemon's last check of its fence devices.
+func knownFences(status api.Status) (out []doctor.Fence) {
+	// An older daemon reports a broken fence path only in a group's text. Skip the path then, so
+	// that it isn't reported twice.
+	reported := status.Problems == nil && slices.ContainsFunc(status.Groups, func(g api.Group) bool { return len(g.Unprotected) > 0 })
+	for _, n := range status.Nodes {
+		if n.FencePathOK == nil || !*n.FencePathOK && reported {
 			continue
 		}
 		f := doctor.Fence{Node: n.Name, Works: *n.FencePathOK, Off: *n.FencePathOK}

@@ -3,16 +3,14 @@ package examine
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
-	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/ledgers"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/raftnode"
 )
@@ -22,13 +20,13 @@ const probeTime = 2 * time.Second
 
 // NewAddresses tries the node addresses that a file changes, as [reload.TryAddresses] says.
 func NewAddresses(ctx context.Context, file, node string, is reload.InForce, next config.Config) (mistakes, warnings config.Errors) {
-	p := prober{try: func(_ string, at netip.AddrPort) reload.Answer { return knock(ctx, at) }}
+	p := prober{try: func(_ string, at netip.AddrPort) reload.Answer { return probeHost(ctx, at) }}
 	if usesRaft(next) && usesRaft(is.Conf) {
-		options := sync.OnceValues(wire.New(next, node, app.Paths{}, nil, slog.New(slog.DiscardHandler)).RaftOptions)
+		options := sync.OnceValues(func() (raftnode.Options, error) { return ledgers.RaftOptions(next, node) })
 		p.try = func(peer string, at netip.AddrPort) reload.Answer {
 			o, err := options()
 			if err != nil { // the check of the certificates reports it
-				return knock(ctx, at)
+				return probeHost(ctx, at)
 			}
 			return greet(ctx, o, peer, at)
 		}
@@ -50,8 +48,8 @@ func (prober) IsLocal(a netip.Addr) bool {
 	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// knock is for nodes that listen at no port: a machine that refuses the connection has answered.
-func knock(ctx context.Context, at netip.AddrPort) reload.Answer {
+// probeHost is for nodes that listen at no port: a machine that refuses the connection has answered.
+func probeHost(ctx context.Context, at netip.AddrPort) reload.Answer {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	if err := connect(ctx, at.String()); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {

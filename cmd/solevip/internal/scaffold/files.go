@@ -14,7 +14,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/cmd/solevip/internal/perm"
-	"github.com/solevip/solevip/cmd/solevip/internal/wire"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
 )
 
@@ -129,7 +130,7 @@ func (s *setup) write(dir string) (warnings []config.Problem, err error) {
 			return nil, err
 		}
 		// This is check --node, without the questions that only the node's own machine can answer.
-		o := config.Options{Node: n.Name, Files: config.NeedFiles, CheckDevice: wire.CheckDevice, Machine: config.Machine{Certificate: wire.Machine(n.Name).Certificate}}
+		o := config.Options{Node: n.Name, Files: config.NeedFiles, CheckDevice: fencing.ValidateDevice, Machine: config.Machine{Certificate: certs.Validator(n.Name)}}
 		if _, err := config.Parse("solevip.yaml", s.render(own), o); err != nil {
 			return nil, err
 		}

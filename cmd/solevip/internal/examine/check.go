@@ -1,0 +1,116 @@
+package examine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"strings"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
+	"github.com/solevip/solevip/cmd/solevip/internal/reload"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// This file has the findings that solevip check adds to those of package config.
+
+// OtherLedger warns if a file names another ledger than the state directory belongs to. That is no
+// error, because it is normal while a ledger is being moved.
+func OtherLedger(file, stateDir string, conf config.Config) config.Errors {
+	if !conf.Protected() {
+		return nil
+	}
+	note, err := lineage.Read(stateDir)
+	if err != nil {
+		return nil // the directory is root's
+	}
+	doubt := lineage.Check(stateDir, note, lineage.PlaceOf(conf))
+	if doubt == nil || !doubt.Certain() {
+		return nil
+	}
+	p := config.Problem{Code: problem.OtherLedger, File: file, Key: "ledger", Section: "ledger", What: doubt.What(), Hint: doubt.Remedy()}
+	if note.Seal != "" {
+		p.Hint = "finish the move: solevip ledger import with this file, then restart the daemons, holders last"
+	}
+	return config.Errors{p}
+}
+
+// Misdirected lists the fence devices that the running daemon found to cut the wrong node. It skips
+// nodes whose fencing differs from the daemon's file.
+func Misdirected(ctx context.Context, file string, is reload.InForce) (all []config.Problem) {
+	if !is.Known || input.IsSpecial(file) { // a pipe cannot be read again
+		return nil
+	}
+	text, errFile := config.Read(file)
+	next, errParse := config.Parse(file, text, config.Options{})
+	status, errStatus := api.NewClient(is.RunDir).Status(ctx)
+	if errors.Join(errFile, errParse, errStatus) != nil {
+		return nil
+	}
+	for _, n := range status.Nodes {
+		was, _ := is.Conf.FencingOf(n.Name)
+		if will, _ := next.FencingOf(n.Name); !reflect.DeepEqual(was, will) {
+			continue
+		}
+		for _, p := range n.FencePaths {
+			if p.Cuts != "" {
+				all = append(all, config.Problem{
+					Code: problem.FileMistake, Section: "fencing",
+					File: file, Key: "fencing." + n.Name, What: fmt.Sprintf("%s cuts %s, not %s", p.Device, p.Cuts, n.Name), Hint: "correct its address",
+				})
+			}
+		}
+	}
+	return all
+}
+
+// MissingServers lists the database servers that the next daemon would not find. A reload must not
+// begin then, because a rollback might not find them either.
+func MissingServers(file, node string, is reload.InForce, conf config.Config) (all config.Errors) {
+	for _, g := range conf.Groups {
+		if !is.Known || g.Database == nil || !g.MayHold(node) {
+			continue
+		}
+		server, err := databases.LocalDriver(g, is.RunDir, slog.New(slog.DiscardHandler))
+		if err != nil {
+			all = append(all, config.Problem{
+				Code: problem.FileCannotReload, File: file, Key: "groups." + g.Name + ".database", Section: config.SectionDatabase,
+				What: err.Error(), Hint: "correct that, and reload again",
+			})
+			continue
+		}
+		server.Stop()
+	}
+	return all
+}
+
+// NewBoots says what a node's new boot proves, for the groups whose file decides that.
+func NewBoots(c config.Config) []string {
+	var out []string
+	add := func(what string, chosen func(config.Group) bool) {
+		if names := fenced(c, chosen); len(names) > 0 {
+			out = append(out, strings.Join(names, ", ")+": "+what)
+		}
+	}
+	add("a new boot proves nothing (accept has no new-boot): a node that comes back after a crash is fenced once more before its group is taken",
+		func(g config.Group) bool { return !g.CountsNewBoot() })
+	add("a new boot proves that the old one is over, on a virtual machine as well (accept names new-boot): its hypervisor must prove the old host off before it starts the machine elsewhere",
+		func(g config.Group) bool { return g.NewBootAnywhere })
+	return out
+}
+
+// fenced lists the chosen groups that have protection fence.
+func fenced(c config.Config, chosen func(config.Group) bool) []string {
+	var out []string
+	for _, g := range c.Groups {
+		if g.Protection == config.ProtectFence && chosen(g) {
+			out = append(out, g.Name)
+		}
+	}
+	return out
+}

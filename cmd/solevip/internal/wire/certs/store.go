@@ -1,0 +1,88 @@
+package certs
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter/etcd"
+	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Store loads a daemon's certificates, and remembers them so that the status can show their expiry.
+type Store struct {
+	env     *startup.Env
+	watched []watchedCert
+}
+
+// NewStore returns a store that has loaded nothing.
+func NewStore(env *startup.Env) *Store { return &Store{env: env} }
+
+// watchedCert is a certificate whose expiry the status shows.
+type watchedCert struct {
+	section string
+	expiry  func() cert.End
+}
+
+// Load reads this node's certificate of a section, and adds it to the status.
+func (s *Store) Load(section string, t config.TLS) (*cert.TLS, error) {
+	own, err := Load(section, s.Files(section, t))
+	if err == nil {
+		s.watched = append(s.watched, watchedCert{section, own.End})
+	}
+	return own, err
+}
+
+// WatchEtcd adds etcd's client certificate to the status. The etcd client loads it by itself.
+func (s *Store) WatchEtcd(t config.TLS) {
+	s.watched = append(s.watched, watchedCert{Etcd, func() cert.End { return expiry(Etcd, t) }})
+}
+
+// Status describes the loaded certificates as they are now.
+func (s *Store) Status() []api.Certificate {
+	var out []api.Certificate
+	for _, e := range s.watched {
+		out = append(out, statusOf(e.section, e.expiry()))
+	}
+	return out
+}
+
+// Files returns this node's files of a section. If they are unusable after a rollback, it restores
+// their saved contents in the run directory, and returns those copies.
+func (s *Store) Files(section string, t config.TLS) config.TLS {
+	t = t.For(s.env.Node)
+	saved := s.env.RollbackTexts()
+	if t.CA == "" || saved == nil {
+		return t
+	}
+	unusable := usable(section, t)
+	if unusable == nil {
+		return t
+	}
+	was := t
+	for suffix, path := range map[string]*string{"ca": &was.CA, "crt": &was.Cert, "key": &was.Key} {
+		text, kept := saved.Files[*path]
+		if !kept {
+			continue
+		}
+		*path = filepath.Join(s.env.Paths.RunDir, "in-force."+section+"."+suffix)
+		if err := os.WriteFile(*path, text, 0o600); err != nil {
+			s.env.Log.Error("a former certificate is not restored", "error", err)
+			return t
+		}
+	}
+	s.env.Degrade(problem.PartMissing, "the daemon uses the files of "+section+" as they were", unusable)
+	return was
+}
+
+// usable returns an error if no connection can be made with a section's files.
+func usable(section string, t config.TLS) error {
+	if section == Etcd {
+		return etcd.TLS{CA: t.CA, Cert: t.Cert, Key: t.Key}.Check()
+	}
+	_, err := Load(section, t)
+	return err
+}

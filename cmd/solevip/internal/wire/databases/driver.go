@@ -1,0 +1,108 @@
+// Package databases builds the driver of each group's database, and the service by which members
+// exchange copies, settings and accounts. It knows no kind of database.
+package databases
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/netip"
+	"path/filepath"
+	"slices"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/transfer"
+	"github.com/solevip/solevip/internal/dbdriver"
+)
+
+// LocalDriver returns the driver of a group's server, for a command that asks no other daemon.
+func LocalDriver(g config.Group, runDir string, log *slog.Logger) (dbdriver.Driver, error) {
+	return Driver(g, runDir, log, AccountOf(config.Config{}, "", g))
+}
+
+// Driver returns the driver of a group's server, with a way to reach the other members.
+func Driver(g config.Group, runDir string, log *slog.Logger, members *account.Options) (dbdriver.Driver, error) {
+	b := g.Database
+	return dbdriver.New(b.Kind, dbdriver.Options{
+		Socket: b.Socket, Data: b.Data, Port: b.Port, Unit: b.Unit, Control: b.Control,
+		User: b.Username, Password: b.Password.Reveal(), Account: members,
+		RoleFile: filepath.Join(runDir, g.Name+".server"),
+		Log:      log.With("component", b.Kind, "group", g.Name),
+	})
+}
+
+// serversOf are the servers of the group's members, highest priority first.
+func serversOf(g config.Group) []database.Peer {
+	var out []database.Peer
+	for _, m := range g.Members {
+		out = append(out, database.Peer{Node: m, Address: netip.AddrPortFrom(g.Database.Addresses[m], g.Database.Port)})
+	}
+	slices.SortStableFunc(out, func(a, b database.Peer) int { return cmp.Compare(g.Priority[b.Node], g.Priority[a.Node]) })
+	return out
+}
+
+// AccountOf returns the options of a group's replication account, for a command on the node self.
+func AccountOf(conf config.Config, self string, g config.Group) *account.Options {
+	return accountOf(conf, self, g, func() (*transfer.Service, error) { return peerClient(conf, self) })
+}
+
+func accountOf(conf config.Config, self string, g config.Group, peers func() (*transfer.Service, error)) *account.Options {
+	o := &account.Options{Self: self, Members: serversOf(g)}
+	if t := g.Database.ReplicationTLS; t != nil {
+		o.TLS = account.TLS{Mode: account.Mode(t.Mode), CA: t.CAFile, Cert: t.CertFile, Key: t.KeyFile}
+	}
+	if conf.Cluster.TLS == (config.TLS{}) {
+		return o
+	}
+	o.Exchange = func(ctx context.Context, node string, m account.Message) (account.Message, error) {
+		s, err := peers()
+		if err != nil {
+			return account.Message{}, err
+		}
+		return s.Exchange(ctx, node, g.Name, m)
+	}
+	return o
+}
+
+// ContentsOf asks the daemon of another node which databases a group's server has.
+func ContentsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Content, err error) {
+	peers, err := peerClient(conf, self)
+	if err == nil {
+		err = peers.GetContents(ctx, node, group, &out)
+	}
+	return out, err
+}
+
+// SettingsOf asks the daemon of another node for the settings of a group's server.
+func SettingsOf(ctx context.Context, conf config.Config, self, node, group string) (out []database.Setting, err error) {
+	peers, err := peerClient(conf, self)
+	if err == nil {
+		err = peers.GetSettings(ctx, node, group, &out)
+	}
+	return out, err
+}
+
+// peerClient returns a client for the other members' copy ports.
+func peerClient(conf config.Config, self string) (_ *transfer.Service, err error) {
+	o := transfer.Options{Self: self, Peers: copyPorts(conf, self)}
+	if conf.Cluster.TLS != (config.TLS{}) {
+		if o.TLS, err = certs.Load(certs.Cluster, conf.Cluster.TLS.For(self)); err != nil {
+			return nil, err
+		}
+	}
+	return transfer.New(o), nil
+}
+
+// copyPorts maps the other members to the addresses at which they serve copies.
+func copyPorts(conf config.Config, self string) map[string]netip.AddrPort {
+	out := map[string]netip.AddrPort{}
+	for _, n := range conf.Cluster.Nodes {
+		if n.Name != self && n.Role != config.Arbiter && n.Address.IsValid() {
+			out[n.Name] = netip.AddrPortFrom(n.Address, conf.Cluster.CopyPort)
+		}
+	}
+	return out
+}
