@@ -197,7 +197,7 @@ func sound(t *testing.T, c Config) {
 			}
 		}
 		for _, m := range g.Members {
-			watched := c.watched(m) && slices.Contains(g.Accept, watchdogAssumed)
+			watched := c.hasWatchdog(m) && slices.Contains(g.Accept, watchdogAssumed)
 			if f, ok := c.FencingOf(m); g.Protection == ProtectFence && (!ok || len(f.Levels) == 0) && !watched {
 				t.Errorf("%s can't be fenced", m)
 			}

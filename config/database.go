@@ -1,33 +1,47 @@
 package config
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/solevip/solevip/config/internal/program"
+	"github.com/solevip/solevip/config/internal/report"
+	"github.com/solevip/solevip/config/internal/validate"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
-// Database is the server behind a group, which solevip opens and closes itself. What isn't written is found on the machine.
+// Database is the server behind a group, which solevip itself promotes and sets read-only. The
+// driver finds omitted values on the node.
 type Database struct {
 	Kind string `mapstructure:"kind" required:"true" oneof:"mariadb mysql postgresql" hint:"write kind: mariadb, kind: mysql, or kind: postgresql"`
 	// AloneAfter is how long commits wait for a partner that doesn't answer: a duration, or never.
 	AloneAfter string `mapstructure:"alone_after" default:"5s" plain:"true" hint:"write a duration, such as 5s, or never: rather no writes than one copy"`
-	// Alone and Never are what AloneAfter says.
+	// Alone and Never are AloneAfter, parsed.
 	Alone time.Duration `mapstructure:"-"`
 	Never bool          `mapstructure:"-"`
-	// DownAfter is how long no commit may end on a writer, until it hands over to its partner.
+	// DownAfter is how long a writer may complete no commit before it hands over to its partner.
 	DownAfter time.Duration `mapstructure:"down_after" default:"4s" range:"3s-1h"`
 	// CloseWithin is how long a planned move waits for transactions to end.
 	CloseWithin time.Duration `mapstructure:"close_within" default:"10s" range:"100ms-10m"`
-	// HoldAnswers has the guard hold back answers to clients while commits wait for a silent partner.
+	// HoldAnswers makes the guard hold back answers to clients while commits wait for a silent
+	// partner.
 	HoldAnswers bool `mapstructure:"hold_answers" default:"true"`
-	// Addresses has where each member's server is reached by the others.
+	// Addresses has, for each member, the address at which the others reach its server.
 	Addresses map[string]netip.Addr `mapstructure:"addresses" computed:"cluster.nodes.NODE.address" entry:"NODE" hint:"write addresses: {db1: 10.1.0.5, db2: 10.1.0.6}"`
-	// ReplicationTLS is nil where members use TLS if the other server has it, and check nothing.
+	// ReplicationTLS may be nil. Members then use TLS if the other server offers it, and verify
+	// nothing.
 	ReplicationTLS *ReplicationTLS `mapstructure:"replication_tls" short:"mode" hint:"write replication_tls: {mode: verify-full, ca_file: /etc/ssl/db-ca.crt}"`
 	Port           uint16          `mapstructure:"port" computed:"3306; for postgresql 5432" range:"1-65535"`
-	Socket         string          `mapstructure:"socket" computed:"the server's"`
-	Data           string          `mapstructure:"data" computed:"the server's"`
+	Socket         string          `mapstructure:"socket" file:"true" computed:"the server's"`
+	Data           string          `mapstructure:"data" file:"true" computed:"the server's"`
 	Unit           string          `mapstructure:"unit" computed:"mariadb.service; mysql.service or mysqld.service; for postgresql the server's, such as postgresql@15-main"`
-	Control        string          `mapstructure:"control"`
+	Control        string          `mapstructure:"control" file:"true"`
 	RebuildCommand RebuildCommand  `mapstructure:"rebuild_command" short:"path"`
 	Username       string          `mapstructure:"username" computed:"root; for postgresql who owns the data"`
 	PasswordFile   string          `mapstructure:"password_file"`
@@ -35,17 +49,134 @@ type Database struct {
 	Password       Secret          `mapstructure:"-"`
 }
 
-// RebuildCommand is a program that restores a backup; one without a Path is none.
+// complete fills in the defaults of the kind; the driver finds the rest on the node. An unknown
+// kind gets none, and the decoder has reported it already.
+func (b *Database) complete() {
+	if kind, err := dbkind.Lookup(b.Kind); err == nil {
+		b.Port, b.Username = cmp.Or(b.Port, kind.Port), cmp.Or(b.Username, kind.User)
+	}
+}
+
+// RebuildCommand is a program that restores a backup. An empty Path means that there is none.
 type RebuildCommand struct {
-	Path string   `mapstructure:"path" required:"true" hint:"write the program's absolute path"`
+	Path string   `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args []string `mapstructure:"args" hint:"write args: [...]"`
 	User string   `mapstructure:"user" computed:"who owns the data"`
 }
 
-// ReplicationTLS is what a member demands of another member's server, and shows to it.
+// ReplicationTLS says how a member verifies another member's server, and which certificate it
+// presents.
 type ReplicationTLS struct {
 	Mode     string `mapstructure:"mode" required:"true" oneof:"prefer require verify-ca verify-full"`
 	CAFile   string `mapstructure:"ca_file"`
 	CertFile string `mapstructure:"cert_file"`
 	KeyFile  string `mapstructure:"key_file"`
+}
+
+func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
+	b := g.Database
+	if b == nil {
+		return
+	}
+	if g.Protection != ProtectFence && !rep.HasError("groups."+g.Name+".protection") {
+		rep.Error(path, fmt.Sprintf("a group with protection: %s can't have a database: nothing proves that the former holder's server accepts no more writes", g.Protection),
+			"write protection: fence")
+	}
+	b.complete()
+	for _, other := range c.Groups {
+		if other.Name == g.Name {
+			break
+		}
+		if other.Database != nil && b.Port != 0 && other.Database.Port == b.Port {
+			rep.Error(path, "group "+other.Name+" has the server at port "+strconv.Itoa(int(b.Port))+", too, and one server can't be open for one group and closed for another",
+				"put the addresses of both into one group, or write the port of another server")
+		}
+	}
+	validateReplicationTLS(rep, b, path+".replication_tls")
+	validateAloneAfter(rep, b, path+".alone_after")
+	validateMemberKeys(rep, c, g, path+".addresses", slices.Sorted(maps.Keys(b.Addresses)))
+	validateDatabaseAddresses(rep, c, g, path)
+	for key, file := range map[string]string{"socket": b.Socket, "data": b.Data, "control": b.Control, "password_file": b.PasswordFile} {
+		validate.AbsolutePath(rep, path+"."+key, file)
+	}
+	validate.AbsolutePath(rep, path+".rebuild_command.path", b.RebuildCommand.Path)
+	validate.User(rep, path+".rebuild_command.user", b.RebuildCommand.User)
+	switch {
+	case b.Unit != "" && b.Control != "":
+		rep.Error(path+".control", "there is a unit, too, and only one of them can start the server", "keep one of them")
+	case strings.ContainsAny(b.Unit, "/ "):
+		rep.Error(path+".unit", fmt.Sprintf("%q is no unit of systemd", b.Unit), "write its name, such as mariadb.service")
+	}
+	if b.PasswordFile != "" && b.PasswordEnv != "" {
+		rep.Error(path+".password_env", "there is a password_file, too", "keep one of them")
+	}
+}
+
+// validateDatabaseAddresses fills in the address of each member's server.
+func validateDatabaseAddresses(rep *report.Report, c *Config, g *Group, path string) {
+	full := map[string]netip.Addr{}
+	for _, m := range g.Members {
+		node, _ := c.Node(m)
+		full[m] = node.Address
+		if a, ok := g.Database.Addresses[m]; ok {
+			full[m] = a
+		}
+		if !full[m].IsValid() && !rep.HasError("cluster.nodes."+m) {
+			rep.Error(path, "nothing says at which address the server of "+m+" is reached", "write an address for "+m+" in cluster.nodes")
+		}
+	}
+	g.Database.Addresses = full
+}
+
+// shortestAlone is the least alone_after. One lost packet must not make a writer give up its
+// partner.
+const shortestAlone = 500 * time.Millisecond
+
+func validateAloneAfter(rep *report.Report, b *Database, path string) {
+	if b.Never = strings.EqualFold(b.AloneAfter, "never"); b.Never || rep.HasError(path) {
+		return
+	}
+	const hint = "write a duration, such as 5s, or never: rather no writes than one copy"
+	var err error
+	if b.Alone, err = time.ParseDuration(b.AloneAfter); err != nil {
+		rep.Error(path, fmt.Sprintf("%q is not a duration", b.AloneAfter), hint)
+	} else if b.Alone < shortestAlone || b.Alone > time.Hour {
+		rep.Error(path, fmt.Sprintf("%v is not between %v and 1h", b.Alone, shortestAlone), hint)
+	}
+}
+
+func validateReplicationTLS(rep *report.Report, b *Database, path string) {
+	t := b.ReplicationTLS
+	if t == nil {
+		return
+	}
+	for key, file := range map[string]string{"ca_file": t.CAFile, "cert_file": t.CertFile, "key_file": t.KeyFile} {
+		if validate.AbsolutePath(rep, path+"."+key, file); strings.ContainsAny(file, " \t\n'\\") {
+			rep.Error(path+"."+key, "the server can't be given this path", "use one without spaces, quotes and backslashes")
+		}
+	}
+	kind, err := dbkind.Lookup(b.Kind)
+	verifies := strings.HasPrefix(t.Mode, "verify-")
+	switch {
+	case verifies && t.CAFile == "":
+		rep.Error(path+".mode", t.Mode+" needs a CA", "write ca_file: /etc/ssl/db-ca.crt")
+	case !verifies && t.CAFile != "" && !rep.HasError(path+".mode"):
+		rep.Error(path+".ca_file", "with "+t.Mode+" nothing is verified", "write mode: verify-full")
+	case t.Mode == "verify-ca" && err == nil && !kind.VerifiesCAAlone:
+		rep.Error(path+".mode", "a replica of "+kind.Title+" verifies the CA only together with the address", "write mode: verify-full")
+	case (t.CertFile == "") != (t.KeyFile == ""):
+		rep.Error(path, "a certificate needs its key", "write both cert_file and key_file")
+	}
+}
+
+func resolveDatabase(rs *resolver, b *Database, path string) {
+	rs.programs.Inspect(program.Invocation{Key: path + ".control", Path: b.Control})
+	rebuild, at := b.RebuildCommand, path+".rebuild_command"
+	rs.programs.User(at+".user", rebuild.User)
+	rs.programs.Inspect(program.Invocation{Key: at + ".path", Path: rebuild.Path, Args: rebuild.Args, User: rebuild.User})
+	if t := b.ReplicationTLS; t != nil {
+		rs.files.Public(path+".replication_tls.ca_file", t.CAFile)
+		rs.files.Public(path+".replication_tls.cert_file", t.CertFile)
+	}
+	b.Password = rs.password(path, b.PasswordFile, b.PasswordEnv, maxPassword)
 }

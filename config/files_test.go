@@ -5,18 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/solevip/solevip/config/internal/files"
 )
 
 // machine is a directory with the files that the example names, and the example changed to name
@@ -147,7 +147,7 @@ func TestFilesThatWillNotDo(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, "is not a regular file; correct the path"},
-		{"a huge secret", pass(strings.Repeat("x", maxSecret+1), 0o600), "the file has 1048577 bytes, more than 1048576; correct the path"},
+		{"a huge secret", pass(strings.Repeat("x", files.MaxBytes+1), 0o600), "the file has 1048577 bytes, more than 1048576; correct the path"},
 		{"a hook that can't be run", func(t *testing.T, dir string) { put(t, dir, "promote.sh", "", 0o644) }, "is not executable; run chmod +x promote.sh"},
 		{"no hook", func(t *testing.T, dir string) { os.Remove(filepath.Join(dir, "demote.sh")) }, "no such file or directory; put the program there"},
 		{"a private key for everybody", func(t *testing.T, dir string) { put(t, dir, "db1.key", "", 0o604) }, "every user of the machine may use the file (0604); run chmod o= db1.key"},
@@ -483,16 +483,6 @@ func TestAgentWhoseSecretIsMissingIsNotAsked(t *testing.T) {
 	c, err := load(t, dir, text, o)
 	if got := problemsOf(dir, c, err); len(got) != 1 || !strings.Contains(got[0], "secret_files.snmp_priv_passwd: no such file") {
 		t.Errorf("got %q", got)
-	}
-}
-
-func TestFileThatThisUserMayNotReadNeedsNoOtherPlace(t *testing.T) {
-	denied := &fs.PathError{Op: "stat", Path: "/etc/solevip/db1.pass", Err: syscall.EACCES}
-	if got := remedy(denied, "put the file there"); !strings.HasPrefix(got, "run this as root") {
-		t.Error(got)
-	}
-	if got := remedy(fs.ErrNotExist, "put the file there"); got != "put the file there" {
-		t.Error(got)
 	}
 }
 

@@ -1,9 +1,16 @@
 package config
 
 import (
+	"fmt"
+	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/solevip/solevip/config/internal/report"
+	"github.com/solevip/solevip/config/internal/validate"
 )
 
 // Protection is what a group demands before a claim.
@@ -20,25 +27,28 @@ const (
 type Group struct {
 	Name       string     `mapstructure:"name"`
 	Protection Protection `mapstructure:"protection" default:"fence" oneof:"vrrp lease fence"`
-	// Accept is which evidence about a former holder suffices.
+	// Accept lists the kinds of evidence about a former holder that suffice for a claim.
 	Accept []string `mapstructure:"accept" computed:"released, new-boot, power-off-verified, operator-attested" hint:"write accept: [released, power-off-verified], with or without new-boot and operator-attested"`
-	// NewBootAnywhere says that the file names new-boot: then it counts also for a virtual machine, which may have been started elsewhere.
+	// NewBootAnywhere means that the file names new-boot. That evidence then also counts for a
+	// virtual machine, which may have been started elsewhere.
 	NewBootAnywhere bool `mapstructure:"-" json:"-"`
 	// Members are the nodes that may hold the group, in the order of cluster.nodes.
 	Members []string `mapstructure:"members" computed:"every node with the role member" hint:"write members: [db1, db2]"`
-	// Priority has a value for each member: the highest that lives gets the group. 255 is the owner's (RFC 9568 §5.2.4),
-	// which only a group with protection vrrp can have.
+	// Priority has a value for each member; the live member with the highest gets the group. 255
+	// marks the address owner (RFC 9568 §5.2.4), which only a group with protection vrrp can have.
 	Priority map[string]uint8 `mapstructure:"priority" computed:"100" range:"1-255" entry:"NODE" hint:"write a number from 1 to 254 for each node: {db1: 200, db2: 100}"`
-	// Preempt hands the group to a returning node of higher priority; only without a lease.
+	// Preempt hands the group to a returning node of higher priority. It needs protection vrrp.
 	Preempt      bool          `mapstructure:"preempt" default:"false"`
 	PreemptDelay time.Duration `mapstructure:"preempt_delay" default:"0s" range:"0s-1000s"`
-	// StartDelay is how long a node that starts takes no part.
+	// StartDelay is how long a node stays out of the group after it starts.
 	StartDelay time.Duration `mapstructure:"start_delay" default:"0s" range:"0s-1h"`
 	Instances  []Instance    `mapstructure:"instances" required:"true" hint:"write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]"`
 	Database   *Database     `mapstructure:"database" short:"kind" hint:"write database: mariadb, database: mysql, or database: postgresql"`
-	// Reads names a group with a database: then this one's addresses are for readers, and on that one's partner.
+	// Reads names a group with a database. This group's addresses then serve readers, on that
+	// database's partner.
 	Reads string `mapstructure:"reads"`
-	// MaxLag is how far that partner may be behind, until the writer serves the readers. Zero is no limit.
+	// MaxLag is how far that partner may lag before the writer serves the readers. Zero is no
+	// limit.
 	MaxLag   time.Duration `mapstructure:"max_lag" default:"0s" range:"0s-24h" json:",omitempty"`
 	Hooks    Hooks         `mapstructure:"hooks"`
 	Announce Announce      `mapstructure:"announce"`
@@ -51,94 +61,274 @@ type Group struct {
 // MayHold reports whether a node is a member of the group.
 func (g Group) MayHold(node string) bool { return slices.Contains(g.Members, node) }
 
-// Instance is one virtual router: addresses on an interface, and the adverts that go with them.
-type Instance struct {
-	// Name is for notifications, and must be unique among a group's.
-	Name string `mapstructure:"name" computed:"the group's name; in a group of several with -1, -2 ..." hint:"write a short name, such as VI_1"`
-	// Interface has a name for each member of the group.
-	Interface map[string]string `mapstructure:"interface" required:"true" short:"*" entry:"NODE" hint:"write interface: eth0, or {db1: eth0, db2: ens3} where the nodes differ"`
-	// TrackInterface makes an interface that is down a fault, as a check of it does.
-	TrackInterface bool  `mapstructure:"track_interface" default:"true"`
-	VRID           uint8 `mapstructure:"vrid" required:"true" range:"1-255" hint:"choose a number from 1 to 255 that no other virtual router on this LAN has"`
-	// Addresses are in the adverts, whose family is theirs: IPv4 or IPv6.
-	Addresses []Address `mapstructure:"addresses" required:"true" each:"address" hint:"write addresses: [10.0.0.100/24]"`
-	// Excluded move with the others and are in no advert: of either family, and as many as there are.
-	Excluded []Address `mapstructure:"excluded" each:"address" hint:"write excluded: [10.0.0.101/24, \"fd00::100/64\"]"`
-	// Routes and Rules move with the addresses.
-	Routes []Route `mapstructure:"routes" hint:"write routes: [{to: 10.9.0.0/16, via: 10.0.0.1}]"`
-	Rules  []Rule  `mapstructure:"rules" hint:"write rules: [{from: 10.0.0.100/32, table: 100, priority: 100}]"`
-	// AcceptMode is whether the addresses take packets, or are only the way to others (RFC 9568 section 6.1).
-	AcceptMode bool `mapstructure:"accept_mode" default:"true"`
-	// VirtualMAC is whether the addresses have a MAC address that moves with them.
-	VirtualMAC VirtualMAC `mapstructure:"virtual_mac" short:"enabled"`
-	Version    int        `mapstructure:"version" default:"3" range:"2-3"`
-	// AdvertInterval is whole seconds in version 2 and whole hundredths in version 3.
-	AdvertInterval time.Duration `mapstructure:"advert_interval" default:"1s" range:"10ms-255s"`
-	// DownTimerAdverts is how many intervals of silence count as down, before the skew.
-	DownTimerAdverts int  `mapstructure:"down_timer_adverts" default:"3" range:"1-100"`
-	Unicast          bool `mapstructure:"unicast" default:"false"`
-	// UnicastAddresses has, where Unicast is set, an address for each member of the group: a
-	// node's own is the source of its adverts, the others are its peers.
-	UnicastAddresses map[string]netip.Addr `mapstructure:"unicast_addresses" computed:"cluster.nodes.NODE.address" entry:"NODE"`
-	// UnicastByDefault are the members whose entry in UnicastAddresses is only their node's address.
-	UnicastByDefault []string `mapstructure:"-" json:"-"`
-	// UnicastPeers, where it is set, are the addresses that adverts go to, without saying whose they
-	// are. UnicastAddresses then has only the members that the file gives a source.
-	UnicastPeers []netip.Addr `mapstructure:"unicast_peers" json:",omitempty" hint:"write unicast_peers: [10.0.0.1, 10.0.0.2]"`
-	// UnicastAnySource takes adverts from every sender; only a group with protection vrrp may.
-	UnicastAnySource bool `mapstructure:"unicast_any_source" default:"false" json:",omitempty"`
-	// UnicastTTL is sent, UnicastMinTTL is required of each member's adverts; IPv6: the hop limit.
-	UnicastTTL    uint8            `mapstructure:"unicast_ttl" default:"255" range:"1-255"`
-	UnicastMinTTL map[string]uint8 `mapstructure:"unicast_min_ttl" computed:"255" short:"*" range:"1-255" entry:"NODE" hint:"write unicast_min_ttl: 254, or {db1: 254, db2: 255} where the nodes differ"`
-	// MulticastGroup is where adverts go without Unicast.
-	MulticastGroup netip.Addr `mapstructure:"multicast_group" computed:"224.0.0.18, or ff02::12"`
-	// Source has the address that multicast adverts come from, for members where it isn't the interface's first.
-	Source map[string]netip.Addr `mapstructure:"source" computed:"the interface's first address, over IPv6 its link-local one" entry:"NODE" hint:"write source: {db1: 10.0.0.5, db2: 10.0.0.6}"`
-	// LinkLocalFirst holds our IPv6 adverts and others' to RFC 9568 section 5.2.9.
-	LinkLocalFirst bool `mapstructure:"link_local_first" default:"true"`
-	// Checksum is the dialect of version 3 over IPv4 that is sent; both are understood.
-	Checksum string `mapstructure:"checksum" default:"pseudo-header" oneof:"pseudo-header no-pseudo-header"`
-	// Auth is nil without authentication; only version 2 has any.
-	Auth *Auth `mapstructure:"auth" hint:"write auth: {password_file: ...}"`
+// CountsNewBoot reports whether a new boot of a node may prove the end of the old one.
+func (g Group) CountsNewBoot() bool { return slices.Contains(g.Accept, newBoot) }
+
+// MarkAddress returns the address whose lease decides whether a group's marks of a family are
+// balanced. It is invalid when the group has none.
+func (g Group) MarkAddress(family string) netip.Addr {
+	for _, in := range g.Instances {
+		for _, a := range in.All() {
+			if ip := a.Prefix.Addr(); a.Bind && familyKey(ip) == family && !(ip.Is6() && ip.IsLinkLocalUnicast()) {
+				return ip
+			}
+		}
+	}
+	return netip.Addr{}
 }
 
-// The checksum dialects of VRRPv3 over IPv4: with the IPv4 pseudo-header (keepalived, FRR) or
-// without it (RFC 9568, Cisco, Juniper).
-const (
-	PseudoHeader   = "pseudo-header"
-	NoPseudoHeader = "no-pseudo-header"
+// Announce configures how neighbours learn where the addresses are.
+type Announce struct {
+	// Repeat is the number of announcements of each address in a burst.
+	Repeat int `mapstructure:"repeat" default:"5" range:"1-100"`
+	// Interval is the time between them. Zero sends them all at once.
+	Interval time.Duration `mapstructure:"interval" default:"20ms" range:"0s-10s"`
+	// Delay is the time until the second burst. Zero sends none.
+	Delay time.Duration `mapstructure:"delay" default:"5s" range:"0s-1h"`
+	// Refresh is the time between later bursts. Zero sends none.
+	Refresh time.Duration `mapstructure:"refresh" default:"1m" range:"0s-24h"`
+	// RefreshRepeat is the number of announcements in each later burst.
+	RefreshRepeat int `mapstructure:"refresh_repeat" default:"1" range:"1-100"`
+	// Verify pings the gateway to find out whether it has learnt the new place.
+	Verify bool `mapstructure:"verify" default:"true"`
+}
+
+var groupName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,31}$`)
+
+func validateGroups(rep *report.Report, c *Config) {
+	names := c.groupNames()
+	validate.Names(rep, "groups", names, groupName, "use letters, digits, hyphens and underscores, at most 32, and begin with a letter or digit")
+	if !rep.Has("groups") && len(c.VirtualServers) == 0 && (len(c.members()) > 0 || len(c.Cluster.Nodes) == 0) {
+		rep.Error("groups", "is missing", "describe at least one group of addresses under groups")
+	}
+	validate.NotEmpty(rep, "groups", names, "describe at least one group of addresses")
+	seen := newConflicts(c)
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		p := "groups." + g.Name
+		validateMembers(rep, c, g, p)
+		validatePriority(rep, c, g, p)
+		validateAccept(rep, c, g, p+".accept")
+		validatePreempt(rep, g, p)
+		validate.NotEmpty(rep, p+".instances", g.Instances, "write instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]")
+		for j := range g.Instances {
+			validateInstance(rep, c, g, &g.Instances[j], fmt.Sprintf("%s.instances[%d]", p, j))
+			seen.add(rep, g, &g.Instances[j], fmt.Sprintf("%s.instances[%d]", p, j))
+		}
+		validateInstanceNames(rep, g, p)
+		validateDatabase(rep, c, g, p+".database")
+		validateReads(rep, c, g, p+".reads")
+		validateMaxLag(rep, g, p+".max_lag")
+		validateHooks(rep, c, g, p+".hooks")
+		validateChecks(rep, c, g, p+".checks")
+		if g.Protection == ProtectFence && !rep.HasError(p+".protection") {
+			validateFenced(rep, c, g, p)
+		}
+	}
+}
+
+// validateMembers fills in the nodes that may hold the group, in the order of cluster.nodes.
+func validateMembers(rep *report.Report, c *Config, g *Group, path string) {
+	p := path + ".members"
+	all := c.members()
+	if !rep.Has(p) {
+		g.Members = all
+	}
+	for i, m := range g.Members {
+		at := fmt.Sprintf("%s[%d]", p, i)
+		switch n, _ := c.Node(m); {
+		case m == "" || !requireNode(rep, c, at, m):
+		case n.Role == Arbiter:
+			rep.Error(at, m+" is an arbiter, which never holds a group", "remove it, or give it the role member")
+		case slices.Contains(g.Members[:i], m):
+			rep.Error(at, m+" is here twice", "remove one")
+		}
+	}
+	switch {
+	case rep.Has(p) && len(g.Members) == 0 && !rep.HasError(p):
+		rep.Error(p, "is empty", "list the nodes that may hold the group, or remove the key: then every member may")
+	case len(g.Members) == 1 && len(all) > 1:
+		rep.Warn(p, "only "+g.Members[0]+" may hold the group, so nobody can take over", "list another member")
+	}
+	g.Members = slices.DeleteFunc(slices.Clone(all), func(n string) bool { return !slices.Contains(g.Members, n) })
+}
+
+// validateMemberKeys requires that the keys of a mapping are members of the group.
+func validateMemberKeys(rep *report.Report, c *Config, g *Group, path string, nodes []string) {
+	for _, n := range nodes {
+		if p := report.Join(path, n); requireNode(rep, c, p, n) && !g.MayHold(n) {
+			rep.Error(p, n+" may not hold the group", "remove it, or make it a member")
+		}
+	}
+}
+
+// validatePriority fills in a priority for each member.
+func validatePriority(rep *report.Report, c *Config, g *Group, path string) {
+	p := path + ".priority"
+	validateMemberKeys(rep, c, g, p, slices.Sorted(maps.Keys(g.Priority)))
+	full := map[string]uint8{}
+	for _, m := range g.Members {
+		if full[m] = g.Priority[m]; full[m] == 0 {
+			full[m] = 100
+		}
+	}
+	g.Priority = full
+	validateOwner(rep, g, p)
+}
+
+// validateOwner restricts priority 255, which marks the address owner (RFC 9568 §1.7). A group has
+// at most one owner, and none if a ledger decides who holds it.
+func validateOwner(rep *report.Report, g *Group, path string) {
+	owner := ""
+	for _, m := range g.Members {
+		at := report.Join(path, m)
+		switch {
+		case g.Priority[m] != 255:
+		case g.Protection != ProtectVRRP && !rep.HasError("groups."+g.Name+".protection"):
+			rep.Error(at, fmt.Sprintf("255 is for the owner of the addresses, and in a group with protection: %s the ledger says whose they are", g.Protection),
+				"write a number from 1 to 254: the highest comes first, too")
+		case owner != "":
+			rep.Error(at, fmt.Sprintf("255 is for the owner of the addresses, and that is %s already: two owners would both be active", owner), "write a number from 1 to 254")
+		default:
+			owner = m
+		}
+	}
+}
+
+func validatePreempt(rep *report.Report, g *Group, path string) {
+	if g.Preempt && g.Protection != ProtectVRRP && !rep.HasError(path+".protection") {
+		rep.Error(path+".preempt", fmt.Sprintf("a group with protection: %s does not preempt: what works is not moved by itself", g.Protection),
+			"remove it, and move the group with solevip switchover "+g.Name)
+	}
+	if g.PreemptDelay > 0 && !g.Preempt && !rep.HasError(path+".preempt") {
+		rep.Error(path+".preempt_delay", "there is nothing to delay without preempt: true", "remove it")
+	}
+}
+
+const newBoot = "new-boot"
+
+var (
+	// requiredEvidence cannot be left out: it is certain, and a group without it could be blocked
+	// for ever.
+	requiredEvidence = []string{"released", "power-off-verified"}
+	// optionalEvidence is for each group to trust or not.
+	optionalEvidence = []string{newBoot, "operator-attested", watchdogAssumed}
+	// defaultEvidence lacks a watchdog's reset, which the file must name.
+	defaultEvidence = []string{"released", newBoot, "power-off-verified", "operator-attested"}
 )
 
-// Auth is VRRPv2's simple text password (RFC 2338 §5.3.6.2). It travels in the clear.
-type Auth struct {
-	PasswordFile string `mapstructure:"password_file"`
-	PasswordEnv  string `mapstructure:"password_env"`
-	Password     Secret `mapstructure:"-"`
+// validateAccept fills in the evidence that suffices for a group.
+func validateAccept(rep *report.Report, c *Config, g *Group, path string) {
+	all := append(slices.Clone(defaultEvidence), watchdogAssumed)
+	switch {
+	case rep.HasError(path):
+		return
+	case rep.Has(path) && g.Protection == ProtectVRRP:
+		rep.Error(path, "has no meaning under protection: vrrp, which asks for no evidence", "remove it")
+		return
+	case g.Protection == ProtectVRRP:
+		return
+	case !rep.Has(path):
+		g.Accept = slices.Clone(defaultEvidence)
+		return
+	}
+	for _, k := range g.Accept {
+		if !slices.Contains(all, k) {
+			rep.Error(path, fmt.Sprintf("%q is no evidence that can be accepted", k), "choose among "+strings.Join(all, ", "))
+		}
+	}
+	for _, k := range requiredEvidence {
+		if !slices.Contains(g.Accept, k) {
+			rep.Error(path, fmt.Sprintf("%q is missing, and a group without it could be blocked for ever", k), "add it; only "+strings.Join(optionalEvidence[:2], ", ")+" and "+optionalEvidence[2]+" may be left out")
+		}
+	}
+	g.NewBootAnywhere = slices.Contains(g.Accept, newBoot)
+	if slices.Contains(g.Accept, watchdogAssumed) {
+		validateWatchdogEvidence(rep, c, g, path)
+	}
 }
 
-// Hooks are the programs that start and stop the service behind a group.
-type Hooks struct {
-	Promote Hook `mapstructure:"promote" short:"path"` // before the addresses are up
-	Demote  Hook `mapstructure:"demote" short:"path"`  // before they go down
-	Post    Hook `mapstructure:"post" short:"path"`    // afterwards; nothing waits for it
+// validateFenced requires a way to fence each member of a group with protection fence.
+func validateFenced(rep *report.Report, c *Config, g *Group, path string) {
+	var unfenced []string
+	for _, m := range g.Members {
+		switch {
+		case rep.Has("fencing."+m) || rep.HasError("cluster.nodes."+m+".role"):
+		case c.hasWatchdog(m) && slices.Contains(g.Accept, watchdogAssumed):
+			rep.Warn(path+".accept", fmt.Sprintf("nothing but its watchdog says that %s is off: while that can't be armed, an operator must", m), "add fencing for "+m)
+		default:
+			unfenced = append(unfenced, m)
+		}
+	}
+	if len(unfenced) == 0 {
+		return
+	}
+	at := path
+	if rep.Has(path + ".protection") {
+		at += ".protection"
+	}
+	who := strings.Join(unfenced, " and ")
+	rep.Error(at, "protection is fence, but nothing says how to fence "+who,
+		fmt.Sprintf("add fencing for %s, or write protection: lease to accept that a silent holder's time is up as proof", who))
 }
 
-// Hook is a program; one without a Path is none.
-type Hook struct {
-	Path    string        `mapstructure:"path" required:"true" hint:"write the program's absolute path"`
-	Args    []string      `mapstructure:"args" hint:"write args: [...]"`
-	Timeout time.Duration `mapstructure:"timeout" computed:"30s; for demote under lease: ttl - beat - margin" range:"10ms-1h"`
+// validateReads requires that the readers' addresses are a protected group of their own, which
+// refers to a group with a database.
+func validateReads(rep *report.Report, c *Config, g *Group, path string) {
+	if g.Reads == "" || rep.HasError(path) {
+		return
+	}
+	i := slices.IndexFunc(c.Groups, func(o Group) bool { return o.Name == g.Reads })
+	switch {
+	case i < 0:
+		rep.Error(path, fmt.Sprintf("no group is called %q", g.Reads), "write the name of the group that has the database")
+	case g.Database != nil || c.Groups[i].Database == nil:
+		rep.Error(path, "is for another group than the one with the database", "write database in the group of the writer's addresses, and reads in a group for the readers'")
+	case g.Protection == ProtectVRRP:
+		rep.Error(path, "needs the ledger, which says where the partner is, and a group with protection: vrrp has none", "write protection: lease: two readers' addresses do no harm to data")
+	}
 }
 
-// IsZero reports whether there is no hook.
-func (h Hook) IsZero() bool { return h.Path == "" }
+// shortestLag is the least max_lag. Even half of it exceeds the two heartbeats by which the reports
+// of a healthy pair may differ.
+const shortestLag = 5 * time.Second
 
-// Announce is how neighbours learn where the addresses are.
-type Announce struct {
-	Repeat        int           `mapstructure:"repeat" default:"5" range:"1-100"`         // announcements of each address in a burst
-	Interval      time.Duration `mapstructure:"interval" default:"20ms" range:"0s-10s"`   // between them; 0: all at once
-	Delay         time.Duration `mapstructure:"delay" default:"5s" range:"0s-1h"`         // until the second burst; 0: none
-	Refresh       time.Duration `mapstructure:"refresh" default:"1m" range:"0s-24h"`      // between later bursts; 0: none
-	RefreshRepeat int           `mapstructure:"refresh_repeat" default:"1" range:"1-100"` // announcements in each of these
-	Verify        bool          `mapstructure:"verify" default:"true"`                    // pings find out whether the gateway has learnt
+func validateMaxLag(rep *report.Report, g *Group, path string) {
+	switch {
+	case g.MaxLag == 0 || rep.HasError(path):
+	case g.Reads == "":
+		rep.Error(path, "is only for a group with reads", "write it beside reads, in the group of the readers' addresses")
+	case g.MaxLag < shortestLag:
+		rep.Error(path, fmt.Sprintf("%v is below %v: the lag is measured in heartbeats, one a second", g.MaxLag, shortestLag), "write max_lag: 30s, or leave it out for no limit")
+	}
+}
+
+// resolveGroups resolves the groups that this node may hold. If [Options.Apart] is set, it returns
+// their errors by group instead of reporting them.
+func resolveGroups(rs *resolver, c *Config) map[string][]report.Entry {
+	excluded := map[string][]report.Entry{}
+	for i := range c.Groups {
+		switch g := &c.Groups[i]; {
+		case rs.o.Node != "" && !g.MayHold(rs.o.Node):
+		case rs.o.Apart == nil:
+			resolveGroup(rs, g)
+		default:
+			if errs := rs.rep.DivertErrors(func() { resolveGroup(rs, g) }); len(errs) > 0 {
+				excluded[g.Name] = errs
+			}
+		}
+	}
+	return excluded
+}
+
+func resolveGroup(rs *resolver, g *Group) {
+	p := "groups." + g.Name
+	resolveHooks(rs, g.Hooks, p+".hooks")
+	resolveChecks(rs, g, p+".checks")
+	if g.Database != nil {
+		resolveDatabase(rs, g.Database, p+".database")
+	}
+	for i := range g.Instances {
+		resolveInstance(rs, &g.Instances[i], fmt.Sprintf("%s.instances[%d]", p, i))
+	}
 }

@@ -1,101 +1,107 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"reflect"
-	"slices"
+	"io"
+	"log/slog"
+	"regexp"
 	"time"
 
-	"github.com/go-viper/mapstructure/v2"
-	"github.com/spf13/viper"
-	"go.yaml.in/yaml/v3"
-
+	"github.com/solevip/solevip/config/internal/report"
+	"github.com/solevip/solevip/config/internal/schema"
+	"github.com/solevip/solevip/config/internal/textlint"
 	"github.com/solevip/solevip/internal/input"
+	"github.com/solevip/solevip/internal/problem"
 )
 
-// Files says what becomes of the files that a configuration names: secrets, certificates, hooks.
+// MaxBytes is the size of the largest file that is read.
+const MaxBytes = 4 << 20
+
+// Files selects how to treat the files that a configuration names: secrets, certificates and hooks.
 type Files int
 
 const (
-	// SkipFiles looks at none of them. Secrets stay empty.
+	// SkipFiles reads none of them. Secrets stay empty.
 	SkipFiles Files = iota
-	// WarnFiles reads them, and a missing one is a warning: for a check on a machine that may not
-	// be one of the nodes.
+	// WarnFiles reads them, and a missing one is a warning. It suits a computer that may not be one
+	// of the nodes.
 	WarnFiles
-	// NeedFiles reads them, and a missing one is an error: for a node that is about to run.
+	// NeedFiles reads them, and a missing one is an error. It suits a node that is about to run.
 	NeedFiles
 )
 
-// Options is who reads a file, and for what.
+// Options says for which node a file is read, and how thoroughly. A nil function is skipped.
 type Options struct {
-	// Node is the node that reads it. It must be in the file, and only its own share of the files
-	// is looked at. Empty: anybody, and every file.
+	// Node is the node that reads the file. It must be listed there, and only the files that it
+	// needs are read. If Node is empty, the files of all nodes are read.
 	Node  string
 	Files Files
-	// CheckAgent asks a fence agent what it thinks of its options, when files are looked at. Nil: no
-	// agent is asked.
+	// CheckAgent asks a fence agent to validate its options. It is not called with SkipFiles.
 	CheckAgent func(Agent) []AgentProblem
-	// AgentTime is how long an agent may take to switch off, by its own metadata and its options; zero: nobody knows. Nil: the same.
+	// AgentTime returns how long an agent may take to power off, according to its metadata and
+	// options. Zero means unknown.
 	AgentTime func(Agent) time.Duration
-	// These make a part of the daemon, without speaking to anything, and say what can't work: a fence device that is no agent, a
-	// group's health check, and a way to notify somebody. An error about one key is a [KeyError]. Nil: none is made.
+	// CheckDevice, CheckProbe and CheckNotify build a part of the daemon without contacting
+	// anything, and return why it cannot work. The parts are a fence device other than an agent, a
+	// group's health check, and a notifier. An error about one key is a [KeyError].
 	CheckDevice func(Device) error
 	CheckProbe  func(group string, c Check) error
 	// CheckServerProbe is CheckProbe for the checks of real servers.
 	CheckServerProbe func(ServerCheck) error
 	CheckNotify      func(Notify) error
-	// CheckStart says why a script can't be started. That is a warning, so that one broken script
-	// keeps no daemon from starting, unless MustStart is set.
+	// CheckStart returns why a script cannot start. Unless MustStart is set that is a warning, so
+	// that one broken script does not keep the daemon from starting.
 	CheckStart func(path string) error
 	MustStart  bool
-	// Machine is asked with Node only, as on other machines all may be different.
+	// Machine is used only together with Node, because its answers hold for no other node.
 	Machine Machine
-	// Kept is what files and variables said when the file was read before: that counts, whatever became of them. What isn't there is read.
+	// Kept has the contents of files and variables from an earlier read. They override the present
+	// contents; anything that Kept lacks is read.
 	Kept *Texts
-	// Read takes what files and variables say; nil: it isn't wanted.
+	// Read receives the contents of files and variables. It may be nil.
 	Read *Texts
-	// Apart takes, by group, what on this machine keeps that group away from it: a program that others
-	// may change, an interface that isn't there. Nil: these are mistakes like all others.
+	// Apart receives, by group, the errors that exclude only that group from this node, such as a
+	// missing interface or a program that others may change. If it is nil, these errors refuse the
+	// file like any other.
 	Apart map[string]Errors
 }
 
-// Machine answers questions about the machine that a node runs on. An error that wraps an api.Problem
-// gives its code and remedy; any other is shown whole. Nil: it isn't asked.
+// Machine answers questions about the node's computer. Each function returns an error if its
+// condition does not hold, and a nil function is skipped. An error that wraps an api.Problem
+// supplies its code and remedy; any other is shown whole.
 type Machine struct {
-	User      func(name string) error       // is there
-	Program   func(path, user string) error // can be changed by nobody but root and the user as whom it runs; "" is the daemon's
-	Interface func(name string) error       // is there
-	File      func(path string) error       // with a secret or a certificate can be changed by nobody but root and the daemon's user
-	// Certificate belongs to the key and the authority, and is the node's. The section is that of the file which names it.
+	// User requires that a user exists.
+	User func(name string) error
+	// Program requires that only root and the program's user can change it. The user "" is the
+	// daemon's.
+	Program func(path, user string) error
+	// Interface requires that an interface exists.
+	Interface func(name string) error
+	// File requires that only root and the daemon's user can change a secret or a certificate.
+	File func(path string) error
+	// Certificate requires that a certificate matches its key, its authority and the node. The
+	// section is the path of the mapping that names the files.
 	Certificate func(section string, t TLS) error
-	// Doubtful certificates are told, and no mistake.
+	// Doubtful returns a warning about a certificate that is otherwise valid.
 	Doubtful func(section string, t TLS) error
 }
 
-// KeyError is what is wrong with one key of a part. The remedy is that of an api.Problem in Err.
-type KeyError struct {
-	Key string
-	Err error
+// Texts holds the contents of the files and variables that a configuration names. Most of them are
+// secrets.
+type Texts struct {
+	Files     map[string][]byte // by path
+	Variables map[string]string
 }
 
-func (e KeyError) Error() string { return e.Key + ": " + e.Err.Error() }
-func (e KeyError) Unwrap() error { return e.Err }
+// Format hides the contents from every verb of fmt.
+func (Texts) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, hidden) }
 
-// AgentProblem is something that a fence agent finds wrong. It has the fields of agent.Problem, and
-// becomes a [Problem] at the option's place in the file.
-type AgentProblem struct {
-	Option string // empty: the agent itself, which may be missing on this machine
-	What   string
-	Hint   string
-	Doubt  bool // allowed, and yet doubtful
-	// Known are the agent's options, where this isn't one.
-	Known []string
-}
+// LogValue hides the contents from a log, which may write JSON.
+func (Texts) LogValue() slog.Value { return slog.StringValue(hidden) }
 
-// Load reads the file at a path. A mistake in it is told as [Errors]; any other error is about
-// the file itself.
+// Load reads the file at a path. It returns mistakes in the file as [Errors]; any other error means
+// that the file cannot be read.
 func Load(path string, o Options) (Config, error) {
 	b, err := Read(path)
 	if err != nil {
@@ -107,12 +113,13 @@ func Load(path string, o Options) (Config, error) {
 // ErrUnread is in the error of [Read] and [Load] when the file itself can't be read.
 var ErrUnread = errors.New("configuration")
 
-// Read returns the text of the file at a path, and no more of a large one than [Parse] needs to refuse it.
+// Read returns the text of the file at a path. Of an oversized file it returns only enough for
+// [Parse] to refuse it.
 func Read(path string) ([]byte, error) {
 	b, err := input.Read(path, MaxBytes)
 	switch {
 	case errors.Is(err, input.ErrTooLarge):
-		return b, nil // not decoded: a cut file must not shrink below the limit
+		return b, nil // Decoding could shrink the truncated text below the limit.
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnread, err)
 	}
@@ -122,75 +129,57 @@ func Read(path string) ([]byte, error) {
 // Parse reads a file from memory; the name is for the messages. With SkipFiles it reads nothing
 // else. The error, if any, is [Errors].
 func Parse(name string, b []byte, o Options) (Config, error) {
-	d := &document{file: name, marks: map[string]mark{}}
-	c := d.decode(b)
-	if len(d.marks) > 0 { // there is a mapping to check
-		d.check(&c, o)
+	rep := new(report.Report)
+	c, ok := decode(rep, name, b)
+	if ok {
+		validateConfig(rep, &c, o)
+		ok = validateOwnNode(rep, &c, o.Node)
 	}
-	c.Warnings = inOrder(d.warnings)
-	if len(d.wrongs) > 0 {
-		return Config{Warnings: c.Warnings}, Errors(inOrder(d.wrongs))
+	if ok && o.Files != SkipFiles {
+		for group, entries := range resolveConfig(newResolver(rep, o), &c) {
+			o.Apart[group] = toProblems(name, entries)
+		}
+	}
+	c.Warnings = inOrder(toProblems(name, rep.Entries(report.Warning)))
+	if errs := toProblems(name, rep.Entries(report.Error)); len(errs) > 0 {
+		return Config{Warnings: c.Warnings}, Errors(inOrder(errs))
 	}
 	return c, nil
 }
 
-// NodeNames lists the nodes of a file, so that a machine can find its own before it calls [Parse].
-// It reports no mistakes: a file that has no readable list of nodes has no names.
+// NodeNames lists the nodes of a file, so that a node can find its own name before it calls
+// [Parse]. It reports no mistakes: a file without a readable list of nodes has no names.
 func NodeNames(b []byte) (names []string) {
-	d := quietly()
-	n := d.parse(b)
-	for _, key := range []string{"cluster", "nodes"} {
-		if n == nil || n.Kind != yaml.MappingNode {
-			return nil
-		}
-		all := d.pairs(n, "")
-		i := slices.IndexFunc(all, func(p pair) bool { return p.name == key })
-		if i < 0 {
-			return nil
-		}
-		n = all[i].value
+	if text, ok := textOf(new(report.Report), "", b); ok {
+		return schema.Names(text, "cluster", "nodes")
 	}
-	if n.Kind == yaml.MappingNode {
-		for _, p := range d.pairs(n, "") {
-			names = append(names, p.name)
-		}
-	}
-	return names
-}
-
-// decode has viper read the file, with the document as its decoder.
-func (d *document) decode(b []byte) Config {
-	v := viper.NewWithOptions(viper.WithDecoderRegistry(d))
-	v.SetConfigType("yaml")
-	var c Config
-	if err := v.ReadConfig(bytes.NewReader(b)); err != nil {
-		d.wrong("", err.Error(), "see docs/configuration.md")
-		return c
-	}
-	strictly := func(dc *mapstructure.DecoderConfig) {
-		dc.DecodeHook, dc.WeaklyTypedInput = nil, false
-	}
-	if err := v.UnmarshalExact(&c, strictly); err != nil {
-		d.wrong("", err.Error(), "see docs/configuration.md")
-	}
-	return c
-}
-
-// Decoder makes the document viper's decoder, whatever the format.
-func (d *document) Decoder(string) (viper.Decoder, error) { return d, nil }
-
-// Decode reads the file into the tree that viper decodes. Mistakes are noted, not returned, so
-// that what is right can be checked further.
-func (d *document) Decode(b []byte, tree map[string]any) error {
-	root := d.parse(b)
-	if root == nil {
-		return nil
-	}
-	top := field{kind: reflect.TypeFor[Config](), hint: "write keys, such as cluster: and groups:"}
-	if !d.is(yaml.MappingNode, root, top, "") {
-		return nil
-	}
-	d.marks[""] = mark{root.Line, root.Column}
-	d.fill(tree, root, fieldsOf(top.kind), "")
 	return nil
+}
+
+// decode returns false if the file has nothing to validate.
+func decode(rep *report.Report, name string, b []byte) (Config, bool) {
+	if text, ok := textOf(rep, name, b); ok {
+		return schema.Decode[Config](rep, text, hints)
+	}
+	return Config{}, false
+}
+
+var keepalivedBlock = regexp.MustCompile(`(?m)^(global_defs|vrrp_instance\s+\S+)\s*\{`)
+
+// textOf converts a file to UTF-8. It refuses one that is clearly not a configuration of solevip.
+func textOf(rep *report.Report, name string, b []byte) ([]byte, bool) {
+	if len(b) > MaxBytes {
+		rep.Error("", fmt.Sprintf("the file is larger than the limit of %d MiB", MaxBytes>>20), "is this the right file?")
+		return nil, false
+	}
+	b = input.Decoded(b)
+	if at, found := textlint.NotUTF8(b); found {
+		rep.ErrorAt(at, "", "the file is not UTF-8 text", "save it as UTF-8")
+		return nil, false
+	}
+	if keepalivedBlock.Match(b) {
+		rep.Error("", "this is a configuration of keepalived", "convert it: "+problem.Solevip("import", name, "-f", "solevip.yaml"))
+		return nil, false
+	}
+	return b, true
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -21,8 +22,8 @@ type Problem struct {
 	Hint   string `json:"hint,omitempty"`
 
 	Code problem.Code `json:"code,omitempty"` // docs/problems.md lists them
-	// Group is the one in which Key stands, or "". Section is then the group's key above it, and
-	// otherwise the file's.
+	// Group is the group that contains Key, or "". Section is the first key below that group, or
+	// else the top-level key.
 	Group   string  `json:"group,omitempty"`
 	Section Section `json:"section,omitempty"`
 	// Command works when it is pasted into a shell. Hint ends with it.
@@ -34,14 +35,14 @@ type Problem struct {
 // Section is a key at the top of the file, or of a group.
 type Section string
 
-// The sections of a group whose problems a reload treats apart.
+// A reload treats the problems in these sections of a group separately.
 const (
 	SectionDatabase Section = "database"
 	SectionHooks    Section = "hooks"
 )
 
-// ProblemOf is an error as a problem of a file, with the code and the remedy that it carries. One
-// that carries none gets the given code.
+// ProblemOf converts an error to a problem of a file, with the error's code and remedy. An error
+// without a code gets the given one.
 func ProblemOf(file string, err error, otherwise problem.Code) Problem {
 	p := problem.Of(err, otherwise)
 	out := Problem{File: file, Code: p.Code, What: p.What, Hint: p.Advice(), Command: p.Command}
@@ -57,7 +58,7 @@ func (p Problem) WithFix(f problem.Fix) Problem {
 	return p
 }
 
-// Problem is the same for a status: What begins with the place in the file.
+// Problem converts the problem for a status. Its What then begins with the place in the file.
 func (p Problem) Problem() problem.Problem {
 	remedy := p.Hint
 	if p.Command != "" {
@@ -87,7 +88,7 @@ func (p Problem) String() string {
 	return printable.Line(b.String())
 }
 
-// Errors is everything that is wrong with a file, in the order of the file; never empty.
+// Errors lists every mistake in a file, in the order of the file. It is never empty.
 type Errors []Problem
 
 // Error is one line for each problem.
@@ -99,13 +100,38 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// inOrder sorts problems by where they are and drops repetitions.
+// KeyError is an error about one key of a device, check or notifier. An api.Problem in Err supplies
+// the remedy.
+type KeyError struct {
+	Key string
+	Err error
+}
+
+func (e KeyError) Error() string { return e.Key + ": " + e.Err.Error() }
+
+func (e KeyError) Unwrap() error { return e.Err }
+
+// toProblems converts the entries of a report, and limits the size of their texts.
+func toProblems(file string, entries []report.Entry) (out []Problem) {
+	for _, e := range entries {
+		p := ProblemOf(file, e.Err, e.Code)
+		p.Line, p.Column, p.Key, p.Group, p.Section = e.Line, e.Column, e.Key, e.Group, Section(e.Section)
+		if len(p.Hint) > report.MaxText { // A truncated command must not be pasted.
+			p.Command, p.Fix = "", nil
+		}
+		p.What, p.Hint = printable.Shorten(p.What, report.MaxText), printable.Shorten(p.Hint, report.MaxText)
+		out = append(out, p)
+	}
+	return out
+}
+
+// inOrder sorts problems by position and drops repetitions.
 func inOrder(ps []Problem) []Problem {
 	slices.SortStableFunc(ps, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
 	return slices.CompactFunc(ps, func(a, b Problem) bool {
-		a.Fix, b.Fix = nil, nil // Hint says the same
+		a.Fix, b.Fix = nil, nil // Hint holds the same command, and can be compared.
 		return a == b
 	})
 }

@@ -1,11 +1,16 @@
 package config
 
 import (
+	"fmt"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/solevip/solevip/config/internal/report"
 )
 
 const reference = "../docs/configuration.md"
@@ -70,10 +75,14 @@ func TestEveryKeyIsUsed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := &document{file: file, marks: map[string]mark{}}
-		d.decode(b)
-		for path := range d.marks {
-			used[generic(path)] = true
+		rep := new(report.Report)
+		c, _ := decode(rep, file, b)
+		names := append(c.nodeNames(), c.groupNames()...)
+		for _, v := range c.virtualServers() {
+			names = append(names, v.Name)
+		}
+		for _, k := range Keys() {
+			used[k.Path] = used[k.Path] || hasKey(rep, k.Path, names)
 		}
 	}
 	for _, k := range Keys() {
@@ -83,25 +92,26 @@ func TestEveryKeyIsUsed(t *testing.T) {
 	}
 }
 
-// generic replaces the names and numbers in a path by the reference's placeholders.
-func generic(path string) string {
-	parts := strings.Split(path, ".")
-	for i, p := range parts {
-		if i > 0 && parts[i-1] == "virtual_servers" {
-			parts[i] = "NAME"
+var keyPlaceholder = regexp.MustCompile(`[A-Z]+|\[\]`)
+
+// hasKey reports whether a file has a key of the reference, with any names and indexes in place of
+// the placeholders.
+func hasKey(rep *report.Report, key string, names []string) bool {
+	var has func(path, rest string) bool
+	has = func(path, rest string) bool {
+		m := keyPlaceholder.FindStringIndex(rest)
+		if m == nil {
+			return rep.Has(path + rest)
 		}
-		name, rest, indexed := strings.Cut(p, "[")
-		if indexed {
-			parts[i] = name + strings.Repeat("[]", strings.Count("["+rest, "["))
+		path += rest[:m[0]]
+		choices := names
+		if rest[m[0]] == '[' {
+			choices = nil
+			for i := 0; rep.Has(fmt.Sprintf("%s[%d]", path, i)); i++ {
+				choices = append(choices, fmt.Sprintf("[%d]", i))
+			}
 		}
+		return slices.ContainsFunc(choices, func(c string) bool { return has(path+c, rest[m[1]:]) })
 	}
-	switch {
-	case len(parts) > 1 && parts[0] == "groups":
-		parts[1] = "GROUP"
-	case len(parts) > 1 && parts[0] == "fencing":
-		parts[1] = "NODE"
-	case len(parts) > 2 && parts[1] == "nodes":
-		parts[2] = "NODE"
-	}
-	return strings.Join(parts, ".")
+	return has("", key)
 }

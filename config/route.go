@@ -3,6 +3,9 @@ package config
 import (
 	"fmt"
 	"net/netip"
+
+	"github.com/solevip/solevip/config/internal/report"
+	"github.com/solevip/solevip/config/internal/validate"
 )
 
 // Route is a route that moves with the addresses.
@@ -15,9 +18,9 @@ type Route struct {
 	Table     uint32            `mapstructure:"table" default:"254" range:"1-2147483647"`
 	Metric    uint32            `mapstructure:"metric" default:"0" range:"0-2147483647"`
 	Type      string            `mapstructure:"type" default:"unicast" oneof:"unicast blackhole unreachable prohibit"`
-	// Optional lets the group come up without the route, which is set as soon as it can be.
+	// Optional lets the group come up without the route, which is then added as soon as possible.
 	Optional bool `mapstructure:"optional" default:"false"`
-	// NextHops are several, in place of Via and Interface.
+	// NextHops replaces Via and Interface for a multipath route.
 	NextHops []NextHop `mapstructure:"next_hops" each:"via" hint:"write next_hops: [10.0.0.1, 10.0.0.2]"`
 }
 
@@ -29,10 +32,10 @@ type NextHop struct {
 	Weight    int               `mapstructure:"weight" default:"1" range:"1-256"`
 }
 
-// PlainRoute is the type of a route that leads somewhere.
+// PlainRoute is the type of a route that forwards packets.
 const PlainRoute = "unicast"
 
-// Rule says in which table the way of some packets is looked up; it moves with the addresses.
+// Rule selects the routing table for some packets. It moves with the addresses.
 type Rule struct {
 	From     netip.Prefix `mapstructure:"from"`
 	To       netip.Prefix `mapstructure:"to"`
@@ -43,7 +46,8 @@ type Rule struct {
 	Priority uint32       `mapstructure:"priority" required:"true" range:"1-32765" hint:"write a number from 1 to 32765: lower ones are asked first"`
 }
 
-// IPv6 reports the family that the rule is for: that of its addresses, or else of the instance.
+// IPv6 reports whether the rule is for IPv6. It has the family of its addresses, or else of the
+// instance.
 func (r Rule) IPv6(in Instance) bool {
 	switch {
 	case r.From.IsValid():
@@ -54,42 +58,42 @@ func (r Rule) IPv6(in Instance) bool {
 	return in.IPv6()
 }
 
-// checkWays looks at an instance's routes and rules.
-func (d *document) checkWays(c *Config, g *Group, in *Instance, path string) {
+// validateRouting validates an instance's routes and rules.
+func validateRouting(rep *report.Report, c *Config, g *Group, in *Instance, path string) {
 	for i := range in.Routes {
-		d.checkRoute(c, g, in, &in.Routes[i], fmt.Sprintf("%s.routes[%d]", path, i))
+		validateRoute(rep, c, g, in, &in.Routes[i], fmt.Sprintf("%s.routes[%d]", path, i))
 	}
 	for i, r := range in.Rules {
-		d.checkRule(r, fmt.Sprintf("%s.rules[%d]", path, i))
+		validateRule(rep, r, fmt.Sprintf("%s.rules[%d]", path, i))
 	}
 }
 
-func (d *document) checkRoute(c *Config, g *Group, in *Instance, r *Route, path string) {
+func validateRoute(rep *report.Report, c *Config, g *Group, in *Instance, r *Route, path string) {
 	given := r.Interface
 	if given != nil {
-		r.Interface = d.checkInterface(c, g, given, path+".interface")
+		r.Interface = validateInterfaces(rep, c, g, given, path+".interface")
 	}
 	for i := range r.NextHops {
 		h, p := &r.NextHops[i], fmt.Sprintf("%s.next_hops[%d]", path, i)
 		if h.Interface != nil {
-			h.Interface = d.checkInterface(c, g, h.Interface, p+".interface")
+			h.Interface = validateInterfaces(rep, c, g, h.Interface, p+".interface")
 		}
 		if h.Via.IsValid() && r.To.IsValid() && h.Via.Is6() != r.To.Addr().Is6() {
-			d.wrong(p, fmt.Sprintf("%v is of another family than %v", h.Via, r.To), "write one of the same family")
+			rep.Error(p, fmt.Sprintf("%v is of another family than %v", h.Via, r.To), "write one of the same family")
 		}
 	}
 	switch p := path + ".next_hops"; {
-	case !d.mentions(p) || d.anyWrong(p):
+	case !rep.Has(p) || rep.HasError(p):
 	case len(r.NextHops) < 2:
-		d.wrong(p, "has fewer than two", "write via: ... for one next hop")
+		rep.Error(p, "has fewer than two", "write via: ... for one next hop")
 	case r.Via.IsValid() || given != nil || r.Type != PlainRoute:
-		d.wrong(p, "stands in place of via, interface and type", "remove these")
+		rep.Error(p, "stands in place of via, interface and type", "remove these")
 	}
 	if !r.To.IsValid() {
 		return
 	}
 	six := r.To.Addr().Is6()
-	d.checkNetwork(r.To, path+".to")
+	validate.Network(rep, path+".to", r.To)
 	for _, a := range []struct {
 		key  string
 		addr netip.Addr
@@ -97,57 +101,31 @@ func (d *document) checkRoute(c *Config, g *Group, in *Instance, r *Route, path 
 		switch {
 		case !a.addr.IsValid():
 		case r.Type != PlainRoute:
-			d.wrong(path+"."+a.key, fmt.Sprintf("a route of the type %s leads nowhere", r.Type), "remove it, or the type")
+			rep.Error(path+"."+a.key, fmt.Sprintf("a route of the type %s leads nowhere", r.Type), "remove it, or the type")
 		case a.addr.Is6() != six:
-			d.wrong(path+"."+a.key, fmt.Sprintf("%v is of another family than %v", a.addr, r.To), "write one of the same family")
+			rep.Error(path+"."+a.key, fmt.Sprintf("%v is of another family than %v", a.addr, r.To), "write one of the same family")
 		}
 	}
 	switch {
 	case r.Type != PlainRoute && given != nil:
-		d.wrong(path+".interface", fmt.Sprintf("a route of the type %s leads nowhere", r.Type), "remove it, or the type")
+		rep.Error(path+".interface", fmt.Sprintf("a route of the type %s leads nowhere", r.Type), "remove it, or the type")
 	case r.Type == PlainRoute && given == nil && !r.Via.IsValid() && len(r.NextHops) == 0:
-		r.Interface = in.home()
+		r.Interface = in.defaultInterfaces()
 	}
 }
 
-func (d *document) checkRule(r Rule, path string) {
+func validateRule(rep *report.Report, r Rule, path string) {
 	switch {
 	case r.From.IsValid() && r.To.IsValid() && r.From.Addr().Is6() != r.To.Addr().Is6():
-		d.wrong(path+".to", fmt.Sprintf("%v is of another family than %v", r.To, r.From), "make it two rules")
-	case !r.From.IsValid() && !r.To.IsValid() && r.Mark == 0 && r.In == "" && r.Out == "" && !d.anyWrong(path):
-		d.wrong(path, "is for every packet of the machine", "say which: from, to, mark, in or out")
+		rep.Error(path+".to", fmt.Sprintf("%v is of another family than %v", r.To, r.From), "make it two rules")
+	case !r.From.IsValid() && !r.To.IsValid() && r.Mark == 0 && r.In == "" && r.Out == "" && !rep.HasError(path):
+		rep.Error(path, "is for every packet of the machine", "say which: from, to, mark, in or out")
 	}
-	d.checkNetwork(r.From, path+".from")
-	d.checkNetwork(r.To, path+".to")
+	validate.Network(rep, path+".from", r.From)
+	validate.Network(rep, path+".to", r.To)
 	for key, name := range map[string]string{"in": r.In, "out": r.Out} {
-		if !interfaceName(name) {
-			d.wrong(path+"."+key, fmt.Sprintf("%q is not the name of an interface", name), "see ip link")
+		if !validate.IsInterfaceName(name) {
+			rep.Error(path+"."+key, fmt.Sprintf("%q is not the name of an interface", name), "see ip link")
 		}
-	}
-}
-
-// checkNetwork wants a network without bits of a host.
-func (d *document) checkNetwork(p netip.Prefix, path string) {
-	if p.IsValid() && p != p.Masked() {
-		d.wrong(path, fmt.Sprintf("%v is a host in a network", p), fmt.Sprintf("write %v for the network, or %v for the host", p.Masked(), netip.PrefixFrom(p.Addr(), p.Addr().BitLen())))
-	}
-}
-
-// addWays notes an instance's routes and rules, of which no table has two for the same.
-func (l *lan) addWays(d *document, in *Instance, path string) {
-	note := func(what, p, hint string) {
-		if first, taken := l.ways[what]; taken {
-			d.wrong(p, "is the same as "+first, hint)
-			return
-		}
-		l.ways[what] = p
-	}
-	for i, r := range in.Routes {
-		if r.To.IsValid() {
-			note(fmt.Sprint("route ", r.To, r.Table, r.Metric), fmt.Sprintf("%s.routes[%d]", path, i), "remove one, or give it another metric or table")
-		}
-	}
-	for i, r := range in.Rules {
-		note(fmt.Sprint("rule ", r, r.IPv6(*in)), fmt.Sprintf("%s.rules[%d]", path, i), "remove one")
 	}
 }

@@ -5,10 +5,11 @@ import "slices"
 // TrackedLink is an interface whose loss is a fault of a group, though no check names it.
 type TrackedLink struct {
 	Name    string
-	Adverts bool // it is an instance's; otherwise it only carries addresses
+	Adverts bool // it carries an instance's adverts, and not only addresses
 }
 
-// TrackedLinks lists a group's on a node, each once, those of the instances first.
+// TrackedLinks lists a group's tracked interfaces on a node. Each appears once, and those of the
+// instances come first.
 func (c Config) TrackedLinks(g Group, node string) []TrackedLink {
 	var out []TrackedLink
 	add := func(name string, adverts bool) {
@@ -28,16 +29,16 @@ func (c Config) TrackedLinks(g Group, node string) []TrackedLink {
 			case name == in.Interface[node] || name == in.VirtualMAC.Name:
 				add(in.Interface[node], true)
 			default:
-				add(c.below(name, node), false)
+				add(c.parentInterface(name, node), false)
 			}
 		}
 	}
 	return out
 }
 
-// below is the interface that a virtual MAC's is made on, and any other name itself. A virtual MAC's
-// interface is down wherever its group isn't held, so it says nothing of the cable.
-func (c Config) below(name, node string) string {
+// parentInterface returns the parent of a virtual MAC's interface, and any other name unchanged. A
+// virtual MAC's interface is down on every backup, so it does not show the state of the cable.
+func (c Config) parentInterface(name, node string) string {
 	for _, g := range c.Groups {
 		for _, in := range g.Instances {
 			if in.VirtualMAC.Enabled && in.VirtualMAC.Name == name && g.MayHold(node) {

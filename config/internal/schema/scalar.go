@@ -1,0 +1,192 @@
+package schema
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/solevip/solevip/config/internal/textlint"
+)
+
+// scalar reads a value that is written as one scalar. A wrong value with a clear meaning is
+// reported and then read as it was meant. With the default in its place, validation would blame
+// other keys that are correct.
+func (d *decoder) scalar(n *yaml.Node, f field, path string) (any, bool) {
+	if n.Kind != yaml.ScalarNode {
+		d.rep.Error(path, "is "+kindOf(n)+", but "+wantedType(f)+" is wanted", cmp.Or(f.hint, "write one plain value"))
+		return nil, false
+	}
+	d.warnOfPasted(n, path)
+	switch f.kind {
+	case durationType:
+		return d.duration(n, f, path)
+	case addrType:
+		return d.addr(n, f, path)
+	case prefixType:
+		return d.prefix(n, path)
+	}
+	switch f.kind.Kind() {
+	case reflect.Bool:
+		return d.boolean(n, path)
+	case reflect.String:
+		return d.text(n, f, path)
+	}
+	return d.number(n, f, path)
+}
+
+// warnOfPasted warns of characters in a value that were probably pasted by accident.
+func (d *decoder) warnOfPasted(n *yaml.Node, path string) {
+	if what, ok := textlint.Invisible(n.Value); ok {
+		d.rep.Warn(path, "has "+what+" in it", "type it anew, unless it is meant")
+	}
+	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 && textlint.BeginsWithTypographicQuote(n.Value) {
+		d.rep.Warn(path, "begins with a typographic quote, which is part of the value", `write " or ', or no quotes`)
+	}
+}
+
+// wantedType names the type of a field for a message.
+func wantedType(f field) string {
+	switch {
+	case f.kind == addrType:
+		return "an IP address"
+	case f.kind == prefixType:
+		return "an address such as 10.0.0.100/24"
+	case f.kind == durationType:
+		return "a duration"
+	case f.kind.Kind() == reflect.Bool:
+		return "true or false"
+	case f.kind.Kind() == reflect.String:
+		return "a text"
+	}
+	return "a number"
+}
+
+var unitless = regexp.MustCompile(`^[-+]?[0-9.]+$`)
+
+func (d *decoder) duration(n *yaml.Node, f field, path string) (any, bool) {
+	v, err := time.ParseDuration(n.Value)
+	low, _ := time.ParseDuration(f.low)
+	high, _ := time.ParseDuration(f.high)
+	switch {
+	case unitless.MatchString(n.Value) && !(n.Value == "0" && low == 0):
+		d.rep.Error(path, n.Value+" has no unit", fmt.Sprintf("write %ss or %sms", n.Value, n.Value))
+		meant, err := time.ParseDuration(n.Value + "s")
+		return meant, err == nil && meant >= low && meant <= high
+	case err != nil:
+		d.rep.Error(path, fmt.Sprintf("%q is not a duration", n.Value), "write a number with a unit (ms, s, m, h), such as 1.5s or 500ms")
+	case v < low || v > high:
+		d.rep.Error(path, fmt.Sprintf("%v is not between %s and %s", v, f.low, f.high), cmp.Or(f.hint, "choose a duration from that range"))
+	default:
+		return v, true
+	}
+	return nil, false
+}
+
+func hasPort(text string) bool {
+	_, err := netip.ParseAddrPort(text)
+	return err == nil
+}
+
+func (d *decoder) addr(n *yaml.Node, f field, path string) (any, bool) {
+	v, err := netip.ParseAddr(n.Value)
+	switch {
+	case err != nil && strings.Contains(n.Value, "/"):
+		d.rep.Error(path, fmt.Sprintf("%q has a prefix length", n.Value), "write the address alone")
+	case err != nil && hasPort(n.Value):
+		d.rep.Error(path, fmt.Sprintf("%q has a port", n.Value), d.hints.HasPort)
+	case err != nil:
+		d.rep.Error(path, fmt.Sprintf("%q is not an IP address", n.Value), "write the address itself: a name needs DNS, which may be down when it matters")
+	case v.Zone() != "" || v.Is4In6():
+		d.rep.Error(path, fmt.Sprintf("%q is not a plain IP address", n.Value), "write it without a zone, and IPv4 in dotted form")
+	default:
+		return v, true
+	}
+	return nil, false
+}
+
+// prefix reads an address with its prefix length. A bare address becomes a host prefix.
+func (d *decoder) prefix(n *yaml.Node, path string) (any, bool) {
+	v, err := netip.ParsePrefix(n.Value)
+	if one, err1 := netip.ParseAddr(n.Value); err1 == nil && one.Zone() == "" {
+		v, err = netip.PrefixFrom(one, one.BitLen()), nil
+	}
+	if err != nil || v.Addr().Is4In6() {
+		d.rep.Error(path, fmt.Sprintf("%q is not an address", n.Value), "write it with its prefix length, such as 10.0.0.100/24")
+		return nil, false
+	}
+	return v, true
+}
+
+func (d *decoder) boolean(n *yaml.Node, path string) (any, bool) {
+	switch n.Value {
+	case "true", "false":
+		if n.Tag != "!!bool" {
+			d.rep.Error(path, "is a text", "remove the quotes")
+		}
+		return n.Value == "true", true
+	}
+	d.rep.Error(path, fmt.Sprintf("%q is not true or false", n.Value), "write true or false")
+	meant := strings.ToLower(n.Value)
+	yes := slices.Contains([]string{"true", "yes", "on", "y"}, meant)
+	return yes, yes || slices.Contains([]string{"false", "no", "off", "n"}, meant)
+}
+
+// text reads a string. Its messages do not repeat free text, which may be a misplaced secret.
+func (d *decoder) text(n *yaml.Node, f field, path string) (any, bool) {
+	item := strings.HasSuffix(path, "]")
+	switch {
+	case n.Tag != "!!str" && !f.plain:
+		hint := "put it in quotes"
+		if len(f.words) > 0 {
+			hint = "write one of: " + strings.Join(f.words, ", ")
+		}
+		d.rep.Error(path, "is "+kindOf(n)+", but a text is wanted", hint)
+	case n.Value == "" && !item:
+		d.rep.Error(path, "is empty", cmp.Or(f.hint, "give it a value, or remove the key"))
+	case strings.ContainsFunc(n.Value, func(r rune) bool { return r < ' ' || r == 0x7f }):
+		d.rep.Error(path, "has a line break or another control character", "write it on one line")
+	case len(f.words) > 0 && !slices.Contains(f.words, n.Value):
+		hint := "write one of: " + strings.Join(f.words, ", ")
+		meant, near := Nearest(n.Value, f.words)
+		if near {
+			hint = fmt.Sprintf("did you mean %s? (%s)", meant, strings.Join(f.words, ", "))
+		}
+		d.rep.Error(path, fmt.Sprintf("%q is not known here", n.Value), hint)
+		return meant, near
+	default:
+		return n.Value, true
+	}
+	return nil, false
+}
+
+var decimal = regexp.MustCompile(`^-?(0|[1-9][0-9]*)$`)
+
+// number reads a whole number. It accepts only decimal, because YAML reads 051 as 41.
+func (d *decoder) number(n *yaml.Node, f field, path string) (any, bool) {
+	low, _ := strconv.Atoi(f.low)
+	high, _ := strconv.Atoi(f.high)
+	v, err := strconv.Atoi(n.Value)
+	switch {
+	case n.Tag == "!!str" && n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 && decimal.MatchString(n.Value):
+		d.rep.Error(path, "is a text", "remove the quotes")
+	case n.Tag != "!!int" && n.Tag != "!!float":
+		d.rep.Error(path, fmt.Sprintf("%q is not a number", n.Value), cmp.Or(f.hint, fmt.Sprintf("write a number from %s to %s", f.low, f.high)))
+	case !decimal.MatchString(n.Value) && !strings.ContainsAny(n.Value, ".eE"):
+		d.rep.Error(path, fmt.Sprintf("%s is not plain decimal: YAML reads other forms, such as octal, into it", n.Value), "write it in decimal, without leading zeros or underscores")
+	case !decimal.MatchString(n.Value):
+		d.rep.Error(path, n.Value+" is not a whole number", fmt.Sprintf("write a number from %s to %s", f.low, f.high))
+	case err != nil || v < low || v > high:
+		d.rep.Error(path, fmt.Sprintf("%s is not between %s and %s", n.Value, f.low, f.high), cmp.Or(f.hint, "choose a number from that range"))
+	default:
+		return v, true
+	}
+	return nil, false
+}
