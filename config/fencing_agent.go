@@ -146,7 +146,7 @@ func validateVariable(rep *report.Report, path, name string) {
 	case unsafeVariable.MatchString(name):
 		rep.Error(path, "may change which program runs", "remove it; name the agent by its absolute path, and credentials by a variable of their own, such as AWS_SHARED_CREDENTIALS_FILE")
 	case reservedVariable.MatchString(name):
-		rep.Error(path, "is set for every agent, so that its answers can be read", "remove it")
+		rep.Error(path, "is reserved: solevip sets it for every agent", "remove it")
 	}
 }
 
