@@ -90,3 +90,13 @@ func TestAHookWithoutAnInterpreterLineCannotBeStarted(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A virtual server with a mistake is not validated further, so its paths reach the inspection as
+// they are written.
+func TestABlankPathIsAMissingProgram(t *testing.T) {
+	const text = `{cluster: {nodes: {a: {}}}, virtual_servers: {www: {on_up: " "}}}`
+	_, err := Parse("f", []byte(text), Options{Files: NeedFiles})
+	if err == nil || !strings.Contains(err.Error(), "put the program there") {
+		t.Errorf("got %v", err)
+	}
+}

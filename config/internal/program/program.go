@@ -82,7 +82,7 @@ func (in *Inspector) Inspect(p Invocation) {
 		return
 	}
 	switch info, err := os.Stat(p.Path); {
-	case err != nil && strings.Contains(p.Path, " "):
+	case err != nil && strings.Contains(p.Path, " ") && strings.TrimSpace(p.Path) != "":
 		in.rep.Unusable(in.o.Severity, p.Key, files.Cause(err), "a program's arguments stand beside it: {path: "+strings.Fields(p.Path)[0]+", args: [...]}")
 	case err != nil:
 		in.rep.Unusable(in.o.Severity, p.Key, files.Cause(err), "put the program there")
