@@ -1,6 +1,7 @@
 package config
 
 import (
+	_ "embed"
 	"errors"
 	"net/netip"
 	"os"
@@ -23,13 +24,18 @@ func parse(t *testing.T, text string) Config {
 	return c
 }
 
+// exampleWithHooks is the valid file that most tests change.
+//
+//go:embed testdata/files/example.yaml
+var exampleWithHooks string
+
 func TestTheExampleIsRight(t *testing.T) {
 	c := parse(t, string(Example))
 	if len(c.Warnings) > 0 {
 		t.Errorf("warnings: %v", Errors(c.Warnings))
 	}
 	g, ok := c.Group("mysql")
-	if !ok || !g.MayHold("db1") || !g.MayHold("db2") || g.MayHold("arb") || !c.Protected() {
+	if !ok || !g.MayHold("db1") || !g.MayHold("db2") || g.MayHold("arb") || !c.Protected() || g.Database == nil {
 		t.Errorf("group %+v", g)
 	}
 	if n, ok := c.Node("arb"); !ok || n.Role != Arbiter {
@@ -55,7 +61,7 @@ func TestTimingFollowsFromTheTTL(t *testing.T) {
 		"10s":   {TTL: 10000 * ms, Margin: 217 * ms, Beat: 2500 * ms, Heartbeat: 1200 * ms, Takeover: 10317 * ms},
 		"60s":   {TTL: 60000 * ms, Margin: 1050 * ms, Beat: 15000 * ms, Heartbeat: 2000 * ms, Takeover: 61650 * ms},
 	} {
-		c := parse(t, strings.Replace(string(Example), "ttl: 3s", "ttl: "+ttl, 1))
+		c := parse(t, strings.Replace(exampleWithHooks, "ttl: 3s", "ttl: "+ttl, 1))
 		if diff := cmp.Diff(want, c.Timing); diff != "" {
 			t.Errorf("ttl %s (-want +got):\n%s", ttl, diff)
 		}
@@ -64,7 +70,7 @@ func TestTimingFollowsFromTheTTL(t *testing.T) {
 
 func TestALongMarginShortensTheHeartbeat(t *testing.T) {
 	for margin, want := range map[string]time.Duration{"3.5s": time.Second, "5.5s": 500 * time.Millisecond} {
-		c := parse(t, strings.Replace(string(Example), "ttl: 3s", "ttl: 10s\n  margin: "+margin, 1))
+		c := parse(t, strings.Replace(exampleWithHooks, "ttl: 3s", "ttl: 10s\n  margin: "+margin, 1))
 		if c.Timing.Heartbeat != want {
 			t.Errorf("margin %s: heartbeat %v, want %v", margin, c.Timing.Heartbeat, want)
 		}
@@ -87,7 +93,7 @@ func TestEveryTTLLeavesRoomForAnElection(t *testing.T) {
 func TestTheRemedyWorks(t *testing.T) {
 	for _, timeout := range []string{"2.2s", "10s", "30s"} {
 		hook := "demote: {path: /etc/solevip/demote.sh, timeout: " + timeout + "}"
-		leased := strings.Replace(string(Example), "protection: fence", "protection: lease", 1)
+		leased := strings.Replace(exampleWithHooks, "protection: fence", "protection: lease", 1)
 		text := strings.Replace(leased, "demote: /etc/solevip/demote.sh", hook, 1)
 		_, err := Parse("c.yaml", []byte(text), Options{})
 		if err == nil {
@@ -109,7 +115,7 @@ func TestTheRemedyWorks(t *testing.T) {
 
 // TestNamesKeepTheirCase is about viper, which lower-cases the keys of mappings.
 func TestNamesKeepTheirCase(t *testing.T) {
-	text := strings.NewReplacer("db1", "DB-One", "mysql", "MySQL").Replace(string(Example))
+	text := strings.NewReplacer("db1", "DB-One", "mysql", "MySQL").Replace(exampleWithHooks)
 	c := parse(t, text)
 	if c.Cluster.Nodes[0].Name != "DB-One" || c.Groups[0].Name != "MySQL" || c.Fencing[0].Node != "DB-One" ||
 		c.Groups[0].Priority["DB-One"] != 200 || c.Groups[0].Instances[0].Interface["DB-One"] != "eth0" {
@@ -119,7 +125,7 @@ func TestNamesKeepTheirCase(t *testing.T) {
 
 // TestDottedNamesAreNames is about viper, too, which splits keys at dots.
 func TestDottedNamesAreNames(t *testing.T) {
-	c := parse(t, strings.ReplaceAll(string(Example), "db1", "db1.example.net"))
+	c := parse(t, strings.ReplaceAll(exampleWithHooks, "db1", "db1.example.net"))
 	if c.Cluster.Nodes[0].Name != "db1.example.net" || c.Groups[0].Priority["db1.example.net"] != 200 {
 		t.Errorf("names: %+v", c)
 	}

@@ -31,6 +31,4 @@ groups:
     priority: {db1: 200, db2: 100}
     instances:
       - {interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}
-    hooks:
-      promote: /etc/solevip/promote.sh
-      demote: /etc/solevip/demote.sh
+    database: mysql                # or mariadb, or postgresql; then: solevip db init mysql

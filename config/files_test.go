@@ -32,7 +32,7 @@ func machine(t *testing.T) (dir, text string) {
 	put(t, dir, "pdu.headers", "# the PDU's\nAuthorization: Bearer hunter3\n\nX-Outlet:5\n", 0o600)
 	put(t, dir, "promote.sh", "#!/bin/sh\n", 0o755)
 	put(t, dir, "demote.sh", "#!/bin/sh\n", 0o755)
-	return dir, strings.ReplaceAll(string(Example), "/etc/solevip", dir)
+	return dir, strings.ReplaceAll(exampleWithHooks, "/etc/solevip", dir)
 }
 
 func put(t *testing.T, dir, name, text string, mode os.FileMode) {
@@ -294,7 +294,7 @@ func TestMistakesRepeatNoSecret(t *testing.T) {
 		"webhook: {url: \"https://pdu/{action}\", headers: {Authorization: hunter2}, trust_ack: true}",
 		"webhook: {url: \"https://pdu/{action}\", headers_file: \"Authorization: hunter2\", trust_ack: true}",
 	} {
-		text := strings.Replace(string(Example), ipmi, with, 1)
+		text := strings.Replace(exampleWithHooks, ipmi, with, 1)
 		c, err := Parse("c.yaml", []byte(text), Options{})
 		lines := said(c, err)
 		for _, l := range lines {

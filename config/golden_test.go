@@ -160,10 +160,10 @@ func TestEdits(t *testing.T) {
 		for _, e := range edits(t, file, string(b)) {
 			cases++
 			t.Run(strings.ReplaceAll(e.title, " ", "_"), func(t *testing.T) {
-				if n := strings.Count(string(Example), e.old); n != 1 {
+				if n := strings.Count(exampleWithHooks, e.old); n != 1 {
 					t.Fatalf("the example has the lines to replace %d times, not once:\n%s", n, e.old)
 				}
-				text := strings.Replace(string(Example), e.old, e.with, 1)
+				text := strings.Replace(exampleWithHooks, e.old, e.with, 1)
 				c, err := Parse("c.yaml", []byte(text), Options{})
 				got := said(c, err)
 				e.write(&out, got)
