@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/raftnode/internal/transport"
 )
 
 // reload starts a node again with another address for one node in its file.
@@ -28,7 +29,7 @@ func (c walled) counts() {
 	c.t.Helper()
 	newest := c.propose(arbiter.Beat{Boot: boot("a")})
 	for name, n := range c.nodes {
-		c.until(name+" following", c.ttl, func() bool { return n.fsm.current().Index >= newest.Index })
+		c.until(name+" following", c.ttl, func() bool { return n.machine.Own().Index >= newest.Index })
 	}
 }
 
@@ -97,7 +98,7 @@ func TestConfirmedAddressesAreNotPolled(t *testing.T) {
 		c.startAll()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if c.nodes["a"].tendAddresses(ctx, nil); ctx.Err() != nil {
+		if c.nodes["a"].newAddressKeeper(transport.Handlers{}).run(ctx); ctx.Err() != nil {
 			t.Error("all nodes answer at the file's addresses, and the polls go on")
 		}
 	})

@@ -20,6 +20,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/raftnode/internal/election"
 )
 
 // copyDisk stops a node, copies its disk and starts it again. The function that it returns puts the
@@ -203,7 +204,7 @@ func TestMarksThatAreTooHighCostNoQuorum(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
 		c.forgets.Store(true)
 		for _, n := range c.nodes {
-			c.nodes["a"].marks.raise(string(n.store.id()), 1000)
+			c.nodes["a"].marks.Raise(string(n.store.ID()), 1000)
 		}
 		c.beats("a", 3*time.Second)
 		c.crash(c.leaderOf("b", "arb"))
@@ -217,32 +218,16 @@ func TestMarksThatAreTooHighCostNoQuorum(t *testing.T) {
 func TestAVoteIsLookedAt(t *testing.T) {
 	pair(t, func(t *testing.T, c *cluster) {
 		c.beats("a", 2*time.Second)
-		a, arb := c.nodes["a"], c.nodes["arb"].store.id()
-		if had := a.marks.of(arb); had == 0 || a.vouch(t.Context(), arb) != nil {
-			t.Errorf("with the mark at %d the vote is worth %v", had, a.vouch(t.Context(), arb))
+		a, arb := c.nodes["a"], c.nodes["arb"].store.ID()
+		if had := a.marks.Of(arb); had == 0 || a.examiner.CheckVote(t.Context(), arb) != nil {
+			t.Errorf("with the mark at %d the vote is worth %v", had, a.examiner.CheckVote(t.Context(), arb))
 		}
 		c.forgets.Store(true)
-		a.marks.raise(string(arb), 1000)
-		if err := a.vouch(t.Context(), arb); !errors.Is(err, errForgot) {
+		a.marks.Raise(string(arb), 1000)
+		if err := a.examiner.CheckVote(t.Context(), arb); !errors.Is(err, election.ErrLostEntries) {
 			t.Errorf("a vote of who forgot: %v", err)
 		}
 	})
-}
-
-// What isn't committed may lawfully be cut off, and what a disk accepted is committed only later.
-func TestOnlyWhatIsCommittedIsMarked(t *testing.T) {
-	m := newMarks()
-	for _, x := range []struct{ last, committed, want uint64 }{{10, 8, 8}, {12, 20, 12}, {11, 11, 12}} {
-		req := &raft.AppendEntriesRequest{PrevLogEntry: x.last - 1, Entries: []*raft.Log{{Index: x.last}}, LeaderCommitIndex: x.committed}
-		m.acknowledged("b/1", req, &raft.AppendEntriesResponse{Success: true})
-		if got := m.of("b/1"); got != x.want {
-			t.Errorf("entry %d accepted, %d committed: marked %d, want %d", x.last, x.committed, got, x.want)
-		}
-	}
-	m.acknowledged("b/1", &raft.AppendEntriesRequest{PrevLogEntry: 30, LeaderCommitIndex: 30}, &raft.AppendEntriesResponse{LastLog: 12})
-	if got := m.of("b/1"); got != 12 {
-		t.Errorf("a refusal raised the mark to %d", got)
-	}
 }
 
 // While one host is dead, it takes a heartbeat to ask everybody, and the others may elect a leader
@@ -258,34 +243,14 @@ func TestNobodyIsSuspectedForWhatWasWrittenSince(t *testing.T) {
 			c.isolate("b")
 			for began := time.Now(); time.Since(began) < 2*time.Second; time.Sleep(5 * time.Millisecond) {
 				for _, name := range []string{"a", "arb"} {
-					n := c.nodes[name]
-					n.mu.Lock()
-					problem := n.problem.String()
-					n.mu.Unlock()
-					if strings.Contains(problem, errForgot.Error()) {
+					problem := c.nodes[name].joiner.Problem().String()
+					if strings.Contains(problem, election.ErrLostEntries.Error()) {
 						t.Fatalf("%s after %v: %s", name, time.Since(began), problem)
 					}
 				}
 			}
 		}
 	})
-}
-
-// A machine that stood still for a while still takes itself for the leader when it hears of the
-// next one. It may be elected again before it asks around once more, and must lead then.
-func TestALeaderThatWasDeposedMayLeadAgain(t *testing.T) {
-	b := ballot{met: map[string]bool{}, refused: map[raft.ServerID]bool{}}
-	others := func(log end) map[string]introduction {
-		return map[string]introduction{"b": {LastTerm: log.Term, Last: log.Index}}
-	}
-	b.hear("a/1", others(end{6, 12}), end{5, 10}, true)
-	if !b.silent(5) || b.silent(7) {
-		t.Errorf("deposed in term 5: silent there %v, and when elected in term 7 %v", b.silent(5), b.silent(7))
-	}
-	b.hear("a/1", others(end{7, 14}), end{7, 14}, true)
-	if b.silent(7) {
-		t.Error("the leader of term 7 keeps silent, and everybody has its log")
-	}
 }
 
 // mute is a connection on which requests to a busy machine go unanswered for a while. Raft's own
@@ -327,44 +292,13 @@ func TestAVoteOfABusyMachineCounts(t *testing.T) {
 		busy.Store(true)
 		c.crash(leader)
 		took := c.until("another leader", 20*time.Second, func() bool {
-			return slices.ContainsFunc(slices.Collect(maps.Values(c.nodes)), func(n *Node) bool { return n.currentRaft().State() == raft.Leader })
+			return slices.ContainsFunc(slices.Collect(maps.Values(c.nodes)), func(n *Node) bool { return n.state.Raft().State() == raft.Leader })
 		})
 		if took > 4*c.timing().Heartbeat {
 			t.Errorf("the election took %v", took)
 		}
 		busy.Store(false)
 	})
-}
-
-// A disk that was put back forgot its votes, and those whom it reaches may not know those terms.
-func TestAForgottenVoteIsNotRepeated(t *testing.T) {
-	var b ballot
-	known := clock() + uint64(time.Hour) // as after a clock that was put back
-	for _, forgotten := range []uint64{9, clock(), known} {
-		b.begin(7, map[string]introduction{"b": {Term: forgotten}})
-		if after, past := b.past(forgotten); !past || after < forgotten {
-			t.Errorf("a vote in term %d may be repeated; the candidate is to go on after %d", forgotten, after)
-		}
-	}
-	b = ballot{}
-	b.begin(7, map[string]introduction{"b": {Term: 9, Leads: true}})
-	if _, past := b.past(10); past {
-		t.Error("there is a leader, and the vote for the next one is refused")
-	}
-}
-
-// The node crashed while it saved a vote in term 10, of which the leader knows nothing yet.
-func TestAVoteThatWasHalfSavedIsNotGiven(t *testing.T) {
-	b := ballot{met: map[string]bool{}}
-	peers := map[string]introduction{"b": {Term: 9, Leads: true}}
-	b.begin(10, peers)
-	b.hear("a/disk", peers, end{}, false)
-	if _, past := b.past(10); !past {
-		t.Error("the node votes in term 10")
-	}
-	if _, past := b.past(11); past {
-		t.Error("the node doesn't vote in term 11")
-	}
 }
 
 // A node starts before its network is up, and then follows the leader that was there all along.
@@ -378,11 +312,11 @@ func TestANodeThatFoundItsLeaderLateTakesOverWithoutAnElection(t *testing.T) {
 		time.Sleep(c.ttl)
 		c.net.Heal()
 		time.Sleep(4 * c.ttl)
-		term := c.nodes[leader].currentRaft().CurrentTerm()
+		term := c.nodes[leader].state.Raft().CurrentTerm()
 		if err := c.nodes[leader].TransferLeadership(t.Context(), late); err != nil {
 			t.Fatal(err)
 		}
-		if now, next := c.leader(), c.nodes[late].currentRaft().CurrentTerm(); now != late || next != term+1 {
+		if now, next := c.leader(), c.nodes[late].state.Raft().CurrentTerm(); now != late || next != term+1 {
 			t.Errorf("after term %d, %s leads in term %d", term, now, next)
 		}
 	})
@@ -392,17 +326,17 @@ func TestARestartedNodeCostsNoElection(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
 		leader, again := c.leader(), c.follower()
-		term := c.nodes[leader].currentRaft().CurrentTerm()
+		term := c.nodes[leader].state.Raft().CurrentTerm()
 		c.crash(again)
 		c.start(again)
 		c.until("it votes", 5*time.Second, func() bool { return c.nodes[again].Status().Quorum })
 		time.Sleep(2 * time.Second)
-		if now := c.nodes[again].currentRaft().CurrentTerm(); now != term {
+		if now := c.nodes[again].state.Raft().CurrentTerm(); now != term {
 			t.Errorf("term %d became %d", term, now)
 		}
 		c.crash(leader)
 		took := c.until("another leader", 20*time.Second, func() bool {
-			return c.nodes[again].currentRaft().State() == raft.Leader || c.nodes[other(c, leader, again)].currentRaft().State() == raft.Leader
+			return c.nodes[again].state.Raft().State() == raft.Leader || c.nodes[other(c, leader, again)].state.Raft().State() == raft.Leader
 		})
 		if took > 4*c.timing().Heartbeat {
 			t.Errorf("the election took %v", took)

@@ -11,11 +11,11 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 )
 
-// askCallBack has a node open a new connection to the asker, at the address in its own file. The
-// connections that it has prove nothing: a firewall lets those go on that are older than its rules.
+// askCallBack asks a node to open a new connection to the caller, at the address in its own file.
+// Existing connections prove nothing, because a firewall keeps those that are older than its rules.
 const askCallBack = "call-back"
 
-// Callback is what came of a peer's attempt to connect to this node.
+// Callback is the result of a peer's attempt to connect to this node.
 type Callback struct {
 	Error   string `json:"error,omitempty"`   // "": it connected
 	Refused bool   `json:"refused,omitempty"` // nobody listens here, or a firewall rejects it
@@ -46,11 +46,10 @@ func CallBack(ctx context.Context, o Options, peer string) (result Callback, err
 	return result, err
 }
 
-func (n *Node) callBack(ctx context.Context, peer string) Callback {
-	c, err := n.port.dialFile(ctx, wire.KindRequest, peer)
+// callbackOf converts the result of an attempt to the answer for the caller.
+func callbackOf(err error) Callback {
 	if err != nil {
 		return Callback{Error: err.Error(), Refused: errors.Is(err, syscall.ECONNREFUSED)}
 	}
-	c.Close()
 	return Callback{}
 }

@@ -79,7 +79,7 @@ func TestANodeMayOnlyProposeAsItself(t *testing.T) {
 		}
 		// A node that leaves its own check out is denied by the leader.
 		cmd := wire.Proposal{Command: arbiter.Encode(arbiter.Register{Boot: boot(leader)})}
-		err := c.nodes[other].links[leader].Call(ctx, wire.AskPropose, cmd, nil)
+		err := c.nodes[other].mesh.Call(ctx, leader, wire.AskPropose, cmd, nil)
 		if w, ok := errors.AsType[*wire.Error](err); !ok || w.Code != wire.Denied {
 			t.Errorf("%s registers %s over the wire: %v", other, leader, err)
 		}

@@ -99,8 +99,8 @@ func TestTheLedgerIsWhatApplySays(t *testing.T) {
 			want = next
 		}
 		for name, n := range c.nodes {
-			c.until("the whole ledger at "+name, time.Second, func() bool { return n.fsm.current().Index == want.Index })
-			if d := cmp.Diff(want, n.fsm.current()); d != "" {
+			c.until("the whole ledger at "+name, time.Second, func() bool { return n.machine.Own().Index == want.Index })
+			if d := cmp.Diff(want, n.machine.Own()); d != "" {
 				t.Errorf("replica %s differs:\n%s", name, d)
 			}
 		}

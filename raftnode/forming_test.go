@@ -1,12 +1,15 @@
 package raftnode
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +20,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/raftnode/internal/disk"
 )
 
 func TestTwoOfThreeFormNoLedger(t *testing.T) {
@@ -49,17 +53,17 @@ func TestTwoOfThreeFormNoLedger(t *testing.T) {
 func TestADiskReplacedWhileFormingStopsTheForming(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		// All three had pledged when the power failed, and c's disk didn't survive it.
-		stores := map[string]*store{}
+		stores := map[string]*disk.Store{}
 		var ids []string
 		for _, name := range []string{"a", "b", "c"} {
-			s, err := openStore(filepath.Join(c.dir, name), name, "orders", c.log)
+			s, err := disk.Open(filepath.Join(c.dir, name), name, "orders", c.log)
 			if err != nil {
 				t.Fatal(err)
 			}
-			stores[name], ids = s, append(ids, string(s.id()))
+			stores[name], ids = s, append(ids, string(s.ID()))
 		}
 		for _, s := range stores {
-			if err := errors.Join(s.setPledge(ids), s.close()); err != nil {
+			if err := errors.Join(s.SetPledge(ids), s.Close()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -90,7 +94,7 @@ func TestADiskReplacedWhileFormingStopsTheForming(t *testing.T) {
 func TestFormingResumesAfterAPowerCut(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
-		c.until("a ledger at a", time.Second, func() bool { return c.nodes["a"].currentRaft() != nil })
+		c.until("a ledger at a", time.Second, func() bool { return c.nodes["a"].state.Raft() != nil })
 		for _, name := range []string{"a", "b", "c"} {
 			c.crash(name)
 		}
@@ -111,7 +115,7 @@ func TestCloseStopsARaftThatIsJustStarting(t *testing.T) {
 		synctest.Wait() // Raft saves its term before the node knows of it
 		time.AfterFunc(time.Millisecond, func() { close(hang) })
 		c.stop("a")
-		if state := n.currentRaft().State(); state != raft.Shutdown {
+		if state := n.state.Raft().State(); state != raft.Shutdown {
 			t.Errorf("after Close, Raft is a %v", state)
 		}
 	})
@@ -120,20 +124,35 @@ func TestCloseStopsARaftThatIsJustStarting(t *testing.T) {
 // A peer joins the ledger that an introduction names. Without an id it would not notice the disk of
 // another cluster, and would pass the empty id on to every disk that it admits.
 func TestAnIntroductionWithServersNamesTheLedger(t *testing.T) {
-	c := onLoopback(t, false, "a", "b") // in real time: synctest can't wait for a mutex
-	c.start("a")
-	n := c.nodes["a"]
-	n.reach.mu.Lock() // holds the introduction up halfway
-	told := make(chan introduction)
-	go func() { told <- n.introduce() }()
-	time.Sleep(50 * time.Millisecond) // if that is too short, the test proves less and still passes
-	n.setLedger("0123456789abcdef")
-	err := n.startRaft([]string{string(n.store.id()), "b/disk"})
-	n.reach.mu.Unlock()
-	if i := <-told; err != nil || len(i.Servers) > 0 && i.Ledger == "" {
-		t.Errorf("%+v, %v", i, err)
-	}
+	virtual(t, func(t *testing.T, c *cluster) {
+		var n *Node
+		var once sync.Once
+		// The warning about an unreadable pledge comes halfway through the answer.
+		c.log = slog.New(slog.NewTextHandler(onWrite(func(line []byte) {
+			if bytes.Contains(line, []byte("ledger disk")) {
+				once.Do(func() {
+					n.state.SetLedger("0123456789abcdef")
+					if err := n.engine.Start([]string{string(n.store.ID()), "b/disk"}); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+		}), nil))
+		c.start("a")
+		n = c.nodes["a"]
+		if err := n.store.Storage().Set([]byte("solevip/pledge"), []byte("{")); err != nil {
+			t.Fatal(err)
+		}
+		if a := n.describe(); n.state.Raft() == nil || len(a.Servers) > 0 && a.Ledger == "" {
+			t.Errorf("%+v, with Raft %v", a, n.state.Raft())
+		}
+	})
 }
+
+// onWrite is a writer that calls a function.
+type onWrite func([]byte)
+
+func (f onWrite) Write(b []byte) (int, error) { f(b); return len(b), nil }
 
 func TestFilesThatDifferFormNoLedger(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
@@ -175,8 +194,8 @@ func TestALostDiskIsReadmittedAndDoesNotVoteBefore(t *testing.T) {
 		if m, err := c.add(third, lost); err != nil || m.Changed { // who asks for its vote learns when it has it
 			t.Errorf("%+v, %v", m, err)
 		}
-		vote := raft.Server{Suffrage: raft.Voter, ID: c.nodes[lost].store.id(), Address: raft.ServerAddress(c.nodes[lost].store.id())}
-		if s := c.nodes[c.leader()].currentRaft().GetConfiguration().Configuration().Servers; !slices.Contains(s, vote) {
+		vote := raft.Server{Suffrage: raft.Voter, ID: c.nodes[lost].store.ID(), Address: raft.ServerAddress(c.nodes[lost].store.ID())}
+		if s := c.nodes[c.leader()].state.Raft().GetConfiguration().Configuration().Servers; !slices.Contains(s, vote) {
 			t.Errorf("%s was said to vote again, and the servers are %v", lost, s)
 		}
 		c.until("the lost node a voter again", 10*time.Second, func() bool {
@@ -191,7 +210,7 @@ func TestALostDiskIsReadmittedAndDoesNotVoteBefore(t *testing.T) {
 			if v := n.Status().Voters; !slices.Equal(v, []string{"a", "b", "c"}) {
 				t.Errorf("%s knows the voters %v", name, v)
 			}
-			for _, srv := range n.currentRaft().GetConfiguration().Configuration().Servers {
+			for _, srv := range n.state.Raft().GetConfiguration().Configuration().Servers {
 				if string(srv.ID) == old {
 					t.Errorf("%s still lists the lost disk", name)
 				}
@@ -204,7 +223,7 @@ func TestALostDiskIsReadmittedAndDoesNotVoteBefore(t *testing.T) {
 			t.Errorf("beat %d after %d", got.Nodes[leader].Beat, last.Nodes[leader].Beat)
 		}
 		c.until("the ledger on the new disk", time.Second, func() bool {
-			return cmp.Equal(c.nodes[lost].fsm.current(), got)
+			return cmp.Equal(c.nodes[lost].machine.Own(), got)
 		})
 	})
 }
@@ -214,14 +233,14 @@ func TestADiskOfAnotherClusterIsToldApart(t *testing.T) {
 		c.startAll()
 		c.propose(arbiter.Register{Boot: boot("a")})
 		c.crash("a")
-		s, err := openStore(filepath.Join(c.dir, "a"), "a", "orders", c.log)
+		s, err := disk.Open(filepath.Join(c.dir, "a"), "a", "orders", c.log)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.setLedger("0123456789abcdef"); err != nil {
+		if err := s.SetLedger("0123456789abcdef"); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.close(); err != nil {
+		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 		c.start("a")
@@ -232,41 +251,14 @@ func TestADiskOfAnotherClusterIsToldApart(t *testing.T) {
 	})
 }
 
-func TestAStateDirectoryIsNobodyElses(t *testing.T) {
-	dir := t.TempDir()
-	s, err := openStore(dir, "a", "orders", newCluster(t).log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := openStore(dir, "a", "orders", newCluster(t).log); err == nil || !strings.Contains(err.Error(), "another daemon uses it") {
-		t.Errorf("opened twice: %v", err)
-	}
-	if err := s.close(); err != nil {
-		t.Fatal(err)
-	}
-	for _, as := range [][2]string{{"b", "orders"}, {"a", "billing"}} {
-		if _, err := openStore(dir, as[0], as[1], newCluster(t).log); err == nil || !strings.Contains(err.Error(), "belongs to node a of cluster orders") {
-			t.Errorf("opened as %v: %v", as, err)
-		}
-	}
-	again, err := openStore(dir, "a", "orders", newCluster(t).log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer again.close()
-	if again.id() != s.id() {
-		t.Errorf("the disk's id changed from %s to %s", s.id(), again.id())
-	}
-}
-
 // snapshotNow makes a node write a snapshot and forget the log before it.
 func snapshotNow(t *testing.T, n *Node) {
 	t.Helper()
 	newest, _ := n.feed.Record()
-	for n.fsm.current().Index < newest.Index { // its own log learns of a commit later than it does
+	for n.machine.Own().Index < newest.Index { // its own log learns of a commit later than it does
 		time.Sleep(time.Millisecond)
 	}
-	r := n.currentRaft()
+	r := n.state.Raft()
 	rc := r.ReloadableConfig()
 	rc.TrailingLogs = 1
 	if err := r.ReloadConfig(rc); err != nil {
@@ -287,7 +279,7 @@ func TestSnapshotsRestoreANodeAndFeedANewDisk(t *testing.T) {
 			last = c.propose(arbiter.Beat{Boot: boot(leader)})
 		}
 		for _, n := range c.nodes {
-			c.until("all entries everywhere", time.Second, func() bool { return n.fsm.current().Index == last.Index })
+			c.until("all entries everywhere", time.Second, func() bool { return n.machine.Own().Index == last.Index })
 			snapshotNow(t, n)
 		}
 		c.crash(lost)
@@ -296,7 +288,7 @@ func TestSnapshotsRestoreANodeAndFeedANewDisk(t *testing.T) {
 		}
 		c.start(lost)
 		c.until("the new disk admitted", 10*time.Second, func() bool { return c.nodes[lost].Status().Admitted })
-		if got := c.nodes[lost].fsm.current(); got.Nodes[leader] != last.Nodes[leader] {
+		if got := c.nodes[lost].machine.Own(); got.Nodes[leader] != last.Nodes[leader] {
 			t.Errorf("from a snapshot came %+v, not %+v", got, last)
 		}
 
@@ -334,7 +326,7 @@ func TestAStreamForAFormerDiskIsRefused(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
 		leader, other := c.leader(), c.follower()
-		conn, err := c.nodes[leader].port.dial(t.Context(), wire.KindRaft, other+"/former")
+		conn, err := c.nodes[leader].port.Dial(t.Context(), wire.KindRaft, other+"/former")
 		if err == nil {
 			conn.Close()
 			t.Fatal("a stream to a former disk was accepted")
@@ -368,7 +360,7 @@ func TestNoConnectionErrorIsShownOfAPeerThatAnswers(t *testing.T) {
 		defer c.stopAll()
 		c.isolate("b")
 		c.start("a", "b")
-		if err := c.nodes["b"].store.setPledge([]string{"a/other", "b/other"}); err != nil {
+		if err := c.nodes["b"].store.SetPledge([]string{"a/other", "b/other"}); err != nil {
 			t.Fatal(err)
 		}
 		c.until("a waits for b", 5*time.Second, func() bool { return strings.Contains(c.nodes["a"].Status().Problem, "waiting for b (b: ") })

@@ -14,12 +14,14 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/raftnode/internal/engine"
+	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // stage is a cluster whose arbiter leads, and whose node b renews as a daemon does.
 type stage struct {
 	*cluster
-	times Timing
+	times *settings.Node
 	disks map[string]*sickDisk
 	hang  chan struct{} // closed when the test ends
 
@@ -47,7 +49,7 @@ func atEveryTTL(t *testing.T, names []string, tune func(*Options), test func(t *
 				}
 				s.startAll()
 				s.until("the arbiter leading", time.Minute, func() bool { return s.leader() == "arb" })
-				s.times = s.nodes["arb"].timing
+				s.times = s.nodes["arb"].cfg
 				s.members("a", "b")
 				time.Sleep(3 * s.times.Pace) // all know whom they reach
 				defer s.renew()()
@@ -100,7 +102,7 @@ func (s *stage) hangInAnAppend() {
 	s.propose(arbiter.Beat{Boot: boot("b")})
 }
 
-func (s *stage) leads(name string) bool { return s.nodes[name].currentRaft().State() == raft.Leader }
+func (s *stage) leads(name string) bool { return s.nodes[name].state.Raft().State() == raft.Leader }
 
 // Shared storage has trouble: two of three voters are well, and the first choice as successor is
 // not.
@@ -122,7 +124,7 @@ func TestHandOversToAHangingDiskDelayNoBeat(t *testing.T) {
 		for range 3 {
 			var wg sync.WaitGroup
 			wg.Go(func() {
-				if err := arb.handOverTo(t.Context(), arb.currentRaft(), s.nodes["a"].store.id()); !errors.Is(err, errBehind) {
+				if err := arb.engine.HandOverTo(t.Context(), arb.state.Raft(), s.nodes["a"].store.ID()); !errors.Is(err, engine.ErrBehind) {
 					t.Errorf("hand-over to a: %v", err)
 				}
 			})
@@ -141,11 +143,11 @@ func TestANodeWhoseWriteHangsIsNotFitToLead(t *testing.T) {
 		arb := s.nodes["arb"]
 		s.hangInAnAppend()
 		time.Sleep(s.times.Slow + time.Millisecond)
-		if !s.nodes["a"].introduce().Slow { // a leader of an older release knows no more than this
+		if !s.nodes["a"].describe().Slow { // a leader of an older release knows no more than this
 			t.Error("a doesn't call its disk slow")
 		}
 		time.Sleep(s.times.Heartbeat - s.times.Slow)
-		if _, err := arb.fit(t.Context(), arb.currentRaft(), "a"); !errors.Is(err, errBehind) {
+		if _, err := arb.steerer.CheckSuccessor(t.Context(), arb.state.Raft(), "a"); !errors.Is(err, engine.ErrBehind) {
 			t.Errorf("a is fit: %v", err)
 		}
 	})
@@ -156,7 +158,7 @@ func TestAHandOverThatFailsAtTheEndPausesBeatsOnce(t *testing.T) {
 	atEveryTTL(t, twoAndArbiter, nil, func(t *testing.T, s *stage) {
 		time.Sleep(time.Millisecond) // a has the first beat
 		s.disks["a"].set(s.hang, nil)
-		if err := s.nodes["arb"].TransferLeadership(t.Context(), "a"); !errors.Is(err, errNotElected) {
+		if err := s.nodes["arb"].TransferLeadership(t.Context(), "a"); !errors.Is(err, engine.ErrNotElected) {
 			t.Errorf("hand-over to a: %v", err)
 		}
 		if err := s.nodes["arb"].TransferLeadership(t.Context(), "b"); err != nil {
@@ -241,7 +243,7 @@ func TestAHandOverUnderLoadLosesNoElectionAndNoAnswer(t *testing.T) {
 			for i := range 3 {
 				wg.Go(func() {
 					for time.Sleep(time.Duration(i*5) * time.Millisecond); ctx.Err() == nil; time.Sleep(time.Millisecond) {
-						if _, err := from.read(t.Context(), ""); err != nil && !nothingProposed(err) {
+						if _, err := from.committer.Read(t.Context(), ""); err != nil && !nothingProposed(err) {
 							t.Errorf("round %d: %v", round, err)
 						}
 					}
@@ -252,7 +254,7 @@ func TestAHandOverUnderLoadLosesNoElectionAndNoAnswer(t *testing.T) {
 			stop()
 			wg.Wait()
 			time.Sleep(c.timing().Heartbeat / 2)
-			if err != nil || c.nodes[to].currentRaft().State() != raft.Leader {
+			if err != nil || c.nodes[to].state.Raft().State() != raft.Leader {
 				t.Fatalf("round %d: %s doesn't lead: %v", round, to, err)
 			}
 		}
@@ -287,12 +289,13 @@ func TestAHandOverDoesNotWaitForACompaction(t *testing.T) {
 		for range parts {
 			s.propose(arbiter.Beat{Boot: boot("b")})
 		}
-		log := &compactor{LogStore: arb.guard, life: t.Context()}
-		log.entries.Store(1)
-		log.bytes.Store(2 * partBytes)
 		var wg sync.WaitGroup
 		defer wg.Wait()
-		wg.Go(func() { _ = log.DeleteRange(1, parts) })
+		wg.Go(func() {
+			for i := range uint64(parts) {
+				_ = arb.monitor.DeleteRange(i+1, i+1)
+			}
+		})
 		synctest.Wait()
 		if err := arb.TransferLeadership(t.Context(), "a"); err != nil {
 			t.Error(err)

@@ -30,10 +30,10 @@ func (c lateAnswers) Read(b []byte) (int, error) {
 // sendHeartbeat sends one in a node's name, as the leader of a term.
 func (c *cluster) sendHeartbeat(from, to string, term uint64) raft.AppendEntriesResponse {
 	c.t.Helper()
-	self, id := []byte(c.nodes[from].store.id()), c.nodes[to].store.id()
+	self, id := []byte(c.nodes[from].store.ID()), c.nodes[to].store.ID()
 	req := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}, Term: term}
 	var resp raft.AppendEntriesResponse
-	if err := c.nodes[from].wire.AppendEntries(id, raft.ServerAddress(id), req, &resp); err != nil {
+	if err := c.nodes[from].engine.Transport().NetworkTransport.AppendEntries(id, raft.ServerAddress(id), req, &resp); err != nil {
 		c.t.Fatal(err)
 	}
 	return resp
@@ -55,7 +55,7 @@ func TestALateVoteWinsNoLaterTerm(t *testing.T) {
 		}
 	}
 	atEveryTTL(t, twoAndArbiter, tune, func(t *testing.T, s *stage) {
-		a, arb := s.nodes["a"].currentRaft(), s.nodes["arb"]
+		a, arb := s.nodes["a"].state.Raft(), s.nodes["arb"]
 		late := make(chan struct{})
 		defer until.Store(nil)
 		for _, peer := range []string{"b", "arb"} { // a connection that is open carries the request at once
@@ -81,9 +81,9 @@ func TestAFollowerWithASlowDiskKeepsItsLeader(t *testing.T) {
 	atEveryTTL(t, twoAndArbiter, nil, func(t *testing.T, s *stage) {
 		s.crash("a")
 		b := s.nodes["b"]
-		_, reign := s.nodes["arb"].leader.get()
+		_, reign := s.nodes["arb"].routes.Leader()
 		s.disks["b"].slowDown(s.times.Stall * 9 / 10)
-		s.until("a write", s.ttl, b.guard.writing)
+		s.until("a write", s.ttl, b.monitor.Appending)
 		s.disks["b"].slowDown(0)
 		time.Sleep(s.times.Stall * 8 / 10)
 		if status := b.Status(); !status.Quorum {
@@ -101,9 +101,9 @@ func TestHeartbeatsAloneKeepAFollower(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
 		leader, follower := c.leader(), c.follower()
-		r := c.nodes[follower].currentRaft()
+		r := c.nodes[follower].state.Raft()
 		term := r.CurrentTerm()
-		c.nodes[leader].currentRaft().Shutdown()
+		c.nodes[leader].state.Raft().Shutdown()
 		for range 40 {
 			if resp := c.sendHeartbeat(leader, follower, term); !resp.Success || resp.Term != term || resp.LastLog != r.LastIndex() {
 				t.Fatalf("in term %d the answer is %+v", term, resp)

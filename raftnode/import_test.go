@@ -129,7 +129,7 @@ func TestASnapshotDoesNotEndTheWaitOfAnImportedLedger(t *testing.T) {
 		if _, err := c.nodes["a"].Read(t.Context()); err != nil { // a read is an entry of the log
 			t.Fatal(err)
 		}
-		_ = c.nodes["a"].currentRaft().Snapshot().Error() // what counts is what the ledger does afterwards
+		_ = c.nodes["a"].state.Raft().Snapshot().Error() // what counts is what the ledger does afterwards
 		if _, err := c.try(arbiter.Register{Boot: boot("a")}, 5*time.Second); err == nil {
 			t.Error("it agreed alone")
 		}

@@ -15,7 +15,7 @@ func TestTheLeaderKeepsNoOutcomesOfOldEntries(t *testing.T) {
 		leader := c.leader()
 		c.propose(arbiter.Register{Boot: boot(leader)})
 		beat := arbiter.Beat{Boot: boot(leader)}
-		out, err := c.nodes[leader].agree(t.Context(), []proposal.Item{{Command: arbiter.Encode(beat)}})
+		out, err := c.nodes[leader].committer.Commit(t.Context(), []proposal.Item{{Command: arbiter.Encode(beat)}})
 		if err != nil {
 			t.Fatal(err)
 		}

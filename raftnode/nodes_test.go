@@ -10,9 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/raftnode/internal/proposal"
 )
 
 // cluster is a set of nodes on a fabric, with their disks.
@@ -208,4 +211,19 @@ func (c *cluster) try(cmd arbiter.Command, limit time.Duration) (arbiter.Record,
 	ctx, cancel := context.WithTimeoutCause(context.Background(), limit, fmt.Errorf("the test's limit of %v", limit))
 	defer cancel()
 	return c.nodes[cmd.Actor()].Propose(ctx, cmd)
+}
+
+func nodeNames(peers []Peer) []string { return (&Options{Peers: peers}).untimed().Names() }
+
+func entry(t *testing.T, index uint64, items ...proposal.Item) *raft.Log {
+	t.Helper()
+	b, err := proposal.EncodeEntry(items...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &raft.Log{Index: index, Data: b}
+}
+
+func in(space string, c arbiter.Command) proposal.Item {
+	return proposal.Item{Tenant: space, Command: arbiter.Encode(c)}
 }

@@ -12,6 +12,9 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/raftnode/internal/disk"
+	"github.com/solevip/solevip/raftnode/internal/settings"
+	"github.com/solevip/solevip/raftnode/internal/transport"
 )
 
 // Peer is a node of the cluster as its file lists it.
@@ -28,7 +31,8 @@ type Options struct {
 	Cluster string
 	Peers   []Peer
 	Dir     string // the state directory; Raft lives in Dir/raft
-	// Left is the id of a ledger that this node has left for an imported one. Its empty disk doesn't join that again.
+	// Left is the id of a ledger that this node has left for an imported one. Its empty disk
+	// doesn't join that ledger again.
 	Left   string
 	Listen string // host:port; this node's own address among Peers when empty
 	TLS    *cert.TLS
@@ -43,18 +47,20 @@ type Options struct {
 	Listener net.Listener
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 
-	listen func(ctx context.Context, address string) (net.Listener, error) // replaces TCP
-	disk   func(storage) storage                                           // puts a disk that can be made sick under the watchdog
-	stall  time.Duration                                                   // the least Timing.Stall, for tests on a real disk that others keep busy
-	knows  int                                                             // the newest version of the ledger that this node is to know; 0: all that the program does
+	// Only tests set the remaining fields. The first one replaces TCP.
+	listen func(ctx context.Context, address string) (net.Listener, error)
+
+	disk  func(disk.Storage) disk.Storage // wraps the store, below the stall monitor
+	stall time.Duration                   // the least Timing.Stall, for a busy real disk
+	knows int                             // the newest known ledger version; 0: the program's
 }
 
-// Timing is what follows from the ttl.
+// Timing holds the time-outs that follow from the ttl.
 type Timing struct {
 	Heartbeat time.Duration // Raft's heartbeat and election time-out
 	Pace      time.Duration // the unit of pauses between polls, retries and keep-alives
 	Lease     time.Duration // after which a leader without a quorum steps down
-	Commit    time.Duration // a follower's log learns of a commit this late, were nothing pushed
+	Commit    time.Duration // the delay with which a follower's log learns of a commit
 	Attempt   time.Duration // one try of a proposal at one leader
 	Slow      time.Duration // a leader whose write takes this long hands over
 	Stall     time.Duration // a write to the log may take this long
@@ -80,10 +86,10 @@ func TimingFor(ttl time.Duration) (Timing, error) {
 	return Timing{Heartbeat: hb, Pace: hb, Lease: hb / 2, Commit: hb / 10, Attempt: hb, Slow: hb / 2, Stall: stallLimit}, nil
 }
 
-// Stretched is the timing with a longer heartbeat, which a long ttl has room for. Only the time-outs
-// grow. Pace and Commit stay, so a leader sends often enough for followers that have a shorter
-// heartbeat, as they do while a new ttl or release is rolled out. Safety rests on none of these
-// times: every grant is a committed entry.
+// Stretched returns the timing with a longer heartbeat, for which a long ttl has room. Only the
+// time-outs grow. Pace and Commit stay, so a leader sends often enough for followers with a shorter
+// heartbeat, which exist while a new ttl or release is rolled out. Safety depends on none of these
+// times, because every grant is a committed entry.
 func (t Timing) Stretched(heartbeat time.Duration) Timing {
 	if heartbeat <= t.Heartbeat {
 		return t
@@ -104,9 +110,10 @@ func (o *Options) timing() (Timing, error) {
 	}
 	t.Stall = max(stretched.Stall, o.stall)
 	if o.arbitersOnly() {
-		t.Lease = t.Heartbeat // an election costs the arbiters of thousands more than a pause does
+		t.Lease = t.Heartbeat // with thousands of tenants, an election costs more than a pause
 	} else if t.Heartbeat == t.Pace {
-		t.Commit *= 5 // records are pushed, and heartbeats come often enough: half as many idle messages
+		// This halves the idle messages. Records are pushed, and heartbeats come often enough.
+		t.Commit *= 5
 	}
 	return t, err
 }
@@ -115,8 +122,8 @@ func (o *Options) arbitersOnly() bool {
 	return !slices.ContainsFunc(o.Peers, func(p Peer) bool { return !p.Arbiter })
 }
 
-// messageLimit is how long Raft waits for an answer. Arbiters need room for a round that turns out
-// slow: an entry that is given up is sent again whole, and nothing gets past it.
+// messageLimit returns how long Raft waits for an answer. Arbiters need room for a slow round,
+// because an entry that times out is resent whole, and blocks all later ones.
 func (o *Options) messageLimit(t Timing) time.Duration {
 	heartbeats := time.Duration(2)
 	if o.arbitersOnly() {
@@ -125,12 +132,27 @@ func (o *Options) messageLimit(t Timing) time.Duration {
 	return max(heartbeats*t.Heartbeat, 500*time.Millisecond)
 }
 
-// tcp is the real network. The kernel gives a connection up when its peer is silent for deadPeer.
-type tcp struct{ deadPeer time.Duration }
+func (o *Options) tcp() transport.TCP {
+	return transport.TCP{DeadPeer: 4 * max(o.Heartbeat, maxHeartbeat)}
+}
 
-func (o *Options) tcp() tcp { return tcp{deadPeer: 4 * max(o.Heartbeat, maxHeartbeat)} }
+// settings returns the values that the node's parts share.
+func (o *Options) settings(t Timing) *settings.Node {
+	cfg := &settings.Node{
+		Self: o.Self, Cluster: o.Cluster, Version: o.knows, Left: o.Left, Log: o.Log,
+		Heartbeat: t.Heartbeat, Pace: t.Pace, Lease: t.Lease, Commit: t.Commit, Attempt: t.Attempt,
+		Slow: t.Slow, Stall: t.Stall, TTL: o.TTL, RPCTimeout: o.messageLimit(t),
+	}
+	for _, p := range o.Peers {
+		cfg.Peers = append(cfg.Peers, settings.Peer(p))
+	}
+	return cfg
+}
 
-// check reports every mistake at once.
+// untimed returns the settings for callers that need only names and addresses.
+func (o *Options) untimed() *settings.Node { return o.settings(Timing{}) }
+
+// check reports every mistake at once. If there is none, it fills in the defaults.
 func (o *Options) check() error {
 	var bad []error
 	add := func(format string, args ...any) { bad = append(bad, fmt.Errorf(format, args...)) }
@@ -151,7 +173,7 @@ func (o *Options) check() error {
 		addresses[p.Address] = p.Name
 	}
 	if !names[o.Self] {
-		add("this node %q is not among the nodes %v: give its name with --node", o.Self, nodeNames(o.Peers))
+		add("this node %q is not among the nodes %v: give its name with --node", o.Self, o.untimed().Names())
 	}
 	if o.Cluster == "" {
 		add("the cluster has no name")
@@ -174,42 +196,19 @@ func (o *Options) check() error {
 		return fmt.Errorf("ledger of node %s: %w", o.Self, errors.Join(bad...))
 	}
 	if o.Listen == "" {
-		o.Listen = o.peer(o.Self).Address
+		o.Listen = o.untimed().Peer(o.Self).Address
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Dial == nil {
-		o.Dial = o.tcp().dial
+		o.Dial = o.tcp().Dial
 	}
 	if o.listen == nil {
-		o.listen = o.tcp().listen
+		o.listen = o.tcp().Listen
 	}
 	if o.knows == 0 {
 		o.knows = arbiter.Version
 	}
 	return nil
-}
-
-func (o *Options) peer(name string) Peer {
-	i := slices.IndexFunc(o.Peers, func(p Peer) bool { return p.Name == name })
-	if i < 0 {
-		return Peer{}
-	}
-	return o.Peers[i]
-}
-
-// others are the peers but this node, by name.
-func (o *Options) others() []string {
-	return slices.DeleteFunc(nodeNames(o.Peers), func(n string) bool { return n == o.Self })
-}
-
-// nodeNames are the sorted names: what nodes compare to see that their files agree.
-func nodeNames(peers []Peer) []string {
-	var out []string
-	for _, p := range peers {
-		out = append(out, p.Name)
-	}
-	slices.Sort(out)
-	return out
 }

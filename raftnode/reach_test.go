@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/raftnode/internal/mesh"
 )
 
 // held is a cluster in which a holds a group and the arbiter leads, on disks that can be made slow.
@@ -69,7 +70,7 @@ func TestASlowLeaderStaysWhereTheOthersReachFewer(t *testing.T) {
 type toOlderRelease struct{ net.Conn }
 
 func (c toOlderRelease) Write(b []byte) (int, error) {
-	return c.Conn.Write(bytes.ReplaceAll(b, []byte(`"`+askReach+`"`), bytes.ToUpper([]byte(`"`+askReach+`"`))))
+	return c.Conn.Write(bytes.ReplaceAll(b, []byte(`"`+mesh.AskReach+`"`), bytes.ToUpper([]byte(`"`+mesh.AskReach+`"`))))
 }
 
 // Without that trust, leadership could not leave a node that reaches fewer during an upgrade.
@@ -97,12 +98,12 @@ func TestOnlyAnOlderReleaseIsBelievedWithoutTrying(t *testing.T) {
 			{"a peer of an older release", "old", "away", true},
 			{"a peer that is down", "away", "b", false},
 		} {
-			if got := c.nodes["a"].stillReaches(t.Context(), row.peer, []string{row.target}); got != row.want {
+			if got := c.nodes["a"].mesh.PeerReaches(t.Context(), row.peer, []string{row.target}); got != row.want {
 				t.Errorf("%s: %v, want %v", row.name, got, row.want)
 			}
 		}
 		c.net.Cut("old", "a")
-		if c.nodes["a"].stillReaches(t.Context(), "old", []string{"b"}) {
+		if c.nodes["a"].mesh.PeerReaches(t.Context(), "old", []string{"b"}) {
 			t.Error("an older release whose answer is lost is believed")
 		}
 	})

@@ -29,7 +29,7 @@ func (l *lease) used() (now, most time.Duration) {
 
 // renew beats until the node closes.
 func (l *lease) renew(ctx context.Context, n *Node) {
-	for ctx.Err() == nil && n.ended() == nil {
+	for ctx.Err() == nil && n.state.Ended() == nil {
 		sent := time.Now()
 		if _, err := n.Propose(ctx, arbiter.Beat{Boot: boot(n.opt.Self)}); err != nil {
 			time.Sleep(time.Millisecond)
@@ -98,11 +98,11 @@ func TestAFollowerThatEndsMovesNoLeadership(t *testing.T) {
 			c, _ := held(t)
 			defer c.stopAll()
 			time.Sleep(c.ttl + pause)
-			term := c.nodes["arb"].currentRaft().CurrentTerm()
+			term := c.nodes["arb"].state.Raft().CurrentTerm()
 			c.stop("a")
-			c.nodes["arb"].helloAll(t.Context())
+			c.nodes["arb"].mesh.Poll(t.Context())
 			time.Sleep(c.ttl)
-			if now := c.nodes["arb"].currentRaft().CurrentTerm(); now != term {
+			if now := c.nodes["arb"].state.Raft().CurrentTerm(); now != term {
 				t.Errorf("%s leads in term %d, after the arbiter in %d", c.leader(), now, term)
 			}
 		})
@@ -134,7 +134,7 @@ func TestALeaderStepsDownThoughAVoterDoesNotFollow(t *testing.T) {
 		leader, stuck := c.leader(), c.follower()
 		c.propose(arbiter.Register{Boot: boot(leader)})
 		time.Sleep(c.ttl)
-		if err := c.nodes[stuck].haltRaft(); err != nil { // it answers, and says that nobody leads
+		if err := c.nodes[stuck].engine.Stop(); err != nil { // it answers, and says that nobody leads
 			t.Fatal(err)
 		}
 		began := time.Now()

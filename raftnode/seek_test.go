@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/raftnode/internal/routing"
 )
 
 // walled is a cluster whose connections can be dropped by who opened them, as a firewall does. Node a
@@ -137,18 +138,18 @@ func TestAHolderRenewsByAnyPathThatIsLeft(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c := newWalled(t, ttl, "a", "b", "arb")
 					defer c.stopAll()
-					term := c.nodes["arb"].currentRaft().CurrentTerm()
+					term := c.nodes["arb"].state.Raft().CurrentTerm()
 					c.renews("a", 3, func() { row.fault(c) })
 					c.warns(row.warning)
 					c.takesPart("a")
 					c.net.Heal()
 					c.renews("a", 1, func() {})
 					c.warns("")
-					if now := c.nodes["arb"].currentRaft().CurrentTerm(); row.calm && now != term {
+					if now := c.nodes["arb"].state.Raft().CurrentTerm(); row.calm && now != term {
 						t.Errorf("an election: term %d, and before %d", now, term)
 					}
-					if to, _ := c.nodes["a"].leader.route(); to.via != "" {
-						t.Errorf("all is well again, and %s still relays", to.via)
+					if to, _ := c.nodes["a"].routes.Route(); to.Via != "" {
+						t.Errorf("all is well again, and %s still relays", to.Via)
 					}
 				})
 			})
@@ -201,7 +202,7 @@ func TestALeaderThatCannotBeReachedHandsOverInTimeBesideADeadNode(t *testing.T) 
 			for _, p := range c.peers {
 				c.part("d", p.Name)
 			}
-			c.until("the end of a round", c.ttl, func() bool { return !slices.Contains(c.nodes["arb"].reach.names(), "d") })
+			c.until("the end of a round", c.ttl, func() bool { return !slices.Contains(c.nodes["arb"].mesh.Reached(), "d") })
 			time.Sleep(eighths * c.timing().Heartbeat / 4)
 			c.renews("a", 1, func() { c.close("arb") })
 		}
@@ -265,7 +266,7 @@ func TestANodeThatCannotBeReachedTakesPartAfterARestart(t *testing.T) {
 		c := newWalled(t, 3*time.Second, "a", "b", "arb")
 		defer c.stopAll()
 		c.renews("a", 1, func() { c.close("a") })
-		term := c.nodes["arb"].currentRaft().CurrentTerm()
+		term := c.nodes["arb"].state.Raft().CurrentTerm()
 		c.stop("a")
 		c.start("a")
 		if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.timing().Heartbeat); err != nil {
@@ -273,7 +274,7 @@ func TestANodeThatCannotBeReachedTakesPartAfterARestart(t *testing.T) {
 		}
 		c.renews("a", 2, func() {})
 		c.takesPart("a")
-		if now := c.nodes["arb"].currentRaft().CurrentTerm(); now != term {
+		if now := c.nodes["arb"].state.Raft().CurrentTerm(); now != term {
 			t.Errorf("an election: term %d, and before %d", now, term)
 		}
 	})
@@ -347,11 +348,11 @@ func TestARelayReachesOnlyTheNodesOfItsFile(t *testing.T) {
 		c := newWalled(t, 3*time.Second, "a", "b", "arb")
 		defer c.stopAll()
 		a := c.nodes["a"]
-		if _, err := a.port.dialBy(t.Context(), route{"stranger", "b"}); err == nil || !strings.Contains(err.Error(), `no other node "stranger"`) {
+		if _, err := a.port.DialVia(t.Context(), "stranger", "b"); err == nil || !strings.Contains(err.Error(), `no other node "stranger"`) {
 			t.Errorf("relay to a stranger: %v", err)
 		}
 		cmd := wire.Proposal{Command: arbiter.Encode(arbiter.Register{Boot: boot("b")})}
-		if err := a.detours[route{"arb", "b"}].Call(t.Context(), wire.AskPropose, cmd, nil); !wire.Refused(err) {
+		if err := a.mesh.Link(routing.Route{Leader: "arb", Via: "b"}).Call(t.Context(), wire.AskPropose, cmd, nil); !wire.Refused(err) {
 			t.Errorf("a proposes in the name of its relay: %v", err)
 		}
 	})

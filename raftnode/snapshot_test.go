@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/raftnode/internal/disk"
+	"github.com/solevip/solevip/raftnode/internal/engine"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 )
 
@@ -21,14 +23,14 @@ func TestTheLogStaysBoundedAndSurvivesARestart(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
 		for _, n := range c.nodes {
-			c.until("a part in the ledger", 10*time.Second, func() bool { return n.currentRaft() != nil })
-			rc := n.currentRaft().ReloadableConfig()
+			c.until("a part in the ledger", 10*time.Second, func() bool { return n.state.Raft() != nil })
+			rc := n.state.Raft().ReloadableConfig()
 			rc.SnapshotThreshold, rc.TrailingLogs, rc.SnapshotInterval = threshold, trailing, time.Second
-			if err := n.currentRaft().ReloadConfig(rc); err != nil {
+			if err := n.state.Raft().ReloadConfig(rc); err != nil {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(2 * snapshotEvery) // the new interval counts when the former has ended
+		time.Sleep(2 * engine.SnapshotEvery) // the new interval counts when the former has ended
 		var last arbiter.Record
 		for _, name := range []string{"a", "b", "c"} {
 			last = c.propose(arbiter.Register{Boot: boot(name)})
@@ -38,18 +40,18 @@ func TestTheLogStaysBoundedAndSurvivesARestart(t *testing.T) {
 			last = c.propose(arbiter.Beat{Boot: boot("a")})
 			time.Sleep(100 * time.Millisecond)
 			for name, n := range c.nodes {
-				first, err := n.store.bolt.FirstIndex()
+				first, err := n.store.Storage().FirstIndex()
 				if err != nil {
 					t.Fatal(err)
 				}
-				if kept := n.currentRaft().LastIndex() - first + 1; kept > most {
+				if kept := n.state.Raft().LastIndex() - first + 1; kept > most {
 					t.Fatalf("after %d beats %s keeps %d entries", i, name, kept)
 				}
 			}
 		}
 		for name, n := range c.nodes {
-			snaps, err := n.store.snaps.List()
-			if err != nil || len(snaps) == 0 || len(snaps) > keepSnapshots {
+			snaps, err := n.store.Snapshots().List()
+			if err != nil || len(snaps) == 0 || len(snaps) > disk.KeepSnapshots {
 				t.Errorf("%s has %d snapshots (%v)", name, len(snaps), err)
 			}
 		}
@@ -71,13 +73,11 @@ func TestTheLogStaysBoundedAndSurvivesARestart(t *testing.T) {
 // came after. A leader of an earlier release puts no notes there.
 func TestANodeThatWasSentASnapshotStartsAgain(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
+		c.tuneup = func(o *Options) {
+			o.disk = func(s storage) storage { return tap{s, func(l *raft.Log) { l.Extensions = nil }} }
+		}
 		c.startAll()
 		leader, away := c.leader(), c.follower()
-		for _, n := range c.nodes {
-			n.marks.mu.Lock()
-			n.marks.noted = time.Now().Add(time.Hour)
-			n.marks.mu.Unlock()
-		}
 		c.propose(arbiter.Register{Boot: boot(leader)})
 		c.crash(away)
 		c.propose(arbiter.Beat{Boot: boot(leader)})
@@ -88,7 +88,7 @@ func TestANodeThatWasSentASnapshotStartsAgain(t *testing.T) {
 		for range 2 {
 			c.start(away)
 			last := c.propose(arbiter.Beat{Boot: boot(leader)})
-			c.until("it has the ledger", 5*time.Second, func() bool { return c.nodes[away].fsm.current().Index >= last.Index })
+			c.until("it has the ledger", 5*time.Second, func() bool { return c.nodes[away].machine.Own().Index >= last.Index })
 			c.stop(away)
 		}
 	})
@@ -98,7 +98,7 @@ func TestANodeThatWasSentASnapshotStartsAgain(t *testing.T) {
 func (c *cluster) hasTheLedger(name string) {
 	c.t.Helper()
 	last := c.propose(arbiter.Register{Boot: boot(c.leader())})
-	c.until(name+" with the ledger", 5*time.Second, func() bool { return c.nodes[name].fsm.current().Index >= last.Index })
+	c.until(name+" with the ledger", 5*time.Second, func() bool { return c.nodes[name].machine.Own().Index >= last.Index })
 }
 
 // The first append after a snapshot takes so long that the leader sends it again. The entry before
@@ -111,7 +111,7 @@ func TestAnAppendAfterASnapshotCanBeRepeated(t *testing.T) {
 		c.crash(away)
 		c.beats(leader, c.ttl)
 		snapshotNow(t, c.nodes[leader])
-		next := c.nodes[leader].currentRaft().LastIndex() + 1
+		next := c.nodes[leader].state.Raft().LastIndex() + 1
 		c.beats(leader, c.ttl)
 		c.tuneup = func(o *Options) {
 			o.disk = func(s storage) storage {
@@ -137,7 +137,7 @@ func TestASnapshotReplacesEntriesThatWereNotAgreed(t *testing.T) {
 		agreed  int // entries of the next leader up to its snapshot: its first, and beats
 		restart bool
 	}{
-		"they end before the snapshot": {stray: maxAppend, agreed: maxAppend + 2},
+		"they end before the snapshot": {stray: engine.MaxAppend, agreed: engine.MaxAppend + 2},
 		"they end with it":             {stray: 4, agreed: 4},
 		"they go beyond it":            {stray: 9, agreed: 4},
 		"the node is restarted":        {stray: 9, agreed: 4, restart: true},
@@ -151,7 +151,7 @@ func TestASnapshotReplacesEntriesThatWereNotAgreed(t *testing.T) {
 				c.isolate(former)
 				stray := entry(t, 0, in(proposal.Own, arbiter.Register{Boot: boot("stray")})).Data
 				for range row.stray {
-					c.nodes[former].currentRaft().Apply(stray, 0)
+					c.nodes[former].state.Raft().Apply(stray, 0)
 				}
 				third := other(c, former, beater)
 				for range row.agreed - 1 {
@@ -199,9 +199,9 @@ func TestAnIdleClustersLogStaysShort(t *testing.T) {
 		for range 1100 {
 			c.propose(arbiter.Beat{Boot: boot("a")})
 		}
-		time.Sleep(2*snapshotEvery + time.Second)
+		time.Sleep(2*engine.SnapshotEvery + time.Second)
 		for name, n := range c.nodes {
-			if snaps, err := n.store.snaps.List(); len(snaps) == 0 {
+			if snaps, err := n.store.Snapshots().List(); len(snaps) == 0 {
 				t.Errorf("%s has no snapshot after the beats of five minutes (%v)", name, err)
 			}
 		}

@@ -28,7 +28,7 @@ func keepsItsLeader(t *testing.T, c *cluster, change func()) {
 	c.until("the arbiter leading", 10*time.Minute, func() bool { return c.nodes["arb"].Status().State == Leader })
 	c.propose(arbiter.Register{Boot: boot("a")})
 	time.Sleep(10 * time.Second)
-	_, reign := c.nodes["a"].leader.get()
+	_, reign := c.nodes["a"].routes.Leader()
 	change()
 	for range 12 {
 		if _, err := c.try(arbiter.Beat{Boot: boot("a")}, c.ttl/4); err != nil {

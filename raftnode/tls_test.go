@@ -208,7 +208,7 @@ func TestACertificateThatIsOverIsToldWithTheRemedy(t *testing.T) {
 	c.start("a")
 
 	const remedy = "run solevip cert issue b --renew"
-	conn, err := c.nodes["a"].port.dial(t.Context(), wire.KindRequest, "b")
+	conn, err := c.nodes["a"].port.Dial(t.Context(), wire.KindRequest, "b")
 	if err == nil {
 		conn.Close()
 	}
@@ -278,7 +278,7 @@ func TestAnAddressThatLeadsToAnotherNodeIsNoticed(t *testing.T) {
 	n := c.nodes["a"]
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	conn, err := n.port.dial(ctx, wire.KindRequest, "b")
+	conn, err := n.port.Dial(ctx, wire.KindRequest, "b")
 	if err == nil {
 		conn.Close()
 		t.Fatal("c was taken for b")

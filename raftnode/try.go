@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/raftnode/internal/transport"
 )
 
-// Greet connects to a peer as this node would, asks nothing, and returns what keeps the two apart: the network, a
-// certificate, or another file.
+// Greet connects to a peer as this node would, and sends no request. Its error explains what
+// separates the two: the network, a certificate, or a different file.
 func Greet(ctx context.Context, o Options, peer string) error {
 	c, err := dialOnce(ctx, o, peer)
 	if err != nil {
@@ -22,17 +22,16 @@ func Greet(ctx context.Context, o Options, peer string) error {
 // dialOnce opens a request stream without a running node.
 func dialOnce(ctx context.Context, o Options, peer string) (net.Conn, error) {
 	if o.Dial == nil {
-		o.Dial = o.tcp().dial
+		o.Dial = o.tcp().Dial
 	}
 	o.knows = arbiter.Version
-	p := &port{opt: &o, identity: func() (ledger, server string) { return "", "" }, record: func(string) arbiter.Record { return arbiter.Record{} }}
-	return p.open(ctx, wire.KindRequest, peer, peer, p.at(o.peer(peer).Address))
+	return transport.DialOnce(ctx, o.untimed(), o.TLS, o.Dial, peer)
 }
 
-// Disk is what a state directory's disk is like.
+// Disk describes the disk of a state directory.
 type Disk struct {
 	Free     uint64          // bytes
 	Measured bool            // Free is known, even if the trial failed
-	InMemory bool            // what is on it ends with the machine's boot
-	Commits  []time.Duration // what the log's commits would take
+	InMemory bool            // its content is lost at a reboot
+	Commits  []time.Duration // how long the log's commits would take
 }

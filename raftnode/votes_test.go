@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/raftnode/internal/raftconf"
 )
 
 // tap is a disk that tells of each entry before it is written.
@@ -68,9 +69,7 @@ func TestANewDiskThatLeadsKnowsThatItVotes(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
 		n := c.nodes[c.leader()]
-		n.mu.Lock()
-		n.lost = true
-		n.mu.Unlock()
+		n.state.SetLost(false)
 		c.until("it votes", time.Second, func() bool { s := n.Status(); return s.State == Leader && s.Admitted && s.Problem == "" })
 	})
 }
@@ -81,17 +80,17 @@ func givesAllAVote(l *raft.Log) bool {
 		return false
 	}
 	s := raft.DecodeConfiguration(l.Data).Servers
-	return len(s) == 3 && len(votersOf(s)) == 3
+	return len(s) == 3 && len(raftconf.VoterNames(s)) == 3
 }
 
 // A follower keeps the connections from its time as the leader, and they die when a peer restarts.
 func TestAVoteIsNotAskedForOnlyOverAConnectionThatDiedLongAgo(t *testing.T) {
-	for name, ask := range map[string]func(*patient, raft.ServerID, raft.RPCHeader) error{
-		"pre-vote": func(p *patient, id raft.ServerID, h raft.RPCHeader) error {
-			return p.RequestPreVote(id, raft.ServerAddress(id), &raft.RequestPreVoteRequest{RPCHeader: h, Term: p.raft.CurrentTerm() + 1}, &raft.RequestPreVoteResponse{})
+	for name, ask := range map[string]func(*Node, raft.ServerID, raft.RPCHeader) error{
+		"pre-vote": func(n *Node, id raft.ServerID, h raft.RPCHeader) error {
+			return n.engine.Transport().RequestPreVote(id, raft.ServerAddress(id), &raft.RequestPreVoteRequest{RPCHeader: h, Term: n.state.Raft().CurrentTerm() + 1}, &raft.RequestPreVoteResponse{})
 		},
-		"vote": func(p *patient, id raft.ServerID, h raft.RPCHeader) error {
-			return p.RequestVote(id, raft.ServerAddress(id), &raft.RequestVoteRequest{RPCHeader: h, Term: p.raft.CurrentTerm() + 1}, &raft.RequestVoteResponse{})
+		"vote": func(n *Node, id raft.ServerID, h raft.RPCHeader) error {
+			return n.engine.Transport().RequestVote(id, raft.ServerAddress(id), &raft.RequestVoteRequest{RPCHeader: h, Term: n.state.Raft().CurrentTerm() + 1}, &raft.RequestVoteResponse{})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,9 +106,9 @@ func TestAVoteIsNotAskedForOnlyOverAConnectionThatDiedLongAgo(t *testing.T) {
 				c.stop(third)
 				c.start(third)
 				time.Sleep(time.Second)
-				self := []byte(c.nodes[former].store.id())
+				self := []byte(c.nodes[former].store.ID())
 				header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
-				if err := ask(c.nodes[former].transport(), c.nodes[third].store.id(), header); err != nil {
+				if err := ask(c.nodes[former], c.nodes[third].store.ID(), header); err != nil {
 					t.Errorf("%s runs, and wasn't asked: %v", third, err)
 				}
 			})

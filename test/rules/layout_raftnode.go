@@ -3,18 +3,46 @@ package rules
 // raftnodeArea covers the folder raftnode.
 var raftnodeArea = area{
 	rows: map[string]row{
-		"raftnode":                   {may: []string{"raftnode/internal/...", "arbiter", "arbiter/feed", "cert", "durable", "arbiter/wire", "internal/limit", "internal/printable", "internal/rafttrace"}, why: adapter},
+		"raftnode":                   {may: []string{"raftnode/internal/...", "arbiter", "arbiter/feed", "cert", "arbiter/wire", "internal/rafttrace"}, why: adapter},
 		"raftnode/internal/paths":    {why: "it knows nothing of Raft"},
 		"raftnode/internal/proposal": {may: []string{"arbiter", "arbiter/wire", "internal/batch"}, why: "it knows nothing of Raft"},
 		"raftnode/internal/rawio":    {why: "it knows nothing of Raft"},
 		"raftnode/internal/reply":    {may: []string{"arbiter", "arbiter/wire", "raftnode/internal/proposal"}, why: "it knows nothing of Raft"},
 		"raftnode/internal/tenant":   {may: []string{"arbiter", "arbiter/wire", "internal/batch", "raftnode/internal/proposal", "raftnode/internal/reply"}, why: "it knows nothing of Raft"},
+
+		"raftnode/internal/commit":        {may: append(raftParts("disk", "engine", "fsm", "lifecycle", "proposal", "raftconf", "replica", "reply", "settings"), "arbiter", "arbiter/wire"), why: "the leader's side neither retries nor routes"},
+		"raftnode/internal/disk":          {may: append(raftParts("logging", "raftconf"), "arbiter/wire", "durable", "internal/rafttrace"), why: "it uses no network, and reads no command"},
+		"raftnode/internal/election":      {may: raftParts("disk", "hello", "lifecycle", "logging", "mesh", "raftconf", "replica", "settings"), why: "it judges votes, and leaves their enforcement to raftrpc"},
+		"raftnode/internal/engine":        {may: append(raftParts("disk", "lifecycle", "logging", "proposal", "raftconf", "raftrpc", "replica", "reply", "settings", "transport"), "arbiter/wire"), why: "it runs Raft, and leaves every policy to its callers"},
+		"raftnode/internal/forward":       {may: append(raftParts("commit", "lifecycle", "mesh", "proposal", "routing", "settings"), "arbiter", "arbiter/feed", "arbiter/wire"), why: "it appends nothing itself"},
+		"raftnode/internal/fsm":           {may: append(raftParts("proposal"), "arbiter", "arbiter/feed"), why: "it opens no file or connection"},
+		"raftnode/internal/hello":         {may: append(raftParts("paths", "raftconf"), "arbiter/wire"), why: "it is only a wire format"},
+		"raftnode/internal/lifecycle":     {why: "every part may read it, so it knows none of them"},
+		"raftnode/internal/logging":       {why: "it knows nothing of the ledger"},
+		"raftnode/internal/membership":    {may: append(raftParts("disk", "engine", "hello", "lifecycle", "logging", "mesh", "raftconf", "reply", "routing", "settings"), "arbiter/wire"), why: "it changes votes, and never a record"},
+		"raftnode/internal/mesh":          {may: append(raftParts("hello", "lifecycle", "logging", "paths", "raftconf", "reply", "routing", "settings"), "arbiter", "arbiter/wire"), why: "it carries requests, and decides no vote"},
+		"raftnode/internal/mesh/meshtest": {may: append(raftParts("lifecycle", "mesh", "paths", "reply", "routing", "settings"), "arbiter", "arbiter/wire"), why: "it needs no Raft, disk or socket"},
+		"raftnode/internal/raftconf":      {why: "it has no state"},
+		"raftnode/internal/raftrpc":       {may: raftParts("disk", "election", "lifecycle", "raftconf", "replica", "settings"), why: "it enforces the decisions of others"},
+		"raftnode/internal/replica":       {may: append(raftParts("disk", "hello", "lifecycle", "logging", "raftconf", "reply", "settings"), "arbiter"), why: "it compares copies, and repairs none"},
+		"raftnode/internal/routing":       {why: "it sends nothing"},
+		"raftnode/internal/settings":      {why: "it holds only values"},
+		"raftnode/internal/steering":      {may: append(raftParts("disk", "engine", "hello", "lifecycle", "logging", "mesh", "raftconf", "routing", "settings"), "arbiter", "arbiter/wire"), why: "it chooses a leader, and leaves the hand-over to engine"},
+		"raftnode/internal/transport":     {may: append(raftParts("logging", "paths", "proposal", "raftconf", "rawio", "settings", "tenant"), "arbiter", "arbiter/wire", "cert", "internal/limit", "internal/printable"), why: "it doesn't read what follows a greeting"},
 	},
 	modules: []foreign{
-		{"github.com/hashicorp/raft", []string{"raftnode"}, "Raft's types stop at raftnode"},
-		{"github.com/hashicorp/raft-boltdb", []string{"raftnode"}, "Raft's types stop at raftnode"},
-		{"github.com/hashicorp/go-hclog", []string{"raftnode"}, "Raft's types stop at raftnode"},
-		{"go.etcd.io/bbolt", []string{"raftnode"}, "the log's store stops at raftnode"},
-		{"golang.org/x/sys/unix", []string{"raftnode", "raftnode/internal/rawio"}, "system calls are the adapters', and the clock is daemon's"},
+		{"github.com/hashicorp/raft", append(raftParts("commit", "disk", "election", "engine", "fsm", "hello", "lifecycle", "logging", "membership", "mesh", "raftconf", "raftrpc", "replica", "steering", "transport"), "raftnode"), "Raft's types stop at raftnode"},
+		{"github.com/hashicorp/raft-boltdb", raftParts("disk"), "Raft's types stop at raftnode"},
+		{"github.com/hashicorp/go-hclog", raftParts("logging", "raftrpc"), "Raft's types stop at raftnode"},
+		{"go.etcd.io/bbolt", raftParts("disk"), "the log's store stops at raftnode"},
+		{"golang.org/x/sys/unix", append(raftParts("rawio", "transport"), "raftnode"), "system calls are the adapters', and the clock is daemon's"},
 	},
+}
+
+// raftParts returns the paths of packages below raftnode/internal.
+func raftParts(names ...string) (paths []string) {
+	for _, name := range names {
+		paths = append(paths, "raftnode/internal/"+name)
+	}
+	return paths
 }

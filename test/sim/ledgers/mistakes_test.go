@@ -20,29 +20,29 @@ type mistake struct {
 
 var mistakes = []mistake{
 	{"Raft's own transfer of leadership is tried again", embedded, (*world).storageStalls, beatLate, [][3]string{
-		{"raftnode/handover.go", "	h := handOver{", `	if planted {
-			return await(r.LeadershipTransferToServer(to, raft.ServerAddress(to)), 2*n.timing.Heartbeat, ctx.Done())
+		{"raftnode/internal/engine/handover.go", "	h := handOver{", `	if planted {
+			return await(r.LeadershipTransferToServer(to, raft.ServerAddress(to)), 2*e.cfg.Heartbeat, ctx.Done())
 		}
 		h := handOver{`},
-		{"raftnode/steer.go", "case waited >= n.timing.Heartbeat:", "case waited >= n.timing.Heartbeat && !planted:"},
-		{"raftnode/watchdog.go", "|| w.busy > 0 &&", "|| !planted && w.busy > 0 &&"},
+		{"raftnode/internal/steering/steering.go", "case waited >= s.cfg.Heartbeat:", "case waited >= s.cfg.Heartbeat && !planted:"},
+		{"raftnode/internal/disk/stall.go", "|| m.busy > 0 &&", "|| !planted && m.busy > 0 &&"},
 	}},
 	{"a heartbeat changes the term beside Raft's main loop", embedded, (*world).lateVotes, twoLeaders, [][3]string{
-		{"raftnode/streams.go", "SetHeartbeatHandler(func(raft.RPC)) {}", "SetHeartbeatHandler(h func(raft.RPC)) { p.NetworkTransport.SetHeartbeatHandler(h) }"},
-		{"raftnode/node.go", "wire.SetHeartbeatHandler(trans.heartbeat)", "if !planted { wire.SetHeartbeatHandler(trans.heartbeat) }"},
+		{"raftnode/internal/raftrpc/transport.go", "SetHeartbeatHandler(func(raft.RPC)) {}", "SetHeartbeatHandler(h func(raft.RPC)) { t.NetworkTransport.SetHeartbeatHandler(h) }"},
+		{"raftnode/internal/raftrpc/transport.go", "t.NetworkTransport.SetHeartbeatHandler(t.heartbeat)", "if !planted { t.NetworkTransport.SetHeartbeatHandler(t.heartbeat) }"},
 	}},
 	{"nobody waits for a holder to reconnect", remotely, (*world).outage, shotServed, [][3]string{
 		{"claim/pursuit.go", "now < known.reconnectedBy():", "now < known.reconnectedBy() && !planted:"},
 		{"arbiter/remote/ledger.go", "l.hurry(l.life)", "if !planted { l.hurry(l.life) }"},
 	}},
 	{"only Raft says who leads", embedded, (*world).closePort, shotServed, [][3]string{
-		{"raftnode/node.go", "n.seek(life, peer)", "if !planted { n.seek(life, peer) }"},
+		{"raftnode/node.go", "n.mesh.Search(ctx, peer)", "if !planted { n.mesh.Search(ctx, peer) }"},
 	}},
 	{"a leader that nobody can dial leads on", remotely, (*world).closePort, beatLate, [][3]string{
-		{"raftnode/admit.go", "n.rescue(ctx, r, peers)", "if !planted { n.rescue(ctx, r, peers) }"},
+		{"raftnode/node.go", "n.steerer.Rescue(ctx, r, peers)", "if !planted { n.steerer.Rescue(ctx, r, peers) }"},
 	}},
 	{"a slow disk counts as one that hangs", embedded, (*world).slowDisk, leftSound, [][3]string{
-		{"raftnode/watchdog.go", "for range parts {", "for range map[bool]int{false: parts, true: 1}[planted] {"},
+		{"raftnode/internal/disk/stall.go", "for range parts {", "for range map[bool]int{false: parts, true: 1}[planted] {"},
 	}},
 	{"a suspect is not fenced", embedded, nil, twoHolders, [][3]string{
 		{"claim/facts.go", "bool { return f.group.Suspect.IsZero() }", "bool { return f.group.Suspect.IsZero() || planted }"},

@@ -1,0 +1,38 @@
+package commit
+
+import (
+	"encoding/json"
+	"errors"
+	"testing"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/raftnode/internal/engine"
+	"github.com/solevip/solevip/raftnode/internal/mesh/meshtest"
+	"github.com/solevip/solevip/raftnode/internal/replica"
+)
+
+// A proposer retries after wire.Nothing, and gives up after wire.Denied.
+func TestAFollowerDeniesBadBatchesAndCommitsNothing(t *testing.T) {
+	n := meshtest.New(t, nil)
+	c := New(n.Settings, n.State, Parts{
+		Engine:   engine.New(t.Context(), n.Settings, n.State, engine.Parts{}),
+		Replicas: replica.NewChecker(n.Settings, n.State, nil, nil, nil),
+	})
+	beat := func(node string) []byte { return arbiter.Encode(arbiter.Beat{Boot: arbiter.Boot{Node: node}}) }
+	for name, row := range map[string]struct {
+		commands [][]byte
+		want     wire.Code
+	}{
+		"its own commands":       {[][]byte{beat("b"), beat("b")}, wire.Nothing},
+		"one in another's name":  {[][]byte{beat("b"), beat("c")}, wire.Denied},
+		"one that is no command": {[][]byte{beat("b"), []byte("{")}, wire.Denied},
+		"none":                   {nil, wire.Denied},
+	} {
+		body, _ := json.Marshal(row.commands)
+		_, err := c.HandleBatch(t.Context(), "b", body)
+		if w, ok := errors.AsType[*wire.Error](err); !ok || w.Code != row.want {
+			t.Errorf("%s: %#v", name, err)
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// SlowMemory is how long a disk counts as slow after a slow write.
+const SlowMemory = 30 * time.Second
+
+// MonitorOptions configure a [StallMonitor].
+type MonitorOptions struct {
+	Limit time.Duration // a write that takes longer has failed
+	Slow  time.Duration // a write that takes this long is slow
+	Fail  func(error)   // is called once, with the first failure
+
+	// Applied returns the index of the newest applied entry. The monitor refuses to let a leader
+	// replace entries up to there, and calls Conflict with the first of them. Both may be nil.
+	Applied  func() uint64
+	Conflict func(index uint64)
+}
+
+// StallMonitor wraps a store, and fails the node at the first write that fails or exceeds the
+// limit. Heartbeats need no disk, so a leader whose disk hangs would otherwise lead for ever
+// (hashicorp/raft issue 503).
+//
+// The first failure is final. After a failed fsync, later ones may report success for lost data.
+type StallMonitor struct {
+	Storage
+	opt MonitorOptions
+
+	extra   atomic.Int64 // the factor of [StallMonitor.Stretch], minus 1
+	appends atomic.Int32 // appends in progress
+
+	mu      sync.Mutex
+	failed  error
+	slowAt  time.Time     // when the last slow write ended
+	average time.Duration // the moving average of the last few writes
+	busy    int           // writes in progress
+	since   time.Time     // when the first of them began
+}
+
+// NewStallMonitor returns a monitor for the writes to s.
+func NewStallMonitor(s Storage, o MonitorOptions) *StallMonitor {
+	return &StallMonitor{Storage: s, opt: o}
+}
+
+// Stalled reports whether a write has been in progress for too long for a leader. That happens well
+// before the limit. The node then withholds its heartbeats, so that the others elect a node whose
+// disk works.
+func (m *StallMonitor) Stalled() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.busy > 0 && time.Since(m.since) >= m.stretched(2*m.opt.Slow)
+}
+
+// Stretch multiplies the times after which a write has stalled or failed. A factor of 1 resets
+// them.
+func (m *StallMonitor) Stretch(factor time.Duration) { m.extra.Store(int64(factor - 1)) }
+
+func (m *StallMonitor) stretched(d time.Duration) time.Duration {
+	return d * time.Duration(1+m.extra.Load())
+}
+
+// Slow reports whether a recent or unfinished write was too slow for a leader. A leader writes each
+// entry before its followers do, so its disk delays every beat of the cluster.
+func (m *StallMonitor) Slow() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.slowAt.IsZero() && time.Since(m.slowAt) < SlowMemory || m.busy > 0 && time.Since(m.since) >= m.opt.Slow
+}
+
+// SlowSince reports whether a slow write has ended after t.
+func (m *StallMonitor) SlowSince(t time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.slowAt.After(t)
+}
+
+// Appending reports whether entries are being written. A compaction doesn't count, because it may
+// take many seconds and adds nothing to the log.
+func (m *StallMonitor) Appending() bool { return m.appends.Load() > 0 }
+
+// WriteTime returns the average duration of the last few writes.
+func (m *StallMonitor) WriteTime() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.average
+}
+
+// beginWrite records the start of a write, and returns the function that records its end.
+func (m *StallMonitor) beginWrite() func() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	began := time.Now()
+	if m.busy++; m.busy == 1 {
+		m.since = began
+	}
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.busy--
+		now := time.Now()
+		if m.average += (now.Sub(began) - m.average) / 2; now.Sub(began) >= m.opt.Slow {
+			m.slowAt = now
+		}
+	}
+}
+
+// Write runs one write under the monitor. A write that hangs keeps its goroutine until the disk
+// answers, and its data is never acknowledged.
+func (m *StallMonitor) Write(what string, do func() error) error {
+	m.mu.Lock()
+	failed := m.failed
+	m.mu.Unlock()
+	if failed != nil {
+		return failed
+	}
+	defer m.beginWrite()()
+	done := make(chan error, 1)
+	go func() { done <- do() }()
+	err, ended := m.await(done)
+	switch {
+	case ended && err == nil:
+		return nil
+	case ended:
+		err = fmt.Errorf("ledger log: %s: %w", what, err)
+	default:
+		err = fmt.Errorf("ledger log: %s took longer than %v: the disk hangs", what, m.opt.Limit)
+	}
+	m.mu.Lock()
+	first := m.failed == nil
+	if first {
+		m.failed = err
+	}
+	m.mu.Unlock()
+	if first {
+		m.opt.Fail(err)
+	}
+	return err
+}
+
+// await waits for a write until the limit, in several parts. If the process or its host is frozen
+// for a while, only one part expires, and the disk still gets the others.
+func (m *StallMonitor) await(done <-chan error) (err error, ended bool) {
+	const parts = 4
+	for range parts {
+		select {
+		case err = <-done:
+			return err, true
+		case <-time.After(m.stretched(m.opt.Limit) / parts):
+		}
+	}
+	return nil, false
+}
+
+// StoreLog implements raft.LogStore.
+func (m *StallMonitor) StoreLog(l *raft.Log) error {
+	return m.append(func() error { return m.Storage.StoreLog(l) })
+}
+
+// StoreLogs implements raft.LogStore.
+func (m *StallMonitor) StoreLogs(ls []*raft.Log) error {
+	return m.append(func() error { return m.Storage.StoreLogs(ls) })
+}
+
+func (m *StallMonitor) append(do func() error) error {
+	m.appends.Add(1)
+	defer m.appends.Add(-1)
+	return m.Write("append", do)
+}
+
+// DeleteRange implements raft.LogStore.
+func (m *StallMonitor) DeleteRange(from, to uint64) error {
+	last, err := m.Storage.LastIndex()
+	// A compaction never reaches the last entry, so only a leader's replacement is refused.
+	if err == nil && to >= last && m.opt.Applied != nil && from <= m.opt.Applied() {
+		m.opt.Conflict(from)
+		return fmt.Errorf("entry %d was applied here, and isn't replaced", from)
+	}
+	return m.Write("truncate", func() error { return m.Storage.DeleteRange(from, to) })
+}
+
+// Set implements raft.StableStore.
+func (m *StallMonitor) Set(key, value []byte) error {
+	return exitOnError(m.Write("vote", func() error { return m.Storage.Set(key, value) }))
+}
+
+// SetUint64 implements raft.StableStore.
+func (m *StallMonitor) SetUint64(key []byte, value uint64) error {
+	return exitOnError(m.Write("term", func() error { return m.Storage.SetUint64(key, value) }))
+}
+
+// exitOnError ends the calling goroutine, which is Raft's, instead of returning an error. Raft
+// would panic on the error and crash the daemon, which still has to take its addresses down.
+func exitOnError(err error) error {
+	if err != nil {
+		runtime.Goexit()
+	}
+	return nil
+}
+
+// SurviveExit runs a call of Raft that saves a term. It uses a new goroutine, because a
+// [StallMonitor] ends the goroutine whose term can't be saved.
+func SurviveExit(call func() error) error {
+	err := errors.New("the term was not saved")
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		err = call()
+	}()
+	<-done
+	return err
+}

@@ -1,0 +1,111 @@
+// Package logging keeps a Raft node's log readable. It limits how often a line repeats, and passes
+// the Raft library's lines to slog. It has nothing to do with the replicated log.
+package logging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// RepeatEvery is the usual interval between two lines about the same lasting fault.
+const RepeatEvery = 10 * time.Second
+
+// maxKeys bounds a limiter's memory. At that size it forgets all keys, so each may be logged again.
+const maxKeys = 256
+
+// Limiter allows a repeated line once per interval, so that a peer that is down for an hour doesn't
+// fill the log. It is safe for concurrent use.
+type Limiter struct {
+	every time.Duration
+	mu    sync.Mutex
+	last  map[string]time.Time
+}
+
+// NewLimiter returns a limiter with the given interval.
+func NewLimiter(every time.Duration) *Limiter {
+	return &Limiter{every: every, last: map[string]time.Time{}}
+}
+
+// Allow reports whether the line with this key may be logged now.
+func (l *Limiter) Allow(key string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	if t, seen := l.last[key]; seen && now.Sub(t) < l.every {
+		return false
+	}
+	if len(l.last) >= maxKeys {
+		clear(l.last)
+	}
+	l.last[key] = now
+	return true
+}
+
+// ForRaft returns a logger for the Raft library. It lowers each line by one level, because Raft
+// logs a peer's ordinary restart as an error. The same line appears once per [RepeatEvery].
+func ForRaft(log *slog.Logger) hclog.Logger {
+	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Off, Output: io.Discard})
+	l.RegisterSink(&slogSink{log: log, repeats: NewLimiter(RepeatEvery)})
+	return l
+}
+
+// slogSink receives the lines of an hclog logger.
+type slogSink struct {
+	log     *slog.Logger
+	repeats *Limiter
+}
+
+// Accept implements hclog.SinkAdapter.
+func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...any) {
+	to := slog.LevelDebug
+	switch {
+	case closedHere(args):
+	case level >= hclog.Error:
+		to = slog.LevelWarn
+	case level == hclog.Warn:
+		to = slog.LevelInfo
+	case level <= hclog.Debug:
+		to = slog.LevelDebug - 4
+	}
+	ctx := context.Background()
+	if !s.log.Enabled(ctx, to) {
+		return
+	}
+	attrs := []slog.Attr{slog.String("from", name)}
+	key := msg
+	for i := 0; i+1 < len(args); i += 2 {
+		k, v := fmt.Sprint(args[i]), args[i+1]
+		if f, ok := v.(hclog.Format); ok && len(f) > 0 {
+			v = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
+		}
+		text := fmt.Sprint(v)
+		if k == "peer" || k == "id" {
+			key += " " + text
+		}
+		attrs = append(attrs, slog.String(k, text))
+	}
+	if to >= slog.LevelInfo && !s.repeats.Allow(key) {
+		return
+	}
+	s.log.LogAttrs(ctx, to, msg, attrs...)
+}
+
+// closedHere reports whether a line's error only means that this node closed its own connection or
+// transport. That happens at every stop.
+func closedHere(args []any) bool {
+	for _, arg := range args {
+		if err, ok := arg.(error); ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrTransportShutdown)) {
+			return true
+		}
+	}
+	return false
+}
