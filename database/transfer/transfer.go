@@ -141,7 +141,7 @@ func (s *Service) request(ctx context.Context, node, what, path string) (*http.R
 func (s *Service) send(ctx context.Context, node, what, method, path string, content io.Reader) (*http.Response, error) {
 	at, known := s.o.Peers[node]
 	if !known {
-		return nil, fmt.Errorf("%q is no other node of this cluster", node)
+		return nil, fmt.Errorf("%q is not a peer of this node", node)
 	}
 	if s.o.TLS == nil {
 		return nil, errors.New("a copy has everybody's data, so it only goes over TLS: write cluster.tls")
