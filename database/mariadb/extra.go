@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/logfile"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
@@ -170,19 +171,19 @@ func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
+	err = durable.WriteFileWith(path, nil, func(out *os.File) error {
+		for _, p := range parts {
+			log := filepath.Join(filepath.Dir(row["logs"]), p.file)
+			err := tool.Run(ctx, proc.Command{Path: program, Env: proc.Env(), User: owner, Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",
+				"--start-position=" + p.from, "--stop-position=" + p.to, log}}, nil)
+			if err != nil {
+				return fmt.Errorf("mariadb-binlog %s: %w", p.file, err)
+			}
+		}
+		return nil
+	})
 	if err != nil {
 		return "", err
 	}
-	defer os.Remove(out.Name())
-	defer out.Close()
-	for _, p := range parts {
-		log := filepath.Join(filepath.Dir(row["logs"]), p.file)
-		err := tool.Run(ctx, proc.Command{Path: program, Env: proc.Env(), User: owner, Stdout: out, Args: []string{"--no-defaults", "--base64-output=decode-rows", "--verbose",
-			"--start-position=" + p.from, "--stop-position=" + p.to, log}}, nil)
-		if err != nil {
-			return "", fmt.Errorf("mariadb-binlog %s: %w", p.file, err)
-		}
-	}
-	return path, errors.Join(out.Close(), os.Rename(out.Name(), path))
+	return path, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/durable"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/proc"
 )
@@ -66,23 +67,19 @@ func (s *Server) saveExtra(ctx context.Context, c session, set, path string) err
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	out, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path))
-	if err != nil {
-		return err
-	}
-	defer os.Remove(out.Name())
-	defer out.Close()
-	decode := func(files []string, as proc.User) error {
-		if len(files) == 0 {
-			return nil
+	return durable.WriteFileWith(path, nil, func(out *os.File) error {
+		decode := func(files []string, as proc.User) error {
+			if len(files) == 0 {
+				return nil
+			}
+			args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, files...)
+			return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), User: as, Stdout: out}, nil)
 		}
-		args := append([]string{"--no-defaults", "--base64-output=decode-rows", "--verbose", "--include-gtids=" + set}, files...)
-		return tool.Run(ctx, proc.Command{Path: program, Args: args, Env: proc.Env(), User: as, Stdout: out}, nil)
-	}
-	if err := cmp.Or(decode(s.savedTails(), proc.User{}), decode(logs, owner)); err != nil {
-		return fmt.Errorf("mysqlbinlog: %w", err)
-	}
-	return errors.Join(out.Close(), os.Rename(out.Name(), path))
+		if err := cmp.Or(decode(s.savedTails(), proc.User{}), decode(logs, owner)); err != nil {
+			return fmt.Errorf("mysqlbinlog: %w", err)
+		}
+		return nil
+	})
 }
 
 // logsWith lists the newest binary logs, back to the one in which a set begins.
