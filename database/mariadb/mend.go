@@ -9,25 +9,18 @@ import (
 
 // Mend implements [database.Prover]. It stops both threads of a replica only for a new login.
 func (s *Server) Mend(ctx context.Context) error {
-	c, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	f, err := c.facts(ctx)
-	if err != nil {
-		return err
-	}
-	for _, r := range f.brokenRules() {
-		if r.mends {
-			err = errors.Join(err, c.Exec(ctx, r.statement()))
+	return s.withFacts(ctx, func(c *session, f facts) (err error) {
+		for _, r := range f.brokenRules() {
+			if r.mends {
+				err = errors.Join(err, c.Exec(ctx, r.statement()))
+			}
 		}
-	}
-	if f.waitsAsReplica() {
-		err = errors.Join(err, s.wait(ctx, false))
-	}
-	return errors.Join(err, c.mendApplier(ctx, f), s.mendAccount(ctx, c, f),
-		s.relaySync.Mend(ctx, func() error { return s.mendRelaySync(ctx, c, f) }))
+		if f.waitsAsReplica() {
+			err = errors.Join(err, s.wait(ctx, false))
+		}
+		return errors.Join(err, c.mendApplier(ctx, f), s.mendAccount(ctx, c, f),
+			s.relaySync.Mend(ctx, func() error { return s.mendRelaySync(ctx, c, f) }))
+	})
 }
 
 func (c *session) mendApplier(ctx context.Context, f facts) error {

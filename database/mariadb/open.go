@@ -9,50 +9,43 @@ import (
 // Open implements [database.Server]. The settings of the replica go last: a server that is asked
 // again after it failed half-way still knows what it has.
 func (s *Server) Open(ctx context.Context, wait bool) error {
-	c, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	f, err := c.facts(ctx)
-	if err != nil {
-		return err
-	}
-	if err := f.mayOpen(); err != nil {
-		return err
-	}
-	s.admitMembers(ctx)
-	// Before the wait is on, because to enable an event is a write; and before clients write, so
-	// that none runs late.
-	events, err := c.EnableEvents(ctx)
-	if err != nil {
-		s.o.Log.Warn("scheduled events of the former writer don't run; enable them with ALTER EVENT ... ENABLE", "err", err)
-	}
-	if wait && f.timedOut() { // it would wait again only when a replica has caught up
-		if err := s.wait(ctx, false); err != nil {
+	return s.withFacts(ctx, func(c *session, f facts) error {
+		if err := f.mayOpen(); err != nil {
 			return err
 		}
-	}
-	if wait || f.set["rpl_semi_sync_master_enabled"] == "ON" {
-		if err := s.wait(ctx, wait); err != nil {
-			return err
+		s.admitMembers(ctx)
+		// Before the wait is on, because to enable an event is a write; and before clients write, so
+		// that none runs late.
+		events, err := c.EnableEvents(ctx)
+		if err != nil {
+			s.o.Log.Warn("scheduled events of the former writer don't run; enable them with ALTER EVENT ... ENABLE", "err", err)
 		}
-	}
-	if f.set["read_only"] != "OFF" {
-		if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
-			return err
+		if wait && f.timedOut() { // it would wait again only when a replica has caught up
+			if err := s.wait(ctx, false); err != nil {
+				return err
+			}
 		}
-	}
-	if f.replica != nil {
-		if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
-			return err
+		if wait || f.set["rpl_semi_sync_master_enabled"] == "ON" {
+			if err := s.wait(ctx, wait); err != nil {
+				return err
+			}
 		}
-	}
-	s.allowTending()
-	if events && f.set["event_scheduler"] == "OFF" {
-		return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
-	}
-	return nil
+		if f.set["read_only"] != "OFF" {
+			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
+				return err
+			}
+		}
+		if f.replica != nil {
+			if err := c.Do(ctx, "STOP SLAVE", "RESET SLAVE ALL"); err != nil {
+				return err
+			}
+		}
+		s.allowTending()
+		if events && f.set["event_scheduler"] == "OFF" {
+			return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
+		}
+		return nil
+	})
 }
 
 // mayOpen refuses a replica that has something to apply or to receive.
@@ -72,30 +65,23 @@ func (f facts) mayOpen() error {
 
 // Reopen implements [database.Server].
 func (s *Server) Reopen(ctx context.Context) error {
-	c, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	f, err := c.facts(ctx)
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	closed := s.closed
-	s.closed = closing{}
-	s.mu.Unlock()
-	if f.set["read_only"] != "OFF" {
-		if closed.process != f.process || f.replica != nil {
-			return errors.New("the server was started anew or follows another one since it was closed")
+	return s.withFacts(ctx, func(c *session, f facts) error {
+		s.mu.Lock()
+		closed := s.closed
+		s.closed = closing{}
+		s.mu.Unlock()
+		if f.set["read_only"] != "OFF" {
+			if closed.process != f.process || f.replica != nil {
+				return errors.New("the server was started anew or follows another one since it was closed")
+			}
+			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
+				return err
+			}
 		}
-		if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
-			return err
+		s.allowTending()
+		if closed.process == f.process && closed.events {
+			return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
 		}
-	}
-	s.allowTending()
-	if closed.process == f.process && closed.events {
-		return c.Exec(ctx, "SET GLOBAL event_scheduler = ON")
-	}
-	return nil
+		return nil
+	})
 }

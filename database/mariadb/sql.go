@@ -50,3 +50,14 @@ func (c *session) threads(ctx context.Context, f facts) ([]map[string]string, er
 	}
 	return slices.DeleteFunc(threads, func(t map[string]string) bool { return t["info"] == short }), err
 }
+
+// withFacts runs a step with a connection and the server's facts.
+func (s *Server) withFacts(ctx context.Context, do func(*session, facts) error) error {
+	return s.with(func(c *session, ctx context.Context) error {
+		f, err := c.facts(ctx)
+		if err != nil {
+			return err
+		}
+		return do(c, f)
+	})(ctx)
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/demote"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -20,35 +21,12 @@ const lastCheckpointTime = 3 * time.Second
 // quitTime is how long a server may take to end after that.
 const quitTime = 5 * time.Second
 
-// reserve is how much of its time [Server.Close] keeps to kill the server.
-const reserve = time.Second
-
 // Close implements [database.Server]. A standby is closed already; any other server is stopped.
 func (s *Server) Close(ctx context.Context, patient bool) error {
 	if s.lingers() || !s.runs() && !listens(s.socket()) {
 		return nil
 	}
-	polite, cancel := context.WithTimeout(ctx, politeTime(ctx))
-	defer cancel()
-	err := s.closePolitely(polite, patient)
-	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) { // a caller that cancels wants no kill
-		return err
-	}
-	s.o.Log.Warn("the server can't be closed, so it is killed", "why", err)
-	if err := s.Kill(ctx); err != nil {
-		return fmt.Errorf("it may still accept writes: %w", err)
-	}
-	return nil
-}
-
-// politeTime is what is left but for the reserve, and 10 s where there is no limit.
-func politeTime(ctx context.Context) time.Duration {
-	deadline, limited := ctx.Deadline()
-	if !limited {
-		return 10 * time.Second
-	}
-	left := time.Until(deadline)
-	return max(left-reserve, left/2)
+	return demote.OrKill(ctx, s.o.Log, patient, s.closePolitely, s.Kill)
 }
 
 func (s *Server) closePolitely(ctx context.Context, patient bool) error {
@@ -75,7 +53,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 			return err
 		}
 		// A stop can't be taken back, so it goes on for a moment when the time is up.
-		stop.Within = max(min(stop.Within, politeTime(ctx)), pause)
+		stop.Within = max(min(stop.Within, demote.GracePeriod(ctx)), pause)
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), stop.Within+quitTime)
 		defer cancel()
@@ -255,17 +233,10 @@ func (w partnerWatch) AwaitApplied(ctx context.Context) error {
 
 // Reopen implements [database.Server]. A server that has begun to stop can't be kept from it.
 func (s *Server) Reopen(ctx context.Context) error {
-	c, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	f, err := c.facts(ctx)
-	if err != nil {
-		return err
-	}
-	if f.standby() {
-		return errors.New("the server was started anew since it was closed")
-	}
-	return c.unbar(ctx)
+	return s.withFacts(ctx, func(c *session, f facts) error {
+		if f.standby() {
+			return errors.New("the server was started anew since it was closed")
+		}
+		return c.unbar(ctx)
+	})
 }

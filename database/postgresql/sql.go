@@ -257,3 +257,14 @@ func is(err error, code string) bool {
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
 func name(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
+
+// withFacts runs a step with a connection and the server's facts.
+func (s *Server) withFacts(ctx context.Context, do func(*session, facts) error) error {
+	return s.with(func(c *session, ctx context.Context) error {
+		f, err := c.facts(ctx)
+		if err != nil {
+			return err
+		}
+		return do(c, f)
+	})(ctx)
+}

@@ -2,38 +2,15 @@ package mysqlbase
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/database/internal/demote"
 )
 
-// reserve is how much of its time [Host.CloseOrKill] keeps to kill the server.
-const reserve = time.Second
-
-// CloseOrKill closes the server to writes with a function. If that fails, it kills the server,
-// unless it is patient, or the caller has cancelled: that says nothing about the server.
+// CloseOrKill is [demote.OrKill] for this server.
 func (h *Host) CloseOrKill(ctx context.Context, patient bool, politely func(context.Context, bool) error) error {
-	polite, cancel := context.WithTimeout(ctx, politeTime(ctx))
-	defer cancel()
-	err := politely(polite, patient)
-	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) {
-		return err
-	}
-	h.o.Log.Warn("the server can't be closed, so it is killed", "why", err)
-	if err := h.Kill(ctx); err != nil {
-		return fmt.Errorf("it may still accept writes: %w", err)
-	}
-	return nil
-}
-
-// politeTime is what is left but for the reserve, and 10 s where there is no limit.
-func politeTime(ctx context.Context) time.Duration {
-	deadline, limited := ctx.Deadline()
-	if !limited {
-		return 10 * time.Second
-	}
-	left := time.Until(deadline)
-	return max(left-reserve, left/2)
+	return demote.OrKill(ctx, h.o.Log, patient, politely, h.Kill)
 }
 
 // ReadOnly switches on a variable that makes the server refuse writes. That waits for the statements
