@@ -38,7 +38,7 @@ const rulesQuestion = `SELECT line_number AS line, coalesce(to_jsonb(r)->>'file_
 
 // ownRules plans the lines. With keepOpen those of an earlier release stay: others may rely on them.
 func (s *Server) ownRules(ctx context.Context, c *session, keepOpen bool) (ownRules, error) {
-	all, err := c.all(ctx, rulesQuestion)
+	all, err := c.All(ctx, rulesQuestion)
 	if err != nil {
 		return ownRules{}, err
 	}
@@ -80,7 +80,7 @@ func (c *session) writeRules(ctx context.Context, f ruleFile) error {
 	if err := f.write(c.s.user(), f.path); err != nil {
 		return err
 	}
-	return c.reload(ctx)
+	return c.Reload(ctx)
 }
 
 // withOwnRules gives the writer's file lines for the account, unless it has them.
@@ -108,7 +108,7 @@ const brokenRule = "a line with an error, with which the server doesn't start; s
 // accessRules are the rules that the two files have now. A file that can't be read is left out.
 func (c *session) accessRules(ctx context.Context, hbaPath, identPath string) (out []database.Setting, err error) {
 	if text, err := c.s.user().ReadFile(hbaPath); err == nil {
-		rows, err := c.rows(ctx, hbaQuestion)
+		rows, err := c.Rows(ctx, hbaQuestion)
 		if err != nil {
 			return nil, err
 		}
@@ -204,19 +204,19 @@ func (c *session) loadRules(ctx context.Context, files []ruleFile) error {
 			return err
 		}
 	}
-	bad, err := c.row(ctx, "SELECT line_number FROM pg_hba_file_rules WHERE type IS NULL")
+	bad, err := c.Row(ctx, "SELECT line_number FROM pg_hba_file_rules WHERE type IS NULL")
 	if err != nil {
 		return err
 	}
 	if bad != nil { // its message may quote a password
 		return fmt.Errorf("the server refuses line %s of %s", bad["line_number"], hbaName)
 	}
-	if err := c.reload(ctx); err != nil {
+	if err := c.Reload(ctx); err != nil {
 		return err
 	}
 	again, err := c.s.connect(ctx, "postgres")
 	if err == nil {
-		again.drop()
+		again.Drop()
 	}
 	return err
 }

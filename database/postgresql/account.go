@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // account is the user as which servers replicate from each other, and compare their logs.
@@ -39,9 +40,9 @@ var rights = []string{
 // tabled is the password in the table of an earlier release, or "" where it is kept outside. Only a
 // superuser's table is read: another's could be a view that calls its owner's function.
 func (c *session) tabled(ctx context.Context) (string, error) {
-	r, err := c.row(ctx, `SELECT relkind FROM pg_class JOIN pg_roles AS r ON r.oid = relowner WHERE pg_class.oid = to_regclass('solevip.account') AND rolsuper`)
+	r, err := c.Row(ctx, `SELECT relkind FROM pg_class JOIN pg_roles AS r ON r.oid = relowner WHERE pg_class.oid = to_regclass('solevip.account') AND rolsuper`)
 	if err == nil && r["relkind"] == "r" {
-		r, err = c.row(ctx, "SELECT password FROM ONLY solevip.account WHERE name = "+quote(account))
+		r, err = c.Row(ctx, "SELECT password FROM ONLY solevip.account WHERE name = "+pgsql.Quote(account))
 	}
 	if err == nil && r == nil {
 		err = database.ErrNotSetUp
@@ -69,9 +70,12 @@ func (s *Server) password(ctx context.Context) (string, error) {
 
 // login connects to a member's server. If that refuses, its node is asked to admit this one.
 func (s *Server) login(ctx context.Context, password string, peer database.Peer) (there *session, err error) {
-	refused := func(err error) bool { return is(err, errNoRule) || is(err, errBadPassword) }
+	refused := func(err error) bool { return pgsql.HasCode(err, errNoRule) || pgsql.HasCode(err, errBadPassword) }
 	err = s.accounts.LogIn(ctx, peer, password, refused, func(password string) error {
-		there, err = login(ctx, password, peer, s.tlsWords())
+		conn, err := pgsql.ConnectPeer(ctx, account, password, peer.Address, s.tlsWords())
+		if err == nil {
+			there = &session{Session: pgsql.Remote(conn)}
+		}
 		return err
 	})
 	return there, err
@@ -79,11 +83,11 @@ func (s *Server) login(ctx context.Context, password string, peer database.Peer)
 
 // passwordAt is the one for a new login at another server. A kept connection may be older than it.
 func (c *session) passwordAt(ctx context.Context, there *session) string {
-	if there.conn.Password == c.s.accounts.Secret().Password { // this standby may have yet to replay its change
-		return there.conn.Password
+	if there.Conn().Password == c.s.accounts.Secret().Password { // this standby may have yet to replay its change
+		return there.Conn().Password
 	}
 	password, _ := c.password(ctx)
-	return cmp.Or(password, there.conn.Password)
+	return cmp.Or(password, there.Conn().Password)
 }
 
 // tlsWords end the connection string for another member's server.
@@ -99,7 +103,7 @@ func (s *Server) tlsWords() (text string) {
 
 // hasOtherTLS reports whether a standby follows by other rules for TLS than those of the options.
 func (s *Server) hasOtherTLS(f facts) bool {
-	want := words(s.tlsWords())
+	want := pgsql.ParseConninfo(s.tlsWords())
 	return f.standby() && f.source["user"] == account &&
 		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.source[name] != want[name] })
 }
@@ -125,8 +129,8 @@ func (s *Server) discreetly(ctx context.Context, statements ...string) error {
 	if err != nil {
 		return err
 	}
-	defer c.drop()
-	return c.do(ctx, `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1; SET log_min_duration_sample = -1;
+	defer c.Drop()
+	return c.Do(ctx, `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1; SET log_min_duration_sample = -1;
 		SET log_transaction_sample_rate = 0; SET track_activities = off; SET pg_stat_statements.track = none; SET pgaudit.log = none;
 		SET session_replication_role = replica`, strings.Join(statements, "; "))
 }
@@ -134,7 +138,7 @@ func (s *Server) discreetly(ctx context.Context, statements ...string) error {
 // createAccount makes the schema and the account with a new password. With shared that is kept
 // outside the database, and a view shows it to superusers: the reader's own rights count for a function.
 func (s *Server) createAccount(ctx context.Context, c *session, shared bool) error {
-	r, err := c.row(ctx, `SELECT (SELECT relkind FROM pg_class WHERE oid = to_regclass('solevip.account')) AS relkind, to_regrole(`+quote(account)+`) AS role`)
+	r, err := c.Row(ctx, `SELECT (SELECT relkind FROM pg_class WHERE oid = to_regclass('solevip.account')) AS relkind, to_regrole(`+pgsql.Quote(account)+`) AS role`)
 	if err := errors.Join(err, c.refusePlanted(ctx)); err != nil {
 		return err
 	}
@@ -147,17 +151,17 @@ func (s *Server) createAccount(ctx context.Context, c *session, shared bool) err
 		if secret, err = s.accounts.Renew(ctx); err != nil {
 			return err
 		}
-		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+quote(account)+`::text AS name, substring(coalesce(
-			pg_read_file(`+quote(passwordFile)+`, 0, 100, true), pg_read_file('../.solevip-' || current_setting('port') || '.pass', 0, 100, true)) FROM '[-\w]+') AS password`)
+		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+pgsql.Quote(account)+`::text AS name, substring(coalesce(
+			pg_read_file(`+pgsql.Quote(passwordFile)+`, 0, 100, true), pg_read_file('../.solevip-' || current_setting('port') || '.pass', 0, 100, true)) FROM '[-\w]+') AS password`)
 	} else {
 		statements = append(statements, "CREATE TABLE solevip.account (name text PRIMARY KEY, password text NOT NULL)",
-			"INSERT INTO solevip.account VALUES ("+quote(account)+", "+quote(secret.Password)+")")
+			"INSERT INTO solevip.account VALUES ("+pgsql.Quote(account)+", "+pgsql.Quote(secret.Password)+")")
 	}
 	verb := "ALTER"
 	if r["role"] == "" {
 		verb = "CREATE"
 	}
-	statements = append(statements, verb+" ROLE "+account+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+quote(verifier(secret.Password)))
+	statements = append(statements, verb+" ROLE "+account+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+pgsql.Quote(verifier(secret.Password)))
 	if err := s.discreetly(ctx, append(statements, rights...)...); err != nil || !shared {
 		return err
 	}
@@ -168,13 +172,13 @@ func (s *Server) createAccount(ctx context.Context, c *session, shared bool) err
 
 // refusePlanted fails if somebody but a superuser controls solevip's schema, or a relation in it.
 func (c *session) refusePlanted(ctx context.Context) error {
-	r, err := c.row(ctx, `SELECT rolname FROM pg_roles, pg_namespace AS n WHERE nspname = 'solevip' AND NOT rolsuper
+	r, err := c.Row(ctx, `SELECT rolname FROM pg_roles, pg_namespace AS n WHERE nspname = 'solevip' AND NOT rolsuper
 		AND (pg_roles.oid = nspowner OR pg_roles.oid IN (SELECT relowner FROM pg_class WHERE relnamespace = n.oid))`)
 	if err != nil || r == nil {
 		return err
 	}
 	return fmt.Errorf("the role %s owns the schema solevip of the database postgres, or something in it, and is no superuser; "+
-		"move it away with ALTER SCHEMA solevip RENAME TO solevip_other", name(r["rolname"]))
+		"move it away with ALTER SCHEMA solevip RENAME TO solevip_other", pgsql.Ident(r["rolname"]))
 }
 
 // correction is a difference between the server and the account's file, and what removes it.
@@ -186,7 +190,7 @@ func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.St
 	if err != nil {
 		return is, nil, err
 	}
-	r, err := c.row(ctx, "SELECT pg_is_in_recovery() AS standby, (SELECT rolpassword FROM pg_authid WHERE rolname = "+quote(account)+") AS verifier")
+	r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby, (SELECT rolpassword FROM pg_authid WHERE rolname = "+pgsql.Quote(account)+") AS verifier")
 	if err != nil {
 		return is, nil, err
 	}
@@ -202,7 +206,7 @@ func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.St
 		}
 		if want := verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
 			todo = append(todo, func(ctx context.Context) error { // the partner may need this to connect
-				return s.discreetly(ctx, "SET synchronous_commit = local", "ALTER ROLE "+account+" PASSWORD "+quote(want))
+				return s.discreetly(ctx, "SET synchronous_commit = local", "ALTER ROLE "+account+" PASSWORD "+pgsql.Quote(want))
 			})
 		}
 	}

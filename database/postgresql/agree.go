@@ -8,8 +8,10 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/relay"
+	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 )
 
 // agree ends with data that can follow the writer's, or leaves them as they are.
@@ -25,11 +27,11 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	}
 	defer there.Close()
 	const system = "SELECT system_identifier AS id, pg_is_in_recovery() AS standby FROM pg_control_system()"
-	here, err := c.row(ctx, system)
+	here, err := c.Row(ctx, system)
 	if err != nil {
 		return err
 	}
-	theirs, err := there.row(ctx, system)
+	theirs, err := there.Row(ctx, system)
 	switch {
 	case err != nil:
 		return err
@@ -62,7 +64,7 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	if err != nil {
 		return err
 	}
-	if t == nil || t.known {
+	if t == nil || t.Known {
 		if err := l.finishArchiving(ctx); err != nil {
 			return err
 		}
@@ -80,9 +82,9 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 }
 
 // giveUp keeps the commits of a tail that is about to be removed.
-func (l logs) giveUp(ctx context.Context, t *tail) error {
-	log := l.s.o.Log.With("from", t.from, "to", t.to)
-	if len(t.commits) == 0 {
+func (l logs) giveUp(ctx context.Context, t *waldump.Tail) error {
+	log := l.s.o.Log.With("from", t.From, "to", t.To)
+	if len(t.Commits) == 0 {
 		log.Info("rewinding to the writer's log; no client's commit is removed")
 		return nil
 	}
@@ -90,9 +92,9 @@ func (l logs) giveUp(ctx context.Context, t *tail) error {
 	defer cancel()
 	path, err := l.keepTail(ctx, t)
 	if err != nil {
-		return fmt.Errorf("it has %d commits that the writer lacks, and isn't rewound until they can be kept beside the data: %w", len(t.commits), err)
+		return fmt.Errorf("it has %d commits that the writer lacks, and isn't rewound until they can be kept beside the data: %w", len(t.Commits), err)
 	}
-	log.Warn("rewinding to the writer's log; the commits that it lacks are kept", "commits", len(t.commits), "kept", path)
+	log.Warn("rewinding to the writer's log; the commits that it lacks are kept", "commits", len(t.Commits), "kept", path)
 	return nil
 }
 
@@ -106,8 +108,8 @@ func (c *session) notedItsTimeline(ctx context.Context, writer database.Peer) er
 	defer cancel()
 	gauge.Wait(ctx, "the rewind waits for a checkpoint on "+writer.Node)
 	defer gauge.Work(ctx, "the server prepares a rewind")
-	return until(ctx, func() (bool, error) {
-		r, err := c.row(ctx, `SELECT CASE WHEN current_setting('server_version_num')::int >= 160000 THEN true ELSE
+	return poll.Until(ctx, func() (bool, error) {
+		r, err := c.Row(ctx, `SELECT CASE WHEN current_setting('server_version_num')::int >= 160000 THEN true ELSE
 			left(pg_walfile_name(pg_current_wal_lsn()), 8) = (SELECT lpad(upper(to_hex(timeline_id)), 8, '0') FROM pg_control_checkpoint()) END AS noted`)
 		if err != nil || r["noted"] == "t" {
 			return true, err
@@ -123,7 +125,7 @@ func (c *session) stopAtItsEnd(ctx context.Context) error {
 	defer cancel()
 	gauge.Wait(ctx, "the server writes its pages out before a rewind")
 	defer gauge.Work(ctx, "the server prepares a rewind")
-	if err := c.do(ctx, "CHECKPOINT"); err != nil {
+	if err := c.Do(ctx, "CHECKPOINT"); err != nil {
 		return err
 	}
 	return c.s.stop(ctx)
@@ -138,6 +140,6 @@ func (s *Server) relay(ctx context.Context, password string, writer database.Pee
 		if err != nil {
 			return nil, fmt.Errorf("server of %s at %s: %w", writer.Node, writer.Address, err)
 		}
-		return there.conn, nil
+		return there.Conn(), nil
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // demand is what the writer's server says about a standby's name.
@@ -16,8 +17,8 @@ type demand struct {
 }
 
 func (c *session) demand(ctx context.Context, life, who string) (d demand, err error) {
-	r, err := c.row(ctx, `SELECT current_setting('synchronous_standby_names') AS names,
-		(SELECT count(*) FROM pg_stat_replication WHERE state IN ('catchup', 'streaming') AND application_name = `+quote(who)+`) AS namesakes`)
+	r, err := c.Row(ctx, `SELECT current_setting('synchronous_standby_names') AS names,
+		(SELECT count(*) FROM pg_stat_replication WHERE state IN ('catchup', 'streaming') AND application_name = `+pgsql.Quote(who)+`) AS namesakes`)
 	if names := awaitedIn(r["names"]); len(names) > 0 && lifeOf(names[0]) == life {
 		d.awaited = names[0]
 	}

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -134,7 +137,7 @@ func (a answers) problems() (out []database.Problem) {
 }
 
 // unsure says why a commit may have ended that the partner lacks, or "".
-func (s *Server) unsure(a answers, doubt lsn) string {
+func (s *Server) unsure(a answers, doubt wal.LSN) string {
 	if slices.ContainsFunc(a.members, func(m answer) bool { return m.has >= doubt }) {
 		s.dispelled.Store(uint64(doubt))
 	}
@@ -162,17 +165,17 @@ func (s *Server) rename(ctx context.Context, c *session, a answers) error {
 		return err
 	}
 	// Each connection reads the setting for itself, and its answers count until it has.
-	var r row
-	err := until(ctx, func() (done bool, err error) {
-		r, err = c.row(ctx, `SELECT pg_current_wal_flush_lsn() AS at WHERE NOT EXISTS (SELECT FROM pg_stat_replication
-			WHERE sync_priority > 0 AND application_name <> `+quote(names[0])+")")
+	var r pgsql.Row
+	err := poll.Until(ctx, func() (done bool, err error) {
+		r, err = c.Row(ctx, `SELECT pg_current_wal_flush_lsn() AS at WHERE NOT EXISTS (SELECT FROM pg_stat_replication
+			WHERE sync_priority > 0 AND application_name <> `+pgsql.Quote(names[0])+")")
 		return err != nil || r != nil, err
 	})
 	if err != nil {
 		return err
 	}
 	n := s.note()
-	if n.Doubt, err = parseLSN(r["at"]); err != nil {
+	if n.Doubt, err = wal.ParseLSN(r["at"]); err != nil {
 		return err
 	}
 	n.Since = max(n.Since, n.Doubt)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // backup makes a node of a pg_basebackup of this one. It isn't started.
@@ -78,7 +79,7 @@ func (n *node) awaited() string {
 	return strings.Trim(n.get("current_setting('synchronous_standby_names')"), `"`)
 }
 func (n *node) ownName() string {
-	return words(n.get("current_setting('primary_conninfo')"))["application_name"]
+	return pgsql.ParseConninfo(n.get("current_setting('primary_conninfo')"))["application_name"]
 }
 
 func (n *node) streams() {
@@ -95,7 +96,7 @@ func TestACopyOfThePartner(t *testing.T) {
 
 	t.Log("neither a backup nor a snapshot can log in")
 	x := b.backup("x")
-	source := words(b.get("current_setting('primary_conninfo')"))
+	source := pgsql.ParseConninfo(b.get("current_setting('primary_conninfo')"))
 	finds := func() bool { _, err := os.Stat(x.o.Data + "/" + source["passfile"]); return err == nil }
 	if _, err := os.Stat(x.file(omitted)); err == nil || finds() {
 		t.Error("a backup has the way to the password")
@@ -128,7 +129,7 @@ func TestACopyOfThePartner(t *testing.T) {
 	orders.more(10)
 
 	t.Log("a standby beside the partner, under its new name, drives it nowhere")
-	x.do("ALTER SYSTEM SET primary_slot_name = ''", "ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
+	x.do("ALTER SYSTEM SET primary_slot_name = ''", "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
 	s = a.sees("the copy is found", func(s database.State) bool { return named(s, "under the partner's name").Mendable })
 	if named(s, "under the partner's name").Breaks || len(s.Answering) != 1 || s.Unsure == "" {
 		t.Errorf("with a copy beside the partner: %+v", s)
@@ -141,7 +142,7 @@ func TestACopyOfThePartner(t *testing.T) {
 	t.Log("a standby that takes only its slot doesn't keep it out")
 	slot := a.slots()
 	must(t, b.stop(b.ctx()))
-	x.do("ALTER SYSTEM SET primary_slot_name = "+quote(slot), "SELECT pg_reload_conf()")
+	x.do("ALTER SYSTEM SET primary_slot_name = "+pgsql.Quote(slot), "SELECT pg_reload_conf()")
 	a.await("the slot is taken", func() bool {
 		return a.get("SELECT count(*) FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid") == "1"
 	})
@@ -152,7 +153,7 @@ func TestACopyOfThePartner(t *testing.T) {
 	t.Log("nor does a namesake keep a writer that is alone from pairing")
 	must(t, a.Unpair(a.ctx()))
 	a.Expect(database.Expected{Members: []database.Peer{b.peer}})
-	x.do("ALTER SYSTEM SET primary_conninfo = "+quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
+	x.do("ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
 	b.sees("the partner notices", func(s database.State) bool { return !s.Acknowledges })
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.Pair(a.ctx(), b.peer))
@@ -171,7 +172,7 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	must(t, err)
 	must(t, b.write(exposedPasswordFile, passwordLine(password)))
 	source := strings.Replace(conninfo(a.peer, old), passwordFile, exposedPasswordFile, 1)
-	b.do("ALTER SYSTEM SET primary_conninfo = "+quote(source), "SELECT pg_reload_conf()")
+	b.do("ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(source), "SELECT pg_reload_conf()")
 	b.await("it connects as it used to", func() bool {
 		return b.get("SELECT conninfo LIKE '%passfile=solevip.pass%' FROM pg_stat_wal_receiver WHERE status = 'streaming'") == "true"
 	})

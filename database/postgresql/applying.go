@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -77,7 +78,7 @@ func (c *session) resume(ctx context.Context, f facts) error {
 	if name := f.target(); name != "" {
 		return fmt.Errorf("the standby is paused, and %s is set; remove that setting, and restart the server", name)
 	}
-	return c.do(ctx, "SELECT pg_wal_replay_resume()")
+	return c.Do(ctx, "SELECT pg_wal_replay_resume()")
 }
 
 // applierWaits says what keeps a standby from applying its log, or from opening; or "".
@@ -95,8 +96,8 @@ func (f facts) applierWaits() string {
 
 // endReaders ends all sessions but solevip's. The server doesn't say which one blocks a snapshot.
 func (c *session) endReaders(ctx context.Context) error {
-	rows, err := c.rows(ctx, `SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IS NOT NULL AND backend_type IN ('client backend', 'walsender')
-		AND application_name NOT IN ('solevip', '`+heartbeatSession+`') AND pid <> pg_backend_pid()`)
+	rows, err := c.Rows(ctx, `SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IS NOT NULL AND backend_type IN ('client backend', 'walsender')
+		AND application_name NOT IN ('solevip', '`+pgsql.HeartbeatSession+`') AND pid <> pg_backend_pid()`)
 	if len(rows) > 0 {
 		c.s.o.Log.Warn("ended the sessions on the standby, because a query blocks its replay", "sessions", len(rows))
 	}
@@ -122,7 +123,7 @@ func (c *session) suspendDelay(ctx context.Context) error {
 	if err := c.s.writeLine(noDelay, true); err != nil {
 		return err
 	}
-	return c.reload(ctx)
+	return c.Reload(ctx)
 }
 
 // withoutDelay has a backup on trial catch up to the present, which alone shows that it is good.
@@ -140,7 +141,7 @@ func (s *Server) withoutDelay(ctx context.Context, catchUp func(context.Context)
 
 // restoreDelay also works when the step's time is up.
 func (c *session) restoreDelay(ctx context.Context) error {
-	if text, _ := c.s.read(settingsFile); c.s.onTrial.Load() || !strings.Contains(string(text), quote(noDelay.value)) {
+	if text, _ := c.s.read(settingsFile); c.s.onTrial.Load() || !strings.Contains(string(text), pgsql.Quote(noDelay.value)) {
 		return nil
 	}
 	if err := c.s.writeLine(noDelay, false); err != nil {
@@ -149,14 +150,14 @@ func (c *session) restoreDelay(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return c.s.postmaster().Signal(syscall.SIGHUP)
 	}
-	return c.reload(ctx)
+	return c.Reload(ctx)
 }
 
 // unconnected is one round of the wait for a standby's connection. A delayed standby would keep its
 // old connection, perhaps under a partner's name. Any other may need what only the archive has.
 func (c *session) unconnected(ctx context.Context, f facts, waited time.Duration) (done bool, err error) {
 	if f.awaitsDelay() {
-		return true, cmp.Or(c.do(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver"), errDelayed)
+		return true, cmp.Or(c.Do(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver"), errDelayed)
 	}
 	if waited > 2*restoreTime && f.set["restore_command"] == noArchive && c.s.reloadsRestoreCommand() {
 		if err := c.resumeArchive(ctx); err != nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 const (
@@ -39,15 +41,15 @@ func (s *Server) runInServer(ctx context.Context, command, name, path string) (b
 	if err != nil {
 		return false, err
 	}
-	defer c.drop()
+	defer c.Drop()
 	limit := commandTime
 	if deadline, limited := ctx.Deadline(); limited {
 		limit = min(limit, time.Until(deadline))
 	}
 	// With %r of zeros, a command that also cleans the archive removes nothing.
 	command = strings.NewReplacer("%%", "%", "%f", name, "%p", path, "%r", strings.Repeat("0", 24)).Replace(command)
-	err = c.do(ctx, fmt.Sprintf("SET statement_timeout = %d", max(1, limit.Milliseconds())), "COPY (SELECT 1 LIMIT 0) TO PROGRAM "+quote(command))
-	if is(err, errProgramFailed) { // its text has the command, and that may have a secret
+	err = c.Do(ctx, fmt.Sprintf("SET statement_timeout = %d", max(1, limit.Milliseconds())), "COPY (SELECT 1 LIMIT 0) TO PROGRAM "+pgsql.Quote(command))
+	if pgsql.HasCode(err, errProgramFailed) { // its text has the command, and that may have a secret
 		return false, nil
 	}
 	return err == nil, err
@@ -60,7 +62,7 @@ type commands struct {
 }
 
 func (c *session) commands(ctx context.Context) (commands, error) {
-	r, err := c.row(ctx, `SELECT current_setting('archive_command') AS command
+	r, err := c.Row(ctx, `SELECT current_setting('archive_command') AS command
 		WHERE current_setting('archive_mode') <> 'off' AND coalesce(current_setting('archive_library', true), '') = ''`)
 	restore, unknown := c.restoreCommand(ctx)
 	return commands{c.s, r["command"], restore}, errors.Join(err, unknown)
@@ -93,8 +95,8 @@ func (s *Server) markArchived(names ...string) error {
 }
 
 // recorded reads the mark that the log has, and what it takes to make the next one.
-func (c *session) recorded(ctx context.Context) (m backlog.Mark, log backlog.Log, r row, err error) {
-	r, err = c.row(ctx, `SELECT current_setting('archive_mode') AS mode, pg_size_bytes(current_setting('wal_segment_size')) AS size,
+func (c *session) recorded(ctx context.Context) (m backlog.Mark, log backlog.Log, r pgsql.Row, err error) {
+	r, err = c.Row(ctx, `SELECT current_setting('archive_mode') AS mode, pg_size_bytes(current_setting('wal_segment_size')) AS size,
 		current_setting('archive_library', true) AS library,
 		pg_sequence_last_value(to_regclass('`+backlogRow+`')) AS mark, CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END AS at`)
 	mark, _ := strconv.ParseUint(r["mark"], 10, 64)
@@ -107,7 +109,7 @@ func (c *session) recorded(ctx context.Context) (m backlog.Mark, log backlog.Log
 // It could not do the latter by a library.
 func (c *session) recordBacklog(ctx context.Context, closing bool) (statements []string) {
 	was, log, r, _ := c.recorded(ctx)
-	at, err := parseLSN(r["at"])
+	at, err := wal.ParseLSN(r["at"])
 	if err != nil {
 		return nil
 	}
@@ -126,9 +128,9 @@ func (c *session) recordBacklog(ctx context.Context, closing bool) (statements [
 	return append(statements, fmt.Sprintf("SELECT setval('%s', %d)", backlogRow, mark))
 }
 
-func (h history) stretches() (out []backlog.Stretch) {
+func stretches(h wal.History) (out []backlog.Stretch) {
 	for _, s := range h {
-		out = append(out, backlog.Stretch{History: s.timeline.historyFile(), Begin: uint64(s.begin)})
+		out = append(out, backlog.Stretch{History: s.Timeline.HistoryFile(), Begin: uint64(s.Begin)})
 	}
 	return out
 }
@@ -140,8 +142,8 @@ func (l logs) inherit(ctx context.Context) (backlog.Mark, error) {
 	if err != nil || r["mode"] != "on" { // with "always" it has archived all along
 		return 0, err
 	}
-	name := func(at uint64) string { return l.name(l.own, lsn(at)) }
-	has, err := log.Inherit(mark, uint64(l.end), l.own.stretches(), name)
+	name := func(at uint64) string { return l.name(l.own, wal.LSN(at)) }
+	has, err := log.Inherit(mark, uint64(l.end), stretches(l.own), name)
 	if mark != 0 && mark.From() < has.From() {
 		err = errors.Join(err, l.s.noteGap(name(mark.From()), name(has.From()-1)))
 	}
@@ -174,10 +176,10 @@ func (l logs) finishArchiving(ctx context.Context) error {
 		if whole { // other files need only their timeline
 			end += log.Segment
 		}
-		if _, err := os.Lstat(l.s.walFile(name)); err != nil || !l.theirs.reaches(timelineOf(name), lsn(end)) {
+		if _, err := os.Lstat(l.s.walFile(name)); err != nil || !l.theirs.Reaches(wal.TimelineOf(name), wal.LSN(end)) {
 			continue
 		}
-		if log.Covers(writer.Archives, name, l.theirs.stretches()) || (backlog.Late{Data: log.Data, Archive: archive}).Put(brief, name, "pg_wal/"+name) || !backlog.Needed(name) {
+		if log.Covers(writer.Archives, name, stretches(l.theirs)) || (backlog.Late{Data: log.Data, Archive: archive}).Put(brief, name, "pg_wal/"+name) || !backlog.Needed(name) {
 			settled = append(settled, name)
 		} else {
 			owed = append(owed, name)
@@ -218,7 +220,7 @@ func (c *session) archiver(ctx context.Context) (a backlog.Archiver, inherited b
 	if waited == 0 {
 		return a, false
 	}
-	r, _ := c.row(ctx, `SELECT CASE WHEN last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END AS failing,
+	r, _ := c.Row(ctx, `SELECT CASE WHEN last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END AS failing,
 		CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_lsn()) END AS present FROM pg_stat_archiver
 		WHERE current_setting('archive_mode') = 'always' OR current_setting('archive_mode') = 'on' AND NOT pg_is_in_recovery()`)
 	if r == nil {
@@ -227,7 +229,7 @@ func (c *session) archiver(ctx context.Context) (a backlog.Archiver, inherited b
 	if a.Waited = waited; slices.Contains(ready, r["failing"]) {
 		a.Failing = r["failing"]
 	}
-	return a, timelineOf(a.Failing) < timelineOf(r["present"])
+	return a, wal.TimelineOf(a.Failing) < wal.TimelineOf(r["present"])
 }
 
 func (c *session) archiveProblems(ctx context.Context) []database.Problem {
@@ -249,7 +251,7 @@ func (c *session) mendArchive(ctx context.Context) error {
 		if a.Failing != "" { // a reload wakes the archiver, which pauses for a minute after failures
 			ctx, cancel := context.WithTimeout(s.ctx, commandTime)
 			defer cancel()
-			err = errors.Join(err, s.with(func(c *session, ctx context.Context) error { return c.do(ctx, "SELECT pg_reload_conf()") })(ctx))
+			err = errors.Join(err, s.with(func(c *session, ctx context.Context) error { return c.Do(ctx, "SELECT pg_reload_conf()") })(ctx))
 		}
 		if err != nil && s.ctx.Err() == nil {
 			s.o.Log.Warn("WAL files not archived; solevip tries again", "err", err)

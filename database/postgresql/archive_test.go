@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -62,10 +63,10 @@ func (s shelf) fills(n *node, first string) {
 	last := n.switchLog()
 	l := logs{segment: 1 << 20}
 	var err error
-	l.own, err = n.history(timelineOf(last))
+	l.own, err = n.history(wal.TimelineOf(last))
 	must(s.t, err)
-	names := []string{timelineOf(last).historyFile(), timelineOf(first).historyFile()}
-	for at := lsn(0); !slices.Contains(names, last); at += l.segment {
+	names := []string{wal.TimelineOf(last).HistoryFile(), wal.TimelineOf(first).HistoryFile()}
+	for at := wal.LSN(0); !slices.Contains(names, last); at += l.segment {
 		if name := l.name(l.own, at); name[8:] >= first[8:] {
 			names = append(names, name)
 		}

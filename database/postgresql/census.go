@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // sender is one connection over which the writer sends its log under a partner's name.
@@ -20,7 +22,7 @@ type sender struct {
 	name      string
 	from      netip.Addr // invalid on the unix socket
 	streaming bool       // it has caught up; only then does its answer end commits
-	has       lsn        // on its disk, as it says
+	has       wal.LSN    // on its disk, as it says
 }
 
 // senders are those connections, oldest first. The server compares names without regard to case.
@@ -31,7 +33,7 @@ func (f facts) senders() (out []sender) {
 			continue
 		}
 		from, _ := netip.ParseAddr(r["address"])
-		has, _ := parseLSN(r["has"])
+		has, _ := wal.ParseLSN(r["has"])
 		out = append(out, sender{r["pid"] + " " + r["since"], r["name"], from.Unmap(), r["state"] == "streaming", has})
 	}
 	return out
@@ -77,14 +79,14 @@ func (c census) memberAt(from netip.Addr, members []database.Peer) netip.Addr {
 type reception struct {
 	known   bool   // it has answered, or doesn't run
 	name    string // "" while it isn't connected
-	has     lsn
+	has     wal.LSN
 	exposed bool
 }
 
 func (c *session) reception(ctx context.Context) (reception, error) {
-	r, err := c.row(ctx, `SELECT conninfo, greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) AS has FROM pg_stat_wal_receiver`)
-	source := words(r["conninfo"])
-	has, _ := parseLSN(r["has"])
+	r, err := c.Row(ctx, `SELECT conninfo, greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) AS has FROM pg_stat_wal_receiver`)
+	source := pgsql.ParseConninfo(r["conninfo"])
+	has, _ := wal.ParseLSN(r["has"])
 	return reception{err == nil, source["application_name"], has, source["passfile"] == exposedPasswordFile}, err
 }
 

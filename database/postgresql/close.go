@@ -10,7 +10,10 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/demote"
+	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -23,7 +26,7 @@ const quitTime = 5 * time.Second
 
 // Close implements [database.Server]. A standby is closed already; any other server is stopped.
 func (s *Server) Close(ctx context.Context, patient bool) error {
-	if s.lingers() || !s.runs() && !listens(s.socket()) {
+	if s.lingers() || !s.runs() && !pgsql.Listens(s.endpoint().Socket()) {
 		return nil
 	}
 	return demote.OrKill(ctx, s.o.Log, patient, s.closePolitely, s.Kill)
@@ -35,7 +38,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		return err
 	}
 	defer c.Close()
-	all, err := c.all(ctx, `SELECT pg_is_in_recovery() AS standby, max(pid) AS checkpointer FROM pg_stat_get_activity(NULL) WHERE backend_type = 'checkpointer';
+	all, err := c.All(ctx, `SELECT pg_is_in_recovery() AS standby, max(pid) AS checkpointer FROM pg_stat_get_activity(NULL) WHERE backend_type = 'checkpointer';
 		SELECT pid, sync_priority > 0 AS partner, application_name AS name FROM pg_stat_replication WHERE application_name NOT LIKE 'solevip%' OR sync_priority > 0`)
 	if err != nil {
 		return err
@@ -79,7 +82,7 @@ func (c *session) handOver(ctx context.Context) error {
 		}
 	}
 	last := append([]string{"SET LOCAL synchronous_commit = on", "SELECT pg_logical_emit_message(true, 'solevip', 'closing')"}, c.recordBacklog(ctx, true)...)
-	if err := c.do(ctx, strings.Join(last, "; ")); err != nil {
+	if err := c.Do(ctx, strings.Join(last, "; ")); err != nil {
 		return fmt.Errorf("the partner doesn't confirm the last commit: %w", err)
 	}
 	return nil
@@ -92,13 +95,13 @@ func (s *Server) Flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer c.drop()
-	if err := c.do(ctx, "SELECT pg_switch_wal() WHERE current_setting('archive_mode') = 'on'"); err != nil {
+	defer c.Drop()
+	if err := c.Do(ctx, "SELECT pg_switch_wal() WHERE current_setting('archive_mode') = 'on'"); err != nil {
 		return err
 	}
 	for before := time.Hour; ; {
 		began := time.Now()
-		if err := c.do(ctx, "CHECKPOINT"); err != nil {
+		if err := c.Do(ctx, "CHECKPOINT"); err != nil {
 			return err
 		}
 		took := time.Since(began)
@@ -109,14 +112,14 @@ func (s *Server) Flush(ctx context.Context) error {
 	}
 	brief, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	_ = until(brief, func() (bool, error) { return len(s.readyFiles()) == 0, nil }) // the next writer archives the rest
+	_ = poll.Until(brief, func() (bool, error) { return len(s.readyFiles()) == 0, nil }) // the next writer archives the rest
 	return nil
 }
 
 // unfinishedQuestion lists the transactions that have written. A statement that is about to write
 // has its table's lock already; VACUUM takes the same one on indexes.
 const unfinishedQuestion = `SELECT pid, coalesce(xact_start::text, backend_xid::text) AS since, usename AS account, coalesce(host(client_addr), 'localhost') AS host
-	FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name NOT IN ('solevip', '` + heartbeatSession + `')
+	FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name NOT IN ('solevip', '` + pgsql.HeartbeatSession + `')
 	AND coalesce(xact_start < %s, true) AND (backend_xid IS NOT NULL OR %s
 		OR pid IN (SELECT pid FROM pg_locks WHERE mode = 'RowExclusiveLock' EXCEPT SELECT pid FROM pg_stat_progress_vacuum))
 	ORDER BY xact_start`
@@ -133,7 +136,7 @@ func (s *Server) Unfinished(ctx context.Context) ([]database.Work, error) {
 
 // unfinished lists the transactions that began before a time, and have written or meet a condition.
 func (c *session) unfinished(ctx context.Context, before, or string) (out []database.Work, err error) {
-	rows, err := c.rows(ctx, fmt.Sprintf(unfinishedQuestion, before, or))
+	rows, err := c.Rows(ctx, fmt.Sprintf(unfinishedQuestion, before, or))
 	for _, r := range rows {
 		out = append(out, database.Work{ID: r["pid"] + " " + r["since"], Session: fmt.Sprintf("session %s of %s@%s", r["pid"], r["account"], r["host"])})
 	}
@@ -151,16 +154,16 @@ func (s *Server) Drain(ctx context.Context) error { return s.with((*session).cal
 // writing aren't waited for, or a busy server would never drain. One that has only read so far has a
 // second from its start to write.
 func (c *session) calm(ctx context.Context) error {
-	if err := c.reload(ctx, "ALTER SYSTEM SET default_transaction_read_only = "+quote(barring)); err != nil {
+	if err := c.Reload(ctx, "ALTER SYSTEM SET default_transaction_read_only = "+pgsql.Quote(barring)); err != nil {
 		return err
 	}
-	r, err := c.row(ctx, "SELECT clock_timestamp() AS now")
+	r, err := c.Row(ctx, "SELECT clock_timestamp() AS now")
 	if err != nil {
 		return err
 	}
 	var holds error
-	return until(ctx, func() (bool, error) {
-		work, err := c.unfinished(ctx, quote(r["now"]), "xact_start > clock_timestamp() - interval '1 second'")
+	return poll.Until(ctx, func() (bool, error) {
+		work, err := c.unfinished(ctx, pgsql.Quote(r["now"]), "xact_start > clock_timestamp() - interval '1 second'")
 		switch {
 		case err != nil && ctx.Err() != nil && holds != nil:
 			return true, holds
@@ -175,7 +178,7 @@ func (c *session) calm(ctx context.Context) error {
 // barred reports whether a drain has begun, and was not taken back.
 func (s *Server) barred() bool {
 	text, _ := s.read(settingsFile)
-	return strings.Contains(string(text), "default_transaction_read_only = "+quote(barring))
+	return strings.Contains(string(text), "default_transaction_read_only = "+pgsql.Quote(barring))
 }
 
 // barProblems name a drain that outlasts its move: on the former writer, or after the daemon died.
@@ -187,7 +190,7 @@ func (s *Server) barProblems() []database.Problem {
 }
 
 func (c *session) unbar(ctx context.Context) error {
-	return c.reload(ctx, "ALTER SYSTEM RESET default_transaction_read_only")
+	return c.Reload(ctx, "ALTER SYSTEM RESET default_transaction_read_only")
 }
 
 // partnerWatch asks the partner itself: a standby reports to the writer only now and then what it
@@ -219,14 +222,14 @@ func (w partnerWatch) AwaitApplied(ctx context.Context) error {
 		return err
 	}
 	// A log that is flushed up to a page may end inside a record. A commit has the rest flushed.
-	all, err := c.all(ctx, fmt.Sprintf(`SELECT at, CASE WHEN (at - '0/0') %% %d = 0 THEN pg_logical_emit_message(true, 'solevip', 'moving') END
-		FROM pg_current_wal_flush_lsn() AS at`, walPage))
+	all, err := c.All(ctx, fmt.Sprintf(`SELECT at, CASE WHEN (at - '0/0') %% %d = 0 THEN pg_logical_emit_message(true, 'solevip', 'moving') END
+		FROM pg_current_wal_flush_lsn() AS at`, wal.PageSize))
 	c.Close()
 	if err != nil {
 		return err
 	}
-	return until(ctx, func() (bool, error) {
-		r, err := w.there.row(ctx, "SELECT pg_last_wal_replay_lsn() >= "+quote(all[0][0]["at"])+" AS applied")
+	return poll.Until(ctx, func() (bool, error) {
+		r, err := w.there.Row(ctx, "SELECT pg_last_wal_replay_lsn() >= "+pgsql.Quote(all[0][0]["at"])+" AS applied")
 		return err != nil || r["applied"] == "t", err
 	})
 }

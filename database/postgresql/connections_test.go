@@ -37,14 +37,14 @@ func (n *node) restartDaemon(meanwhile func()) {
 // fill takes every connection, as an application does that is a superuser.
 func (n *node) fill() {
 	for refusals := 0; refusals < 5; { // a session that was closed takes a moment to end
-		c, err := n.dial(n.ctx(), "postgres", kept.Ordinary)
+		c, err := n.endpoint().Dial(n.ctx(), "postgres", kept.Ordinary)
 		if kept.Full(err) {
 			refusals++
 			time.Sleep(5 * pause)
 			continue
 		}
 		must(n.t, err)
-		n.t.Cleanup(c.drop)
+		n.t.Cleanup(c.Drop)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 	step := a.get("pg_backend_pid()")
 	brief, cancel := context.WithTimeout(a.ctx(), 5*pause)
 	defer cancel()
-	if a.with(func(c *session, ctx context.Context) error { return c.do(ctx, "SELECT pg_sleep(600)") })(brief) == nil {
+	if a.with(func(c *session, ctx context.Context) error { return c.Do(ctx, "SELECT pg_sleep(600)") })(brief) == nil {
 		t.Error("the query wasn't given up")
 	}
 	a.await("the warning", func() bool {
@@ -135,7 +135,7 @@ func TestALateLookKeepsTheServerUp(t *testing.T) {
 		a.change()
 		c, err := a.take(a.ctx(), a.watch)
 		must(t, err)
-		process := a.kernel().Child(fmt.Sprint(c.conn.PID()))
+		process := a.kernel().Child(fmt.Sprint(c.Conn().PID()))
 		c.Close()
 		must(t, process.Signal(syscall.SIGSTOP))
 		defer process.Signal(syscall.SIGCONT)
@@ -173,8 +173,8 @@ func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 	client, _ := a.visitor()
 	must(t, a.postmaster().Signal(syscall.SIGTERM))
 	a.isDown(database.ProcessRuns)
-	must(t, client.do(a.ctx(), "INSERT INTO public.orders VALUES (1)"))
-	client.drop()
+	must(t, client.Do(a.ctx(), "INSERT INTO public.orders VALUES (1)"))
+	client.Drop()
 	a.isDown(database.ProcessGone)
 }
 

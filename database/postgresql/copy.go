@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/restored"
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
@@ -36,15 +36,15 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer c.drop()
+	defer c.Drop()
 	h, err := c.header(ctx)
 	if err != nil {
 		return err
 	}
 	// The log that is written meanwhile comes last. This keeps it, as long as this connection
 	// lasts.
-	slot := "solevip_copy_" + strconv.Itoa(int(c.conn.PID()))
-	if err := c.do(ctx, "SELECT pg_create_physical_replication_slot("+quote(slot)+", true, true)"); err != nil {
+	slot := "solevip_copy_" + strconv.Itoa(int(c.Conn().PID()))
+	if err := c.Do(ctx, "SELECT pg_create_physical_replication_slot("+pgsql.Quote(slot)+", true, true)"); err != nil {
 		return err
 	}
 	s.exchange().ShareLostAndFound()
@@ -73,12 +73,10 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 }
 
 func (s *Server) sendSpaces(ctx context.Context, version string, to io.Writer) error {
-	config, err := pgconn.ParseConfig("host=/ sslmode=disable replication=true")
+	config, err := s.endpoint().ReplicationConfig()
 	if err != nil {
 		return err
 	}
-	config.Host, config.Port, config.User, config.Password, config.Fallbacks = s.o.Socket, s.o.Port, s.o.User, s.o.Password, nil
-	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, s.uid, path) }
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err == nil {
 		defer conn.Conn().Close()
@@ -263,7 +261,7 @@ func (s *Server) try(ctx context.Context, b database.Backup, o lineage, found re
 	}
 	if err == nil && borrows {
 		err = s.with(func(c *session, ctx context.Context) error {
-			return c.reload(ctx, "ALTER SYSTEM RESET restore_command")
+			return c.Reload(ctx, "ALTER SYSTEM RESET restore_command")
 		})(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err)

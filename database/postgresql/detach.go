@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // ownSlots selects the replication slots that solevip made.
@@ -51,7 +53,7 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 	if strings.Contains(f.set["primary_conninfo"], partnerName) && !writer {
 		steps = append(steps, database.Step{Text: "connect to the writer as a plain standby, not as its partner", Do: s.with((*session).endPartnership)})
 	}
-	slot, err := c.row(ctx, "SELECT slot_name "+ownSlots)
+	slot, err := c.Row(ctx, "SELECT slot_name "+ownSlots)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +75,7 @@ var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "
 
 // ownSettings are those of them that are set. A slot that solevip didn't make stays in use.
 func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
-	rows, err := c.rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+quote("%/"+settingsFile))
+	rows, err := c.Rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+pgsql.Quote("%/"+settingsFile))
 	for _, r := range rows {
 		foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slotPrefix)
 		if slices.Contains(resetAtDetach, r["name"]) && !foreign {
@@ -101,7 +103,7 @@ func (c *session) resetSettings(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second) // Ctrl-C must not leave out the reload
 	defer cancel()
-	return c.reload(ctx, statements...)
+	return c.Reload(ctx, statements...)
 }
 
 // endPartnership changes the name under which a standby connects. So a keeper sets its replication
@@ -116,7 +118,7 @@ func (c *session) endPartnership(ctx context.Context) error {
 		return database.ErrStillWaits
 	}
 	plain := strings.Replace(f.set["primary_conninfo"], partnerName, replicaName, 1)
-	return c.reload(ctx, "ALTER SYSTEM SET primary_conninfo = "+quote(plain))
+	return c.Reload(ctx, "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(plain))
 }
 
 // sourceWaits reports whether the writer's commits still wait after some seconds. A writer that
@@ -129,8 +131,8 @@ func (c *session) sourceWaits(ctx context.Context, f facts) (waits bool) {
 		return false
 	}
 	defer there.Close()
-	_ = until(ctx, func() (bool, error) {
-		r, err := there.row(ctx, "SELECT current_setting('synchronous_standby_names') <> '' AND NOT pg_is_in_recovery() AS waits")
+	_ = poll.Until(ctx, func() (bool, error) {
+		r, err := there.Row(ctx, "SELECT current_setting('synchronous_standby_names') <> '' AND NOT pg_is_in_recovery() AS waits")
 		if err == nil {
 			waits = r["waits"] == "t"
 		}
@@ -141,9 +143,9 @@ func (c *session) sourceWaits(ctx context.Context, f facts) (waits bool) {
 
 // dropOwnSlots also drops a slot that is in use: nobody would drop it when its standby is gone.
 func (c *session) dropOwnSlots(ctx context.Context) error {
-	return until(ctx, func() (bool, error) {
-		failed := c.do(ctx, "SELECT pg_drop_replication_slot(slot_name) "+ownSlots+" AND NOT active", "SELECT pg_terminate_backend(active_pid) "+ownSlots+" AND active")
-		left, err := c.row(ctx, "SELECT slot_name "+ownSlots)
+	return poll.Until(ctx, func() (bool, error) {
+		failed := c.Do(ctx, "SELECT pg_drop_replication_slot(slot_name) "+ownSlots+" AND NOT active", "SELECT pg_terminate_backend(active_pid) "+ownSlots+" AND active")
+		left, err := c.Row(ctx, "SELECT slot_name "+ownSlots)
 		if err != nil || left == nil {
 			return true, err
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -66,7 +67,7 @@ func (e *exemptions) forget(one exemption) {
 
 // exemptProblems name those whose commits don't wait for the partner, whatever the server's setting says.
 func (s *Server) exemptProblems(ctx context.Context, c *session, f facts) (out []database.Problem, err error) {
-	all, err := c.all(ctx, exemptQuestion)
+	all, err := c.All(ctx, exemptQuestion)
 	if err != nil {
 		return nil, err
 	}
@@ -80,8 +81,8 @@ func (s *Server) exemptProblems(ctx context.Context, c *session, f facts) (out [
 	}
 	for one, p := range s.exemptions.update(all[0][0]["now"], set) {
 		sessions := fmt.Sprintf(`FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name NOT IN ('solevip', '%s') AND usename <> '%s'`+
-			` AND %s IN (0, usesysid) AND %s IN (0, datid) AND backend_start BETWEEN '%s' AND '%s'`, heartbeatSession, account, one.role, one.database, p.from, p.to)
-		r, err := c.row(ctx, "SELECT count(*) AS n, string_agg(pid::text, ',') AS pids "+sessions)
+			` AND %s IN (0, usesysid) AND %s IN (0, datid) AND backend_start BETWEEN '%s' AND '%s'`, pgsql.HeartbeatSession, account, one.role, one.database, p.from, p.to)
+		r, err := c.Row(ctx, "SELECT count(*) AS n, string_agg(pid::text, ',') AS pids "+sessions)
 		switch {
 		case err != nil:
 			return out, err

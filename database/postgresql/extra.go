@@ -8,30 +8,31 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/private"
 )
 
 // mayDiscard says why a tail must wait for a person, or nil: its commits waited for a partner, and
 // that partner is the writer now, and lacks them. A client that cancelled such a wait was answered
 // with success all the same, so they are kept before they are removed.
-func (l logs) mayDiscard(ctx context.Context, t *tail, f facts) error {
+func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f facts) error {
 	switch {
-	case !t.known:
+	case !t.Known:
 		return errors.New("its log can't be matched with the writer's, so nothing says where the two parted")
-	case len(t.commits) == 0:
+	case len(t.Commits) == 0:
 		return nil
-	case t.again:
+	case t.AfterRestart:
 		return errors.New("the server was started again after the two logs parted, perhaps without solevip, and wrote")
 	case f.note.With != "":
 		return l.waitedForWriter(ctx, t, f)
-	case l.tookOverAt(ctx, t.from): // a standby doesn't know whom its source waited for
+	case l.tookOverAt(ctx, t.From): // a standby doesn't know whom its source waited for
 		return nil
 	}
 	return errors.New("nothing shows that these commits waited for the present writer; if they didn't wait, clients rely on them")
 }
 
 // waitedForWriter says why a former writer's note doesn't cover its tail, or nil.
-func (l logs) waitedForWriter(ctx context.Context, t *tail, f facts) error {
+func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f facts) error {
 	writer, err := l.writersNote(ctx)
 	if err != nil {
 		return err
@@ -41,14 +42,14 @@ func (l logs) waitedForWriter(ctx context.Context, t *tail, f facts) error {
 		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the partner, clients rely on them")
 	case f.note.With != writer.Life:
 		return errors.New("the writer isn't the partner for which commits waited")
-	case t.from < f.note.Since:
+	case t.From < f.note.Since:
 		return errors.New("some are older than the pair, so clients may have been told of them")
 	}
 	return nil
 }
 
 func (l logs) writersNote(ctx context.Context) (n note, err error) {
-	r, err := l.there.row(ctx, "SELECT convert_from(pg_read_binary_file('"+noteFile+"'), 'UTF8') AS text")
+	r, err := l.there.Row(ctx, "SELECT convert_from(pg_read_binary_file('"+noteFile+"'), 'UTF8') AS text")
 	if err != nil {
 		return n, err
 	}
@@ -59,9 +60,9 @@ func (l logs) writersNote(ctx context.Context) (n note, err error) {
 const extraRows = 20 // that db extra shows
 
 // extra describes the tail.
-func (l logs) extra(ctx context.Context, t *tail, why error) error {
-	if !t.known {
-		return &database.Extra{Positions: "up to " + t.to.String(), Detail: why.Error() + "; a copy of the writer's data settles that: solevip db rebuild"}
+func (l logs) extra(ctx context.Context, t *waldump.Tail, why error) error {
+	if !t.Known {
+		return &database.Extra{Positions: "up to " + t.To.String(), Detail: why.Error() + "; a copy of the writer's data settles that: solevip db rebuild"}
 	}
 	var rows, tables []string
 	for row, err := range l.rows(ctx, t) {
@@ -74,7 +75,7 @@ func (l logs) extra(ctx context.Context, t *tail, why error) error {
 		}
 	}
 	return &database.Extra{
-		Positions: fmt.Sprintf("%s to %s", t.from, t.to), Detail: fmt.Sprintf("%v; %s", why, database.DescribeExtra(len(t.commits), tables)),
+		Positions: fmt.Sprintf("%s to %s", t.From, t.To), Detail: fmt.Sprintf("%v; %s", why, database.DescribeExtra(len(t.Commits), tables)),
 		Rows: private.New(strings.Join(rows, "; ")),
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // Files in the data directory.
@@ -35,7 +36,7 @@ func (s *Server) write(name, text string) error {
 type setting struct{ name, value string }
 
 // line is the setting as ALTER SYSTEM writes it.
-func (set setting) line() string { return set.name + " = " + quote(set.value) }
+func (set setting) line() string { return set.name + " = " + pgsql.Quote(set.value) }
 
 // lineFor is the last line of the settings file that mentions a parameter, or "".
 func (s *Server) lineFor(name string) (last string, err error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // conninfo is how a standby connects to the writer. The server writes it into its log, so the
@@ -102,7 +103,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	}
 	s.dropIdleSlots(ctx, c) // from its time as the writer
 	began := time.Now()
-	return until(ctx, func() (bool, error) {
+	return poll.Until(ctx, func() (bool, error) {
 		f, err := c.facts(ctx)
 		switch {
 		case err != nil:
@@ -110,7 +111,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		case f.row["paused"] == "t":
 			err := c.resume(ctx, f)
 			return err != nil, err
-		case f.receiver["status"] != "streaming" || words(f.receiver["conninfo"])["application_name"] != who:
+		case f.receiver["status"] != "streaming" || pgsql.ParseConninfo(f.receiver["conninfo"])["application_name"] != who:
 			return c.unconnected(ctx, f, time.Since(began))
 		}
 		// The writer looks when this step has ended, and pairs only with a standby that has caught up.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // forksFile lists the places at which a writer took over as the partner, newest last. The ledger
@@ -28,10 +30,10 @@ func (s *Server) recordFork() {
 
 // tookOverAt reports whether the writer's log went on from a place because a partner took over. Then
 // that partner confirmed no commit behind that place.
-func (l logs) tookOverAt(ctx context.Context, at lsn) bool {
+func (l logs) tookOverAt(ctx context.Context, at wal.LSN) bool {
 	if l.s.expected().Fork == at.String() {
 		return true
 	}
-	r, _ := l.there.row(ctx, "SELECT convert_from(pg_read_binary_file('"+forksFile+"', 0, 4096, true), 'UTF8') AS text")
+	r, _ := l.there.Row(ctx, "SELECT convert_from(pg_read_binary_file('"+forksFile+"', 0, 4096, true), 'UTF8') AS text")
 	return slices.Contains(strings.Fields(r["text"]), at.String())
 }

@@ -25,9 +25,9 @@ func (n *node) visitor(statements ...string) (*session, local.Process) {
 	n.t.Helper()
 	c, err := n.connect(n.ctx(), "postgres")
 	must(n.t, err)
-	n.t.Cleanup(c.drop)
-	must(n.t, c.do(n.ctx(), append([]string{"SET application_name = visitor"}, statements...)...))
-	r, err := c.row(n.ctx(), "SELECT pg_backend_pid() AS id")
+	n.t.Cleanup(c.Drop)
+	must(n.t, c.Do(n.ctx(), append([]string{"SET application_name = visitor"}, statements...)...))
+	r, err := c.Row(n.ctx(), "SELECT pg_backend_pid() AS id")
 	must(n.t, err)
 	id, _ := strconv.Atoi(r["id"])
 	return c, local.ProcessOf(id)
@@ -87,7 +87,7 @@ func TestCommitsAndStalls(t *testing.T) {
 	if now := a.change().Commits; now != before || now == "" {
 		t.Errorf("without a commit %q became %q", before, now)
 	}
-	must(t, old.do(a.ctx(), "COMMIT"))
+	must(t, old.Do(a.ctx(), "COMMIT"))
 	if a.change().Commits == before {
 		t.Error("the commit of an older transaction isn't seen")
 	}
@@ -100,7 +100,7 @@ func TestCommitsAndStalls(t *testing.T) {
 		return s.Stall.On == database.OnLock && strings.Contains(s.Stall.Detail, strconv.Itoa(process.ID))
 	})
 	a.change("ALTER SYSTEM SET synchronous_standby_names = '" + nobody + "'")
-	must(t, holder.do(a.ctx(), "CHECKPOINT", "ROLLBACK"))
+	must(t, holder.Do(a.ctx(), "CHECKPOINT", "ROLLBACK"))
 	if s := a.sees("the wait for the partner", func(s database.State) bool { return s.Stall.On == database.OnPartner }); s.Commits != before {
 		t.Error("a commit that waits counts")
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // heartbeatRow is a sequence in the database postgres. Its value is the heartbeat's number, and its
@@ -18,9 +20,6 @@ import (
 // A table would do harm. Its old versions pile up behind an old snapshot, and their removal cancels
 // long queries on standbys. A publication FOR ALL TABLES would send it to subscribers that lack it.
 const heartbeatRow = "solevip.heartbeat"
-
-// heartbeatSession is the application_name of the connection that commits heartbeats.
-const heartbeatSession = "solevip heartbeat"
 
 var createHeartbeat = []string{"CREATE SCHEMA IF NOT EXISTS solevip", "CREATE SEQUENCE IF NOT EXISTS " + heartbeatRow + " MINVALUE 0"}
 
@@ -52,7 +51,7 @@ func (s *Server) quietly(ctx context.Context, do func(*session) error) error {
 // cancelled.
 func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (position string, err error) {
 	err = s.quietly(ctx, func(c *session) error {
-		s.beating.Store(c.conn.PID())
+		s.beating.Store(c.Conn().PID())
 		defer s.beating.Store(0)
 		position, err = c.commitHeartbeat(ctx, h)
 		return err
@@ -61,7 +60,7 @@ func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (pos
 }
 
 func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
-	before, err := c.row(ctx, `SELECT pg_is_in_recovery() AS standby, obj_description(to_regclass('`+heartbeatRow+`'), 'pg_class') AS data,
+	before, err := c.Row(ctx, `SELECT pg_is_in_recovery() AS standby, obj_description(to_regclass('`+heartbeatRow+`'), 'pg_class') AS data,
 		current_setting('synchronous_standby_names') AS names, current_setting('synchronous_commit') AS level`)
 	if err != nil {
 		return "", err
@@ -71,18 +70,18 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 	}
 	insists := slices.Contains(insisting, before["level"])
 	if !insists {
-		defer c.drop() // it would keep a role's setting after that is gone
+		defer c.Drop() // it would keep a role's setting after that is gone
 	}
 	var statements []string
 	if before["data"] != h.Data || h.Data == "" {
-		statements = append(append(statements, createHeartbeat...), "COMMENT ON SEQUENCE "+heartbeatRow+" IS "+quote(h.Data))
+		statements = append(append(statements, createHeartbeat...), "COMMENT ON SEQUENCE "+heartbeatRow+" IS "+pgsql.Quote(h.Data))
 	}
 	statements = append(statements, c.recordBacklog(ctx, false)...)
 	// The place lies between the heartbeat's record and the end of its commit. All statements of one
 	// query are one transaction.
 	statements = append(statements, fmt.Sprintf("SELECT setval('%s', %d)", heartbeatRow, h.Number),
 		"SELECT at, left(pg_walfile_name(at), 8) AS timeline FROM pg_current_wal_insert_lsn() AS at")
-	all, err := c.all(ctx, strings.Join(statements, "; "))
+	all, err := c.All(ctx, strings.Join(statements, "; "))
 	if err != nil {
 		return "", err
 	}
@@ -98,7 +97,7 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 // confirmed fails unless a standby for which commits wait has the log beyond a place. A commit also
 // succeeds when its wait is cancelled, or switched off.
 func (c *session) confirmed(ctx context.Context, at string) error {
-	r, err := c.row(ctx, "SELECT pid FROM pg_stat_replication WHERE sync_priority > 0 AND flush_lsn > "+quote(at))
+	r, err := c.Row(ctx, "SELECT pid FROM pg_stat_replication WHERE sync_priority > 0 AND flush_lsn > "+pgsql.Quote(at))
 	if err == nil && r == nil {
 		return database.ErrUnconfirmed
 	}
@@ -108,9 +107,9 @@ func (c *session) confirmed(ctx context.Context, at string) error {
 // LastHeartbeat implements [database.Prover].
 func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err error) {
 	err = s.quietly(ctx, func(c *session) error {
-		s.beating.CompareAndSwap(0, c.conn.PID()) // a heartbeat begins with this, and may wait here for a lock
-		defer s.beating.CompareAndSwap(c.conn.PID(), 0)
-		r, err := c.row(ctx, "SELECT obj_description(id, 'pg_class') AS data, pg_sequence_last_value(id) AS number FROM to_regclass('"+heartbeatRow+"') AS id")
+		s.beating.CompareAndSwap(0, c.Conn().PID()) // a heartbeat begins with this, and may wait here for a lock
+		defer s.beating.CompareAndSwap(c.Conn().PID(), 0)
+		r, err := c.Row(ctx, "SELECT obj_description(id, 'pg_class') AS data, pg_sequence_last_value(id) AS number FROM to_regclass('"+heartbeatRow+"') AS id")
 		if err != nil || r["number"] == "" {
 			return err
 		}
@@ -126,12 +125,12 @@ func (s *Server) LastHeartbeat(ctx context.Context) (h database.Heartbeat, err e
 func (s *Server) HasReceived(ctx context.Context, position string) (has bool, err error) {
 	first, second, _ := strings.Cut(position, ":")
 	timeline, err1 := strconv.ParseUint(first, 16, 32)
-	at, err2 := parseLSN(second)
+	at, err2 := wal.ParseLSN(second)
 	if err1 != nil || err2 != nil {
 		return false, fmt.Errorf("%q is no place of a heartbeat", position)
 	}
 	err = s.quietly(ctx, func(c *session) error {
-		r, err := c.row(ctx, fmt.Sprintf(`SELECT pg_is_in_recovery() AND greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '%s'
+		r, err := c.Row(ctx, fmt.Sprintf(`SELECT pg_is_in_recovery() AND greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '%s'
 			AND coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'),
 				(SELECT greatest(min_recovery_end_timeline, timeline_id) FROM pg_control_recovery(), pg_control_checkpoint())) >= %d AS has`, at, timeline))
 		has = r["has"] == "t"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 const (
@@ -109,7 +110,7 @@ func (l *looks) next(ctx context.Context, s *Server) (database.State, error) {
 	switch e := l.begin(s); {
 	case !e.wait(ctx):
 		return l.late(s, context.Cause(ctx))
-	case is(e.err, errLocked):
+	case pgsql.HasCode(e.err, errLocked):
 		return l.late(s, e.err)
 	default:
 		e := *e
@@ -150,7 +151,7 @@ func (l *looks) begin(s *Server) *examination {
 		switch l.running = nil; {
 		case e.err == nil:
 			l.state, l.at, l.stamp = e.state, time.Now(), stamp
-		case is(e.err, errLocked): // that is an answer, too
+		case pgsql.HasCode(e.err, errLocked): // that is an answer, too
 			l.at, l.state.Stall = time.Now(), database.Stall{On: database.OnLock, Detail: "a session has locked a system catalog"}
 		}
 	})

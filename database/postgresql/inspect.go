@@ -14,7 +14,9 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/restored"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
 )
@@ -73,13 +75,13 @@ func (s *Server) unlogged(ctx context.Context) (names []string, first string, er
 	return names, first, nil
 }
 
-func (s *Server) rowsIn(ctx context.Context, db, query string) ([]row, error) {
+func (s *Server) rowsIn(ctx context.Context, db, query string) ([]pgsql.Row, error) {
 	c, err := s.connect(ctx, db)
 	if err != nil {
 		return nil, err
 	}
-	defer c.drop()
-	return c.rows(ctx, query)
+	defer c.Drop()
+	return c.Rows(ctx, query)
 }
 
 func (s *Server) missingPrograms() []database.Problem { return setup.Missing(s.needed()) }
@@ -97,7 +99,7 @@ func (s *Server) needed() []setup.Program {
 
 // header says how large the server's data are, and where.
 func (c *session) header(ctx context.Context) (h basebackup.Header, err error) {
-	all, err := c.all(ctx, `SELECT current_setting('server_version_num')::int / 10000 AS version, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes;
+	all, err := c.All(ctx, `SELECT current_setting('server_version_num')::int / 10000 AS version, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes;
 		SELECT oid, spcname, pg_tablespace_location(oid) AS dir, pg_tablespace_size(oid) AS bytes FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')`)
 	if err != nil {
 		return h, err
@@ -107,7 +109,7 @@ func (c *session) header(ctx context.Context) (h basebackup.Header, err error) {
 	return h, nil
 }
 
-func spacesIn(rows []row) (all []local.Space) {
+func spacesIn(rows []pgsql.Row) (all []local.Space) {
 	for _, r := range rows {
 		bytes, _ := strconv.ParseUint(r["bytes"], 10, 64)
 		all = append(all, local.Space{ID: r["oid"], Name: r["spcname"], Dir: r["dir"], Bytes: bytes})
@@ -118,15 +120,15 @@ func spacesIn(rows []row) (all []local.Space) {
 // spaceRecords lists the records about tablespaces that a stopped standby has yet to apply.
 func (s *Server) spaceRecords(ctx context.Context) string {
 	c, err := s.control(ctx)
-	if err != nil || c.primary {
+	if err != nil || c.Primary {
 		return ""
 	}
 	later, _, _ := s.laterTimelines(c)
 	var out strings.Builder
-	for _, id := range append([]timeline{c.timeline()}, later...) {
-		from := max(c.checkpoint.end-1, c.minimum.end)
+	for _, id := range append([]wal.Timeline{c.Timeline()}, later...) {
+		from := max(c.Checkpoint.End-1, c.Minimum.End)
 		if h, err := s.history(id); err == nil {
-			from = max(from, h[len(h)-1].begin)
+			from = max(from, h[len(h)-1].Begin)
 		}
 		text, _ := s.output(ctx, "pg_waldump", "--rmgr=Tablespace", "--path="+s.walFile(""), fmt.Sprintf("--timeline=%d", id), "--start="+from.String())
 		out.WriteString(text) // it always fails, at the end of the log
@@ -138,10 +140,10 @@ func (s *Server) spaceRecords(ctx context.Context) string {
 type lineage struct {
 	basebackup.Header
 	System   uint64
-	Timeline timeline
+	Timeline wal.Timeline
 	History  string
-	Segment  lsn    // the size of a file of the log
-	Oldest   string // from the file with this number on, the writer has all; older ones may linger
+	Segment  wal.LSN // the size of a file of the log
+	Oldest   string  // from the file with this number on, the writer has all; older ones may linger
 	// Password lets a backup stream before it is consistent. Only members ask, and they get copies, too.
 	Password string
 }
@@ -152,8 +154,8 @@ func (s *Server) Describe(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer c.drop()
-	r, err := c.row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS history,
+	defer c.Drop()
+	r, err := c.Row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS history,
 		(SELECT system_identifier FROM pg_control_system()) AS system, bytes_per_wal_segment AS segment,
 		(SELECT max(number) FROM (SELECT number, n - lag(n) OVER (ORDER BY n) AS step
 			FROM pg_ls_waldir(), right(name COLLATE "C", 16) AS number,
@@ -168,17 +170,17 @@ func (s *Server) Describe(ctx context.Context) (any, error) {
 	segment, err2 := strconv.ParseUint(r["segment"], 10, 64)
 	h, err3 := c.header(ctx)
 	password, err4 := c.password(ctx)
-	return lineage{h, uint64(system), timelineOf(r["id"]), r["history"], lsn(segment), r["oldest"], password}, cmp.Or(err1, err2, err3, err4)
+	return lineage{h, uint64(system), wal.TimelineOf(r["id"]), r["history"], wal.LSN(segment), r["oldest"], password}, cmp.Or(err1, err2, err3, err4)
 }
 
 // admits fails unless a backup begins on the writer's way. The replay of the log proves the rest.
 func (o lineage) admits(b restored.Backup) error {
-	h, err := parseHistory(o.Timeline, o.History)
-	begin, unlabelled := parseLSN(b.Checkpoint)
+	h, err := wal.ParseHistory(o.Timeline, o.History)
+	begin, unlabelled := wal.ParseLSN(b.Checkpoint)
 	switch {
 	case b.System != o.System:
 		return database.ErrOtherDatabase
-	case err == nil && unlabelled == nil && !h.reaches(timeline(b.Timeline), begin+1):
+	case err == nil && unlabelled == nil && !h.Reaches(wal.Timeline(b.Timeline), begin+1):
 		return database.ErrNoAncestor
 	}
 	return err
@@ -209,11 +211,11 @@ func (s *Server) watchAge(ctx context.Context, b database.Backup, command string
 // fileOf is the name that the file with a number has in the writer's log.
 func (o lineage) fileOf(number string) string {
 	n, _ := strconv.ParseUint(number, 16, 64)
-	h, err := parseHistory(o.Timeline, o.History)
+	h, err := wal.ParseHistory(o.Timeline, o.History)
 	if err != nil {
 		return o.Timeline.String() + number
 	}
-	return logs{segment: o.Segment}.name(h, lsn(n>>32<<32)+lsn(uint32(n))*o.Segment)
+	return h.SegmentFile(wal.LSN(n>>32<<32)+wal.LSN(uint32(n))*o.Segment, o.Segment)
 }
 
 // archiveHas runs a restore_command without the server, which may not answer yet.

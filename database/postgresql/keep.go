@@ -14,35 +14,37 @@ import (
 
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/durable"
 )
 
 // keptFile is a file to be kept beside the data.
 type keptFile struct {
 	name  string
-	size  lsn // about
+	size  wal.LSN // about
 	write func(io.Writer) error
 }
 
 // keepTail saves a tail's commits beside the data, and returns their folder: the rows, the records
 // as pg_waldump lists them, and the files of the log.
-func (l logs) keepTail(ctx context.Context, t *tail) (string, error) {
+func (l logs) keepTail(ctx context.Context, t *waldump.Tail) (string, error) {
 	files := []keptFile{
-		{"rows.txt", t.to - t.first(), func(to io.Writer) error { return l.writeRows(ctx, t, to) }},
-		{"records.txt", 3 * (t.to - t.first()), func(to io.Writer) error { return l.dump(ctx, t.first(), to) }},
+		{"rows.txt", t.To - t.First(), func(to io.Writer) error { return l.writeRows(ctx, t, to) }},
+		{"records.txt", 3 * (t.To - t.First()), func(to io.Writer) error { return l.dump(ctx, t.First(), to) }},
 	}
-	for _, path := range l.files(t.first()) {
+	for _, path := range l.files(t.First()) {
 		files = append(files, l.copyOf(path))
 	}
-	return l.s.keep(ctx, fmt.Sprintf("%X-%X", uint64(t.from), uint64(t.to)), files)
+	return l.s.keep(ctx, fmt.Sprintf("%X-%X", uint64(t.From), uint64(t.To)), files)
 }
 
-func (l logs) writeRows(ctx context.Context, t *tail, to io.Writer) error {
-	fmt.Fprintf(to, "# This server had committed %d transactions that the writer lacks, from %s to %s on timeline %d.\n", len(t.commits), t.from, t.to, l.own.at(t.to))
+func (l logs) writeRows(ctx context.Context, t *waldump.Tail, to io.Writer) error {
+	fmt.Fprintf(to, "# This server had committed %d transactions that the writer lacks, from %s to %s on timeline %d.\n", len(t.Commits), t.From, t.To, l.own.At(t.To))
 	fmt.Fprintln(to, "# A client whose wait was cancelled, as by a time-out, may take its transaction for committed.")
 	fmt.Fprintln(to, "# Below are the rows that they wrote, as DATABASE.SCHEMA.TABLE (VALUES), and the places of those that they deleted.")
 	fmt.Fprintln(to, "# DDL and prepared transactions are only in records.txt and in the WAL files.")
-	if !t.whole() {
+	if !t.Whole() {
 		fmt.Fprintln(to, "# Some began before the first of these WAL files, and their earlier rows are missing here.")
 	}
 	for row, err := range l.rows(ctx, t) {

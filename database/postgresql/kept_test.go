@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // leave ends a standby's replication.
@@ -28,8 +29,8 @@ func (n *node) unconfirmed(statements ...string) {
 	n.t.Helper()
 	c, err := n.connect(n.ctx(), "postgres")
 	must(n.t, err)
-	defer c.drop()
-	must(n.t, c.do(n.ctx(), append([]string{"SET synchronous_commit = local"}, statements...)...))
+	defer c.Drop()
+	must(n.t, c.Do(n.ctx(), append([]string{"SET synchronous_commit = local"}, statements...)...))
 }
 
 func (n *node) keptFolders() []string {
@@ -67,13 +68,13 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	a.do("CREATE TABLE public.notes (t text)", "INSERT INTO public.orders VALUES (1, 'old')")
 	long, err := a.connect(a.ctx(), "postgres")
 	must(t, err)
-	defer long.drop()
-	must(t, long.do(a.ctx(), "SET synchronous_commit = local", "BEGIN", "SAVEPOINT s", "INSERT INTO public.notes VALUES ('early')", "RELEASE s"))
+	defer long.Drop()
+	must(t, long.Do(a.ctx(), "SET synchronous_commit = local", "BEGIN", "SAVEPOINT s", "INSERT INTO public.notes VALUES ('early')", "RELEASE s"))
 	for range 3 {
 		a.do("SELECT pg_switch_wal()", "UPDATE public.orders SET who = 'old'")
 	}
 	b.leave()
-	must(t, long.do(a.ctx(), "COMMIT"))
+	must(t, long.Do(a.ctx(), "COMMIT"))
 	a.unconfirmed("INSERT INTO public.orders SELECT i, 'a' FROM generate_series(1001, 1100) AS i", "DELETE FROM public.orders WHERE id = 1")
 	third.await("it is ahead of the partner", func() bool { return third.get("SELECT min(id) FROM public.orders") == "1001" })
 	must(t, a.Kill(a.ctx()))
@@ -201,9 +202,9 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 			must(a.t, a.Kill(a.ctx()))
 			must(a.t, a.Start(a.ctx(), database.Replica))
 			// That release also erased the note when it began to follow. The ledger's word is enough.
-			h, err := b.history(timelineOf(b.switchLog()))
+			h, err := b.history(wal.TimelineOf(b.switchLog()))
 			must(a.t, errors.Join(err, a.writeNote(note{Life: a.note().Life, Born: a.note().Born})))
-			a.Expect(database.Expected{Fork: h[len(h)-1].begin.String()})
+			a.Expect(database.Expected{Fork: h[len(h)-1].Begin.String()})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

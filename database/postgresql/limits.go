@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/proc"
 )
@@ -182,7 +183,7 @@ func (s *Server) RestoreLimits(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	err := until(ctx, func() (bool, error) { return s.postmaster().Runs(), nil })
+	err := poll.Until(ctx, func() (bool, error) { return s.postmaster().Runs(), nil })
 	if done, unknown := s.read(restoredFile); err == nil && unknown == nil && !overridden && string(done) == s.startedAs() {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -44,7 +45,7 @@ func (n *node) consume(slot string) []string {
 }
 
 func (n *node) hasCopyOf(slot string) bool {
-	return n.get("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary AND slot_name = "+quote(slot)) == "1"
+	return n.get("SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary AND slot_name = "+pgsql.Quote(slot)) == "1"
 }
 
 func TestASlotWithoutFailoverIsNamed(t *testing.T) {

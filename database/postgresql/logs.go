@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -22,9 +24,9 @@ import (
 type logs struct {
 	s           *Server
 	here, there *session
-	segment     lsn // size of a file
-	end         lsn // of this server's log
-	own, theirs history
+	segment     wal.LSN // size of a file
+	end         wal.LSN // of this server's log
+	own, theirs wal.History
 }
 
 // sample is how much is compared, in bytes.
@@ -35,8 +37,8 @@ var errPurged = errors.New("the writer no longer has the log that this server ne
 // ownLog finds the timelines of this server's log. The server must have applied all that it has.
 func (s *Server) ownLog(ctx context.Context, here *session, f facts) (l logs, err error) {
 	size, _ := strconv.ParseUint(f.set["wal_segment_size"], 10, 64)
-	l = logs{s: s, here: here, segment: lsn(max(size, 1<<20))}
-	if l.end, err = parseLSN(f.row["at"]); err != nil {
+	l = logs{s: s, here: here, segment: wal.LSN(max(size, 1<<20))}
+	if l.end, err = wal.ParseLSN(f.row["at"]); err != nil {
 		return l, err
 	}
 	l.own, err = l.ownHistory(ctx)
@@ -49,18 +51,18 @@ func (s *Server) findLogs(ctx context.Context, here, there *session, f facts) (l
 		return l, err
 	}
 	l.there = there
-	r, err := there.row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS text
+	r, err := there.Row(ctx, `SELECT id, convert_from(pg_read_binary_file('pg_wal/' || id || '.history', 0, 1 << 24, true), 'UTF8') AS text
 		FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) AS id`)
 	if err != nil {
 		return l, err
 	}
-	l.theirs, err = parseHistory(timelineOf(r["id"]), r["text"])
+	l.theirs, err = wal.ParseHistory(wal.TimelineOf(r["id"]), r["text"])
 	return l, err
 }
 
 // ownHistory is that of the control file's timeline, or of a later one that a standby has entered
 // since that file was written.
-func (l logs) ownHistory(ctx context.Context) (history, error) {
+func (l logs) ownHistory(ctx context.Context) (wal.History, error) {
 	c, err := l.s.control(ctx)
 	if err != nil {
 		return nil, err
@@ -70,33 +72,26 @@ func (l logs) ownHistory(ctx context.Context) (history, error) {
 		return nil, err
 	}
 	for _, id := range slices.Backward(later) {
-		if _, err := os.Stat(l.s.walFile(id.String() + l.suffix(l.end-1))); err == nil {
+		if _, err := os.Stat(l.s.walFile(id.SegmentFile(l.end-1, l.segment))); err == nil {
 			return l.s.history(id)
 		}
 	}
-	return l.s.history(c.timeline())
-}
-
-// suffix is the end of the name of the file with a byte. Before it comes its timeline.
-func (l logs) suffix(at lsn) string {
-	return fmt.Sprintf("%08X%08X", uint32(at>>32), uint32(at)/uint32(l.segment))
+	return l.s.history(c.Timeline())
 }
 
 // start is where the file with a byte begins.
-func (l logs) start(at lsn) lsn { return at - at%l.segment }
+func (l logs) start(at wal.LSN) wal.LSN { return at.SegmentStart(l.segment) }
 
-// name is the file of a log that has a byte. A timeline's first file repeats what came before it.
-func (l logs) name(h history, at lsn) string {
-	return h.at(l.start(at)+l.segment).String() + l.suffix(at)
-}
+// name is the file of a log that has a byte.
+func (l logs) name(h wal.History, at wal.LSN) string { return h.SegmentFile(at, l.segment) }
 
 // same reports whether both logs are the same up to a place.
-func (l logs) same(ctx context.Context, at lsn) (bool, error) {
-	r, err := l.there.row(ctx, "SELECT pg_current_wal_flush_lsn() AS at")
+func (l logs) same(ctx context.Context, at wal.LSN) (bool, error) {
+	r, err := l.there.Row(ctx, "SELECT pg_current_wal_flush_lsn() AS at")
 	if err != nil {
 		return false, err
 	}
-	if end, err := parseLSN(r["at"]); err != nil || end < at {
+	if end, err := wal.ParseLSN(r["at"]); err != nil || end < at {
 		return false, err
 	}
 	from := max(l.start(at-1), at-sample)
@@ -111,7 +106,7 @@ func (l logs) same(ctx context.Context, at lsn) (bool, error) {
 }
 
 // sample reads a part of a file of the log, in hex.
-func (l logs) sample(path string, from, to lsn) (string, error) {
+func (l logs) sample(path string, from, to wal.LSN) (string, error) {
 	file, err := l.s.user().Open(path)
 	if err != nil {
 		return "", err
@@ -123,9 +118,9 @@ func (l logs) sample(path string, from, to lsn) (string, error) {
 }
 
 // theirSample reads a part of the writer's log; from the archive if the writer no longer has it.
-func (l logs) theirSample(ctx context.Context, from, to lsn) (string, error) {
+func (l logs) theirSample(ctx context.Context, from, to wal.LSN) (string, error) {
 	name := l.name(l.theirs, from)
-	r, err := l.there.row(ctx, fmt.Sprintf("SELECT encode(pg_read_binary_file('pg_wal/%s', %d, %d, true), 'hex') AS bytes", name, uint64(from%l.segment), uint64(to-from)))
+	r, err := l.there.Row(ctx, fmt.Sprintf("SELECT encode(pg_read_binary_file('pg_wal/%s', %d, %d, true), 'hex') AS bytes", name, uint64(from%l.segment), uint64(to-from)))
 	if err != nil || r["bytes"] != "" {
 		return r["bytes"], err
 	}
@@ -140,16 +135,16 @@ func (l logs) theirSample(ctx context.Context, from, to lsn) (string, error) {
 }
 
 // compare finds what this server's log has and the writer's lacks. It is nil where that is nothing.
-func (l logs) compare(ctx context.Context) (*tail, error) {
-	from := min(l.own.fork(l.theirs), l.end)
+func (l logs) compare(ctx context.Context) (*waldump.Tail, error) {
+	from := min(l.own.Fork(l.theirs), l.end)
 	if from == 0 {
-		return &tail{to: l.end}, nil
+		return &waldump.Tail{To: l.end}, nil
 	}
 	switch same, err := l.same(ctx, from); {
 	case err != nil:
 		return nil, err
 	case !same:
-		return &tail{to: l.end}, nil
+		return &waldump.Tail{To: l.end}, nil
 	case from == l.end:
 		return nil, nil
 	}
@@ -157,7 +152,7 @@ func (l logs) compare(ctx context.Context) (*tail, error) {
 }
 
 // files are the paths of this server's log from a place to its end.
-func (l logs) files(from lsn) (paths []string) {
+func (l logs) files(from wal.LSN) (paths []string) {
 	for at := l.start(from); at < l.end; at += l.segment {
 		paths = append(paths, l.s.walFile(l.name(l.own, at)))
 	}
@@ -169,13 +164,13 @@ var errUnreadable = errors.New("pg_waldump can't read this server's log to its e
 
 // dump has pg_waldump list this server's log from a place to its end. That program reads only one
 // timeline, so it gets links that give all files the name of the last.
-func (l logs) dump(ctx context.Context, from lsn, to io.Writer) error {
+func (l logs) dump(ctx context.Context, from wal.LSN, to io.Writer) error {
 	dir, err := os.MkdirTemp("", "solevip-wal")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	last := l.own.at(endless)
+	last := l.own.At(wal.Endless)
 	err = os.Chmod(dir, 0o755)
 	for _, path := range l.files(from) {
 		err = errors.Join(err, os.Symlink(path, filepath.Join(dir, last.String()+filepath.Base(path)[8:])))

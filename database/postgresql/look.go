@@ -6,13 +6,14 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -21,13 +22,13 @@ const lookTime = 900 * time.Millisecond
 
 // facts are what the server says about itself.
 type facts struct {
-	row             // of its own state
-	set       row   // settings
-	receiver  row   // of a standby; nil where none runs
-	replicas  []row // that are connected
-	idleSlots []row
-	activity  row // of its processes
-	source    row // the words of primary_conninfo
+	row       pgsql.Row   // of its own state
+	set       pgsql.Row   // settings
+	receiver  pgsql.Row   // of a standby; nil where none runs
+	replicas  []pgsql.Row // that are connected
+	idleSlots []pgsql.Row
+	activity  pgsql.Row // of its processes
+	source    pgsql.Row // the words of primary_conninfo
 	note      note
 	torn      bool // see [torn.endsTorn]
 }
@@ -57,18 +58,18 @@ SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event
 SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
 
 func (c *session) facts(ctx context.Context) (f facts, err error) {
-	all, err := c.all(ctx, question)
+	all, err := c.All(ctx, question)
 	if err != nil {
 		return f, err
 	}
-	f.row, f.set, f.replicas, f.activity, f.idleSlots = all[0][0], row{}, all[3], all[4][0], all[5]
+	f.row, f.set, f.replicas, f.activity, f.idleSlots = all[0][0], pgsql.Row{}, all[3], all[4][0], all[5]
 	for _, r := range all[1] {
 		f.set[r["name"]] = r["setting"]
 	}
 	if len(all[2]) > 0 {
 		f.receiver = all[2][0]
 	}
-	f.source, f.note = words(f.set["primary_conninfo"]), c.s.note()
+	f.source, f.note = pgsql.ParseConninfo(f.set["primary_conninfo"]), c.s.note()
 	f.torn = c.s.torn.endsTorn(time.Now(), f)
 	return f, nil
 }
@@ -129,7 +130,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	if err == nil {
 		return state
 	}
-	if state = s.down(err); state.Process == database.ProcessRuns && s.watch.Outside() && !s.logins.Overdue() {
+	if state = s.down(err); state.Process == database.ProcessRuns && s.watch.LockedOut() && !s.logins.Overdue() {
 		state.Process, state.Problems = database.ProcessUnknown, append(state.Problems, s.logins.Problems(kept.Full(err))...)
 	}
 	return state
@@ -139,12 +140,12 @@ func (s *Server) look(ctx context.Context) database.State {
 func (s *Server) makeWay(ctx context.Context) {
 	c, err := s.take(ctx, s.watch)
 	if err == nil {
-		err = c.do(ctx, `WITH a AS (SELECT pid, application_name IN ('solevip', '`+heartbeatSession+`') AS own FROM pg_stat_activity WHERE backend_type = 'client backend')
+		err = c.Do(ctx, `WITH a AS (SELECT pid, application_name IN ('solevip', '`+pgsql.HeartbeatSession+`') AS own FROM pg_stat_activity WHERE backend_type = 'client backend')
 			SELECT pg_terminate_backend(pid) FROM a WHERE NOT EXISTS (SELECT FROM a WHERE NOT own) ORDER BY pid = pg_backend_pid()`)
 		c.Close()
 	}
 	if err != nil {
-		for _, l := range s.lanes() {
+		for _, l := range s.pools() {
 			l.Drain()
 		}
 	}
@@ -172,7 +173,7 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 	state.Problems, err = s.problems(ctx, c, f)
 	state.Problems = append(state.Problems, s.accountProblems(ctx, c, f)...)
 	if !f.standby() {
-		if r, _ := c.row(ctx, s.commits.Question(s.beating.Load())); r != nil {
+		if r, _ := c.Row(ctx, s.commits.Question(s.beating.Load())); r != nil {
 			state.Commits, state.Stall = s.commits.Read(r)
 		}
 	}
@@ -250,11 +251,11 @@ func (f facts) follows() netip.AddrPort {
 // applied reports whether a standby has applied what its receiver received. After a restart it may
 // have more on its disk: see [facts.settled].
 func (f facts) applied() bool {
-	at, err := parseLSN(f.row["at"])
+	at, err := wal.ParseLSN(f.row["at"])
 	if err != nil {
 		return false
 	}
-	received, err := parseLSN(f.row["received"])
+	received, err := wal.ParseLSN(f.row["received"])
 	return err != nil || at >= received // it received nothing in this life of its process
 }
 
@@ -262,14 +263,4 @@ func (f facts) applied() bool {
 func (f facts) settled() bool {
 	startup := f.activity["startup"]
 	return f.torn || f.applied() && (startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval")
-}
-
-// words splits a connection string as we write it, in which no value has spaces.
-func words(text string) row {
-	out := row{}
-	for _, word := range strings.Fields(text) {
-		name, value, _ := strings.Cut(word, "=")
-		out[name] = strings.Trim(value, "'")
-	}
-	return out
 }

@@ -4,6 +4,7 @@ package postgresql
 
 import (
 	"context"
+	"net"
 	"os"
 	"strings"
 	"syscall"
@@ -12,12 +13,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // change runs statements, and returns the very next look that is whole.
 func (n *node) change(statements ...string) database.State {
 	n.t.Helper()
-	must(n.t, n.with(func(c *session, ctx context.Context) error { return c.reload(ctx, statements...) })(n.ctx()))
+	must(n.t, n.with(func(c *session, ctx context.Context) error { return c.Reload(ctx, statements...) })(n.ctx()))
 	return n.sees("it answers", func(s database.State) bool { return s.Unsure == "" })
 }
 
@@ -25,12 +27,12 @@ func (n *node) change(statements ...string) database.State {
 func TestTheNextLookShowsIt(t *testing.T) {
 	a, b := newPair(t)
 	own := a.get("current_setting('synchronous_standby_names')")
-	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", name(partnerName + "OTHER")} {
-		if a.change("ALTER SYSTEM SET synchronous_standby_names = " + quote(names)).Waits {
+	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", pgsql.Ident(partnerName + "OTHER")} {
+		if a.change("ALTER SYSTEM SET synchronous_standby_names = " + pgsql.Quote(names)).Waits {
 			t.Errorf("%q counts as the wait for the partner", names)
 		}
 	}
-	if !a.change("ALTER SYSTEM SET synchronous_standby_names = " + quote(own)).Waits {
+	if !a.change("ALTER SYSTEM SET synchronous_standby_names = " + pgsql.Quote(own)).Waits {
 		t.Error("the wait for the partner doesn't count")
 	}
 
@@ -113,7 +115,7 @@ func TestTheFirstLookAfterItsDeath(t *testing.T) {
 	a := newNode(t, "a")
 	a.open()
 	a.tending.Wait()
-	silent, err := dialAs(a.ctx(), 0, a.socket())
+	silent, err := new(net.Dialer).DialContext(a.ctx(), "unix", a.endpoint().Socket())
 	must(t, err)
 	defer silent.Close()
 	_, err = silent.Write([]byte{0, 0, 0, 8, 4, 210, 22, 47}) // SSLRequest, which its own process answers

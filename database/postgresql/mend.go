@@ -106,6 +106,6 @@ func (s *Server) cancelWaits(ctx context.Context) bool {
 		return false
 	}
 	defer c.Close()
-	r, _ := c.row(ctx, "SELECT pg_cancel_backend(pid) FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' AND current_setting('synchronous_standby_names') = ''")
+	r, _ := c.Row(ctx, "SELECT pg_cancel_backend(pid) FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' AND current_setting('synchronous_standby_names') = ''")
 	return r != nil
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // begin opens a client's connection, and runs statements on it.
@@ -55,7 +57,7 @@ func (n *node) stalledReader(program string, args ...string) {
 	must(n.t, cmd.Start())
 	n.t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 	n.await(program+" reads", func() bool {
-		return n.get("SELECT count(*) FROM pg_stat_replication WHERE state IN ('streaming', 'backup') AND application_name = "+quote(program)) != "0"
+		return n.get("SELECT count(*) FROM pg_stat_replication WHERE state IN ('streaming', 'backup') AND application_name = "+pgsql.Quote(program)) != "0"
 	})
 	must(n.t, cmd.Process.Signal(syscall.SIGSTOP))
 }
@@ -74,7 +76,7 @@ func TestAStopWaitsForNoStranger(t *testing.T) {
 	stop := a.shutdown()
 	stop.Partner = append(stop.Partner, a.kernel().Child(a.get("SELECT pid FROM pg_stat_replication WHERE sync_priority > 0")))
 	must(t, stop.Run(a.within()))
-	if c, err := a.control(a.ctx()); err != nil || !c.clean {
+	if c, err := a.control(a.ctx()); err != nil || !c.Clean {
 		t.Errorf("the shutdown isn't clean: %+v, %v", c, err)
 	}
 	b.takeOver()
@@ -131,7 +133,7 @@ func TestADrain(t *testing.T) {
 		t.Errorf("the drain doesn't name %s: %v", session, err)
 	}
 	late := a.begin("SELECT")
-	if _, err := late.Exec(a.ctx(), "INSERT INTO orders VALUES (-3, 'late')").ReadAll(); !is(err, "25006") {
+	if _, err := late.Exec(a.ctx(), "INSERT INTO orders VALUES (-3, 'late')").ReadAll(); !pgsql.HasCode(err, "25006") {
 		t.Errorf("a new write during the drain: %v", err)
 	}
 
@@ -164,11 +166,11 @@ func TestADrain(t *testing.T) {
 // that the archive has.
 func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 	a, b := newPair(t, "max_standby_streaming_delay = -1")
-	taken := (timelineOf(a.switchLog()) + 1).historyFile()
+	taken := (wal.TimelineOf(a.switchLog()) + 1).HistoryFile()
 	const history = "1\t0/100000\tsomebody tried a restore\n"
 	must(t, os.WriteFile(b.dir+"/"+taken, []byte(history), 0o644))
 	hangs := fmt.Sprintf("cp %s/%%f %%p 2>/dev/null || sleep 60", b.dir)
-	b.change("ALTER SYSTEM SET restore_command = " + quote(hangs))
+	b.change("ALTER SYSTEM SET restore_command = " + pgsql.Quote(hangs))
 	b.begin("BEGIN; SELECT FROM orders")
 	a.do("TRUNCATE public.orders", "INSERT INTO public.orders VALUES (1, 'behind the lock')")
 	b.sees("it says what it waits for", func(s database.State) bool { return strings.Contains(s.Unsure, "a query") })
@@ -179,7 +181,7 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 	if b.get("SELECT count(*) FROM public.orders") != "1" || b.get("current_setting('restore_command')") != hangs {
 		t.Error("the last commit is lost, or restore_command")
 	}
-	if text, _ := os.ReadFile(b.walFile(taken)); string(text) != history || timelineOf(b.switchLog()) <= timelineOf(taken) {
+	if text, _ := os.ReadFile(b.walFile(taken)); string(text) != history || wal.TimelineOf(b.switchLog()) <= wal.TimelineOf(taken) {
 		t.Errorf("it has begun the archive's timeline: %q", text)
 	}
 

@@ -4,6 +4,8 @@ import (
 	"crypto/rand"
 	"regexp"
 	"strings"
+
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // A standby connects under one of the first two names, followed by its life. Commits wait for one
@@ -35,7 +37,7 @@ func newAlias() string { return "_" + strings.ToLower(rand.Text()[:6]) }
 func waitSetting(names []string) string {
 	var quoted []string
 	for _, who := range names {
-		quoted = append(quoted, name(who))
+		quoted = append(quoted, pgsql.Ident(who))
 	}
 	return strings.Join(quoted, ", ")
 }
@@ -43,7 +45,7 @@ func waitSetting(names []string) string {
 // awaitedIn are the names in a value that solevip has set; nil for any other. There are two while
 // a partner moves from the second to the first.
 func awaitedIn(setting string) []string {
-	names := listed(setting)
+	names := pgsql.SplitList(setting)
 	if len(names) > 2 || waitSetting(names) != setting {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // note is what a file beside the data says of them.
@@ -21,10 +22,10 @@ type note struct {
 	Born string
 	// With is the life of the partner for which all commits behind Since wait. Empty: they don't,
 	// or some didn't.
-	With  string `json:",omitempty"`
-	Since lsn    `json:",omitempty"`
+	With  string  `json:",omitempty"`
+	Since wal.LSN `json:",omitempty"`
 	// Doubt is the place up to which a stranger may have acknowledged commits.
-	Doubt lsn `json:",omitempty"`
+	Doubt wal.LSN `json:",omitempty"`
 	// Archives says from where on this server archives the log, since it took over.
 	Archives backlog.Mark `json:",omitempty"`
 	// Inherits says that the end of the log is another writer's, whose backlog the next opening takes
@@ -67,16 +68,3 @@ func (s *Server) beginLife() error {
 	}
 	return os.RemoveAll(s.file(exposedPasswordFile))
 }
-
-// lsn is a place in the log, counted in bytes.
-type lsn uint64
-
-func parseLSN(text string) (lsn, error) {
-	var high, low uint32
-	if _, err := fmt.Sscanf(text, "%X/%X", &high, &low); err != nil {
-		return 0, fmt.Errorf("%q is no place in the log", text)
-	}
-	return lsn(high)<<32 | lsn(low), nil
-}
-
-func (l lsn) String() string { return fmt.Sprintf("%X/%X", uint32(l>>32), uint32(l)) }

@@ -49,7 +49,7 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, err error) {
 	defer func() { err = errors.Join(err, c.restoreDelay(ctx)) }()
 	var restore restoreWatch
-	err = until(ctx, func() (bool, error) {
+	err = poll.Until(ctx, func() (bool, error) {
 		if f, err = c.facts(ctx); err != nil {
 			return true, err
 		}
@@ -80,7 +80,7 @@ func (c *session) staysAt(ctx context.Context, f facts) (bool, error) {
 	if f.receiver != nil {
 		return true, nil
 	}
-	r, err := c.row(ctx, "SELECT pg_last_wal_receive_lsn() AS received, pg_last_wal_replay_lsn() AS at")
+	r, err := c.Row(ctx, "SELECT pg_last_wal_receive_lsn() AS received, pg_last_wal_replay_lsn() AS at")
 	return err != nil || r["at"] == f.row["at"] && r["received"] == f.row["received"], err
 }
 
@@ -115,7 +115,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		names = []string{nobody}
 	}
 	if line, err := s.lineFor("default_transaction_read_only"); err != nil || line != "" {
-		if err := c.do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
+		if err := c.Do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
 			return err
 		}
 	}
@@ -166,11 +166,11 @@ func (c *session) meetArchive(ctx context.Context, f facts, n *note) (fill func(
 }
 
 func (c *session) promote(ctx context.Context) error {
-	if err := c.do(ctx, "SELECT pg_promote(false)"); err != nil {
+	if err := c.Do(ctx, "SELECT pg_promote(false)"); err != nil {
 		return err
 	}
-	return until(ctx, func() (bool, error) {
-		r, err := c.row(ctx, "SELECT pg_is_in_recovery() AS standby")
+	return poll.Until(ctx, func() (bool, error) {
+		r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby")
 		return err != nil || r["standby"] == "f", err
 	})
 }
@@ -192,10 +192,10 @@ func (s *Server) checkpoint() {
 		defer cancel()
 		c, err := s.connect(ctx, "postgres")
 		if err == nil {
-			defer c.drop()
-			err = c.do(ctx, switchIfArchived)
+			defer c.Drop()
+			err = c.Do(ctx, switchIfArchived)
 			poll.Briefly(ctx, pairFirst, func() (bool, error) { return s.note().With != "", nil })
-			err = errors.Join(err, c.do(ctx, "CHECKPOINT"))
+			err = errors.Join(err, c.Do(ctx, "CHECKPOINT"))
 		}
 		if err != nil {
 			s.o.Log.Debug("no checkpoint after the server opened", "err", err)

@@ -10,8 +10,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // nearTime is how far behind a partner may be when commits begin to wait for it: that is how long
@@ -27,15 +30,15 @@ func (c *session) await(ctx context.Context, names ...string) error {
 	if err := c.alter(ctx, setting{"synchronous_standby_names", value}); err != nil {
 		return err
 	}
-	return until(ctx, func() (bool, error) {
-		r, err := c.row(ctx, "SELECT current_setting('synchronous_standby_names') AS now")
+	return poll.Until(ctx, func() (bool, error) {
+		r, err := c.Row(ctx, "SELECT current_setting('synchronous_standby_names') AS now")
 		if err != nil || r["now"] == value {
 			return true, err
 		}
 		if err := c.checkFiles(ctx); err != nil {
 			return true, fmt.Errorf("the server ignores changed settings: %w", err)
 		}
-		return false, fmt.Errorf("synchronous_standby_names is still %s", quote(r["now"]))
+		return false, fmt.Errorf("synchronous_standby_names is still %s", pgsql.Quote(r["now"]))
 	})
 }
 
@@ -58,9 +61,9 @@ func (c *session) inForce(ctx context.Context) error {
 		FROM pg_stat_activity WHERE backend_type = 'checkpointer'`
 	var checkpointer local.Process
 	signalled := false
-	return until(ctx, func() (bool, error) {
+	return poll.Until(ctx, func() (bool, error) {
 		sleep := postmaster.SleepOf(checkpointer)
-		r, err := c.row(ctx, question)
+		r, err := c.Row(ctx, question)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return true, err
@@ -69,7 +72,7 @@ func (c *session) inForce(ctx context.Context) error {
 			return true, nil
 		case !checkpointer.Runs():
 			if checkpointer = c.s.kernel().Child(r["pid"]); !checkpointer.Runs() { // see [errUnseen]
-				return true, c.do(ctx, "CHECKPOINT")
+				return true, c.Do(ctx, "CHECKPOINT")
 			}
 		case r["rests"] != "t" || !sleep.Lasts():
 		case signalled:
@@ -117,14 +120,14 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := c.waitFor(ctx, who); err != nil {
 		return err
 	}
-	if err := c.do(ctx, "SET LOCAL synchronous_commit = on; SELECT pg_logical_emit_message(true, 'solevip', 'paired')"); err != nil {
+	if err := c.Do(ctx, "SET LOCAL synchronous_commit = on; SELECT pg_logical_emit_message(true, 'solevip', 'paired')"); err != nil {
 		return fmt.Errorf("write that proves the partner complete: %w", err)
 	}
 	since, err := c.end(ctx)
 	if err != nil {
 		return err
 	}
-	if err := until(ctx, func() (bool, error) { return c.has(ctx, who, since) }); err != nil {
+	if err := poll.Until(ctx, func() (bool, error) { return c.has(ctx, who, since) }); err != nil {
 		return err
 	}
 	r, err := there.reception(ctx) // a copy of the partner may have taken its place meanwhile
@@ -147,15 +150,15 @@ func (c *session) insist(ctx context.Context) error {
 	if err != nil || f.insists() {
 		return err
 	}
-	if err := c.reload(ctx, "ALTER SYSTEM SET synchronous_commit = on"); err != nil || f.standby() {
+	if err := c.Reload(ctx, "ALTER SYSTEM SET synchronous_commit = on"); err != nil || f.standby() {
 		return err
 	}
-	return until(ctx, func() (bool, error) {
+	return poll.Until(ctx, func() (bool, error) {
 		if f, err := c.facts(ctx); err != nil || !f.insists() {
 			err = cmp.Or(err, c.checkFiles(ctx))
 			return err != nil, cmp.Or(err, errors.New("synchronous_commit isn't on yet"))
 		}
-		r, err := c.row(ctx, `SELECT count(*) AS n FROM pg_stat_activity WHERE backend_type = 'client backend' AND state = 'active'
+		r, err := c.Row(ctx, `SELECT count(*) AS n FROM pg_stat_activity WHERE backend_type = 'client backend' AND state = 'active'
 			AND wait_event IS DISTINCT FROM 'SyncRep' AND pid <> pg_backend_pid() AND query_start < pg_conf_load_time() + interval '1 second'`)
 		if err != nil || r["n"] == "0" {
 			return true, err
@@ -167,7 +170,7 @@ func (c *session) insist(ctx context.Context) error {
 // nameOf asks the partner under which name it is connected, which must be a partner's, and this
 // server for it.
 func (c *session) nameOf(ctx context.Context, there *session, partner database.Peer) (who string, err error) {
-	err = until(ctx, func() (bool, error) {
+	err = poll.Until(ctx, func() (bool, error) {
 		r, err := there.reception(ctx)
 		if err != nil {
 			return true, err
@@ -181,15 +184,15 @@ func (c *session) nameOf(ctx context.Context, there *session, partner database.P
 }
 
 // has reports whether a standby has the log up to a place on its disk.
-func (c *session) has(ctx context.Context, who string, at lsn) (bool, error) {
-	rows, err := c.rows(ctx, "SELECT flush_lsn AS has FROM pg_stat_replication WHERE state = 'streaming' AND application_name = "+quote(who))
+func (c *session) has(ctx context.Context, who string, at wal.LSN) (bool, error) {
+	rows, err := c.Rows(ctx, "SELECT flush_lsn AS has FROM pg_stat_replication WHERE state = 'streaming' AND application_name = "+pgsql.Quote(who))
 	switch {
 	case err != nil:
 		return true, err
 	case len(rows) != 1:
 		return false, fmt.Errorf("%d standbys are connected as %s, not one", len(rows), who)
 	}
-	has, err := parseLSN(rows[0]["has"])
+	has, err := wal.ParseLSN(rows[0]["has"])
 	if err != nil || has < at {
 		return false, fmt.Errorf("the partner has received %s of %s", rows[0]["has"], at)
 	}
@@ -197,28 +200,28 @@ func (c *session) has(ctx context.Context, who string, at lsn) (bool, error) {
 }
 
 // end is the end of the log.
-func (c *session) end(ctx context.Context) (lsn, error) {
-	r, err := c.row(ctx, "SELECT pg_current_wal_insert_lsn() AS at")
+func (c *session) end(ctx context.Context) (wal.LSN, error) {
+	r, err := c.Row(ctx, "SELECT pg_current_wal_insert_lsn() AS at")
 	if err != nil {
 		return 0, err
 	}
-	return parseLSN(r["at"])
+	return wal.ParseLSN(r["at"])
 }
 
 // near returns when the partner receives within that time what was written here.
 func (c *session) near(ctx context.Context, who string) error {
-	return until(ctx, func() (bool, error) {
-		r, err := c.row(ctx, "SELECT pg_current_wal_flush_lsn() AS at")
+	return poll.Until(ctx, func() (bool, error) {
+		r, err := c.Row(ctx, "SELECT pg_current_wal_flush_lsn() AS at")
 		if err != nil {
 			return true, err
 		}
-		written, err := parseLSN(r["at"])
+		written, err := wal.ParseLSN(r["at"])
 		if err != nil {
 			return true, err
 		}
 		brief, cancel := context.WithTimeout(ctx, nearTime)
 		defer cancel()
-		err = until(brief, func() (bool, error) { return c.has(ctx, who, written) })
+		err = poll.Until(brief, func() (bool, error) { return c.has(ctx, who, written) })
 		return err == nil || ctx.Err() != nil, err
 	})
 }

@@ -129,7 +129,7 @@ var template = sync.OnceValues(func() (string, error) {
 	}
 	err = s.with(func(c *session, ctx context.Context) error {
 		s.dropIdleSlots(ctx, c) // copies of these data are new servers
-		return c.do(ctx, "CREATE ROLE app LOGIN", "CREATE TABLE public.orders (id bigint PRIMARY KEY, who text)", "GRANT ALL ON public.orders TO app")
+		return c.Do(ctx, "CREATE ROLE app LOGIN", "CREATE TABLE public.orders (id bigint PRIMARY KEY, who text)", "GRANT ALL ON public.orders TO app")
 	})(ctx)
 	return dir, errors.Join(err, s.stop(ctx))
 })
@@ -237,14 +237,14 @@ func newPair(t *testing.T, more ...string) (a, b *node) {
 // do runs statements as the server's user, on one connection.
 func (n *node) do(statements ...string) {
 	n.t.Helper()
-	must(n.t, n.with(func(c *session, ctx context.Context) error { return c.do(ctx, statements...) })(n.ctx()))
+	must(n.t, n.with(func(c *session, ctx context.Context) error { return c.Do(ctx, statements...) })(n.ctx()))
 }
 
 // get returns the answer to a question that has one, called x.
 func (n *node) get(query string) (out string) {
 	n.t.Helper()
 	must(n.t, n.with(func(c *session, ctx context.Context) error {
-		r, err := c.row(ctx, "SELECT ("+query+")::text AS x")
+		r, err := c.Row(ctx, "SELECT ("+query+")::text AS x")
 		out = r["x"]
 		return err
 	})(n.ctx()))

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/durable"
 )
 
@@ -98,5 +99,5 @@ func (s *Server) writeBeside(ctx context.Context, c *session, text string) error
 	if err := os.Lchown(path, user, group); err != nil {
 		return err
 	}
-	return c.do(ctx, "SELECT length(pg_read_binary_file("+quote(path)+"))") // SELinux may forbid it
+	return c.Do(ctx, "SELECT length(pg_read_binary_file("+pgsql.Quote(path)+"))") // SELinux may forbid it
 }

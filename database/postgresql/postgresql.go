@@ -40,6 +40,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/commits"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/proc"
@@ -73,7 +74,7 @@ type Server struct {
 
 	// A step or a heartbeat may wait for long, so each has its own connection. So has the meter, which
 	// must not wait, unless the server is full.
-	steps, beats, watch, polls lane
+	steps, beats, watch, polls *pgsql.Pool
 	peers                      kept.Peers
 	logins                     logins.Probe
 	looks                      looks
@@ -134,8 +135,6 @@ func New(o Options) (*Server, error) {
 		return nil, errors.New("socket and data directory of PostgreSQL: write absolute paths")
 	}
 	s := &Server{o: o, accounts: accounts.Open(o.Account, o.Data)}
-	s.makeLanes()
-	s.logins.Server, s.logins.Login = s.kernel(), s.knock
 	var err error
 	if s.uid, _, err = local.Owner(o.Data); err != nil {
 		return nil, fmt.Errorf("data directory of PostgreSQL: %w", err)
@@ -148,6 +147,8 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s.o.User, s.ownerName = cmp.Or(o.User, owner.Username), owner.Username
+	s.makePools()
+	s.logins.Server, s.logins.Login = s.kernel(), s.endpoint().TryLogin
 	s.programs() // it remembers them, and a copy may come before the first look
 	s.ctx, s.end = context.WithCancel(context.Background())
 	return s, nil
@@ -158,7 +159,7 @@ func (s *Server) Stop() {
 	s.end()
 	s.tending.Wait()
 	s.peers.Close()
-	for _, l := range s.lanes() {
+	for _, l := range s.pools() {
 		l.Close()
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -85,7 +86,7 @@ func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.
 	} else if names := f.set["synchronous_standby_names"]; names != "" && f.awaited() == nil {
 		out = append(out, database.Problem{
 			Code:   problem.UnsafeSetting,
-			Text:   "synchronous_standby_names is " + quote(names) + ", and solevip didn't set that",
+			Text:   "synchronous_standby_names is " + pgsql.Quote(names) + ", and solevip didn't set that",
 			Remedy: "ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf()", Warns: true,
 		})
 	}
@@ -137,7 +138,7 @@ func (s *Server) surveyed(ctx context.Context, c *session, f facts) []database.P
 
 // survey finds slots that can fill the disk.
 func (c *session) survey(ctx context.Context, f facts) ([]database.Problem, error) {
-	slots, err := c.rows(ctx, "SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1")
+	slots, err := c.Rows(ctx, "SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1")
 	if err != nil {
 		return nil, err
 	}

@@ -5,12 +5,13 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // meter is what [Server.Progress] found at its last poll.
 type meter struct {
 	mu                 sync.Mutex
-	written, confirmed lsn
+	written, confirmed wal.LSN
 }
 
 // The views over these functions would copy the state of every session for each poll.
@@ -32,15 +33,15 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 		return database.Progress{}, err
 	}
 	defer c.Close()
-	r, err := c.row(ctx, "EXECUTE progress")
+	r, err := c.Row(ctx, "EXECUTE progress")
 	if err != nil {
 		return database.Progress{}, err
 	}
-	written, err := parseLSN(r["written"])
+	written, err := wal.ParseLSN(r["written"])
 	if err != nil {
 		return database.Progress{}, err
 	}
-	confirmed, err := parseLSN(r["confirmed"])
+	confirmed, err := wal.ParseLSN(r["confirmed"])
 	if err != nil {
 		return database.Progress{}, err
 	}
@@ -49,7 +50,7 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 	behind := confirmed < m.written || confirmed == m.confirmed
 	m.written, m.confirmed = written, confirmed
 	if p.Waiting && behind {
-		client, err := c.row(ctx, clientsQuestion)
+		client, err := c.Row(ctx, clientsQuestion)
 		p.Client = client != nil || err != nil
 	}
 	return p, nil
@@ -58,7 +59,7 @@ func (s *Server) Progress(ctx context.Context) (database.Progress, error) {
 // polling is the meter's own connection, or else that of the looks. It never waits for a login.
 func (s *Server) polling(ctx context.Context) (*session, error) {
 	if conn := s.polls.Idle(); conn != nil {
-		return &session{conn: conn, s: s}, nil
+		return &session{conn, s}, nil
 	}
 	return s.take(ctx, s.watch)
 }
@@ -66,6 +67,6 @@ func (s *Server) polling(ctx context.Context) (*session, error) {
 // tendMeter gives the meter a connection of its own, unless that would be one of the last.
 func (s *Server) tendMeter(f facts) {
 	if !f.standby() && f.activity["full"] != "t" {
-		s.polls.Tend(s.loginFor(s.polls))
+		s.polls.Warm()
 	}
 }

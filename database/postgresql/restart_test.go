@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // TestSetupRestart: the restart of an open server keeps its unlogged tables, and one that fails is
@@ -24,7 +25,7 @@ func TestSetupRestart(t *testing.T) {
 	if contents, err := a.Contents(a.ctx()); err != nil || len(contents) != 1 || contents[0].Bytes < 1<<20 {
 		t.Errorf("contents: %v, %v", contents, err)
 	}
-	a.do("CREATE TABLESPACE fast LOCATION " + quote(a.dir+"/run"))
+	a.do("CREATE TABLESPACE fast LOCATION " + pgsql.Quote(a.dir+"/run"))
 	if cautions, err := a.Cautions(a.ctx(), plan); err != nil || len(cautions) != 1 || strings.Contains(text(database.State{Problems: cautions}), "tablespace") {
 		t.Errorf("cautions: %v, %v", cautions, err)
 	}

@@ -11,9 +11,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -33,15 +37,15 @@ func (s *Server) guardStart(ctx context.Context) error {
 		return err
 	}
 	c, err := s.control(ctx)
-	if err != nil || c.restoring && !s.hasBackupsLog(c) {
+	if err != nil || c.Restoring && !s.hasBackupsLog(c) {
 		return err
 	}
-	var foreign []timeline
-	if !c.restoring {
+	var foreign []wal.Timeline
+	if !c.Restoring {
 		_, foreign, err = s.laterTimelines(c)
 	}
 	for _, id := range foreign {
-		err = errors.Join(err, s.user().Remove(s.walFile(id.historyFile())))
+		err = errors.Join(err, s.user().Remove(s.walFile(id.HistoryFile())))
 	}
 	if len(foreign) == 0 && !s.reloadsRestoreCommand() { // only a rewind's restart would end the guard
 		return err
@@ -52,18 +56,18 @@ func (s *Server) guardStart(ctx context.Context) error {
 
 // hasBackupsLog reports whether a backup came with its log, from the first file on and without a
 // hole. A copy does, and most rewinds do. The writer has the rest.
-func (s *Server) hasBackupsLog(c control) bool {
+func (s *Server) hasBackupsLog(c wal.Control) bool {
 	label, _ := s.read("backup_label")
-	first, _, _ := strings.Cut(wordAfter(string(label), "(file"), ")")
+	first, _, _ := strings.Cut(waldump.WordAfter(string(label), "(file"), ")")
 	info, err1 := os.Lstat(s.walFile(first))
-	h, err2 := s.history(c.timeline())
+	h, err2 := s.history(c.Timeline())
 	if err1 != nil || err2 != nil || info.Size() == 0 {
 		return false
 	}
-	l := logs{segment: lsn(info.Size())}
-	start, is := backlog.Log{Segment: uint64(l.segment)}.Start(first)
-	for at, ended := lsn(start), false; is && at < c.minimum.end; at += l.segment {
-		_, missing := os.Lstat(s.walFile(l.name(h, at)))
+	segment := wal.LSN(info.Size())
+	start, is := backlog.Log{Segment: uint64(segment)}.Start(first)
+	for at, ended := wal.LSN(start), false; is && at < c.Minimum.End; at += segment {
+		_, missing := os.Lstat(s.walFile(h.SegmentFile(at, segment)))
 		is, ended = missing != nil || !ended, missing != nil
 	}
 	return is
@@ -105,14 +109,14 @@ func (s *Server) writeLine(set setting, on bool) error {
 // pauseArchive keeps a running server away from the archive, so that its log stays as it is. The line
 // stays until [session.resumeArchive]: each process reads the file for itself, when it gets to it.
 func (c *session) pauseArchive(ctx context.Context) error {
-	r, err := c.row(ctx, "SELECT current_setting('restore_command') AS now")
+	r, err := c.Row(ctx, "SELECT current_setting('restore_command') AS now")
 	if err != nil || r["now"] == "" || !c.s.reloadsRestoreCommand() {
 		return err
 	}
 	if err := c.s.writeGuard(true); err != nil {
 		return err
 	}
-	return c.reload(ctx)
+	return c.Reload(ctx)
 }
 
 // resumeArchive brings the operator's restore_command back.
@@ -120,11 +124,11 @@ func (c *session) resumeArchive(ctx context.Context) error {
 	if err := c.s.writeGuard(false); err != nil {
 		return err
 	}
-	r, err := c.row(ctx, "SELECT current_setting('restore_command') AS now")
+	r, err := c.Row(ctx, "SELECT current_setting('restore_command') AS now")
 	if err != nil || r["now"] != noArchive {
 		return err
 	}
-	return c.reload(ctx)
+	return c.Reload(ctx)
 }
 
 // archivePaused reports a server that may read from the archive again, and doesn't yet. A standby
@@ -138,7 +142,7 @@ func (s *Server) archivePaused(f facts) []database.Problem {
 
 // restoreCommand is the operator's, whether it is in force or not.
 func (c *session) restoreCommand(ctx context.Context) (string, error) {
-	r, err := c.row(ctx, "SELECT setting FROM pg_file_settings WHERE lower(name) = 'restore_command' AND setting <> "+quote(noArchive)+" ORDER BY seqno DESC LIMIT 1")
+	r, err := c.Row(ctx, "SELECT setting FROM pg_file_settings WHERE lower(name) = 'restore_command' AND setting <> "+pgsql.Quote(noArchive)+" ORDER BY seqno DESC LIMIT 1")
 	return r["setting"], err
 }
 
@@ -171,7 +175,7 @@ func (s *Server) fetchBy(ctx context.Context, command, name string) (path string
 // about twice a second and after each reload, also when it has applied everything.
 func (c *session) factsAtRest(ctx context.Context) (f facts, err error) {
 	since := time.Now()
-	err = until(ctx, func() (bool, error) {
+	err = poll.Until(ctx, func() (bool, error) {
 		f, err = c.facts(ctx)
 		return err != nil || !f.standby() || f.set["restore_command"] == "" && f.receiver != nil || f.settled() || time.Since(since) > 3*time.Second, err
 	})
@@ -221,15 +225,15 @@ func (c *session) resumeOnTimeline(ctx context.Context, f facts, there *session)
 	if f.set["restore_command"] != noArchive {
 		return nil
 	}
-	theirs, err := there.row(ctx, "SELECT pg_walfile_name(pg_current_wal_lsn()) AS file")
+	theirs, err := there.Row(ctx, "SELECT pg_walfile_name(pg_current_wal_lsn()) AS file")
 	if err != nil {
 		return err
 	}
 	brief, cancel := context.WithTimeout(ctx, restoreTime)
 	defer cancel()
-	_ = until(brief, func() (bool, error) { // one that is far behind may need the archive
-		r, err := c.row(ctx, "SELECT received_tli AS id FROM pg_stat_wal_receiver WHERE status = 'streaming'")
-		return err != nil || r["id"] == fmt.Sprint(uint32(timelineOf(theirs["file"]))), err
+	_ = poll.Until(brief, func() (bool, error) { // one that is far behind may need the archive
+		r, err := c.Row(ctx, "SELECT received_tli AS id FROM pg_stat_wal_receiver WHERE status = 'streaming'")
+		return err != nil || r["id"] == fmt.Sprint(uint32(wal.TimelineOf(theirs["file"]))), err
 	})
 	return c.resumeArchive(ctx)
 }
@@ -241,19 +245,19 @@ func (c *session) resumeOnTimeline(ctx context.Context, f facts, there *session)
 func (l logs) skipTimelines(ctx context.Context) (fill func() error, err error) {
 	archive, err := l.here.commands(ctx)
 	found := map[string][]byte{}
-	for id := l.own.at(endless) + 1; err == nil && archive.restore != "" && l.s.reloadsRestoreCommand(); id++ {
-		if _, missing := os.Lstat(l.s.walFile(id.historyFile())); missing == nil {
+	for id := l.own.At(wal.Endless) + 1; err == nil && archive.restore != "" && l.s.reloadsRestoreCommand(); id++ {
+		if _, missing := os.Lstat(l.s.walFile(id.HistoryFile())); missing == nil {
 			continue
 		}
 		brief, cancel := context.WithTimeout(ctx, restoreTime)
-		text := archive.Fetch(brief, id.historyFile())
+		text := archive.Fetch(brief, id.HistoryFile())
 		if text == nil && brief.Err() != nil {
 			l.s.o.Log.Warn("restore_command is too slow, so the new timeline isn't compared with the archive")
 		}
 		if cancel(); len(text) == 0 {
 			break
 		}
-		found["pg_wal/"+id.historyFile()], err = text, l.s.write("pg_wal/"+id.historyFile(), "")
+		found["pg_wal/"+id.HistoryFile()], err = text, l.s.write("pg_wal/"+id.HistoryFile(), "")
 	}
 	return func() (err error) {
 		for name, text := range found {

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -80,7 +81,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	if err := rewound(long, command, password, "--progress"); err != nil {
 		return fmt.Errorf("%w: %w", errRuined, err)
 	}
-	if c, err := s.control(long); err == nil && !c.restoring { // it saw no difference, and changed nothing
+	if c, err := s.control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
 		return errors.Join(errNotRewound, s.bringBack(), s.Start(ctx, database.Writer))
 	}
 	// The writer archives its files itself. A second attempt from here would fail for good.
@@ -97,7 +98,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 		return err
 	}
 	// An idle writer sends the last of that only with its next commit.
-	if err := there.do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
+	if err := there.Do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
 		s.o.Log.Debug("no commit on the writer after the rewind", "err", err)
 	}
 	return s.recover(ctx)
@@ -109,7 +110,7 @@ func (l logs) mayRewind(ctx context.Context) error {
 	if swap.OnTrial { // the old data are still inside
 		return &database.Extra{Positions: l.end.String(), Detail: "the backup has left the writer's timeline"}
 	}
-	rows, err := l.there.rows(ctx, "SELECT oid, spcname, pg_tablespace_location(oid) AS dir FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')")
+	rows, err := l.there.Rows(ctx, "SELECT oid, spcname, pg_tablespace_location(oid) AS dir FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')")
 	swap.ShareLostAndFound()
 	return cmp.Or(err, tablespace.Lacking(swap, spacesIn(rows)), swap.MoveKeptOut())
 }
@@ -124,8 +125,8 @@ func (l logs) rehearse(ctx context.Context, command proc.Command, password strin
 	if err != nil {
 		return err
 	}
-	own, theirs := l.own.at(endless), l.theirs.at(endless)
-	for misread := c.checkpoint.timeline != own; misread || own == theirs; misread = false {
+	own, theirs := l.own.At(wal.Endless), l.theirs.At(wal.Endless)
+	for misread := c.Checkpoint.Timeline != own; misread || own == theirs; misread = false {
 		if own, err = l.s.beginTimeline(ctx, own); err != nil {
 			return err
 		}
@@ -140,7 +141,7 @@ func (l logs) rehearse(ctx context.Context, command proc.Command, password strin
 
 // beginTimeline ends a stopped standby's recovery in single-user mode, which no client can reach.
 // The archive learns nothing of that timeline.
-func (s *Server) beginTimeline(ctx context.Context, from timeline) (timeline, error) {
+func (s *Server) beginTimeline(ctx context.Context, from wal.Timeline) (wal.Timeline, error) {
 	const recoveryFile = "recovery.signal" // standby.signal outranks it, so a crash leaves a standby
 	if err := errors.Join(s.guardStart(ctx), s.writeGuard(false), s.write(recoveryFile, ""), os.RemoveAll(s.file(standbyFile))); err != nil {
 		return 0, err
@@ -154,10 +155,10 @@ func (s *Server) beginTimeline(ctx context.Context, from timeline) (timeline, er
 		return 0, err
 	}
 	c, err := s.control(ctx)
-	if err == nil && c.timeline() <= from {
+	if err == nil && c.Timeline() <= from {
 		err = fmt.Errorf("the server stays on timeline %d", from)
 	}
-	return c.timeline(), err
+	return c.Timeline(), err
 }
 
 // archiveOptions let pg_rewind fetch the files of this server's log that only the archive still has.
@@ -170,7 +171,7 @@ func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
 	if err != nil || command == "" {
 		return nil, err
 	}
-	r, err := c.row(ctx, `SELECT current_setting('config_file') AS file, current_setting('server_version_num')::int >= 150000 AS recent,
+	r, err := c.Row(ctx, `SELECT current_setting('config_file') AS file, current_setting('server_version_num')::int >= 150000 AS recent,
 		current_setting('config_file') = current_setting('data_directory') || '/postgresql.conf' AS inside`)
 	switch {
 	case r["inside"] == "t":

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 )
 
 // blocksAtOnce is how many of a table's blocks one question reads.
@@ -32,15 +34,15 @@ type tailRow struct {
 
 // rows yields a line for each row that a tail's commits wrote or deleted. A row that they changed
 // again appears only as it is now. A table that the server refuses to read gets a line, too.
-func (l logs) rows(ctx context.Context, t *tail) iter.Seq2[tailRow, error] {
-	writes := map[table][]write{}
-	for _, tx := range t.commits {
-		for _, w := range tx.writes {
-			writes[w.table] = append(writes[w.table], w)
+func (l logs) rows(ctx context.Context, t *waldump.Tail) iter.Seq2[tailRow, error] {
+	writes := map[waldump.Table][]waldump.Write{}
+	for _, tx := range t.Commits {
+		for _, w := range tx.Writes {
+			writes[w.Table] = append(writes[w.Table], w)
 		}
 	}
-	tables := slices.SortedFunc(maps.Keys(writes), func(a, b table) int {
-		return cmp.Or(strings.Compare(a.database, b.database), strings.Compare(a.file, b.file))
+	tables := slices.SortedFunc(maps.Keys(writes), func(a, b waldump.Table) int {
+		return cmp.Or(strings.Compare(a.Database, b.Database), strings.Compare(a.File, b.File))
 	})
 	return func(yield func(tailRow, error) bool) {
 		for _, at := range tables {
@@ -62,26 +64,26 @@ func (l logs) rows(ctx context.Context, t *tail) iter.Seq2[tailRow, error] {
 	}
 }
 
-func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(tailRow) bool) error {
-	r, err := l.here.row(ctx, "SELECT datname FROM pg_database WHERE oid = "+at.database)
-	if err != nil || r == nil || at.catalog() {
+func (l logs) rowsOf(ctx context.Context, at waldump.Table, writes []waldump.Write, yield func(tailRow) bool) error {
+	r, err := l.here.Row(ctx, "SELECT datname FROM pg_database WHERE oid = "+at.Database)
+	if err != nil || r == nil || at.IsCatalog() {
 		return err // one of the server's own
 	}
 	c, err := l.s.connect(ctx, r["datname"])
 	if err != nil {
 		return err
 	}
-	defer c.drop()
-	space := at.space
+	defer c.Drop()
+	space := at.Space
 	if space == "1663" { // the default
 		space = "0"
 	}
-	found, err := c.row(ctx, fmt.Sprintf(`SELECT c.oid::regclass AS name, `+plansWithOwnersCode+` AS unsafe FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
-		WHERE c.oid = pg_filenode_relation(%s, %s) AND relkind = 'r' AND nspname NOT LIKE 'pg\_%%'`, space, at.file))
+	found, err := c.Row(ctx, fmt.Sprintf(`SELECT c.oid::regclass AS name, `+plansWithOwnersCode+` AS unsafe FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
+		WHERE c.oid = pg_filenode_relation(%s, %s) AND relkind = 'r' AND nspname NOT LIKE 'pg\_%%'`, space, at.File))
 	if err != nil || found == nil {
 		return err
 	}
-	if err := c.do(ctx, "SET enable_seqscan = off", "SET jit = off", "SET constraint_exclusion = off", "SET extra_float_digits = 3"); err != nil {
+	if err := c.Do(ctx, "SET enable_seqscan = off", "SET jit = off", "SET constraint_exclusion = off", "SET extra_float_digits = 3"); err != nil {
 		return err
 	}
 	label := r["datname"] + "." + found["name"]
@@ -91,9 +93,9 @@ func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(t
 	}
 	writers := map[string][]string{} // by block
 	for _, w := range writes {
-		if w.deleted == "" {
-			writers[w.block] = append(writers[w.block], w.xid)
-		} else if !yield(tailRow{label, fmt.Sprintf("%s, deleted at ctid (%s,%s)", label, w.block, w.deleted)}) {
+		if w.Deleted == "" {
+			writers[w.Block] = append(writers[w.Block], w.XID)
+		} else if !yield(tailRow{label, fmt.Sprintf("%s, deleted at ctid (%s,%s)", label, w.Block, w.Deleted)}) {
 			return nil
 		}
 	}
@@ -104,7 +106,7 @@ func (l logs) rowsOf(ctx context.Context, at table, writes []write, yield func(t
 		}
 		// A cast to text may be the owner's function; record_out is not.
 		// No row takes less than 28 bytes of a block. To ask by ctid spares a scan of the whole table.
-		rows, err := c.rows(ctx, fmt.Sprintf(`SELECT textin(record_out(t.*)) AS text FROM ONLY %s AS t WHERE xmin::text = ANY('{%s}')
+		rows, err := c.Rows(ctx, fmt.Sprintf(`SELECT textin(record_out(t.*)) AS text FROM ONLY %s AS t WHERE xmin::text = ANY('{%s}')
 			AND ctid = ANY(ARRAY(SELECT format('(%%s,%%s)', b, i)::tid FROM unnest('{%s}'::bigint[]) AS b, generate_series(1, current_setting('block_size')::int / 28) AS i))`,
 			found["name"], strings.Join(xids, ","), strings.Join(blocks, ",")))
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // adoptable are the settings that both servers should share, and that ALTER SYSTEM can take over.
@@ -51,12 +52,12 @@ func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer c.drop()
-	all, err := c.all(ctx, settingsQuestion)
+	defer c.Drop()
+	all, err := c.All(ctx, settingsQuestion)
 	if err != nil {
 		return nil, err
 	}
-	written, values := row{}, row{}
+	written, values := pgsql.Row{}, pgsql.Row{}
 	for _, r := range all[0] {
 		written[r["name"]] = r["setting"] // the last line counts
 	}
@@ -76,7 +77,7 @@ func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 			}
 		}
 		if set.Name == "shared_preload_libraries" { // spaces and quotes make no difference
-			set.Value, set.Next = strings.Join(listed(set.Value), ","), strings.Join(listed(set.Next), ",")
+			set.Value, set.Next = strings.Join(pgsql.SplitList(set.Value), ","), strings.Join(pgsql.SplitList(set.Next), ",")
 		}
 		out = append(out, derived(set)...)
 		set.Local = !slices.Contains(adoptable, set.Name) && manual[set.Name] == ""
@@ -93,7 +94,7 @@ func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 	}
 	locales, err1 := c.missingLocales(ctx)
 	rules, err2 := c.accessRules(ctx, values["hba_file"], values["ident_file"])
-	return slices.Concat(out, []database.Setting{{Name: "search_path", Value: strings.Join(listed(path), ",")}, locales}, rules), cmp.Or(err1, err2)
+	return slices.Concat(out, []database.Setting{{Name: "search_path", Value: strings.Join(pgsql.SplitList(path), ",")}, locales}, rules), cmp.Or(err1, err2)
 }
 
 // derived is what clients notice of a setting whose value is each machine's own.
@@ -103,7 +104,7 @@ func derived(set database.Setting) []database.Setting {
 	case set.Name == "ssl_ca_file":
 		return []database.Setting{{Name: authorityName, Value: onOff[value != ""]}}
 	case set.Name == "listen_addresses" && !loopback(value): // the setup mends loopback
-		all := slices.ContainsFunc(listed(value), func(one string) bool { return one == "*" || one == "0.0.0.0" || one == "::" })
+		all := slices.ContainsFunc(pgsql.SplitList(value), func(one string) bool { return one == "*" || one == "0.0.0.0" || one == "::" })
 		return []database.Setting{{Name: everywhereName, Value: onOff[all]}}
 	}
 	return nil
@@ -119,10 +120,10 @@ func lacksLocale(err error) bool {
 // missingLocales lists the locales that the databases need and this machine lacks. A standby
 // applies such a database without complaint.
 func (c *session) missingLocales(ctx context.Context) (database.Setting, error) {
-	needed, err := c.rows(ctx, "SELECT DISTINCT unnest(ARRAY[datcollate, datctype]) AS name FROM pg_database WHERE datallowconn ORDER BY 1")
+	needed, err := c.Rows(ctx, "SELECT DISTINCT unnest(ARRAY[datcollate, datctype]) AS name FROM pg_database WHERE datallowconn ORDER BY 1")
 	var missing []string
 	for _, r := range needed {
-		if _, refused := c.rows(ctx, "SELECT set_config('lc_time', "+quote(r["name"])+", true)"); is(refused, errBadValue) {
+		if _, refused := c.Rows(ctx, "SELECT set_config('lc_time', "+pgsql.Quote(r["name"])+", true)"); pgsql.HasCode(refused, errBadValue) {
 			missing = append(missing, r["name"])
 		} else {
 			err = cmp.Or(err, refused)
@@ -140,7 +141,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 		return out, err
 	}
 	defer c.Close()
-	paths, err := c.row(ctx, `SELECT current_setting('hba_file') AS "`+hbaName+`", current_setting('ident_file') AS "`+identName+`",
+	paths, err := c.Row(ctx, `SELECT current_setting('hba_file') AS "`+hbaName+`", current_setting('ident_file') AS "`+identName+`",
 		(SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR') AS libraries`)
 	if err != nil {
 		return out, err
@@ -166,7 +167,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 		out.Steps = append(out.Steps, database.Step{
 			Text: strings.Join(change, "; "),
 			Do: s.with(func(c *session, ctx context.Context) error {
-				return c.reload(ctx, change...)
+				return c.Reload(ctx, change...)
 			}),
 			Undo: s.ifItStaysDown(s.restorer(changed)),
 		})
@@ -195,10 +196,10 @@ func (c *session) obstacle(ctx context.Context, set database.Setting, libraries 
 	case !slices.Contains(adoptable, set.Name):
 		return "set it yourself"
 	case set.Name == "shared_preload_libraries":
-		return librariesObstacle(listed(set.Configured()), libraries)
+		return librariesObstacle(pgsql.SplitList(set.Configured()), libraries)
 	}
 	// This tries the value for one statement: a locale or a time zone may be missing here.
-	_, err := c.rows(ctx, "SELECT set_config(name, "+quote(set.Configured())+", true) FROM pg_settings WHERE context = 'user' AND name = "+quote(set.Name))
+	_, err := c.Rows(ctx, "SELECT set_config(name, "+pgsql.Quote(set.Configured())+", true) FROM pg_settings WHERE context = 'user' AND name = "+pgsql.Quote(set.Name))
 	if err != nil {
 		return "this server refuses the value; install what it names, and run db init again"
 	}
@@ -225,20 +226,10 @@ func librariesObstacle(names []string, dir string) string {
 func alterSystem(set database.Setting) string {
 	values := []string{set.Configured()}
 	if set.Name == "shared_preload_libraries" { // one quoted text would be one library
-		values = listed(set.Configured())
+		values = pgsql.SplitList(set.Configured())
 	}
 	for i := range values {
-		values[i] = quote(values[i])
+		values[i] = pgsql.Quote(values[i])
 	}
 	return "ALTER SYSTEM SET " + set.Name + " = " + strings.Join(values, ", ")
-}
-
-// listed splits a setting that is a list.
-func listed(value string) (out []string) {
-	for one := range strings.SplitSeq(value, ",") {
-		if one = strings.Trim(one, `" `); one != "" {
-			out = append(out, one)
-		}
-	}
-	return out
 }

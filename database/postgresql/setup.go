@@ -14,6 +14,7 @@ import (
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // Setup lists what is still to be done before solevip can manage this server. It changes nothing
@@ -65,7 +66,7 @@ func (s *Server) accountSteps(ctx context.Context, c *session, p database.Plan) 
 	if err != nil && !errors.Is(err, database.ErrNotSetUp) {
 		return nil, err
 	}
-	role, err2 := c.row(ctx, "SELECT 1 AS there FROM pg_roles WHERE rolreplication AND rolname = "+quote(account))
+	role, err2 := c.Row(ctx, "SELECT 1 AS there FROM pg_roles WHERE rolreplication AND rolname = "+pgsql.Quote(account))
 	shared := s.accounts.Shared()
 	var text string
 	switch {
@@ -87,7 +88,7 @@ func (s *Server) postponed(ctx context.Context, c *session) error {
 	if tabled, _ := c.tabled(ctx); tabled == "" || !s.accounts.Shared() {
 		return nil
 	}
-	rows, err := c.rows(ctx, `SELECT host(client_addr) AS address FROM pg_stat_activity WHERE backend_type = 'walsender' AND client_addr IS NOT NULL AND usename = `+quote(account))
+	rows, err := c.Rows(ctx, `SELECT host(client_addr) AS address FROM pg_stat_activity WHERE backend_type = 'walsender' AND client_addr IS NOT NULL AND usename = `+pgsql.Quote(account))
 	var hosts []string
 	for _, r := range rows {
 		hosts = append(hosts, r["address"])
@@ -142,7 +143,7 @@ func (s *Server) access(ctx context.Context, c *session, renews bool) ([]databas
 func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []database.Step {
 	var change, restart []string
 	want := func(name, value string, again bool) {
-		change = append(change, "ALTER SYSTEM SET "+name+" = "+quote(value))
+		change = append(change, "ALTER SYSTEM SET "+name+" = "+pgsql.Quote(value))
 		if again {
 			restart = append(restart, name)
 		}
@@ -179,7 +180,7 @@ func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []datab
 	steps := []database.Step{{
 		Text: strings.Join(change, "; "),
 		Do: s.with(func(c *session, ctx context.Context) error {
-			return c.reload(ctx, change...)
+			return c.Reload(ctx, change...)
 		}),
 	}}
 	if len(restart) == 0 {
@@ -187,17 +188,6 @@ func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []datab
 	}
 	steps[0].Undo = s.restorer(restart)
 	return s.restart(ctx, p, f, restart).After(p, steps)
-}
-
-func (s *Server) with(do func(*session, context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		c, err := s.session(ctx)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return do(c, ctx)
-	}
 }
 
 // loopback reports whether no other machine can connect.

@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/logical"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // A writer keeps a replication slot for each standby, so that one that was away for a while needs
@@ -33,7 +34,7 @@ func (c *session) slotAt(ctx context.Context, there *session, f facts) (string, 
 	if now := f.set["primary_slot_name"]; strings.HasPrefix(now, own) {
 		slot = now
 	}
-	used, err := there.row(ctx, "SELECT 1 AS used FROM pg_replication_slots WHERE active AND slot_name = "+quote(slot))
+	used, err := there.Row(ctx, "SELECT 1 AS used FROM pg_replication_slots WHERE active AND slot_name = "+pgsql.Quote(slot))
 	if err != nil {
 		return "", err
 	}
@@ -66,7 +67,7 @@ func (f facts) leftSlots(a answers) (out []string) {
 
 func (c *session) dropSlots(ctx context.Context, names []string) error {
 	for _, slot := range names {
-		if err := c.do(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND slot_name = "+quote(slot)); err != nil {
+		if err := c.Do(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND slot_name = "+pgsql.Quote(slot)); err != nil {
 			return err
 		}
 	}
@@ -85,24 +86,24 @@ func (s *Server) slotLimit() uint64 {
 // reserve makes a slot unless it exists, and reports whether the server has it now. One that
 // exceeded the limit is of no use any more, and is replaced.
 func (c *session) reserve(ctx context.Context, slot string) (bool, error) {
-	named := "FROM pg_replication_slots WHERE slot_name = " + quote(slot)
-	err := c.do(ctx,
+	named := "FROM pg_replication_slots WHERE slot_name = " + pgsql.Quote(slot)
+	err := c.Do(ctx,
 		"SELECT pg_drop_replication_slot(slot_name) "+named+" AND NOT active AND wal_status = 'lost'",
 		// One slot stays free for a copy.
-		"SELECT pg_create_physical_replication_slot("+quote(slot)+", true) WHERE NOT EXISTS (SELECT "+named+`)
+		"SELECT pg_create_physical_replication_slot("+pgsql.Quote(slot)+", true) WHERE NOT EXISTS (SELECT "+named+`)
 			AND current_setting('max_slot_wal_keep_size') <> '-1'
 			AND (SELECT count(*) + 1 FROM pg_replication_slots) < current_setting('max_replication_slots')::int`)
 	if err != nil {
 		return false, err
 	}
-	r, err := c.row(ctx, "SELECT slot_name "+named)
+	r, err := c.Row(ctx, "SELECT slot_name "+named)
 	return r != nil, err
 }
 
 // dropIdleSlots drops those of our slots that no standby uses. A standby that returns makes its own
 // again.
 func (s *Server) dropIdleSlots(ctx context.Context, c *session) {
-	err := c.do(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND starts_with(slot_name, "+quote(slotPrefix)+")")
+	err := c.Do(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND starts_with(slot_name, "+pgsql.Quote(slotPrefix)+")")
 	if err != nil {
 		s.o.Log.Warn("unused replication slots not dropped; they keep WAL up to max_slot_wal_keep_size", "err", err)
 	}
@@ -118,11 +119,11 @@ type writersSlots struct {
 // logicalWriter reads what a writer has of logical slots.
 func (c *session) logicalWriter(ctx context.Context, f facts) (w logical.Writer, err error) {
 	w.Prefix, w.Waits = slotPrefix, f.awaited() != nil
-	if w.Server, err = logical.Read(ctx, c.rows); err != nil {
+	if w.Server, err = logical.Read(ctx, c.Rows); err != nil {
 		return w, err
 	}
-	r, err := c.row(ctx, `SELECT slot_name FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid
-		WHERE sync_state = 'sync' AND starts_with(slot_name, `+quote(slotPrefix)+")")
+	r, err := c.Row(ctx, `SELECT slot_name FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid
+		WHERE sync_state = 'sync' AND starts_with(slot_name, `+pgsql.Quote(slotPrefix)+")")
 	w.PartnerSlot = r["slot_name"]
 	return w, err
 }
@@ -130,7 +131,7 @@ func (c *session) logicalWriter(ctx context.Context, f facts) (w logical.Writer,
 // logicalStandby reads what a standby has of logical slots, and asks the writer for its own.
 func (s *Server) logicalStandby(ctx context.Context, c *session, f facts) (standby logical.Standby, lacked time.Time, err error) {
 	standby.Prefix = slotPrefix
-	if standby.Server, err = logical.Read(ctx, c.rows); err != nil || !f.follows().IsValid() {
+	if standby.Server, err = logical.Read(ctx, c.Rows); err != nil || !f.follows().IsValid() {
 		return standby, lacked, err
 	}
 	own, known := standby, s.logical.last()
@@ -147,7 +148,7 @@ func (s *Server) logicalStandby(ctx context.Context, c *session, f facts) (stand
 func (s *Server) writersSlots(ctx context.Context, source netip.AddrPort, own logical.Standby) writersSlots {
 	was := s.logical.last()
 	err := s.onWriter(ctx, source, func(there *session) (err error) {
-		own.Writers, err = logical.Slots(ctx, there.rows)
+		own.Writers, err = logical.Slots(ctx, there.Rows)
 		return err
 	})
 	switch {
@@ -183,18 +184,18 @@ func (s *Server) mendLogical(ctx context.Context, c *session, f facts) error {
 		if err != nil || len(writer.Changes()) == 0 {
 			return err
 		}
-		return c.reload(ctx, writer.Changes()...)
+		return c.Reload(ctx, writer.Changes()...)
 	}
 	standby, _, err := s.logicalStandby(ctx, c, f)
 	if err == nil && len(standby.Changes()) > 0 {
-		err = c.reload(ctx, standby.Changes()...)
+		err = c.Reload(ctx, standby.Changes()...)
 	}
 	if err != nil {
 		return err
 	}
-	return standby.Replace(ctx, c.rows, func(ctx context.Context, query string) (rows []row, err error) {
+	return standby.Replace(ctx, c.Rows, func(ctx context.Context, query string) (rows []pgsql.Row, err error) {
 		err = s.quietly(ctx, func(another *session) error {
-			rows, err = another.rows(ctx, query)
+			rows, err = another.Rows(ctx, query)
 			return err
 		})
 		return rows, err

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
 )
@@ -33,15 +34,15 @@ const orphanTime = 200 * time.Millisecond
 func (s *Server) ended(ctx context.Context) bool {
 	runs := s.postmaster().Runs()
 	if ran := s.ran.Swap(runs); ran && !runs {
-		poll.Briefly(ctx, orphanTime, func() (bool, error) { return !listens(s.socket()) || s.postmaster().Runs(), nil })
+		poll.Briefly(ctx, orphanTime, func() (bool, error) { return !pgsql.Listens(s.endpoint().Socket()) || s.postmaster().Runs(), nil })
 	}
-	return !runs && !listens(s.socket())
+	return !runs && !pgsql.Listens(s.endpoint().Socket())
 }
 
 // process says whether a server that doesn't answer still runs.
 func (s *Server) process() database.Process {
 	switch p := s.kernel().Process(); {
-	case p == database.ProcessGone && listens(s.socket()): // see [errUnseen]
+	case p == database.ProcessGone && pgsql.Listens(s.endpoint().Socket()): // see [errUnseen]
 		return database.ProcessUnknown
 	case p == database.ProcessRuns && (s.crashed() || s.lingers()):
 		return database.ProcessGone
@@ -68,7 +69,7 @@ func (s *Server) lingers() bool {
 // [Server.Follow] removes what it has too much.
 func (s *Server) Start(ctx context.Context, role database.Role) error {
 	// A crashed server ends by itself, and one that has just been started writes its pid file.
-	err := until(ctx, func() (bool, error) {
+	err := poll.Until(ctx, func() (bool, error) {
 		if s.crashed() || s.lingers() || !s.postmaster().Runs() && s.kernel().Process() == database.ProcessRuns {
 			return false, errors.New("a process of the server is starting or ending")
 		}
@@ -96,7 +97,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 
 // prepare has the next start be one as a standby.
 func (s *Server) prepare(ctx context.Context, role database.Role) error {
-	if listens(s.socket()) {
+	if pgsql.Listens(s.endpoint().Socket()) {
 		return errUnseen
 	}
 	if err := s.kill(ctx, s.processes); err != nil { // no server starts while the old shared memory is in use
@@ -136,8 +137,8 @@ func (s *Server) launch(ctx context.Context) error {
 		return err
 	}
 	seen, since := false, time.Now()
-	return until(ctx, func() (bool, error) {
-		if listens(s.socket()) {
+	return poll.Until(ctx, func() (bool, error) {
+		if pgsql.Listens(s.endpoint().Socket()) {
 			return true, nil
 		}
 		runs := s.postmaster().Runs()
@@ -153,13 +154,13 @@ func (s *Server) launch(ctx context.Context) error {
 func (s *Server) answers(ctx context.Context) error {
 	// Each refused login costs the starting server a process, and a line in its log.
 	poll.Briefly(ctx, time.Second, func() (bool, error) { return !s.kernel().Starting(), nil })
-	return until(ctx, func() (bool, error) {
+	return poll.Until(ctx, func() (bool, error) {
 		brief, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("no answer within a second"))
 		defer cancel()
 		c, err := s.session(brief) // a slow login goes on, and serves a later round
 		if err == nil {
 			c.Close()
-			s.watch.Tend(s.loginFor(s.watch))
+			s.watch.Warm()
 			s.tend()
 		} else if lacksLocale(err) { // no waiting mends that
 			return true, fmt.Errorf("%w; install the locales that its databases need", err)
@@ -178,7 +179,7 @@ func (s *Server) stop(ctx context.Context) error { return s.shutdown().Run(ctx) 
 func (s *Server) shutdown() shutdown.Fast {
 	return shutdown.Fast{Postmaster: s.postmaster(), Processes: s.processes, Log: s.o.Log, Clean: func(ctx context.Context) bool {
 		c, err := s.control(ctx)
-		return err == nil && c.clean
+		return err == nil && c.Clean
 	}}
 }
 
@@ -198,7 +199,7 @@ func (s *Server) kill(ctx context.Context, list func() []local.Process) error {
 			return err
 		}
 	}
-	err := until(ctx, func() (bool, error) {
+	err := poll.Until(ctx, func() (bool, error) {
 		left := list()
 		if len(left) == 0 {
 			return true, nil
@@ -213,8 +214,8 @@ func (s *Server) kill(ctx context.Context, list func() []local.Process) error {
 	if err != nil {
 		return err
 	}
-	poll.Briefly(ctx, orphanTime, func() (bool, error) { return !listens(s.socket()), nil })
-	if listens(s.socket()) {
+	poll.Briefly(ctx, orphanTime, func() (bool, error) { return !pgsql.Listens(s.endpoint().Socket()), nil })
+	if pgsql.Listens(s.endpoint().Socket()) {
 		return errUnseen
 	}
 	return s.clearAway()
@@ -223,7 +224,7 @@ func (s *Server) kill(ctx context.Context, list func() []local.Process) error {
 // clearAway deletes the files that name the first process, once that is dead. Until the system has
 // forgotten it, the server would take it for alive, and not start.
 func (s *Server) clearAway() error {
-	for _, path := range []string{s.file(pidFile), s.socket() + ".lock"} {
+	for _, path := range []string{s.file(pidFile), s.endpoint().Socket() + ".lock"} {
 		text, err := s.user().ReadFile(path)
 		if err != nil {
 			continue
@@ -241,11 +242,3 @@ func (s *Server) clearAway() error {
 }
 
 var errUnseen = errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
-
-func listens(socket string) bool {
-	conn, err := dialAs(context.Background(), os.Geteuid(), socket)
-	if err == nil {
-		conn.Close()
-	}
-	return err == nil || errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
-}

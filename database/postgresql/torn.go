@@ -9,13 +9,11 @@ import (
 
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // A writer sends its log in whole pages, so it may die in the middle of a record. The standby has
 // then received more than it can ever apply. No commit lies in or behind such a record.
-
-// walPage is the size of the log's pages; a larger wal_block_size is a multiple of it.
-const walPage = 8192
 
 // torn remembers since when a standby without a receiver has rested short of what it received.
 type torn struct {
@@ -30,8 +28,8 @@ const searchesEnough = 3
 
 // restsShort reports whether a standby without a receiver rests before the end of a page that it received.
 func (f facts) restsShort() bool {
-	received, err := parseLSN(f.row["received"])
-	return err == nil && received%walPage == 0 && f.receiver == nil && !f.applied() && f.activity["startup"] == "RecoveryRetrieveRetryInterval"
+	received, err := wal.ParseLSN(f.row["received"])
+	return err == nil && received%wal.PageSize == 0 && f.receiver == nil && !f.applied() && f.activity["startup"] == "RecoveryRetrieveRetryInterval"
 }
 
 // endsTorn reports whether the log ends in such a record: the standby has searched its disk again
@@ -59,7 +57,7 @@ func (c *session) searchAgain(ctx context.Context, f facts) {
 	}
 	rests := poll.Briefly(ctx, 5*pause, func() (bool, error) {
 		sleep := postmaster.SleepOf(applier)
-		r, err := c.row(ctx, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'")
+		r, err := c.Row(ctx, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'")
 		return err != nil || r != nil && sleep.Lasts(), err
 	})
 	t := &c.s.torn

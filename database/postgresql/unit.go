@@ -6,8 +6,10 @@ import (
 	"os/exec"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -52,7 +54,7 @@ func (s *Server) startUnitUntilItListens(ctx context.Context) error {
 		defer cancel()
 		started <- s.startUnit(ctx)
 	}()
-	deaf := until(ctx, func() (bool, error) { return listens(s.socket()), nil })
+	deaf := poll.Until(ctx, func() (bool, error) { return pgsql.Listens(s.endpoint().Socket()), nil })
 	cancel() // that ends systemctl, and not its job
 	if err := <-started; deaf != nil {
 		return err

@@ -1,4 +1,4 @@
-package postgresql
+package pgsql
 
 import (
 	"errors"
@@ -50,7 +50,7 @@ func TestAServerWithAFullQueueListens(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 { // the first connection fills the queue
-		if !listens(socket) {
+		if !Listens(socket) {
 			t.Fatal("nobody seems to listen")
 		}
 	}

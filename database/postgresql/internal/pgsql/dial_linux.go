@@ -1,4 +1,4 @@
-package postgresql
+package pgsql
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dialAs connects to a unix socket as a user of the machine: the server asks the kernel who it is.
+// dialAs connects to a unix socket as a system user, because the server asks the kernel for that.
 func dialAs(ctx context.Context, uid int, path string) (net.Conn, error) {
 	if uid == os.Geteuid() {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
@@ -31,7 +31,7 @@ func dialAs(ctx context.Context, uid int, path string) (net.Conn, error) {
 	}
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with this function, whoever it is then
+		runtime.LockOSThread() // never unlocked, so the thread ends here even if its user stays changed
 		switch acting, connecting := connectAs(uintptr(uid), uintptr(os.Geteuid()), uintptr(fd), &to); {
 		case acting != 0:
 			done <- fmt.Errorf("act as user %d: %w", uid, acting)

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package postgresql
+package pgsql
 
 import (
 	"context"

@@ -1,0 +1,113 @@
+package pgsql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+)
+
+// parameters are set in all of solevip's sessions, and override the server's configuration.
+var parameters = map[string]string{
+	"application_name": "solevip", "search_path": "pg_catalog", "standard_conforming_strings": "on", "statement_timeout": "0",
+	"idle_in_transaction_session_timeout": "0", "lock_timeout": "1000", "default_transaction_read_only": "off",
+	"client_min_messages": "error", "default_transaction_isolation": "read committed",
+}
+
+// Endpoint says how solevip logs in to the server on this node.
+type Endpoint struct {
+	Dir       string // the directory of the unix socket
+	Port      uint16
+	User      string
+	Password  string
+	UID       int // the system user that connects, for peer authentication
+	Processes postmaster.Of
+}
+
+// Connect makes a new connection to one of the server's databases. That may take many seconds.
+func (e Endpoint) Connect(ctx context.Context, name string) (*Session, error) {
+	c, err := e.Dial(ctx, name, kept.Connect)
+	if err != nil {
+		return nil, fmt.Errorf("connect to PostgreSQL: %w", err)
+	}
+	return c, nil
+}
+
+// ReplicationConfig returns the settings for a physical replication connection.
+func (e Endpoint) ReplicationConfig() (*pgconn.Config, error) {
+	config, err := pgconn.ParseConfig("host=/ sslmode=disable replication=true")
+	if err != nil {
+		return nil, err
+	}
+	config.Host, config.Port, config.User, config.Password, config.Fallbacks = e.Dir, e.Port, e.User, e.Password, nil
+	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, e.UID, path) }
+	return config, nil
+}
+
+// Socket returns the path of the server's unix socket.
+func (e Endpoint) Socket() string {
+	return filepath.Join(e.Dir, fmt.Sprintf(".s.PGSQL.%d", e.Port))
+}
+
+// TryLogin logs in as an ordinary client, and out again.
+func (e Endpoint) TryLogin(ctx context.Context) error {
+	c, err := e.Dial(ctx, "postgres", kept.Ordinary)
+	if err == nil {
+		c.Drop()
+	}
+	return err
+}
+
+// Dial logs in to a database by one of the functions of package kept.
+func (e Endpoint) Dial(ctx context.Context, name string, as func(context.Context, *pgconn.Config) (*kept.Conn, error)) (*Session, error) {
+	config, err := pgconn.ParseConfig("host=/ sslmode=disable")
+	if err != nil {
+		return nil, errors.New("the environment has settings for it that can't be used")
+	}
+	config.Host, config.Port, config.User, config.Password, config.Database = e.Dir, e.Port, e.User, e.Password, name
+	config.RuntimeParams, config.Fallbacks = parameters, nil
+	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, e.UID, path) }
+	conn, err := as(ctx, config)
+	if err != nil {
+		return nil, because(ctx, err)
+	}
+	// A signal cancels a query at once. A cancel request would have to wait like a login.
+	if p := e.Processes.Child(fmt.Sprint(conn.PID())); p.Runs() && p.Signal(0) == nil {
+		conn.Interrupt = func() { p.Signal(syscall.SIGINT) }
+	}
+	return &Session{conn, e.Socket()}, nil
+}
+
+// Listens reports whether a process listens on a unix socket.
+func Listens(socket string) bool {
+	conn, err := dialAs(context.Background(), os.Geteuid(), socket)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil || errors.Is(err, syscall.EAGAIN) // the queue of a busy server is full
+}
+
+// ConnectPeer logs in to another node's server. The text tls ends the connection string.
+func ConnectPeer(ctx context.Context, user, password string, at netip.AddrPort, tls string) (*kept.Conn, error) {
+	// The login doesn't send the password itself, with or without TLS.
+	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", at.Addr(), at.Port(), user) + tls)
+	if err != nil {
+		return nil, fmt.Errorf("its address or a file of replication_tls can't be used: %w", err)
+	}
+	config.Password, config.RuntimeParams = password, parameters
+	config.DialFunc = kept.Dialer.DialContext
+	conn, err := kept.Connect(ctx, config)
+	if err != nil {
+		return nil, because(ctx, err)
+	}
+	return conn, nil
+}

@@ -1,0 +1,144 @@
+// Package pgsql has solevip's SQL sessions with PostgreSQL: it logs in, runs statements, returns
+// rows as text, and reloads the configuration. It knows nothing of replication or of the steps that
+// use it.
+package pgsql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/solevip/solevip/database/postgresql/internal/kept"
+)
+
+// Row maps column names to their values as text. NULL is "".
+type Row = map[string]string
+
+// Querier is the part of a [Session] that runs statements. Tests replace it by prepared results.
+type Querier interface {
+	Do(ctx context.Context, statements ...string) error
+	Row(ctx context.Context, query string) (Row, error)
+	Rows(ctx context.Context, query string) ([]Row, error)
+	All(ctx context.Context, queries string) ([][]Row, error)
+	Reload(ctx context.Context, statements ...string) error
+}
+
+// Session is one connection, for one goroutine at a time.
+type Session struct {
+	conn   *kept.Conn
+	socket string // of the local server; "" for another node's server
+}
+
+// Remote returns a session over a connection from [ConnectPeer].
+func Remote(conn *kept.Conn) *Session { return &Session{conn: conn} }
+
+// Conn returns the session's connection.
+func (c *Session) Conn() *kept.Conn { return c.conn }
+
+// Close returns the connection to its pool, with the settings that were made on it. A connection
+// without a pool is closed.
+func (c *Session) Close() { c.conn.Release() }
+
+// Drop closes the connection, even if it belongs to a pool.
+func (c *Session) Drop() { c.conn.Drop() }
+
+// Do runs statements one after the other.
+func (c *Session) Do(ctx context.Context, statements ...string) error {
+	for _, text := range statements {
+		if _, err := c.Rows(ctx, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Row returns the first row of a query's result, or nil.
+func (c *Session) Row(ctx context.Context, query string) (Row, error) {
+	rows, err := c.Rows(ctx, query)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return rows[0], nil
+}
+
+// Rows returns the result of a query.
+func (c *Session) Rows(ctx context.Context, query string) ([]Row, error) {
+	all, err := c.All(ctx, query)
+	if err != nil || len(all) == 0 {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// All sends several queries as one transaction, and returns their results in order.
+func (c *Session) All(ctx context.Context, queries string) ([][]Row, error) {
+	results, err := c.conn.Run(ctx, queries)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", verb(queries), because(ctx, err))
+	}
+	var out [][]Row
+	for _, r := range results {
+		var rows []Row
+		for _, values := range r.Rows {
+			one := Row{}
+			for i, field := range r.FieldDescriptions {
+				one[field.Name] = string(values[i])
+			}
+			rows = append(rows, one)
+		}
+		out = append(out, rows)
+	}
+	return out, nil
+}
+
+// verb returns the first words of a statement for an error message. The rest may be a secret.
+func verb(text string) string {
+	words := strings.Fields(text)
+	return strings.Trim(strings.Join(words[:min(len(words), 4)], " "), ";")
+}
+
+// because prefers the cause of a context that has ended to the driver's error for it.
+func because(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// HasCode reports whether err is an error of the server with this SQLSTATE.
+func HasCode(err error, code string) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && e.Code == code
+}
+
+// Quote returns text as a string literal.
+func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// Ident returns text as a quoted identifier.
+func Ident(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
+
+// SplitList splits the value of a setting that is a list.
+func SplitList(value string) (out []string) {
+	for one := range strings.SplitSeq(value, ",") {
+		if one = strings.Trim(one, `" `); one != "" {
+			out = append(out, one)
+		}
+	}
+	return out
+}
+
+// ParseConninfo splits a connection string that solevip wrote. No value in it has spaces.
+func ParseConninfo(text string) Row {
+	out := Row{}
+	for _, word := range strings.Fields(text) {
+		name, value, _ := strings.Cut(word, "=")
+		out[name] = strings.Trim(value, "'")
+	}
+	return out
+}
+
+// HeartbeatSession is the application_name of the connection that commits heartbeats.
+const HeartbeatSession = "solevip heartbeat"
