@@ -43,7 +43,7 @@ func (s *Server) ownRules(ctx context.Context, c *session, keepOpen bool) (ownRu
 		return ownRules{}, err
 	}
 	path := all[1][0]["path"]
-	text, err := s.user().ReadFile(path)
+	text, err := s.data().Owner().ReadFile(path)
 	now := string(text)
 	tabled, unread := c.tabled(ctx)
 	if errors.Is(unread, database.ErrNotSetUp) {
@@ -77,7 +77,7 @@ func (s *Server) ownRules(ctx context.Context, c *session, keepOpen bool) (ownRu
 }
 
 func (c *session) writeRules(ctx context.Context, f ruleFile) error {
-	if err := f.write(c.s.user(), f.path); err != nil {
+	if err := f.write(c.s.data().Owner(), f.path); err != nil {
 		return err
 	}
 	return c.Reload(ctx)
@@ -107,7 +107,7 @@ const brokenRule = "a line with an error, with which the server doesn't start; s
 
 // accessRules are the rules that the two files have now. A file that can't be read is left out.
 func (c *session) accessRules(ctx context.Context, hbaPath, identPath string) (out []database.Setting, err error) {
-	if text, err := c.s.user().ReadFile(hbaPath); err == nil {
+	if text, err := c.s.data().Owner().ReadFile(hbaPath); err == nil {
 		rows, err := c.Rows(ctx, hbaQuestion)
 		if err != nil {
 			return nil, err
@@ -123,7 +123,7 @@ func (c *session) accessRules(ctx context.Context, hbaPath, identPath string) (o
 		}
 		out = append(out, set)
 	}
-	if text, err := c.s.user().ReadFile(identPath); err == nil { // the server has a view of it only since 15
+	if text, err := c.s.data().Owner().ReadFile(identPath); err == nil { // the server has a view of it only since 15
 		out = append(out, database.Setting{Name: identName, Rules: ruleLines(string(text)), File: string(text)})
 	}
 	return out, nil
@@ -178,11 +178,11 @@ func (s *Server) replaceRules(files []ruleFile) database.Step {
 	return database.Step{Text: strings.Join(texts, "; "), Do: s.with(func(c *session, ctx context.Context) error {
 		var old []ruleFile
 		for _, f := range files {
-			text, err := s.user().ReadFile(f.path)
+			text, err := s.data().Owner().ReadFile(f.path)
 			if err != nil {
 				return err
 			}
-			if err := (ruleFile{backupOf(f.path, now), string(text)}).write(s.user(), f.path); err != nil {
+			if err := (ruleFile{backupOf(f.path, now), string(text)}).write(s.data().Owner(), f.path); err != nil {
 				return err
 			}
 			old = append(old, ruleFile{f.path, string(text)})
@@ -200,7 +200,7 @@ func (s *Server) replaceRules(files []ruleFile) database.Step {
 // loadRules writes the files, has the server read them, and proves that solevip can still log in.
 func (c *session) loadRules(ctx context.Context, files []ruleFile) error {
 	for _, f := range files {
-		if err := f.write(c.s.user(), f.path); err != nil {
+		if err := f.write(c.s.data().Owner(), f.path); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
@@ -93,7 +94,7 @@ func (c *session) passwordAt(ctx context.Context, there *session) string {
 // tlsWords end the connection string for another member's server.
 func (s *Server) tlsWords() (text string) {
 	t := s.accounts.TLS()
-	for _, word := range []setting{{"sslmode", string(t.Mode)}, {"sslrootcert", t.CA}, {"sslcert", t.Cert}, {"sslkey", t.Key}} {
+	for _, word := range []struct{ name, value string }{{"sslmode", string(t.Mode)}, {"sslrootcert", t.CA}, {"sslcert", t.Cert}, {"sslkey", t.Key}} {
 		if word.value != "" {
 			text += " " + word.name + "=" + word.value
 		}
@@ -152,7 +153,7 @@ func (s *Server) createAccount(ctx context.Context, c *session, shared bool) err
 			return err
 		}
 		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+pgsql.Quote(account)+`::text AS name, substring(coalesce(
-			pg_read_file(`+pgsql.Quote(passwordFile)+`, 0, 100, true), pg_read_file('../.solevip-' || current_setting('port') || '.pass', 0, 100, true)) FROM '[-\w]+') AS password`)
+			pg_read_file(`+pgsql.Quote(datadir.PasswordFile)+`, 0, 100, true), pg_read_file('../.solevip-' || current_setting('port') || '.pass', 0, 100, true)) FROM '[-\w]+') AS password`)
 	} else {
 		statements = append(statements, "CREATE TABLE solevip.account (name text PRIMARY KEY, password text NOT NULL)",
 			"INSERT INTO solevip.account VALUES ("+pgsql.Quote(account)+", "+pgsql.Quote(secret.Password)+")")
@@ -201,7 +202,7 @@ func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.St
 		}
 	}
 	if password := s.accounts.Secret().Password; password != "" && !is.InTable {
-		if !s.keepsPassword(password) {
+		if !s.data().HasPassword(password, s.o.Port) {
 			todo = append(todo, func(ctx context.Context) error { return s.keepPassword(ctx, c, password) })
 		}
 		if want := verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {

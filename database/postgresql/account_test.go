@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 )
 
 // The owner's function fails, so a row that is kept shows that it did not run.
@@ -54,8 +56,8 @@ func TestALinkAmongTheDataShowsNoFileOfRoots(t *testing.T) {
 	}
 	n := newNode(t, "a")
 	roots := filepath.Join(n.dir, "roots")
-	must(t, errors.Join(os.WriteFile(roots, []byte("root's\n"), 0o600), os.Remove(n.file(settingsFile)), os.Symlink(roots, n.file(settingsFile))))
-	if err := n.configure(setting{"work_mem", "8MB"}); !errors.Is(err, os.ErrPermission) {
+	must(t, errors.Join(os.WriteFile(roots, []byte("root's\n"), 0o600), os.Remove(n.data().Path(datadir.SettingsFile)), os.Symlink(roots, n.data().Path(datadir.SettingsFile))))
+	if err := n.autoconf().Configure(autoconf.Set("work_mem", "8MB")); !errors.Is(err, os.ErrPermission) {
 		t.Errorf("root's file was read for the server's user: %v", err)
 	}
 }
@@ -70,7 +72,7 @@ func TestTheSetupAdmitsTheAccountUnlessARuleNamesIt(t *testing.T) {
 	defer c.Close()
 	const local = "local all,replication all peer\n"
 	for rules, steps := range map[string]int{local: 1, local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\n": 0} {
-		must(t, os.WriteFile(n.file(hbaName), []byte(rules), 0o644))
+		must(t, os.WriteFile(n.data().Path(hbaName), []byte(rules), 0o644))
 		if access, err := n.access(n.ctx(), c, false); err != nil || len(access) != steps {
 			t.Errorf("%d steps, %v, for:\n%s", len(access), err, rules)
 		}

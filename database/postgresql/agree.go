@@ -88,9 +88,9 @@ func (l logs) giveUp(ctx context.Context, t *waldump.Tail) error {
 		log.Info("rewinding to the writer's log; no client's commit is removed")
 		return nil
 	}
-	ctx, cancel := withoutDeadline(ctx)
+	ctx, cancel := gauge.Patient(ctx)
 	defer cancel()
-	path, err := l.keepTail(ctx, t)
+	path, err := l.salvage().Save(ctx, t)
 	if err != nil {
 		return fmt.Errorf("it has %d commits that the writer lacks, and isn't rewound until they can be kept beside the data: %w", len(t.Commits), err)
 	}

@@ -36,7 +36,7 @@ func (c *session) receives(ctx context.Context) (bool, error) {
 // for which commits wait takes the name that they wait for, and keeps its life. Any other begins a
 // new life if a copy may have its name; nothing depends on the old one.
 func (s *Server) chooseName(ctx context.Context, c, there *session) error {
-	n := s.note().unpaired() // what it said about our own partner was for the time until now
+	n := s.data().Note().Unpaired() // what it said about our own partner was for the time until now
 	d, err := there.demand(ctx, n.Life, partnerName+n.Life+n.Alias)
 	if err != nil {
 		return err
@@ -47,10 +47,10 @@ func (s *Server) chooseName(ctx context.Context, c, there *session) error {
 		return err
 	case d.awaited != "":
 		n.Alias = aliasOf(d.awaited)
-	case s.exposed() && n.Alias == "", d.namesakes > 1, d.namesakes == 1 && !receives:
-		return s.beginLife()
+	case s.data().PasswordExposed() && n.Alias == "", d.namesakes > 1, d.namesakes == 1 && !receives:
+		return s.data().NewIncarnation()
 	}
-	return s.writeNote(n)
+	return s.data().WriteNote(n)
 }
 
 // nameCheck is the outcome of a partner's question to the writer.

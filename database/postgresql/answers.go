@@ -174,10 +174,10 @@ func (s *Server) rename(ctx context.Context, c *session, a answers) error {
 	if err != nil {
 		return err
 	}
-	n := s.note()
+	n := s.data().Note()
 	if n.Doubt, err = wal.ParseLSN(r["at"]); err != nil {
 		return err
 	}
 	n.Since = max(n.Since, n.Doubt)
-	return s.writeNote(n)
+	return s.data().WriteNote(n)
 }

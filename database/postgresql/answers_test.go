@@ -5,6 +5,7 @@ package postgresql
 import (
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
@@ -19,14 +22,14 @@ import (
 func (n *node) backup(name string) *node {
 	n.t.Helper()
 	x := newNode(n.t, name)
-	settings, err := os.ReadFile(x.file("postgresql.conf"))
+	settings, err := os.ReadFile(x.data().Path("postgresql.conf"))
 	must(n.t, err)
 	must(n.t, os.RemoveAll(x.o.Data))
 	must(n.t, os.Mkdir(x.o.Data, 0o700))
 	must(n.t, local.ChownLike(x.o.Data, n.o.Data))
-	_, err = n.output(n.ctx(), "pg_basebackup", "-D", x.o.Data, "-h", n.o.Socket, "-p", n.get("current_setting('port')"), "--checkpoint=fast", "--no-sync")
+	_, err = n.programs.Output(n.ctx(), "pg_basebackup", "-D", x.o.Data, "-h", n.o.Socket, "-p", n.get("current_setting('port')"), "--checkpoint=fast", "--no-sync")
 	must(n.t, err)
-	must(n.t, x.write("postgresql.conf", string(settings)))
+	must(n.t, x.data().Write("postgresql.conf", string(settings)))
 	return x
 }
 
@@ -91,18 +94,18 @@ func (n *node) streams() {
 func TestACopyOfThePartner(t *testing.T) {
 	a, b := newPair(t)
 	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
-	life := b.note().Life
+	life := b.data().Note().Life
 	settles(a, b)
 
 	t.Log("neither a backup nor a snapshot can log in")
 	x := b.backup("x")
 	source := pgsql.ParseConninfo(b.get("current_setting('primary_conninfo')"))
 	finds := func() bool { _, err := os.Stat(x.o.Data + "/" + source["passfile"]); return err == nil }
-	if _, err := os.Stat(x.file(omitted)); err == nil || finds() {
+	if _, err := os.Stat(x.data().Path(filepath.Dir(datadir.PasswordFile))); err == nil || finds() {
 		t.Error("a backup has the way to the password")
 	}
-	must(t, os.CopyFS(x.file(omitted), os.DirFS(b.file(omitted))))
-	must(t, local.ChownLike(x.file(omitted), x.o.Data))
+	must(t, os.CopyFS(x.data().Path(filepath.Dir(datadir.PasswordFile)), os.DirFS(b.data().Path(filepath.Dir(datadir.PasswordFile)))))
+	must(t, local.ChownLike(x.data().Path(filepath.Dir(datadir.PasswordFile)), x.o.Data))
 	if finds() {
 		t.Error("a snapshot has the password")
 	}
@@ -111,8 +114,8 @@ func TestACopyOfThePartner(t *testing.T) {
 	password, err := a.password(a.ctx())
 	must(t, err)
 	must(t, b.stop(b.ctx()))
-	must(t, x.writePassword(password))
-	must(t, x.configure(setting{"primary_conninfo", conninfo(a.peer, source["application_name"])}))
+	must(t, x.data().WritePassword(password))
+	must(t, x.autoconf().Configure(autoconf.Set("primary_conninfo", conninfo(a.peer, source["application_name"]))))
 	must(t, x.Start(x.ctx(), database.Replica))
 	s := a.sees("the copy is found", func(s database.State) bool { return named(s, "under the partner's name").Breaks })
 	if len(s.Answering) > 0 || s.Unsure == "" {
@@ -135,8 +138,8 @@ func TestACopyOfThePartner(t *testing.T) {
 		t.Errorf("with a copy beside the partner: %+v", s)
 	}
 	settles(a, b)
-	if b.note().Life != life || a.slots() != b.get("current_setting('primary_slot_name')") {
-		t.Errorf("the partner's life was %s and is %s; the slots are %s", life, b.note().Life, a.slots())
+	if b.data().Note().Life != life || a.slots() != b.get("current_setting('primary_slot_name')") {
+		t.Errorf("the partner's life was %s and is %s; the slots are %s", life, b.data().Note().Life, a.slots())
 	}
 
 	t.Log("a standby that takes only its slot doesn't keep it out")
@@ -167,11 +170,11 @@ func TestACopyOfThePartner(t *testing.T) {
 // others without leaving the pair.
 func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	a, b := newPair(t)
-	life, old := b.note().Life, b.ownName()
+	life, old := b.data().Note().Life, b.ownName()
 	password, err := a.password(a.ctx())
 	must(t, err)
-	must(t, b.write(exposedPasswordFile, passwordLine(password)))
-	source := strings.Replace(conninfo(a.peer, old), passwordFile, exposedPasswordFile, 1)
+	must(t, b.data().Write(datadir.ExposedPasswordFile, datadir.PasswordLine(password)))
+	source := strings.Replace(conninfo(a.peer, old), datadir.PasswordFile, datadir.ExposedPasswordFile, 1)
 	b.do("ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(source), "SELECT pg_reload_conf()")
 	b.await("it connects as it used to", func() bool {
 		return b.get("SELECT conninfo LIKE '%passfile=solevip.pass%' FROM pg_stat_wal_receiver WHERE status = 'streaming'") == "true"
@@ -194,11 +197,11 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	})
 
 	settles(a, b)
-	if b.note().Life != life || b.ownName() == old || b.exposed() {
-		t.Fatalf("the partner is %s in the life %s", b.ownName(), b.note().Life)
+	if b.data().Note().Life != life || b.ownName() == old || b.data().PasswordExposed() {
+		t.Fatalf("the partner is %s in the life %s", b.ownName(), b.data().Note().Life)
 	}
 	must(t, b.stop(b.ctx()))
-	must(t, x.configure(setting{"primary_slot_name", ""})) // its slot is gone
+	must(t, x.autoconf().Configure(autoconf.Set("primary_slot_name", ""))) // its slot is gone
 	must(t, x.Start(x.ctx(), database.Replica))
 	x.streams()
 	s := a.sees("the backup is named", func(s database.State) bool { return named(s, "commits don't wait for it").Text != "" })

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -115,12 +117,8 @@ func (f facts) awaitsDelay() bool {
 
 var errDelayed = errors.New("it follows when it has applied the log that it has, as late as its recovery_min_apply_delay says")
 
-// noDelay overrides the operator's delay while a server without a source applies all that it has. Its
-// odd spelling sets it apart.
-var noDelay = setting{"recovery_min_apply_delay", "0.000us"}
-
 func (c *session) suspendDelay(ctx context.Context) error {
-	if err := c.s.writeLine(noDelay, true); err != nil {
+	if err := c.s.autoconf().Override(autoconf.NoDelay, true); err != nil {
 		return err
 	}
 	return c.Reload(ctx)
@@ -141,10 +139,10 @@ func (s *Server) withoutDelay(ctx context.Context, catchUp func(context.Context)
 
 // restoreDelay also works when the step's time is up.
 func (c *session) restoreDelay(ctx context.Context) error {
-	if text, _ := c.s.read(settingsFile); c.s.onTrial.Load() || !strings.Contains(string(text), pgsql.Quote(noDelay.value)) {
+	if text, _ := c.s.data().Read(datadir.SettingsFile); c.s.onTrial.Load() || !strings.Contains(string(text), pgsql.Quote(autoconf.NoDelay.Value)) {
 		return nil
 	}
-	if err := c.s.writeLine(noDelay, false); err != nil {
+	if err := c.s.autoconf().Override(autoconf.NoDelay, false); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
@@ -159,7 +157,7 @@ func (c *session) unconnected(ctx context.Context, f facts, waited time.Duration
 	if f.awaitsDelay() {
 		return true, cmp.Or(c.Do(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver"), errDelayed)
 	}
-	if waited > 2*restoreTime && f.set["restore_command"] == noArchive && c.s.reloadsRestoreCommand() {
+	if waited > 2*restoreTime && f.set["restore_command"] == autoconf.NoArchive && c.s.data().ReloadsRestoreCommand() {
 		if err := c.resumeArchive(ctx); err != nil {
 			return true, err
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -12,9 +11,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
@@ -75,7 +76,7 @@ func (a commands) Push(ctx context.Context, name, path string) bool {
 
 func (a commands) Fetch(ctx context.Context, name string) []byte {
 	if path := backlog.Tested(a.push, name); path != "" {
-		if text, err := a.s.user().ReadFile(path); err == nil {
+		if text, err := a.s.data().Owner().ReadFile(path); err == nil {
 			return text
 		}
 	}
@@ -83,8 +84,8 @@ func (a commands) Fetch(ctx context.Context, name string) []byte {
 	if err != nil {
 		return nil
 	}
-	defer a.s.user().Remove(path)
-	text, _ := a.s.user().ReadFile(path)
+	defer a.s.data().Owner().Remove(path)
+	text, _ := a.s.data().Owner().ReadFile(path)
 	return text
 }
 
@@ -142,8 +143,8 @@ func (l logs) inherit(ctx context.Context) (backlog.Mark, error) {
 	if err != nil || r["mode"] != "on" { // with "always" it has archived all along
 		return 0, err
 	}
-	name := func(at uint64) string { return l.name(l.own, wal.LSN(at)) }
-	has, err := log.Inherit(mark, uint64(l.end), stretches(l.own), name)
+	name := func(at uint64) string { return l.name(l.own.History, wal.LSN(at)) }
+	has, err := log.Inherit(mark, uint64(l.own.End), stretches(l.own.History), name)
 	if mark != 0 && mark.From() < has.From() {
 		err = errors.Join(err, l.s.noteGap(name(mark.From()), name(has.From()-1)))
 	}
@@ -152,7 +153,7 @@ func (l logs) inherit(ctx context.Context) (backlog.Mark, error) {
 
 func (s *Server) noteGap(first, last string) error {
 	s.o.Log.Warn("the WAL archive may have a gap; see solevip db status", "first", first, "last", last)
-	return s.write(backlog.GapFile, first+" "+last+"\n")
+	return s.data().Write(backlog.GapFile, first+" "+last+"\n")
 }
 
 // finishArchiving settles the files that a former writer has not archived: as a standby it archives
@@ -176,7 +177,7 @@ func (l logs) finishArchiving(ctx context.Context) error {
 		if whole { // other files need only their timeline
 			end += log.Segment
 		}
-		if _, err := os.Lstat(l.s.walFile(name)); err != nil || !l.theirs.Reaches(wal.TimelineOf(name), wal.LSN(end)) {
+		if _, err := os.Lstat(l.s.data().WALPath(name)); err != nil || !l.theirs.Reaches(wal.TimelineOf(name), wal.LSN(end)) {
 			continue
 		}
 		if log.Covers(writer.Archives, name, stretches(l.theirs)) || (backlog.Late{Data: log.Data, Archive: archive}).Put(brief, name, "pg_wal/"+name) || !backlog.Needed(name) {
@@ -195,18 +196,16 @@ func (l logs) finishArchiving(ctx context.Context) error {
 }
 
 func (l logs) keepUnarchived(ctx context.Context, names ...string) error {
-	ctx, cancel := withoutDeadline(ctx)
+	ctx, cancel := gauge.Patient(ctx)
 	defer cancel()
-	files := []keptFile{{name: backlog.Readme, write: func(to io.Writer) error {
-		_, err := io.WriteString(to, "The archive did not take these WAL files. The present writer has their commits.\n"+
+	files := []salvage.File{salvage.Text(backlog.Readme,
+		"The archive did not take these WAL files. The present writer has their commits.\n"+
 			"solevip retries archive_command, and deletes each file that the archive has.\n"+
-			"Without them the archive has a gap, which no restore can pass. Archive them by hand, or take a new base backup.\n")
-		return err
-	}}}
+			"Without them the archive has a gap, which no restore can pass. Archive them by hand, or take a new base backup.\n")}
 	for _, name := range names {
-		files = append(files, l.copyOf(l.s.walFile(name)))
+		files = append(files, salvage.CopyOf(l.s.data(), l.s.data().WALPath(name), l.own.SegmentSize))
 	}
-	path, err := l.s.keep(ctx, names[len(names)-1]+local.NotArchived, files)
+	path, err := salvage.Save(ctx, l.s.data(), names[len(names)-1]+local.NotArchived, files)
 	if err == nil {
 		l.s.o.Log.Warn("WAL files not archived, so they are kept and tried again", "first", names[0], "files", len(names), "kept", path)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/localwal"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -61,13 +62,13 @@ func reports(s database.State, code problem.Code) bool {
 func (s shelf) fills(n *node, first string) {
 	s.t.Helper()
 	last := n.switchLog()
-	l := logs{segment: 1 << 20}
+	l := logs{own: localwal.Log{SegmentSize: 1 << 20}}
 	var err error
-	l.own, err = n.history(wal.TimelineOf(last))
+	l.own.History, err = n.data().History(wal.TimelineOf(last))
 	must(s.t, err)
 	names := []string{wal.TimelineOf(last).HistoryFile(), wal.TimelineOf(first).HistoryFile()}
-	for at := wal.LSN(0); !slices.Contains(names, last); at += l.segment {
-		if name := l.name(l.own, at); name[8:] >= first[8:] {
+	for at := wal.LSN(0); !slices.Contains(names, last); at += l.own.SegmentSize {
+		if name := l.name(l.own.History, at); name[8:] >= first[8:] {
 			names = append(names, name)
 		}
 	}
@@ -169,7 +170,7 @@ func TestWhatOnlyTheFormerWriterHas(t *testing.T) {
 	must(t, a.Kill(a.ctx()))
 	_, err := b.Complete(b.ctx())
 	must(t, err)
-	must(t, os.Remove(b.walFile(first)))
+	must(t, os.Remove(b.data().WALPath(first)))
 	must(t, b.Open(b.ctx(), false))
 	a.followsAsItIs(b)
 	for _, n := range []*node{a, b} {

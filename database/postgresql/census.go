@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
@@ -87,7 +88,7 @@ func (c *session) reception(ctx context.Context) (reception, error) {
 	r, err := c.Row(ctx, `SELECT conninfo, greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) AS has FROM pg_stat_wal_receiver`)
 	source := pgsql.ParseConninfo(r["conninfo"])
 	has, _ := wal.ParseLSN(r["has"])
-	return reception{err == nil, source["application_name"], has, source["passfile"] == exposedPasswordFile}, err
+	return reception{err == nil, source["application_name"], has, source["passfile"] == datadir.ExposedPasswordFile}, err
 }
 
 // receptions asks all members at once.

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/demote"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
@@ -44,7 +45,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		return err
 	}
 	standby, senders := all[0][0]["standby"] == "t", all[1]
-	if _, err := os.Stat(s.file("promote")); standby && err != nil { // with that file it is about to open
+	if _, err := os.Stat(s.data().Path("promote")); standby && err != nil { // with that file it is about to open
 		return nil
 	}
 	stop := s.shutdown()
@@ -76,7 +77,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 
 // handOver returns when the partner has all that was committed, also without waiting for it.
 func (c *session) handOver(ctx context.Context) error {
-	if !c.s.barred() {
+	if !c.s.autoconf().Draining() {
 		if err := c.calm(ctx); err != nil {
 			return err
 		}
@@ -143,10 +144,6 @@ func (c *session) unfinished(ctx context.Context, before, or string) (out []data
 	return out, err
 }
 
-// barring is the value of default_transaction_read_only while a move drains the server. Its odd
-// spelling sets it apart from an operator's.
-const barring = "tRuE"
-
 // Drain implements [database.Mover].
 func (s *Server) Drain(ctx context.Context) error { return s.with((*session).calm)(ctx) }
 
@@ -154,7 +151,7 @@ func (s *Server) Drain(ctx context.Context) error { return s.with((*session).cal
 // writing aren't waited for, or a busy server would never drain. One that has only read so far has a
 // second from its start to write.
 func (c *session) calm(ctx context.Context) error {
-	if err := c.Reload(ctx, "ALTER SYSTEM SET default_transaction_read_only = "+pgsql.Quote(barring)); err != nil {
+	if err := c.Reload(ctx, "ALTER SYSTEM SET default_transaction_read_only = "+pgsql.Quote(autoconf.DrainValue)); err != nil {
 		return err
 	}
 	r, err := c.Row(ctx, "SELECT clock_timestamp() AS now")
@@ -175,15 +172,9 @@ func (c *session) calm(ctx context.Context) error {
 	})
 }
 
-// barred reports whether a drain has begun, and was not taken back.
-func (s *Server) barred() bool {
-	text, _ := s.read(settingsFile)
-	return strings.Contains(string(text), "default_transaction_read_only = "+pgsql.Quote(barring))
-}
-
 // barProblems name a drain that outlasts its move: on the former writer, or after the daemon died.
 func (s *Server) barProblems() []database.Problem {
-	if !s.barred() {
+	if !s.autoconf().Draining() {
 		return nil
 	}
 	return []database.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip resets it afterwards", Mendable: true}}

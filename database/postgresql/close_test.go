@@ -94,10 +94,10 @@ func TestPatientClose(t *testing.T) {
 		t.Error("the long write is lost")
 	}
 	// The stopped server has nothing that the other lacks.
-	life := a.note().Life
+	life := a.data().Note().Life
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
-	if a.note().Life != life {
+	if a.data().Note().Life != life {
 		t.Error("it was rewound for nothing")
 	}
 }

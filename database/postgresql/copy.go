@@ -18,7 +18,9 @@ import (
 	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
+	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/restored"
 	"github.com/solevip/solevip/internal/mask"
@@ -55,7 +57,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		return s.sendSpaces(ctx, h.Version, to)
 	}
 	out := &local.Framed{To: to}
-	command := s.program("pg_basebackup", out, "--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast", "--no-password",
+	command := s.programs.Command("pg_basebackup", out, "--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast", "--no-password",
 		"--host="+s.o.Socket, fmt.Sprintf("--port=%d", s.o.Port), "--username="+s.o.User)
 	if s.o.Password != "" {
 		command.Env = append(command.Env, "PGPASSWORD="+s.o.Password)
@@ -91,7 +93,7 @@ func (s *Server) sendSpaces(ctx context.Context, version string, to io.Writer) e
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 	return s.replace(ctx, func() error { return basebackup.Unpack(ctx, s.exchange(), from) }, func(ctx context.Context) error {
-		err := s.configure(setting{"primary_conninfo", ""})
+		err := s.autoconf().Configure(autoconf.Set("primary_conninfo", ""))
 		if err == nil {
 			err = s.recover(ctx)
 		}
@@ -122,8 +124,8 @@ func (s *Server) replace(ctx context.Context, fill func() error, start func(cont
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo())
 	}
-	ruined := s.ruined()
-	err := errors.Join(os.RemoveAll(s.aside()), s.beginLife())
+	ruined := s.data().RewindUnfinished()
+	err := errors.Join(os.RemoveAll(s.data().RewindDir()), s.data().NewIncarnation())
 	if err == nil {
 		err = start(ctx)
 	}
@@ -155,8 +157,8 @@ func (s *Server) stepAside(ctx context.Context, swap local.Exchange) error {
 			return err
 		}
 	}
-	if s.ruined() { // a rewind that broke off left the server's own settings beside the data
-		if err := swap.RestoreOwn(s.aside()); err != nil {
+	if s.data().RewindUnfinished() { // a rewind that broke off left the server's own settings beside the data
+		if err := swap.RestoreOwn(s.data().RewindDir()); err != nil {
 			return err
 		}
 	}
@@ -177,8 +179,8 @@ func (s *Server) takeBack(ctx context.Context, swap local.Exchange, ruined bool)
 	if err := swap.Undo(); err != nil {
 		return err
 	} else if ruined {
-		return swap.SaveOwn(s.aside())
-	} else if !hasData(s.o.Data) {
+		return swap.SaveOwn(s.data().RewindDir())
+	} else if !install.HasData(s.o.Data) {
 		return nil
 	}
 	ctx, cancel = context.WithTimeout(ctx, within)
@@ -234,15 +236,15 @@ func (s *Server) try(ctx context.Context, b database.Backup, o lineage, found re
 	defer s.onTrial.Store(false)
 	var source string // other data are compared with the writer first: a stream would overwrite their log
 	if found.Checkpoint != "" {
-		source = conninfo(b.Writer, replicaName+s.note().Life) + s.tlsWords()
+		source = conninfo(b.Writer, replicaName+s.data().Note().Life) + s.tlsWords()
 	}
-	err := errors.Join(s.writeGuard(false), s.writePassword(o.Password),
-		s.configure(setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""}, setting{"primary_conninfo", source}))
-	command, unknown := s.output(ctx, "postgres", append([]string{"-C", "restore_command"}, s.whereSettingsAre()...)...)
+	err := errors.Join(s.autoconf().BlockArchive(false), s.data().WritePassword(o.Password),
+		s.autoconf().Configure(autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""), autoconf.Set("primary_conninfo", source)))
+	command, unknown := s.programs.Setting(ctx, "restore_command")
 	borrows := unknown == nil && strings.TrimSpace(command) == "" && found.RestoreCommand != ""
 	if borrows {
 		command = found.RestoreCommand
-		err = errors.Join(err, s.configure(setting{"restore_command", command}))
+		err = errors.Join(err, s.autoconf().Configure(autoconf.Set("restore_command", command)))
 	}
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
@@ -75,7 +76,7 @@ var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "
 
 // ownSettings are those of them that are set. A slot that solevip didn't make stays in use.
 func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
-	rows, err := c.Rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+pgsql.Quote("%/"+settingsFile))
+	rows, err := c.Rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+pgsql.Quote("%/"+datadir.SettingsFile))
 	for _, r := range rows {
 		foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slotPrefix)
 		if slices.Contains(resetAtDetach, r["name"]) && !foreign {
@@ -87,7 +88,7 @@ func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
 
 // resetSettings ends the wait. The note goes first, as in [Server.Unpair].
 func (c *session) resetSettings(ctx context.Context) error {
-	if err := c.s.writeNote(c.s.note().unpaired()); err != nil {
+	if err := c.s.data().WriteNote(c.s.data().Note().Unpaired()); err != nil {
 		return err
 	}
 	if err := c.resumeArchive(ctx); err != nil {
@@ -155,11 +156,11 @@ func (c *session) dropOwnSlots(ctx context.Context) error {
 
 // signalSteps make standby.signal agree with what the server is, so that a restart changes nothing.
 func (s *Server) signalSteps(writer bool, f facts) []database.Step {
-	path := s.file(standbyFile)
+	path := s.data().Path(datadir.StandbyFile)
 	_, err := os.Stat(path)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case !writer && missing:
-		return []database.Step{{Text: "write " + path, Do: func(context.Context) error { return s.write(standbyFile, "") }}}
+		return []database.Step{{Text: "write " + path, Do: func(context.Context) error { return s.data().Write(datadir.StandbyFile, "") }}}
 	case writer && !missing && !f.standby(): // a promotion removes it
 		return []database.Step{{Text: "remove " + path, Do: func(context.Context) error { return os.Remove(path) }}}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/private"
 )
@@ -48,8 +49,8 @@ func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f facts) err
 	return nil
 }
 
-func (l logs) writersNote(ctx context.Context) (n note, err error) {
-	r, err := l.there.Row(ctx, "SELECT convert_from(pg_read_binary_file('"+noteFile+"'), 'UTF8') AS text")
+func (l logs) writersNote(ctx context.Context) (n datadir.Note, err error) {
+	r, err := l.there.Row(ctx, "SELECT convert_from(pg_read_binary_file('"+datadir.NoteFile+"'), 'UTF8') AS text")
 	if err != nil {
 		return n, err
 	}
@@ -65,13 +66,13 @@ func (l logs) extra(ctx context.Context, t *waldump.Tail, why error) error {
 		return &database.Extra{Positions: "up to " + t.To.String(), Detail: why.Error() + "; a copy of the writer's data settles that: solevip db rebuild"}
 	}
 	var rows, tables []string
-	for row, err := range l.rows(ctx, t) {
+	for row, err := range l.salvage().Rows(ctx, t) {
 		if err != nil || len(rows) == extraRows {
 			rows = append(rows, "... and more")
 			break
 		}
-		if rows = append(rows, row.line); row.table != "" {
-			tables = append(tables, row.table)
+		if rows = append(rows, row.Line); row.Table != "" {
+			tables = append(tables, row.Table)
 		}
 	}
 	return &database.Extra{

@@ -9,6 +9,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
@@ -17,7 +19,7 @@ import (
 // then it knows that it has no partner. The database is for the copying of logical slots.
 func conninfo(writer database.Peer, name string) string {
 	return fmt.Sprintf("host=%s port=%d user=%s dbname=postgres passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
-		writer.Address.Addr(), writer.Address.Port(), account, passwordFile, name)
+		writer.Address.Addr(), writer.Address.Port(), account, datadir.PasswordFile, name)
 }
 
 // Follow implements [database.Server].
@@ -77,7 +79,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err := s.chooseName(ctx, c, there); err != nil {
 		return err
 	}
-	n := s.note()
+	n := s.data().Note()
 	who := replicaName + n.Life
 	if partner {
 		who = partnerName + n.Life + n.Alias
@@ -86,7 +88,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err != nil {
 		return err
 	}
-	source := strings.Replace(conninfo(writer, who), passwordFile, path, 1) + s.tlsWords()
+	source := strings.Replace(conninfo(writer, who), datadir.PasswordFile, path, 1) + s.tlsWords()
 	f, err := c.facts(ctx)
 	if err != nil {
 		return err
@@ -96,7 +98,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		return err
 	}
 	if f.set["primary_slot_name"] != slot || f.set["primary_conninfo"] != source || f.set["synchronous_standby_names"] != "" {
-		err = c.alter(ctx, setting{"primary_slot_name", slot}, setting{"primary_conninfo", source}, setting{"synchronous_standby_names", ""})
+		err = c.alter(ctx, autoconf.Set("primary_slot_name", slot), autoconf.Set("primary_conninfo", source), autoconf.Set("synchronous_standby_names", ""))
 	}
 	if err != nil {
 		return err

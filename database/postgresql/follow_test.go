@@ -44,11 +44,11 @@ func TestOldWriterReturns(t *testing.T) {
 			if waiting.count() > 0 {
 				t.Errorf("%d orders are acknowledged", waiting.count())
 			}
-			life := a.note().Life
+			life := a.data().Note().Life
 			b.takeOver()
 			b.do("INSERT INTO public.orders VALUES (5000000, 'b')")
-			must(t, os.WriteFile(a.file("server.key"), []byte("its own"), 0o600))
-			settings, err := os.ReadFile(a.file("postgresql.conf"))
+			must(t, os.WriteFile(a.data().Path("server.key"), []byte("its own"), 0o600))
+			settings, err := os.ReadFile(a.data().Path("postgresql.conf"))
 			must(t, err)
 
 			must(t, a.Start(a.ctx(), database.Replica))
@@ -60,16 +60,16 @@ func TestOldWriterReturns(t *testing.T) {
 			a.await("it has what the writer has", func() bool {
 				return a.get("SELECT count(*) FROM public.orders") == fmt.Sprint(there+1) && a.get("SELECT count(*) FROM public.orders WHERE who = 'b'") == "1"
 			})
-			if now, err := os.ReadFile(a.file("postgresql.conf")); string(now) != string(settings) {
+			if now, err := os.ReadFile(a.data().Path("postgresql.conf")); string(now) != string(settings) {
 				t.Errorf("its settings are another server's: %v", err)
 			}
-			if key, err := os.ReadFile(a.file("server.key")); string(key) != "its own" {
+			if key, err := os.ReadFile(a.data().Path("server.key")); string(key) != "its own" {
 				t.Errorf("its key: %q, %v", key, err)
 			}
-			if a.note().Life == life {
+			if a.data().Note().Life == life {
 				t.Error("the data were replaced, and live on")
 			}
-			if a.ruined() {
+			if a.data().RewindUnfinished() {
 				t.Error("the rewind never ended")
 			}
 			if a.get("SELECT count(*) FROM pg_stat_wal_receiver") != "1" {
@@ -175,14 +175,14 @@ func TestRuined(t *testing.T) {
 	waiting.stop()
 	b.takeOver()
 	must(t, a.putAside())
-	must(t, os.Truncate(a.file("global/pg_control"), 0)) // as a rewind may leave it
+	must(t, os.Truncate(a.data().Path("global/pg_control"), 0)) // as a rewind may leave it
 	if err := a.Start(a.ctx(), database.Replica); !errors.Is(err, errRuined) {
 		t.Errorf("it starts with %v", err)
 	}
 	if state := a.Look(a.ctx()); state.Up || !strings.Contains(state.Problems[0].Text, "rebuild") {
 		t.Errorf("%+v", state)
 	}
-	if err := b.copyTo(a, 100); err == nil || !a.ruined() {
+	if err := b.copyTo(a, 100); err == nil || !a.data().RewindUnfinished() {
 		t.Errorf("with a broken copy: %v", err)
 	}
 	must(t, b.copyTo(a, 0))

@@ -17,13 +17,13 @@ const (
 
 // recordFork adds the ledger's fork to the writer's list. It comes before each pairing.
 func (s *Server) recordFork() {
-	text, _ := s.read(forksFile)
+	text, _ := s.data().Read(forksFile)
 	forks, fork := strings.Fields(string(text)), s.expected().Fork
 	if fork == "" || slices.Contains(forks, fork) {
 		return
 	}
 	forks = append(forks[max(0, len(forks)+1-mostForks):], fork)
-	if err := s.write(forksFile, strings.Join(forks, "\n")+"\n"); err != nil {
+	if err := s.data().Write(forksFile, strings.Join(forks, "\n")+"\n"); err != nil {
 		s.o.Log.Warn("place of the take-over not recorded; a third member may need a new copy", "err", err)
 	}
 }

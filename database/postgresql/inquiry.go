@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
@@ -90,13 +90,8 @@ type examination struct {
 
 // stamp changes with every step that makes an answer wrong.
 func (s *Server) stamp() string {
-	settings, _ := s.read(settingsFile)
-	return fmt.Sprint(s.postmaster(), s.startsAsStandby(), s.note(), string(settings))
-}
-
-func (s *Server) startsAsStandby() bool {
-	_, err := os.Stat(s.file(standbyFile))
-	return err == nil
+	settings, _ := s.data().Read(datadir.SettingsFile)
+	return fmt.Sprint(s.postmaster(), s.data().StartsAsStandby(), s.data().Note(), string(settings))
 }
 
 // next returns the answer to a question that was asked after the call began, if that comes in time.
@@ -160,7 +155,7 @@ func (l *looks) begin(s *Server) *examination {
 
 // late is the last answer, or else the error.
 func (l *looks) late(s *Server, err error) (database.State, error) {
-	stamp, standby := s.stamp(), s.startsAsStandby()
+	stamp, standby := s.stamp(), s.data().StartsAsStandby()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.at) > answerLasts || stamp != l.stamp || standby == l.state.Writable { // the last: a promotion is under way

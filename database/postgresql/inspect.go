@@ -5,13 +5,11 @@ import (
 	"context"
 	"fmt"
 	"os/user"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/basebackup"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
@@ -37,7 +35,7 @@ func (s *Server) Received() uint64 { return s.exchange().Received() }
 
 // Cautions implements [database.Inspector].
 func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
-	out := append(s.missingPrograms(), s.accountCautions(ctx, p)...)
+	out := append(s.programs.Missing(), s.accountCautions(ctx, p)...)
 	if !p.Data {
 		return out, nil
 	}
@@ -84,19 +82,6 @@ func (s *Server) rowsIn(ctx context.Context, db, query string) ([]pgsql.Row, err
 	return c.Rows(ctx, query)
 }
 
-func (s *Server) missingPrograms() []database.Problem { return setup.Missing(s.needed()) }
-
-// needed are the programs that solevip runs beside the server.
-func (s *Server) needed() []setup.Program {
-	dir := s.programs()
-	return []setup.Program{
-		{Path: filepath.Join(dir, "pg_waldump"), Packages: "postgresql-contrib (postgresql-VERSION on Debian)", Without: "a writer that crashed can't follow the new one"},
-		{Path: filepath.Join(dir, "pg_rewind"), Packages: "postgresql-server (postgresql-VERSION on Debian)", Without: "a writer that crashed needs a new copy"},
-		{Path: filepath.Join(dir, "pg_basebackup"), Packages: "postgresql-server (postgresql-client-VERSION on Debian)", Without: "no copy can be sent"},
-		{Path: "tar", Packages: "tar", Without: "no copy can be received", Receives: true},
-	}
-}
-
 // header says how large the server's data are, and where.
 func (c *session) header(ctx context.Context) (h basebackup.Header, err error) {
 	all, err := c.All(ctx, `SELECT current_setting('server_version_num')::int / 10000 AS version, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes;
@@ -119,18 +104,18 @@ func spacesIn(rows []pgsql.Row) (all []local.Space) {
 
 // spaceRecords lists the records about tablespaces that a stopped standby has yet to apply.
 func (s *Server) spaceRecords(ctx context.Context) string {
-	c, err := s.control(ctx)
+	c, err := s.programs.Control(ctx)
 	if err != nil || c.Primary {
 		return ""
 	}
-	later, _, _ := s.laterTimelines(c)
+	later, _, _ := s.data().LaterTimelines(c)
 	var out strings.Builder
 	for _, id := range append([]wal.Timeline{c.Timeline()}, later...) {
 		from := max(c.Checkpoint.End-1, c.Minimum.End)
-		if h, err := s.history(id); err == nil {
+		if h, err := s.data().History(id); err == nil {
 			from = max(from, h[len(h)-1].Begin)
 		}
-		text, _ := s.output(ctx, "pg_waldump", "--rmgr=Tablespace", "--path="+s.walFile(""), fmt.Sprintf("--timeline=%d", id), "--start="+from.String())
+		text, _ := s.programs.Output(ctx, "pg_waldump", "--rmgr=Tablespace", "--path="+s.data().WALPath(""), fmt.Sprintf("--timeline=%d", id), "--start="+from.String())
 		out.WriteString(text) // it always fails, at the end of the log
 	}
 	return out.String()

@@ -14,6 +14,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
@@ -88,10 +90,10 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	}
 
 	t.Log("while nothing can be written beside the data, nothing is removed")
-	must(t, os.Mkdir(a.partlyKept(), 0o700))
-	if syscall.Mount("none", a.partlyKept(), "tmpfs", syscall.MS_RDONLY, "") == nil { // no permission stops root
+	must(t, os.Mkdir(salvage.PartialDir(a.data()), 0o700))
+	if syscall.Mount("none", salvage.PartialDir(a.data()), "tmpfs", syscall.MS_RDONLY, "") == nil { // no permission stops root
 		err := a.Follow(a.ctx(), b.peer, false)
-		must(t, syscall.Unmount(a.partlyKept(), 0))
+		must(t, syscall.Unmount(salvage.PartialDir(a.data()), 0))
 		if err == nil || !strings.Contains(err.Error(), "can be kept") || a.get("SELECT min(id) FROM public.orders") != "1001" {
 			t.Fatalf("it follows with %v", err)
 		}
@@ -191,9 +193,9 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 		},
 		// The drop-in of an older release only makes it a standby.
 		"started past solevip": func(a, b *node) {
-			must(a.t, errors.Join(a.write(standbyFile, ""), a.launch(a.ctx()), a.answers(a.ctx())))
+			must(a.t, errors.Join(a.data().Write(datadir.StandbyFile, ""), a.launch(a.ctx()), a.answers(a.ctx())))
 			a.await("it has fetched a file of the new timeline", func() bool {
-				files, _ := filepath.Glob(a.walFile(b.get("SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)") + "0*"))
+				files, _ := filepath.Glob(a.data().WALPath(b.get("SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)") + "0*"))
 				return len(files) > 0
 			})
 			if _, is := errors.AsType[*database.Extra](a.withoutNote(func() error { return a.Follow(a.ctx(), b.peer, false) })); !is {
@@ -202,8 +204,8 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 			must(a.t, a.Kill(a.ctx()))
 			must(a.t, a.Start(a.ctx(), database.Replica))
 			// That release also erased the note when it began to follow. The ledger's word is enough.
-			h, err := b.history(wal.TimelineOf(b.switchLog()))
-			must(a.t, errors.Join(err, a.writeNote(note{Life: a.note().Life, Born: a.note().Born})))
+			h, err := b.data().History(wal.TimelineOf(b.switchLog()))
+			must(a.t, errors.Join(err, a.data().WriteNote(datadir.Note{Life: a.data().Note().Life, Born: a.data().Note().Born})))
 			a.Expect(database.Expected{Fork: h[len(h)-1].Begin.String()})
 		},
 	} {
@@ -241,9 +243,9 @@ func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
 
 // withoutNote runs a step while nothing says whom commits waited for.
 func (n *node) withoutNote(step func() error) error {
-	was := n.note()
-	must(n.t, n.writeNote(note{Life: was.Life, Born: was.Born}))
-	defer func() { must(n.t, n.writeNote(was)) }()
+	was := n.data().Note()
+	must(n.t, n.data().WriteNote(datadir.Note{Life: was.Life, Born: was.Born}))
+	defer func() { must(n.t, n.data().WriteNote(was)) }()
 	return step()
 }
 
@@ -267,7 +269,7 @@ func TestWhatOnlyTheArchiveHas(t *testing.T) {
 	b.do("INSERT INTO public.orders VALUES (2, 'b')")
 	withFork := b.switchLog()
 	b.awaitFile(archive + "/" + withFork)
-	must(t, errors.Join(os.Remove(a.walFile(withCheckpoint)), os.Remove(b.walFile(withFork)), os.WriteFile(archive+"/full", nil, 0o644)))
+	must(t, errors.Join(os.Remove(a.data().WALPath(withCheckpoint)), os.Remove(b.data().WALPath(withFork)), os.WriteFile(archive+"/full", nil, 0o644)))
 
 	must(t, a.Start(a.ctx(), database.Replica))
 	a.rejoin(b)

@@ -2,19 +2,15 @@ package postgresql
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
 	"strconv"
 
+	"github.com/solevip/solevip/database/postgresql/internal/localwal"
+	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
-	"github.com/solevip/solevip/proc"
 )
 
 // logs are this server's log and the writer's. Each record has a checksum and the place of the one
@@ -24,9 +20,8 @@ import (
 type logs struct {
 	s           *Server
 	here, there *session
-	segment     wal.LSN // size of a file
-	end         wal.LSN // of this server's log
-	own, theirs wal.History
+	own         localwal.Log
+	theirs      wal.History
 }
 
 // sample is how much is compared, in bytes.
@@ -37,11 +32,12 @@ var errPurged = errors.New("the writer no longer has the log that this server ne
 // ownLog finds the timelines of this server's log. The server must have applied all that it has.
 func (s *Server) ownLog(ctx context.Context, here *session, f facts) (l logs, err error) {
 	size, _ := strconv.ParseUint(f.set["wal_segment_size"], 10, 64)
-	l = logs{s: s, here: here, segment: wal.LSN(max(size, 1<<20))}
-	if l.end, err = wal.ParseLSN(f.row["at"]); err != nil {
+	l = logs{s: s, here: here}
+	end, err := wal.ParseLSN(f.row["at"])
+	if err != nil {
 		return l, err
 	}
-	l.own, err = l.ownHistory(ctx)
+	l.own, err = localwal.Open(ctx, s.data(), s.programs, wal.LSN(max(size, 1<<20)), end)
 	return l, err
 }
 
@@ -60,30 +56,8 @@ func (s *Server) findLogs(ctx context.Context, here, there *session, f facts) (l
 	return l, err
 }
 
-// ownHistory is that of the control file's timeline, or of a later one that a standby has entered
-// since that file was written.
-func (l logs) ownHistory(ctx context.Context) (wal.History, error) {
-	c, err := l.s.control(ctx)
-	if err != nil {
-		return nil, err
-	}
-	later, _, err := l.s.laterTimelines(c)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range slices.Backward(later) {
-		if _, err := os.Stat(l.s.walFile(id.SegmentFile(l.end-1, l.segment))); err == nil {
-			return l.s.history(id)
-		}
-	}
-	return l.s.history(c.Timeline())
-}
-
-// start is where the file with a byte begins.
-func (l logs) start(at wal.LSN) wal.LSN { return at.SegmentStart(l.segment) }
-
 // name is the file of a log that has a byte.
-func (l logs) name(h wal.History, at wal.LSN) string { return h.SegmentFile(at, l.segment) }
+func (l logs) name(h wal.History, at wal.LSN) string { return h.SegmentFile(at, l.own.SegmentSize) }
 
 // same reports whether both logs are the same up to a place.
 func (l logs) same(ctx context.Context, at wal.LSN) (bool, error) {
@@ -94,8 +68,8 @@ func (l logs) same(ctx context.Context, at wal.LSN) (bool, error) {
 	if end, err := wal.ParseLSN(r["at"]); err != nil || end < at {
 		return false, err
 	}
-	from := max(l.start(at-1), at-sample)
-	own, err := l.sample(l.s.walFile(l.name(l.own, from)), from, at)
+	from := max((at - 1).SegmentStart(l.own.SegmentSize), at-sample)
+	own, err := l.own.Sample(l.own.Path(from), from, at)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {
@@ -105,22 +79,10 @@ func (l logs) same(ctx context.Context, at wal.LSN) (bool, error) {
 	return err == nil && own == theirs, err
 }
 
-// sample reads a part of a file of the log, in hex.
-func (l logs) sample(path string, from, to wal.LSN) (string, error) {
-	file, err := l.s.user().Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	bytes := make([]byte, to-from)
-	_, err = file.ReadAt(bytes, int64(from%l.segment))
-	return hex.EncodeToString(bytes), err
-}
-
 // theirSample reads a part of the writer's log; from the archive if the writer no longer has it.
 func (l logs) theirSample(ctx context.Context, from, to wal.LSN) (string, error) {
 	name := l.name(l.theirs, from)
-	r, err := l.there.Row(ctx, fmt.Sprintf("SELECT encode(pg_read_binary_file('pg_wal/%s', %d, %d, true), 'hex') AS bytes", name, uint64(from%l.segment), uint64(to-from)))
+	r, err := l.there.Row(ctx, fmt.Sprintf("SELECT encode(pg_read_binary_file('pg_wal/%s', %d, %d, true), 'hex') AS bytes", name, uint64(from%l.own.SegmentSize), uint64(to-from)))
 	if err != nil || r["bytes"] != "" {
 		return r["bytes"], err
 	}
@@ -130,62 +92,43 @@ func (l logs) theirSample(ctx context.Context, from, to wal.LSN) (string, error)
 	} else if err != nil {
 		return "", err
 	}
-	defer l.s.user().Remove(path)
-	return l.sample(path, from, to)
+	defer l.s.data().Owner().Remove(path)
+	return l.own.Sample(path, from, to)
 }
 
 // compare finds what this server's log has and the writer's lacks. It is nil where that is nothing.
 func (l logs) compare(ctx context.Context) (*waldump.Tail, error) {
-	from := min(l.own.Fork(l.theirs), l.end)
+	from := min(l.own.History.Fork(l.theirs), l.own.End)
 	if from == 0 {
-		return &waldump.Tail{To: l.end}, nil
+		return &waldump.Tail{To: l.own.End}, nil
 	}
 	switch same, err := l.same(ctx, from); {
 	case err != nil:
 		return nil, err
 	case !same:
-		return &waldump.Tail{To: l.end}, nil
-	case from == l.end:
+		return &waldump.Tail{To: l.own.End}, nil
+	case from == l.own.End:
 		return nil, nil
 	}
 	return l.readTail(ctx, from)
 }
 
-// files are the paths of this server's log from a place to its end.
-func (l logs) files(from wal.LSN) (paths []string) {
-	for at := l.start(from); at < l.end; at += l.segment {
-		paths = append(paths, l.s.walFile(l.name(l.own, at)))
+// readTail lists the commits after a position.
+func (l logs) readTail(ctx context.Context, from wal.LSN) (*waldump.Tail, error) {
+	r, err := l.here.Row(ctx, `SELECT oid, pg_relation_filenode(to_regclass('`+heartbeatRow+`')) AS file FROM pg_database WHERE datname = current_database()`)
+	if err != nil {
+		return nil, err
 	}
-	return paths
+	heartbeat := waldump.Table{Database: r["oid"], File: r["file"]}
+	t, err := l.own.Tail(ctx, from, heartbeat)
+	if errors.Is(err, localwal.ErrUnreadable) { // it may have applied another server's records from an archive
+		l.s.o.Log.Warn("the commits that the writer lacks can't be listed", "err", err)
+		return &waldump.Tail{To: l.own.End}, nil
+	}
+	return t, err
 }
 
-// errUnreadable says that pg_waldump ran, and found no whole log.
-var errUnreadable = errors.New("pg_waldump can't read this server's log to its end")
-
-// dump has pg_waldump list this server's log from a place to its end. That program reads only one
-// timeline, so it gets links that give all files the name of the last.
-func (l logs) dump(ctx context.Context, from wal.LSN, to io.Writer) error {
-	dir, err := os.MkdirTemp("", "solevip-wal")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	last := l.own.At(wal.Endless)
-	err = os.Chmod(dir, 0o755)
-	for _, path := range l.files(from) {
-		err = errors.Join(err, os.Symlink(path, filepath.Join(dir, last.String()+filepath.Base(path)[8:])))
-	}
-	if err != nil {
-		return err
-	}
-	r, err := proc.Run(ctx, l.s.program("pg_waldump", to, "--path="+dir, fmt.Sprintf("--timeline=%d", last), "--start="+from.String(), "--end="+l.end.String()))
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%w: %s", errUnreadable, r.LastLine())
-	}
-	return err
-}
-
-// program is one of the server's, run as its owner.
-func (s *Server) program(name string, out io.Writer, args ...string) proc.Command {
-	return proc.Command{Path: filepath.Join(s.programs(), name), Args: args, Env: proc.Env(), Stdout: out, User: s.owner}
+// salvage reads and saves the commits that only this server has.
+func (l logs) salvage() salvage.Commits {
+	return salvage.Commits{Data: l.s.data(), WAL: l.own, Server: l.s.endpoint(), Session: l.here}
 }

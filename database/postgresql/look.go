@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
@@ -29,7 +30,7 @@ type facts struct {
 	idleSlots []pgsql.Row
 	activity  pgsql.Row // of its processes
 	source    pgsql.Row // the words of primary_conninfo
-	note      note
+	note      datadir.Note
 	torn      bool // see [torn.endsTorn]
 }
 
@@ -69,7 +70,7 @@ func (c *session) facts(ctx context.Context) (f facts, err error) {
 	if len(all[2]) > 0 {
 		f.receiver = all[2][0]
 	}
-	f.source, f.note = pgsql.ParseConninfo(f.set["primary_conninfo"]), c.s.note()
+	f.source, f.note = pgsql.ParseConninfo(f.set["primary_conninfo"]), c.s.data().Note()
 	f.torn = c.s.torn.endsTorn(time.Now(), f)
 	return f, nil
 }
@@ -94,7 +95,7 @@ func (s *Server) Look(ctx context.Context) database.State {
 		state.Problems = s.spaces.Explain(s.exchange(), state.Problems)
 	}
 	state.FullDisk = local.FullDisk(s.directories())
-	state.Copy = local.CopyID(s.file(controlFile)) // the server and pg_rewind write it in place
+	state.Copy = local.CopyID(s.data().Path(datadir.ControlFile)) // the server and pg_rewind write it in place
 	return state
 }
 
@@ -104,7 +105,7 @@ func (s *Server) look(ctx context.Context) database.State {
 		switch {
 		case s.rewinds.Load():
 			return s.down(errRewinding)
-		case s.ruined():
+		case s.data().RewindUnfinished():
 			return s.down(errRuined)
 		}
 		return s.down(errors.New("it doesn't run"))

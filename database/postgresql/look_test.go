@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
@@ -62,9 +63,9 @@ func TestTheNextLookShowsIt(t *testing.T) {
 
 	t.Log("a mistake in a file stops every reload")
 	for _, n := range []*node{a, b} {
-		good, err := os.ReadFile(n.file("postgresql.conf"))
+		good, err := os.ReadFile(n.data().Path("postgresql.conf"))
 		must(t, err)
-		must(t, n.write("postgresql.conf", "wrok_mem = 4MB\n"+string(good)))
+		must(t, n.data().Write("postgresql.conf", "wrok_mem = 4MB\n"+string(good)))
 		if p := named(n.change(), "postgresql.conf, line 1"); !p.Warns || p.Breaks != (n == b) {
 			t.Errorf("on %s: %+v", n.name, p)
 		}
@@ -95,7 +96,7 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	b.sees("it applies again", func(s database.State) bool { return s.Applying })
 
 	must(t, b.stop(b.ctx()))
-	must(t, b.configure(setting{"recovery_target_name", "here"}))
+	must(t, b.autoconf().Configure(autoconf.Set("recovery_target_name", "here")))
 	must(t, b.Start(b.ctx(), database.Replica))
 	if s := b.change(); !named(s, "recovery_target_name is set").Breaks {
 		t.Errorf("%+v", s)

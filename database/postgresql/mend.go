@@ -23,7 +23,7 @@ func (s *Server) Mend(ctx context.Context) error {
 		if s.archivePaused(f) != nil {
 			err = errors.Join(err, c.resumeArchive(ctx))
 		}
-		if s.barred() {
+		if s.autoconf().Draining() {
 			err = errors.Join(err, c.unbar(ctx))
 		}
 		return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f), c.mendArchive(ctx), s.mendAccount(ctx, c, f))

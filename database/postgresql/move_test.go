@@ -15,6 +15,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
@@ -40,10 +42,10 @@ func (n *node) within() context.Context {
 // followsAsItIs starts a former writer, and fails if that needs a rewind to follow.
 func (n *node) followsAsItIs(writer *node) {
 	n.t.Helper()
-	life := n.note().Life
+	life := n.data().Note().Life
 	must(n.t, n.Start(n.ctx(), database.Replica))
 	must(n.t, n.Follow(n.ctx(), writer.peer, true))
-	if n.note().Life != life {
+	if n.data().Note().Life != life {
 		n.t.Error("the former writer was rewound")
 	}
 }
@@ -51,7 +53,7 @@ func (n *node) followsAsItIs(writer *node) {
 // stalledReader starts one of the server's programs, and stops it by a signal once it reads.
 func (n *node) stalledReader(program string, args ...string) {
 	n.t.Helper()
-	cmd := exec.Command("setpriv", append([]string{"--reuid=" + owner(), "--regid=" + owner(), "--init-groups", n.programs() + "/" + program,
+	cmd := exec.Command("setpriv", append([]string{"--reuid=" + owner(), "--regid=" + owner(), "--init-groups", n.programs.Dir() + "/" + program,
 		"--host=" + n.o.Socket, fmt.Sprintf("--port=%d", n.o.Port)}, args...)...)
 	cmd.Dir = "/"
 	must(n.t, cmd.Start())
@@ -76,7 +78,7 @@ func TestAStopWaitsForNoStranger(t *testing.T) {
 	stop := a.shutdown()
 	stop.Partner = append(stop.Partner, a.kernel().Child(a.get("SELECT pid FROM pg_stat_replication WHERE sync_priority > 0")))
 	must(t, stop.Run(a.within()))
-	if c, err := a.control(a.ctx()); err != nil || !c.Clean {
+	if c, err := a.programs.Control(a.ctx()); err != nil || !c.Clean {
 		t.Errorf("the shutdown isn't clean: %+v, %v", c, err)
 	}
 	b.takeOver()
@@ -181,12 +183,12 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 	if b.get("SELECT count(*) FROM public.orders") != "1" || b.get("current_setting('restore_command')") != hangs {
 		t.Error("the last commit is lost, or restore_command")
 	}
-	if text, _ := os.ReadFile(b.walFile(taken)); string(text) != history || wal.TimelineOf(b.switchLog()) <= wal.TimelineOf(taken) {
+	if text, _ := os.ReadFile(b.data().WALPath(taken)); string(text) != history || wal.TimelineOf(b.switchLog()) <= wal.TimelineOf(taken) {
 		t.Errorf("it has begun the archive's timeline: %q", text)
 	}
 
 	t.Log("the former writer follows, and takes over while it is in the command")
-	must(t, a.configure(setting{"restore_command", "sleep 60"}))
+	must(t, a.autoconf().Configure(autoconf.Set("restore_command", "sleep 60")))
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.within(), b.peer, true))
 	must(t, b.Pair(b.within(), a.peer))
@@ -212,7 +214,7 @@ func TestADelayIsKept(t *testing.T) {
 	b.change("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
 	delayed := func(when string) {
 		t.Helper()
-		text, _ := b.read(settingsFile)
+		text, _ := b.data().Read(datadir.SettingsFile)
 		if b.get("current_setting('recovery_min_apply_delay')") != "1h" || strings.Count(string(text), "recovery_min_apply_delay") != 1 {
 			t.Fatalf("%s the delay is lost:\n%s", when, text)
 		}
@@ -262,7 +264,7 @@ func TestASetupsRestartNeedsNoRestoreCommand(t *testing.T) {
 	for _, standby := range []bool{false, true} {
 		must(t, a.stop(a.ctx()))
 		if standby {
-			must(t, a.write(standbyFile, ""))
+			must(t, a.data().Write(datadir.StandbyFile, ""))
 		}
 		must(t, a.startOpen(a.within()))
 		if !a.look().Writable || a.get("current_setting('restore_command')") != "sleep 120" {

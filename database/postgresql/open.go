@@ -8,6 +8,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 )
 
 // Complete implements [database.Server].
@@ -26,11 +28,11 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 	}
 	if f.set["primary_conninfo"] != "" {
 		if f.note.Inherits = true; f.set["archive_mode"] != "off" {
-			if err := s.writeNote(f.note); err != nil {
+			if err := s.data().WriteNote(f.note); err != nil {
 				return database.State{}, err
 			}
 		}
-		if err := c.alter(ctx, setting{"primary_conninfo", ""}, setting{"primary_slot_name", ""}); err != nil {
+		if err := c.alter(ctx, autoconf.Set("primary_conninfo", ""), autoconf.Set("primary_slot_name", "")); err != nil {
 			return database.State{}, err
 		}
 	}
@@ -100,11 +102,11 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if f.standby() && (f.receiver != nil || !f.settled()) {
 		return fmt.Errorf("the standby still receives, or has applied %s of %s", f.row["at"], f.row["received"])
 	}
-	n, fill := f.note.unpaired(), func() error { return nil }
+	n, fill := f.note.Unpaired(), func() error { return nil }
 	if f.standby() {
 		fill = c.meetArchive(ctx, f, &n)
 	}
-	if err := s.writeNote(n); err != nil {
+	if err := s.data().WriteNote(n); err != nil {
 		return err
 	}
 	var names []string
@@ -114,7 +116,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	case wait:
 		names = []string{nobody}
 	}
-	if line, err := s.lineFor("default_transaction_read_only"); err != nil || line != "" {
+	if line, err := s.autoconf().LineFor("default_transaction_read_only"); err != nil || line != "" {
 		if err := c.Do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
 			return err
 		}
@@ -145,7 +147,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 
 // meetArchive prepares a promotion for the archive, and notes what this server archives. The
 // function it returns is that of [logs.skipTimelines]. A failure keeps no server from opening.
-func (c *session) meetArchive(ctx context.Context, f facts, n *note) (fill func() error) {
+func (c *session) meetArchive(ctx context.Context, f facts, n *datadir.Note) (fill func() error) {
 	fill = func() error { return nil }
 	if f.set["archive_mode"] == "off" && f.set["restore_command"] == "" {
 		return fill
@@ -194,7 +196,7 @@ func (s *Server) checkpoint() {
 		if err == nil {
 			defer c.Drop()
 			err = c.Do(ctx, switchIfArchived)
-			poll.Briefly(ctx, pairFirst, func() (bool, error) { return s.note().With != "", nil })
+			poll.Briefly(ctx, pairFirst, func() (bool, error) { return s.data().Note().With != "", nil })
 			err = errors.Join(err, c.Do(ctx, "CHECKPOINT"))
 		}
 		if err != nil {

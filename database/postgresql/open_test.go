@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 )
 
 // TestOnlyItsLogHasIt: the partner acknowledged writes that it hasn't applied, and restarts before
@@ -40,7 +41,7 @@ func TestOnlyItsLogHasIt(t *testing.T) {
 	}
 	must(t, b.Open(b.ctx(), false))
 	b.has(orders)
-	if _, err := os.Stat(b.file(standbyFile)); err == nil {
+	if _, err := os.Stat(b.data().Path(datadir.StandbyFile)); err == nil {
 		t.Error("an open server has standby.signal: it would stop writing when one of its processes crashes")
 	}
 }
@@ -69,7 +70,7 @@ func TestPairIsInForce(t *testing.T) {
 	}
 	must(t, checkpointer.Signal(syscall.SIGCONT))
 	must(t, a.Pair(a.ctx(), b.peer))
-	if state := a.look(); !state.Waits || len(state.Answering) != 1 || a.note().With != b.note().Life {
+	if state := a.look(); !state.Waits || len(state.Answering) != 1 || a.data().Note().With != b.data().Note().Life {
 		t.Errorf("%+v", state)
 	}
 	a.do("ALTER SYSTEM SET synchronous_commit = local", "SELECT pg_reload_conf()")
@@ -91,7 +92,7 @@ func TestFailedOpen(t *testing.T) {
 	defer cancel()
 	opened := make(chan error, 1)
 	go func() { opened <- a.Open(ctx, false) }()
-	a.awaitFile(a.file("promote"))
+	a.awaitFile(a.data().Path("promote"))
 	time.AfterFunc(time.Second, cancel)
 	if err := <-opened; err == nil {
 		t.Error("it opened without its startup process")

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
@@ -27,7 +28,7 @@ func (c *session) await(ctx context.Context, names ...string) error {
 	if c.s.releasing.stop(); len(names) == 0 {
 		defer c.s.release()
 	}
-	if err := c.alter(ctx, setting{"synchronous_standby_names", value}); err != nil {
+	if err := c.alter(ctx, autoconf.Set("synchronous_standby_names", value)); err != nil {
 		return err
 	}
 	return poll.Until(ctx, func() (bool, error) {
@@ -112,8 +113,8 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := c.insist(ctx); err != nil {
 		return err
 	}
-	if n := s.note(); n.With != "" && n.With != lifeOf(who) {
-		if err := s.writeNote(n.unpaired()); err != nil {
+	if n := s.data().Note(); n.With != "" && n.With != lifeOf(who) {
+		if err := s.data().WriteNote(n.Unpaired()); err != nil {
 			return err
 		}
 	}
@@ -138,9 +139,9 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		return fmt.Errorf("another standby answers under the name of %s, which has received %v of %v", partner.Node, r.has, since)
 	}
 	s.dropIdleSlots(ctx, c)
-	n := s.note().unpaired()
+	n := s.data().Note().Unpaired()
 	n.With, n.Since = lifeOf(who), since
-	return s.writeNote(n)
+	return s.data().WriteNote(n)
 }
 
 // insist mends a setting by which commits don't wait. A statement that runs still has the old one,
@@ -234,7 +235,7 @@ func (s *Server) Unpair(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	if err := s.writeNote(s.note().unpaired()); err != nil {
+	if err := s.data().WriteNote(s.data().Note().Unpaired()); err != nil {
 		return err
 	}
 	return c.await(ctx)

@@ -23,6 +23,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/test/ports"
 	"github.com/solevip/solevip/test/postgres"
 )
@@ -172,7 +173,7 @@ func newNode(t *testing.T, name string, more ...string) *node {
 	must(t, furnish(dir, bin, port, more...))
 	s, err := New(Options{Socket: dir + "/run", Data: dir + "/data", Port: port, Control: dir + "/control", Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", name)})
 	must(t, err)
-	must(t, s.configure(setting{"fsync", "off"}, setting{"listen_addresses", "127.0.0.1"}))
+	must(t, s.autoconf().Configure(autoconf.Set("fsync", "off"), autoconf.Set("listen_addresses", "127.0.0.1")))
 	n := &node{s, t, name, dir, database.Peer{Node: name, Address: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)}}
 	t.Cleanup(func() {
 		if t.Failed() {

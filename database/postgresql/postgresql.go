@@ -36,9 +36,13 @@ import (
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/commits"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/limits"
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
@@ -71,6 +75,7 @@ type Server struct {
 	owner     proc.User // as whom its programs run
 	uid       int
 	ownerName string
+	programs  *install.Programs
 
 	// A step or a heartbeat may wait for long, so each has its own connection. So has the meter, which
 	// must not wait, unless the server is full.
@@ -88,10 +93,9 @@ type Server struct {
 	end     context.CancelFunc // of what goes on beside the steps
 	ctx     context.Context
 
-	mu         sync.Mutex
-	expect     database.Expected
-	survey     survey
-	configFile string // the main file of settings, as the server last named it
+	mu     sync.Mutex
+	expect database.Expected
+	survey survey
 
 	census     inquiry[census]
 	nameCheck  inquiry[nameCheck]
@@ -103,8 +107,6 @@ type Server struct {
 	beating     atomic.Uint32                   // the process that commits a heartbeat now, or 0
 	ran         atomic.Bool                     // the last look found a postmaster
 	endsAtCrash atomic.Pointer[postmaster.Life] // as last seen; nil without restart_after_crash off
-
-	programDirs sync.Map // by major version: see [Server.programs]
 
 	handedOver atomic.Pointer[local.Process] // the postmaster that a planned move has stopped; nil after a start
 
@@ -149,10 +151,28 @@ func New(o Options) (*Server, error) {
 	s.o.User, s.ownerName = cmp.Or(o.User, owner.Username), owner.Username
 	s.makePools()
 	s.logins.Server, s.logins.Login = s.kernel(), s.endpoint().TryLogin
-	s.programs() // it remembers them, and a copy may come before the first look
+	s.programs = install.New(install.Options{Data: s.data(), Dir: o.Programs, Owner: s.owner, Unit: o.Unit, NoSystemd: o.Control != ""})
+	s.programs.Dir() // it remembers them, and a copy may come before the first look
 	s.ctx, s.end = context.WithCancel(context.Background())
 	return s, nil
 }
+
+// find fills in where Debian's packages and those of the PostgreSQL project have things.
+func (o *Options) find() error {
+	if o.Data == "" {
+		if o.Data = install.DataOf(o.Unit); o.Data == "" {
+			return errors.New("there is no PostgreSQL server in the usual places, or more than one: write its data directory and its unit")
+		}
+	}
+	o.Unit = cmp.Or(o.Unit, install.UnitOf(o.Data))
+	o.Socket = cmp.Or(o.Socket, "/run/postgresql")
+	o.Port = cmp.Or(o.Port, 5432)
+	return nil
+}
+
+func (s *Server) data() datadir.Dir        { return datadir.Dir(s.o.Data) }
+func (s *Server) autoconf() autoconf.File  { return autoconf.In(s.data()) }
+func (s *Server) limits() limits.Overrides { return limits.Of(s.data(), s.programs) }
 
 // Stop closes the connections. The server runs on.
 func (s *Server) Stop() {

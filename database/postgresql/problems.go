@@ -94,12 +94,12 @@ func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.
 	out = append(out, local.LowDisks(s.directories())...)
 	exempt, err1 := s.exemptProblems(ctx, c, f)
 	mistakes, err2 := c.fileProblems(ctx, f)
-	return slices.Concat(out, exempt, mistakes, s.missingPrograms(), s.surveyed(ctx, c, f), s.logicalProblems(ctx, c, f)), cmp.Or(err1, err2)
+	return slices.Concat(out, exempt, mistakes, s.programs.Missing(), s.surveyed(ctx, c, f), s.logicalProblems(ctx, c, f)), cmp.Or(err1, err2)
 }
 
 // directories are those in which the server writes. The log's may be a link to another disk.
 func (s *Server) directories() []string {
-	return append([]string{s.o.Data, s.file("pg_wal")}, s.exchange().SpaceDirs()...)
+	return append([]string{s.o.Data, s.data().Path("pg_wal")}, s.exchange().SpaceDirs()...)
 }
 
 // TestDisks implements [database.DiskTester].

@@ -5,16 +5,17 @@ import (
 	"fmt"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 // alter is [pgsql.Reload] for settings. It leaves out those that the settings file has already,
 // because each ALTER SYSTEM syncs several times.
-func (c *session) alter(ctx context.Context, change ...setting) error {
+func (c *session) alter(ctx context.Context, change ...autoconf.Setting) error {
 	var statements []string
 	for _, set := range change {
-		if line, err := c.s.lineFor(set.name); err != nil || line != set.line() {
-			statements = append(statements, "ALTER SYSTEM SET "+set.line())
+		if line, err := c.s.autoconf().LineFor(set.Name); err != nil || line != set.Line() {
+			statements = append(statements, "ALTER SYSTEM SET "+set.Line())
 		}
 	}
 	return c.Reload(ctx, statements...)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 )
 
 // TestAChangeIsInForceWhenItsStepEnds: clients see it, and so does the next step.
@@ -54,7 +55,7 @@ func TestAMistakeInAFileIsNamedFirst(t *testing.T) {
 	a := newNode(t, "a")
 	a.open()
 	a.do("ALTER SYSTEM RESET wal_log_hints") // it waits for a restart, and no file names it
-	path := a.file("postgresql.conf")
+	path := a.data().Path("postgresql.conf")
 	good, err := os.ReadFile(path)
 	must(t, err)
 	for line, want := range map[string]string{
@@ -95,10 +96,10 @@ func TestAWrittenSettingIsOnlyReloaded(t *testing.T) {
 	a.open()
 	a.change("ALTER SYSTEM SET synchronous_standby_names = " + nobody)
 	a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
-	before, err := os.Stat(a.file(settingsFile))
+	before, err := os.Stat(a.data().Path(datadir.SettingsFile))
 	must(t, err)
 	must(t, a.Unpair(a.ctx()))
-	if after, err := os.Stat(a.file(settingsFile)); err != nil || !os.SameFile(before, after) {
+	if after, err := os.Stat(a.data().Path(datadir.SettingsFile)); err != nil || !os.SameFile(before, after) {
 		t.Errorf("the file was written again: %v", err)
 	}
 	if names := a.get("current_setting('synchronous_standby_names')"); names != "" {

@@ -3,9 +3,6 @@ package postgresql
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"slices"
-	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
@@ -27,15 +24,15 @@ func (s *Server) restart(ctx context.Context, p database.Plan, f facts, names []
 // unlogged tables. Where its unit makes it a standby all the same, it is promoted.
 func (s *Server) startOpen(ctx context.Context) error {
 	if !s.postmaster().Runs() {
-		if err := s.guardStart(ctx); err != nil { // a standby would wait for restore_command
+		if err := s.isolateStart(ctx); err != nil { // a standby would wait for restore_command
 			s.o.Log.Warn("the server may wait for its archive while it starts", "err", err)
 		}
 		if err := s.launch(ctx); err != nil {
-			return errors.Join(err, s.writeGuard(false))
+			return errors.Join(err, s.autoconf().BlockArchive(false))
 		}
 	}
 	if err := s.answers(ctx); err != nil {
-		return errors.Join(err, s.writeGuard(false))
+		return errors.Join(err, s.autoconf().BlockArchive(false))
 	}
 	if f, err := s.ask(ctx); err != nil {
 		return err
@@ -46,30 +43,4 @@ func (s *Server) startOpen(ctx context.Context) error {
 		return err
 	}
 	return s.Open(ctx, false)
-}
-
-// restorer returns a function that puts some of ALTER SYSTEM's settings back as they are now. It
-// works while the server is down.
-func (s *Server) restorer(names []string) func(context.Context) error {
-	lines := func(named bool) (string, error) {
-		text, err := s.read(settingsFile)
-		if errors.Is(err, fs.ErrNotExist) {
-			return "", nil
-		}
-		var out strings.Builder
-		for line := range strings.Lines(string(text)) {
-			if name, _, _ := strings.Cut(line, "="); slices.Contains(names, strings.ToLower(strings.TrimSpace(name))) == named {
-				out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
-			}
-		}
-		return out.String(), err
-	}
-	before, unread := lines(true)
-	return func(context.Context) error {
-		others, err := lines(false)
-		if err := errors.Join(unread, err); err != nil {
-			return err
-		}
-		return s.write(settingsFile, others+before)
-	}
 }

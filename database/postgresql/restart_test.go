@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
@@ -43,7 +44,7 @@ func TestSetupRestart(t *testing.T) {
 	restart := steps[len(steps)-1]
 	must(t, restart.Do(a.ctx()))
 	asBefore()
-	file, err := os.OpenFile(a.file(settingsFile), os.O_APPEND|os.O_WRONLY, 0)
+	file, err := os.OpenFile(a.data().Path(datadir.SettingsFile), os.O_APPEND|os.O_WRONLY, 0)
 	must(t, err)
 	defer file.Close()
 	_, err = file.WriteString("listen_addresses = 'unclosed\n")
@@ -59,22 +60,12 @@ func TestSetupRestart(t *testing.T) {
 func TestCopyKeepsLinkedLog(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
-	must(t, os.Rename(b.file("pg_wal"), b.dir+"/disk"))
-	must(t, os.Symlink(b.dir+"/disk", b.file("pg_wal")))
+	must(t, os.Rename(b.data().Path("pg_wal"), b.dir+"/disk"))
+	must(t, os.Symlink(b.dir+"/disk", b.data().Path("pg_wal")))
 	a.open()
 	a.do("INSERT INTO public.orders VALUES (1, 'a')")
 	must(t, a.copyTo(b, 0))
-	if target, err := os.Readlink(b.file("pg_wal")); target != b.dir+"/disk" || b.get("SELECT who FROM public.orders") != "a" {
+	if target, err := os.Readlink(b.data().Path("pg_wal")); target != b.dir+"/disk" || b.get("SELECT who FROM public.orders") != "a" {
 		t.Errorf("pg_wal leads to %q: %v", target, err)
-	}
-}
-
-func TestMissingProgramsAreNamed(t *testing.T) {
-	s := &Server{o: Options{Programs: t.TempDir()}}
-	got := text(database.State{Problems: s.missingPrograms()})
-	for _, want := range []string{"pg_waldump is missing", "postgresql-contrib", "pg_rewind", "pg_basebackup"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("no %q in\n%s", want, got)
-		}
 	}
 }

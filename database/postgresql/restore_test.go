@@ -53,7 +53,7 @@ func TestRestore(t *testing.T) {
 			t.Fatalf("rows of %s, want %s", got, want)
 		}
 	}
-	p.Restore(a.programs()+`/initdb -D "$SOLEVIP_TARGET" --no-sync`, database.ErrOtherDatabase)
+	p.Restore(a.programs.Dir()+`/initdb -D "$SOLEVIP_TARGET" --no-sync`, database.ErrOtherDatabase)
 	p.Restore("cp -r "+store+`/run/forked/. "$SOLEVIP_TARGET"`, database.ErrNoAncestor)
 	has("old")
 
@@ -61,7 +61,7 @@ func TestRestore(t *testing.T) {
 	last := a.get("pg_walfile_name(pg_switch_wal())")
 	a.await("the writer has deleted that log", func() bool {
 		a.do("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active", "SELECT pg_switch_wal()", "CHECKPOINT")
-		_, err := os.Stat(a.walFile(last))
+		_, err := os.Stat(a.data().WALPath(last))
 		return err != nil
 	})
 	restore := tool + `--pg1-path="$SOLEVIP_TARGET" --tablespace-map-all="$SOLEVIP_TABLESPACES" --type=immediate restore`

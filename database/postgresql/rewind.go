@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
-	"strconv"
-	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/gauge"
-	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/proc"
@@ -29,16 +28,6 @@ var errRewinding = errors.New("its data are being taken back to the writer's")
 
 var errNotRewound = errors.New("its data can't be taken back to the writer's, so they need a new copy: solevip db rebuild")
 
-// aside is a folder beside the data that is there while they are being rewound. It keeps what is
-// this server's own.
-func (s *Server) aside() string { return strings.TrimSuffix(s.o.Data, "/") + "-solevip-rewind" }
-
-// ruined reports whether a rewind has begun and not ended. No server may start with such data.
-func (s *Server) ruined() bool {
-	_, err := os.Stat(s.aside())
-	return err == nil
-}
-
 // rewind takes the data back to where their log and the writer's parted, and starts the server with
 // them.
 func (l logs) rewind(ctx context.Context, writer database.Peer) error {
@@ -47,7 +36,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 		return err
 	}
 	password := c.passwordAt(ctx, there)
-	ctx, release := withoutDeadline(ctx) // checkpoints take minutes
+	ctx, release := gauge.Patient(ctx) // checkpoints take minutes
 	defer release()
 	if err := there.notedItsTimeline(ctx, writer); err != nil {
 		return err
@@ -69,7 +58,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	}
 	s.rewinds.Store(true)
 	defer s.rewinds.Store(false)
-	command := s.program("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+via.Source())...)
+	command := s.programs.Command("pg_rewind", nil, append(options, "--target-pgdata="+s.o.Data, "--source-server="+via.Source())...)
 	if err := l.rehearse(ctx, command, password); err != nil { // the data are as they were
 		return errors.Join(fmt.Errorf("%w: %w", errNotRewound, err), s.bringBack(), s.Start(ctx, database.Writer))
 	}
@@ -78,14 +67,14 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	}
 	long, cancel := gauge.Guarded(context.WithoutCancel(ctx)) // whoever waits: half of a rewind ruins the data
 	defer cancel()
-	if err := rewound(long, command, password, "--progress"); err != nil {
+	if err := install.RunRewind(long, command, password, "--progress"); err != nil {
 		return fmt.Errorf("%w: %w", errRuined, err)
 	}
-	if c, err := s.control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
+	if c, err := s.programs.Control(long); err == nil && !c.Restoring { // it saw no difference, and changed nothing
 		return errors.Join(errNotRewound, s.bringBack(), s.Start(ctx, database.Writer))
 	}
 	// The writer archives its files itself. A second attempt from here would fail for good.
-	if err := errors.Join(s.write(standbyFile, ""), s.beginLife(), s.markArchived(s.readyFiles()...)); err != nil {
+	if err := errors.Join(s.data().Write(datadir.StandbyFile, ""), s.data().NewIncarnation(), s.markArchived(s.readyFiles()...)); err != nil {
 		return err
 	}
 	if err := s.bringBack(); err != nil {
@@ -93,8 +82,8 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	}
 	// Pages came while the writer went on. Until the server has the log of that time, it answers
 	// nobody.
-	source := conninfo(writer, replicaName+s.note().Life) + s.tlsWords()
-	if err := errors.Join(s.writePassword(password), s.configure(setting{"primary_conninfo", source}, setting{"primary_slot_name", ""}, setting{"synchronous_standby_names", ""})); err != nil {
+	source := conninfo(writer, replicaName+s.data().Note().Life) + s.tlsWords()
+	if err := errors.Join(s.data().WritePassword(password), s.autoconf().Configure(autoconf.Set("primary_conninfo", source), autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""))); err != nil {
 		return err
 	}
 	// An idle writer sends the last of that only with its next commit.
@@ -108,7 +97,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 func (l logs) mayRewind(ctx context.Context) error {
 	swap := l.s.exchange()
 	if swap.OnTrial { // the old data are still inside
-		return &database.Extra{Positions: l.end.String(), Detail: "the backup has left the writer's timeline"}
+		return &database.Extra{Positions: l.own.End.String(), Detail: "the backup has left the writer's timeline"}
 	}
 	rows, err := l.there.Rows(ctx, "SELECT oid, spcname, pg_tablespace_location(oid) AS dir FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')")
 	swap.ShareLostAndFound()
@@ -121,11 +110,11 @@ func (l logs) mayRewind(ctx context.Context) error {
 func (l logs) rehearse(ctx context.Context, command proc.Command, password string) error {
 	gauge.Work(ctx, "the server prepares a rewind")
 	defer gauge.Watch(ctx, l.s.diskWork)()
-	c, err := l.s.control(ctx)
+	c, err := l.s.programs.Control(ctx)
 	if err != nil {
 		return err
 	}
-	own, theirs := l.own.At(wal.Endless), l.theirs.At(wal.Endless)
+	own, theirs := l.own.History.At(wal.Endless), l.theirs.At(wal.Endless)
 	for misread := c.Checkpoint.Timeline != own; misread || own == theirs; misread = false {
 		if own, err = l.s.beginTimeline(ctx, own); err != nil {
 			return err
@@ -136,25 +125,25 @@ func (l logs) rehearse(ctx context.Context, command proc.Command, password strin
 			return err
 		}
 	}
-	return rewound(ctx, command, password, "--dry-run")
+	return install.RunRewind(ctx, command, password, "--dry-run")
 }
 
 // beginTimeline ends a stopped standby's recovery in single-user mode, which no client can reach.
 // The archive learns nothing of that timeline.
 func (s *Server) beginTimeline(ctx context.Context, from wal.Timeline) (wal.Timeline, error) {
 	const recoveryFile = "recovery.signal" // standby.signal outranks it, so a crash leaves a standby
-	if err := errors.Join(s.guardStart(ctx), s.writeGuard(false), s.write(recoveryFile, ""), os.RemoveAll(s.file(standbyFile))); err != nil {
+	if err := errors.Join(s.isolateStart(ctx), s.autoconf().BlockArchive(false), s.data().Write(recoveryFile, ""), os.RemoveAll(s.data().Path(datadir.StandbyFile))); err != nil {
 		return 0, err
 	}
-	args := append([]string{"--single"}, s.whereSettingsAre()...)
-	for _, set := range []string{"restore_command=" + noArchive, "recovery_end_command=", "recovery_min_apply_delay=0", "archive_mode=off", "hot_standby=off"} {
+	args := append([]string{"--single"}, s.programs.ServerArgs()...)
+	for _, set := range []string{"restore_command=" + autoconf.NoArchive, "recovery_end_command=", "recovery_min_apply_delay=0", "archive_mode=off", "hot_standby=off"} {
 		args = append(args, "-c", set)
 	}
-	_, err := s.output(ctx, "postgres", append(args, "postgres")...)
-	if err := errors.Join(err, s.write(standbyFile, ""), os.RemoveAll(s.file(recoveryFile))); err != nil {
+	_, err := s.programs.Output(ctx, "postgres", append(args, "postgres")...)
+	if err := errors.Join(err, s.data().Write(datadir.StandbyFile, ""), os.RemoveAll(s.data().Path(recoveryFile))); err != nil {
 		return 0, err
 	}
-	c, err := s.control(ctx)
+	c, err := s.programs.Control(ctx)
 	if err == nil && c.Timeline() <= from {
 		err = fmt.Errorf("the server stays on timeline %d", from)
 	}
@@ -164,7 +153,7 @@ func (s *Server) beginTimeline(ctx context.Context, from wal.Timeline) (wal.Time
 // archiveOptions let pg_rewind fetch the files of this server's log that only the archive still has.
 // Before version 15 it finds restore_command only if the settings are in the data directory.
 func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
-	if err := c.s.writeGuard(false); err != nil {
+	if err := c.s.autoconf().BlockArchive(false); err != nil {
 		return nil, err
 	}
 	command, err := c.restoreCommand(ctx)
@@ -182,39 +171,13 @@ func (c *session) archiveOptions(ctx context.Context) ([]string, error) {
 	return nil, err
 }
 
-// copiedLine is pg_rewind's report of progress.
-var copiedLine = regexp.MustCompile(`(\d+)/(\d+) kB \(\d+%\) copied`)
-
-func rewound(ctx context.Context, command proc.Command, password, option string) error {
-	gauge.Work(ctx, "pg_rewind compares the data with the writer's")
-	copies := false
-	command.Args = append([]string{option}, command.Args...)
-	command.Tee = &tool.Lines{Each: func(line string) {
-		if m := copiedLine.FindStringSubmatch(line); m != nil {
-			done, _ := strconv.ParseUint(m[1], 10, 64)
-			if total, _ := strconv.ParseUint(m[2], 10, 64); !copies {
-				gauge.Count(ctx, "pg_rewind copies from the writer", total<<10)
-			}
-			copies = true
-			gauge.Reach(ctx, done<<10)
-		}
-	}}
-	if err := tool.Run(ctx, command, rewindsOwn, password); err != nil {
-		return fmt.Errorf("pg_rewind: %w", err)
-	}
-	return nil
-}
-
-// rewindsOwn matches pg_rewind's own messages. The server that it starts writes its log between them.
-var rewindsOwn = regexp.MustCompile(`^pg_rewind: `)
-
 // putAside copies the server's own files to where a rewind doesn't reach. Files take the place of
 // links meanwhile: pg_rewind refuses a link where the writer has a file.
 func (s *Server) putAside() error {
-	if s.ruined() {
+	if s.data().RewindUnfinished() {
 		return nil
 	}
-	if err := s.exchange().SaveOwn(s.aside()); err != nil {
+	if err := s.exchange().SaveOwn(s.data().RewindDir()); err != nil {
 		return err
 	}
 	owner := local.OwnerOf(s.o.Data)
@@ -229,11 +192,11 @@ func (s *Server) putAside() error {
 
 // bringBack ends a rewind, if one has begun.
 func (s *Server) bringBack() error {
-	if !s.ruined() {
+	if !s.data().RewindUnfinished() {
 		return nil
 	}
-	if err := s.exchange().RestoreOwn(s.aside()); err != nil {
+	if err := s.exchange().RestoreOwn(s.data().RewindDir()); err != nil {
 		return err
 	}
-	return os.RemoveAll(s.aside())
+	return os.RemoveAll(s.data().RewindDir())
 }

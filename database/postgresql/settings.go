@@ -12,11 +12,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/limits"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 )
 
 // adoptable are the settings that both servers should share, and that ALTER SYSTEM can take over.
-var adoptable = slices.Concat(limitNames(), strings.Fields(`max_pred_locks_per_transaction max_replication_slots wal_level
+var adoptable = slices.Concat(limits.Names(), strings.Fields(`max_pred_locks_per_transaction max_replication_slots wal_level
 	track_commit_timestamp shared_preload_libraries password_encryption ssl_min_protocol_version TimeZone DateStyle IntervalStyle
 	lc_monetary lc_numeric lc_time default_text_search_config bytea_output`))
 
@@ -85,9 +86,7 @@ func (s *Server) Settings(ctx context.Context) ([]database.Setting, error) {
 			out = append(out, set)
 		}
 	}
-	s.mu.Lock()
-	s.configFile = values["config_file"]
-	s.mu.Unlock()
+	s.programs.RememberConfigFile(values["config_file"])
 	path, isWritten := written["search_path"] // this session has its own
 	if !isWritten {
 		path = `"$user", public`
@@ -169,7 +168,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 			Do: s.with(func(c *session, ctx context.Context) error {
 				return c.Reload(ctx, change...)
 			}),
-			Undo: s.ifItStaysDown(s.restorer(changed)),
+			Undo: s.ifItStaysDown(s.autoconf().Snapshot(changed)),
 		})
 	}
 	return out, ctx.Err()

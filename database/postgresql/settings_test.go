@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 )
 
@@ -35,7 +36,7 @@ func TestTheWritersSettingsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a", "max_connections = 120", "timezone = 'Asia/Tokyo'", "shared_preload_libraries = 'pg_stat_statements, auto_explain'")
 	b := newNode(t, "b")
-	rules := a.file("pg_hba.conf")
+	rules := a.data().Path("pg_hba.conf")
 	text, err := os.ReadFile(rules)
 	must(t, err)
 	must(t, os.WriteFile(rules, append(text, "host shop app 10.0.0.0/24 ldap ldapserver=none.invalid ldapbasedn=o ldapbinddn=me ldapbindpasswd=hush\n"...), 0o600))
@@ -66,7 +67,7 @@ func TestTheWritersSettingsAreTakenOver(t *testing.T) {
 			t.Errorf("%s: %+v, want %+v", name, here, there)
 		}
 	}
-	if backups, _ := filepath.Glob(b.file("pg_hba.before-solevip-*.conf")); len(backups) != 1 {
+	if backups, _ := filepath.Glob(b.data().Path("pg_hba.before-solevip-*.conf")); len(backups) != 1 {
 		t.Errorf("backups: %v", backups)
 	}
 }
@@ -134,7 +135,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 	control, err := os.ReadFile(n.o.Control)
 	must(t, err)
 	must(t, writeProgram(n.o.Control, strings.Replace(string(control), " -D ", " -c max_files_per_process=200 -D ", 1)))
-	must(t, n.configure(setting{"hba_file", n.o.Data + "//pg_hba.conf"}))
+	must(t, n.autoconf().Configure(autoconf.Set("hba_file", n.o.Data+"//pg_hba.conf")))
 	n.open()
 	all, err := n.Settings(n.ctx())
 	must(t, err)
@@ -159,7 +160,7 @@ func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a")
 	const local = "local all,replication all peer\r\n"
-	link, file := n.file("pg_hba.conf"), n.dir+"/run/rules"
+	link, file := n.data().Path("pg_hba.conf"), n.dir+"/run/rules"
 	must(t, errors.Join(os.WriteFile(file, []byte(local), 0o644), os.Remove(link), os.Symlink(file, link)))
 	n.open()
 	c, err := n.session(n.ctx())

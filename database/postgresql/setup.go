@@ -35,7 +35,7 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if err := c.checkFiles(ctx); err != nil {
 		return nil, err
 	}
-	if err := setup.CanReceive(p, s.needed()); err != nil {
+	if err := setup.CanReceive(p, s.programs.Needed()); err != nil {
 		return nil, err
 	}
 	dropIn, err := s.unit(ctx, p)
@@ -186,7 +186,7 @@ func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []datab
 	if len(restart) == 0 {
 		return steps
 	}
-	steps[0].Undo = s.restorer(restart)
+	steps[0].Undo = s.autoconf().Snapshot(restart)
 	return s.restart(ctx, p, f, restart).After(p, steps)
 }
 

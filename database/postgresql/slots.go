@@ -76,7 +76,7 @@ func (c *session) dropSlots(ctx context.Context, names []string) error {
 
 // slotLimit is how many MB of log slots may keep: at most a quarter of the room on the log's disk.
 func (s *Server) slotLimit() uint64 {
-	room, _, err := local.Free(s.file("pg_wal"))
+	room, _, err := local.Free(s.data().Path("pg_wal"))
 	if err != nil {
 		return keepLog
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 )
 
 // writeOn fills so many files of the log, and removes all that no slot keeps.
@@ -40,7 +41,7 @@ func TestASlotKeepsTheLogUpToItsLimit(t *testing.T) {
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.Pair(a.ctx(), b.peer))
-	if got, want := a.slots(), slotOf(b.note().Life); got != want {
+	if got, want := a.slots(), slotOf(b.data().Note().Life); got != want {
 		t.Errorf("the writer has the slots %q, want %q", got, want)
 	}
 }
@@ -53,7 +54,7 @@ func TestANewWriterKeepsTheLogForTheOldOne(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	must(t, b.Pair(b.ctx(), a.peer))
-	if old, now := a.slots(), b.slots(); old != "" || now != slotOf(a.note().Life) {
+	if old, now := a.slots(), b.slots(); old != "" || now != slotOf(a.data().Note().Life) {
 		t.Errorf("the standby has the slots %q, and the writer %q", old, now)
 	}
 }
@@ -61,7 +62,7 @@ func TestANewWriterKeepsTheLogForTheOldOne(t *testing.T) {
 func TestNoSlotWithoutALimit(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
-	must(t, a.configure(setting{"max_slot_wal_keep_size", "-1"}))
+	must(t, a.autoconf().Configure(autoconf.Set("max_slot_wal_keep_size", "-1")))
 	a.open()
 	must(t, b.Start(b.ctx(), database.Replica))
 	must(t, b.Follow(b.ctx(), a.peer, true))

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -14,6 +11,8 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
@@ -106,10 +105,10 @@ func (s *Server) prepare(ctx context.Context, role database.Role) error {
 	if err := s.exchange().Mend(); err != nil {
 		return fmt.Errorf("bring back the data that were being replaced: %w", err)
 	}
-	if s.ruined() {
+	if s.data().RewindUnfinished() {
 		return errRuined
 	}
-	if err := s.write(standbyFile, ""); err != nil {
+	if err := s.data().Write(datadir.StandbyFile, ""); err != nil {
 		return err
 	}
 	s.exchange().ShareLostAndFound()
@@ -117,7 +116,7 @@ func (s *Server) prepare(ctx context.Context, role database.Role) error {
 		s.spaces.Starting(ctx, s.exchange(), s.spaceRecords)
 	}
 	if role == database.Writer { // it has everything, and nobody to get it from
-		return s.configure(setting{"primary_conninfo", ""})
+		return s.autoconf().Configure(autoconf.Set("primary_conninfo", ""))
 	}
 	return nil
 }
@@ -178,7 +177,7 @@ func (s *Server) stop(ctx context.Context) error { return s.shutdown().Run(ctx) 
 
 func (s *Server) shutdown() shutdown.Fast {
 	return shutdown.Fast{Postmaster: s.postmaster(), Processes: s.processes, Log: s.o.Log, Clean: func(ctx context.Context) bool {
-		c, err := s.control(ctx)
+		c, err := s.programs.Control(ctx)
 		return err == nil && c.Clean
 	}}
 }
@@ -218,27 +217,7 @@ func (s *Server) kill(ctx context.Context, list func() []local.Process) error {
 	if pgsql.Listens(s.endpoint().Socket()) {
 		return errUnseen
 	}
-	return s.clearAway()
-}
-
-// clearAway deletes the files that name the first process, once that is dead. Until the system has
-// forgotten it, the server would take it for alive, and not start.
-func (s *Server) clearAway() error {
-	for _, path := range []string{s.file(pidFile), s.endpoint().Socket() + ".lock"} {
-		text, err := s.user().ReadFile(path)
-		if err != nil {
-			continue
-		}
-		first, _, _ := strings.Cut(string(text), "\n")
-		status, err := os.ReadFile(filepath.Join("/proc", first, "stat"))
-		if err != nil || !strings.Contains(string(status), ") Z ") {
-			continue // the server sees for itself
-		}
-		if err := s.user().Remove(path); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.data().RemoveStaleLocks(s.endpoint().Socket())
 }
 
 var errUnseen = errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")

@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/proc"
 )
@@ -20,7 +21,7 @@ func (s *Server) dropIn(p database.Plan) string {
 	start := fmt.Sprintf(`ExecStartPre=+/bin/sh -c 'test ! -e %s && runuser -u %s -- touch %s'
 KillSignal=SIGINT
 KillMode=mixed
-`, s.aside(), s.ownerName, s.file(standbyFile))
+`, s.data().RewindDir(), s.ownerName, s.data().Path(datadir.StandbyFile))
 	start += limitLines(p)
 	return unit.Named(s.o.Unit).Text(p, unit.Parts{Start: start})
 }

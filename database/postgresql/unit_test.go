@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/install"
+	"github.com/solevip/solevip/database/postgresql/internal/limits"
 )
 
 func TestHowAUnitWithoutAServerIsStarted(t *testing.T) {
@@ -35,17 +38,18 @@ func TestHowAUnitWithoutAServerIsStarted(t *testing.T) {
 
 func TestAStartThatIsJoinedKeepsItsLimits(t *testing.T) {
 	dir := t.TempDir()
-	overridden := "max_connections = 200" + overrideMark
+	overridden := "max_connections = 200" + limits.Mark
 	// The first start is the one that is joined. It notes the settings that its server would read.
 	script := "#!/bin/sh\ncd " + dir + "\nif [ $1 = is-active ]; then [ -e read ] || echo activating; exit; fi\n" +
-		"[ -e read ] || cp " + settingsFile + " read\nexit 1\n"
-	for name, text := range map[string]string{"systemctl": script, settingsFile: overridden} {
+		"[ -e read ] || cp " + datadir.SettingsFile + " read\nexit 1\n"
+	for name, text := range map[string]string{"systemctl": script, datadir.SettingsFile: overridden} {
 		if err := os.WriteFile(dir+"/"+name, []byte(text), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	s := &Server{o: Options{Unit: "db.service", Data: dir, Log: slog.New(slog.DiscardHandler)}}
+	s.programs = install.New(install.Options{Data: s.data()})
 	err := s.launchWithLimits(t.Context())
 	if read, _ := os.ReadFile(dir + "/read"); string(read) != overridden {
 		t.Errorf("the server reads %q: %v", read, err)
@@ -68,9 +72,9 @@ func TestAFormerWriterFollowsWhileItsUnitStarts(t *testing.T) {
 	must(t, <-started)
 
 	must(t, a.with((*session).pauseArchive)(a.ctx()))
-	paused, _ := a.lineFor("restore_command")
+	paused, _ := a.autoconf().LineFor("restore_command")
 	must(t, a.RestoreLimits(a.ctx()))
-	if now, _ := a.lineFor("restore_command"); now != paused {
+	if now, _ := a.autoconf().LineFor("restore_command"); now != paused {
 		t.Errorf("the unit has removed the step's line %q", paused)
 	}
 }

@@ -1,0 +1,144 @@
+// Package autoconf edits postgresql.auto.conf, the file of ALTER SYSTEM, whether the server runs or
+// not. It also defines the temporary lines by which solevip overrides the operator's settings. It
+// does not make the server read the file.
+package autoconf
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+)
+
+// Setting is a parameter with its value. An empty value is written as such.
+type Setting struct{ Name, Value string }
+
+// Set returns the setting of a parameter to a value.
+func Set(name, value string) Setting { return Setting{name, value} }
+
+// Line returns the setting as ALTER SYSTEM writes it.
+func (set Setting) Line() string { return set.Name + " = " + pgsql.Quote(set.Value) }
+
+// File is the postgresql.auto.conf of one server.
+type File struct{ dir datadir.Dir }
+
+// In returns the file in a data directory.
+func In(dir datadir.Dir) File { return File{dir} }
+
+// LineFor returns the last line that mentions a parameter, or "".
+func (f File) LineFor(name string) (last string, err error) {
+	text, err := f.dir.Read(datadir.SettingsFile)
+	for line := range strings.Lines(string(text)) {
+		if strings.Contains(strings.ToLower(line), name) {
+			last = strings.TrimSpace(line)
+		}
+	}
+	return last, err
+}
+
+// Configure does for a stopped server what ALTER SYSTEM does for a running one.
+func (f File) Configure(change ...Setting) error {
+	text, err := f.dir.Read(datadir.SettingsFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return f.dir.Write(datadir.SettingsFile, configured(string(text), change))
+}
+
+func configured(text string, change []Setting) string {
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		name, _, _ := strings.Cut(line, "=")
+		keep := true
+		for _, c := range change {
+			keep = keep && !strings.EqualFold(strings.TrimSpace(name), c.Name)
+		}
+		if keep {
+			out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+		}
+	}
+	for _, c := range change {
+		out.WriteString(c.Line() + "\n")
+	}
+	return out.String()
+}
+
+// Snapshot returns a function that puts the named settings back as they are now. It works while the
+// server is down.
+func (f File) Snapshot(names []string) func(context.Context) error {
+	lines := func(named bool) (string, error) {
+		text, err := f.dir.Read(datadir.SettingsFile)
+		if errors.Is(err, fs.ErrNotExist) {
+			return "", nil
+		}
+		var out strings.Builder
+		for line := range strings.Lines(string(text)) {
+			if name, _, _ := strings.Cut(line, "="); slices.Contains(names, strings.ToLower(strings.TrimSpace(name))) == named {
+				out.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+			}
+		}
+		return out.String(), err
+	}
+	before, unread := lines(true)
+	return func(context.Context) error {
+		others, err := lines(false)
+		if err := errors.Join(unread, err); err != nil {
+			return err
+		}
+		return f.dir.Write(datadir.SettingsFile, others+before)
+	}
+}
+
+// Override adds or removes a line that overrides the operator's. The last line for a setting
+// counts.
+func (f File) Override(set Setting, on bool) error {
+	text, err := f.dir.Read(datadir.SettingsFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	own := set.Line() + "\n"
+	if !on && !strings.Contains(string(text), own) {
+		return nil
+	}
+	var out strings.Builder
+	for line := range strings.Lines(string(text)) {
+		if line = strings.TrimSuffix(line, "\n") + "\n"; line != own {
+			out.WriteString(line)
+		}
+	}
+	if on {
+		out.WriteString(own)
+	}
+	return f.dir.Write(datadir.SettingsFile, out.String())
+}
+
+// NoArchive replaces restore_command until the server has been compared with the primary. A server
+// that starts with an archive follows the newest timeline there. If its own WAL diverged, it fails
+// to start, applies foreign records, or drops commits that only it has.
+//
+// The line is in the file only during a start, a comparison or a promotion, so that no backup of a
+// working server gets it. It is recognised by its value, because ALTER SYSTEM drops comments.
+const NoArchive = "exit 1 # solevip: not compared with the writer yet"
+
+// BlockArchive adds or removes the line with [NoArchive].
+func (f File) BlockArchive(on bool) error {
+	return f.Override(Setting{"restore_command", NoArchive}, on)
+}
+
+// NoDelay overrides the operator's apply delay while a standby without a primary applies all of its
+// WAL. The odd spelling distinguishes it from an operator's value.
+var NoDelay = Setting{"recovery_min_apply_delay", "0.000us"}
+
+// DrainValue is the value of default_transaction_read_only while a switchover drains the server.
+// The odd spelling distinguishes it from an operator's value.
+const DrainValue = "tRuE"
+
+// Draining reports whether a drain has begun and was not undone.
+func (f File) Draining() bool {
+	text, _ := f.dir.Read(datadir.SettingsFile)
+	return strings.Contains(string(text), "default_transaction_read_only = "+pgsql.Quote(DrainValue))
+}
