@@ -18,6 +18,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // account is the user as which servers replicate from each other, and compare their logs.
@@ -103,10 +105,10 @@ func (s *Server) tlsWords() (text string) {
 }
 
 // hasOtherTLS reports whether a standby follows by other rules for TLS than those of the options.
-func (s *Server) hasOtherTLS(f facts) bool {
+func (s *Server) hasOtherTLS(f status.Facts) bool {
 	want := pgsql.ParseConninfo(s.tlsWords())
-	return f.standby() && f.source["user"] == account &&
-		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.source[name] != want[name] })
+	return f.Standby() && f.Source["user"] == account &&
+		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.Source[name] != want[name] })
 }
 
 // verifier is what the server keeps of a password (RFC 5802, section 3). A random password needs no
@@ -235,7 +237,7 @@ func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m acco
 	})
 }
 
-func (s *Server) accountProblems(ctx context.Context, c *session, f facts) []database.Problem {
+func (s *Server) accountProblems(ctx context.Context, c *session, f status.Facts) []database.Problem {
 	return s.accounts.Problems(func() (accounts.Standing, error) {
 		is, _, err := s.compareAccount(ctx, c)
 		is.Differs = is.Differs || s.hasOtherTLS(f)
@@ -243,7 +245,7 @@ func (s *Server) accountProblems(ctx context.Context, c *session, f facts) []dat
 	})
 }
 
-func (s *Server) mendAccount(ctx context.Context, c *session, f facts) error {
+func (s *Server) mendAccount(ctx context.Context, c *session, f status.Facts) error {
 	tabled, err := c.tabled(ctx)
 	if err != nil || !s.accounts.Shared() {
 		return nil // the look reports a server that doesn't answer, or isn't set up
@@ -251,8 +253,8 @@ func (s *Server) mendAccount(ctx context.Context, c *session, f facts) error {
 	if tabled == "" {
 		s.accounts.Fetch(ctx)
 	}
-	if err := s.accept(ctx, c); err != nil || !s.hasOtherTLS(f) || f.receiver["status"] != "streaming" {
+	if err := s.accept(ctx, c); err != nil || !s.hasOtherTLS(f) || f.Receiver["status"] != "streaming" {
 		return err
 	}
-	return s.receive(ctx, database.Peer{Node: "the writer", Address: f.follows()}, strings.HasPrefix(f.source["application_name"], partnerName))
+	return s.receive(ctx, database.Peer{Node: "the writer", Address: f.Follows()}, strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix))
 }

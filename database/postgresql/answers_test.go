@@ -3,7 +3,6 @@
 package postgresql
 
 import (
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -210,29 +209,4 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	}
 	must(t, b.Start(b.ctx(), database.Replica)) // it needs no daemon to come back
 	orders.more(10)
-}
-
-func TestWhoseAConnectionIs(t *testing.T) {
-	own, other := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.1.0.2")
-	partner := database.Peer{Node: "b", Address: netip.AddrPortFrom(own, 5432)}
-	e := database.Expected{Partner: partner, Members: []database.Peer{partner}}
-	const who = partnerName + "L"
-	for _, row := range []struct {
-		name  string
-		from  netip.Addr
-		heard reception
-		is    bool
-	}{
-		{"the partner from another of its addresses", other, reception{known: true, name: who, has: 7}, true},
-		{"a partner that can't be asked", own, reception{}, true},
-		{"a copy on the machine of a partner that is down", own, reception{known: true}, false},
-		{"a copy while the partner's machine is off", other, reception{}, false},
-		{"a copy while the partner hasn't noticed that it is cut off", other, reception{known: true, name: who, has: 6}, false},
-	} {
-		all := []sender{{id: "1", name: who, from: row.from, streaming: true, has: 7}}
-		a := census{}.next(all, e.Members, []reception{row.heard}).sort(all, []string{who}, e)
-		if slices.Equal(a.addresses(), []netip.Addr{own}) != row.is || (len(a.impostors) == 0) != row.is {
-			t.Errorf("%s: %+v", row.name, a)
-		}
-	}
 }

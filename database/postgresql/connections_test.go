@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -205,7 +206,7 @@ func TestABusyCheckpointer(t *testing.T) {
 	orders.more(20)
 
 	t.Log("no wait is cancelled once there is a partner again")
-	must(t, a.with(func(c *session, ctx context.Context) error { return c.await(ctx, nobody) })(a.ctx()))
+	must(t, a.with(func(c *session, ctx context.Context) error { return c.await(ctx, standbys.Nobody) })(a.ctx()))
 	a.sees("both clients wait", func(s database.State) bool { return s.Waiting == 2 })
 	count := orders.count()
 	time.Sleep(releaseAfter)

@@ -23,6 +23,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/restored"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/internal/mask"
 	"github.com/solevip/solevip/proc"
 )
@@ -236,7 +237,7 @@ func (s *Server) try(ctx context.Context, b database.Backup, o lineage, found re
 	defer s.onTrial.Store(false)
 	var source string // other data are compared with the writer first: a stream would overwrite their log
 	if found.Checkpoint != "" {
-		source = conninfo(b.Writer, replicaName+s.data().Note().Life) + s.tlsWords()
+		source = conninfo(b.Writer, standbys.ReplicaPrefix+s.data().Note().Life) + s.tlsWords()
 	}
 	err := errors.Join(s.autoconf().BlockArchive(false), s.data().WritePassword(o.Password),
 		s.autoconf().Configure(autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""), autoconf.Set("primary_conninfo", source)))

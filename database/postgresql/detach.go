@@ -15,6 +15,8 @@ import (
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // ownSlots selects the replication slots that solevip made.
@@ -36,7 +38,7 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 		return nil, err
 	}
 	var steps []database.Step
-	opens := writer && f.standby()
+	opens := writer && f.Standby()
 	if opens {
 		steps = append(steps, database.OpenStep(s))
 	}
@@ -51,7 +53,7 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 			Do:   s.with((*session).resetSettings),
 		})
 	}
-	if strings.Contains(f.set["primary_conninfo"], partnerName) && !writer {
+	if strings.Contains(f.Settings["primary_conninfo"], standbys.PartnerPrefix) && !writer {
 		steps = append(steps, database.Step{Text: "connect to the writer as a plain standby, not as its partner", Do: s.with((*session).endPartnership)})
 	}
 	slot, err := c.Row(ctx, "SELECT slot_name "+ownSlots)
@@ -118,16 +120,16 @@ func (c *session) endPartnership(ctx context.Context) error {
 	if c.sourceWaits(ctx, f) {
 		return database.ErrStillWaits
 	}
-	plain := strings.Replace(f.set["primary_conninfo"], partnerName, replicaName, 1)
+	plain := strings.Replace(f.Settings["primary_conninfo"], standbys.PartnerPrefix, standbys.ReplicaPrefix, 1)
 	return c.Reload(ctx, "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(plain))
 }
 
 // sourceWaits reports whether the writer's commits still wait after some seconds. A writer that
 // doesn't answer holds nothing up.
-func (c *session) sourceWaits(ctx context.Context, f facts) (waits bool) {
+func (c *session) sourceWaits(ctx context.Context, f status.Facts) (waits bool) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	there, err := c.s.remote(ctx, c, database.Peer{Node: f.source["host"], Address: f.follows()})
+	there, err := c.s.remote(ctx, c, database.Peer{Node: f.Source["host"], Address: f.Follows()})
 	if err != nil {
 		return false
 	}
@@ -155,13 +157,13 @@ func (c *session) dropOwnSlots(ctx context.Context) error {
 }
 
 // signalSteps make standby.signal agree with what the server is, so that a restart changes nothing.
-func (s *Server) signalSteps(writer bool, f facts) []database.Step {
+func (s *Server) signalSteps(writer bool, f status.Facts) []database.Step {
 	path := s.data().Path(datadir.StandbyFile)
 	_, err := os.Stat(path)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case !writer && missing:
 		return []database.Step{{Text: "write " + path, Do: func(context.Context) error { return s.data().Write(datadir.StandbyFile, "") }}}
-	case writer && !missing && !f.standby(): // a promotion removes it
+	case writer && !missing && !f.Standby(): // a promotion removes it
 		return []database.Step{{Text: "remove " + path, Do: func(context.Context) error { return os.Remove(path) }}}
 	}
 	return nil

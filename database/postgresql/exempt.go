@@ -10,11 +10,9 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
-
-// insisting are the spellings of synchronous_commit by which a commit waits for the partner's disk.
-var insisting = []string{"on", "remote_apply", "true", "yes", "1"}
 
 const exemptQuestion = `SELECT clock_timestamp() AS now;
 SELECT setrole, setdatabase, concat_ws(' in ', 'role ' || quote_ident(rolname), 'database ' || quote_ident(datname)) AS who,
@@ -66,17 +64,17 @@ func (e *exemptions) forget(one exemption) {
 }
 
 // exemptProblems name those whose commits don't wait for the partner, whatever the server's setting says.
-func (s *Server) exemptProblems(ctx context.Context, c *session, f facts) (out []database.Problem, err error) {
+func (s *Server) exemptProblems(ctx context.Context, c *session, f status.Facts) (out []database.Problem, err error) {
 	all, err := c.All(ctx, exemptQuestion)
 	if err != nil {
 		return nil, err
 	}
 	var set []exemption
 	for _, r := range all[1] {
-		if !slices.Contains(insisting, r["value"]) {
+		if !slices.Contains(status.SyncLevels, r["value"]) {
 			who := cmp.Or(r["who"], "all roles")
 			set = append(set, exemption{r["setrole"], r["setdatabase"], who})
-			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.standby(), Warns: true})
+			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})
 		}
 	}
 	for one, p := range s.exemptions.update(all[0][0]["now"], set) {
@@ -92,7 +90,7 @@ func (s *Server) exemptProblems(ctx context.Context, c *session, f facts) (out [
 			out = append(out, database.Problem{
 				Code:   problem.CommitsDontWait,
 				Text:   fmt.Sprintf("%s sessions of %s still have its former synchronous_commit, and don't wait for the partner", r["n"], one.who),
-				Remedy: "SELECT pg_terminate_backend(unnest('{" + r["pids"] + "}'::int[]))", Breaks: !f.standby(), Warns: true,
+				Remedy: "SELECT pg_terminate_backend(unnest('{" + r["pids"] + "}'::int[]))", Breaks: !f.Standby(), Warns: true,
 			})
 		}
 	}

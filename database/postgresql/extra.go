@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/private"
 )
@@ -16,7 +17,7 @@ import (
 // mayDiscard says why a tail must wait for a person, or nil: its commits waited for a partner, and
 // that partner is the writer now, and lacks them. A client that cancelled such a wait was answered
 // with success all the same, so they are kept before they are removed.
-func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f facts) error {
+func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f status.Facts) error {
 	switch {
 	case !t.Known:
 		return errors.New("its log can't be matched with the writer's, so nothing says where the two parted")
@@ -24,7 +25,7 @@ func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f facts) error {
 		return nil
 	case t.AfterRestart:
 		return errors.New("the server was started again after the two logs parted, perhaps without solevip, and wrote")
-	case f.note.With != "":
+	case f.Note.With != "":
 		return l.waitedForWriter(ctx, t, f)
 	case l.tookOverAt(ctx, t.From): // a standby doesn't know whom its source waited for
 		return nil
@@ -33,17 +34,17 @@ func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f facts) error {
 }
 
 // waitedForWriter says why a former writer's note doesn't cover its tail, or nil.
-func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f facts) error {
+func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f status.Facts) error {
 	writer, err := l.writersNote(ctx)
 	if err != nil {
 		return err
 	}
 	switch {
-	case !strings.Contains(f.set["synchronous_standby_names"], f.note.With):
+	case !strings.Contains(f.Settings["synchronous_standby_names"], f.Note.With):
 		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the partner, clients rely on them")
-	case f.note.With != writer.Life:
+	case f.Note.With != writer.Life:
 		return errors.New("the writer isn't the partner for which commits waited")
-	case t.From < f.note.Since:
+	case t.From < f.Note.Since:
 		return errors.New("some are older than the pair, so clients may have been told of them")
 	}
 	return nil

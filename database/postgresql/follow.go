@@ -12,6 +12,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // conninfo is how a standby connects to the writer. The server writes it into its log, so the
@@ -31,8 +33,8 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 	if err := s.exchange().Forget(); err != nil { // the daemon may have ended while a copy started
 		return err
 	}
-	if f.follows() != writer.Address || f.receiver["status"] != "streaming" {
-		if f.follows() == writer.Address { // the receiver may be refused, which only a new login would mend
+	if f.Follows() != writer.Address || f.Receiver["status"] != "streaming" {
+		if f.Follows() == writer.Address { // the receiver may be refused, which only a new login would mend
 			s.peers.At(writer.Address).Drain()
 		}
 		if err := s.agree(ctx, writer); err != nil {
@@ -46,9 +48,9 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 }
 
 // asStandby closes the server unless it is closed, with all that it has.
-func (s *Server) asStandby(ctx context.Context) (facts, error) {
+func (s *Server) asStandby(ctx context.Context) (status.Facts, error) {
 	f, err := s.ask(ctx)
-	if err != nil || f.standby() {
+	if err != nil || f.Standby() {
 		return f, err
 	}
 	if err := s.Close(ctx, false); err != nil {
@@ -80,9 +82,9 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		return err
 	}
 	n := s.data().Note()
-	who := replicaName + n.Life
+	who := standbys.ReplicaPrefix + n.Life
 	if partner {
-		who = partnerName + n.Life + n.Alias
+		who = standbys.PartnerPrefix + n.Life + n.Alias
 	}
 	path, err := s.placePassword(ctx, c, c.passwordAt(ctx, there))
 	if err != nil {
@@ -97,7 +99,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err != nil {
 		return err
 	}
-	if f.set["primary_slot_name"] != slot || f.set["primary_conninfo"] != source || f.set["synchronous_standby_names"] != "" {
+	if f.Settings["primary_slot_name"] != slot || f.Settings["primary_conninfo"] != source || f.Settings["synchronous_standby_names"] != "" {
 		err = c.alter(ctx, autoconf.Set("primary_slot_name", slot), autoconf.Set("primary_conninfo", source), autoconf.Set("synchronous_standby_names", ""))
 	}
 	if err != nil {
@@ -110,14 +112,14 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 		switch {
 		case err != nil:
 			return true, err
-		case f.row["paused"] == "t":
+		case f.Server["paused"] == "t":
 			err := c.resume(ctx, f)
 			return err != nil, err
-		case f.receiver["status"] != "streaming" || pgsql.ParseConninfo(f.receiver["conninfo"])["application_name"] != who:
+		case f.Receiver["status"] != "streaming" || pgsql.ParseConninfo(f.Receiver["conninfo"])["application_name"] != who:
 			return c.unconnected(ctx, f, time.Since(began))
 		}
 		// The writer looks when this step has ended, and pairs only with a standby that has caught up.
-		poll.Briefly(ctx, catchUpTime, func() (bool, error) { return there.has(ctx, who, 0) })
+		poll.Briefly(ctx, catchUpTime, func() (bool, error) { return standbys.HasFlushed(ctx, there, who, 0) })
 		return true, c.resumeOnTimeline(ctx, f, there)
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
 // lone is an open server without a partner.
@@ -99,7 +100,7 @@ func TestCommitsAndStalls(t *testing.T) {
 	a.sees("the lock and its holder", func(s database.State) bool {
 		return s.Stall.On == database.OnLock && strings.Contains(s.Stall.Detail, strconv.Itoa(process.ID))
 	})
-	a.change("ALTER SYSTEM SET synchronous_standby_names = '" + nobody + "'")
+	a.change("ALTER SYSTEM SET synchronous_standby_names = '" + standbys.Nobody + "'")
 	must(t, holder.Do(a.ctx(), "CHECKPOINT", "ROLLBACK"))
 	if s := a.sees("the wait for the partner", func(s database.State) bool { return s.Stall.On == database.OnPartner }); s.Commits != before {
 		t.Error("a commit that waits counts")

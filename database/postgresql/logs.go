@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database/postgresql/internal/localwal"
 	"github.com/solevip/solevip/database/postgresql/internal/salvage"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 )
@@ -30,10 +31,10 @@ const sample = 512
 var errPurged = errors.New("the writer no longer has the log that this server needs, so it needs a new copy: solevip db rebuild")
 
 // ownLog finds the timelines of this server's log. The server must have applied all that it has.
-func (s *Server) ownLog(ctx context.Context, here *session, f facts) (l logs, err error) {
-	size, _ := strconv.ParseUint(f.set["wal_segment_size"], 10, 64)
+func (s *Server) ownLog(ctx context.Context, here *session, f status.Facts) (l logs, err error) {
+	size, _ := strconv.ParseUint(f.Settings["wal_segment_size"], 10, 64)
 	l = logs{s: s, here: here}
-	end, err := wal.ParseLSN(f.row["at"])
+	end, err := wal.ParseLSN(f.Server["at"])
 	if err != nil {
 		return l, err
 	}
@@ -42,7 +43,7 @@ func (s *Server) ownLog(ctx context.Context, here *session, f facts) (l logs, er
 }
 
 // findLogs finds the timelines of both logs.
-func (s *Server) findLogs(ctx context.Context, here, there *session, f facts) (l logs, err error) {
+func (s *Server) findLogs(ctx context.Context, here, there *session, f status.Facts) (l logs, err error) {
 	if l, err = s.ownLog(ctx, here, f); err != nil {
 		return l, err
 	}

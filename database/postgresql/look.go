@@ -3,9 +3,9 @@ package postgresql
 import (
 	"context"
 	"errors"
-	"net/netip"
+	"fmt"
 	"slices"
-	"strconv"
+	"sync"
 	"time"
 
 	"github.com/solevip/solevip/database"
@@ -14,71 +14,21 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
-	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 // lookTime is how long the whole of [Server.Look] may take.
 const lookTime = 900 * time.Millisecond
 
-// facts are what the server says about itself.
-type facts struct {
-	row       pgsql.Row   // of its own state
-	set       pgsql.Row   // settings
-	receiver  pgsql.Row   // of a standby; nil where none runs
-	replicas  []pgsql.Row // that are connected
-	idleSlots []pgsql.Row
-	activity  pgsql.Row // of its processes
-	source    pgsql.Row // the words of primary_conninfo
-	note      datadir.Note
-	torn      bool // see [torn.endsTorn]
+func (c *session) facts(ctx context.Context) (status.Facts, error) {
+	return status.Read(ctx, c, c.s.data(), &c.s.torn)
 }
 
-// inConflict is true of a startup process that waits for a query to end.
-const inConflict = "(wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin'))"
-
-// question reads synchronous_commit from the files where our own role or database hides the server's.
-const question = `SELECT pg_is_in_recovery() AS standby, pg_last_wal_receive_lsn() AS received,
-	CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS at,
-	CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS paused,
-	EXTRACT(EPOCH FROM clock_timestamp() - pg_last_xact_replay_timestamp()) AS behind;
-SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'database', 'user', 'database user')
-	THEN coalesce((SELECT lower(f.setting) FROM pg_file_settings AS f WHERE lower(f.name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1), 'on')
-	ELSE setting END AS setting
-	FROM pg_settings WHERE name LIKE 'recovery_target%' OR name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',
-	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
-	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
-	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode');
-SELECT status, conninfo FROM pg_stat_wal_receiver;
-SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
-SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
-	count(*) FILTER (WHERE backend_type = 'client backend') + current_setting('superuser_reserved_connections')::int
-		+ coalesce(current_setting('reserved_connections', true)::int, 0) >= current_setting('max_connections')::int AS full,
-	max(pid) FILTER (WHERE backend_type = 'checkpointer') AS checkpointer,
-	max(pid) FILTER (WHERE backend_type = 'startup') AS applier, bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
-SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
-
-func (c *session) facts(ctx context.Context) (f facts, err error) {
-	all, err := c.All(ctx, question)
-	if err != nil {
-		return f, err
-	}
-	f.row, f.set, f.replicas, f.activity, f.idleSlots = all[0][0], pgsql.Row{}, all[3], all[4][0], all[5]
-	for _, r := range all[1] {
-		f.set[r["name"]] = r["setting"]
-	}
-	if len(all[2]) > 0 {
-		f.receiver = all[2][0]
-	}
-	f.source, f.note = pgsql.ParseConninfo(f.set["primary_conninfo"]), c.s.data().Note()
-	f.torn = c.s.torn.endsTorn(time.Now(), f)
-	return f, nil
-}
-
-func (s *Server) ask(ctx context.Context) (facts, error) {
+func (s *Server) ask(ctx context.Context) (status.Facts, error) {
 	c, err := s.take(ctx, s.watch)
 	if err != nil {
-		return facts{}, err
+		return status.Facts{}, err
 	}
 	defer c.Close()
 	return c.facts(ctx)
@@ -166,26 +116,26 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 	}
 	s.tendMeter(f)
 	var life *postmaster.Life
-	if f.set["restart_after_crash"] == "off" {
-		life = &postmaster.Life{First: first, Checkpointer: s.kernel().Child(f.activity["checkpointer"])}
+	if f.Settings["restart_after_crash"] == "off" {
+		life = &postmaster.Life{First: first, Checkpointer: s.kernel().Child(f.Activity["checkpointer"])}
 	}
 	s.endsAtCrash.Store(life)
-	state := f.state()
+	state := f.State()
 	state.Problems, err = s.problems(ctx, c, f)
 	state.Problems = append(state.Problems, s.accountProblems(ctx, c, f)...)
-	if !f.standby() {
+	if !f.Standby() {
 		if r, _ := c.Row(ctx, s.commits.Question(s.beating.Load())); r != nil {
 			state.Commits, state.Stall = s.commits.Read(r)
 		}
 	}
 	c.Close() // the inquiries need it
-	if f.standby() {
+	if f.Standby() {
 		state.Acknowledges = state.Acknowledges && !s.outdated(ctx, f)
 	} else {
 		a := s.whoAnswers(ctx, f)
-		state.Answering, state.Unsure = a.addresses(), s.unsure(a, f.note.Doubt)
-		state.Problems = append(state.Problems, a.problems()...)
-		for _, slot := range f.leftSlots(a) {
+		state.Answering, state.Unsure = a.Addresses(), s.doubt.Reason(a, f.Note.Doubt)
+		state.Problems = append(state.Problems, a.Problems()...)
+		for _, slot := range leftSlots(f, a) {
 			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the partner's former slot " + slot + " keeps the log for nobody", Mendable: true})
 		}
 	}
@@ -195,8 +145,8 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 	state.Problems = append(state.Problems, s.unitProblems()...)
 	state.Problems = append(state.Problems, s.exchange().Kept()...)
 	state.Problems = append(state.Problems, s.archivePaused(f)...)
-	state.Problems = append(state.Problems, s.logins.Problems(f.activity["full"] == "t")...)
-	state.Problems = append(state.Problems, f.waitProblems()...)
+	state.Problems = append(state.Problems, s.logins.Problems(f.Activity["full"] == "t")...)
+	state.Problems = append(state.Problems, f.WaitProblems()...)
 	return state, nil
 }
 
@@ -211,57 +161,103 @@ func (s *Server) down(err error) database.State {
 	return database.State{Lag: -1, Process: s.process(), Problems: []database.Problem{p}}
 }
 
-func (f facts) standby() bool { return f.row["standby"] == "t" }
+const (
+	examineTime = 5 * time.Second // that the server on this machine has for its answer
+	answerLasts = 3 * time.Second // while the next one is late
+	errLocked   = "55P03"
+)
 
-func (f facts) state() database.State {
-	out := database.State{
-		Up: true, Writable: !f.standby(), Life: f.note.Life, Position: f.row["at"], Lag: -1,
-		Waits: f.awaited() != nil && f.insists(), Version: f.set["server_version"],
-	}
-	if !f.standby() {
-		out.Waiting, _ = strconv.Atoi(f.activity["waiting"])
-		return out
-	}
-	out.Waits = false // a standby's commits are the writer's
-	out.Source, out.Received = f.follows(), f.row["received"]
-	out.Connected = f.receiver["status"] == "streaming"
-	_, stands := f.obstacle()
-	out.Unsure = f.applierWaits()
-	out.Applying, out.Acknowledges = !stands, f.acknowledges()
-	if seconds, err := strconv.ParseFloat(f.row["behind"], 64); err == nil && out.Connected {
-		out.Lag = time.Duration(seconds * float64(time.Second))
-	}
-	if out.Connected && f.applied() {
-		out.Lag = 0
-	}
-	return out
+// looks examine the server one at a time, and go on when their caller has left. So a server that
+// is only slow stays up: its last answer stands in, marked as unsure.
+type looks struct {
+	mu      sync.Mutex
+	running *examination // nil: none
+
+	state database.State // the last answer
+	at    time.Time      // when the server last answered
+	stamp string         // from before that question
 }
 
-// insists reports whether commits wait for the partner's disk, unless their session says otherwise.
-func (f facts) insists() bool { return slices.Contains(insisting, f.set["synchronous_commit"]) }
-
-func (f facts) follows() netip.AddrPort {
-	addr, err := netip.ParseAddr(f.source["host"])
-	port, _ := strconv.ParseUint(f.source["port"], 10, 16)
-	if err != nil {
-		return netip.AddrPort{}
-	}
-	return netip.AddrPortFrom(addr, uint16(port))
+type examination struct {
+	done  chan struct{}
+	state database.State
+	err   error
 }
 
-// applied reports whether a standby has applied what its receiver received. After a restart it may
-// have more on its disk: see [facts.settled].
-func (f facts) applied() bool {
-	at, err := wal.ParseLSN(f.row["at"])
-	if err != nil {
+// stamp changes with every step that makes an answer wrong.
+func (s *Server) stamp() string {
+	settings, _ := s.data().Read(datadir.SettingsFile)
+	return fmt.Sprint(s.postmaster(), s.data().StartsAsStandby(), s.data().Note(), string(settings))
+}
+
+// next returns the answer to a question that was asked after the call began, if that comes in time.
+func (l *looks) next(ctx context.Context, s *Server) (database.State, error) {
+	l.mu.Lock()
+	older := l.running
+	l.mu.Unlock()
+	if older != nil && !older.wait(ctx) {
+		return l.late(s, context.Cause(ctx))
+	}
+	switch e := l.begin(s); {
+	case !e.wait(ctx):
+		return l.late(s, context.Cause(ctx))
+	case pgsql.HasCode(e.err, errLocked):
+		return l.late(s, e.err)
+	default:
+		e := *e
+		e.state.Problems = slices.Clone(e.state.Problems)
+		return e.state, e.err
+	}
+}
+
+func (e *examination) wait(ctx context.Context) bool {
+	select {
+	case <-e.done:
+		return true
+	case <-ctx.Done():
 		return false
 	}
-	received, err := wal.ParseLSN(f.row["received"])
-	return err != nil || at >= received // it received nothing in this life of its process
 }
 
-// settled reports whether a standby has applied all that it has: it waits for more.
-func (f facts) settled() bool {
-	startup := f.activity["startup"]
-	return f.torn || f.applied() && (startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval")
+func (l *looks) begin(s *Server) *examination {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.running != nil {
+		return l.running
+	}
+	e := &examination{done: make(chan struct{})}
+	if e.err = s.ctx.Err(); e.err != nil {
+		close(e.done)
+		return e
+	}
+	l.running = e
+	s.tending.Go(func() {
+		defer close(e.done)
+		ctx, cancel := context.WithTimeoutCause(s.ctx, examineTime, errors.New("no answer in time"))
+		defer cancel()
+		stamp := s.stamp()
+		e.state, e.err = s.examine(ctx)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		switch l.running = nil; {
+		case e.err == nil:
+			l.state, l.at, l.stamp = e.state, time.Now(), stamp
+		case pgsql.HasCode(e.err, errLocked): // that is an answer, too
+			l.at, l.state.Stall = time.Now(), database.Stall{On: database.OnLock, Detail: "a session has locked a system catalog"}
+		}
+	})
+	return e
+}
+
+// late is the last answer, or else the error.
+func (l *looks) late(s *Server, err error) (database.State, error) {
+	stamp, standby := s.stamp(), s.data().StartsAsStandby()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.at) > answerLasts || stamp != l.stamp || standby == l.state.Writable { // the last: a promotion is under way
+		return database.State{}, err
+	}
+	state := l.state
+	state.Problems, state.Unsure = slices.Clone(state.Problems), "its server answers slowly"
+	return state, nil
 }

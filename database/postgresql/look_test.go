@@ -9,12 +9,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
 // change runs statements, and returns the very next look that is whole.
@@ -28,7 +28,7 @@ func (n *node) change(statements ...string) database.State {
 func TestTheNextLookShowsIt(t *testing.T) {
 	a, b := newPair(t)
 	own := a.get("current_setting('synchronous_standby_names')")
-	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", pgsql.Ident(partnerName + "OTHER")} {
+	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", pgsql.Ident(standbys.PartnerPrefix + "OTHER")} {
 		if a.change("ALTER SYSTEM SET synchronous_standby_names = " + pgsql.Quote(names)).Waits {
 			t.Errorf("%q counts as the wait for the partner", names)
 		}
@@ -136,19 +136,4 @@ func TestTheFirstLookAfterItsDeath(t *testing.T) {
 	if s := a.Look(a.ctx()); s.Up || s.Process != database.ProcessGone || a.PID() != 0 {
 		t.Errorf("PID is %d: %+v", a.PID(), s)
 	}
-}
-
-func TestOnlyOneLookWaitsForASilentMachine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &Server{ctx: t.Context()}
-		var q inquiry[bool]
-		for _, want := range []time.Duration{inquiryWait, 0, 0} {
-			began := time.Now()
-			q.ask(t.Context(), s, func(ctx context.Context) bool { <-ctx.Done(); return false })
-			if waited := time.Since(began); waited != want {
-				t.Errorf("a look waits for %v, not %v", waited, want)
-			}
-			s.tending.Wait()
-		}
-	})
 }

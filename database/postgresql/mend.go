@@ -6,19 +6,18 @@ import (
 	"sync"
 	"time"
 
-	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // Mend implements [database.Prover]. A stranger loses its power first.
 func (s *Server) Mend(ctx context.Context) error {
-	return s.withFacts(ctx, func(c *session, f facts) (err error) {
-		if f.waitProblems() != nil {
+	return s.withFacts(ctx, func(c *session, f status.Facts) (err error) {
+		if f.WaitProblems() != nil {
 			s.release()
 		}
-		if !f.standby() {
+		if !f.Standby() {
 			a := s.whoAnswers(ctx, f)
-			err = errors.Join(s.rename(ctx, c, a), c.dropSlots(ctx, f.leftSlots(a)))
+			err = errors.Join(s.rename(ctx, c, a), c.dropSlots(ctx, leftSlots(f, a)))
 		}
 		if s.archivePaused(f) != nil {
 			err = errors.Join(err, c.resumeArchive(ctx))
@@ -28,14 +27,6 @@ func (s *Server) Mend(ctx context.Context) error {
 		}
 		return errors.Join(err, c.insist(ctx), s.mendLogical(ctx, c, f), c.mendArchive(ctx), s.mendAccount(ctx, c, f))
 	})
-}
-
-// waitProblems name commits that wait although they needn't: see [Server.release].
-func (f facts) waitProblems() []database.Problem {
-	if f.set["synchronous_standby_names"] != "" || f.activity["waiting"] == "0" {
-		return nil
-	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "commits wait for no partner until a checkpoint ends, so solevip ends each wait", Mendable: true}}
 }
 
 // releasing is the work of [Server.release].

@@ -10,6 +10,8 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // Complete implements [database.Server].
@@ -26,9 +28,9 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 	if err := c.pauseArchive(ctx); err != nil { // first: a standby that stops receiving asks the archive
 		return database.State{}, err
 	}
-	if f.set["primary_conninfo"] != "" {
-		if f.note.Inherits = true; f.set["archive_mode"] != "off" {
-			if err := s.data().WriteNote(f.note); err != nil {
+	if f.Settings["primary_conninfo"] != "" {
+		if f.Note.Inherits = true; f.Settings["archive_mode"] != "off" {
+			if err := s.data().WriteNote(f.Note); err != nil {
 				return database.State{}, err
 			}
 		}
@@ -36,9 +38,9 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 			return database.State{}, err
 		}
 	}
-	f, err = c.settle(ctx, func(f facts) bool { return f.receiver == nil })
+	f, err = c.settle(ctx, func(f status.Facts) bool { return f.Receiver == nil })
 	if !errors.Is(err, errRestoreHangs) {
-		return f.state(), err
+		return f.State(), err
 	}
 	if err := s.restartWithoutArchive(ctx); err != nil {
 		return database.State{}, err
@@ -48,42 +50,42 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 
 // settle waits until a standby has applied all that it has, and something else is so. Neither a
 // pause nor a reader may keep it from that. A delay may, while the standby has a source.
-func (c *session) settle(ctx context.Context, also func(facts) bool) (f facts, err error) {
+func (c *session) settle(ctx context.Context, also func(status.Facts) bool) (f status.Facts, err error) {
 	defer func() { err = errors.Join(err, c.restoreDelay(ctx)) }()
-	var restore restoreWatch
+	var restore status.RestoreWatch
 	err = poll.Until(ctx, func() (bool, error) {
 		if f, err = c.facts(ctx); err != nil {
 			return true, err
 		}
 		switch {
-		case f.settled() && also(f):
+		case f.Settled() && also(f):
 			return c.staysAt(ctx, f)
-		case restore.hangs(time.Now(), f):
+		case restore.Hangs(time.Now(), f):
 			return true, errRestoreHangs
-		case f.row["paused"] == "t":
+		case f.Server["paused"] == "t":
 			err = c.resume(ctx, f)
-		case f.awaitsDelay() && f.follows().IsValid():
+		case f.AwaitsDelay() && f.Follows().IsValid():
 			return true, errDelayed
-		case f.set["recovery_min_apply_delay"] != "0" && !(f.delayed() && f.follows().IsValid()):
+		case f.Settings["recovery_min_apply_delay"] != "0" && !(f.Delayed() && f.Follows().IsValid()):
 			err = c.suspendDelay(ctx)
-		case f.activity["blocked"] == "t":
+		case f.Activity["blocked"] == "t":
 			err = c.endReaders(ctx)
-		case f.restsShort():
-			c.searchAgain(ctx, f)
+		case f.IdlesShort():
+			c.s.torn.SearchAgain(ctx, c, c.s.kernel(), f)
 		}
-		return err != nil, errors.Join(err, fmt.Errorf("the standby still applies what it has, and is at %s of %s", f.row["at"], f.row["received"]))
+		return err != nil, errors.Join(err, fmt.Errorf("the standby still applies what it has, and is at %s of %s", f.Server["at"], f.Server["received"]))
 	})
 	return f, err
 }
 
 // staysAt reports whether the facts have the place at which a standby without a receiver came to
 // rest. They read the place first, and the standby may have applied more before they saw it rest.
-func (c *session) staysAt(ctx context.Context, f facts) (bool, error) {
-	if f.receiver != nil {
+func (c *session) staysAt(ctx context.Context, f status.Facts) (bool, error) {
+	if f.Receiver != nil {
 		return true, nil
 	}
 	r, err := c.Row(ctx, "SELECT pg_last_wal_receive_lsn() AS received, pg_last_wal_replay_lsn() AS at")
-	return err != nil || r["at"] == f.row["at"] && r["received"] == f.row["received"], err
+	return err != nil || r["at"] == f.Server["at"] && r["received"] == f.Server["received"], err
 }
 
 // Open implements [database.Server]. A promotion can't be taken back: the server opens when it is
@@ -99,11 +101,11 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if err != nil {
 		return err
 	}
-	if f.standby() && (f.receiver != nil || !f.settled()) {
-		return fmt.Errorf("the standby still receives, or has applied %s of %s", f.row["at"], f.row["received"])
+	if f.Standby() && (f.Receiver != nil || !f.Settled()) {
+		return fmt.Errorf("the standby still receives, or has applied %s of %s", f.Server["at"], f.Server["received"])
 	}
-	n, fill := f.note.Unpaired(), func() error { return nil }
-	if f.standby() {
+	n, fill := f.Note.Unpaired(), func() error { return nil }
+	if f.Standby() {
 		fill = c.meetArchive(ctx, f, &n)
 	}
 	if err := s.data().WriteNote(n); err != nil {
@@ -111,10 +113,10 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	}
 	var names []string
 	switch {
-	case wait && !f.standby() && f.awaited() != nil: // the partner goes on answering
-		names = f.awaited()
+	case wait && !f.Standby() && f.Awaited() != nil: // the partner goes on answering
+		names = f.Awaited()
 	case wait:
-		names = []string{nobody}
+		names = []string{standbys.Nobody}
 	}
 	if line, err := s.autoconf().LineFor("default_transaction_read_only"); err != nil || line != "" {
 		if err := c.Do(ctx, "ALTER SYSTEM RESET default_transaction_read_only"); err != nil {
@@ -127,7 +129,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if wait {
 		err = c.insist(ctx)
 	}
-	if err != nil || !f.standby() {
+	if err != nil || !f.Standby() {
 		return err
 	}
 	if _, err := c.reserve(ctx, awaySlot); err != nil {
@@ -147,9 +149,9 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 
 // meetArchive prepares a promotion for the archive, and notes what this server archives. The
 // function it returns is that of [logs.skipTimelines]. A failure keeps no server from opening.
-func (c *session) meetArchive(ctx context.Context, f facts, n *datadir.Note) (fill func() error) {
+func (c *session) meetArchive(ctx context.Context, f status.Facts, n *datadir.Note) (fill func() error) {
 	fill = func() error { return nil }
-	if f.set["archive_mode"] == "off" && f.set["restore_command"] == "" {
+	if f.Settings["archive_mode"] == "off" && f.Settings["restore_command"] == "" {
 		return fill
 	}
 	l, err := c.s.ownLog(ctx, c, f)

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
@@ -24,7 +25,7 @@ const nearTime = time.Second
 
 // await changes the names for which commits wait. With none, those that wait now end, acknowledged.
 func (c *session) await(ctx context.Context, names ...string) error {
-	value := waitSetting(names)
+	value := standbys.WaitSetting(names)
 	if c.s.releasing.stop(); len(names) == 0 {
 		defer c.s.release()
 	}
@@ -113,7 +114,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := c.insist(ctx); err != nil {
 		return err
 	}
-	if n := s.data().Note(); n.With != "" && n.With != lifeOf(who) {
+	if n := s.data().Note(); n.With != "" && n.With != standbys.IncarnationOf(who) {
 		if err := s.data().WriteNote(n.Unpaired()); err != nil {
 			return err
 		}
@@ -128,19 +129,19 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err != nil {
 		return err
 	}
-	if err := poll.Until(ctx, func() (bool, error) { return c.has(ctx, who, since) }); err != nil {
+	if err := poll.Until(ctx, func() (bool, error) { return standbys.HasFlushed(ctx, c, who, since) }); err != nil {
 		return err
 	}
-	r, err := there.reception(ctx) // a copy of the partner may have taken its place meanwhile
+	r, err := standbys.ReadReceiver(ctx, there) // a copy of the partner may have taken its place meanwhile
 	if err != nil {
 		return err
 	}
-	if r.has < since {
-		return fmt.Errorf("another standby answers under the name of %s, which has received %v of %v", partner.Node, r.has, since)
+	if r.Received < since {
+		return fmt.Errorf("another standby answers under the name of %s, which has received %v of %v", partner.Node, r.Received, since)
 	}
 	s.dropIdleSlots(ctx, c)
 	n := s.data().Note().Unpaired()
-	n.With, n.Since = lifeOf(who), since
+	n.With, n.Since = standbys.IncarnationOf(who), since
 	return s.data().WriteNote(n)
 }
 
@@ -148,14 +149,14 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 // so it returns when those have ended.
 func (c *session) insist(ctx context.Context) error {
 	f, err := c.facts(ctx)
-	if err != nil || f.insists() {
+	if err != nil || f.CommitsSync() {
 		return err
 	}
-	if err := c.Reload(ctx, "ALTER SYSTEM SET synchronous_commit = on"); err != nil || f.standby() {
+	if err := c.Reload(ctx, "ALTER SYSTEM SET synchronous_commit = on"); err != nil || f.Standby() {
 		return err
 	}
 	return poll.Until(ctx, func() (bool, error) {
-		if f, err := c.facts(ctx); err != nil || !f.insists() {
+		if f, err := c.facts(ctx); err != nil || !f.CommitsSync() {
 			err = cmp.Or(err, c.checkFiles(ctx))
 			return err != nil, cmp.Or(err, errors.New("synchronous_commit isn't on yet"))
 		}
@@ -172,32 +173,16 @@ func (c *session) insist(ctx context.Context) error {
 // server for it.
 func (c *session) nameOf(ctx context.Context, there *session, partner database.Peer) (who string, err error) {
 	err = poll.Until(ctx, func() (bool, error) {
-		r, err := there.reception(ctx)
+		r, err := standbys.ReadReceiver(ctx, there)
 		if err != nil {
 			return true, err
 		}
-		if who = r.name; !strings.HasPrefix(who, partnerName) {
+		if who = r.Name; !strings.HasPrefix(who, standbys.PartnerPrefix) {
 			return false, fmt.Errorf("partner %s doesn't receive, or isn't connected as the partner", partner.Node)
 		}
-		return c.has(ctx, who, 0)
+		return standbys.HasFlushed(ctx, c, who, 0)
 	})
 	return who, err
-}
-
-// has reports whether a standby has the log up to a place on its disk.
-func (c *session) has(ctx context.Context, who string, at wal.LSN) (bool, error) {
-	rows, err := c.Rows(ctx, "SELECT flush_lsn AS has FROM pg_stat_replication WHERE state = 'streaming' AND application_name = "+pgsql.Quote(who))
-	switch {
-	case err != nil:
-		return true, err
-	case len(rows) != 1:
-		return false, fmt.Errorf("%d standbys are connected as %s, not one", len(rows), who)
-	}
-	has, err := wal.ParseLSN(rows[0]["has"])
-	if err != nil || has < at {
-		return false, fmt.Errorf("the partner has received %s of %s", rows[0]["has"], at)
-	}
-	return true, nil
 }
 
 // end is the end of the log.
@@ -222,7 +207,7 @@ func (c *session) near(ctx context.Context, who string) error {
 		}
 		brief, cancel := context.WithTimeout(ctx, nearTime)
 		defer cancel()
-		err = poll.Until(brief, func() (bool, error) { return c.has(ctx, who, written) })
+		err = poll.Until(brief, func() (bool, error) { return standbys.HasFlushed(ctx, c, who, written) })
 		return err == nil || ctx.Err() != nil, err
 	})
 }

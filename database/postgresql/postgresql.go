@@ -40,12 +40,15 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/commits"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/inquiry"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/limits"
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/proc"
 )
@@ -97,11 +100,11 @@ type Server struct {
 	expect database.Expected
 	survey survey
 
-	census     inquiry[census]
-	nameCheck  inquiry[nameCheck]
-	logical    inquiry[writersSlots]
+	census     inquiry.Inquiry[standbys.Census]
+	nameCheck  inquiry.Inquiry[nameCheck]
+	logical    inquiry.Inquiry[writersSlots]
 	exemptions exemptions
-	dispelled  atomic.Uint64 // the [note.Doubt] that the partner has confirmed
+	doubt      standbys.Doubt
 
 	commits     commits.Watch
 	beating     atomic.Uint32                   // the process that commits a heartbeat now, or 0
@@ -116,7 +119,7 @@ type Server struct {
 
 	releasing releasing
 	backlog   backlog.Watch
-	torn      torn
+	torn      status.TornWatch
 	lowering  atomic.Bool // see [Server.lowerLimits] and [Server.restartWithoutArchive]
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -45,7 +46,7 @@ const (
 var rules = []rule{
 	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can ruin the data", effect: breaks},
 	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can ruin the data, and a former writer can't come back without a new copy", effect: warns},
-	{name: "synchronous_commit", fine: insisting, want: "on", why: "commits don't wait until the partner has them on its disk", effect: breaksWriter, mendable: true},
+	{name: "synchronous_commit", fine: status.SyncLevels, want: "on", why: "commits don't wait until the partner has them on its disk", effect: breaksWriter, mendable: true},
 	{name: "wal_level", fine: []string{"replica", "logical"}, want: "replica", why: "nothing can be replicated", effect: breaks, restart: true},
 	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a closed server doesn't answer", effect: warns, restart: true},
 	{name: "restart_after_crash", fine: []string{"off"}, want: "off",
@@ -60,30 +61,30 @@ func (r rule) remedy() string {
 }
 
 // problems are those of this server by itself. With an error some are missing.
-func (s *Server) problems(ctx context.Context, c *session, f facts) ([]database.Problem, error) {
+func (s *Server) problems(ctx context.Context, c *session, f status.Facts) ([]database.Problem, error) {
 	var out []database.Problem
 	add := func(code problem.Code, remedy, text string, args ...any) {
 		out = append(out, database.Problem{Code: code, Text: fmt.Sprintf(text, args...), Remedy: remedy})
 	}
 	for _, r := range rules {
-		if got, known := f.set[r.name]; known && !slices.Contains(r.fine, got) {
+		if got, known := f.Settings[r.name]; known && !slices.Contains(r.fine, got) {
 			out = append(out, database.Problem{
 				Code: problem.UnsafeSetting,
 				Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: r.remedy(),
-				Breaks: r.effect == breaks || r.effect == breaksWriter && !f.standby(), Warns: r.effect != noted, Mendable: r.mendable,
+				Breaks: r.effect == breaks || r.effect == breaksWriter && !f.Standby(), Warns: r.effect != noted, Mendable: r.mendable,
 			})
 		}
 	}
-	if !f.rewindable() {
+	if !f.Rewindable() {
 		add(problem.UnsafeSetting, "ALTER SYSTEM SET wal_log_hints = on, and restart the server", "wal_log_hints is off, and so are checksums: a former writer can't come back without a new copy")
 	}
-	if mb, _ := strconv.Atoi(f.set["wal_keep_size"]); mb < leastLog {
+	if mb, _ := strconv.Atoi(f.Settings["wal_keep_size"]); mb < leastLog {
 		add(problem.LogKeptBriefly, fmt.Sprintf("ALTER SYSTEM SET wal_keep_size = '%dMB'; SELECT pg_reload_conf()", keepLog),
 			"wal_keep_size is %d MB: a standby that is away for a moment needs a new copy", mb)
 	}
-	if f.standby() {
-		out = append(out, f.standbyProblems()...)
-	} else if names := f.set["synchronous_standby_names"]; names != "" && f.awaited() == nil {
+	if f.Standby() {
+		out = append(out, f.StandbyProblems()...)
+	} else if names := f.Settings["synchronous_standby_names"]; names != "" && f.Awaited() == nil {
 		out = append(out, database.Problem{
 			Code:   problem.UnsafeSetting,
 			Text:   "synchronous_standby_names is " + pgsql.Quote(names) + ", and solevip didn't set that",
@@ -108,18 +109,13 @@ func (s *Server) TestDisks(ctx context.Context) error { return local.TestDisks(c
 // KillCommand implements [database.Killable].
 func (s *Server) KillCommand() string { return s.postmaster().KillCommand() }
 
-// rewindable reports whether pg_rewind can find the pages that changed.
-func (f facts) rewindable() bool {
-	return f.set["wal_log_hints"] == "on" || f.set["data_checksums"] == "on"
-}
-
 // survey is what changes seldom.
 type survey struct {
 	at    time.Time
 	found []database.Problem
 }
 
-func (s *Server) surveyed(ctx context.Context, c *session, f facts) []database.Problem {
+func (s *Server) surveyed(ctx context.Context, c *session, f status.Facts) []database.Problem {
 	s.mu.Lock()
 	old := s.survey
 	s.mu.Unlock()
@@ -137,13 +133,13 @@ func (s *Server) surveyed(ctx context.Context, c *session, f facts) []database.P
 }
 
 // survey finds slots that can fill the disk.
-func (c *session) survey(ctx context.Context, f facts) ([]database.Problem, error) {
+func (c *session) survey(ctx context.Context, f status.Facts) ([]database.Problem, error) {
 	slots, err := c.Rows(ctx, "SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1")
 	if err != nil {
 		return nil, err
 	}
 	var out []database.Problem
-	if len(slots) > 0 && f.set["max_slot_wal_keep_size"] == "-1" {
+	if len(slots) > 0 && f.Settings["max_slot_wal_keep_size"] == "-1" {
 		var names []string
 		for _, r := range slots {
 			names = append(names, r["name"])

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
@@ -65,8 +66,8 @@ func (s *Server) polling(ctx context.Context) (*session, error) {
 }
 
 // tendMeter gives the meter a connection of its own, unless that would be one of the last.
-func (s *Server) tendMeter(f facts) {
-	if !f.standby() && f.activity["full"] != "t" {
+func (s *Server) tendMeter(f status.Facts) {
+	if !f.Standby() && f.Activity["full"] != "t" {
 		s.polls.Warm()
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -43,7 +44,7 @@ func (c *session) checkFiles(ctx context.Context) error {
 
 // fileProblems name the first mistake in the files. A standby that ignores reloads can't stop
 // receiving, so it can't take over. A writer's partner can, and is needed all the more.
-func (c *session) fileProblems(ctx context.Context, f facts) ([]database.Problem, error) {
+func (c *session) fileProblems(ctx context.Context, f status.Facts) ([]database.Problem, error) {
 	if r, err := c.Row(ctx, "SELECT error FROM pg_file_settings WHERE error IS NOT NULL"); err != nil || r == nil {
 		return nil, err // the usual case reads the files only once
 	}
@@ -55,7 +56,7 @@ func (c *session) fileProblems(ctx context.Context, f facts) ([]database.Problem
 	p := database.Problem{Code: problem.BadServerFile, Text: first["place"] + ": " + first["error"] + "; the server would not start again", Remedy: "correct that line", Warns: true}
 	switch {
 	case first["blocks"] != "t":
-	case f.standby():
+	case f.Standby():
 		p.Text, p.Breaks = p.Text+", and can neither follow nor open", true
 	default:
 		p.Text += ", and can't go on alone or take a new partner"

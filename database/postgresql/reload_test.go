@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 )
 
 // TestAChangeIsInForceWhenItsStepEnds: clients see it, and so does the next step.
@@ -94,7 +95,7 @@ func TestAWrittenSettingIsOnlyReloaded(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()
-	a.change("ALTER SYSTEM SET synchronous_standby_names = " + nobody)
+	a.change("ALTER SYSTEM SET synchronous_standby_names = " + standbys.Nobody)
 	a.do("ALTER SYSTEM SET synchronous_standby_names = ''")
 	before, err := os.Stat(a.data().Path(datadir.SettingsFile))
 	must(t, err)

@@ -7,12 +7,13 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // restart is the restart of a setup. A server that is the daemon's to open starts as a standby.
-func (s *Server) restart(ctx context.Context, p database.Plan, f facts, names []string) setup.Restart {
+func (s *Server) restart(ctx context.Context, p database.Plan, f status.Facts, names []string) setup.Restart {
 	r := setup.Restart{For: names, Stop: s.stop, Look: s.Look, Runs: s.runs, Start: s.startOpen}
-	if p.Managed || f.standby() {
+	if p.Managed || f.Standby() {
 		r.Start = func(ctx context.Context) error { return s.Start(ctx, database.Replica) }
 	} else if s.o.Control == "" && s.unitState(ctx) == "active" { // else it was started past its unit
 		r.Unit = unit.Named(s.o.Unit)
@@ -36,7 +37,7 @@ func (s *Server) startOpen(ctx context.Context) error {
 	}
 	if f, err := s.ask(ctx); err != nil {
 		return err
-	} else if !f.standby() {
+	} else if !f.Standby() {
 		return s.with((*session).resumeArchive)(ctx)
 	}
 	if _, err := s.Complete(ctx); err != nil {

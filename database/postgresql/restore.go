@@ -5,16 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
-	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -70,8 +68,8 @@ func (c *session) resumeArchive(ctx context.Context) error {
 
 // archivePaused reports a server that may read from the archive again, and doesn't yet. A standby
 // that streams right after its start is never compared: it has applied all of its own log by then.
-func (s *Server) archivePaused(f facts) []database.Problem {
-	if f.set["restore_command"] != autoconf.NoArchive || !s.data().ReloadsRestoreCommand() || f.standby() && f.receiver["status"] != "streaming" {
+func (s *Server) archivePaused(f status.Facts) []database.Problem {
+	if f.Settings["restore_command"] != autoconf.NoArchive || !s.data().ReloadsRestoreCommand() || f.Standby() && f.Receiver["status"] != "streaming" {
 		return nil
 	}
 	return []database.Problem{{Code: problem.BeingMended, Text: "restore_command is still off; solevip switches it on again", Mendable: true}}
@@ -110,37 +108,16 @@ func (s *Server) fetchBy(ctx context.Context, command, name string) (path string
 
 // factsAtRest asks again while a standby is between two rests. It searches its disk and its archive
 // about twice a second and after each reload, also when it has applied everything.
-func (c *session) factsAtRest(ctx context.Context) (f facts, err error) {
+func (c *session) factsAtRest(ctx context.Context) (f status.Facts, err error) {
 	since := time.Now()
 	err = poll.Until(ctx, func() (bool, error) {
 		f, err = c.facts(ctx)
-		return err != nil || !f.standby() || f.set["restore_command"] == "" && f.receiver != nil || f.settled() || time.Since(since) > 3*time.Second, err
+		return err != nil || !f.Standby() || f.Settings["restore_command"] == "" && f.Receiver != nil || f.Settled() || time.Since(since) > 3*time.Second, err
 	})
 	return f, err
 }
 
-// restoreTime is how long a take-over waits for one run of restore_command.
-const restoreTime = 2 * time.Second
-
 var errRestoreHangs = errors.New("restore_command doesn't end")
-
-// restoreWatch finds a run of restore_command that began before the archive was paused, and goes on.
-type restoreWatch struct {
-	command      local.Process
-	since, asked time.Time
-}
-
-func (w *restoreWatch) hangs(now time.Time, f facts) bool {
-	if f.set["restore_command"] != autoconf.NoArchive || now.Sub(w.asked) < 10*pause {
-		return false
-	}
-	applier, _ := strconv.Atoi(f.activity["applier"])
-	if p := shutdown.Command(applier); p != w.command || !p.Runs() || strings.Contains(shutdown.Title(p), autoconf.NoArchive) {
-		w.command, w.since = p, now
-	}
-	w.asked = now
-	return now.Sub(w.since) >= restoreTime
-}
 
 // restartWithoutArchive ends such a run. To kill the command would end the server, too. The standby
 // keeps what it has received, and counts as up meanwhile.
@@ -158,15 +135,15 @@ func (s *Server) restartWithoutArchive(ctx context.Context) error {
 
 // resumeOnTimeline brings restore_command back when a standby streams the writer's timeline. Before
 // each timeline it would ask the archive first.
-func (c *session) resumeOnTimeline(ctx context.Context, f facts, there *session) error {
-	if f.set["restore_command"] != autoconf.NoArchive {
+func (c *session) resumeOnTimeline(ctx context.Context, f status.Facts, there *session) error {
+	if f.Settings["restore_command"] != autoconf.NoArchive {
 		return nil
 	}
 	theirs, err := there.Row(ctx, "SELECT pg_walfile_name(pg_current_wal_lsn()) AS file")
 	if err != nil {
 		return err
 	}
-	brief, cancel := context.WithTimeout(ctx, restoreTime)
+	brief, cancel := context.WithTimeout(ctx, status.RestoreTime)
 	defer cancel()
 	_ = poll.Until(brief, func() (bool, error) { // one that is far behind may need the archive
 		r, err := c.Row(ctx, "SELECT received_tli AS id FROM pg_stat_wal_receiver WHERE status = 'streaming'")
@@ -186,7 +163,7 @@ func (l logs) skipTimelines(ctx context.Context) (fill func() error, err error) 
 		if _, missing := os.Lstat(l.s.data().WALPath(id.HistoryFile())); missing == nil {
 			continue
 		}
-		brief, cancel := context.WithTimeout(ctx, restoreTime)
+		brief, cancel := context.WithTimeout(ctx, status.RestoreTime)
 		text := archive.Fetch(brief, id.HistoryFile())
 		if text == nil && brief.Err() != nil {
 			l.s.o.Log.Warn("restore_command is too slow, so the new timeline isn't compared with the archive")

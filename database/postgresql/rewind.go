@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/proc"
@@ -82,7 +83,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	}
 	// Pages came while the writer went on. Until the server has the log of that time, it answers
 	// nobody.
-	source := conninfo(writer, replicaName+s.data().Note().Life) + s.tlsWords()
+	source := conninfo(writer, standbys.ReplicaPrefix+s.data().Note().Life) + s.tlsWords()
 	if err := errors.Join(s.data().WritePassword(password), s.autoconf().Configure(autoconf.Set("primary_conninfo", source), autoconf.Set("primary_slot_name", ""), autoconf.Set("synchronous_standby_names", ""))); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // Setup lists what is still to be done before solevip can manage this server. It changes nothing
@@ -29,8 +30,8 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if err != nil {
 		return nil, err
 	}
-	if major, _ := strconv.Atoi(strings.FieldsFunc(f.set["server_version"], func(r rune) bool { return r < '0' || r > '9' })[0]); major < 13 {
-		return nil, fmt.Errorf("PostgreSQL %s is too old; 13 or later is needed", f.set["server_version"])
+	if major, _ := strconv.Atoi(strings.FieldsFunc(f.Settings["server_version"], func(r rune) bool { return r < '0' || r > '9' })[0]); major < 13 {
+		return nil, fmt.Errorf("PostgreSQL %s is too old; 13 or later is needed", f.Settings["server_version"])
 	}
 	if err := c.checkFiles(ctx); err != nil {
 		return nil, err
@@ -50,7 +51,7 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if err != nil {
 		return nil, err
 	}
-	if p.Managed || f.standby() {
+	if p.Managed || f.Standby() {
 		return slices.Concat(setup.Lasting(dropIn), access, s.settings(ctx, p, f), account), nil
 	}
 	// An open server is made to start closed last of all: until then it survives an init that ends,
@@ -140,7 +141,7 @@ func (s *Server) access(ctx context.Context, c *session, renews bool) ([]databas
 
 // settings has the running server take what the promise rests on: by a restart only where it must
 // be.
-func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []database.Step {
+func (s *Server) settings(ctx context.Context, p database.Plan, f status.Facts) []database.Step {
 	var change, restart []string
 	want := func(name, value string, again bool) {
 		change = append(change, "ALTER SYSTEM SET "+name+" = "+pgsql.Quote(value))
@@ -149,29 +150,29 @@ func (s *Server) settings(ctx context.Context, p database.Plan, f facts) []datab
 		}
 	}
 	for _, r := range rules {
-		if got := f.set[r.name]; !slices.Contains(r.fine, got) {
+		if got := f.Settings[r.name]; !slices.Contains(r.fine, got) {
 			want(r.name, r.want, r.restart)
 		}
 	}
-	if !f.rewindable() {
+	if !f.Rewindable() {
 		want("wal_log_hints", "on", true)
 	}
-	if loopback(f.set["listen_addresses"]) {
+	if loopback(f.Settings["listen_addresses"]) {
 		want("listen_addresses", "*", true)
 	}
-	if n, _ := strconv.Atoi(f.set["max_wal_senders"]); n < 5 {
+	if n, _ := strconv.Atoi(f.Settings["max_wal_senders"]); n < 5 {
 		want("max_wal_senders", "10", true)
 	}
-	if mb, _ := strconv.Atoi(f.set["wal_keep_size"]); mb < leastLog {
+	if mb, _ := strconv.Atoi(f.Settings["wal_keep_size"]); mb < leastLog {
 		want("wal_keep_size", fmt.Sprintf("%dMB", keepLog), false)
 	}
-	if f.set["max_slot_wal_keep_size"] == "-1" {
+	if f.Settings["max_slot_wal_keep_size"] == "-1" {
 		want("max_slot_wal_keep_size", fmt.Sprintf("%dMB", s.slotLimit()), false)
 	}
-	if ms, _ := strconv.Atoi(f.set["wal_receiver_timeout"]); ms == 0 || ms > 10000 {
+	if ms, _ := strconv.Atoi(f.Settings["wal_receiver_timeout"]); ms == 0 || ms > 10000 {
 		want("wal_receiver_timeout", "10s", false)
 	}
-	if ms, _ := strconv.Atoi(f.set["wal_retrieve_retry_interval"]); ms > 1000 {
+	if ms, _ := strconv.Atoi(f.Settings["wal_retrieve_retry_interval"]); ms > 1000 {
 		want("wal_retrieve_retry_interval", "500ms", false)
 	}
 	if len(change) == 0 {

@@ -10,6 +10,8 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/logical"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // A writer keeps a replication slot for each standby, so that one that was away for a while needs
@@ -28,20 +30,20 @@ func slotOf(life string) string { return slotPrefix + strings.ToLower(life) }
 
 // slotAt makes this standby's slot on the writer, and returns its name; "" where it gets none. A
 // slot serves one connection, so a standby leaves its own to a copy that has taken it.
-func (c *session) slotAt(ctx context.Context, there *session, f facts) (string, error) {
-	own := slotOf(f.note.Life + f.note.Alias)
+func (c *session) slotAt(ctx context.Context, there *session, f status.Facts) (string, error) {
+	own := slotOf(f.Note.Life + f.Note.Alias)
 	slot := own
-	if now := f.set["primary_slot_name"]; strings.HasPrefix(now, own) {
+	if now := f.Settings["primary_slot_name"]; strings.HasPrefix(now, own) {
 		slot = now
 	}
 	used, err := there.Row(ctx, "SELECT 1 AS used FROM pg_replication_slots WHERE active AND slot_name = "+pgsql.Quote(slot))
 	if err != nil {
 		return "", err
 	}
-	if receives, err := c.receives(ctx); err != nil {
+	if receives, err := standbys.Receives(ctx, c); err != nil {
 		return "", err
-	} else if used != nil && (!receives || slot != f.set["primary_slot_name"]) {
-		slot = own + newAlias()
+	} else if used != nil && (!receives || slot != f.Settings["primary_slot_name"]) {
+		slot = own + standbys.NewAlias()
 	}
 	if has, err := there.reserve(ctx, slot); !has {
 		return "", err
@@ -50,15 +52,15 @@ func (c *session) slotAt(ctx context.Context, there *session, f facts) (string, 
 }
 
 // leftSlots are the idle slots that the partner had before its present one.
-func (f facts) leftSlots(a answers) (out []string) {
-	if len(a.awaited) != 1 {
+func leftSlots(f status.Facts, a standbys.Connected) (out []string) {
+	if len(a.Awaited()) != 1 {
 		return nil
 	}
-	if _, arrived := a.under(a.awaited[0]); !arrived { // it may be about to use one
+	if !a.Streams(a.Awaited()[0]) { // it may be about to use one
 		return nil
 	}
-	for _, r := range f.idleSlots {
-		if strings.HasPrefix(r["name"], slotOf(lifeOf(a.awaited[0]))) {
+	for _, r := range f.IdleSlots {
+		if strings.HasPrefix(r["name"], slotOf(standbys.IncarnationOf(a.Awaited()[0]))) {
 			out = append(out, r["name"])
 		}
 	}
@@ -117,8 +119,8 @@ type writersSlots struct {
 }
 
 // logicalWriter reads what a writer has of logical slots.
-func (c *session) logicalWriter(ctx context.Context, f facts) (w logical.Writer, err error) {
-	w.Prefix, w.Waits = slotPrefix, f.awaited() != nil
+func (c *session) logicalWriter(ctx context.Context, f status.Facts) (w logical.Writer, err error) {
+	w.Prefix, w.Waits = slotPrefix, f.Awaited() != nil
 	if w.Server, err = logical.Read(ctx, c.Rows); err != nil {
 		return w, err
 	}
@@ -129,16 +131,16 @@ func (c *session) logicalWriter(ctx context.Context, f facts) (w logical.Writer,
 }
 
 // logicalStandby reads what a standby has of logical slots, and asks the writer for its own.
-func (s *Server) logicalStandby(ctx context.Context, c *session, f facts) (standby logical.Standby, lacked time.Time, err error) {
+func (s *Server) logicalStandby(ctx context.Context, c *session, f status.Facts) (standby logical.Standby, lacked time.Time, err error) {
 	standby.Prefix = slotPrefix
-	if standby.Server, err = logical.Read(ctx, c.Rows); err != nil || !f.follows().IsValid() {
+	if standby.Server, err = logical.Read(ctx, c.Rows); err != nil || !f.Follows().IsValid() {
 		return standby, lacked, err
 	}
-	own, known := standby, s.logical.last()
-	if f.receiver["status"] == "streaming" {
-		known = s.logical.ask(ctx, s, func(ctx context.Context) writersSlots { return s.writersSlots(ctx, f.follows(), own) })
+	own, known := standby, s.logical.Last()
+	if f.Receiver["status"] == "streaming" {
+		known = s.logical.Ask(ctx, s.ctx, &s.tending, func(ctx context.Context) writersSlots { return s.writersSlots(ctx, f.Follows(), own) })
 	}
-	if known.source == f.follows() {
+	if known.source == f.Follows() {
 		standby.Writers, lacked = known.slots, known.lacked
 	}
 	return standby, lacked, nil
@@ -146,7 +148,7 @@ func (s *Server) logicalStandby(ctx context.Context, c *session, f facts) (stand
 
 // writersSlots returns the former answer if the writer gives none.
 func (s *Server) writersSlots(ctx context.Context, source netip.AddrPort, own logical.Standby) writersSlots {
-	was := s.logical.last()
+	was := s.logical.Last()
 	err := s.onWriter(ctx, source, func(there *session) (err error) {
 		own.Writers, err = logical.Slots(ctx, there.Rows)
 		return err
@@ -163,11 +165,11 @@ func (s *Server) writersSlots(ctx context.Context, source netip.AddrPort, own lo
 }
 
 // logicalProblems are left out when they can't be read: the promise doesn't rest on them.
-func (s *Server) logicalProblems(ctx context.Context, c *session, f facts) []database.Problem {
-	if f.set["wal_level"] != "logical" {
+func (s *Server) logicalProblems(ctx context.Context, c *session, f status.Facts) []database.Problem {
+	if f.Settings["wal_level"] != "logical" {
 		return nil
 	}
-	if f.standby() {
+	if f.Standby() {
 		standby, lacked, _ := s.logicalStandby(ctx, c, f)
 		return standby.Problems(!lacked.IsZero() && time.Since(lacked) > logical.CopyTime)
 	}
@@ -175,11 +177,11 @@ func (s *Server) logicalProblems(ctx context.Context, c *session, f facts) []dat
 	return writer.Problems()
 }
 
-func (s *Server) mendLogical(ctx context.Context, c *session, f facts) error {
-	if f.set["wal_level"] != "logical" {
+func (s *Server) mendLogical(ctx context.Context, c *session, f status.Facts) error {
+	if f.Settings["wal_level"] != "logical" {
 		return nil
 	}
-	if !f.standby() {
+	if !f.Standby() {
 		writer, err := c.logicalWriter(ctx, f)
 		if err != nil || len(writer.Changes()) == 0 {
 			return err

@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // pause is between two looks at something that will happen soon.
@@ -94,7 +95,7 @@ func (s *Server) visit(ctx context.Context, password string, peer database.Peer)
 }
 
 // withFacts runs a step with a connection and the server's facts.
-func (s *Server) withFacts(ctx context.Context, do func(*session, facts) error) error {
+func (s *Server) withFacts(ctx context.Context, do func(*session, status.Facts) error) error {
 	return s.with(func(c *session, ctx context.Context) error {
 		f, err := c.facts(ctx)
 		if err != nil {

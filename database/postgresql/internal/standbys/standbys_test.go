@@ -1,0 +1,57 @@
+package standbys
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/database"
+)
+
+func TestWhoseAConnectionIs(t *testing.T) {
+	own, other := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.1.0.2")
+	partner := database.Peer{Node: "b", Address: netip.AddrPortFrom(own, 5432)}
+	e := database.Expected{Partner: partner, Members: []database.Peer{partner}}
+	const who = PartnerPrefix + "L"
+	for _, row := range []struct {
+		name  string
+		from  netip.Addr
+		heard Receiver
+		is    bool
+	}{
+		{"the partner from another of its addresses", other, Receiver{Known: true, Name: who, Received: 7}, true},
+		{"a partner that can't be asked", own, Receiver{}, true},
+		{"a copy on the machine of a partner that is down", own, Receiver{Known: true}, false},
+		{"a copy while the partner's machine is off", other, Receiver{}, false},
+		{"a copy while the partner hasn't noticed that it is cut off", other, Receiver{Known: true, Name: who, Received: 6}, false},
+	} {
+		all := []Sender{{id: "1", Name: who, From: row.from, streaming: true, flushed: 7}}
+		a := Census{}.Next(all, e.Members, []Receiver{row.heard}).Classify(all, []string{who}, e)
+		if slices.Equal(a.Addresses(), []netip.Addr{own}) != row.is || (len(a.Impostors) == 0) != row.is {
+			t.Errorf("%s: %+v", row.name, a)
+		}
+	}
+}
+
+func TestOnlySolevipsOwnSettingNamesAPartner(t *testing.T) {
+	for value, want := range map[string]int{
+		`"solevip_nobody"`: 1,
+		`"solevip_partner_A_x1", "solevip_partner_A"`: 2,
+		`"solevip_partner_A", "solevip_partner_B"`:    0,
+		`ANY 1 ("solevip_partner_A")`:                 0,
+		`"*"`:                                         0,
+	} {
+		if got := AwaitedIn(value); len(got) != want {
+			t.Errorf("%s names %q", value, got)
+		}
+	}
+}
+
+func TestAnImpostorCostsThePartnerItsName(t *testing.T) {
+	const who = PartnerPrefix + "A"
+	names := Connected{awaited: []string{who}, Impostors: []Sender{{Name: strings.ToUpper(who)}}}.ShouldAwait()
+	if len(names) != 1 || names[0] == who || IncarnationOf(names[0]) != "A" {
+		t.Errorf("commits should wait for %q", names)
+	}
+}

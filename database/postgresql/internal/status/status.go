@@ -1,0 +1,250 @@
+// Package status takes a snapshot of a server's replication state in one round trip, and interprets
+// it: whether the server is a standby, whom it follows, whether it has applied all of its WAL, and
+// what holds it up. It changes no setting and no data.
+package status
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Facts is a snapshot of what a server reports about itself. The keys are the columns of [query].
+type Facts struct {
+	Server    pgsql.Row   // its role and WAL positions
+	Settings  pgsql.Row   // by name
+	Receiver  pgsql.Row   // pg_stat_wal_receiver; nil if none runs
+	Replicas  []pgsql.Row // pg_stat_replication
+	IdleSlots []pgsql.Row
+	Activity  pgsql.Row // a summary of pg_stat_activity
+	Source    pgsql.Row // the parameters in primary_conninfo
+	Note      datadir.Note
+	torn      bool // see [TornWatch]
+}
+
+// inConflict is true of a startup process that waits for a query to end.
+const inConflict = "(wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin'))"
+
+// query takes synchronous_commit from the files if a setting of solevip's role or database hides
+// the server's value.
+const query = `SELECT pg_is_in_recovery() AS standby, pg_last_wal_receive_lsn() AS received,
+	CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS at,
+	CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS paused,
+	EXTRACT(EPOCH FROM clock_timestamp() - pg_last_xact_replay_timestamp()) AS behind;
+SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'database', 'user', 'database user')
+	THEN coalesce((SELECT lower(f.setting) FROM pg_file_settings AS f WHERE lower(f.name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1), 'on')
+	ELSE setting END AS setting
+	FROM pg_settings WHERE name LIKE 'recovery_target%' OR name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',
+	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
+	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
+	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode');
+SELECT status, conninfo FROM pg_stat_wal_receiver;
+SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
+SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
+	count(*) FILTER (WHERE backend_type = 'client backend') + current_setting('superuser_reserved_connections')::int
+		+ coalesce(current_setting('reserved_connections', true)::int, 0) >= current_setting('max_connections')::int AS full,
+	max(pid) FILTER (WHERE backend_type = 'checkpointer') AS checkpointer,
+	max(pid) FILTER (WHERE backend_type = 'startup') AS applier, bool_or(backend_type = 'startup' AND ` + inConflict + `) AS blocked FROM pg_stat_activity;
+SELECT slot_name AS name FROM pg_replication_slots WHERE NOT active`
+
+// Read takes a snapshot of the local server.
+func Read(ctx context.Context, c pgsql.Querier, dir datadir.Dir, torn *TornWatch) (f Facts, err error) {
+	all, err := c.All(ctx, query)
+	if err != nil {
+		return f, err
+	}
+	f.Server, f.Settings, f.Replicas, f.Activity, f.IdleSlots = all[0][0], pgsql.Row{}, all[3], all[4][0], all[5]
+	for _, r := range all[1] {
+		f.Settings[r["name"]] = r["setting"]
+	}
+	if len(all[2]) > 0 {
+		f.Receiver = all[2][0]
+	}
+	f.Source, f.Note = pgsql.ParseConninfo(f.Settings["primary_conninfo"]), dir.Note()
+	f.torn = torn.endsTorn(time.Now(), f)
+	return f, nil
+}
+
+// State returns the part of the keeper's state that follows from the snapshot alone.
+func (f Facts) State() database.State {
+	out := database.State{
+		Up: true, Writable: !f.Standby(), Life: f.Note.Life, Position: f.Server["at"], Lag: -1,
+		Waits: f.Awaited() != nil && f.CommitsSync(), Version: f.Settings["server_version"],
+	}
+	if !f.Standby() {
+		out.Waiting, _ = strconv.Atoi(f.Activity["waiting"])
+		return out
+	}
+	out.Waits = false // a standby's commits are the primary's
+	out.Source, out.Received = f.Follows(), f.Server["received"]
+	out.Connected = f.Receiver["status"] == "streaming"
+	_, stands := f.obstacle()
+	out.Unsure = f.applierWaits()
+	out.Applying, out.Acknowledges = !stands, f.acknowledges()
+	if seconds, err := strconv.ParseFloat(f.Server["behind"], 64); err == nil && out.Connected {
+		out.Lag = time.Duration(seconds * float64(time.Second))
+	}
+	if out.Connected && f.applied() {
+		out.Lag = 0
+	}
+	return out
+}
+
+// Standby reports whether the server is in recovery.
+func (f Facts) Standby() bool { return f.Server["standby"] == "t" }
+
+// SyncLevels are the values of synchronous_commit with which a commit waits for the standby's disk.
+var SyncLevels = []string{"on", "remote_apply", "true", "yes", "1"}
+
+// CommitsSync reports whether synchronous_commit has such a value. A session may override it.
+func (f Facts) CommitsSync() bool {
+	return slices.Contains(SyncLevels, f.Settings["synchronous_commit"])
+}
+
+// Awaited returns the names for which commits wait, if solevip has set them.
+func (f Facts) Awaited() []string {
+	names := standbys.AwaitedIn(f.Settings["synchronous_standby_names"])
+	if len(names) == 0 || f.Note.With != "" && f.Note.With != standbys.IncarnationOf(names[0]) {
+		return nil
+	}
+	return names
+}
+
+// WaitProblems reports commits that still wait although synchronous_standby_names is empty.
+func (f Facts) WaitProblems() []database.Problem {
+	if f.Settings["synchronous_standby_names"] != "" || f.Activity["waiting"] == "0" {
+		return nil
+	}
+	return []database.Problem{{Code: problem.BeingMended, Text: "commits wait for no partner until a checkpoint ends, so solevip ends each wait", Mendable: true}}
+}
+
+// Rewindable reports whether pg_rewind can find the pages that changed.
+func (f Facts) Rewindable() bool {
+	return f.Settings["wal_log_hints"] == "on" || f.Settings["data_checksums"] == "on"
+}
+
+// Follows returns the address in primary_conninfo, or an invalid one.
+func (f Facts) Follows() netip.AddrPort {
+	addr, err := netip.ParseAddr(f.Source["host"])
+	port, _ := strconv.ParseUint(f.Source["port"], 10, 16)
+	if err != nil {
+		return netip.AddrPort{}
+	}
+	return netip.AddrPortFrom(addr, uint16(port))
+}
+
+// acknowledges reports whether a standby connects as a partner.
+func (f Facts) acknowledges() bool {
+	return strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix)
+}
+
+// applied reports whether a standby has applied what its WAL receiver received. After a restart it
+// may have more on its disk: see [Facts.Settled].
+func (f Facts) applied() bool {
+	at, err := wal.ParseLSN(f.Server["at"])
+	if err != nil {
+		return false
+	}
+	received, err := wal.ParseLSN(f.Server["received"])
+	return err != nil || at >= received // it received nothing since the server started
+}
+
+// Settled reports whether a standby has applied all of its WAL, and waits for more.
+func (f Facts) Settled() bool {
+	startup := f.Activity["startup"]
+	return f.torn || f.applied() && (startup == "RecoveryWalStream" || startup == "RecoveryRetrieveRetryInterval")
+}
+
+// targets are the settings at which a standby ends its recovery.
+var targets = []string{"recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid"}
+
+// Target returns the name of the recovery target that is set, or "".
+func (f Facts) Target() string {
+	for _, name := range targets {
+		if f.Settings[name] != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// Delayed reports whether the standby has an apply delay of a second or more.
+func (f Facts) Delayed() bool { return len(f.Settings["recovery_min_apply_delay"]) > len("999") }
+
+// AwaitsDelay reports whether the standby has a commit that isn't due yet. Until it has applied all
+// of its WAL, it neither connects to a primary nor can be compared with one.
+func (f Facts) AwaitsDelay() bool {
+	return f.Delayed() && f.Activity["startup"] == "RecoveryApplyDelay"
+}
+
+// obstacle says why a standby doesn't apply what it receives. A failover removes each of these
+// obstacles, so none of them can lose a write.
+func (f Facts) obstacle() (p database.Problem, is bool) {
+	const text = "the standby receives, and doesn't apply what it receives: "
+	switch {
+	case f.Server["paused"] == "t" && f.Target() != "":
+		return database.Problem{Code: problem.NotApplying, Text: text + "it has reached its " + f.Target()}, true
+	case f.Server["paused"] == "t":
+		return database.Problem{Code: problem.NotApplying, Text: text + "it was paused, or a limit such as max_connections is lower than the writer's", Remedy: "SELECT pg_wal_replay_resume()"}, true
+	case f.Activity["blocked"] == "t" && f.Settings["max_standby_streaming_delay"] == "-1":
+		return database.Problem{
+			Code:   problem.NotApplying,
+			Text:   text + "a query is in its way, and max_standby_streaming_delay is -1",
+			Remedy: "end the query, or ALTER SYSTEM SET max_standby_streaming_delay = '30s'; SELECT pg_reload_conf()", Warns: true,
+		}, true
+	}
+	return p, false
+}
+
+// applierWaits says what keeps a standby from applying its WAL or from being promoted, or returns
+// "".
+func (f Facts) applierWaits() string {
+	switch {
+	case f.Activity["blocked"] == "t":
+		return "its applier waits for a query to end"
+	case f.Activity["startup"] == "RestoreCommand":
+		return "its applier waits for restore_command"
+	case !f.Follows().IsValid() && !f.applied():
+		return "it still applies the log that it has received"
+	}
+	return ""
+}
+
+// StandbyProblems reports a standby that is paused, blocked, delayed, or has a recovery target.
+func (f Facts) StandbyProblems() (out []database.Problem) {
+	if p, is := f.obstacle(); is {
+		out = append(out, p)
+	}
+	if f.Delayed() {
+		out = append(out, database.Problem{
+			Code:   problem.Behind,
+			Text:   "recovery_min_apply_delay is " + f.Settings["recovery_min_apply_delay"] + " ms: a delayed standby is no partner, and never takes over",
+			Remedy: "for a partner, ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
+		})
+	}
+	if name := f.Target(); name != "" {
+		out = append(out, database.Problem{
+			Code:   problem.NotApplying,
+			Text:   name + " is set: the standby applies nothing beyond that",
+			Remedy: "remove " + name + " from its settings, and restart the server", Breaks: true,
+		})
+	}
+	return out
+}
+
+// IdlesShort reports whether a standby without a WAL receiver is idle, although it has received up
+// to a page boundary that it has not applied.
+func (f Facts) IdlesShort() bool {
+	received, err := wal.ParseLSN(f.Server["received"])
+	return err == nil && received%wal.PageSize == 0 && f.Receiver == nil && !f.applied() && f.Activity["startup"] == "RecoveryRetrieveRetryInterval"
+}
