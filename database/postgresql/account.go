@@ -3,59 +3,33 @@ package postgresql
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
-	"crypto/pbkdf2"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
-	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
+	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
-	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/durable"
 )
-
-// account is the user as which servers replicate from each other, and compare their logs.
-const account = hba.Account
 
 // Codes of the server's errors.
 const (
-	errBadValue    = "22023"
 	errNoRule      = "28000"
 	errBadPassword = "28P01"
 )
 
-// rights are what the account needs: the functions are those that pg_rewind reads the writer's
-// files with.
-var rights = []string{
-	"GRANT pg_monitor TO " + account,
-	"GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text), " +
-		"pg_read_binary_file(text, bigint, bigint, boolean) TO " + account,
-}
-
-// tabled is the password in the table of an earlier release, or "" where it is kept outside. Only a
-// superuser's table is read: another's could be a view that calls its owner's function.
-func (c *session) tabled(ctx context.Context) (string, error) {
-	r, err := c.Row(ctx, `SELECT relkind FROM pg_class JOIN pg_roles AS r ON r.oid = relowner WHERE pg_class.oid = to_regclass('solevip.account') AND rolsuper`)
-	if err == nil && r["relkind"] == "r" {
-		r, err = c.Row(ctx, "SELECT password FROM ONLY solevip.account WHERE name = "+pgsql.Quote(account))
-	}
-	if err == nil && r == nil {
-		err = database.ErrNotSetUp
-	}
-	return r["password"], err
-}
-
 // password is the one to try first. It is "" on a node that has yet to get it from a member.
 func (c *session) password(ctx context.Context) (string, error) {
-	password, err := c.tabled(ctx)
+	password, err := role.PasswordInTable(ctx, c)
 	if err == nil && password == "" {
 		password = c.s.accounts.Secret().Password
 	}
@@ -75,7 +49,7 @@ func (s *Server) password(ctx context.Context) (string, error) {
 func (s *Server) login(ctx context.Context, password string, peer database.Peer) (there *session, err error) {
 	refused := func(err error) bool { return pgsql.HasCode(err, errNoRule) || pgsql.HasCode(err, errBadPassword) }
 	err = s.accounts.LogIn(ctx, peer, password, refused, func(password string) error {
-		conn, err := pgsql.ConnectPeer(ctx, account, password, peer.Address, s.tlsWords())
+		conn, err := pgsql.ConnectPeer(ctx, role.Name, password, peer.Address, s.tlsWords())
 		if err == nil {
 			there = &session{Session: pgsql.Remote(conn)}
 		}
@@ -107,23 +81,8 @@ func (s *Server) tlsWords() (text string) {
 // hasOtherTLS reports whether a standby follows by other rules for TLS than those of the options.
 func (s *Server) hasOtherTLS(f status.Facts) bool {
 	want := pgsql.ParseConninfo(s.tlsWords())
-	return f.Standby() && f.Source["user"] == account &&
+	return f.Standby() && f.Source["user"] == role.Name &&
 		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.Source[name] != want[name] })
-}
-
-// verifier is what the server keeps of a password (RFC 5802, section 3). A random password needs no
-// random salt, and so its verifier can be compared.
-func verifier(password string) string {
-	const rounds = 4096
-	salt := sha256.Sum256([]byte("salt of " + password))
-	salted, _ := pbkdf2.Key(sha256.New, password, salt[:16], rounds, sha256.Size) // these lengths are valid
-	key := func(name string) []byte {
-		mac := hmac.New(sha256.New, salted)
-		mac.Write([]byte(name))
-		return mac.Sum(nil)
-	}
-	stored, text := sha256.Sum256(key("Client Key")), base64.StdEncoding.EncodeToString
-	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", rounds, text(salt[:16]), text(stored[:]), text(key("Server Key")))
 }
 
 // discreetly runs statements as one transaction that leaves no text in a log, and fires no trigger.
@@ -141,8 +100,8 @@ func (s *Server) discreetly(ctx context.Context, statements ...string) error {
 // createAccount makes the schema and the account with a new password. With shared that is kept
 // outside the database, and a view shows it to superusers: the reader's own rights count for a function.
 func (s *Server) createAccount(ctx context.Context, c *session, shared bool) error {
-	r, err := c.Row(ctx, `SELECT (SELECT relkind FROM pg_class WHERE oid = to_regclass('solevip.account')) AS relkind, to_regrole(`+pgsql.Quote(account)+`) AS role`)
-	if err := errors.Join(err, c.refusePlanted(ctx)); err != nil {
+	r, err := c.Row(ctx, `SELECT (SELECT relkind FROM pg_class WHERE oid = to_regclass('solevip.account')) AS relkind, to_regrole(`+pgsql.Quote(role.Name)+`) AS role`)
+	if err := errors.Join(err, role.CheckSchemaOwner(ctx, c)); err != nil {
 		return err
 	}
 	statements := slices.Clone(createHeartbeat)
@@ -154,18 +113,18 @@ func (s *Server) createAccount(ctx context.Context, c *session, shared bool) err
 		if secret, err = s.accounts.Renew(ctx); err != nil {
 			return err
 		}
-		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+pgsql.Quote(account)+`::text AS name, substring(coalesce(
+		statements = append(statements, `CREATE VIEW solevip.account AS SELECT `+pgsql.Quote(role.Name)+`::text AS name, substring(coalesce(
 			pg_read_file(`+pgsql.Quote(datadir.PasswordFile)+`, 0, 100, true), pg_read_file('../.solevip-' || current_setting('port') || '.pass', 0, 100, true)) FROM '[-\w]+') AS password`)
 	} else {
 		statements = append(statements, "CREATE TABLE solevip.account (name text PRIMARY KEY, password text NOT NULL)",
-			"INSERT INTO solevip.account VALUES ("+pgsql.Quote(account)+", "+pgsql.Quote(secret.Password)+")")
+			"INSERT INTO solevip.account VALUES ("+pgsql.Quote(role.Name)+", "+pgsql.Quote(secret.Password)+")")
 	}
 	verb := "ALTER"
 	if r["role"] == "" {
 		verb = "CREATE"
 	}
-	statements = append(statements, verb+" ROLE "+account+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+pgsql.Quote(verifier(secret.Password)))
-	if err := s.discreetly(ctx, append(statements, rights...)...); err != nil || !shared {
+	statements = append(statements, verb+" ROLE "+role.Name+" LOGIN REPLICATION NOSUPERUSER NOCREATEROLE NOCREATEDB PASSWORD "+pgsql.Quote(role.Verifier(secret.Password)))
+	if err := s.discreetly(ctx, append(statements, role.Grants...)...); err != nil || !shared {
 		return err
 	}
 	err = s.accept(ctx, c)
@@ -173,43 +132,32 @@ func (s *Server) createAccount(ctx context.Context, c *session, shared bool) err
 	return err
 }
 
-// refusePlanted fails if somebody but a superuser controls solevip's schema, or a relation in it.
-func (c *session) refusePlanted(ctx context.Context) error {
-	r, err := c.Row(ctx, `SELECT rolname FROM pg_roles, pg_namespace AS n WHERE nspname = 'solevip' AND NOT rolsuper
-		AND (pg_roles.oid = nspowner OR pg_roles.oid IN (SELECT relowner FROM pg_class WHERE relnamespace = n.oid))`)
-	if err != nil || r == nil {
-		return err
-	}
-	return fmt.Errorf("the role %s owns the schema solevip of the database postgres, or something in it, and is no superuser; "+
-		"move it away with ALTER SCHEMA solevip RENAME TO solevip_other", pgsql.Ident(r["rolname"]))
-}
-
 // correction is a difference between the server and the account's file, and what removes it.
 type correction func(context.Context) error
 
 // compareAccount changes nothing. A server whose password is in the table keeps its open rules.
 func (s *Server) compareAccount(ctx context.Context, c *session) (is accounts.Standing, todo []correction, err error) {
-	tabled, err := c.tabled(ctx)
+	tabled, err := role.PasswordInTable(ctx, c)
 	if err != nil {
 		return is, nil, err
 	}
-	r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby, (SELECT rolpassword FROM pg_authid WHERE rolname = "+pgsql.Quote(account)+") AS verifier")
+	r, err := c.Row(ctx, "SELECT pg_is_in_recovery() AS standby, (SELECT rolpassword FROM pg_authid WHERE rolname = "+pgsql.Quote(role.Name)+") AS verifier")
 	if err != nil {
 		return is, nil, err
 	}
 	is.Writer, is.InTable = r["standby"] == "f", tabled != ""
-	if rules, err := s.ownRules(ctx, c, is.InTable); err == nil { // a file with a mistake is reported elsewhere
-		if is.Lockout = rules.lockout; rules.changed && !rules.opens {
-			todo = append(todo, func(ctx context.Context) error { return c.writeRules(ctx, rules.ruleFile) })
+	if rules, err := s.access().Plan(ctx, c, is.InTable); err == nil { // a file with a mistake is reported elsewhere
+		if is.Lockout = rules.Lockout; rules.Changed && !rules.Opens {
+			todo = append(todo, func(ctx context.Context) error { return s.access().Write(ctx, c, rules.File) })
 		}
 	}
 	if password := s.accounts.Secret().Password; password != "" && !is.InTable {
 		if !s.data().HasPassword(password, s.o.Port) {
 			todo = append(todo, func(ctx context.Context) error { return s.keepPassword(ctx, c, password) })
 		}
-		if want := verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
+		if want := role.Verifier(password); is.Writer && r["verifier"] != "" && r["verifier"] != want {
 			todo = append(todo, func(ctx context.Context) error { // the partner may need this to connect
-				return s.discreetly(ctx, "SET synchronous_commit = local", "ALTER ROLE "+account+" PASSWORD "+pgsql.Quote(want))
+				return s.discreetly(ctx, "SET synchronous_commit = local", "ALTER ROLE "+role.Name+" PASSWORD "+pgsql.Quote(want))
 			})
 		}
 	}
@@ -246,7 +194,7 @@ func (s *Server) accountProblems(ctx context.Context, c *session, f status.Facts
 }
 
 func (s *Server) mendAccount(ctx context.Context, c *session, f status.Facts) error {
-	tabled, err := c.tabled(ctx)
+	tabled, err := role.PasswordInTable(ctx, c)
 	if err != nil || !s.accounts.Shared() {
 		return nil // the look reports a server that doesn't answer, or isn't set up
 	}
@@ -257,4 +205,50 @@ func (s *Server) mendAccount(ctx context.Context, c *session, f status.Facts) er
 		return err
 	}
 	return s.receive(ctx, database.Peer{Node: "the writer", Address: f.Follows()}, strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix))
+}
+
+// placePassword puts the password where the fewest copies have it, and returns the receiver's path.
+func (s *Server) placePassword(ctx context.Context, c *session, password string) (string, error) {
+	if s.data().PasswordExposed() && s.data().Note().Alias == "" { // by this path the writer sees that the name must change
+		return datadir.ExposedPasswordFile, nil
+	}
+	s.accepting.Lock()
+	defer s.accepting.Unlock()
+	if err := errors.Join(s.data().WritePassword(password), s.data().Owner().Remove(s.data().Path(datadir.ExposedPasswordFile))); err != nil {
+		return "", err
+	}
+	if err := s.writeBeside(ctx, c, datadir.PasswordLine(password)); err != nil {
+		s.o.Log.Info("the replication password stays in the data directory; a snapshot of that can log in", "err", err)
+		return datadir.PasswordFile, nil
+	}
+	return s.data().OuterPasswordFile(s.o.Port), s.data().Owner().Remove(s.data().Path(datadir.PasswordFile))
+}
+
+// keepPassword replaces the password without a change of the receiver's path, so that stays connected.
+func (s *Server) keepPassword(ctx context.Context, c *session, password string) error {
+	beside := s.writeBeside(ctx, c, datadir.PasswordLine(password))
+	if _, err := s.data().Read(datadir.PasswordFile); err == nil || beside != nil {
+		return s.data().WritePassword(password)
+	}
+	return nil
+}
+
+// writeBeside writes the file beside the data, and fails unless the server can read it there.
+func (s *Server) writeBeside(ctx context.Context, c *session, text string) error {
+	data, err := filepath.EvalSymlinks(s.o.Data)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(filepath.Dir(data), filepath.Base(s.data().OuterPasswordFile(s.o.Port)))
+	if err := durable.WriteFile(path, []byte(text)); err != nil { // the folder may be root's
+		return err
+	}
+	user, group, err := local.Owner(data)
+	if err != nil {
+		return err
+	}
+	if err := os.Lchown(path, user, group); err != nil {
+		return err
+	}
+	return c.Do(ctx, "SELECT length(pg_read_binary_file("+pgsql.Quote(path)+"))") // SELinux may forbid it
 }

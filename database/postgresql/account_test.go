@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 )
@@ -72,8 +73,8 @@ func TestTheSetupAdmitsTheAccountUnlessARuleNamesIt(t *testing.T) {
 	defer c.Close()
 	const local = "local all,replication all peer\n"
 	for rules, steps := range map[string]int{local: 1, local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\n": 0} {
-		must(t, os.WriteFile(n.data().Path(hbaName), []byte(rules), 0o644))
-		if access, err := n.access(n.ctx(), c, false); err != nil || len(access) != steps {
+		must(t, os.WriteFile(n.data().Path(access.HBAName), []byte(rules), 0o644))
+		if access, err := n.accessSteps(n.ctx(), c, false); err != nil || len(access) != steps {
 			t.Errorf("%d steps, %v, for:\n%s", len(access), err, rules)
 		}
 		if _, todo, err := n.compareAccount(n.ctx(), c); err != nil || len(todo) > 0 {

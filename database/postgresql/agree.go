@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/relay"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 )
@@ -52,7 +53,7 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 		}
 		return s.agree(ctx, writer)
 	case errors.Is(err, errDelayed):
-		_, failed := c.slotAt(ctx, there, f) // the writer keeps the log meanwhile
+		_, failed := slots.Claim(ctx, c, there, f) // the writer keeps the log meanwhile
 		return errors.Join(err, failed)
 	case err != nil:
 		return err

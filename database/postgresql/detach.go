@@ -3,7 +3,6 @@ package postgresql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
@@ -15,12 +14,11 @@ import (
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
-
-// ownSlots selects the replication slots that solevip made.
-const ownSlots = "FROM pg_replication_slots WHERE starts_with(slot_name, '" + slotPrefix + "')"
 
 // Detach implements [database.Detacher]. A standby stays one by its standby.signal. The drop-in
 // goes last: while it is there, the package can't be removed.
@@ -34,7 +32,7 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkFiles(ctx); err != nil {
+	if err := settings.CheckFiles(ctx, c); err != nil {
 		return nil, err
 	}
 	var steps []database.Step
@@ -56,14 +54,14 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 	if strings.Contains(f.Settings["primary_conninfo"], standbys.PartnerPrefix) && !writer {
 		steps = append(steps, database.Step{Text: "connect to the writer as a plain standby, not as its partner", Do: s.with((*session).endPartnership)})
 	}
-	slot, err := c.Row(ctx, "SELECT slot_name "+ownSlots)
+	slot, err := c.Row(ctx, "SELECT slot_name "+slots.FromOwn)
 	if err != nil {
 		return nil, err
 	}
 	if slot != nil || opens {
 		steps = append(steps, database.Step{
-			Text: "drop the replication slots " + slotPrefix + "*: a standby that used one pauses until it is detached, too",
-			Do:   s.with((*session).dropOwnSlots),
+			Text: "drop the replication slots " + slots.Prefix + "*: a standby that used one pauses until it is detached, too",
+			Do:   s.with(func(c *session, ctx context.Context) error { return slots.DropAll(ctx, c) }),
 		})
 	}
 	steps = append(steps, s.signalSteps(writer, f)...)
@@ -80,7 +78,7 @@ var resetAtDetach = []string{"synchronous_standby_names", "primary_slot_name", "
 func (c *session) ownSettings(ctx context.Context) (names []string, err error) {
 	rows, err := c.Rows(ctx, "SELECT name, setting FROM pg_file_settings WHERE sourcefile LIKE "+pgsql.Quote("%/"+datadir.SettingsFile))
 	for _, r := range rows {
-		foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slotPrefix)
+		foreign := strings.Contains(r["name"], "_slot") && r["setting"] != "" && !strings.HasPrefix(r["setting"], slots.Prefix)
 		if slices.Contains(resetAtDetach, r["name"]) && !foreign {
 			names = append(names, r["name"])
 		}
@@ -142,18 +140,6 @@ func (c *session) sourceWaits(ctx context.Context, f status.Facts) (waits bool) 
 		return err != nil || !waits, err
 	})
 	return waits
-}
-
-// dropOwnSlots also drops a slot that is in use: nobody would drop it when its standby is gone.
-func (c *session) dropOwnSlots(ctx context.Context) error {
-	return poll.Until(ctx, func() (bool, error) {
-		failed := c.Do(ctx, "SELECT pg_drop_replication_slot(slot_name) "+ownSlots+" AND NOT active", "SELECT pg_terminate_backend(active_pid) "+ownSlots+" AND active")
-		left, err := c.Row(ctx, "SELECT slot_name "+ownSlots)
-		if err != nil || left == nil {
-			return true, err
-		}
-		return false, errors.Join(failed, fmt.Errorf("slot %s is still in use", left["slot_name"]))
-	})
 }
 
 // signalSteps make standby.signal agree with what the server is, so that a restart changes nothing.

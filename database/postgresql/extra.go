@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/private"
 )
@@ -80,4 +82,34 @@ func (l logs) extra(ctx context.Context, t *waldump.Tail, why error) error {
 		Positions: fmt.Sprintf("%s to %s", t.From, t.To), Detail: fmt.Sprintf("%v; %s", why, database.DescribeExtra(len(t.Commits), tables)),
 		Rows: private.New(strings.Join(rows, "; ")),
 	}
+}
+
+// forksFile lists the positions at which a partner was promoted, newest last. The ledger
+// forgets a position when the former writer is back, and a third member may return after that.
+const (
+	forksFile = "solevip.forks"
+	mostForks = 32
+)
+
+// recordFork adds the ledger's fork to the writer's list. It comes before each pairing.
+func (s *Server) recordFork() {
+	text, _ := s.data().Read(forksFile)
+	forks, fork := strings.Fields(string(text)), s.expected().Fork
+	if fork == "" || slices.Contains(forks, fork) {
+		return
+	}
+	forks = append(forks[max(0, len(forks)+1-mostForks):], fork)
+	if err := s.data().Write(forksFile, strings.Join(forks, "\n")+"\n"); err != nil {
+		s.o.Log.Warn("place of the take-over not recorded; a third member may need a new copy", "err", err)
+	}
+}
+
+// tookOverAt reports whether the primary's WAL forked at a position because a partner took over.
+// That partner then confirmed no commit after the position.
+func (l logs) tookOverAt(ctx context.Context, at wal.LSN) bool {
+	if l.s.expected().Fork == at.String() {
+		return true
+	}
+	r, _ := l.there.Row(ctx, "SELECT convert_from(pg_read_binary_file('"+forksFile+"', 0, 4096, true), 'UTF8') AS text")
+	return slices.Contains(strings.Fields(r["text"]), at.String())
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/role"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
@@ -21,7 +23,7 @@ import (
 // then it knows that it has no partner. The database is for the copying of logical slots.
 func conninfo(writer database.Peer, name string) string {
 	return fmt.Sprintf("host=%s port=%d user=%s dbname=postgres passfile=%s application_name=%s connect_timeout=3 options=-cwal_sender_timeout=3000",
-		writer.Address.Addr(), writer.Address.Port(), account, datadir.PasswordFile, name)
+		writer.Address.Addr(), writer.Address.Port(), role.Name, datadir.PasswordFile, name)
 }
 
 // Follow implements [database.Server].
@@ -95,7 +97,7 @@ func (s *Server) receive(ctx context.Context, writer database.Peer, partner bool
 	if err != nil {
 		return err
 	}
-	slot, err := c.slotAt(ctx, there, f)
+	slot, err := slots.Claim(ctx, c, there, f)
 	if err != nil {
 		return err
 	}

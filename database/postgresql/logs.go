@@ -14,10 +14,9 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 )
 
-// logs are this server's log and the writer's. Each record has a checksum and the place of the one
-// before, so two logs with the same bytes before a place are the same up to there. Numbers of
-// timelines don't prove that: two servers that didn't know of each other may have begun the same
-// one.
+// logs compares this server's WAL with the primary's. Each record has a checksum and the position
+// of the previous record, so equal bytes before a position prove that both are equal up to there.
+// Timeline numbers don't prove that: two servers may have begun the same timeline independently.
 type logs struct {
 	s           *Server
 	here, there *session
@@ -57,7 +56,7 @@ func (s *Server) findLogs(ctx context.Context, here, there *session, f status.Fa
 	return l, err
 }
 
-// name is the file of a log that has a byte.
+// name returns the name of the segment that contains a byte.
 func (l logs) name(h wal.History, at wal.LSN) string { return h.SegmentFile(at, l.own.SegmentSize) }
 
 // same reports whether both logs are the same up to a place.
@@ -97,7 +96,7 @@ func (l logs) theirSample(ctx context.Context, from, to wal.LSN) (string, error)
 	return l.own.Sample(path, from, to)
 }
 
-// compare finds what this server's log has and the writer's lacks. It is nil where that is nothing.
+// compare returns the part of this server's WAL that the primary lacks, or nil.
 func (l logs) compare(ctx context.Context) (*waldump.Tail, error) {
 	from := min(l.own.History.Fork(l.theirs), l.own.End)
 	if from == 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -135,7 +136,7 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 		a := s.whoAnswers(ctx, f)
 		state.Answering, state.Unsure = a.Addresses(), s.doubt.Reason(a, f.Note.Doubt)
 		state.Problems = append(state.Problems, a.Problems()...)
-		for _, slot := range leftSlots(f, a) {
+		for _, slot := range slots.Abandoned(f, a) {
 			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the partner's former slot " + slot + " keeps the log for nobody", Mendable: true})
 		}
 	}
@@ -162,13 +163,13 @@ func (s *Server) down(err error) database.State {
 }
 
 const (
-	examineTime = 5 * time.Second // that the server on this machine has for its answer
-	answerLasts = 3 * time.Second // while the next one is late
+	examineTime = 5 * time.Second // limits one examination of the local server
+	answerLasts = 3 * time.Second // is how long an answer is used while the next one is late
 	errLocked   = "55P03"
 )
 
-// looks examine the server one at a time, and go on when their caller has left. So a server that
-// is only slow stays up: its last answer stands in, marked as unsure.
+// looks runs one examination of the server at a time, which goes on after its caller has given up.
+// A server that is only slow therefore counts as up: its last answer is returned, marked as unsure.
 type looks struct {
 	mu      sync.Mutex
 	running *examination // nil: none
@@ -249,7 +250,7 @@ func (l *looks) begin(s *Server) *examination {
 	return e
 }
 
-// late is the last answer, or else the error.
+// late returns the last answer if it is still valid, and otherwise the error.
 func (l *looks) late(s *Server, err error) (database.State, error) {
 	stamp, standby := s.stamp(), s.data().StartsAsStandby()
 	l.mu.Lock()

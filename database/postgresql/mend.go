@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
@@ -17,7 +18,7 @@ func (s *Server) Mend(ctx context.Context) error {
 		}
 		if !f.Standby() {
 			a := s.whoAnswers(ctx, f)
-			err = errors.Join(s.rename(ctx, c, a), c.dropSlots(ctx, leftSlots(f, a)))
+			err = errors.Join(s.rename(ctx, c, a), slots.Drop(ctx, c, slots.Abandoned(f, a)))
 		}
 		if s.archivePaused(f) != nil {
 			err = errors.Join(err, c.resumeArchive(ctx))

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
@@ -132,7 +133,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 	if err != nil || !f.Standby() {
 		return err
 	}
-	if _, err := c.reserve(ctx, awaySlot); err != nil {
+	if _, err := slots.Reserve(ctx, c, slots.Away); err != nil {
 		s.o.Log.Warn("no replication slot for the former writer; it may need a new copy", "err", err)
 	}
 	if err := c.promote(ctx); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
@@ -37,7 +38,7 @@ func (c *session) await(ctx context.Context, names ...string) error {
 		if err != nil || r["now"] == value {
 			return true, err
 		}
-		if err := c.checkFiles(ctx); err != nil {
+		if err := settings.CheckFiles(ctx, c); err != nil {
 			return true, fmt.Errorf("the server ignores changed settings: %w", err)
 		}
 		return false, fmt.Errorf("synchronous_standby_names is still %s", pgsql.Quote(r["now"]))
@@ -157,7 +158,7 @@ func (c *session) insist(ctx context.Context) error {
 	}
 	return poll.Until(ctx, func() (bool, error) {
 		if f, err := c.facts(ctx); err != nil || !f.CommitsSync() {
-			err = cmp.Or(err, c.checkFiles(ctx))
+			err = cmp.Or(err, settings.CheckFiles(ctx, c))
 			return err != nil, cmp.Or(err, errors.New("synchronous_commit isn't on yet"))
 		}
 		r, err := c.Row(ctx, `SELECT count(*) AS n FROM pg_stat_activity WHERE backend_type = 'client backend' AND state = 'active'

@@ -19,6 +19,10 @@
 //   - The server knows its partner only by a name, which any standby may give itself. So the partner's
 //     password is kept out of its copies, and each connection is checked with the members' servers.
 //   - A commit whose wait is cancelled is acknowledged, with a warning. No setting prevents that.
+//
+// This package keeps the steps and their order. The packages below internal have what the steps are
+// made of: pgsql the sessions, status and standbys the server's state, datadir and autoconf its
+// files, install its programs, and wal, localwal and waldump its WAL.
 package postgresql
 
 import (
@@ -36,6 +40,7 @@ import (
 	"github.com/solevip/solevip/database"
 	accounts "github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/backlog"
 	"github.com/solevip/solevip/database/postgresql/internal/commits"
@@ -47,6 +52,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
@@ -103,7 +109,7 @@ type Server struct {
 	census     inquiry.Inquiry[standbys.Census]
 	nameCheck  inquiry.Inquiry[nameCheck]
 	logical    inquiry.Inquiry[writersSlots]
-	exemptions exemptions
+	exemptions settings.Exemptions
 	doubt      standbys.Doubt
 
 	commits     commits.Watch
@@ -176,6 +182,10 @@ func (o *Options) find() error {
 func (s *Server) data() datadir.Dir        { return datadir.Dir(s.o.Data) }
 func (s *Server) autoconf() autoconf.File  { return autoconf.In(s.data()) }
 func (s *Server) limits() limits.Overrides { return limits.Of(s.data(), s.programs) }
+
+func (s *Server) access() access.Rules {
+	return access.Rules{Data: s.data(), Accounts: s.accounts, Server: s.endpoint()}
+}
 
 // Stop closes the connections. The server runs on.
 func (s *Server) Stop() {

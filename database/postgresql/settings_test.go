@@ -11,8 +11,10 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
 )
 
 // setting is what the server reports under a name.
@@ -42,12 +44,12 @@ func TestTheWritersSettingsAreTakenOver(t *testing.T) {
 	must(t, os.WriteFile(rules, append(text, "host shop app 10.0.0.0/24 ldap ldapserver=none.invalid ldapbasedn=o ldapbinddn=me ldapbindpasswd=hush\n"...), 0o600))
 	a.open()
 	b.open()
-	names := []string{"max_connections", "TimeZone", "shared_preload_libraries", hbaName}
+	names := []string{"max_connections", "TimeZone", "shared_preload_libraries", access.HBAName}
 	wanted := []database.Setting{{Name: "ssl", Value: "on"}, {Name: "lc_time", Value: "no_such"}}
 	for _, name := range names {
 		wanted = append(wanted, a.setting(name))
 	}
-	if shown := strings.Join(a.setting(hbaName).Rules, "\n"); !strings.Contains(shown, "host shop app 10.0.0.0") || strings.Contains(shown, "hush") {
+	if shown := strings.Join(a.setting(access.HBAName).Rules, "\n"); !strings.Contains(shown, "host shop app 10.0.0.0") || strings.Contains(shown, "hush") {
 		t.Errorf("the rules that people see: %s", shown)
 	}
 	plan, err := b.PlanAdoption(b.ctx(), wanted)
@@ -76,15 +78,15 @@ func TestWhatWouldBreakTheServerIsNotTakenOver(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "a")
 	n.open()
-	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: "no_such"}, {Name: hbaName, File: "host all @staff all md5\n"}})
+	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: "shared_preload_libraries", Value: "no_such"}, {Name: access.HBAName, File: "host all @staff all md5\n"}})
 	if err != nil || len(plan.Steps) != 0 || len(plan.Manual) != 2 {
 		t.Errorf("a missing library, and an included file: %+v, %v", plan, err)
 	}
-	before := n.setting(hbaName).File
+	before := n.setting(access.HBAName).File
 	for _, text := range []string{"local all all reject\n", "local all all nonsense\n"} {
-		plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: hbaName, File: text}})
+		plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: access.HBAName, File: text}})
 		must(t, err)
-		if err := plan.Steps[0].Do(n.ctx()); err == nil || n.setting(hbaName).File != before {
+		if err := plan.Steps[0].Do(n.ctx()); err == nil || n.setting(access.HBAName).File != before {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
@@ -143,7 +145,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 		t.Errorf("no restart would change %+v", all[i])
 	}
 	n.do("ALTER SYSTEM SET listen_addresses = 'localhost, 192.0.2.1'", "UPDATE pg_database SET datctype = 'no_such' WHERE datname = 'template1'")
-	for name, want := range map[string]string{"search_path": "shop,public", authorityName: "on", everywhereName: "off", localesName: "no_such"} {
+	for name, want := range map[string]string{"search_path": "shop,public", settings.AuthorityName: "on", settings.EverywhereName: "off", settings.LocalesName: "no_such"} {
 		if got := n.setting(name).Value; got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
@@ -166,21 +168,21 @@ func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
 	c, err := n.session(n.ctx())
 	must(t, err)
 	defer c.Close()
-	access, err := n.access(n.ctx(), c, true)
+	own, err := n.accessSteps(n.ctx(), c, true)
 	must(t, err)
-	must(t, access[0].Do(n.ctx()))
+	must(t, own[0].Do(n.ctx()))
 	writers := local + "host replication solevip_replica 192.0.2.2/32 scram-sha-256\r\nhost all app all radius radiusservers=127.0.0.1 radiussecrets=hush\r\n"
-	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: hbaName, File: writers}})
+	plan, err := n.PlanAdoption(n.ctx(), []database.Setting{{Name: access.HBAName, File: writers}})
 	must(t, err)
 	must(t, plan.Steps[0].Do(n.ctx()))
 	if text, _ := os.ReadFile(file); string(text) != hba.Open+writers {
 		t.Errorf("the file behind the link:\n%s", text)
 	}
-	if got := n.setting(hbaName); len(got.Rules) != 2 || strings.Contains(got.Rules[1], "hush") || len(got.Secrets) != 1 {
+	if got := n.setting(access.HBAName); len(got.Rules) != 2 || strings.Contains(got.Rules[1], "hush") || len(got.Secrets) != 1 {
 		t.Errorf("%+v", got)
 	}
 	must(t, os.WriteFile(file, []byte(local+"host all all nonsense\n"), 0o644))
-	if plan, err := n.PlanAdoption(n.ctx(), []database.Setting{n.setting(hbaName)}); err != nil || len(plan.Steps) > 0 {
+	if plan, err := n.PlanAdoption(n.ctx(), []database.Setting{n.setting(access.HBAName)}); err != nil || len(plan.Steps) > 0 {
 		t.Errorf("a file with an error is taken over: %+v, %v", plan, err)
 	}
 }

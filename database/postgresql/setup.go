@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,9 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/role"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
@@ -33,7 +35,7 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if major, _ := strconv.Atoi(strings.FieldsFunc(f.Settings["server_version"], func(r rune) bool { return r < '0' || r > '9' })[0]); major < 13 {
 		return nil, fmt.Errorf("PostgreSQL %s is too old; 13 or later is needed", f.Settings["server_version"])
 	}
-	if err := c.checkFiles(ctx); err != nil {
+	if err := settings.CheckFiles(ctx, c); err != nil {
 		return nil, err
 	}
 	if err := setup.CanReceive(p, s.programs.Needed()); err != nil {
@@ -47,7 +49,7 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if err != nil {
 		return nil, err
 	}
-	access, err := s.access(ctx, c, len(account) > 0)
+	access, err := s.accessSteps(ctx, c, len(account) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -63,33 +65,33 @@ func (s *Server) accountSteps(ctx context.Context, c *session, p database.Plan) 
 	if !p.Data {
 		return nil, nil
 	}
-	tabled, err := c.tabled(ctx)
+	tabled, err := role.PasswordInTable(ctx, c)
 	if err != nil && !errors.Is(err, database.ErrNotSetUp) {
 		return nil, err
 	}
-	role, err2 := c.Row(ctx, "SELECT 1 AS there FROM pg_roles WHERE rolreplication AND rolname = "+pgsql.Quote(account))
+	existing, err2 := c.Row(ctx, "SELECT 1 AS there FROM pg_roles WHERE rolreplication AND rolname = "+pgsql.Quote(role.Name))
 	shared := s.accounts.Shared()
 	var text string
 	switch {
 	case err2 != nil:
 		return nil, err2
-	case err != nil || role == nil:
-		text = "create the schema solevip, and the account " + account + " with REPLICATION, pg_monitor, and the functions that pg_rewind needs"
+	case err != nil || existing == nil:
+		text = "create the schema solevip, and the account " + role.Name + " with REPLICATION, pg_monitor, and the functions that pg_rewind needs"
 	case tabled == "" && s.accounts.Secret().Password == "", tabled != "" && shared && s.postponed(ctx, c) == nil:
-		text = s.accounts.Renewal(account)
+		text = s.accounts.Renewal(role.Name)
 	default:
 		return nil, nil
 	}
 	create := func(c *session, ctx context.Context) error { return s.createAccount(ctx, c, shared) }
-	return []database.Step{{Text: text, Do: s.with(create)}}, c.refusePlanted(ctx)
+	return []database.Step{{Text: text, Do: s.with(create)}}, role.CheckSchemaOwner(ctx, c)
 }
 
 // postponed says why the password can't leave its table yet.
 func (s *Server) postponed(ctx context.Context, c *session) error {
-	if tabled, _ := c.tabled(ctx); tabled == "" || !s.accounts.Shared() {
+	if tabled, _ := role.PasswordInTable(ctx, c); tabled == "" || !s.accounts.Shared() {
 		return nil
 	}
-	rows, err := c.Rows(ctx, `SELECT host(client_addr) AS address FROM pg_stat_activity WHERE backend_type = 'walsender' AND client_addr IS NOT NULL AND usename = `+pgsql.Quote(account))
+	rows, err := c.Rows(ctx, `SELECT host(client_addr) AS address FROM pg_stat_activity WHERE backend_type = 'walsender' AND client_addr IS NOT NULL AND usename = `+pgsql.Quote(role.Name))
 	var hosts []string
 	for _, r := range rows {
 		hosts = append(hosts, r["address"])
@@ -117,64 +119,33 @@ func (s *Server) unit(ctx context.Context, p database.Plan) ([]database.Step, er
 	return setup.DropIn(ctx, unit.Named(s.o.Unit), s.dropIn(p)), nil
 }
 
-// access is the step that writes [ownRules]. Open ones are closed only together with a new password.
-func (s *Server) access(ctx context.Context, c *session, renews bool) ([]database.Step, error) {
-	own, err := s.ownRules(ctx, c, !renews)
-	if own.lockout != "" {
-		return nil, fmt.Errorf("%s; %s", own.lockout, accounts.CertificateRemedy)
+// accessSteps returns the step that writes solevip's lines of pg_hba.conf. Unrestricted lines are
+// replaced only together with a new password.
+func (s *Server) accessSteps(ctx context.Context, c *session, renews bool) ([]database.Step, error) {
+	own, err := s.access().Plan(ctx, c, !renews)
+	if own.Lockout != "" {
+		return nil, fmt.Errorf("%s; %s", own.Lockout, accounts.CertificateRemedy)
 	}
-	if err != nil || !own.changed {
+	if err != nil || !own.Changed {
 		return nil, err
 	}
-	text := "let " + account + " connect from the members, and from nowhere else: lines in " + own.path
-	if own.opens {
-		text = "let " + account + " connect from other machines: two lines in " + own.path
+	text := "let " + role.Name + " connect from the members, and from nowhere else: lines in " + own.Path
+	if own.Opens {
+		text = "let " + role.Name + " connect from other machines: two lines in " + own.Path
 	}
 	return []database.Step{{Text: text, Do: s.with(func(c *session, ctx context.Context) error {
-		own, err := s.ownRules(ctx, c, !renews) // the file may have changed since
-		if err != nil || !own.changed {
+		own, err := s.access().Plan(ctx, c, !renews) // the file may have changed since
+		if err != nil || !own.Changed {
 			return err
 		}
-		return c.writeRules(ctx, own.ruleFile)
+		return s.access().Write(ctx, c, own.File)
 	})}}, nil
 }
 
 // settings has the running server take what the promise rests on: by a restart only where it must
 // be.
 func (s *Server) settings(ctx context.Context, p database.Plan, f status.Facts) []database.Step {
-	var change, restart []string
-	want := func(name, value string, again bool) {
-		change = append(change, "ALTER SYSTEM SET "+name+" = "+pgsql.Quote(value))
-		if again {
-			restart = append(restart, name)
-		}
-	}
-	for _, r := range rules {
-		if got := f.Settings[r.name]; !slices.Contains(r.fine, got) {
-			want(r.name, r.want, r.restart)
-		}
-	}
-	if !f.Rewindable() {
-		want("wal_log_hints", "on", true)
-	}
-	if loopback(f.Settings["listen_addresses"]) {
-		want("listen_addresses", "*", true)
-	}
-	if n, _ := strconv.Atoi(f.Settings["max_wal_senders"]); n < 5 {
-		want("max_wal_senders", "10", true)
-	}
-	if mb, _ := strconv.Atoi(f.Settings["wal_keep_size"]); mb < leastLog {
-		want("wal_keep_size", fmt.Sprintf("%dMB", keepLog), false)
-	}
-	if f.Settings["max_slot_wal_keep_size"] == "-1" {
-		want("max_slot_wal_keep_size", fmt.Sprintf("%dMB", s.slotLimit()), false)
-	}
-	if ms, _ := strconv.Atoi(f.Settings["wal_receiver_timeout"]); ms == 0 || ms > 10000 {
-		want("wal_receiver_timeout", "10s", false)
-	}
-	if ms, _ := strconv.Atoi(f.Settings["wal_retrieve_retry_interval"]); ms > 1000 {
-		want("wal_retrieve_retry_interval", "500ms", false)
-	}
+	change, restart := settings.Required(f, func() uint64 { return slots.Limit(s.data()) })
 	if len(change) == 0 {
 		return nil
 	}
@@ -189,15 +160,4 @@ func (s *Server) settings(ctx context.Context, p database.Plan, f status.Facts) 
 	}
 	steps[0].Undo = s.autoconf().Snapshot(restart)
 	return s.restart(ctx, p, f, restart).After(p, steps)
-}
-
-// loopback reports whether no other machine can connect.
-func loopback(addresses string) bool {
-	for one := range strings.SplitSeq(addresses, ",") {
-		one = strings.TrimSpace(one)
-		if at, err := netip.ParseAddr(one); one != "" && one != "localhost" && (err != nil || !at.IsLoopback()) {
-			return false
-		}
-	}
-	return true
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/database/postgresql/internal/slots"
 )
 
 // writeOn fills so many files of the log, and removes all that no slot keeps.
@@ -41,7 +42,7 @@ func TestASlotKeepsTheLogUpToItsLimit(t *testing.T) {
 	must(t, a.copyTo(b, 0))
 	must(t, b.Follow(b.ctx(), a.peer, true))
 	must(t, a.Pair(a.ctx(), b.peer))
-	if got, want := a.slots(), slotOf(b.data().Note().Life); got != want {
+	if got, want := a.slots(), slots.NameFor(b.data().Note().Life); got != want {
 		t.Errorf("the writer has the slots %q, want %q", got, want)
 	}
 }
@@ -54,7 +55,7 @@ func TestANewWriterKeepsTheLogForTheOldOne(t *testing.T) {
 	must(t, a.Start(a.ctx(), database.Replica))
 	must(t, a.Follow(a.ctx(), b.peer, true))
 	must(t, b.Pair(b.ctx(), a.peer))
-	if old, now := a.slots(), b.slots(); old != "" || now != slotOf(a.data().Note().Life) {
+	if old, now := a.slots(), b.slots(); old != "" || now != slots.NameFor(a.data().Note().Life) {
 		t.Errorf("the standby has the slots %q, and the writer %q", old, now)
 	}
 }

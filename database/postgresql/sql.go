@@ -6,6 +6,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/poll"
+	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
@@ -115,4 +116,16 @@ func (s *Server) with(do func(*session, context.Context) error) func(context.Con
 		defer c.Close()
 		return do(c, ctx)
 	}
+}
+
+// alter changes settings, and reloads the server. It skips those that the settings file has
+// already, because each ALTER SYSTEM syncs several times.
+func (c *session) alter(ctx context.Context, change ...autoconf.Setting) error {
+	var statements []string
+	for _, set := range change {
+		if line, err := c.s.autoconf().LineFor(set.Name); err != nil || line != set.Line() {
+			statements = append(statements, "ALTER SYSTEM SET "+set.Line())
+		}
+	}
+	return c.Reload(ctx, statements...)
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
-// whoAnswers sorts the connections, after a new census where one is due.
+// whoAnswers classifies the primary's replication connections. It takes a new census first if one
+// is due.
 func (s *Server) whoAnswers(ctx context.Context, f status.Facts) standbys.Connected {
 	e, all, c := s.expected(), standbys.Senders(f.Replicas), s.census.Last()
 	if e.Partner.Address.IsValid() && !slices.Contains(e.Members, e.Partner) {
@@ -30,7 +31,8 @@ func (s *Server) whoAnswers(ctx context.Context, f status.Facts) standbys.Connec
 	return c.Classify(all, f.Awaited(), e)
 }
 
-// rename has commits wait for the names that they should. No wait ends by that.
+// rename makes commits wait for the names from [standbys.Connected.ShouldAwait]. That releases no
+// waiting commit.
 func (s *Server) rename(ctx context.Context, c *session, a standbys.Connected) error {
 	names := a.ShouldAwait()
 	if slices.Equal(names, a.Awaited()) {
@@ -42,7 +44,7 @@ func (s *Server) rename(ctx context.Context, c *session, a standbys.Connected) e
 	if err := c.await(ctx, names...); err != nil || len(a.Impostors) == 0 {
 		return err
 	}
-	// Each connection reads the setting for itself, and its answers count until it has.
+	// Each WAL sender reads the setting for itself, and its acknowledgements count until it has.
 	var r pgsql.Row
 	err := poll.Until(ctx, func() (done bool, err error) {
 		r, err = c.Row(ctx, `SELECT pg_current_wal_flush_lsn() AS at WHERE NOT EXISTS (SELECT FROM pg_stat_replication
@@ -60,8 +62,8 @@ func (s *Server) rename(ctx context.Context, c *session, a standbys.Connected) e
 	return s.data().WriteNote(n)
 }
 
-// receptions asks all members at once.
-func (s *Server) receptions(ctx context.Context, members []database.Peer) ([]standbys.Receiver, error) {
+// receivers asks all members at once about their WAL receivers.
+func (s *Server) receivers(ctx context.Context, members []database.Peer) ([]standbys.Receiver, error) {
 	password, err := s.password(ctx)
 	if err != nil {
 		return nil, err
@@ -85,13 +87,13 @@ func (s *Server) receptions(ctx context.Context, members []database.Peer) ([]sta
 	return out, nil
 }
 
-// takeCensus decides the connections that the last census didn't find to be a member's.
+// takeCensus finds the origin of the connections that the last census gave to no member.
 func (s *Server) takeCensus(ctx context.Context, last standbys.Census, all []standbys.Sender, members []database.Peer) standbys.Census {
-	heard, err := s.receptions(ctx, members)
+	heard, err := s.receivers(ctx, members)
 	if err != nil {
 		return last
 	}
-	// A member that has reconnected meanwhile disowns a connection that was its own.
+	// A member that has reconnected meanwhile no longer reports its earlier connection.
 	f, err := s.ask(ctx)
 	if err != nil {
 		return last
@@ -99,11 +101,11 @@ func (s *Server) takeCensus(ctx context.Context, last standbys.Census, all []sta
 	return last.Next(standbys.Remaining(all, standbys.Senders(f.Replicas)), members, heard)
 }
 
-// chooseName records in the note under which life and alias this standby connects next. A standby
-// for which commits wait takes the name that they wait for, and keeps its life. Any other begins a
-// new life if a copy may have its name; nothing depends on the old one.
+// chooseName records in the note under which incarnation ID and alias this standby connects next.
+// If commits wait for this standby, it takes the name that they wait for, and keeps its ID.
+// Otherwise nothing depends on the ID, and it gets a new one if a copy may have its name.
 func (s *Server) chooseName(ctx context.Context, c, there *session) error {
-	n := s.data().Note().Unpaired() // what it said about our own partner was for the time until now
+	n := s.data().Note().Unpaired() // a former primary has no partner any more
 	d, err := standbys.ReadNameUse(ctx, there, n.Life, standbys.PartnerPrefix+n.Life+n.Alias)
 	if err != nil {
 		return err
@@ -120,7 +122,7 @@ func (s *Server) chooseName(ctx context.Context, c, there *session) error {
 	return s.data().WriteNote(n)
 }
 
-// nameCheck is the outcome of a partner's question to the writer.
+// nameCheck is the primary's answer about the name of this standby.
 type nameCheck struct {
 	at       time.Time
 	source   netip.AddrPort
@@ -136,14 +138,14 @@ func (s *Server) outdated(ctx context.Context, f status.Facts) bool {
 	check := s.nameCheck.Last()
 	if source.IsValid() && (!check.failed || check.source != source || time.Since(check.at) > standbys.RecheckEvery) {
 		check = s.nameCheck.Ask(ctx, s.ctx, &s.tending, func(ctx context.Context) nameCheck {
-			d, err := s.demandOf(ctx, source, f.Note.Life, who)
+			d, err := s.nameUse(ctx, source, f.Note.Life, who)
 			return nameCheck{time.Now(), source, who, err != nil, d.Awaited != "" && d.Awaited != who || d.Awaited == "" && d.Connections > 1}
 		})
 	}
 	return check.outdated && check.source == source && check.name == who
 }
 
-func (s *Server) demandOf(ctx context.Context, source netip.AddrPort, life, who string) (d standbys.NameUse, err error) {
+func (s *Server) nameUse(ctx context.Context, source netip.AddrPort, life, who string) (d standbys.NameUse, err error) {
 	err = s.onWriter(ctx, source, func(there *session) error {
 		d, err = standbys.ReadNameUse(ctx, there, life, who)
 		return err
@@ -151,7 +153,7 @@ func (s *Server) demandOf(ctx context.Context, source netip.AddrPort, life, who 
 	return d, err
 }
 
-// onWriter asks over a connection that is kept.
+// onWriter runs ask over the kept connection to the primary.
 func (s *Server) onWriter(ctx context.Context, source netip.AddrPort, ask func(there *session) error) error {
 	there, err := s.visit(ctx, "", database.Peer{Node: "the writer", Address: source})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/shutdown"
 )
 
@@ -161,7 +162,7 @@ func (s *Server) answers(ctx context.Context) error {
 			c.Close()
 			s.watch.Warm()
 			s.tend()
-		} else if lacksLocale(err) { // no waiting mends that
+		} else if settings.LacksLocale(err) { // no waiting mends that
 			return true, fmt.Errorf("%w; install the locales that its databases need", err)
 		} else if !s.postmaster().Runs() {
 			return true, errors.New("the server ended while it started; its log says why")
@@ -221,3 +222,6 @@ func (s *Server) kill(ctx context.Context, list func() []local.Process) error {
 }
 
 var errUnseen = errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
+
+// AwaitExit implements [database.ExitWatcher].
+func (s *Server) AwaitExit(ctx context.Context) error { return local.ProcessOf(s.PID()).AwaitExit(ctx) }

@@ -20,8 +20,8 @@ type Note struct {
 	// Life is the incarnation ID of the data. They contain all that the standby acknowledged, so
 	// the ID lasts as long as they do.
 	Life string
-	// Born is when the control file was created. It exposes a note that came with another server's
-	// data.
+	// Born is when the control file was created. It differs in a note that was copied with another
+	// server's data, and such a note is ignored.
 	Born string
 	// With is the incarnation ID of the standby for which all commits after Since have waited. It
 	// is empty if commits don't wait, or if some didn't.

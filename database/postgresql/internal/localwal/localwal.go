@@ -21,7 +21,7 @@ import (
 	"github.com/solevip/solevip/proc"
 )
 
-// Log is the WAL of a standby that has applied all that it has, and receives nothing.
+// Log is the WAL of a standby that has applied all that it has.
 type Log struct {
 	SegmentSize wal.LSN // in bytes
 	End         wal.LSN

@@ -141,8 +141,8 @@ type reader struct {
 	tail      *Tail
 	heartbeat Table
 	open      map[string]*Transaction
-	// floor is a transaction ID, or 0 while none is known. That transaction and all later ones began
-	// within the records that were read.
+	// floor is a transaction ID, or 0 while none is known. That transaction and all later ones
+	// began within the records that were read.
 	floor     uint32
 	started   bool // a server start was read, so all later transactions are read whole
 	restarted bool // that start lies in the tail

@@ -1,4 +1,4 @@
-package postgresql
+package settings
 
 import (
 	"cmp"
@@ -10,37 +10,38 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
-const exemptQuestion = `SELECT clock_timestamp() AS now;
+const exemptQuery = `SELECT clock_timestamp() AS now;
 SELECT setrole, setdatabase, concat_ws(' in ', 'role ' || quote_ident(rolname), 'database ' || quote_ident(datname)) AS who,
 	'ALTER ' || CASE WHEN setrole = 0 AND setdatabase = 0 THEN 'ROLE ALL' WHEN rolname IS NULL THEN 'DATABASE ' || quote_ident(datname) ELSE 'ROLE ' || quote_ident(rolname) || coalesce(' IN DATABASE ' || quote_ident(datname), '') END
 		|| ' RESET synchronous_commit' AS remedy, lower(split_part(one, '=', 2)) AS value
 	FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS one LEFT JOIN pg_roles AS r ON r.oid = setrole LEFT JOIN pg_database AS d ON d.oid = setdatabase
 	WHERE one ~* '^synchronous_commit=' ORDER BY who`
 
-// exemption is a role's or a database's setting by which its commits don't wait. A session takes it
-// when it begins, and keeps it after the setting is gone.
+// exemption is a setting of a role or a database with which its commits don't wait for the standby.
+// A session gets it at login, and keeps it after the setting is removed.
 type exemption struct {
-	role, database string // their numbers; 0 stands for all
+	role, database string // their OIDs; 0 stands for all
 	who            string
 }
 
-// period is when an exemption was in force, at most, by the server's clock. It has no end yet while
-// to is "".
+// period bounds the time in which an exemption was in force, by the server's clock. The field to is
+// "" while it still is.
 type period struct{ from, to string }
 
-// exemptions remember the settings that sessions may still have.
-type exemptions struct {
+// Exemptions remembers the exemptions that sessions may still have. The zero value is ready.
+type Exemptions struct {
 	mu     sync.Mutex
 	looked string // when they were read last
 	all    map[exemption]period
 }
 
-// update notes which are in force now, and returns the others.
-func (e *exemptions) update(now string, set []exemption) map[exemption]period {
+// update records which exemptions are in force now, and returns the former ones.
+func (e *Exemptions) update(now string, set []exemption) map[exemption]period {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	former := map[exemption]period{}
@@ -57,15 +58,16 @@ func (e *exemptions) update(now string, set []exemption) map[exemption]period {
 	return former
 }
 
-func (e *exemptions) forget(one exemption) {
+func (e *Exemptions) forget(one exemption) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.all, one)
 }
 
-// exemptProblems name those whose commits don't wait for the partner, whatever the server's setting says.
-func (s *Server) exemptProblems(ctx context.Context, c *session, f status.Facts) (out []database.Problem, err error) {
-	all, err := c.All(ctx, exemptQuestion)
+// Problems reports the roles, databases and sessions whose commits don't wait for the standby,
+// whatever the server's own setting is.
+func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f status.Facts) (out []database.Problem, err error) {
+	all, err := c.All(ctx, exemptQuery)
 	if err != nil {
 		return nil, err
 	}
@@ -77,15 +79,15 @@ func (s *Server) exemptProblems(ctx context.Context, c *session, f status.Facts)
 			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})
 		}
 	}
-	for one, p := range s.exemptions.update(all[0][0]["now"], set) {
+	for one, p := range e.update(all[0][0]["now"], set) {
 		sessions := fmt.Sprintf(`FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name NOT IN ('solevip', '%s') AND usename <> '%s'`+
-			` AND %s IN (0, usesysid) AND %s IN (0, datid) AND backend_start BETWEEN '%s' AND '%s'`, pgsql.HeartbeatSession, account, one.role, one.database, p.from, p.to)
+			` AND %s IN (0, usesysid) AND %s IN (0, datid) AND backend_start BETWEEN '%s' AND '%s'`, pgsql.HeartbeatSession, role.Name, one.role, one.database, p.from, p.to)
 		r, err := c.Row(ctx, "SELECT count(*) AS n, string_agg(pid::text, ',') AS pids "+sessions)
 		switch {
 		case err != nil:
 			return out, err
 		case r["n"] == "0":
-			s.exemptions.forget(one)
+			e.forget(one)
 		default:
 			out = append(out, database.Problem{
 				Code:   problem.CommitsDontWait,
