@@ -45,7 +45,7 @@ func TestALinkInTheFormerModeIsChangedInPlace(t *testing.T) {
 	s.bind(k, "db", 10*time.Second)
 	index := must(s.index("vrrp.50"))
 	s.onNode("ip", "link", "set", "vrrp.50", "type", "macvlan", "mode", "private")
-	if err := k.makeLinks([]*group{k.groups["db"]}); err != nil {
+	if err := k.ensureVirtualMACs(k.groups.byName["db"]); err != nil {
 		t.Fatal(err)
 	}
 	if got := s.onNode("ip", "-d", "link", "show", "vrrp.50"); !strings.Contains(got, "mode vepa") {

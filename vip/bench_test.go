@@ -74,7 +74,7 @@ func BenchmarkThousand(b *testing.B) {
 			for b.Loop() {
 				bind(b, s, k)
 			}
-			b.ReportMetric(float64(k.slack.Microseconds())/1000, "ms-slack")
+			b.ReportMetric(float64(k.timing.slack.Microseconds())/1000, "ms-slack")
 		})
 		b.Run(name+"/announce", func(b *testing.B) {
 			s, k := open(b)

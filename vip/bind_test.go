@@ -140,7 +140,7 @@ func TestMissingInterfaceIsNamed(t *testing.T) {
 func TestSecondDaemonOfAClusterIsRefused(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
-	if !k.guard.owned {
+	if !k.guard.Owned() {
 		t.Skip("needs tables with an owner that persist: Linux 6.9")
 	}
 	if other, err := s.tryKernel(); err == nil {
@@ -209,6 +209,6 @@ func (s *stage) kernelIn(ns namespace, name string) (k *Kernel) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { k.hangUp() })
+	s.t.Cleanup(func() { k.disconnect() })
 	return k
 }

@@ -39,7 +39,7 @@ func TestABusyMachineLetsGoAtOnce(t *testing.T) {
 			t.Fatalf("renewed after %v, when it takes %v to look through all connections", renewed, again)
 		}
 	}
-	flows, err := k.links.handle.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
+	flows, err := s.conntrack().ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,6 +48,13 @@ func TestABusyMachineLetsGoAtOnce(t *testing.T) {
 			t.Errorf("left: %v", f)
 		}
 	}
+}
+
+// conntrack returns a client for the node's connection tracking.
+func (s *stage) conntrack() (h *netlink.Handle) {
+	s.inside(s.nodeFile, func() { h = must(netlink.NewHandle(unix.NETLINK_NETFILTER)) })
+	s.t.Cleanup(func() { h.Close() })
+	return h
 }
 
 // track has the node's kernel know so many connections to an address.

@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/vip/internal/guard"
 )
 
 func interfaceIndex(t testing.TB) int {
@@ -24,7 +26,7 @@ func interfaceIndex(t testing.TB) int {
 func TestPermitEndsByItself(t *testing.T) {
 	for name, leave := range map[string]func(*Kernel){
 		"daemon hangs": func(*Kernel) {},
-		"daemon dies":  func(k *Kernel) { k.hangUp() },
+		"daemon dies":  func(k *Kernel) { k.disconnect() },
 	} {
 		for _, addr := range []netip.Addr{vip4, vip6} {
 			t.Run(name+", "+addr.String(), func(t *testing.T) {
@@ -80,7 +82,7 @@ func TestExtensionLosesNothing(t *testing.T) {
 				from, until, timely := s.now(), s.now()+life, true
 				renew := func(life time.Duration) {
 					next := s.bind(k, "db", life).Until()
-					until, timely = next, timely && s.now() < until-mostSlack-jitter
+					until, timely = next, timely && s.now() < until-mostSlack-guard.Jitter
 				}
 				beat := time.NewTicker(100 * time.Millisecond)
 				defer beat.Stop()
@@ -89,8 +91,8 @@ func TestExtensionLosesNothing(t *testing.T) {
 					<-beat.C
 				}
 				renew(time.Minute)
-				if k.lateness > 0 {
-					t.Errorf("armed %v beyond the permit", k.lateness)
+				if k.timing.lateness > 0 {
+					t.Errorf("armed %v beyond the permit", k.timing.lateness)
 				}
 				if !timely {
 					return errors.New("a renewal came too late")
@@ -140,7 +142,7 @@ func TestThawedBindOpensNothing(t *testing.T) {
 				if up {
 					s.bind(k, "db", 300*time.Millisecond)
 				}
-				k.slack = mostSlack / 2 // or a busy machine arms the guard late, and nobody is there to notice
+				k.timing.slack = mostSlack / 2 // or a busy machine arms the guard late, and nobody is there to notice
 				permit := s.permit("db", 400*time.Millisecond)
 				clock.until, clock.left = permit.Until(), readings
 				err := k.Bind(permit)
@@ -201,7 +203,7 @@ func TestLifetimeIsWhatAFlushedGuardLeaves(t *testing.T) {
 func TestFrozenDaemonsGuardCannotBeFlushed(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
-	if !k.guard.owned {
+	if !k.guard.Owned() {
 		t.Skip("needs tables with an owner that persist: Linux 6.9")
 	}
 	p := s.probe(vip4)

@@ -136,8 +136,8 @@ func TestRoutedTrafficPasses(t *testing.T) {
 			s.container()
 			s.onNode("nft", rules)
 			s.firewall()
-			k := s.kernel()
-			if !k.guard.judges {
+			s.kernel()
+			if !strings.Contains(s.onNode("nft", "list", "ruleset"), "ct original ip daddr @guarded4") {
 				t.Error("the guard doesn't go by what connections were before they were translated")
 			}
 			s.run("ip", "-n", s.client, "route", "add", "10.97.0.0/24", "via", "10.99.0.1")
@@ -166,7 +166,7 @@ func TestLenientAddressKeepsItsTrackedConnections(t *testing.T) {
 	s.must(k.Sweep(nil))
 	s.bind(k, "db", time.Minute)
 	tracked := map[string]bool{}
-	for _, f := range must(k.links.handle.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)) {
+	for _, f := range must(s.conntrack().ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)) {
 		tracked[f.Forward.DstIP.String()] = true
 	}
 	if !tracked[vip4.String()] || tracked[spare4.String()] {

@@ -114,14 +114,14 @@ func TestAHoldConcernsOnePortOfOneGroup(t *testing.T) {
 
 	s.must(k.Release("db"))
 	s.arrives(10*time.Second, held...)
-	if changes := s.reconcile(k); len(changes) > 0 || strings.Contains(s.onNode("nft", "list", "ruleset"), holdPrefix) {
+	if changes := s.reconcile(k); len(changes) > 0 || strings.Contains(s.onNode("nft", "list", "ruleset"), "hold_") {
 		t.Errorf("the hold left something behind; changes: %v", changes)
 	}
 }
 
 func TestHeldAnswersNeverLeak(t *testing.T) {
 	successor := func(s *stage, k *Kernel, keep []string, change ...func(*Options)) *Kernel {
-		s.must(k.hangUp())
+		s.must(k.disconnect())
 		k = s.kernel(change...)
 		s.must(k.Sweep(keep))
 		return k
@@ -152,7 +152,7 @@ func TestHeldAnswersNeverLeak(t *testing.T) {
 			}
 			k = end(s, k)
 			s.bind(k, "db", time.Minute)
-			if strings.Contains(s.onNode("nft", "list", "ruleset"), holdPrefix) {
+			if strings.Contains(s.onNode("nft", "list", "ruleset"), "hold_") {
 				t.Error("the hold stays")
 			}
 			for _, p := range append(living, dead...) {
@@ -172,7 +172,7 @@ func TestAHoldStaysWhereConnectionsCannotBeDestroyed(t *testing.T) {
 	held := s.clients()
 	s.must(k.Hold("db"))
 	s.answer(held...)
-	s.must(k.sockets.conn.Close())
+	s.must(k.ports.sockets.Close())
 	if k.Discard("db") == nil || !k.Holds("db") {
 		t.Error("the hold ended")
 	}

@@ -3,40 +3,70 @@ package vip
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
-	"slices"
+	"net"
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/vip/internal/address"
+	"github.com/solevip/solevip/vip/internal/conns"
+	"github.com/solevip/solevip/vip/internal/guard"
+	"github.com/solevip/solevip/vip/internal/neighbour"
+	"github.com/solevip/solevip/vip/internal/reach"
+	"github.com/solevip/solevip/vip/internal/rtnl"
+	"github.com/solevip/solevip/vip/internal/thread"
 )
 
-// The functions here look at the network for commands that run beside the daemon, or before it.
-// They install no guard and change nothing.
+// The functions in this file serve commands that run beside the daemon, or before it. They need no
+// Kernel, and change nothing in the node's network.
 
-// Unroutable says for each address why this machine could not answer clients in its network, or "".
+// Try installs a guard and destroys a connection in a temporary network namespace. It changes
+// nothing on the node, except that the kernel may load modules. An error says what the kernel
+// lacks; fs.ErrPermission means that nothing was tried. The result owned says whether the kernel
+// can lock a guard against other processes.
+func Try() (owned bool, err error) {
+	thread.Run(func() {
+		if err = unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			err = fmt.Errorf("a network namespace to try the guard in: %w", err)
+			return
+		}
+		if owned, err = guard.Try(); err == nil {
+			err = conns.Try()
+		}
+	})
+	return owned, err
+}
+
+// Unroutable says for each address why this node could not reply to clients in its network, or "".
 func Unroutable(addresses []Address) ([]string, error) {
 	reasons, err := WhyUnroutable(addresses)
 	return problem.Texts(reasons), err
 }
 
-// WhyUnroutable is [Unroutable] with codes and remedies; the problem is zero where there is none.
+// WhyUnroutable is [Unroutable] with codes and remedies. An address without a problem gets the zero
+// value.
 func WhyUnroutable(addresses []Address) ([]problem.Problem, error) {
-	l, err := dialLinks()
+	conn, err := rtnl.Dial()
 	if err != nil {
 		return nil, err
 	}
-	defer l.close()
-	if _, err := l.list(func(subject) bool { return false }); err != nil {
+	defer conn.Close()
+	networks, err := address.ReadNetworks(conn)
+	if err != nil {
 		return nil, err
 	}
+	routes := reach.NewRoutes(conn, networks)
 	out := make([]problem.Problem, len(addresses))
 	for i, a := range addresses {
-		found, _ := l.find([]string{a.Interface}) // a missing interface is another finding
-		if on := found[a.Interface]; on.running && !a.KeepPrefix {
-			why, err := l.noRoute(a, "would be", a.Interface, on.index)
+		found, _ := conn.Find(a.Interface) // a missing interface is another finding
+		if on := found[a.Interface]; on.Running && !a.KeepPrefix {
+			why, err := routes.ToClients(a.Prefix, "would be", a.Interface, on.Index)
 			if err != nil {
 				return nil, err
 			}
@@ -46,48 +76,51 @@ func WhyUnroutable(addresses []Address) ([]problem.Problem, error) {
 	return out, nil
 }
 
-// WhoHas asks on the links for addresses as [Kernel.Ask] does, until all are found or ctx ends. It
-// returns the other machines that have them, by [Address.Key].
+// WhoHas probes for addresses as [Kernel.Ask] does, until all are found or ctx ends. It returns the
+// other hosts that have them, by [Address.Key].
 func WhoHas(ctx context.Context, addresses []Address) (found map[string]claim.Stranger, err error) {
-	const name, askPause = "all", 300 * time.Millisecond
-	k := &Kernel{log: slog.New(slog.DiscardHandler), groups: map[string]*group{name: {name: name, permitted: permitted{allowed: addresses}}}}
-	defer func() { err = errors.Join(err, k.hangUp()) }()
-	if k.frames, err = dialFrames(); err != nil {
+	const probePause = 300 * time.Millisecond
+	sender, err := neighbour.DialSender()
+	if err != nil {
 		return nil, err
 	}
-	if k.neighbours, err = dialNeighbours(); err != nil {
+	defer func() { err = errors.Join(err, sender.Close()) }()
+	detector, err := neighbour.DialDetector(sender, slog.New(slog.DiscardHandler))
+	if err != nil {
 		return nil, err
+	}
+	defer func() { err = errors.Join(err, detector.Close()) }()
+	var targets []neighbour.Target
+	for _, a := range addresses {
+		targets = append(targets, probeTarget("all", a, a.Interface))
 	}
 	found = map[string]claim.Stranger{}
 	ctx, cancel := context.WithCancel(ctx)
 	var mu sync.Mutex
 	var reader sync.WaitGroup
 	reader.Go(func() {
-		err = k.Strangers(ctx, func(_ string, s claim.Stranger) {
+		err = detector.Listen(ctx, func(t neighbour.Target, mac net.HardwareAddr) {
 			mu.Lock()
 			defer mu.Unlock()
-			found[s.Address] = s
+			found[t.Name] = conflictOf(t, mac)
 		})
 	})
-	var unasked error
 	all := func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return len(found) == len(addresses)
 	}
+	var unsent error
 	for ctx.Err() == nil && !all() {
-		unasked = k.Ask(name)
+		unsent = probeError(detector.Probe(targets))
 		select {
-		case <-time.After(askPause):
+		case <-time.After(probePause):
 		case <-ctx.Done():
 		}
 	}
 	cancel()
 	reader.Wait()
-	// A router with proxy ARP is known as one only after its first answer.
-	proxies := slices.Collect(maps.Keys(k.neighbours.proxies))
-	maps.DeleteFunc(found, func(_ string, s claim.Stranger) bool {
-		return slices.ContainsFunc(proxies, func(p proxy) bool { return p.mac == s.MAC })
-	})
-	return found, errors.Join(err, unasked)
+	// A router with proxy ARP is recognised only after its first reply has been reported.
+	maps.DeleteFunc(found, func(_ string, s claim.Stranger) bool { return detector.IsProxy(s.MAC) })
+	return found, errors.Join(err, unsent)
 }

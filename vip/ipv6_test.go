@@ -13,6 +13,8 @@ import (
 
 	"github.com/mdlayher/ndp"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/vip/internal/header"
 )
 
 var vipLocal = netip.MustParseAddr("fe80::100")
@@ -60,15 +62,15 @@ func TestAnnouncementOverIPv6(t *testing.T) {
 // advertised reports whether a frame is a neighbour advertisement to all nodes, and holds it to what it must be.
 func (s *stage) advertised(frame []byte, router bool) bool {
 	s.t.Helper()
-	const header = 14 + 40
-	if len(frame) < header+24 || frame[12] != 0x86 || frame[13] != 0xdd || frame[20] != unix.IPPROTO_ICMPV6 || frame[header] != neighbourAdvertise {
+	const headers = 14 + 40
+	if len(frame) < headers+24 || frame[12] != 0x86 || frame[13] != 0xdd || frame[20] != unix.IPPROTO_ICMPV6 || frame[headers] != header.NeighbourAdvertise {
 		return false
 	}
 	from, to := netip.AddrFrom16([16]byte(frame[22:38])), netip.AddrFrom16([16]byte(frame[38:54]))
-	if from != vipLocal && from != vip6 || to != allNodes {
+	if from != vipLocal && from != vip6 || to != netip.IPv6LinkLocalAllNodes() {
 		return false // the kernel's own
 	}
-	m, err := ndp.ParseMessage(frame[header:])
+	m, err := ndp.ParseMessage(frame[headers:])
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -81,3 +81,6 @@ func (*Kernel) Status() (Status, error) { return Status{}, errNotLinux }
 
 // Close does nothing: see Kernel.
 func (*Kernel) Close() error { return nil }
+
+// WaitingRoutes has none: see Kernel.
+func (*Kernel) WaitingRoutes() []problem.Problem { return nil }

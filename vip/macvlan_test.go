@@ -133,7 +133,7 @@ func TestDeadDaemonsVirtualMACIsSilent(t *testing.T) {
 	s.bind(k, "db", time.Minute)
 	within(t, patience, "the address answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
 	until := s.bind(k, "db", 1500*time.Millisecond).Until()
-	k.hangUp()
+	k.disconnect()
 	within(t, 5*time.Second, "the address is off the link", func() bool { return !s.has(vip4) })
 	p.outlast(until)
 	p.halt()
@@ -203,7 +203,7 @@ func TestDeadDaemonsVirtualMACPassesNothingOn(t *testing.T) {
 	}
 	within(t, patience, "the live router passes it on", passes)
 	until := s.bind(k, "db", time.Second).Until()
-	k.hangUp()
+	k.disconnect()
 	within(t, patience, "the permit is over", func() bool { return s.now() > until })
 	if passes() {
 		t.Error("frames leave with the virtual MAC after the permit's end")
@@ -219,7 +219,7 @@ func TestVirtualMACIsAdopted(t *testing.T) {
 	p := s.probe(vip4)
 	within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
 	from := s.now()
-	k.hangUp()
+	k.disconnect()
 	next := s.kernel(virtual)
 	if err := next.Sweep([]string{"db"}); err != nil {
 		t.Fatal(err)
@@ -275,12 +275,12 @@ func TestOnlyOwnLinksAreTouched(t *testing.T) {
 	}
 	s.onNode("ip", "link", "set", "vrrp.50", "name", "theirs")
 	k := s.kernel(virtual)
-	k.hangUp() // a crash
+	k.disconnect() // a crash
 	next := s.kernel(func(o *Options) {
 		virtual(o)
 		o.Links["db"][0].Name, o.Addresses["db"][0].Interface, o.Addresses["db"][1].Interface = "front", "front", "front"
 	})
-	defer next.hangUp()
+	defer next.disconnect()
 	got := s.onNode("ip", "-o", "link", "show")
 	if strings.Contains(got, "vrrp.50") || !strings.Contains(got, "front") || !strings.Contains(got, "theirs") {
 		t.Errorf("after Open with another name:\n%s", got)
@@ -310,11 +310,11 @@ func TestParentsSettingsOutliveADaemon(t *testing.T) {
 			settings := func() string {
 				return strings.Join(strings.Fields(s.onNode("sh", "-c", "cd /proc/sys/net/ipv4/conf/wire; cat arp_ignore arp_announce")), " ")
 			}
-			s.kernel(virtual).hangUp() // killed
+			s.kernel(virtual).disconnect() // killed
 			if got := settings(); got != "1 2" {
 				t.Fatalf("with a virtual MAC they are %s", got)
 			}
-			s.kernel(virtual).hangUp() // and once more
+			s.kernel(virtual).disconnect() // and once more
 			k := s.kernel(next)
 			if got := settings(); name == "the next one ends in order" && got != "1 2" {
 				t.Errorf("while it works they are %s", got)

@@ -60,13 +60,13 @@ func TestManyAddressesAreRenewedInTime(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(crowd)
 	s.bind(k, "db", 10*time.Second)
-	first := k.groups["db"].lives
+	first := k.groups.byName["db"].placedUntil
 	s.bind(k, "db", first-s.now()-200*time.Millisecond)
-	if k.groups["db"].lives != first {
+	if k.groups.byName["db"].placedUntil != first {
 		t.Error("renewed though their lives were long enough")
 	}
 	until := s.bind(k, "db", first-s.now()+200*time.Millisecond).Until()
-	if lives := k.groups["db"].lives; lives <= first || lives < until {
+	if lives := k.groups.byName["db"].placedUntil; lives <= first || lives < until {
 		t.Errorf("they live until %v, which is before the permit's end %v", lives, until)
 	}
 	if got := s.reconcile(k); len(got) > 0 {
@@ -109,7 +109,7 @@ func TestThousandsComeUpAtOnce(t *testing.T) {
 		}
 	})
 	var permits []claim.Permit
-	for group := range k.groups {
+	for group := range k.groups.byName {
 		permits = append(permits, s.permit(group, 30*time.Second))
 	}
 	if err := k.Bind(permits...); err != nil {
@@ -119,7 +119,7 @@ func TestThousandsComeUpAtOnce(t *testing.T) {
 	if err != nil || slices.ContainsFunc(status.Groups, func(g GroupStatus) bool { return !g.Up }) {
 		t.Errorf("not all are up: %v", err)
 	}
-	if err := k.Unbind(groupNames(k.groups)...); err != nil {
+	if err := k.Unbind(groupNames(k.groups.byName)...); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -17,10 +17,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
+	"github.com/google/nftables"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/vip/internal/guard"
 )
 
 // The stage: a node and a client, each in a network namespace of its own, on one cable.
@@ -46,6 +49,7 @@ type stage struct {
 	nodeMAC, clientMAC   net.HardwareAddr
 	start                time.Time
 	nodeFile, clientFile namespace
+	nft                  *nftables.Conn // see elements
 }
 
 func newStage(t testing.TB) *stage {
@@ -147,7 +151,7 @@ func (s *stage) kernel(change ...func(*Options)) *Kernel {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { k.hangUp() })
+	s.t.Cleanup(func() { k.disconnect() })
 	return k
 }
 
@@ -201,7 +205,7 @@ const bindTries = 5
 
 // usedUp reports whether Bind was right to refuse a permit, because a stall left too little of it.
 func (s *stage) usedUp(until time.Duration, err error) bool {
-	return errors.Is(err, ErrNoPermit) && until-s.now() < mostSlack+shortest
+	return errors.Is(err, ErrNoPermit) && until-s.now() < mostSlack+guard.MinTimeout
 }
 
 // inTime plays a scene that must show something before a short permit ends. If a stall prevents
@@ -225,10 +229,10 @@ func (s *stage) bindAndCheckLifetimes(k *Kernel, groups ...string) {
 	began := s.now()
 	s.bindAll(k, time.Minute, groups...)
 	out := s.run("ip", "-n", s.node, "-o", "addr", "show", "dev", "wire")
-	least := 60 - int((s.now()-began+jitter)/time.Second)
+	least := 60 - int((s.now()-began+guard.Jitter)/time.Second)
 	lifetimes := regexp.MustCompile(`valid_lft (\d+)sec`).FindAllStringSubmatch(out, -1)
-	if len(lifetimes) != len(k.owner) {
-		s.t.Errorf("%d of %d addresses have an end", len(lifetimes), len(k.owner))
+	if len(lifetimes) != len(k.groups.byAddress) {
+		s.t.Errorf("%d of %d addresses have an end", len(lifetimes), len(k.groups.byAddress))
 	}
 	for _, l := range lifetimes {
 		if seconds := must(strconv.Atoi(l[1])); seconds < least || seconds > 60 {

@@ -12,7 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/vip/internal/guard"
+	"github.com/solevip/solevip/vip/internal/subject"
 )
 
 // twoCrowds is the usual group "db", and two of many addresses each.
@@ -42,7 +47,7 @@ func (s *stage) tryBindAll(k *Kernel, life time.Duration, groups ...string) (unt
 // pooled has all groups of twoCrowds up, and in the pool.
 func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
 	s.t.Helper()
-	if !k.guard.owned {
+	if !k.guard.Owned() {
 		s.t.Skip("a pool needs Linux 6.9")
 	}
 	for try := 1; ; try++ {
@@ -54,8 +59,8 @@ func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
 			break
 		}
 	}
-	if members := must(k.guard.members()); len(members) < len(k.owner) {
-		s.t.Fatalf("%d of %d addresses are in the pool", len(members), len(k.owner))
+	if members := s.poolSize(); members < len(k.groups.byAddress) {
+		s.t.Fatalf("%d of %d addresses are in the pool", members, len(k.groups.byAddress))
 	}
 	return until
 }
@@ -63,26 +68,90 @@ func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
 // endsBy checks that the guard lets a group through no longer than until, and reports whether it does at all.
 func (s *stage) endsBy(k *Kernel, group string, until time.Duration) (open bool) {
 	s.t.Helper()
-	defer func(pool map[subject]int, read bool) { k.guard.pool, k.guard.poolRead = pool, read }(k.guard.pool, k.guard.poolRead)
-	k.guard.pool = nil // the kernel's word counts
 	now, open := s.now(), true
-	for _, a := range s.group(k, group).Addresses {
-		if late := now + a.Open - until; a.Open > 0 && late > jitter {
-			s.t.Fatalf("%v of %s is let through for %v too long", a.Address.IP(), group, late)
+	check := func(addr netip.Addr, left time.Duration) {
+		s.t.Helper()
+		if late := now + left - until; left > 0 && late > guard.Jitter {
+			s.t.Fatalf("%v of %s is let through for %v too long", addr, group, late)
 		}
-		open = open && a.Open > 0
+		open = open && left > 0
+	}
+	// The guard caches the pool's members, so the kernel's sets are checked too.
+	four := []timeouts{s.live(inetTable, "4"), s.live(arpTable, "4")}
+	six := []timeouts{s.live(inetTable, "6", "6local"), s.live(inetTable, "target", "targetlocal")}
+	for _, a := range s.group(k, group).Addresses {
+		addr, sets := a.Address.IP(), four
+		if addr.Is6() {
+			sets = six
+		}
+		check(addr, a.Open)
+		for _, set := range sets {
+			check(addr, set[addr])
+		}
 	}
 	return open
+}
+
+var (
+	inetTable = &nftables.Table{Name: "solevip_test", Family: nftables.TableFamilyINet}
+	arpTable  = &nftables.Table{Name: "solevip_test", Family: nftables.TableFamilyARP}
+)
+
+// timeouts holds the time that each address has left.
+type timeouts map[netip.Addr]time.Duration
+
+// elements reads a set without the help of package guard. A missing set is empty.
+func (s *stage) elements(table *nftables.Table, name string) (all timeouts) {
+	if s.nft == nil {
+		s.nft = must(nftables.New(nftables.AsLasting(), nftables.WithNetNSFd(int(s.nodeFile))))
+		s.t.Cleanup(func() { s.nft.CloseLasting() })
+	}
+	within(s.t, patience, "a dump that no resize disturbs", func() bool {
+		list, err := s.nft.GetSetElements(&nftables.Set{Table: table, Name: name})
+		if err != nil && !strings.Contains(err.Error(), unix.ENOENT.Error()) { // it is not wrapped
+			s.t.Fatal(err)
+		}
+		all = timeouts{}
+		for _, e := range list {
+			addr, _ := netip.AddrFromSlice(e.Key[max(0, len(e.Key)-16):]) // after a link's name
+			all[addr] = e.Expires
+		}
+		return len(all) == len(list)
+	})
+	return all
+}
+
+func (s *stage) timerLeft(table *nftables.Table) time.Duration {
+	return s.elements(table, "timer")[netip.IPv4Unspecified()]
+}
+
+func (s *stage) poolSize() (members int) {
+	for _, set := range []string{"pooled4", "pooled6", "pooled6local"} {
+		members += len(s.elements(inetTable, set))
+	}
+	return members
+}
+
+// live returns how long addresses pass, by their own elements or by the pool's timer.
+func (s *stage) live(table *nftables.Table, kinds ...string) timeouts {
+	all, timer := timeouts{}, s.timerLeft(table)
+	for _, kind := range kinds {
+		maps.Copy(all, s.elements(table, "live"+kind))
+		for addr := range s.elements(table, "pooled"+kind) {
+			all[addr] = max(all[addr], timer)
+		}
+	}
+	return all
 }
 
 // A member answers until its own permit ends, and no longer, whatever happens to the others.
 func TestAMemberEndsWithItsOwnPermit(t *testing.T) {
 	for name, then := range map[string]func(*stage, *Kernel){
-		"daemon dies":            func(_ *stage, k *Kernel) { k.hangUp() },
-		"successor hangs":        func(s *stage, k *Kernel) { k.hangUp(); s.kernel(twoCrowds) },
+		"daemon dies":            func(_ *stage, k *Kernel) { k.disconnect() },
+		"successor hangs":        func(s *stage, k *Kernel) { k.disconnect(); s.kernel(twoCrowds) },
 		"the others are renewed": func(s *stage, k *Kernel) { s.bindAll(k, time.Minute, "a", "b"); s.bindAll(k, time.Minute, "a", "b") },
 		"the others come back after the end": func(s *stage, k *Kernel) {
-			within(s.t, time.Minute, "the timer has ended", func() bool { return must(k.guard.timerLeft()).last == 0 })
+			within(s.t, time.Minute, "the timer has ended", func() bool { return s.timerLeft(inetTable)+s.timerLeft(arpTable) == 0 })
 			s.bindAll(k, time.Minute, "a", "b")
 			s.bindAll(k, time.Minute, "a", "b")
 		},
@@ -124,7 +193,7 @@ func TestPoolFollowsEveryPermit(t *testing.T) {
 		case 0:
 			err, until[some[0]] = k.Unbind(some[0]), 0
 		case 1:
-			k.hangUp()
+			k.disconnect()
 			k = s.kernel(twoCrowds)
 			err = k.Sweep(groupNames(until))
 		default:
@@ -147,7 +216,7 @@ func TestPoolFollowsEveryPermit(t *testing.T) {
 				t.Fatalf("%s is open: %v, with a permit until %v", g, open, end)
 			}
 		}
-		pools += min(len(k.guard.pool), 1)
+		pools += min(s.poolSize(), 1)
 	}
 	if pools < 30 {
 		t.Errorf("there was a pool after %d steps only", pools)
@@ -166,7 +235,7 @@ func TestASlowDissolutionAddsNoTime(t *testing.T) {
 				<-time.After(2 * mostSlack)
 			}
 		}
-		err := k.guard.dissolve()
+		err := k.guard.DissolvePool()
 		if clock.look = nil; err != nil || !s.endsBy(k, "db", until) {
 			t.Errorf("held up after reading %d, the group is closed: %v", reading, err)
 		}
@@ -200,7 +269,7 @@ func TestTheTimeOfADissolutionIsNotGranted(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(twoCrowds)
 	until := s.pooled(k, time.Minute)
-	if err := k.guard.arm(entriesOf(k.groups["db"].opened, time.Hour, true)); !errors.Is(err, errDissolved) || !s.endsBy(k, "db", until) {
+	if err := k.guard.Arm(guard.Entries(k.groups.byName["db"].opened, time.Hour, true)); !errors.Is(err, guard.ErrGone) || !s.endsBy(k, "db", until) {
 		t.Errorf("the entries were used, or the group is closed: %v", err)
 	}
 }
@@ -210,11 +279,11 @@ func TestAStalePoolShutsNothingThatIsLive(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(twoCrowds)
 	s.pooled(k, time.Minute)
-	k.hangUp()
+	k.disconnect()
 	for _, table := range []string{"inet solevip_test", "arp solevip_test"} {
 		s.onNode("nft", "flush set "+table+" timer; add element "+table+" live4 { "+vip4.String()+" timeout 1m }")
 	}
-	if live := must(s.kernel(twoCrowds).guard.look()); len(live) != 1 || live[subject{addr: vip4}].first == 0 {
+	if live := must(s.kernel(twoCrowds).guard.ReadBack()); len(live) != 1 || live[subject.Key{Addr: vip4}].First == 0 {
 		t.Errorf("let through: %v", live)
 	}
 }
@@ -225,10 +294,10 @@ func TestALateRenewalDoesNotOpenThePoolAgain(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(twoCrowds)
 	s.pooled(k, 1500*time.Millisecond)
-	renewal := entriesOf(slices.Collect(maps.Keys(must(k.guard.members()))), time.Hour, true)
-	within(t, time.Minute, "the timer has ended", func() bool { return must(k.guard.timerLeft()).last == 0 })
-	err := k.guard.arm(renewal)
-	if open := must(k.guard.look()); !errors.Is(err, errLapsed) || len(open) > 0 {
+	renewal := guard.Entries(slices.Collect(maps.Keys(k.groups.byAddress)), time.Hour, true)
+	within(t, time.Minute, "the timer has ended", func() bool { return s.timerLeft(inetTable)+s.timerLeft(arpTable) == 0 })
+	err := k.guard.Arm(renewal)
+	if open := must(k.guard.ReadBack()); !errors.Is(err, guard.ErrGone) || len(open) > 0 {
 		t.Errorf("%d addresses are let through after the late renewal: %v", len(open), err)
 	}
 }

@@ -5,19 +5,21 @@ package vip
 import (
 	"encoding/binary"
 	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/mdlayher/arp"
+	"github.com/mdlayher/ndp"
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 
-	"github.com/mdlayher/arp"
-	"github.com/mdlayher/ndp"
+	"github.com/solevip/solevip/vip/internal/header"
 )
 
 // prober asks the node about one address every millisecond, by ARP (or ND) and by an echo request to the node's
@@ -136,6 +138,15 @@ func (p *prober) echo(seq int) []byte {
 	return ethernet(p.s.nodeMAC, p.s.clientMAC, unix.ETH_P_IP, append(header, body...))
 }
 
+var (
+	everyone = net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+	nobody   = make(net.HardwareAddr, 6)
+)
+
+func ethernet(to, from []byte, kind uint16, body []byte) []byte {
+	return slices.Concat(to, from, binary.BigEndian.AppendUint16(nil, kind), body)
+}
+
 func ip6Packet(from, to netip.Addr, body []byte) []byte {
 	header := []byte{6 << 4, 0, 0, 0, byte(len(body) >> 8), byte(len(body)), unix.IPPROTO_ICMPV6, 255}
 	return slices.Concat(header, from.AsSlice(), to.AsSlice(), body)
@@ -189,13 +200,13 @@ func (p *prober) note(frame []byte, at time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch is := func(at int) bool { return slices.Equal(body[at:at+p.addr.BitLen()/8], p.addr.AsSlice()) }; {
-	case p.addr.Is4() && kind == unix.ETH_P_ARP && is(arpSender):
+	case p.addr.Is4() && kind == unix.ETH_P_ARP && is(header.ARPSender):
 		if body[7] == 2 {
 			p.resolved = append(p.resolved, at)
 		} else {
 			p.other = append(p.other, at)
 		}
-	case p.addr.Is4() && kind == unix.ETH_P_IP && is(ip4Source):
+	case p.addr.Is4() && kind == unix.ETH_P_IP && is(header.IP4Source):
 		if body[9] == unix.IPPROTO_ICMP && body[20] == 0 {
 			p.answered(binary.BigEndian.Uint16(body[26:]), at)
 		} else {
@@ -203,11 +214,11 @@ func (p *prober) note(frame []byte, at time.Duration) {
 		}
 	case p.addr.Is6() && kind == unix.ETH_P_IPV6 && len(body) >= 48:
 		switch icmp6 := body[40:]; {
-		case body[6] == unix.IPPROTO_ICMPV6 && icmp6[0] == neighbourAdvertise && len(body) >= 64 && is(40+ndTarget):
+		case body[6] == unix.IPPROTO_ICMPV6 && icmp6[0] == header.NeighbourAdvertise && len(body) >= 64 && is(40+header.NDTarget):
 			p.resolved = append(p.resolved, at)
-		case is(ip6Source) && icmp6[0] == 129:
+		case is(header.IP6Source) && icmp6[0] == 129:
 			p.answered(binary.BigEndian.Uint16(icmp6[6:]), at)
-		case is(ip6Source):
+		case is(header.IP6Source):
 			p.other = append(p.other, at)
 		}
 	}

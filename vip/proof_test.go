@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/vip/internal/guard"
 )
 
 // watchedClock calls look after each reading that the Kernel takes, and before it has it.
@@ -36,7 +38,7 @@ func TestGuardThatWasArmedTooLateIsArmedAnew(t *testing.T) {
 		if err := k.Unbind("db"); err != nil {
 			t.Fatal(err)
 		}
-		k.slack = leastSlack
+		k.timing.slack = leastSlack
 		permit := s.permit("db", 3*time.Second)
 		clock.read, clock.look = 0, func(read int) {
 			if read == reading {
@@ -51,7 +53,7 @@ func TestGuardThatWasArmedTooLateIsArmedAnew(t *testing.T) {
 		}
 		now := s.now()
 		open := s.group(k, "db").Addresses[0].Open // 0 if Bind failed, as it may on a busy machine
-		if late := now + open - permit.Until(); late > jitter {
+		if late := now + open - permit.Until(); late > guard.Jitter {
 			t.Errorf("held up after reading %d: the guard closes %v after the permit's end (Bind: %v)", reading, late, err)
 		}
 	}
@@ -87,7 +89,7 @@ func TestAdoptedGroupIsHeldToAShorterPermit(t *testing.T) {
 	s := newStage(t)
 	earlier := s.kernel()
 	s.bind(earlier, "db", time.Minute)
-	earlier.hangUp()
+	earlier.disconnect()
 	k := s.kernel()
 	if err := k.Sweep([]string{"db"}); err != nil {
 		t.Fatal(err)

@@ -4,7 +4,6 @@ package vip
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/solevip/solevip/vip/internal/guard"
 )
 
 func TestReconcileUndoesWhatOthersDid(t *testing.T) {
@@ -118,7 +119,7 @@ func TestFirewallReload(t *testing.T) {
 	t.Run("owned tables outlast a flush", func(t *testing.T) {
 		s := newStage(t)
 		k := s.kernel()
-		if !k.guard.owned {
+		if !k.guard.Owned() {
 			t.Skip("needs tables with an owner that persist: Linux 6.9")
 		}
 		s.bind(k, "db", 10*time.Second)
@@ -197,7 +198,7 @@ func TestForeignGuardLifetimeIsCutBack(t *testing.T) {
 	if got := s.reconcile(k); !slices.Equal(got, want) {
 		t.Errorf("changes %v, want %v", got, want)
 	}
-	if now, open := s.now(), s.group(k, "web").Addresses[0].Open; now+open > until+jitter {
+	if now, open := s.now(), s.group(k, "web").Addresses[0].Open; now+open > until+guard.Jitter {
 		t.Errorf("open for %v more, beyond the permit's end", open)
 	}
 }
@@ -292,31 +293,6 @@ func TestWatchEnds(t *testing.T) {
 			return !open
 		})
 		cancel()
-		k.hangUp()
-	}
-}
-
-// Events that overran the socket's buffer are lost; that is reported, and what comes later still is.
-func TestWatchSurvivesAnOverrun(t *testing.T) {
-	s := newStage(t)
-	k := s.kernel()
-	if err := k.events.routes.SetReadBuffer(4096); err != nil {
-		t.Fatal(err)
-	}
-	changed := k.Watch(t.Context())
-	untilQuiet(changed, 1200*time.Millisecond)
-
-	k.mu.Lock() // the reader waits to learn whose the first address is
-	s.run("ip", "-n", s.node, "addr", "add", spare4.String(), "dev", "lo")
-	for i := range 100 {
-		s.run("ip", "-n", s.node, "addr", "add", fmt.Sprintf("10.96.0.%d/32", i), "dev", "lo")
-	}
-	k.mu.Unlock()
-	untilQuiet(changed, 200*time.Millisecond)
-	s.run("ip", "-n", s.node, "addr", "del", spare4.String(), "dev", "lo")
-	select {
-	case <-changed:
-	case <-time.After(5 * time.Second):
-		t.Error("a change after the overrun was not reported")
+		k.disconnect()
 	}
 }

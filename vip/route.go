@@ -1,40 +1,40 @@
 package vip
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 )
 
-// Route is a route that moves with a group. Unlike an address it has no end of life in the kernel: when the daemon dies it stays
-// until the next start, unless it has an IPv4 address of the group as its source.
+// Route is a route that moves with a group. Unlike an address, it has no lifetime in the kernel. If
+// the daemon dies, the route stays until the next start, unless its source is an IPv4 address of
+// the group.
 type Route struct {
 	To        netip.Prefix
 	Via       netip.Addr // the next hop; invalid: none
-	Source    netip.Addr // of what this machine sends by it; invalid: the kernel chooses
-	Interface string     // may be empty with Via, and is with other kinds than a plain one
+	Source    netip.Addr // for packets that this node sends; invalid: the kernel chooses
+	Interface string     // optional with Via; must be empty unless Kind is Plain
 	Table     uint32     // 0: main
 	Metric    uint32
 	Kind      RouteKind
-	Hops      []Hop // several next hops, among which the kernel spreads connections; then there is no Via and no Interface
-	Optional  bool  // the group is up without it while the kernel refuses it; Reconcile tries again
+	Hops      []Hop // next hops that share the connections; replaces Via and Interface
+	Optional  bool  // the group stays up if the kernel refuses it; it is retried
 }
 
 // Hop is one of several next hops.
 type Hop struct {
 	Via       netip.Addr
 	Interface string // may be empty
-	Weight    int    // its part of the connections; 1 to 256
+	Weight    int    // its share of the connections; 1 to 256
 }
 
 func (h Hop) String() string { return fmt.Sprintf(" nexthop via %v weight %d", h.Via, h.Weight) }
 
-// RouteKind is what becomes of a packet that a route is for.
+// RouteKind says what happens to the packets that match a route.
 type RouteKind uint8
 
-// The kinds, as rtnetlink numbers them.
+// The kinds other than Plain have the numbers that rtnetlink uses.
 const (
 	Plain       RouteKind = 0
 	Blackhole   RouteKind = 6
@@ -66,11 +66,11 @@ func (r Route) String() string {
 	return s
 }
 
-// Rule says in which table the kernel looks for the way of some packets; it moves with a group as a route does.
+// Rule selects the routing table for some packets. It moves with a group as a route does.
 type Rule struct {
 	Six      bool         // IPv6
 	From, To netip.Prefix // invalid: any
-	Mark     uint32       // of nftables; 0: any
+	Mark     uint32       // the firewall mark; 0: any
 	In, Out  string       // interfaces; empty: any
 	Table    uint32
 	Priority uint32
@@ -125,27 +125,4 @@ func (r Rule) check() error {
 		return fmt.Errorf("%v: it is of one family", r)
 	}
 	return nil
-}
-
-// checkRoutes reports every mistake in the groups' routes and rules.
-func (o Options) checkRoutes() (errs []error) {
-	add := func(group string, err error) {
-		if _, known := o.Addresses[group]; !known {
-			err = errors.Join(err, errors.New("routes or rules of a group that isn't listed"))
-		}
-		if err != nil {
-			errs = append(errs, &GroupError{group, err})
-		}
-	}
-	for _, name := range groupNames(o.Routes) {
-		for _, r := range o.Routes[name] {
-			add(name, r.check())
-		}
-	}
-	for _, name := range groupNames(o.Rules) {
-		for _, r := range o.Rules[name] {
-			add(name, r.check())
-		}
-	}
-	return errs
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 var (
@@ -100,7 +98,7 @@ func TestWaysAfterACrash(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(directed)
 	until := s.bind(k, "db", time.Second).Until()
-	k.hangUp()
+	k.disconnect()
 	within(t, 5*time.Second, "the addresses are off the link", func() bool { return !s.has(vip4) && !s.has(vip6) && s.now() > until })
 	for _, family := range []string{"-4", "-6"} {
 		if got := s.onNode("ip", family, "route", "show", "table", "all"); strings.Contains(got, "src "+vip4.String()) || strings.Contains(got, "src "+vip6.String()) {
@@ -117,7 +115,7 @@ func TestWaysAfterACrash(t *testing.T) {
 	}
 	s.onNode("nft", "delete", "table", "inet", "solevip_other")
 	s.bind(same, "db", 300*time.Millisecond)
-	same.hangUp()
+	same.disconnect()
 	other := s.kernel(func(o *Options) { // the next start, with another file
 		directed(o)
 		o.Routes["db"], o.Rules["db"] = o.Routes["db"][:2], nil
@@ -147,7 +145,7 @@ func TestWaysAreAdopted(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel(directed)
 	s.bind(k, "db", time.Minute)
-	k.hangUp()
+	k.disconnect()
 	next := s.kernel(directed)
 	if err := next.Sweep([]string{"db"}); err != nil {
 		t.Fatal(err)
@@ -207,7 +205,7 @@ func TestOthersWaysStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.onNode("nft", "add", "table", "inet", "solevip_other")
-	k.hangUp()
+	k.disconnect()
 	if err := s.kernel(directed).Sweep(nil); err != nil {
 		t.Fatal(err)
 	}
@@ -240,18 +238,6 @@ func TestWayOptionsTellEveryMistake(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in: %v", want, err)
 		}
-	}
-}
-
-// A kernel that was booted without IPv6 (ipv6.disable=1) has no routes and rules of that family to list, which is no
-// reason not to start. Here it is a family that no kernel has rules for.
-func TestFamilyThatTheKernelDoesNotHaveHasNoWays(t *testing.T) {
-	s := newStage(t)
-	k := s.kernel(directed)
-	s.bind(k, "db", 10*time.Second)
-	found, err := k.marked(map[int]bool{unix.AF_X25: true}, true)
-	if err != nil || len(found.routes)+len(found.rules) > 0 {
-		t.Errorf("%d routes, %d rules, %v", len(found.routes), len(found.rules), err)
 	}
 }
 

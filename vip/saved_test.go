@@ -86,10 +86,10 @@ func TestALoadedCopyOpensNothing(t *testing.T) {
 	s := newStage(t)
 	s.onNode("nft", "-f", file)
 	k := s.kernel(dual)
-	if owned := must(Try()); k.guard.owned != owned {
-		t.Errorf("the guard is owned: %v, but this kernel allows: %v", k.guard.owned, owned)
+	if owned := must(Try()); k.guard.Owned() != owned {
+		t.Errorf("the guard is owned: %v, but this kernel allows: %v", k.guard.Owned(), owned)
 	}
-	if open := must(k.guard.look()); len(open) > 0 {
+	if open := must(k.guard.ReadBack()); len(open) > 0 {
 		t.Errorf("the guard lets %v through", open)
 	}
 	s.must(k.Sweep([]string{"db"}))
@@ -124,6 +124,10 @@ func TestACopyIsReplacedWhileTheDaemonRuns(t *testing.T) {
 	k := s.kernel(shared)
 	s.bind(k, "web", time.Minute)
 	s.onNode("nft", "-f", file)
+	tables := func() []string {
+		return regexp.MustCompile(`table .* # handle \d+`).FindAllString(s.onNode("nft", "--handle", "list", "ruleset"), -1)
+	}
+	copied := tables()
 	if got := s.reconcile(k); len(got) == 0 || got[0].What != GuardReinstall {
 		t.Errorf("changes %v, want %s first", got, GuardReinstall)
 	}
@@ -134,7 +138,7 @@ func TestACopyIsReplacedWhileTheDaemonRuns(t *testing.T) {
 	if !s.serves(s.client, spare4) {
 		t.Error("the address with a permit doesn't answer")
 	}
-	if must(k.guard.isCopy()) {
+	if now := tables(); slices.Contains(now, copied[0]) || slices.Contains(now, copied[1]) {
 		t.Error("the copy is still there")
 	}
 }
@@ -146,12 +150,12 @@ func TestTablesWithoutTargetsAreAdopted(t *testing.T) {
 			s := newStage(t)
 			older := s.kernel(change)
 			var until time.Duration
-			if older.groups["a"] != nil {
+			if older.groups.byName["a"] != nil {
 				until = s.pooled(older, time.Minute)
 			} else {
 				until = s.bind(older, "db", time.Minute).Until()
 			}
-			older.hangUp()
+			older.disconnect()
 			commands := "flush chain inet solevip_test input; flush chain inet solevip_test output"
 			for _, set := range regexp.MustCompile(`set \w+target\w*`).FindAllString(s.onNode("nft", "list", "ruleset"), -1) {
 				commands += "; delete set inet solevip_test " + strings.TrimPrefix(set, "set ")

@@ -3,6 +3,8 @@ package vip
 import (
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/vip/internal/guard"
 )
 
 func TestGuardIsArmedShorterWhileTimeIsSlewed(t *testing.T) {
@@ -14,7 +16,7 @@ func TestGuardIsArmedShorterWhileTimeIsSlewed(t *testing.T) {
 		began := s.now()
 		s.bind(k, "db", life)
 		open := s.group(k, "db").Addresses[0].Open
-		if took := s.now() - began; open > want || open+took < want-mostSlack-jitter {
+		if took := s.now() - began; open > want || open+took < want-mostSlack-guard.Jitter {
 			t.Errorf("%s: open for %v after %v, want %v", when, open, took, want)
 		}
 	}

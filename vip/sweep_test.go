@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/vip/internal/guard"
 )
 
 func runQuietly(command ...string) { exec.Command(command[0], command[1:]...).Run() }
@@ -17,7 +19,7 @@ func TestSweepClearsWhatAnEarlierLifeLeft(t *testing.T) {
 	s := newStage(t)
 	earlier := s.kernel()
 	s.bind(earlier, "db", 30*time.Second)
-	earlier.hangUp()
+	earlier.disconnect()
 
 	s.run("ip", "-n", s.node, "addr", "add", "10.99.0.101/32", "dev", "lo") // left by something else
 	k := s.kernel()
@@ -41,7 +43,7 @@ func TestSweepClearsWhatAnEarlierLifeLeft(t *testing.T) {
 
 // A daemon that is restarted within its lease, by a crash or an upgrade, costs no client a packet.
 func TestSweepKeepsWhatIsAdopted(t *testing.T) {
-	for name, end := range map[string]func(*Kernel){"killed": func(k *Kernel) { k.hangUp() }, "closed": func(k *Kernel) { k.Close() }} {
+	for name, end := range map[string]func(*Kernel){"killed": func(k *Kernel) { k.disconnect() }, "closed": func(k *Kernel) { k.Close() }} {
 		for open, options := range map[string]func(*Options){"owned": func(*Options) {}, "shared": shared} {
 			t.Run(name+", "+open, func(t *testing.T) {
 				s := newStage(t)
@@ -60,7 +62,7 @@ func TestSweepKeepsWhatIsAdopted(t *testing.T) {
 				if changes := s.reconcile(k); len(changes) > 0 {
 					t.Errorf("reconciliation after the sweep changed %v", changes)
 				}
-				if st := s.group(k, "db"); !st.Up || st.Until == 0 || st.Until > until+jitter {
+				if st := s.group(k, "db"); !st.Up || st.Until == 0 || st.Until > until+guard.Jitter {
 					t.Errorf("adopted group: %+v", st)
 				}
 				if s.has(spare4) {
@@ -81,7 +83,7 @@ func TestAddressesAreAddedAndTakenAwayWhileTheGroupIsUp(t *testing.T) {
 	p := s.probe(vip4)
 	within(t, patience, "the address answers", func() bool { _, e := p.answers(); return e > 0 })
 	from := s.now()
-	earlier.hangUp()
+	earlier.disconnect()
 
 	stays, comes := addrs["db"][0], Address{Prefix: netip.MustParsePrefix("10.99.0.102/24"), Interface: "wire"}
 	k := s.kernel(func(o *Options) { o.Addresses = map[string][]Address{"db": {comes, stays}} })
@@ -106,12 +108,12 @@ func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
 		earlier := s.kernel(func(o *Options) { o.Addresses = map[string][]Address{"db": addrs["db"][:1]} })
 		s.must(earlier.Sweep(nil))
 		until := s.bind(earlier, "db", time.Minute).Until()
-		earlier.hangUp()
+		earlier.disconnect()
 
 		clock := &watchedClock{s: s}
 		pause := func(read int) {
 			if clock.look != nil && read == reading {
-				<-time.After(4 * jitter)
+				<-time.After(4 * guard.Jitter)
 			}
 		}
 		k := s.kernel(func(o *Options) { // with one more address
@@ -125,10 +127,10 @@ func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
 		if !s.has(vip4) {
 			t.Errorf("held up around reading %d: the address was taken down", reading)
 		}
-		if late := s.group(k, "db").Until - until; late > jitter {
+		if late := s.group(k, "db").Until - until; late > guard.Jitter {
 			t.Errorf("held up around reading %d: adopted for %v beyond the permit", reading, late)
 		}
-		k.hangUp()
+		k.disconnect()
 	}
 }
 
@@ -138,7 +140,7 @@ func TestAdoptedGroupEndsOnTime(t *testing.T) {
 		s := newStage(t)
 		earlier := s.kernel()
 		until := s.bind(earlier, "db", life).Until()
-		earlier.hangUp()
+		earlier.disconnect()
 		k := s.kernel()
 		if err := k.Sweep([]string{"db", "web"}); err != nil {
 			t.Fatal(err)
@@ -167,7 +169,7 @@ func TestSweepClearsAddressesOfAnOlderConfiguration(t *testing.T) {
 	s := newStage(t)
 	earlier := s.kernel()
 	s.bind(earlier, "web", 30*time.Second)
-	earlier.hangUp()
+	earlier.disconnect()
 	k := s.kernel(func(o *Options) { o.Addresses = map[string][]Address{"db": addrs["db"]} })
 	if err := k.Sweep(nil); err != nil {
 		t.Fatal(err)

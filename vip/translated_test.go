@@ -172,7 +172,7 @@ func TestNothingIsTranslatedWithoutAPermit(t *testing.T) {
 					}
 				}
 				until := s.bind(k, "db", 1500*time.Millisecond).Until()
-				k.hangUp()
+				k.disconnect()
 				within(t, patience, "the permit is over", func() bool { return s.now() > until })
 				connections := served.connections.Load()
 				for _, when := range []string{"right after the permit", "when the address is off its link"} {
@@ -261,7 +261,7 @@ func TestTranslatedConnectionsAreForgotten(t *testing.T) {
 	})
 	defer c.Close()
 	tracked := func() bool {
-		flows, err := k.links.handle.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
+		flows, err := s.conntrack().ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
 		if err != nil {
 			t.Fatal(err)
 		}

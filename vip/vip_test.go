@@ -62,23 +62,6 @@ func TestOptionsTellEveryMistake(t *testing.T) {
 	}
 }
 
-func TestTableNamesAreDistinctAndWritable(t *testing.T) {
-	seen := map[string]string{}
-	for _, cluster := range []string{"orders", "orders-eu", "orders_eu", "orders.eu", "Bestellungen Süd"} {
-		name := tableName(cluster)
-		if other, taken := seen[name]; taken {
-			t.Errorf("%q and %q share table %s", cluster, other, name)
-		}
-		seen[name] = cluster
-		if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "" {
-			t.Errorf("%q: nft can't write %s", cluster, name)
-		}
-	}
-	if got := tableName("orders"); got != "solevip_orders" {
-		t.Errorf("got %s", got)
-	}
-}
-
 func TestAddressIsBoundAsAHostUnlessKept(t *testing.T) {
 	for _, tt := range []struct {
 		in   Address

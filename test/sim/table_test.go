@@ -311,6 +311,6 @@ var adapterMistakes = []struct {
 		"vip/bind_linux.go", "armed, err := k.arm(guarded)\n", "if planted {\n _ = k.place(guarded)\n}\narmed, err := k.arm(guarded)\n",
 	}}}, "TestNoAddressIsThereBeforeItsGuardIsReadBack"},
 	{mistake{name: "the pool's timer is renewed for some of its members", edits: []edit{{
-		"vip/pool_linux.go", "case g.poolRead, first >= 0", "case planted && renewed > 0:\ncase g.poolRead, first >= 0",
+		"vip/internal/guard/pool_linux.go", "case l.poolRead, first >= 0", "case planted && renewed > 0:\ncase l.poolRead, first >= 0",
 	}}}, "TestPoolFollowsEveryPermit"},
 }

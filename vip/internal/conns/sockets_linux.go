@@ -1,0 +1,99 @@
+package conns
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/sockdiag"
+)
+
+// Sockets finds and destroys connected sockets, of any process.
+type Sockets struct{ conn *sockdiag.Conn }
+
+// DialSockets connects in the network namespace of the calling thread.
+func DialSockets() (*Sockets, error) {
+	conn, err := sockdiag.Dial()
+	if err != nil {
+		return nil, err
+	}
+	return &Sockets{conn}, nil
+}
+
+// Close closes the connection to the kernel.
+func (s *Sockets) Close() error { return s.conn.Close() }
+
+// Destroy destroys every connected socket whose local address is gone, and returns their number.
+func (s *Sockets) Destroy(gone func(addr netip.Addr, link int) bool) (killed int, err error) {
+	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_UDP} {
+		all, unlisted := s.conn.List(protocol, func(c sockdiag.Socket) bool { return gone(c.Local.Addr(), c.Link) })
+		n, failed := s.conn.Destroy(all)
+		killed, err = killed+n, errors.Join(err, unlisted, failed)
+	}
+	return killed, err
+}
+
+// DestroyAt destroys the TCP connections at one port of some addresses.
+func (s *Sockets) DestroyAt(addrs []netip.Addr, port uint16) error {
+	all, err := s.at(addrs, port)
+	if err == nil {
+		_, err = s.conn.Destroy(all)
+	}
+	return err
+}
+
+// handshakeTime is how long Reset waits for half-open connections, which can't be reset yet.
+const handshakeTime = 10 * time.Millisecond
+
+// Reset is like DestroyAt, but lets handshakes finish first. The caller must already have stopped
+// new connections to the port.
+func (s *Sockets) Reset(addrs []netip.Addr, port uint16) error {
+	for began := time.Now(); ; time.Sleep(time.Millisecond) {
+		all, err := s.at(addrs, port)
+		if err != nil {
+			return err
+		}
+		if time.Since(began) > handshakeTime || !slices.ContainsFunc(all, func(c sockdiag.Socket) bool { return c.HalfOpen }) {
+			_, err = s.conn.Destroy(all)
+			return err
+		}
+	}
+}
+
+// at lists the TCP connections at one port of some addresses.
+func (s *Sockets) at(addrs []netip.Addr, port uint16) ([]sockdiag.Socket, error) {
+	return s.conn.List(unix.IPPROTO_TCP, func(c sockdiag.Socket) bool { return c.Local.Port() == port && slices.Contains(addrs, c.Local.Addr()) })
+}
+
+// Try tests whether the kernel can destroy sockets. It destroys all connections on the loopback
+// interface, so call it only in a temporary network namespace.
+func Try() error {
+	const loopback = 1 // its index in every namespace
+	if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: loopback}}); err != nil {
+		return fmt.Errorf("loopback interface for a trial: %w", err)
+	}
+	c, err := net.DialUDP("udp4", nil, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9})
+	if err != nil {
+		return fmt.Errorf("socket for a trial: %w", err)
+	}
+	defer c.Close()
+	s, err := DialSockets()
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	n, err := s.Destroy(func(a netip.Addr, _ int) bool { return a.IsLoopback() })
+	if err == nil && n == 0 {
+		err = errors.New("it lists no sockets")
+	}
+	if err != nil {
+		return fmt.Errorf("the kernel can't end the connections of an address that has moved (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG, CONFIG_INET_DIAG_DESTROY): %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package conns
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/internal/sockdiag"
+	"github.com/solevip/solevip/vip/internal/header"
+)
+
+// Tickler makes connections send their queued data at once.
+//
+// TCP doubles its pause after each segment that the guard dropped, so after a hold it would wait
+// about as long again. Any segment from the client ends that pause, and a tickle provokes one. A
+// tickle is an empty segment outside the client's window, which the client must acknowledge and
+// otherwise ignores (RFC 9293 section 3.10.7.4). A firewall that checks windows may drop it.
+type Tickler struct {
+	sockets *Sockets
+	// These raw sockets only send; one for TCP would get a copy of every segment. -1 means none.
+	four, six int
+}
+
+// DialTickler opens the sockets in the network namespace of the calling thread.
+func DialTickler(sockets *Sockets) (*Tickler, error) {
+	const kind = unix.SOCK_RAW | unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC
+	four, err := unix.Socket(unix.AF_INET, kind, unix.IPPROTO_RAW)
+	if err != nil {
+		return nil, fmt.Errorf("raw socket: %w", err)
+	}
+	t := &Tickler{sockets, four, -1}
+	if six, noIPv6 := unix.Socket(unix.AF_INET6, kind, unix.IPPROTO_RAW); noIPv6 == nil {
+		t.six = six
+	}
+	return t, nil
+}
+
+// Tickle sends a tickle on each connection at a port that has data queued.
+func (t *Tickler) Tickle(addrs []netip.Addr, port uint16) error {
+	all, err := t.sockets.at(addrs, port)
+	for _, c := range all {
+		if c.Queued == 0 {
+			continue
+		}
+		if failed := t.send(c); err == nil {
+			err = failed
+		}
+	}
+	return err
+}
+
+func (t *Tickler) send(c sockdiag.Socket) error {
+	from, to := c.Local.Addr(), c.Remote.Addr()
+	segment := tickleSegment(c.Local, c.Remote)
+	const hops = 64
+	if to.Is4() { // the kernel fills in length, identification and checksum
+		ip := []byte{4<<4 | header.IP4Length/4, 0, 0, 0, 0, 0, 0, 0, hops, unix.IPPROTO_TCP, 0, 0}
+		return unix.Sendto(t.four, slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment), 0, &unix.SockaddrInet4{Addr: to.As4()})
+	}
+	ip := []byte{6 << 4, 0, 0, 0, 0, header.TCPLength, unix.IPPROTO_TCP, hops}
+	return unix.Sendto(t.six, slices.Concat(ip, from.AsSlice(), to.AsSlice(), segment), 0, &unix.SockaddrInet6{Addr: to.As16(), ZoneId: uint32(c.Link)})
+}
+
+// tickleSegment builds a segment whose sequence number, acknowledgement and window are 0.
+func tickleSegment(from, to netip.AddrPort) []byte {
+	segment := make([]byte, header.TCPLength)
+	binary.BigEndian.PutUint16(segment[header.TCPSourcePort:], from.Port())
+	binary.BigEndian.PutUint16(segment[header.TCPTargetPort:], to.Port())
+	segment[header.TCPDataOffset], segment[header.TCPFlags] = header.TCPLength/4<<4, header.ACK
+	pseudoHeader := slices.Concat(from.Addr().AsSlice(), to.Addr().AsSlice(), []byte{0, unix.IPPROTO_TCP, 0, header.TCPLength})
+	binary.BigEndian.PutUint16(segment[header.TCPChecksum:], header.Checksum(append(pseudoHeader, segment...)))
+	return segment
+}
+
+// Close closes the raw sockets. It may be called again.
+func (t *Tickler) Close() error {
+	var errs []error
+	for _, fd := range []*int{&t.four, &t.six} {
+		if *fd >= 0 {
+			errs = append(errs, unix.Close(*fd))
+			*fd = -1
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,162 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/nftables"
+
+	"github.com/solevip/solevip/vip/internal/subject"
+)
+
+// Ports manages the temporary rules for single TCP ports: holds and refusals.
+//
+// A hold drops the data that a port sends from some addresses. TCP keeps that data in the socket,
+// and sends it when the hold ends. Segments without data pass, so clients stay connected and learn
+// of a reset. Each hold is a chain that exists only while the hold lasts, so packets pay nothing at
+// other times. The chain has no timeout, and the next process adopts it.
+//
+// A refusal drops connection attempts. Its rules are in a chain that each installation rewrites, so
+// the next process removes them.
+type Ports struct {
+	conn     *conn
+	layout   *layout
+	baseline *baseline
+
+	holds    map[uint16][]netip.Addr // the source addresses of each held port
+	refusals map[string][]uint64     // the handles of each refusal's rules
+}
+
+// Held returns the addresses of a port's hold, if it has one.
+func (p *Ports) Held(port uint16) (addrs []netip.Addr, held bool) {
+	addrs, held = p.holds[port]
+	return slices.Clone(addrs), held
+}
+
+// AllHeld lists the ports that have a hold.
+func (p *Ports) AllHeld() []uint16 { return slices.Sorted(maps.Keys(p.holds)) }
+
+// Hold starts a hold, or replaces its addresses, in one transaction.
+func (p *Ports) Hold(port uint16, addrs []netip.Addr) error {
+	var b batch
+	c := p.layout.holdChain(port)
+	b.emptyChain(c)
+	ruleWriter{p.layout, &b}.addHoldRules(port, addrs)
+	if err := p.commit(c, &b); err != nil {
+		return err
+	}
+	p.holds[port] = addrs
+	return p.baseline.recordChain(c)
+}
+
+// Release ends a hold. A chain that is already gone is no error.
+func (p *Ports) Release(port uint16) error {
+	var b batch
+	c := p.layout.holdChain(port)
+	b.deleteChain(c)
+	if err := p.commit(c, &b); err != nil && !errors.Is(err, ErrGone) {
+		return err
+	}
+	delete(p.holds, port)
+	p.baseline.forgetChain(c)
+	return nil
+}
+
+// DropSYNs starts a refusal. PassSYNs with the same name ends it.
+func (p *Ports) DropSYNs(name string, addrs []netip.Addr, port uint16) error {
+	if intact, err := p.baseline.intact(); !intact {
+		return err // the next renewal repairs the tables
+	}
+	var b batch
+	ruleWriter{p.layout, &b}.addSYNRules(port, addrs)
+	if err := p.commit(p.layout.input, &b); err != nil {
+		return err
+	}
+	added, err := p.baseline.recordAppended(p.layout.input, len(addrs))
+	p.refusals[name] = append(p.refusals[name], added...)
+	return err
+}
+
+// PassSYNs ends a refusal, if there is one. If that fails, the next [Guard.Check] reports the
+// tables as altered.
+func (p *Ports) PassSYNs(name string) {
+	handles := p.refusals[name]
+	if len(handles) == 0 {
+		return
+	}
+	delete(p.refusals, name)
+	var b batch
+	for _, handle := range handles {
+		b.deleteRule(p.layout.input, handle)
+	}
+	p.baseline.forgetRules(p.layout.input, handles)
+	if p.conn.commit(&b) != nil {
+		p.baseline.invalidate()
+	}
+}
+
+func (p *Ports) forgetRefusals() { clear(p.refusals) }
+
+func (p *Ports) commit(c *nftables.Chain, b *batch) error {
+	if err := p.conn.commit(b); err != nil {
+		return fmt.Errorf("nftables chain %s %s: %w", c.Table.Name, c.Name, err)
+	}
+	return nil
+}
+
+// adoptHolds keeps the holds of an earlier process. The configuration may have changed, so each one
+// covers all guarded addresses until the caller narrows or ends it.
+func (p *Ports) adoptHolds(guarded []subject.Key) error {
+	ports, err := p.readHolds()
+	for _, port := range ports {
+		var addrs []netip.Addr
+		for _, s := range guarded {
+			if s.Addr.IsValid() {
+				addrs = append(addrs, s.Addr)
+			}
+		}
+		p.holds[port] = addrs
+	}
+	return err
+}
+
+// readHolds lists the ports that have a hold's chain in the kernel.
+func (p *Ports) readHolds() (ports []uint16, err error) {
+	chains, err := p.conn.inetChains()
+	for _, name := range chains {
+		number, is := strings.CutPrefix(name, holdPrefix)
+		if port, err := strconv.ParseUint(number, 10, 16); is && err == nil {
+			ports = append(ports, uint16(port))
+		}
+	}
+	return ports, err
+}
+
+// removeStaleHolds queues the removal of ended holds that came back with a saved ruleset.
+func (p *Ports) removeStaleHolds(b *batch) error {
+	ports, err := p.readHolds()
+	for _, port := range ports {
+		if _, held := p.holds[port]; !held {
+			b.deleteChain(p.layout.holdChain(port))
+		}
+	}
+	return err
+}
+
+func (p *Ports) holdChains() (all []*nftables.Chain) {
+	for port := range p.holds {
+		all = append(all, p.layout.holdChain(port))
+	}
+	return all
+}
+
+func (p *Ports) addHoldRules(b *batch) {
+	for port, addrs := range p.holds {
+		ruleWriter{p.layout, b}.addHoldRules(port, addrs)
+	}
+}

@@ -1,0 +1,124 @@
+package vip
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/vip/internal/conns"
+	"github.com/solevip/solevip/vip/internal/guard"
+	"github.com/solevip/solevip/vip/internal/unreachable"
+)
+
+// portControl holds back or refuses the clients of a group's TCP port. It keeps the order between
+// the guard's rules and the sockets. Kernel.mu protects it.
+type portControl struct {
+	log     *slog.Logger
+	rules   *guard.Ports
+	sockets *conns.Sockets
+	tickler *conns.Tickler    // nil if byGroup is empty
+	byGroup map[string]uint16 // the ports that may be held
+
+	responders map[*group]context.CancelFunc // each stops the ICMP replies of one refusal
+	running    sync.WaitGroup                // the responders' goroutines
+}
+
+func (p *portControl) hold(g *group, port uint16) error { return p.rules.Hold(port, ipsOf(g.addrs)) }
+
+func (p *portControl) holds(group string) bool {
+	_, held := p.rules.Held(p.byGroup[group])
+	return held
+}
+
+func (p *portControl) release(group string, port uint16) error {
+	addrs, held := p.rules.Held(port)
+	if !held {
+		return nil
+	}
+	if err := p.rules.Release(port); err != nil {
+		return err
+	}
+	if err := p.tickler.Tickle(addrs, port); err != nil {
+		p.log.Warn("released answers wait for TCP's next attempt, which may take as long as the hold did", "group", group, "error", err)
+	}
+	return nil
+}
+
+// discard destroys the sockets before it ends the hold, so that no held data can leave.
+func (p *portControl) discard(port uint16) error {
+	addrs, held := p.rules.Held(port)
+	if !held {
+		return nil
+	}
+	if err := p.sockets.DestroyAt(addrs, port); err != nil {
+		return err
+	}
+	return p.rules.Release(port)
+}
+
+// discardAll discards all holds. Call it before the guard is removed.
+func (p *portControl) discardAll() error {
+	var errs []error
+	for _, port := range p.rules.AllHeld() {
+		errs = append(errs, p.discard(port))
+	}
+	return errors.Join(errs...)
+}
+
+// sweepHolds narrows each inherited hold to its group if that group may be up, and discards the
+// other holds.
+func (p *portControl) sweepHolds(groups []*group, now time.Duration) error {
+	var errs []error
+	for _, port := range p.rules.AllHeld() {
+		i := slices.IndexFunc(groups, func(g *group) bool { return p.byGroup[g.name] == port && g.mayBeUp(now) })
+		if i < 0 {
+			errs = append(errs, p.discard(port))
+			continue
+		}
+		addrs, _ := p.rules.Held(port)
+		kept := ipsOf(groups[i].addrs)
+		err := p.sockets.DestroyAt(slices.DeleteFunc(addrs, func(a netip.Addr) bool { return slices.Contains(kept, a) }), port)
+		if err == nil {
+			err = p.rules.Hold(port, kept)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// refuseTime is how long connection attempts get an ICMP reply. They go to the next holder as soon
+// as it has announced the addresses.
+const refuseTime = 5 * time.Second
+
+// refuse starts the ICMP replies, then stops new connections, then resets the existing ones.
+func (p *portControl) refuse(g *group, port uint16) error {
+	addrs := ipsOf(g.allowed)
+	p.stopResponder(g)
+	ctx, cancel := context.WithTimeout(context.Background(), refuseTime)
+	p.responders[g] = cancel
+	return errors.Join(
+		unreachable.Start(ctx, &p.running, addrs, port),
+		p.rules.DropSYNs(g.name, addrs, port),
+		p.sockets.Reset(addrs, port),
+	)
+}
+
+// stopResponder stops the ICMP replies for a group, if there are any.
+func (p *portControl) stopResponder(g *group) {
+	if stop := p.responders[g]; stop != nil {
+		stop()
+		delete(p.responders, g)
+	}
+}
+
+// stopResponders stops all ICMP replies, and waits for their goroutines.
+func (p *portControl) stopResponders() {
+	for g := range p.responders {
+		p.stopResponder(g)
+	}
+	p.running.Wait()
+}
