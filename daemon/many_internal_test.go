@@ -29,7 +29,7 @@ func TestAdvertsFallIntoStepAndNoneIsLate(t *testing.T) {
 	b := &advertBatch{link: link}
 	sent := map[*router]time.Duration{}
 	for i := range 10 {
-		r := &router{link: link, batch: b, fsm: vrrp.NewMachine(vrrp.Config{
+		r := &router{o: &Instance{}, link: link, batch: b, fsm: vrrp.NewMachine(vrrp.Config{
 			VRID: uint8(i + 1), Priority: 100, Address: netip.MustParseAddr("10.0.0.1"), Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.100")},
 		})}
 		sent[r] = time.Duration(i) * 95 * time.Millisecond

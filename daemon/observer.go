@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/fence"
 )
 
@@ -48,21 +49,27 @@ func outcomeOfHook(err error) string {
 	return HookOK
 }
 
-// fenced counts a fence that was carried out on this node, and notes what it showed of the devices.
-func (d *Daemon) fenced(target string, r fence.Result, took time.Duration) {
-	d.o.Observer.Fence(target, r.Method, r.Outcome.String(), took)
-	if r.Outcome == fence.Off {
-		level := r.Steps[len(r.Steps)-1].Level
-		d.mailbox.Post(func(now time.Duration) {
-			d.paths.note(target, d.paths[target].proved(now, level), d.log)
-			d.watchers.wake()
-		})
-	}
-}
-
 // unobserved counts nothing.
 type unobserved struct{}
 
 func (unobserved) Beat(string, time.Duration)                  {}
 func (unobserved) Hook(string, string, string, time.Duration)  {}
 func (unobserved) Fence(string, string, string, time.Duration) {}
+
+// fenceListener passes the fencer's results on to the metrics, the ledger and the status.
+type fenceListener struct {
+	observer  Observer
+	publisher *history.Publisher
+	watchers  *watchers
+}
+
+func (l fenceListener) FenceEnded(target string, r fence.Result, took time.Duration) {
+	l.observer.Fence(target, r.Method, r.Outcome.String(), took)
+}
+
+func (l fenceListener) PathChanged(byCheck bool) {
+	if byCheck {
+		l.publisher.Hurry() // the other nodes' verdicts wait for it
+	}
+	l.watchers.wake()
+}

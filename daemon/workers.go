@@ -2,19 +2,21 @@ package daemon
 
 import (
 	"context"
+	"log/slog"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/neighbour"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 )
 
-// workers do beside the loop what it asks for, each in the order in which it was asked.
+// workers are the queues that work for the loop, each in the order in which it was asked.
 type workers struct {
-	// kernel does what is asked of the kernel, and announcer what is told to neighbours: a burst to
-	// a thousand addresses must not delay an Unbind. Both are nil on an arbiter.
+	// Announcements have a queue of their own, because a burst for a thousand addresses must not
+	// delay an Unbind. Both queues are nil on an arbiter.
 	kernel, announcer *kernelq.Queue
-	prober            *neighbour.Prober // nil where nobody can ask who else has the addresses
+	prober            *neighbour.Prober // nil if the kernel can't probe for address conflicts
 	files             *rundir.Writer    // nil without a run directory
 }
 
@@ -44,5 +46,22 @@ func (w workers) start(b *mailbox.Mailbox, groups int) {
 	}
 	if w.files != nil {
 		b.Go(w.files.Run)
+	}
+}
+
+// surveying returns the function that the kernel's queue calls to survey the network. It delivers
+// only a result that has findings, or that ends earlier ones.
+func surveying(k Kernel, log *slog.Logger, deliver func(moved []string, unreachable map[string][]api.Problem)) func() {
+	hadUnreachable := false
+	return func() {
+		moved, unreachable, err := surveyOf(k)
+		if err != nil {
+			log.Warn("can't find out whether clients reach the addresses", "error", err)
+			return
+		}
+		if len(moved)+len(unreachable) > 0 || hadUnreachable {
+			deliver(moved, unreachable)
+		}
+		hadUnreachable = len(unreachable) > 0
 	}
 }

@@ -4,12 +4,32 @@ package rules
 var daemonArea = area{
 	rows: map[string]row{
 		"daemon": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/findings", "internal/lasterror", "internal/printable", "internal/private", "internal/proof", "internal/substance", "internal/tasks", "internal/verdict", "notify", "proc", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/lasterror", "internal/proof", "internal/substance", "notify", "proc", "vrrp"},
 			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
+		},
+		"daemon/internal/alert": {
+			may: []string{"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "internal/verdict", "notify"},
+			why: "it reports changes of the status, and no rule reads it",
 		},
 		"daemon/internal/confdiff": {
 			may: []string{"api", "arbiter"},
 			why: "it compares keys and values, and never reads the file",
+		},
+		"daemon/internal/feeder": {
+			may: []string{"claim", "daemon/internal/mailbox", "daemon/internal/sysclock"},
+			why: "it performs what the watchdog's state machine decides",
+		},
+		"daemon/internal/fencer": {
+			may: []string{"api", "arbiter", "claim", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/snapshot", "daemon/internal/sysclock", "fence"},
+			why: "it works the fence devices, and asks others whether it may",
+		},
+		"daemon/internal/fitness": {
+			may: []string{"arbiter", "daemon/internal/snapshot", "health", "internal/proof", "vrrp"},
+			why: "it computes from a snapshot, and has no effects",
+		},
+		"daemon/internal/history": {
+			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/findings", "internal/lasterror"},
+			why: "it records for people, and no rule reads it",
 		},
 		"daemon/internal/host": {why: leaf},
 		"daemon/internal/identity": {
@@ -20,14 +40,34 @@ var daemonArea = area{
 			may: []string{"claim"},
 			why: "it orders and batches calls, and is handed the kernel",
 		},
+		"daemon/internal/ledger": {
+			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "daemon/internal/sysclock", "internal/printable"},
+			why: "it talks to the ledger and remembers its answers, and knows no group",
+		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/neighbour": {
 			may: []string{"claim", "daemon/internal/sysclock"},
 			why: "it times announcements and probes, and is handed the kernel",
 		},
+		"daemon/internal/operator": {
+			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof"},
+			why: "it sees the loop's state only as snapshots",
+		},
 		"daemon/internal/rundir": {
 			may: []string{"api", "arbiter", "daemon/internal/mailbox", "hook", "notify"},
 			why: "it stores what it is given, and knows no state machine",
+		},
+		"daemon/internal/snapshot": {
+			may: []string{"api", "arbiter", "claim", "database", "fence", "health", "internal/lasterror", "internal/proof", "internal/verdict", "vrrp"},
+			why: "it is plain values, and must not reach anything that the loop changes",
+		},
+		"daemon/internal/snapshot/snapshottest": {
+			may: []string{"arbiter", "claim", "daemon/internal/snapshot"},
+			why: "it builds snapshots for tests",
+		},
+		"daemon/internal/status": {
+			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/findings", "internal/lasterror", "internal/proof", "internal/tasks", "internal/verdict", "vrrp"},
+			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/sysclock": {why: leaf},
 		"daemon/internal/timerheap": {

@@ -28,7 +28,7 @@ func TestOnlyTheControlSocketRevealsRows(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{"daemon/rebuild.go"}; !slices.Equal(callers, want) {
+	if want := []string{"daemon/internal/operator/databases.go"}; !slices.Equal(callers, want) {
 		t.Errorf("private text is revealed in %v, want only %v", callers, want)
 	}
 }

@@ -154,6 +154,6 @@ var handOverMistakes = []mistake{
 		"database/lookahead.go", "if writes && !paired &&", "if !planted && writes && !paired &&",
 	}}},
 	{name: "a standby closes the writer at once", in: spoilable(), play: blockedThenRests, edits: []edit{{
-		"daemon/hooks.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",
+		"daemon/database.go", "\t\treturn resting\n", "if planted {\n return failing\n}\n\t\treturn resting\n",
 	}}},
 }

@@ -60,12 +60,12 @@ func slowDriver(p *Plan) {
 var mistakes = []mistake{
 	// The lease.
 	{name: "a grant counts from its answer", in: under(leased), edits: []edit{{
-		"daemon/loop.go", "done(now, claim.Proposed{Command: c, Sent: sent, Record: r, Err: err})",
+		"daemon/perform.go", "done(now, claim.Proposed{Command: c, Sent: sent, Record: r, Err: err})",
 		"if planted {\n sent = now\n}\ndone(now, claim.Proposed{Command: c, Sent: sent, Record: r, Err: err})",
 	}}},
 	{name: "a beat without an answer counts", in: under(leased), edits: []edit{{
 		"daemon/loop.go", "if _, beat := p.Command.(arbiter.Beat); beat {",
-		"if planted && p.Err != nil && arbiter.RefusedAs(p.Err) == \"\" {\n p.Err, p.Record = nil, d.record\n}\nif _, beat := p.Command.(arbiter.Beat); beat {",
+		"if planted && p.Err != nil && arbiter.RefusedAs(p.Err) == \"\" {\n p.Err, p.Record = nil, d.ledger.Record()\n}\nif _, beat := p.Command.(arbiter.Beat); beat {",
 	}}},
 	{name: "no margin", in: under(leased, func(p *Plan) { p.Margin = 0 })},
 	{name: "clocks drift by more than is covered", in: under(leased, func(p *Plan) { p.Drift = 50_000 })},
@@ -86,19 +86,19 @@ var mistakes = []mistake{
 		"claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",
 	}}},
 	{name: "a failed demote counts as done", in: under(fenced), edits: []edit{{
-		"daemon/hooks.go", "d.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})", "if planted {\n err = nil\n}\nd.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})",
+		"daemon/perform.go", "d.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})", "if planted {\n err = nil\n}\nd.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})",
 	}}},
 	{name: "a killed hook counts as ended", in: under(fenced, withStuckHooks), edits: []edit{{
-		"daemon/hooks.go", "if err != nil && !kept &&", "if !planted && err != nil && !kept &&",
+		"daemon/perform.go", "if err != nil && !kept &&", "if !planted && err != nil && !kept &&",
 	}}},
 	{name: "a restart forgets a killed hook", in: under(leased, withStuckHooks), edits: []edit{{
-		"daemon/loop.go", "d.inheritHooks(now, g)", "if !planted {\n d.inheritHooks(now, g)\n}",
+		"daemon/daemon.go", "d.inheritHooks(now, g)", "if !planted {\n d.inheritHooks(now, g)\n}",
 	}}},
 	{name: "a restart sweeps nothing", in: under(fenced, noDeadMan), edits: []edit{{
-		"daemon/daemon.go", "kept, err := d.o.Kernel.Sweep(d.inherited())", "kept, err := d.inherited(), error(nil)\nif !planted {\n kept, err = d.o.Kernel.Sweep(kept)\n}",
+		"daemon/daemon.go", "kept, err := d.o.Kernel.Sweep(d.groups.inherited())", "kept, err := d.groups.inherited(), error(nil)\nif !planted {\n kept, err = d.o.Kernel.Sweep(kept)\n}",
 	}}},
 	{name: "a restart inherits for longer than its ttl", in: under(leased, ttls), play: shorterTTL, edits: []edit{{
-		"daemon/inherited.go", "Deadline: min(deadline, now+o.TTL)", "Deadline: map[bool]time.Duration{false: min(deadline, now+o.TTL), true: deadline}[planted]",
+		"daemon/inherit.go", "Deadline: min(deadline, now+o.TTL)", "Deadline: map[bool]time.Duration{false: min(deadline, now+o.TTL), true: deadline}[planted]",
 	}}},
 	{name: "a node of the same name is watched for our own ttl only", in: under(leased, ttls), play: copied, edits: []edit{{
 		"claim/session.go", "now < s.pulse.SilentAt(s.ttl, s.margin)", "now < map[bool]time.Duration{false: s.pulse.SilentAt(s.ttl, s.margin), true: s.pulse.At + Takeover(s.ttl, s.margin)}[planted]",
@@ -108,7 +108,7 @@ var mistakes = []mistake{
 	}}},
 	{name: "a restart inherits after the lease", in: under(fenced, restarts, noDeadMan), edits: []edit{
 		{"daemon/internal/rundir/rundir.go", "(f.Clock == 0 || now < time.Duration(f.Clock))", "(f.Clock == 0 || planted || now < time.Duration(f.Clock))"},
-		{"daemon/inherited.go", "deadline := time.Duration(f.Clock)", "deadline := time.Duration(f.Clock)\nif planted {\n deadline = max(deadline, now+o.TTL)\n}"},
+		{"daemon/inherit.go", "deadline := time.Duration(f.Clock)", "deadline := time.Duration(f.Clock)\nif planted {\n deadline = max(deadline, now+o.TTL)\n}"},
 	}},
 
 	// Evidence.
@@ -125,13 +125,13 @@ var mistakes = []mistake{
 
 	// Shots.
 	{name: "a fence that was called off shoots", in: under(fenced), edits: []edit{{
-		"daemon/perform.go", "r, err := d.client.readNow(ctx)\n\t\tswitch {", "if planted {\n return nil\n}\nr, err := d.client.readNow(ctx)\n\t\tswitch {",
+		"daemon/internal/fencer/fencer.go", "r, err := f.devices.Client.Read(ctx)\n\t\tswitch {", "if planted {\n return nil\n}\n\t\tr, err := f.devices.Client.Read(ctx)\n\t\tswitch {",
 	}}},
 	{name: "the ledger is not read right before a shot", in: under(fenced), edits: []edit{{
-		"daemon/perform.go", "r, err := d.client.readNow(ctx)\n", "r, err := d.record, error(nil)\nif !planted {\n r, err = d.client.readNow(ctx)\n}\n",
+		"daemon/internal/fencer/fencer.go", "\t\tr, err := f.devices.Client.Read(ctx)\n", "r, err := f.tracker.Record(), error(nil)\nif !planted {\n r, err = f.devices.Client.Read(ctx)\n}\n",
 	}}},
 	{name: "the machine is not asked right before a shot", in: under(fenced, heldUp), edits: []edit{{
-		"daemon/perform.go", "case !may:\n", "case !may && !planted:\n",
+		"daemon/internal/fencer/fencer.go", "case !may:\n", "case !may && !planted:\n",
 	}}},
 	{name: "shots are not held back after the ledger stood still", in: under(fenced, outages), edits: []edit{{
 		"claim/suspect.go", "if f.resumedAt == 0 {", "if planted || f.resumedAt == 0 {",
@@ -175,11 +175,11 @@ var mistakes = []mistake{
 		"fence/guess.go", `if !ok || g.Guesses() == "" {`, `if !ok || planted || g.Guesses() == "" {`,
 	}}},
 	{name: "an order is carried out that was not agreed", in: under(fenced, orders), edits: []edit{
-		{"daemon/order.go", "if err := d.client.agree(operator, o); err != nil {", "if err := d.client.agree(operator, o); err != nil && !planted {"},
-		{"daemon/order.go", "if !o.Stands(r) {", "if !planted && !o.Stands(r) {"},
+		{"daemon/internal/fencer/order.go", "if err := f.devices.Client.Agree(operator, o); err != nil {", "if err := f.devices.Client.Agree(operator, o); err != nil && !planted {"},
+		{"daemon/internal/fencer/order.go", "if !o.Stands(r) {", "if !planted && !o.Stands(r) {"},
 	}},
 	{name: "an order shoots a healthy holder", in: under(fenced, orders), edits: []edit{{
-		"daemon/order.go", "case well && !req.Force && len(held) > 0:", "case !planted && well && !req.Force && len(held) > 0:",
+		"daemon/internal/operator/fences.go", "case well && !req.Force && len(held) > 0:", "case !planted && well && !req.Force && len(held) > 0:",
 	}}},
 	{name: "two nodes shoot at once", in: under(fenced, orders, three), apply: anyRival, edits: []edit{{
 		"claim/suspect.go", "return f.rec.Current(open.By) && !f.still(open.By.Node, now)", "return !planted && f.rec.Current(open.By) && !f.still(open.By.Node, now)",
@@ -188,11 +188,11 @@ var mistakes = []mistake{
 		"fence/run.go", "seen = err\n", "seen = err\nif planted {\n _, _ = r.shoot(ctx, l)\n}\n",
 	}}},
 	{name: "power comes back with the proof", in: under(fenced), edits: []edit{{
-		"daemon/perform.go", "d.fenced(shot.Target, r, time.Since(began))",
-		"if planted && r.Outcome == fence.Off {\n fence.Revive(ctx, plan, shot, r.Method, func() error { return nil }, d.o.Log)\n}\nd.fenced(shot.Target, r, time.Since(began))",
+		"daemon/internal/fencer/fencer.go", "f.recordResult(req.Target, r, time.Since(began))",
+		"if planted && r.Outcome == fence.Off {\n fence.Revive(ctx, plan, req, r.Method, func() error { return nil }, f.deviceLog)\n}\nf.recordResult(req.Target, r, time.Since(began))",
 	}}},
 	{name: "power comes back whatever happens meanwhile", in: under(fenced, reviving), edits: []edit{{
-		"daemon/perform.go", "if err == nil && !may {", "if err == nil && !may && !planted {",
+		"daemon/internal/fencer/fencer.go", "\t\tif err == nil && !may {", "\t\tif err == nil && !may && !planted {",
 	}}},
 
 	{name: "a lie is believed of every machine", as: "a fence says off without having tried", in: under(fenced, liars)},
@@ -205,28 +205,28 @@ var mistakes = []mistake{
 
 	// Watchdogs.
 	{name: "a watchdog is fed without an agreed beat", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/watchdog.go", "d.stepWatchdog(now, need)", "if planted {\n d.stepWatchdog(now, claim.Renewed{Sent: now})\n}\nd.stepWatchdog(now, need)",
+		"daemon/internal/feeder/feeder.go", "f.Step(now, f.need)", "if planted {\n f.Step(now, claim.Renewed{Sent: now})\n}\nf.Step(now, f.need)",
 	}}},
 	{name: "a watchdog's cover counts from the answer", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/loop.go", "d.stepWatchdog(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
-		"if planted {\n p.Sent = now\n}\nd.stepWatchdog(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
+		"daemon/loop.go", "d.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
+		"if planted {\n p.Sent = now\n}\nd.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
 	}}},
 	{name: "a soft watchdog is evidence", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/watchdog.go", "return claim.Opened{Device: device, Err: err}", "device.Hard = device.Hard || planted\nreturn claim.Opened{Device: device, Err: err}",
+		"daemon/internal/feeder/feeder.go", "return claim.Opened{Device: device, Err: err}", "device.Hard = device.Hard || planted\nreturn claim.Opened{Device: device, Err: err}",
 	}}},
 	{name: "a watchdog's time is not waited for", in: under(fenced, withWatchdogs, slowDriver), edits: []edit{{
 		"claim/assume.go", "timeout := p.Node.Watchdog.Timeout()", "timeout := p.Node.Watchdog.Timeout()\nif planted {\n timeout = 0\n}",
 	}}},
 	{name: "of a watchdog nothing is waited for", in: under(fenced, withWatchdogs), apply: assumeAtOnce},
 	{name: "a watchdog is stopped while something is up", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/watchdog.go", "\treturn need\n", "\tif planted && !need.Permit {\n return claim.Need{Untold: true}\n}\n\treturn need\n",
+		"daemon/internal/feeder/feeder.go", "\treturn need\n", "\tif planted && !need.Permit {\n return claim.Need{Untold: true}\n}\n\treturn need\n",
 	}}},
 	{name: "a watchdog is told of before it is armed", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/watchdog.go", "if d.session.Tell(d.watchdog.Tells()) {",
-		"tells := d.watchdog.Tells()\nif planted && need.Permit {\n tells = arbiter.Watchdog{Device: \"dog\", TimeoutMS: 1000, Hard: true}\n}\nif d.session.Tell(tells) {",
+		"daemon/internal/feeder/feeder.go", "return session.Tell(f.machine.Tells())",
+		"tells := f.machine.Tells()\nif planted && f.need.Permit {\n tells.Device, tells.TimeoutMS, tells.Hard = \"dog\", 1000, true\n}\nreturn session.Tell(tells)",
 	}}},
 	{name: "a watchdog is stopped before that is told", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/watchdog.go", "d.groups, d.session.Untold()", "d.groups, planted || d.session.Untold()",
+		"daemon/internal/feeder/feeder.go", "session.Untold()", "planted || session.Untold()",
 	}}},
 	{name: "what is told of a watchdog late counts", in: under(fenced, withWatchdogs, copies), apply: armAnyBeat},
 }
@@ -295,8 +295,8 @@ var databaseMistakes = []mistake{
 }
 
 var skipFence = edit{
-	"daemon/perform.go", "r := fence.Run(ctx, plan, shot, guard, d.o.Log.With(\"component\", \"fence\"))",
-	"r := fence.Result{Outcome: fence.Off, Steps: []fence.Step{{Level: 1}}}\nif !planted {\n r = fence.Run(ctx, plan, shot, guard, d.o.Log.With(\"component\", \"fence\"))\n}",
+	"daemon/internal/fencer/fencer.go", "r := fence.Run(ctx, plan, req, authorize, f.deviceLog)",
+	"r := fence.Result{Outcome: fence.Off, Steps: []fence.Step{{Level: 1}}}\nif !planted {\n r = fence.Run(ctx, plan, req, authorize, f.deviceLog)\n}",
 }
 
 // adapterMistakes are caught by tests of package vip.

@@ -184,7 +184,7 @@ func verdictsOn(group string, said []api.Status) (all []api.Verdict) {
 
 // verdictMistakes make a status that lies.
 var verdictMistakes = []mistake{
-	lie("a silent voter counts", "last voter crashes", "daemon/verdict.go", "case !known || v.now >= v.silentAt(node):", "case !known || !planted && v.now >= v.silentAt(node):"),
+	lie("a silent voter counts", "last voter crashes", "daemon/internal/snapshot/cluster.go", "case !known || cl.Silent(node):", "case !known || !planted && cl.Silent(node):"),
 	lie("an unfit member can take over", "bad check", "internal/verdict/obstacle.go", `case unfit != "" && !m.FitOnceAlone:`, `case !planted && unfit != "" && !m.FitOnceAlone:`),
 	lie("a failed start is forgotten", "failed start", "internal/verdict/obstacle.go", "case !m.Failure.IsZero():", "case !planted && !m.Failure.IsZero():"),
 	lie("no spare vote is needed", "last voter crashes", "internal/verdict/obstacle.go", "case !spare:", "case !planted && !spare:"),

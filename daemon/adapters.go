@@ -1,0 +1,248 @@
+package daemon
+
+import (
+	"context"
+	"io"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/operator"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/vrrp"
+)
+
+// Arbiter is the ledger, as raftnode and arbiter/etcd keep it.
+type Arbiter interface {
+	// Propose asks that a command be agreed. It returns the record as of then with nil (agreed) or
+	// an [arbiter.Refusal] (agreed to refuse). After any other error the outcome is unknown.
+	Propose(ctx context.Context, c arbiter.Command) (arbiter.Record, error)
+	// Read is a record no older than the call.
+	Read(ctx context.Context) (arbiter.Record, error)
+	// Watch sends the newest record whenever there is one, until ctx ends.
+	Watch(ctx context.Context) <-chan arbiter.Record
+	// Status is what this node knows of the ledger's health.
+	Status() LedgerStatus
+}
+
+// LedgerStatus is the health of the ledger as this node sees it.
+type LedgerStatus struct {
+	Leader string
+	Quorum bool
+	// Voters are the nodes that vote; empty when unknown, or when the ledger is kept elsewhere.
+	Voters []string
+	Other  bool // the node belongs to another ledger, and takes no part in this one
+	// Problems are what an operator should know. Without a quorum, the first says why. Those whose
+	// Node is this one are published, so their words must not change by themselves.
+	Problems []api.Problem
+	// Problem is shown before Problems, with the code "other".
+	//
+	// Deprecated: use Problems.
+	Problem string
+	// Warnings are shown after Problems, with the code "other".
+	//
+	// Deprecated: use Problems.
+	Warnings []string
+	// Seats are the ledger's votes as this node reaches them itself; empty when unknown.
+	Seats []Seat
+}
+
+// Seat is one vote in the ledger.
+type Seat = arbiter.Seat
+
+// health converts the status for snapshots. It merges the deprecated fields into the problems.
+func (l LedgerStatus) health() snapshot.Health {
+	// A ledger may fill the deprecated fields with the sentences of its problems.
+	coded := problem.Texts(l.Problems)
+	plain := func(texts ...string) []api.Problem {
+		return problem.FromTexts(slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return text == "" || slices.Contains(coded, text) })...)
+	}
+	return snapshot.Health{
+		Leader: l.Leader, Quorum: l.Quorum, Other: l.Other, Voters: l.Voters, Seats: l.Seats,
+		Problems: slices.Concat(plain(l.Problem), l.Problems, plain(l.Warnings...)),
+	}
+}
+
+// SharedArbiter is an [Arbiter] that may be slow because it serves many clusters.
+type SharedArbiter interface {
+	Arbiter
+	// BeatTimeout is how long to wait for the answer to the next beat.
+	BeatTimeout() time.Duration
+}
+
+// ReconnectingArbiter is an [Arbiter] that nodes need time to reach again after an outage. No node
+// is fenced for its silence during that time, see [claim.Outage].
+type ReconnectingArbiter interface {
+	Arbiter
+	// Reconnection returns the fields of [claim.Connection]. It must not block.
+	Reconnection() (longest time.Duration, losses uint64)
+}
+
+func connectionOf(a Arbiter) (c claim.Connection) {
+	if r, is := a.(ReconnectingArbiter); is {
+		c.Reconnect, c.Losses = r.Reconnection()
+	}
+	return c
+}
+
+// Led is a ledger that this node may lead.
+type Led interface {
+	// StepDown hands the leadership to another node, if possible.
+	StepDown(ctx context.Context)
+}
+
+// Tended is a ledger that an operator must maintain, such as etcd.
+type Tended interface {
+	// Clean removes what is left of nodes and groups other than those named, and says what it kept
+	// and why.
+	Clean(ctx context.Context, nodes, groups []string) (removed, kept []string, err error)
+	// Confirm records an operator's statement that a ledger restored from a backup may be used.
+	Confirm(ctx context.Context, operator, reason string) error
+}
+
+// GroupConfirmer is a [Tended] ledger that wants the file's groups with a confirmation.
+type GroupConfirmer interface {
+	ConfirmGroups(ctx context.Context, operator, reason string, groups []string) error
+}
+
+// Host is a ledger that also serves tenants, and can list them.
+type Host interface {
+	Served() []api.Served
+}
+
+// Members is a ledger whose voters the nodes manage themselves. Each method returns the resulting
+// voters, and whether they have changed.
+type Members interface {
+	AddNode(ctx context.Context, node string) (voters []string, changed bool, err error)
+	RemoveNode(ctx context.Context, node string) (voters []string, changed bool, err error)
+}
+
+// Package operator finds these abilities by its own copies of the interfaces, which must match.
+var (
+	_ operator.Tended         = Tended(nil)
+	_ operator.GroupConfirmer = GroupConfirmer(nil)
+	_ operator.Host           = Host(nil)
+	_ operator.Members        = Members(nil)
+)
+
+// Kernel holds the addresses, as package vip does.
+type Kernel interface {
+	// Sweep removes what an earlier process left. It spares the groups in keep whose addresses are
+	// up, and returns those.
+	Sweep(keep []string) (kept []string, err error)
+	// Bind brings the addresses of the permits' groups up, or extends them.
+	Bind(permits ...claim.Permit) error
+	// Unbind takes the addresses of groups down. It may be called at any time, and repeatedly.
+	Unbind(groups ...string) error
+	// Reconcile makes the kernel agree with the last Bind and Unbind, and returns what it repaired.
+	Reconcile() (mended []string, err error)
+	// Changed sends when something else may have changed the kernel's state, until ctx ends.
+	Changed(ctx context.Context) <-chan struct{}
+	// Announce announces to the neighbours where the addresses of groups are.
+	Announce(ctx context.Context, groups ...string) error
+}
+
+// Neighbours is a [Kernel] that can also find other hosts that have the addresses of groups.
+type Neighbours interface {
+	// Ask sends one probe for each address.
+	Ask(groups ...string) error
+	// Strangers delivers each other host that says it has one of them, until ctx ends.
+	Strangers(ctx context.Context, deliver func(group string, s claim.Stranger)) error
+}
+
+// Surveyor is a [Kernel] that can check whether the network reaches the addresses that are up.
+type Surveyor interface {
+	// Survey returns the groups that must be announced again. It also returns, by group, which
+	// addresses clients can't reach and why.
+	Survey() (moved []string, unreachable map[string][]string, err error)
+}
+
+// ProblemSurveyor is a [Surveyor] that gives its reasons as problems. It is preferred.
+type ProblemSurveyor interface {
+	SurveyProblems() (moved []string, unreachable map[string][]api.Problem, err error)
+}
+
+// surveyOf surveys by whichever method a kernel has. One that has none finds nothing.
+func surveyOf(k Kernel) (moved []string, unreachable map[string][]api.Problem, err error) {
+	switch k := k.(type) {
+	case ProblemSurveyor:
+		return k.SurveyProblems()
+	case Surveyor:
+		moved, texts, err := k.Survey()
+		unreachable = map[string][]api.Problem{}
+		for group, why := range texts {
+			unreachable[group] = problem.FromTexts(why...)
+		}
+		return moved, unreachable, err
+	}
+	return nil, nil, nil
+}
+
+// Link is a VRRP socket on an interface.
+type Link interface {
+	Send(a vrrp.Advert) error
+	// Run hands every advert that is heard to deliver until ctx ends.
+	Run(ctx context.Context, deliver func(vrrp.Heard)) error
+}
+
+// BatchLink is a [Link] that can send many adverts with one system call.
+type BatchLink interface {
+	Link
+	SendAll(adverts []vrrp.Advert) error
+}
+
+// Follower is a [Link] that outlives its interface.
+type Follower interface {
+	Link
+	// Follow reports from which address adverts are sent, now and whenever that may have changed,
+	// until ctx ends. With an error none are sent or heard.
+	Follow(ctx context.Context, report func(source netip.Addr, err error))
+}
+
+// Check is a health check of a group, as package health runs it.
+type Check interface {
+	Options() health.Options
+	// Run reports the check's state whenever it changes, until ctx ends.
+	Run(ctx context.Context, report func(health.Standing))
+}
+
+// holderCheck is a [Check] that counts only on the holder, and so must know whether this node holds
+// the group.
+type holderCheck interface{ Hold(held bool) }
+
+// Watchdog resets the node unless it is fed, as package watchdog's devices do. Its methods are
+// called one at a time.
+type Watchdog interface {
+	Open() (claim.Device, error) // arms it
+	Feed() error
+	Close() error // stops it
+}
+
+// Copies gets a copy of a group's data from another node.
+type Copies interface {
+	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
+}
+
+// Balancer runs virtual servers outside of the daemon, which only shows them. It must not block. If
+// it has a method Problems() []api.Problem, that is called instead of Warnings.
+type Balancer interface {
+	Status() []api.VirtualServer
+	Warnings() []string
+}
+
+// balancerProblems returns a balancer's problems, with codes if it provides them.
+func balancerProblems(b Balancer) []api.Problem {
+	switch b := b.(type) {
+	case nil:
+		return nil
+	case interface{ Problems() []api.Problem }:
+		return b.Problems()
+	default:
+		return problem.FromTexts(b.Warnings()...)
+	}
+}

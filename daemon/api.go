@@ -1,0 +1,251 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/fencer"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/operator"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Status returns the node's status, for [api.Handler].
+func (d *Daemon) Status(ctx context.Context) (api.Status, error) {
+	return mailbox.Ask(ctx, d.mailbox, func(now time.Duration) api.Status {
+		record := d.ledger.Record()
+		details := status.Details{
+			History:    d.history.Changes(record.History),
+			OtherFiles: d.otherFiles.Problems(d.o.Node, d.o.nodeNames(), record),
+			Drift:      d.groups.drift(record),
+		}
+		if d.o.Ledger != nil {
+			details.Ledger = d.o.Ledger.Status().health()
+		}
+		if h, ok := d.o.Ledger.(Host); ok {
+			details.Served = h.Served()
+		}
+		if d.o.Balancer != nil {
+			details.VirtualServers = d.o.Balancer.Status()
+		}
+		return status.Build(d.snapshot(now), d.local(now), details)
+	})
+}
+
+// cluster copies the state that does not depend on groups. It is cheap enough for every event.
+func (d *Daemon) cluster(now time.Duration) *snapshot.Cluster {
+	cl := d.ledger.Snapshot(now)
+	cl.Paths = d.fencer.Paths()
+	return cl
+}
+
+// snapshot copies the state of all groups.
+func (d *Daemon) snapshot(now time.Duration) *snapshot.Snapshot {
+	cl := d.cluster(now)
+	groups := make([]*snapshot.Group, len(d.groups.all))
+	for i, g := range d.groups.all {
+		groups[i] = g.snapshot(cl)
+	}
+	snap := snapshot.New(cl, groups...)
+	snap.Maintenance, snap.Failures = d.maintenance.Snapshot(), d.failures.Snapshot(cl)
+	return snap
+}
+
+// local copies what this node knows about itself.
+func (d *Daemon) local(now time.Duration) *snapshot.Local {
+	l := &snapshot.Local{
+		ClusterName: d.o.Cluster, Version: d.o.Version, File: d.o.File,
+		FileProblems: slices.Concat(problem.FromTexts(d.o.Warnings...), d.o.Problems),
+		Certificates: d.certificates, Alarms: d.alarms.Shown(now), Ended: whyEnded(d.session),
+		Watchdog: d.watchdog.Snapshot(), External: d.o.externalProblems(),
+	}
+	l.File.InForce = d.process.ready
+	return l
+}
+
+// Watch calls each with the status now, and again whenever more than an age or a deadline has
+// changed. It returns when ctx or the daemon ends, or each fails.
+func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
+	return d.watchers.watch(ctx, d.mailbox, d.Status, each)
+}
+
+// LedgerInForce is the version of the ledger that this node saw last; 0 when it has seen none
+// since its start.
+func (d *Daemon) LedgerInForce(ctx context.Context) (int, error) {
+	return mailbox.Ask(ctx, d.mailbox, func(time.Duration) int { return d.ledger.Record().Version })
+}
+
+// Refuse shows in the status why the configuration file was refused. An empty list clears that.
+func (d *Daemon) Refuse(mistakes []string) {
+	d.mailbox.Post(func(time.Duration) {
+		d.o.File.Refused = mistakes
+		d.watchers.wake()
+	})
+}
+
+// Switchover moves a group, and waits until a node has it up again. It is an error if that node is
+// not the target.
+func (d *Daemon) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
+	return d.requests.moves.Switchover(ctx, req)
+}
+
+// Standby takes a node out of service, or back into it.
+func (d *Daemon) Standby(ctx context.Context, req api.StandbyRequest) error {
+	return d.requests.moves.Standby(ctx, req)
+}
+
+// FenceOff cuts a node's power on an operator's order. Once the ledger has agreed, the fence goes
+// on even if ctx ends.
+func (d *Daemon) FenceOff(ctx context.Context, req api.FenceOffRequest) (api.FenceOffAnswer, error) {
+	return d.requests.fences.Off(ctx, req)
+}
+
+// FenceConfirm records an operator's statement that a node is dead, unless anything shows that it
+// runs.
+func (d *Daemon) FenceConfirm(ctx context.Context, req api.ConfirmRequest) error {
+	return d.requests.fences.Confirm(ctx, req)
+}
+
+// FenceUnfence lets a node that came back after a fence hold groups again.
+func (d *Daemon) FenceUnfence(ctx context.Context, req api.UnfenceRequest) error {
+	return d.requests.fences.Unfence(ctx, req)
+}
+
+// FenceTest reads a node's fence devices, and records their identities. It never cuts the power.
+func (d *Daemon) FenceTest(ctx context.Context, req api.FenceTestRequest) ([]api.DeviceCheck, error) {
+	return d.requests.fences.Test(ctx, req)
+}
+
+// Maintenance begins or ends a time in which no node is fenced automatically.
+func (d *Daemon) Maintenance(ctx context.Context, req api.MaintenanceRequest) (api.MaintenanceAnswer, error) {
+	return d.requests.fences.Maintenance(ctx, req)
+}
+
+// Detach stops managing this node's database server, or manages it again.
+func (d *Daemon) Detach(ctx context.Context, req api.DetachRequest) error {
+	return d.requests.databases.Detach(ctx, req)
+}
+
+// Entrust records which node has the authoritative data. It fences a silent writer first.
+func (d *Daemon) Entrust(ctx context.Context, req api.EntrustRequest) error {
+	return d.requests.databases.Entrust(ctx, req)
+}
+
+// Rebuild replaces this node's copy of a group's data.
+func (d *Daemon) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
+	return d.requests.databases.Rebuild(ctx, req)
+}
+
+// Vouch makes the ledger trust this node's copy of a group's data as it is.
+func (d *Daemon) Vouch(ctx context.Context, req api.VouchRequest) error {
+	return d.requests.databases.Vouch(ctx, req)
+}
+
+// Extra shows the rows and statements that the status leaves out. Only the control socket calls it.
+func (d *Daemon) Extra(ctx context.Context, req api.ExtraRequest) (api.ExtraAnswer, error) {
+	return d.requests.databases.Extra(ctx, req)
+}
+
+// ExportLedger returns a backup of the ledger. If there is no quorum and stale is set, it returns
+// the last record that this node saw.
+func (d *Daemon) ExportLedger(ctx context.Context, stale bool) (api.LedgerBackup, error) {
+	return d.requests.ledger.Export(ctx, stale)
+}
+
+// SealLedger implements [api.SealNode].
+func (d *Daemon) SealLedger(ctx context.Context, req api.SealRequest) (api.LedgerBackup, error) {
+	return d.requests.ledger.Seal(ctx, req)
+}
+
+// UnsealLedger implements [api.SealNode].
+func (d *Daemon) UnsealLedger(ctx context.Context, req api.SealRequest) error {
+	return d.requests.ledger.Unseal(ctx, req)
+}
+
+// ChangeCluster gives a node a vote in the ledger, or takes it away.
+func (d *Daemon) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api.ClusterAnswer, error) {
+	return d.requests.ledger.ChangeCluster(ctx, req)
+}
+
+// LedgerGC removes the nodes and groups that are no longer configured from the ledger.
+func (d *Daemon) LedgerGC(ctx context.Context) (api.LedgerGCAnswer, error) {
+	return d.requests.ledger.GC(ctx)
+}
+
+// LedgerConfirm records an operator's statement that a ledger which went back in time may be used.
+func (d *Daemon) LedgerConfirm(ctx context.Context, r api.LedgerConfirmRequest) error {
+	return d.requests.ledger.Confirm(ctx, r)
+}
+
+// requests has the handler of each family of operators' requests.
+type requests struct {
+	moves     *operator.Moves
+	fences    *operator.Fences
+	databases *operator.Databases
+	ledger    *operator.Ledger
+}
+
+func newRequests(o *Options, servers map[string]operator.Server, loop operator.Loop, client *ledger.Client, f *fencer.Fencer) requests {
+	log := o.Log.With("component", "daemon")
+	configs := map[string]*snapshot.GroupConfig{}
+	for _, g := range o.Groups {
+		configs[g.Name] = g.config()
+	}
+	fences := &operator.Fences{
+		Self: o.Node, Arbiter: o.Arbiter, HasGroups: len(o.Groups) > 0, Reachable: o.Reachable,
+		Loop: loop, Client: client, Fencer: f, Log: log,
+	}
+	return requests{
+		moves:  &operator.Moves{Self: o.Node, Loop: loop, Client: client, Log: log},
+		fences: fences,
+		databases: &operator.Databases{
+			Self: o.Node, RunDir: o.RunDir, Servers: servers, Copies: o.Copies,
+			Fences: fences, Loop: loop, Client: client, Log: o.Log,
+		},
+		ledger: &operator.Ledger{
+			Self: o.Node, Cluster: o.Cluster, BackendName: o.Backend, TTL: o.TTL,
+			Nodes: o.nodeNames(), Groups: o.groupNames(), GroupConfigs: configs,
+			Backend: o.Ledger, Client: client, Log: log,
+		},
+	}
+}
+
+// loopAccess implements [operator.Loop] without adding exported methods to [Daemon].
+type loopAccess struct{ d *Daemon }
+
+func (l loopAccess) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
+	return mailbox.Ask(ctx, l.d.mailbox, l.d.snapshot)
+}
+
+func (l loopAccess) Group(ctx context.Context, name string) (*snapshot.Cluster, *snapshot.Group, error) {
+	type pair struct {
+		cluster *snapshot.Cluster
+		group   *snapshot.Group
+	}
+	p, err := mailbox.Ask(ctx, l.d.mailbox, func(now time.Duration) pair {
+		cl := l.d.cluster(now)
+		return pair{cl, l.d.groups.snapshotOf(cl, name)}
+	})
+	return p.cluster, p.group, err
+}
+
+func (l loopAccess) ForceClaim(ctx context.Context, name string, limit time.Duration) error {
+	d := l.d
+	_, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) bool {
+		if g := d.groups.byName[name]; g != nil && g.snapshot(d.cluster(now)).HeldOffByConflict() {
+			d.log.Warn("an operator forces the claim although another machine has its addresses", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
+			d.step(now, g, claim.Insisted{Until: now + limit})
+		}
+		return true
+	})
+	return err
+}
+
+func (l loopAccess) Go(f func(context.Context)) { l.d.mailbox.GoLater(f) }

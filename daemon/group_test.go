@@ -1,0 +1,67 @@
+package daemon
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/vrrp"
+)
+
+func TestEachActionHasItsHook(t *testing.T) {
+	o := Group{Name: "db", Protection: arbiter.ProtectVRRP, Promote: hook.Hook{Path: "/up"}, Demote: hook.Hook{Path: "/down"}, Post: hook.Hook{Path: "/after"}}
+	g := newGroup(0, o, claim.Config{Group: "db", Protection: o.Protection})
+	for _, tt := range []struct {
+		action      claim.Action
+		path, stage string
+	}{
+		{claim.Promote{}, "/up", "promote"},
+		{claim.Demote{Epoch: 3}, "/down", "demote"},
+		{claim.Announce{}, "/after", "post"},
+	} {
+		h, stage, facts := g.hookFor(time.Hour, tt.action, &Options{Node: "db1"})
+		if h.Path != tt.path || stage != tt.stage || facts.Node != "db1" || facts.DeadlineMS != 0 {
+			t.Errorf("%T: %s at stage %s is told %+v", tt.action, h.Path, stage, facts)
+		}
+	}
+}
+
+func TestDecisionsAreToldWithoutReadingsOfTheClock(t *testing.T) {
+	text := describe(40*time.Hour, claim.Bind{})
+	if strings.Contains(text, "until") || !strings.Contains(text, "for ") {
+		t.Errorf("%q", text)
+	}
+}
+
+func TestAGroupThatWasFitOrUpHasStarted(t *testing.T) {
+	g := newGroup(0, Group{StartDelay: time.Minute}, claim.Config{})
+	g.fit.startAt = time.Hour
+	if f := g.fitnessFacts(0); f.Started || f.StartDelay != time.Minute {
+		t.Errorf("a new group: %+v", f)
+	}
+	g.fit.wasFit = true
+	inherited := newGroup(0, Group{}, claim.Config{Inherited: &claim.Inheritance{}})
+	if !g.fitnessFacts(0).Started || !inherited.fitnessFacts(0).Started {
+		t.Error("a group that was fit, or is inherited, waits like a new one")
+	}
+}
+
+func TestASnapshotDoesNotFollowItsGroup(t *testing.T) {
+	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+	in := Instance{Router: vrrp.Config{VRID: 1, Priority: 100, Address: one, Addresses: []netip.Addr{two}}}
+	g := newGroup(0, Group{Name: "db", Member: true, Instances: []Instance{in}}, claim.Config{})
+	g.fit.checks = []health.Standing{{}}
+	g.routers[0].noteSender(two, 1)
+	s := g.snapshot(&snapshot.Cluster{})
+	g.fit.checks[0].Why = "later"
+	g.routers[0].noteSender(two, 2)
+	if s.Checks[0].Why != "" || s.Routers[0].Senders[0].At != 1 {
+		t.Errorf("it has changed: %+v", s)
+	}
+}

@@ -1,0 +1,218 @@
+package alert
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// DangerLog logs when a danger to a group begins and when it ends. The zero value is ready.
+type DangerLog struct {
+	open dangers // logged, and without an all-clear so far
+}
+
+// Update compares the groups' dangers with those of the last call. The groups come without their
+// checks and routers. n gets an alarm for new dangers that have no notification of their own.
+func (l *DangerLog) Update(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group], log *slog.Logger, n *Notifier) {
+	l.open = findDangers(cl, groups).report(l.open, log, n)
+}
+
+// unprotected returns why a group was unprotected at the last update, in the order of the nodes.
+func (l *DangerLog) unprotected(group string, nodes []snapshot.Node) (reasons []string) {
+	for _, n := range nodes {
+		if why, is := l.open[danger{group, unprotectedKind, n.Name}]; is {
+			reasons = append(reasons, why)
+		}
+	}
+	return reasons
+}
+
+// These two kinds prevent a failover; see [status.UnprotectedFrom] and [status.Blocked].
+const unprotectedKind, blockedKind = "unprotected", "blocked"
+
+// contestedKind is an address conflict.
+const contestedKind = "contested"
+
+// unreachableKind is an address that is up, but that clients can't reach.
+const unreachableKind = "out of reach"
+
+// databaseKind is a danger to the data behind a group.
+const databaseKind = "at risk of losing writes"
+
+// strainedKind is a database server that turns clients away or keeps them waiting, and loses
+// nothing.
+const strainedKind = "hard to reach for clients"
+
+// strains are the problems of that kind.
+var strains = []problem.Code{problem.ConnectionsFull, problem.LoginsSlow, problem.LoginsRefused, problem.WritesHeldUp}
+
+// serverDownKind is a database server on this node that doesn't answer.
+const serverDownKind = "without its database server"
+
+// unprovedKind is a database that has no partner, or whose server on this node is restarting. That
+// is part of every move, so it is not logged. It only holds the all-clear back.
+const unprovedKind = "not proved safe"
+
+// danger is one kind of threat to a group, and the node or address that causes it. Without such a
+// cause, node is the reason's text.
+type danger struct{ group, kind, node string }
+
+// dangers maps each danger to its reason.
+type dangers map[danger]string
+
+// findDangers returns the dangers of all groups.
+func findDangers(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group]) dangers {
+	out := dangers{}
+	for g := range groups {
+		for _, n := range cl.Nodes {
+			if why := status.UnprotectedFrom(cl, g, n.Name); !why.IsZero() {
+				out[danger{g.Name, unprotectedKind, n.Name}] = why.String()
+			}
+		}
+		entry := cl.Entry(g)
+		if why := status.Blocked(cl, entry); !why.IsZero() {
+			out[danger{g.Name, blockedKind, entry.Suspect.Node}] = why.String()
+		}
+		for _, s := range g.Conflicts {
+			out[danger{g.Name, contestedKind, s.Address}] = status.Conflict(cl, g, s).String()
+		}
+		for _, why := range problem.Texts(g.Unreachable) {
+			out[danger{g.Name, unreachableKind, why}] = why
+		}
+		if g.Server != nil {
+			databaseDangers(cl, g, g.Server.Report, out)
+		}
+	}
+	return out
+}
+
+// restartTime is how long a server may be down without a warning when that is expected: after a
+// boot, in a move, or after an operator's stop.
+const restartTime = 10 * time.Second
+
+// ServerDownAt returns from when on a server counts as down, given the previous result and a new
+// report. A server that fails while it serves clients counts at once.
+func ServerDownAt(previous, now time.Duration, r database.Report) time.Duration {
+	switch {
+	case r.At == 0 || r.Up:
+		return sysclock.Never
+	case r.Serves && !r.Stop.Ordered:
+		return min(previous, now)
+	default:
+		return min(previous, now+restartTime)
+	}
+}
+
+// databaseDangers adds the dangers of this node's server. A server that doesn't answer takes no
+// writes, so it loses none.
+func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report, out dangers) {
+	name := g.LedgerName
+	in := cl.Record.Groups[name]
+	partner, _ := cl.Record.Nodes[in.Data.Partner].Server(name)
+	if !in.Writes() || !cl.Record.Current(in.Holder) || cl.Record.MayWrite(name, in.Data.Partner, partner.Life) != nil {
+		out[danger{g.Name, unprovedKind, ""}] = ""
+	}
+	kind := databaseKind
+	var warnings []string
+	for _, p := range status.DatabaseWarnings(cl, g, r) {
+		if slices.Contains(strains, p.Code) {
+			out[danger{g.Name, strainedKind, p.String()}] = p.String()
+		} else {
+			warnings = append(warnings, p.String())
+		}
+	}
+	switch {
+	case r.At == 0 || !in.Data.Known(): // db init may restart the server
+	case !r.Up && cl.Now >= g.Server.DownAt:
+		kind = serverDownKind
+	case !r.Up || r.Stop.Ordered:
+		kind = unprovedKind
+	case !r.Source.IsValid() && r.Failed == "" && r.Extra == nil && in.Data.Writer != cl.Self && in.Data.Partner != cl.Self:
+		kind = unprovedKind // nobody depends on it, and its first attempt to follow shows what it lacks
+	}
+	if kind != databaseKind && len(warnings) == 0 {
+		warnings = []string{""}
+	}
+	for _, why := range warnings {
+		out[danger{g.Name, kind, why}] = why
+	}
+}
+
+func (x danger) String() string {
+	if x.kind == serverDownKind {
+		return fmt.Sprintf("this node's database server of group %s is down", x.group)
+	}
+	return fmt.Sprintf("group %s is %s", x.group, x.kind)
+}
+
+// allClear says that the last danger of this kind has ended.
+func (x danger) allClear() string {
+	if x.kind == serverDownKind {
+		return fmt.Sprintf("this node's database server of group %s answers again", x.group)
+	}
+	return x.String() + " no more"
+}
+
+// general is the danger without its cause.
+func (x danger) general() danger { return danger{group: x.group, kind: x.kind} }
+
+// kinds returns the set of general dangers.
+func (is dangers) kinds() map[danger]bool {
+	out := map[danger]bool{}
+	for x := range is {
+		out[x.general()] = true
+	}
+	return out
+}
+
+// target is the log's field for the node or address. It is empty if the danger has only a reason.
+func (x danger) target(why string) slog.Attr {
+	if x.node == why {
+		return slog.Attr{}
+	}
+	return slog.String("target", x.node)
+}
+
+// report logs which dangers began and which ended, and returns what to pass as was the next time.
+// The all-clear comes only when a group's last danger of a kind has ended.
+func (is dangers) report(was dangers, log *slog.Logger, n *Notifier) dangers {
+	open, lasts, known := dangers{}, is.kinds(), was.kinds()
+	maps.Copy(open, is)
+	cleared := map[danger]bool{}
+	for x, why := range was {
+		_, same := is[x]
+		switch {
+		case same || x.kind == unprovedKind:
+		case x.kind == databaseKind && (lasts[danger{group: x.group, kind: serverDownKind}] || lasts[danger{group: x.group, kind: unprovedKind}]):
+			open[x] = why // it is over only when the server answers, and a partner has every write
+		case !lasts[x.general()]:
+			if !cleared[x.general()] {
+				log.Info(x.allClear(), x.target(why))
+			}
+			cleared[x.general()] = true
+		case x.node != why:
+			log.Info(x.String()+" still, but not because of this target", "target", x.node)
+		}
+	}
+	for x, why := range is {
+		// The error of a server that is down changes often, and it is the same outage.
+		if _, same := was[x]; same || x.kind == unprovedKind || x.kind == serverDownKind && known[x.general()] {
+			continue
+		}
+		log.Warn(x.String(), x.target(why), "reason", cmp.Or(why, "see solevip db status"))
+		if why != "" && slices.Contains([]string{contestedKind, databaseKind, strainedKind, serverDownKind, unreachableKind}, x.kind) {
+			n.Alarm(x.group, x.String()+": "+why)
+		}
+	}
+	return open
+}

@@ -1,0 +1,146 @@
+package alert
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+func TestDangersAreLoggedWhenTheyBeginAndEnd(t *testing.T) {
+	var out bytes.Buffer
+	log := slog.New(slog.NewTextHandler(&out, nil))
+	lasts, ends := danger{"db", "blocked", "db2"}, danger{"web", "unprotected", "db2"}
+	before := dangers{lasts: "no proof", ends: "no device"}
+	for _, tt := range []struct {
+		name    string
+		is, was dangers
+		want    string // what the only line has, "" for none
+	}{
+		{"nothing is wrong", nil, nil, ""},
+		{"one lasts", dangers{lasts: "still no proof"}, dangers{lasts: "no proof"}, ""},
+		{"one begins", before, dangers{lasts: "no proof"}, `"group web is unprotected" target=db2 reason="no device"`},
+		{"one ends", dangers{lasts: "no proof"}, before, `"group web is unprotected no more"`},
+	} {
+		out.Reset()
+		tt.is.report(tt.was, log, nil)
+		if lines := strings.Count(out.String(), "\n"); lines > 1 || lines == 0 != (tt.want == "") || !strings.Contains(out.String(), tt.want) {
+			t.Errorf("%s: %s", tt.name, &out)
+		}
+	}
+}
+
+func TestThereIsNoFalseAllClear(t *testing.T) {
+	of := func(kind string, reasons ...string) dangers {
+		out := dangers{}
+		for _, why := range reasons {
+			out[danger{"db", kind, why}] = why
+		}
+		return out
+	}
+	db2, db3 := danger{"db", "unprotected", "db2"}, danger{"db", "unprotected", "db3"}
+	var was dangers
+	for _, step := range []struct {
+		name string
+		is   dangers
+		want string // what the only line has, "" for none
+	}{
+		{"a risk begins", of(databaseKind, "a"), `WARN msg="group db is at risk of losing writes" reason=a`},
+		{"its reason changes", of(databaseKind, "b"), `WARN msg="group db is at risk of losing writes" reason=b`},
+		{"the server goes down", of(serverDownKind, "refused"), `WARN msg="this node's database server of group db is down" reason=refused`},
+		{"its error changes", of(serverDownKind, "no socket"), ""},
+		{"it is back, and not mended", of(databaseKind, "b"), "answers again"},
+		{"a second risk", of(databaseKind, "b", "c"), "reason=c"},
+		{"both are mended", nil, "at risk of losing writes no more"},
+		{"one peer can't be fenced", dangers{db2: "x"}, "target=db2"},
+		{"two can't", dangers{db2: "x", db3: "x"}, "target=db3"},
+		{"one of them is mended", dangers{db3: "x"}, `unprotected still, but not because of this target" target=db2`},
+	} {
+		var out bytes.Buffer
+		was = step.is.report(was, slog.New(slog.NewTextHandler(&out, nil)), nil)
+		if lines := strings.Count(out.String(), "\n"); lines > 1 || lines == 0 != (step.want == "") || !strings.Contains(out.String(), step.want) {
+			t.Errorf("%s: %s", step.name, &out)
+		}
+	}
+}
+
+func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
+	alone := arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2", Epoch: 1}}
+	paired, detached := alone, alone
+	paired.Data.Partner, detached.Data.DetachedBy = "db1", "ann"
+	paired.Data.Life = "first"
+	restarted, rebooted := paired, paired
+	restarted.Data.Life, rebooted.Holder.Kernel = "former", "former"
+	up := database.Report{At: 1, State: database.State{Up: true}}
+	down := database.Report{At: 1, State: database.State{Problems: []database.Problem{{Text: "it doesn't run", Breaks: true}}}}
+	crashed, stopping, unsafe := down, up, up
+	crashed.Serves = true
+	stopping.Serves, stopping.Stop.Ordered = true, true
+	unsafe.Problems = []database.Problem{{Text: "fsync is off", Breaks: true}}
+
+	full := up
+	full.Problems = []database.Problem{{Code: problem.ConnectionsFull, Text: "its connections are used up", Warns: true}}
+
+	fresh := unsafe
+	fresh.NotSetUp, fresh.Failed = true, database.ErrNotSetUp.Error()
+
+	snap := snapshottest.New(paired)
+	cl := snap.Cluster
+	cl.Record.Nodes["db1"], cl.Record.Groups["db"] = arbiter.Node{}, arbiter.Group{}
+	if said := status.DatabaseWarnings(cl, snap.Group("db"), up); said != nil {
+		t.Errorf("before the ledger is read: %q", said)
+	}
+	cl.Record.Nodes["db1"] = arbiter.Node{Boot: snapshottest.Boot("db1"), Servers: arbiter.Servers(map[string]arbiter.Served{"db": {Life: "first"}})}
+	g := snap.Group("db")
+	g.Server = &snapshot.Server{DownAt: sysclock.Never}
+	var was dangers
+	for _, step := range []struct {
+		name   string
+		after  time.Duration
+		ledger arbiter.Group
+		server database.Report
+		want   string // what the only line has, "" for none
+	}{
+		{"before db init", 0, arbiter.Group{}, up, "is not set up yet"},
+		{"db init restarts the server", 0, arbiter.Group{}, crashed, ""},
+		{"db init has run on the other node", 0, alone, unsafe, ""},
+		{"this server can't follow", 0, alone, fresh, "on db1, run: solevip db init db"},
+		{"one node has the only copy", 0, alone, up, ""},
+		{"the partner may not take over", 0, restarted, up, ""},
+		{"the writer has booted again", 0, rebooted, up, ""},
+		{"it has a partner", 0, paired, up, "losing writes no more"},
+		{"a restart begins", 0, paired, stopping, ""},
+		{"the server is down for it", 0, paired, down, ""},
+		{"and back", restartTime - 1, paired, up, ""},
+		{"it is down again", time.Minute, paired, down, ""},
+		{"and stays so", restartTime, paired, down, "is down"},
+		{"it is back", 0, paired, up, "answers again"},
+		{"the writer's server crashes", 0, paired, crashed, "is down"},
+		{"the group leaves it", 0, alone, down, ""},
+		{"it is back once more", 0, alone, up, "answers again"},
+		{"its connections are used up", 0, paired, full, `"group db is hard to reach for clients"`},
+		{"and free again", 0, paired, up, "hard to reach for clients no more"},
+		{"a setting is unsafe", 0, paired, unsafe, "fsync is off"},
+		{"a detach mends nothing", 0, detached, unsafe, ""},
+	} {
+		cl.Now += step.after
+		cl.Record.Groups["db"] = step.ledger
+		g.Server.DownAt = ServerDownAt(g.Server.DownAt, cl.Now, step.server)
+		is := dangers{}
+		databaseDangers(cl, g, step.server, is)
+		var out bytes.Buffer
+		was = is.report(was, slog.New(slog.NewTextHandler(&out, nil)), nil)
+		if lines := strings.Count(out.String(), "\n"); lines > 1 || lines == 0 != (step.want == "") || !strings.Contains(out.String(), step.want) {
+			t.Errorf("%s: %s", step.name, &out)
+		}
+	}
+}

@@ -1,0 +1,211 @@
+// Package alert reports changes that people should know of, once each: in the log, as
+// notifications, and as alarms in the status. It remembers what was reported. Package status finds
+// the problems, package notify words the events, and the daemon's caller delivers them.
+package alert
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/rundir"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+	"github.com/solevip/solevip/notify"
+)
+
+// Notifier finds the changes that are worth a notification. Only the event loop uses it. A nil
+// Notifier does nothing.
+type Notifier struct {
+	events   *notify.Teller
+	deliver  func(notify.Event)
+	groups   map[string]api.Group // as last seen
+	fences   []arbiter.Fence      // likewise
+	known    bool                 // a record has arrived
+	caughtUp bool                 // the machines have seen a record, so later changes in the ledger are news
+	ended    api.Problem
+	judgeAt  time.Duration // when the verdicts are due next
+}
+
+// NewNotifier returns a notifier that continues a former process's open incidents. deliver must not
+// block.
+func NewNotifier(cluster, node string, open map[string]notify.Incident, deliver func(notify.Event)) *Notifier {
+	process := strconv.FormatInt(time.Now().UnixMilli(), 36)
+	n := &Notifier{events: notify.NewTeller(cluster, node, process), deliver: deliver, groups: map[string]api.Group{}}
+	n.events.Resume(open)
+	return n
+}
+
+// Inherit takes over what a former process has notified, so that a reload repeats nothing.
+func (n *Notifier) Inherit(l *rundir.Handover) {
+	if n == nil || l == nil {
+		return
+	}
+	for name, e := range l.Groups {
+		if e.Notified.Name != "" {
+			n.groups[name] = e.Notified
+			n.events.Know(e.Notified)
+		}
+	}
+}
+
+// Last returns the state of a group that was last notified, for a hand-over.
+func (n *Notifier) Last(group string) api.Group {
+	if n == nil {
+		return api.Group{}
+	}
+	return n.groups[group]
+}
+
+func (n *Notifier) send(events ...notify.Event) {
+	for _, e := range events {
+		n.deliver(e)
+	}
+}
+
+// Stepped notifies of a change after a step of a group's machine. Most steps change nothing, so it
+// calls routers only when it needs them.
+func (n *Notifier) Stepped(cl *snapshot.Cluster, group string, is *claim.View, unfit api.Problem, routers func() []snapshot.Router) {
+	if n == nil || unfit.Code == problem.ReasonChecksPending { // a check without a result is no fault yet
+		return
+	}
+	was, looked := n.groups[group]
+	in := is.Group
+	role, why := status.Role(cl, true, is, unfit)
+	f := api.Group{
+		Name: group, Role: role, Epoch: in.Epoch, Holder: in.Holder.Node, Previous: in.Previous, Evidence: string(in.Evidence),
+	}
+	if f.Holder == cl.Self || f.Holder == "" && in.Suspect.Node == cl.Self {
+		f.Blocked = status.Blocked(cl, in).String() // every node sees it; the holder notifies, or else the suspect
+	}
+	if looked && was.Same(f) {
+		return
+	}
+	n.groups[group] = f
+	f.SetReason(why)
+	f.Instances = status.Instances(routers())
+	n.send(n.events.Group(time.Now(), f)...)
+}
+
+// Fences notifies of the fences that have ended in a record.
+func (n *Notifier) Fences(r arbiter.Record) {
+	if n == nil || n.known && slices.Equal(n.fences, r.Fences) {
+		return
+	}
+	n.known, n.fences = true, r.Fences
+	var ended []api.Fence
+	for _, f := range r.Fences {
+		if f.State != arbiter.FenceOpen && !f.OfFormer() {
+			ended = append(ended, status.Fence(f))
+		}
+	}
+	n.send(n.events.Ended(time.Now(), ended)...)
+}
+
+// CaughtUp notes that the machines have seen a record.
+func (n *Notifier) CaughtUp() {
+	if n != nil {
+		n.caughtUp = true
+	}
+}
+
+// Maintenance notifies of a maintenance that began or ended on this node, unless that was before
+// the daemon started.
+func (n *Notifier) Maintenance(self string, m arbiter.Maintenance) {
+	if n != nil && n.caughtUp && m.By == self {
+		n.send(n.events.Maintenance(time.Now(), m.On, m.Operator, m.Reason, m.For()))
+	}
+}
+
+// Poll notifies of changes that no single event causes: unprotected groups, the quorum, and the end
+// of this boot's session. found must have just been updated.
+func (n *Notifier) Poll(cl *snapshot.Cluster, groups iter.Seq[string], found *DangerLog, hasLedger bool, ended api.Problem) {
+	if n == nil {
+		return
+	}
+	for name := range groups {
+		n.send(n.events.Unprotected(time.Now(), name, found.unprotected(name, cl.Nodes))...)
+	}
+	if hasLedger {
+		n.send(n.events.Quorum(time.Now(), cl.Health.Quorum, cl.Health.WhyNoQuorum())...)
+	}
+	if ended != n.ended {
+		n.ended = ended
+		n.send(n.events.Alarm(time.Now(), "", cl.Self+" has stopped holding and claiming groups: "+ended.String()))
+	}
+}
+
+// judgePause, times the number of groups, is the least time between two rounds of verdicts.
+const judgePause = 2 * time.Millisecond
+
+// VerdictsDue reports whether it is time for [Notifier.Verdicts].
+func (n *Notifier) VerdictsDue(now time.Duration) bool { return n != nil && now >= n.judgeAt }
+
+// Verdicts notifies of changes in the verdicts that the status shows. It saves the open incidents
+// with files, unless that is nil.
+func (n *Notifier) Verdicts(snap *snapshot.Snapshot, files *rundir.Writer) {
+	cl, now := snap.Cluster, snap.Cluster.Now
+	n.judgeAt = now + time.Duration(len(snap.Groups))*judgePause
+	all, self := witnesses(cl), []notify.Witness{{Node: cl.Self}}
+	judged := make([]notify.Judged, 0, len(snap.Groups))
+	for g, s := range status.Groups(snap, cl.Health.Quorum, nil) {
+		if g.Leftover {
+			continue
+		}
+		one := notify.Judged{Group: s.Name, Epoch: s.Epoch, Verdict: s.Verdict, Witnesses: all, StartDelay: g.Config.StartDelay}
+		if g.Config.Protection == arbiter.ProtectVRRP { // each node judges it alone
+			one.Witnesses = self
+		}
+		judged = append(judged, one)
+	}
+	events := n.events.Verdicts(time.Now(), now, judged)
+	if len(events) > 0 && files != nil {
+		files.PutIncidents(n.events.Incidents())
+	}
+	n.send(events...)
+}
+
+// witnesses are the nodes that beat and know of verdicts. Members come first, since an arbiter may
+// be far from the mail server.
+func witnesses(cl *snapshot.Cluster) []notify.Witness {
+	var members, arbiters []notify.Witness
+	for _, n := range cl.Nodes {
+		in := cl.Record.Nodes[n.Name]
+		switch w := (notify.Witness{Node: n.Name, Boot: in.Boot.Kernel}); {
+		case cl.Presence(n.Name) != verdict.IsAlive || n.Name != cl.Self && in.Knows < firstWithVerdicts:
+		case n.Arbiter:
+			arbiters = append(arbiters, w)
+		default:
+			members = append(members, w)
+		}
+	}
+	byName := func(a, b notify.Witness) int { return cmp.Compare(a.Node, b.Node) }
+	slices.SortFunc(members, byName)
+	slices.SortFunc(arbiters, byName)
+	return append(members, arbiters...)
+}
+
+// firstWithVerdicts is the version of the ledger that came with the first release that has
+// verdicts.
+const firstWithVerdicts = 3
+
+// Alarm notifies of a new alarm about a group.
+func (n *Notifier) Alarm(group, text string) {
+	if n != nil {
+		n.send(n.events.Alarm(time.Now(), group, text))
+	}
+}
+
+// Stopped notifies that the daemon has ended.
+func (n *Notifier) Stopped() {
+	if n != nil {
+		n.send(n.events.Stopped(time.Now())...)
+	}
+}

@@ -1,0 +1,142 @@
+package fencer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Devices are the fence devices of the other nodes. Its methods only read them, and are safe for
+// concurrent use. Its fields must not change.
+type Devices struct {
+	Self   string
+	UUID   string // of this node's hardware; "" if unknown
+	Nodes  []string
+	Plans  map[string]*fence.Plan // by the node whose power they cut
+	TTL    time.Duration
+	Client *ledger.Client
+}
+
+// Request completes a fence request with the identities that the ledger has recorded, so that a
+// device of the wrong node is noticed.
+func (d *Devices) Request(s fence.Shot, r arbiter.Record) fence.Shot {
+	return s.WithIdentities(r.Identities(s.Target)).WithMachines(d.Machines(r))
+}
+
+// Machines returns the nodes' hardware UUIDs. This node knows its own before the ledger does.
+func (d *Devices) Machines(r arbiter.Record) fence.Machines {
+	m := fence.Machines{}
+	for _, node := range d.Nodes {
+		if uuid := r.Nodes[node].UUID; uuid != "" {
+			m[node] = uuid
+		}
+	}
+	if d.UUID != "" {
+		m[d.Self] = d.UUID
+	}
+	return m
+}
+
+// checkPause is the longest time between two checks of a device. The checks find a broken path
+// before it is needed.
+const checkPause = time.Minute
+
+// pauseOf is a node's own pause, up to a fifth shorter than [checkPause]. It keeps nodes that
+// started together from asking a BMC at the same instants, which many BMCs can't handle.
+func pauseOf(node string) time.Duration {
+	h := fnv.New32a()
+	h.Write([]byte(node))
+	return checkPause - checkPause/5*time.Duration(h.Sum32()%100)/100
+}
+
+// Monitor checks the devices of all other nodes periodically, one after the other, until ctx ends.
+func (d *Devices) Monitor(ctx context.Context, deliver func(node string, checks []fence.Health)) {
+	tick := time.NewTicker(pauseOf(d.Self))
+	defer tick.Stop()
+	for {
+		for _, node := range d.Nodes {
+			plan := d.Plans[node]
+			if plan == nil || node == d.Self || ctx.Err() != nil {
+				continue
+			}
+			known := d.Client.Newest()
+			if known.Index == 0 { // this daemon has just begun
+				known = d.Client.Latest(ctx)
+			}
+			deliver(node, d.Check(ctx, plan, d.Request(fence.Shot{Target: node, Node: d.Self}, known)))
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Check reads a node's devices, and fences nobody. A level that reads off while the node keeps
+// beating belongs to another node, or is faulty. Check marks it as distrusted, so that no fence
+// takes its reading as proof.
+func (d *Devices) Check(ctx context.Context, plan *fence.Plan, req fence.Shot) []fence.Health {
+	checks := fence.Check(ctx, plan, req)
+	wasOff := levelsOff(checks)
+	if len(wasOff) == 0 || !d.keepsBeating(ctx, req.Target) {
+		return checks
+	}
+	for level := range wasOff {
+		plan.Distrust(level)
+	}
+	checks = fence.Check(ctx, plan, req) // the node may have been switched on just after the first reading
+	isOff := levelsOff(checks)
+	for i, h := range checks {
+		if wasOff[h.Level] && isOff[h.Level] {
+			checks[i].Err = fmt.Errorf("%w: the device controls another machine, or reports a wrong state",
+				api.Problem{Code: problem.FenceFalseOff, What: "it says off, and " + req.Target + " is running"})
+		}
+	}
+	return checks
+}
+
+// levelsOff is the set of levels whose devices all read off.
+func levelsOff(checks []fence.Health) map[int]bool {
+	off := map[int]bool{}
+	for _, h := range checks {
+		off[h.Level] = true
+	}
+	for _, h := range checks {
+		if h.Err != nil || h.Power != fence.PowerOff {
+			delete(off, h.Level)
+		}
+	}
+	return off
+}
+
+// keepsBeating reports whether a node beats more than once in the next ttl. A single beat may
+// already have been under way.
+func (d *Devices) keepsBeating(ctx context.Context, node string) bool {
+	was := d.Client.Newest().Nodes[node]
+	if was.Boot.IsZero() && d.Client.HasLedger() { // this daemon has just begun, and knows nothing yet
+		sysclock.Sleep(ctx, d.TTL)
+		was = d.Client.Newest().Nodes[node]
+	}
+	if was.Boot.IsZero() || was.Fenced {
+		return false
+	}
+	sysclock.Sleep(ctx, d.TTL)
+	is := d.Client.Newest().Nodes[node]
+	return is.Boot == was.Boot && is.Beat > was.Beat+1
+}
+
+// Busy reports whether a check was cut short because a fence needed the devices.
+func Busy(checks []fence.Health) bool {
+	return slices.ContainsFunc(checks, func(h fence.Health) bool { return errors.Is(h.Err, fence.ErrBusy) })
+}

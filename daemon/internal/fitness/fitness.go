@@ -1,0 +1,162 @@
+// Package fitness has every reason why a node is unfit to hold a group. Begin here to answer "why
+// did db2 not take over?". If db2 was fit, the answer is in claim/rule.go.
+//
+// [Assess] judges the local node. The daemon withdraws an unfit node from the group, and sends the
+// reason to the other nodes with its beats. [Obstacle] and [ForMove] judge any node by those beats.
+// The package runs no checks and keeps no state.
+package fitness
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/vrrp"
+)
+
+// Facts are everything that can make the local node unfit for one group.
+type Facts struct {
+	Leftover   bool   // a former process held the group, and the configuration no longer gives it to this node
+	Dropped    bool   // the same will be so after the reload that is under way
+	StuckHook  string // a killed process of a hook that still exists
+	Configured string // a fault that was found when the configuration was read
+	Checks     health.Total
+	Database   string            // see database.Keeper.Fault
+	Routers    []snapshot.Router // those without a LinkErr may be left out
+	Readers    string            // see [ForReaders]
+
+	Started    bool          // the node was fit before, or has inherited the group
+	StartDelay time.Duration // the configured one while it runs, and then 0
+}
+
+// Assess returns why the local node must not hold a group. It is zero if the node is fit.
+func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
+	standby := Standby(cl.Record, cl.Self)
+	fault := cmp.Or(f.Configured, standby, f.Fault(cl.Now), f.Readers)
+	// The first match is the reason that people see.
+	switch {
+	case f.Leftover:
+		return problem.Problem{Code: problem.ReasonNotAMember, What: "the file does not give it to " + cl.Self}
+	case f.Dropped:
+		return problem.Problem{Code: problem.ReasonNotAMember, What: "the new file does not give it to " + cl.Self}
+	case f.StuckHook != "":
+		return problem.Problem{Code: problem.ReasonHookHangs, What: "killed " + f.StuckHook + " of a hook hangs in the kernel"}
+	case standby != "":
+		return problem.Problem{Code: problem.NodeOnStandby, What: fault}
+	case fault != "":
+		return problem.Problem{Code: problem.NodeUnfit, What: fault}
+	case f.Started: // only a node that is starting waits for the rest
+	case f.StartDelay > 0:
+		return problem.Problem{Code: problem.ReasonStartDelay, What: fmt.Sprintf("the start delay of %v is not over", f.StartDelay)}
+	case f.Checks.Wait != "":
+		return problem.Problem{Code: problem.ReasonChecksPending, What: f.Checks.Wait}
+	}
+	return problem.Problem{}
+}
+
+// Fault returns what is broken on this node: a check, the database server or a link. It is "" if
+// nothing is.
+func (f Facts) Fault(now time.Duration) string {
+	return cmp.Or(f.Checks.Fault, f.Database, linkFault(now, f.Routers))
+}
+
+// linkFault names a virtual router that can neither send nor receive. An active one is tolerated
+// until its peers would consider it dead.
+func linkFault(now time.Duration, routers []snapshot.Router) string {
+	for _, r := range routers {
+		if r.LinkErr != nil && (r.State != vrrp.Active || now >= r.LinkErrAt+r.DownInterval) {
+			return fmt.Sprintf("virtual router %d can neither send adverts nor hear them: %v", r.VRID, r.LinkErr)
+		}
+	}
+	return ""
+}
+
+// Standby says that an operator took a node out of service, or is "".
+func Standby(r arbiter.Record, node string) string {
+	if why := r.Nodes[node].Standby; why != "" {
+		return fmt.Sprintf("%s is on standby (%s)", node, why)
+	}
+	return ""
+}
+
+// ForReaders returns why the local node must not hold g, the readers' addresses of the database
+// group of, or "". of is nil if this node does not know that group.
+//
+// Only one node is fit for such a group, so it moves like any other. That node is the writer's
+// partner. It is the writer while the partner is missing, on standby or too far behind.
+func ForReaders(cl *snapshot.Cluster, g, of *snapshot.Group) string {
+	data := cl.Record.Groups[g.Config.Reads].Data
+	lags := false
+	if of != nil {
+		data = cl.Record.Groups[of.LedgerName].Data
+		lags = Proof(cl, of).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Writer)
+	}
+	reader := data.Writer
+	if data.Partner != "" && !cl.Silent(data.Partner) && Standby(cl.Record, data.Partner) == "" && !lags {
+		reader = data.Partner
+	}
+	switch {
+	case reader == cl.Self:
+		return ""
+	case reader == "":
+		return fmt.Sprintf("nobody said yet which node has the data of %s", g.Config.Reads)
+	case lags && g.Config.MaxLag > 0 && data.Partner == cl.Self:
+		return fmt.Sprintf("its server is not ready, or more than %v behind (max_lag), so %s serves the readers of %s", g.Config.MaxLag, reader, g.Config.Reads)
+	}
+	return fmt.Sprintf("%s serves the readers of %s", reader, g.Config.Reads)
+}
+
+// Obstacle returns why any node would not take a group over, whatever its data, or "".
+func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
+	switch unfit := cl.Record.Nodes[node].WhyUnfit(g.Name); {
+	case cl.Record.Sealed():
+		return "the ledger is sealed, so no node takes over"
+	case Standby(cl.Record, node) != "":
+		return Standby(cl.Record, node)
+	case unfit != "":
+		return node + ": " + unfit
+	case cl.Record.Nodes[node].Barred:
+		return fmt.Sprintf("%s was fenced, and takes nothing until: solevip fence unfence %[1]s", node)
+	}
+	return ""
+}
+
+// ForMove returns why a node can't be the target of a switchover, as far as the local node knows,
+// or "".
+func ForMove(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
+	if why := Standby(cl.Record, node); why != "" {
+		return why
+	}
+	if cl.Record.Nodes[node].Barred {
+		return "it was not unfenced yet: solevip fence unfence " + node
+	}
+	if verdict := DataForMove(cl, g, node); !verdict.Whole() {
+		return verdict.Why
+	}
+	if node == cl.Self {
+		return g.Unfit.What
+	}
+	return cl.Record.Nodes[node].WhyUnfit(g.Name)
+}
+
+// DataForMove is the verdict on a node's data for a planned move.
+func DataForMove(cl *snapshot.Cluster, g *snapshot.Group, node string) proof.Verdict {
+	if !g.Config.Database && !cl.Record.Groups[g.LedgerName].Data.Known() {
+		return proof.Verdict{Level: proof.Proved}
+	}
+	return Proof(cl, g).ForMove(node)
+}
+
+// Proof is the input with which package proof judges the data of a group's servers.
+func Proof(cl *snapshot.Cluster, g *snapshot.Group) proof.Known {
+	return proof.Known{
+		Record: cl.Record, Group: g.LedgerName, Fresh: cl.Fresh,
+		Alive:    func(node string) bool { return !cl.Silent(node) },
+		Obstacle: func(node string) string { return Obstacle(cl, g, node) },
+	}
+}

@@ -1,0 +1,80 @@
+package fitness
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/vrrp"
+)
+
+func TestAssess(t *testing.T) {
+	pending, bad := health.Total{Wait: "unknown"}, health.Total{Fault: "no disk"}
+	cut := func(state vrrp.State, tolerated time.Duration) []snapshot.Router {
+		return []snapshot.Router{{VRID: 7, State: state, LinkErr: errors.New("gone"), DownInterval: tolerated}}
+	}
+	const noLink = "virtual router 7 can neither send adverts nor hear them: gone"
+	for _, tt := range []struct {
+		name          string
+		facts         Facts
+		standby, want string
+		code          problem.Code
+	}{
+		{"nothing is wrong", Facts{}, "", "", ""},
+		{"a starting node waits for its checks", Facts{Checks: pending}, "", "unknown", problem.ReasonChecksPending},
+		{"a started node doesn't wait", Facts{Checks: pending, StartDelay: 1, Started: true}, "", "", ""},
+		{"the start delay is not over", Facts{StartDelay: time.Minute}, "", "the start delay of 1m0s is not over", problem.ReasonStartDelay},
+		{"a check comes before the database", Facts{Checks: bad, Database: "down", Started: true}, "", "no disk", problem.NodeUnfit},
+		{"the database comes before the readers", Facts{Database: "down", Readers: "db2"}, "", "down", problem.NodeUnfit},
+		{"a backup has lost its link", Facts{Routers: cut(vrrp.Waiting, time.Second)}, "", noLink, problem.NodeUnfit},
+		{"an active router has just lost it", Facts{Routers: cut(vrrp.Active, time.Second)}, "", "", ""},
+		{"and it does not come back", Facts{Routers: cut(vrrp.Active, 0)}, "", noLink, problem.NodeUnfit},
+		{"a standby comes before a check", Facts{Checks: bad}, "ann", "db1 is on standby (ann)", problem.NodeOnStandby},
+		{"a hook hangs", Facts{StuckHook: "sh"}, "ann", "killed sh of a hook hangs in the kernel", problem.ReasonHookHangs},
+		{"the next file drops it", Facts{Dropped: true, Checks: bad}, "", "the new file does not give it to db1", problem.ReasonNotAMember},
+		{"the file never had it", Facts{Leftover: true, Dropped: true}, "", "the file does not give it to db1", problem.ReasonNotAMember},
+	} {
+		cl := snapshottest.New(arbiter.Group{}).Cluster
+		cl.Record.Nodes["db1"] = arbiter.Node{Standby: tt.standby}
+		if got := Assess(cl, tt.facts); got.What != tt.want || got.Code != tt.code {
+			t.Errorf("%s: %q (%s), want %q (%s)", tt.name, got, got.Code, tt.want, tt.code)
+		}
+	}
+}
+
+func TestReadersGoToThePartner(t *testing.T) {
+	for name, row := range map[string]struct {
+		data    arbiter.Data
+		silent  bool   // the partner
+		standby string // of the partner
+		want    map[string]string
+	}{
+		"nobody said": {want: map[string]string{"db1": "nobody said yet which node has the data of orders", "db2": "nobody said yet which node has the data of orders"}},
+		"paired":      {data: arbiter.Data{Writer: "db1", Partner: "db2"}, want: map[string]string{"db1": "db2 serves the readers of orders", "db2": ""}},
+		"alone":       {data: arbiter.Data{Writer: "db1"}, want: map[string]string{"db1": "", "db2": "db1 serves the readers of orders"}},
+		"its partner is on standby": {data: arbiter.Data{Writer: "db1", Partner: "db2"}, standby: "ann: new disks",
+			want: map[string]string{"db1": "", "db2": "db1 serves the readers of orders"}},
+		"its partner is silent": {data: arbiter.Data{Writer: "db1", Partner: "db2"}, silent: true,
+			want: map[string]string{"db1": "", "db2": "db1 serves the readers of orders"}},
+	} {
+		for node, want := range row.want {
+			record := arbiter.Record{Index: 1, Groups: map[string]arbiter.Group{"orders": {Data: row.data}}, Nodes: map[string]arbiter.Node{"db2": {Boot: arbiter.Boot{Node: "db2"}, Standby: row.standby}}}
+			now := time.Hour
+			cl := &snapshot.Cluster{Self: node, Now: now, Record: record, Pulses: claim.Pulses{}, TTL: time.Second, Margin: 100 * time.Millisecond}
+			seen := now
+			if row.silent {
+				seen = now - time.Minute
+			}
+			cl.Pulses.Observe(seen, record)
+			if got := ForReaders(cl, &snapshot.Group{Name: "readers", Config: &snapshot.GroupConfig{Reads: "orders"}}, nil); got != want {
+				t.Errorf("%s, on %s: %q, want %q", name, node, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package history
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+)
+
+func TestATakeoverIsTimedAndPublishedUntilThereIsAnAnswer(t *testing.T) {
+	db1, db2 := snapshottest.Boot("db1"), snapshottest.Boot("db2")
+	cl := snapshottest.New(arbiter.Group{Epoch: 1, Holder: db2}).Cluster
+	p := NewPublisher(time.Minute, false, NewFailures([]string{"db"}))
+	var w Stopwatch
+	observe := func(second time.Duration, entry arbiter.Group, serves bool) {
+		snapshottest.Beat(cl, second*time.Second, "db1")
+		cl.Record.Groups["db"] = entry
+		p.Observe(cl, &w, "db", serves)
+	}
+	snapshottest.Beat(cl, time.Second, "db2")
+	observe(1, arbiter.Group{Epoch: 1, Holder: db2}, false)
+	observe(5, arbiter.Group{Epoch: 2, Holder: db1, Suspect: db2}, false)
+	if o := w.Outage(); !o.Ongoing || o.Why != "db2 stopped responding" {
+		t.Errorf("during the fence: %+v", o)
+	}
+	cleared := arbiter.Group{Epoch: 2, Holder: db1, Evidence: arbiter.PowerOffVerified}
+	observe(7, cleared, false)
+	observe(8, cleared, true)
+	for _, answer := range []error{errors.New("no answer"), nil} {
+		c, ok := p.Command(cl, api.Findings{})
+		if all := c.History.Changes(); !ok || len(all) != 1 || all[0].WaitMS != 4000 || all[0].FenceMS != 2000 || all[0].PromoteMS != 1000 {
+			t.Fatalf("published %+v", all)
+		}
+		p.Answered(answer)
+	}
+	if c, _ := p.Command(cl, api.Findings{}); c.History != "" {
+		t.Errorf("published again: %s", c.History)
+	}
+}

@@ -1,0 +1,257 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/rundir"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Databases serves the requests about the databases behind groups.
+type Databases struct {
+	Self, RunDir string
+	Servers      map[string]Server // this node's, by group
+	Copies       Copies
+	Fences       *Fences
+	Loop         Loop
+	Client       *ledger.Client
+	Log          *slog.Logger
+}
+
+// Server is a database server on this node.
+type Server struct {
+	Keeper *database.Keeper
+	Backup *database.RestoreCommand // nil if new data come from the writer
+}
+
+// Copies gets a copy of a group's data from another node.
+type Copies interface {
+	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
+}
+
+// originGetter is a [Copies] that also asks the writer what a backup must fit.
+type originGetter interface {
+	GetOrigin(ctx context.Context, node, group string, into any) error
+}
+
+// Detach records in the ledger that solevip no longer manages this node's server, or manages it
+// again.
+func (q *Databases) Detach(ctx context.Context, req api.DetachRequest) error {
+	cl, g, err := q.Loop.Group(ctx, req.Group)
+	if err != nil {
+		return err
+	}
+	command, err := planDetach(cl, g, req)
+	if err != nil || req.DryRun {
+		return err
+	}
+	marker := rundir.Detached(q.RunDir, req.Group)
+	if req.Undo {
+		if err := marker.Remove(); err != nil {
+			return err
+		}
+	}
+	if err := q.Client.Agree(ctx, command); err != nil {
+		return ledger.Explain(err)
+	}
+	if req.Undo || req.Forget {
+		return nil
+	}
+	if err := q.Servers[req.Group].Keeper.AwaitDetached(ctx); err != nil {
+		return err
+	}
+	return marker.Write("")
+}
+
+// planDetach returns a command that the ledger would accept now. g is nil for an unknown group.
+func planDetach(cl *snapshot.Cluster, g *snapshot.Group, req api.DetachRequest) (arbiter.Command, error) {
+	if g == nil || !g.Config.Member {
+		return nil, &api.Error{What: fmt.Sprintf("%s is no member of a group %q", cl.Self, req.Group), Hint: "run it on a member; see solevip status"}
+	}
+	name := g.LedgerName
+	in := cl.Record.Groups[name]
+	var c arbiter.Command = arbiter.Detach{Node: cl.Self, Group: name, Epoch: in.Epoch, Operator: req.Operator, Undo: req.Undo, Seen: in.Data.Serial}
+	switch {
+	case !req.Forget && g.Server == nil:
+		return nil, &api.Error{What: fmt.Sprintf("group %s has no database in the file", req.Group), Hint: "put database: back into the group, then: solevip reload"}
+	case req.Writer != "" && req.Writer != in.Data.Writer:
+		return nil, &api.Error{What: fmt.Sprintf("%s is not the writer of %s any more", req.Writer, req.Group), Hint: "run it again"}
+	case !req.Forget:
+	case in.Data.Writer != "" && !in.Data.IsDetached():
+		return nil, &api.Error{What: fmt.Sprintf("the database of %s is not detached", req.Group), Hint: "on every member: solevip db detach " + req.Group}
+	case g.Config.Database:
+		return nil, &api.Error{What: fmt.Sprintf("group %s still has a database in the file", req.Group), Hint: "take database: out of every node's file, then: solevip reload"}
+	default:
+		c = arbiter.Entrust{Node: cl.Self, Group: name, Epoch: in.Epoch, Operator: req.Operator, Reason: "db detach --forget"}
+	}
+	if err := cl.Record.Readable(c); err != nil {
+		return nil, &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}
+	}
+	if _, err := arbiter.Apply(cl.Record, c); err != nil {
+		return nil, &api.Error{What: err.Error(), Hint: "nothing was changed; solevip status says what the group waits for"}
+	}
+	return c, nil
+}
+
+// Entrust records an operator's statement that a node has the authoritative data. A silent writer
+// is fenced first, because it may still be writing.
+func (q *Databases) Entrust(ctx context.Context, req api.EntrustRequest) error {
+	c, silent, err := q.prepareEntrust(ctx, req)
+	if err == nil && silent != "" {
+		if _, err = q.Fences.Off(ctx, api.FenceOffRequest{Node: silent, Operator: req.Operator, Reason: req.Reason}); err == nil {
+			c, _, err = q.prepareEntrust(ctx, req)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := q.Client.Agree(ctx, c); err != nil {
+		return ledger.Explain(err)
+	}
+	return nil
+}
+
+// prepareEntrust returns the command for a request, and the writer that must be fenced first, if
+// any.
+func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) (c arbiter.Entrust, silent string, err error) {
+	cl, g, err := q.Loop.Group(ctx, req.Group)
+	if err != nil {
+		return c, "", err
+	}
+	c, err = planEntrust(cl, g, req)
+	return c, silentWriter(cl, c.Group), err
+}
+
+// silentWriter returns the node that the ledger has as the open writer if it is silent, or else "".
+func silentWriter(cl *snapshot.Cluster, group string) string {
+	g := cl.Record.Groups[group]
+	if g.Writes() && cl.Silent(g.Holder.Node) {
+		return g.Holder.Node
+	}
+	return ""
+}
+
+func planEntrust(cl *snapshot.Cluster, g *snapshot.Group, req api.EntrustRequest) (arbiter.Entrust, error) {
+	if g == nil {
+		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("no group is called %q", req.Group), Hint: "see solevip status"}
+	}
+	name := g.LedgerName
+	in := cl.Record.Groups[name]
+	_, member := g.Config.Priority[req.To]
+	switch {
+	case !g.Config.Database && req.To != "" && g.Config.Member:
+		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("group %s has no database in the file", req.Group), Hint: "write database: mariadb in the group, on every node, then: solevip reload"}
+	case req.To != "" && !member:
+		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%q is not a member of group %s", req.To, req.Group), Hint: "the file lists the members"}
+	case req.First && in.Data.Writer != "":
+		return arbiter.Entrust{}, &api.Error{
+			What: fmt.Sprintf("the ledger knows already who has the data of %s: %s wrote last", req.Group, in.Data.Writer),
+			Hint: "see solevip db status; to begin with another node's data: solevip db accept-loss " + req.Group,
+		}
+	case req.First && awaitsCopy(cl, g, req.To):
+		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%s has not reported its database server yet", req.To), Hint: "see solevip db status, and try again"}
+	}
+	return arbiter.Entrust{Node: cl.Self, Group: name, Epoch: in.Epoch, To: req.To, Operator: req.Operator, Reason: req.Reason}, nil
+}
+
+// awaitsCopy reports whether a node has yet to report which copy its server has. The ledger would
+// take it for a server without copy ids, and trust every replica.
+func awaitsCopy(cl *snapshot.Cluster, g *snapshot.Group, node string) bool {
+	if !g.Config.Database || node == "" || !cl.Record.KnowsCopies() {
+		return false
+	}
+	reported, _ := cl.Record.Nodes[node].Server(g.LedgerName)
+	return g.Config.CopyIDs && reported.Life == "" && reported.Copy == ""
+}
+
+// Rebuild replaces this node's copy of a group's data by one of the writer's.
+func (q *Databases) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
+	cl, g, err := q.withServer(ctx, req.Group)
+	if err != nil {
+		return api.RebuildAnswer{}, err
+	}
+	server := q.Servers[req.Group]
+	writer := cl.Record.Groups[g.LedgerName].Data.Writer
+	switch writer {
+	case "":
+		return api.RebuildAnswer{}, &api.Error{What: "nobody said yet which node has the data of " + req.Group, Hint: "on that node: solevip db init " + req.Group}
+	case cl.Self:
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("%s has the authoritative data, so it cannot be rebuilt", cl.Self), Hint: "run it on the node that needs a copy"}
+	}
+	hint := "the old data is unchanged; fix the cause and run the command again"
+	peers, can := q.Copies.(originGetter)
+	a := api.RebuildAnswer{From: writer, Backup: can && server.Backup != nil && !req.FromWriter}
+	if a.Backup {
+		hint += ", or copy from the writer: " + problem.Solevip("db", "rebuild", req.Group, "--from-writer")
+		err = server.Keeper.Restore(ctx, *server.Backup, func(ctx context.Context, node string, into any) error {
+			return peers.GetOrigin(ctx, node, req.Group, into)
+		})
+	} else {
+		err = server.Keeper.RebuildFrom(ctx, func() (io.ReadCloser, error) { return q.Copies.Get(ctx, writer, req.Group) })
+	}
+	if err != nil {
+		q.Log.Warn("no new copy was made", "group", req.Group, "error", err)
+	}
+	switch {
+	case errors.Is(err, database.ErrCopyNotTrusted):
+		return api.RebuildAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip db status, and run the command again"}
+	case a.Backup && !private.Of(err).IsZero(): // only the control socket asks
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("no new copy of %s: %v: %s", req.Group, err, private.Of(err).Reveal()), Hint: hint}
+	case err != nil:
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: hint}
+	}
+	return a, nil
+}
+
+// Vouch makes the ledger trust this node's copy of a group's data as it is.
+func (q *Databases) Vouch(ctx context.Context, req api.VouchRequest) error {
+	keeper, err := q.keeperNamed(ctx, req.Group)
+	if err != nil {
+		return err
+	}
+	if err := keeper.Vouch(ctx); err != nil {
+		return &api.Error{What: fmt.Sprintf("the copy of %s on %s is not trusted: %v", req.Group, q.Self, err), Hint: "without --keep-data it gets a new copy"}
+	}
+	q.Log.Warn("an operator vouched for this node's copy of the data", "group", req.Group, "operator", req.Operator)
+	return nil
+}
+
+// Extra shows the rows and statements that the status leaves out. Only the control socket asks.
+func (q *Databases) Extra(ctx context.Context, req api.ExtraRequest) (a api.ExtraAnswer, err error) {
+	keeper, err := q.keeperNamed(ctx, req.Group)
+	if err != nil {
+		return a, err
+	}
+	if extra := keeper.Report().Extra; extra != nil && !extra.Rows.IsZero() {
+		a.Extra = status.LocateExtra(extra) + ": " + extra.Rows.Reveal()
+	}
+	for _, quote := range keeper.Quotes() {
+		a.Messages = append(a.Messages, quote.About+": "+quote.Message.Reveal())
+	}
+	return a, nil
+}
+
+// withServer is [Loop.Group] for a group that must have a server on this node.
+func (q *Databases) withServer(ctx context.Context, group string) (*snapshot.Cluster, *snapshot.Group, error) {
+	cl, g, err := q.Loop.Group(ctx, group)
+	if err == nil && (g == nil || g.Server == nil) {
+		err = &api.Error{What: fmt.Sprintf("%s has no database for a group %q", q.Self, group), Hint: "see solevip db status"}
+	}
+	return cl, g, err
+}
+
+func (q *Databases) keeperNamed(ctx context.Context, group string) (*database.Keeper, error) {
+	_, _, err := q.withServer(ctx, group)
+	return q.Servers[group].Keeper, err
+}

@@ -1,0 +1,334 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// Moves serves the requests that move groups between healthy nodes.
+type Moves struct {
+	Self   string
+	Loop   Loop
+	Client *ledger.Client
+	Log    *slog.Logger
+}
+
+// switchoverTime is how long a switchover may take besides the hooks.
+const switchoverTime = 15 * time.Second
+
+// Switchover requests a planned move, and waits until a node has the group up again. It is an error
+// if that node is not the target.
+func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
+	p, err := q.planWhenProved(ctx, req)
+	if req.DryRun && err == nil {
+		err = q.rehearse(ctx, req.Group, p)
+	}
+	if req.DryRun {
+		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch}, err
+	}
+	if a, contested, err := q.claimContested(ctx, req); contested || err != nil {
+		return a, err
+	}
+	if err != nil {
+		return api.SwitchoverAnswer{}, err
+	}
+	if p.to == p.from.Holder.Node {
+		return q.stays(ctx, req.Group, p.from)
+	}
+	began := time.Now()
+	m := arbiter.Move{Node: q.Self, Group: req.Group, Epoch: p.from.Epoch, To: p.to}
+	withdraw := func(ctx context.Context) { q.withdraw(ctx, m) } // also when the operator has gone
+	if err := q.Client.Agree(ctx, m); err != nil {
+		if arbiter.RefusedAs(err) == "" { // it may yet be agreed
+			q.Loop.Go(withdraw)
+		}
+		return api.SwitchoverAnswer{}, ledger.Explain(err)
+	}
+	seen := progress{move: p, group: req.Group}
+	r, err := q.waitMoved(ctx, req.Group, p.from.Epoch, p.limit, seen.note)
+	answer := seen.answer(r, time.Since(began))
+	if err == nil && answer.To == p.to {
+		return answer, nil
+	}
+	if g := r.Groups[req.Group]; g.Epoch <= p.from.Epoch {
+		q.Loop.Go(withdraw)
+	}
+	if errors.Is(err, errKept) && p.from.Data.Known() {
+		if why := q.awaitRefusal(ctx, req.Group, p.writer, proof.Fresh+proof.Every); why != "" {
+			return answer, refusedMove(req.Group, p, why)
+		}
+	}
+	if snap, err := q.Loop.Snapshot(ctx); err == nil { // without it, the error has what the records said
+		seen.complete(snap)
+	}
+	return answer, seen.failure(r, answer, err)
+}
+
+// move is a planned move that can be asked for.
+type move struct {
+	from  arbiter.Group
+	to    string
+	limit time.Duration
+	// unproved says that it is refused for want of a proof that may yet come.
+	unproved bool
+	writer   proof.Side // the holder's database server, when the move was planned
+}
+
+// planMove checks a request, and chooses its target. g is nil for an unknown group.
+func planMove(cl *snapshot.Cluster, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
+	if g == nil {
+		return move{}, &api.Error{What: fmt.Sprintf("no group is called %q", req.Group), Hint: "see solevip status"}
+	}
+	from, to, err := chooseTarget(cl, g, req.To)
+	unproved := err == nil && fitness.DataForMove(cl, g, to).Level == proof.Unproved
+	if why := fitness.ForMove(cl, g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
+		refusal := &api.Error{
+			What: fmt.Sprintf("%s can't take %s: %s", to, g.Name, why),
+			Hint: "fix that first, or add --force: if it still can't, another node takes the group",
+		}
+		if err = refusal; unproved {
+			refusal.Hint = askAgain(g.Name)
+		}
+	}
+	return move{from, to, switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime, unproved, fitness.Proof(cl, g).Side(from.Holder.Node)}, err
+}
+
+// chooseTarget returns the named node, or else the other living member with the highest priority.
+// Members that can't take the group come last.
+func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, to string) (arbiter.Group, string, error) {
+	from := cl.Record.Groups[g.Name]
+	alive := func(name string) bool {
+		p, ok := cl.Pulses[name]
+		return ok && !p.Node.Fenced && !cl.Silent(name)
+	}
+	switch {
+	case g.Config.Protection == arbiter.ProtectVRRP:
+		return from, "", &api.Error{What: fmt.Sprintf("group %s has no ledger (protection: vrrp)", g.Name), Hint: "lower the active router's priority, or stop its daemon"}
+	case from.Holder.IsZero() || !from.Suspect.IsZero():
+		return from, "", &api.Error{What: fmt.Sprintf("group %s is not held, so it can't be moved", g.Name), Hint: "see the reason in solevip status " + g.Name}
+	}
+	if to == "" {
+		best := -1
+		for _, n := range cl.Nodes {
+			p, member := g.Config.Priority[n.Name]
+			rank := int(p)
+			if fitness.ForMove(cl, g, n.Name) == "" {
+				rank += 1 << 8
+			}
+			if member && n.Name != from.Holder.Node && alive(n.Name) && rank > best {
+				to, best = n.Name, rank
+			}
+		}
+		if to == "" {
+			return from, "", &api.Error{What: fmt.Sprintf("no other member of group %s is alive", g.Name), Hint: "see solevip status"}
+		}
+		return from, to, nil
+	}
+	switch _, member := g.Config.Priority[to]; {
+	case !member:
+		return from, "", &api.Error{What: fmt.Sprintf("%q is not a member of group %s", to, g.Name), Hint: "the file lists the members"}
+	case to == from.Holder.Node && from.Next != "":
+		return from, "", &api.Error{What: fmt.Sprintf("group %s is on its way from %s to %s", g.Name, to, from.Next), Hint: "ask again when it is there"}
+	case to == from.Holder.Node:
+		return from, to, nil
+	case cl.Record.Nodes[to].Fenced:
+		return from, "", &api.Error{What: fmt.Sprintf("this boot of %s was fenced, or confirmed dead: it may hold nothing", to), Hint: "reboot " + to + "; its new boot may"}
+	case !alive(to):
+		return from, "", &api.Error{What: fmt.Sprintf("%s does not beat", to), Hint: "start its daemon first; see solevip status"}
+	}
+	return from, to, nil
+}
+
+// proofTime is how long a switchover waits for the proof that the partner is complete. A busy
+// server may be late with a heartbeat, and a new partner has yet to confirm.
+const proofTime = 5 * time.Second
+
+// planWhenProved plans a move. It waits up to [proofTime] if only the proof of the target's data is
+// missing.
+func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
+	type plan struct {
+		move    move
+		refused error
+	}
+	p, err := poll(ctx, q.Loop, req.Group, proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (plan, bool) {
+		p, err := planMove(cl, g, req)
+		return plan{p, err}, err == nil || !p.unproved
+	})
+	return p.move, cmp.Or(err, p.refused)
+}
+
+// rehearse makes the check that the holder would make before it closes its database, but from the
+// daemons' reports. The target must apply a heartbeat that is yet to be written.
+func (q *Moves) rehearse(ctx context.Context, group string, p move) error {
+	if !p.writer.Reports {
+		return nil
+	}
+	cl, g, err := q.Loop.Group(ctx, group)
+	if err != nil {
+		return err
+	}
+	number := fitness.Proof(cl, g).Upcoming(p.to)
+	if number == 0 {
+		return nil
+	}
+	why, err := poll(ctx, q.Loop, group, 2*proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (string, bool) {
+		verdict, side := fitness.DataForMove(cl, g, p.to), fitness.Proof(cl, g).Side(p.to)
+		switch {
+		case !verdict.Whole():
+			return verdict.Why, false
+		case side.Applied < number:
+			return p.to + " has not applied the newest writes in time: " + side.WhyBehind(), false
+		}
+		return "", true
+	})
+	if why == "" {
+		return err
+	}
+	return &api.Error{What: fmt.Sprintf("%s can't take %s: %s", p.to, group, why), Hint: askAgain(group)}
+}
+
+// claimContested serves a forced switchover of a group whose first claim waits because of an
+// address conflict. contested reports whether the request was of that kind.
+func (q *Moves) claimContested(ctx context.Context, req api.SwitchoverRequest) (a api.SwitchoverAnswer, contested bool, err error) {
+	_, local, err := q.Loop.Group(ctx, req.Group)
+	switch {
+	case err != nil || !req.Force || local == nil || !local.HeldOffByConflict():
+		return a, false, err
+	case req.To != "" && req.To != q.Self:
+		return a, true, &api.Error{
+			What: fmt.Sprintf("another machine has the addresses of %s; --force works only on the node that is to claim it", req.Group),
+			Hint: fmt.Sprintf("on %s: solevip switchover %s --force", req.To, req.Group),
+		}
+	}
+	limit := switchoverTime + local.Config.PromoteTime
+	if err := q.Loop.ForceClaim(ctx, req.Group, limit); err != nil {
+		return a, false, err
+	}
+	began := time.Now()
+	r, err := q.waitMoved(ctx, req.Group, 0, limit, func(arbiter.Record) error { return nil })
+	if err != nil {
+		return a, true, &api.Error{What: fmt.Sprintf("%s was not claimed: %v", req.Group, err), Hint: "see the reason in solevip status " + req.Group}
+	}
+	g := r.Groups[req.Group]
+	return api.SwitchoverAnswer{Group: req.Group, To: g.Holder.Node, Epoch: g.Epoch, TookMS: time.Since(began).Milliseconds()}, true, nil
+}
+
+// stays answers a switchover to the present holder, after a fresh read has confirmed that holder.
+func (q *Moves) stays(ctx context.Context, group string, seen arbiter.Group) (api.SwitchoverAnswer, error) {
+	r, err := q.Client.Read(ctx)
+	switch {
+	case err != nil:
+		return api.SwitchoverAnswer{}, ledger.Explain(err)
+	case r.Groups[group] != seen:
+		return api.SwitchoverAnswer{}, &api.Error{What: fmt.Sprintf("group %s has just changed", group), Hint: "look again with solevip status"}
+	}
+	return api.SwitchoverAnswer{Group: group, From: seen.Holder.Node, To: seen.Holder.Node, Epoch: seen.Epoch}, nil
+}
+
+// waitMoved waits until a node has the group up at a newer epoch, and returns what the ledger said
+// last. Each record that it looks at goes to note, whose error ends the wait.
+func (q *Moves) waitMoved(ctx context.Context, group string, epoch uint64, limit time.Duration, note func(arbiter.Record) error) (arbiter.Record, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not done after %v", limit))
+	defer cancel()
+	// A move waits for hooks and for the ledger, so nobody notices the delay of polling.
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		r := q.Client.Newest()
+		g := r.Groups[group]
+		err := note(r)
+		if g.Epoch > epoch && r.Up(group) {
+			return r, nil
+		}
+		if err != nil {
+			return r, err
+		}
+		if g.Epoch == epoch && !g.Holder.IsZero() && g.Next == "" {
+			return r, fmt.Errorf("%s keeps it, because %w", g.Holder.Node, errKept)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return r, context.Cause(ctx)
+		case <-q.Client.Done():
+			return r, mailbox.ErrStopped
+		}
+	}
+}
+
+// withdraw withdraws a move that did not happen, so that it doesn't happen later by surprise.
+func (q *Moves) withdraw(ctx context.Context, m arbiter.Move) {
+	m.To = ""
+	if err := q.Client.Agree(ctx, m); err != nil && arbiter.RefusedAs(err) == "" {
+		q.Log.Warn("the switchover request could not be cancelled", "group", m.Group, "error", err)
+	}
+}
+
+// awaitRefusal waits until a writer reports that it has refused one more move, and returns why.
+// That is "" once it has given the group up.
+func (q *Moves) awaitRefusal(ctx context.Context, group string, before proof.Side, within time.Duration) string {
+	why, _ := poll(ctx, q.Loop, group, within, func(cl *snapshot.Cluster, g *snapshot.Group) (string, bool) { // an error leaves the reason unknown
+		known := fitness.Proof(cl, g)
+		if is := known.Side(before.Node); is.Refusals != before.Refusals {
+			return is.Refused, true
+		}
+		return "", known.Record.Groups[known.Group].Holder.Node != before.Node
+	})
+	return why
+}
+
+// refusedMove is the error of a switchover that the holder has called off.
+func refusedMove(group string, p move, why string) error {
+	return &api.Error{
+		What: fmt.Sprintf("the switchover of %s to %s was not done: %s keeps it, because %s", group, p.to, p.from.Holder.Node, why),
+		Hint: askAgain(group),
+	}
+}
+
+func askAgain(group string) string {
+	return "nothing has moved; wait until that is over, or end it, and ask again; see " + problem.Solevip("db", "status", group)
+}
+
+// Standby takes a node out of service, or back into it.
+func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
+	if !q.Client.HasLedger() {
+		return &api.Error{What: "no group of this cluster has a ledger, so a standby can't be recorded", Hint: "stop the daemon on " + req.Node}
+	}
+	command := arbiter.Standby{Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
+	if err := q.Client.Newest().Readable(command); err != nil {
+		return &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}
+	}
+	var served []status.ServedGroup
+	if snap, err := q.Loop.Snapshot(ctx); err == nil { // without it, nothing is waited for
+		served = status.ServedBy(snap, req.Node)
+	}
+	if err := q.Client.Agree(ctx, command); err != nil {
+		return ledger.Explain(err)
+	}
+	for _, g := range served {
+		if !req.On {
+			break
+		}
+		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime); why != "" {
+			return &api.Error{
+				What: fmt.Sprintf("%s is on standby, and still serves %s: %s", req.Node, g.Name, why),
+				Hint: "it hands the group over as soon as it can; to call that off: " + problem.Solevip("node", "online", req.Node),
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+// Package operator carries out operators' requests. [Moves], [Fences], [Databases] and [Ledger]
+// each serve one family, and their fields are all that the family can touch. The fields are set
+// once.
+//
+// A request runs on its caller's goroutine. It checks a snapshot, proposes a command, and waits for
+// the effect. The snapshot may be stale by then, so the ledger has the last word. The package never
+// sees the event loop's own state.
+package operator
+
+import (
+	"context"
+	"time"
+
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+)
+
+// Loop is the event loop, as requests use it.
+type Loop interface {
+	// Snapshot copies the state of all groups.
+	Snapshot(ctx context.Context) (*snapshot.Snapshot, error)
+	// Group copies the state of one group. The group is nil if there is none of that name.
+	Group(ctx context.Context, name string) (*snapshot.Cluster, *snapshot.Group, error)
+	// ForceClaim lets a group's machine ignore address conflicts for a time, if they still hold it off.
+	ForceClaim(ctx context.Context, group string, limit time.Duration) error
+	// Go runs f as a task of the daemon, which outlives the request.
+	Go(f func(context.Context))
+}
+
+// poll checks snapshots of a group until the answer is final or the time is over. It returns the
+// last answer.
+func poll[T any](ctx context.Context, loop Loop, group string, within time.Duration, check func(*snapshot.Cluster, *snapshot.Group) (answer T, final bool)) (T, error) {
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(within); ; {
+		cl, g, err := loop.Group(ctx, group)
+		if err != nil {
+			var none T
+			return none, err
+		}
+		answer, final := check(cl, g)
+		if final || time.Now().After(end) {
+			return answer, nil
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return answer, nil
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+)
+
+func TestASwitchoverIsPlannedFromWhatIsKnown(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		group    arbiter.Group
+		to, want string // a node, or part of the refusal
+	}{
+		{"to the next member", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")}, "", "db2"},
+		{"to the named one", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")}, "db3", "db3"},
+		{"to a stranger", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")}, "db4", "not a member"},
+		{"of a group that nobody holds", arbiter.Group{}, "", "is not held"},
+		{"while it moves", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Next: "db2"}, "db1", "on its way"},
+	} {
+		snap := snapshottest.New(tt.group)
+		m, err := planMove(snap.Cluster, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: tt.to})
+		if got := m.to; err == nil && got != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: %q, %v", tt.name, got, err)
+		}
+	}
+}
+
+func TestNobodyAliveIsConfirmedDead(t *testing.T) {
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2")})
+	cl := snap.Cluster
+	if _, err := looksDead(snap, "db2"); err == nil || !strings.Contains(err.Error(), "signs of life") {
+		t.Errorf("a node that beats: %v", err)
+	}
+	if _, err := looksDead(snap, "db9"); err == nil {
+		t.Error("nobody knows db9")
+	}
+	cl.Now = cl.SilentAt("db2")
+	if dead, err := looksDead(snap, "db2"); err != nil || dead.boot != snapshottest.Boot("db2") || dead.beat != 1 {
+		t.Errorf("a silent node: %+v, %v", dead, err)
+	}
+}
+
+func TestAnOrderIsRefusedWhereItMustBeAMistake(t *testing.T) {
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2")})
+	cl := snap.Cluster
+	for _, tt := range []struct {
+		name  string
+		req   api.FenceOffRequest
+		begun []arbiter.Boot
+		want  string // part of the refusal
+	}{
+		{"a holder that is well", api.FenceOffRequest{Node: "db2"}, nil, "holds db and is well"},
+		{"a holder that is well, by force", api.FenceOffRequest{Node: "db2", Force: true}, nil, ""},
+		{"a node that holds nothing", api.FenceOffRequest{Node: "db3"}, nil, ""},
+		{"one that is being shot", api.FenceOffRequest{Node: "db3"}, []arbiter.Boot{snapshottest.Boot("db3")}, "is being fenced"},
+		{"one that nobody knows", api.FenceOffRequest{Node: "db9"}, nil, "knows no node"},
+	} {
+		_, err := planOrder(cl, tt.req, tt.begun)
+		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+			t.Errorf("%s: %v", tt.name, err)
+		}
+	}
+}
+
+// A node of an older release does not say why its release was dirty.
+func TestAHolderThatReleasedIsNotSaidToHaveFallenSilent(t *testing.T) {
+	from := arbiter.Group{Epoch: 3, Holder: snapshottest.Boot("db1")}
+	for why, want := range map[string]string{"it moves to db2": "it could not stop the group", "": "it stopped responding"} {
+		after := arbiter.Group{Epoch: 4, Holder: snapshottest.Boot("db2"), Previous: "db1", Why: why, Evidence: arbiter.PowerOffVerified}
+		r := arbiter.Record{Version: 2, Groups: map[string]arbiter.Group{"db": after}}
+		p := progress{move: move{from: from, to: "db2"}, group: "db"}
+		if err := p.note(r); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.answer(r, time.Second).Cost(); !strings.HasSuffix(got, "because "+want) {
+			t.Errorf("after the release %q: %s", why, got)
+		}
+	}
+}
+
+// fixedLoop always has the same snapshot, and runs tasks at once.
+type fixedLoop struct {
+	Loop
+	snap *snapshot.Snapshot
+}
+
+func (l fixedLoop) Group(_ context.Context, name string) (*snapshot.Cluster, *snapshot.Group, error) {
+	return l.snap.Cluster, l.snap.Group(name), nil
+}
+
+func (fixedLoop) Go(f func(context.Context)) { f(context.Background()) }
+
+// failingLedger notes the target of each move, and answers with an error.
+type failingLedger struct {
+	ledger.Backend
+	err     error
+	targets []string
+}
+
+func (l *failingLedger) Propose(_ context.Context, c arbiter.Command) (arbiter.Record, error) {
+	l.targets = append(l.targets, c.(arbiter.Move).To)
+	return arbiter.Record{}, l.err
+}
+
+func TestOnlyAMoveThatMayBeAgreedIsWithdrawn(t *testing.T) {
+	for answer, want := range map[error][]string{
+		errors.New("no answer"):               {"db2", ""},
+		&arbiter.Refusal{Code: arbiter.Stale}: {"db2"},
+	} {
+		backend, log := &failingLedger{err: answer}, slog.New(slog.DiscardHandler)
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")})
+		q := Moves{Self: "db1", Loop: fixedLoop{snap: snap}, Client: ledger.NewClient(t.Context(), backend, time.Minute, log, nil), Log: log}
+		if _, err := q.Switchover(t.Context(), api.SwitchoverRequest{Group: "db"}); err == nil || !slices.Equal(backend.targets, want) {
+			t.Errorf("after %v: proposed moves to %q, and returned %v", answer, backend.targets, err)
+		}
+	}
+}

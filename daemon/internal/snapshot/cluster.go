@@ -1,0 +1,167 @@
+package snapshot
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// Cluster is the ledger and the nodes, as one node sees them. Times are readings of that node's
+// clock.
+type Cluster struct {
+	// These come from the configuration.
+	Self        string
+	Boot        arbiter.Boot
+	Arbiter     bool // this node only votes
+	Nodes       []Node
+	TTL, Margin time.Duration
+
+	Now    time.Duration
+	Known  bool           // a record has arrived since the start
+	Record arbiter.Record // the newest one
+	Pulses claim.Pulses
+	Outage claim.Outage
+	Health Health               // up to a second old
+	Paths  map[string]FencePath // by the node whose power they cut; absent before the first check
+}
+
+// Node is a node's configuration.
+type Node struct {
+	Name      string
+	Arbiter   bool
+	Watchdog  bool
+	Fenceable bool         // the local node has fence devices for it
+	Addresses []netip.Addr // that its adverts may come from
+}
+
+// Node returns the configuration of a node. It is zero for an unknown name.
+func (cl *Cluster) Node(name string) Node {
+	for _, n := range cl.Nodes {
+		if n.Name == name {
+			return n
+		}
+	}
+	return Node{}
+}
+
+// SenderName returns the node that sends adverts from an address, or else the address as text.
+func SenderName(nodes []Node, from netip.Addr) string {
+	for _, n := range nodes {
+		if slices.Contains(n.Addresses, from) {
+			return n.Name
+		}
+	}
+	return from.String()
+}
+
+// SilentAt is when a node's beat will have been unchanged for long enough to take its groups over.
+func (cl *Cluster) SilentAt(node string) time.Duration {
+	return cl.Pulses.SilentAt(node, cl.TTL, cl.Margin)
+}
+
+// Silent reports whether [Cluster.SilentAt] has passed.
+func (cl *Cluster) Silent(node string) bool { return cl.Now >= cl.SilentAt(node) }
+
+// ReconnectsFor is how much longer a silent node may need to reach the ledger after an outage.
+func (cl *Cluster) ReconnectsFor(node string) time.Duration {
+	return max(0, cl.Outage.HeardBy(cl.Pulses[node], cl.TTL, cl.Margin)-cl.Now)
+}
+
+// Renews reports whether a node's beat changed within the last ttl.
+func (cl *Cluster) Renews(node string) bool {
+	p, known := cl.Pulses[node]
+	return known && cl.Now-p.At < cl.TTL
+}
+
+// Fresh reports whether a node's last beat is recent enough to prove something about its databases.
+// The beat in the first record that a process sees may be of any age.
+func (cl *Cluster) Fresh(node string) bool {
+	p := cl.Pulses[node]
+	return p.At > p.Began && !p.Node.Fenced && !p.Node.ServersStale && cl.Now-p.At <= proof.Fresh
+}
+
+// Presence is what a node's beats prove. The beat in the first record that a process sees may be of
+// any age.
+func (cl *Cluster) Presence(node string) verdict.Presence {
+	switch p, known := cl.Pulses[node]; {
+	case p.Node.Fenced:
+		return verdict.IsFenced
+	case node == cl.Self:
+		return verdict.IsAlive
+	case !known || cl.Silent(node):
+		return verdict.IsSilent
+	case p.At == p.Began:
+		return verdict.IsAwaited
+	}
+	return verdict.IsAlive
+}
+
+// FormerBoot returns the node's suspected boot, or else its newest. back reports whether the node
+// has rebooted and registered since.
+func (cl *Cluster) FormerBoot(node string) (former arbiter.Boot, back bool) {
+	newest := cl.Record.Nodes[node].Boot
+	former = cl.suspectOf(node, newest)
+	return former, former.Kernel != newest.Kernel && cl.Record.Current(newest)
+}
+
+// suspectOf returns a suspected boot of the node, or else newest. It prefers one of another kernel,
+// because an operator can confirm that one dead while the node runs.
+func (cl *Cluster) suspectOf(node string, newest arbiter.Boot) arbiter.Boot {
+	found := newest
+	for _, g := range cl.Record.Groups {
+		if s := g.Suspect; s.Node == node && found.Kernel == newest.Kernel {
+			found = s
+		}
+	}
+	return found
+}
+
+// Entry is a group's entry in the ledger. On a member it is the one that the group's machine saw
+// last.
+func (cl *Cluster) Entry(g *Group) arbiter.Group {
+	if g.Config.Member {
+		return g.Machine.Group
+	}
+	return cl.Record.Groups[g.Name]
+}
+
+// Health is the state of the ledger; see daemon.LedgerStatus.
+type Health struct {
+	Leader   string
+	Quorum   bool
+	Other    bool
+	Voters   []string
+	Seats    []arbiter.Seat
+	Problems []api.Problem
+}
+
+// WhyNoQuorum is the sentence of the first problem, or "".
+func (h Health) WhyNoQuorum() string {
+	if len(h.Problems) == 0 {
+		return ""
+	}
+	return h.Problems[0].String()
+}
+
+// FencePath is the last check of one node's fence devices.
+type FencePath struct {
+	Fault  error        // why no level works; nil if one does
+	Causes fence.Causes // the same, with codes and in a few words
+	Checks []DeviceCheck
+}
+
+// DeviceCheck is what a fence device answered, and when.
+type DeviceCheck struct {
+	Health fence.Health
+	At     time.Duration
+}
+
+// CycleTime is how long a power cycle may take to switch a node on again.
+const CycleTime = 30 * time.Second

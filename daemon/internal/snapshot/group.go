@@ -1,0 +1,133 @@
+package snapshot
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/vrrp"
+)
+
+// GroupConfig is the part of a group's configuration that is plain values; see daemon.Group.
+type GroupConfig struct {
+	Protection   arbiter.Protection
+	Accept       arbiter.Accept
+	Member       bool
+	Priority     map[string]uint8
+	Members      []string // highest priority first
+	Addresses    []string // as the operator wrote them
+	Unique       string   // see [Unique]
+	StartDelay   time.Duration
+	PromoteTime  time.Duration // the promote hook's timeout
+	HandOverTime time.Duration // how long a planned move may take on the former holder
+	Database     bool          // this node has a server for the group
+	CopyIDs      bool          // that server identifies its copy of the data
+	Reads        string
+	MaxLag       time.Duration
+}
+
+// Protected reports whether this node may hold the group, and needs the ledger for that.
+func (c *GroupConfig) Protected() bool { return c.Protection != arbiter.ProtectVRRP && c.Member }
+
+// Unique is what no two nodes may have at once: a group's addresses as the ledger spells them, or
+// its name if it has none.
+func Unique(group string, addresses ...string) string {
+	if len(addresses) == 0 {
+		return "(" + group + ")"
+	}
+	return arbiter.Addresses(addresses...)
+}
+
+// Group is the state of one group on this node.
+type Group struct {
+	Name       string
+	LedgerName string // differs from Name while a rename has reached only some nodes
+	Config     *GroupConfig
+	Leftover   bool // a former process held it, and this one only releases it
+
+	Machine   claim.View
+	Serves    bool        // this node holds it, and the kernel has its addresses up
+	Unfit     api.Problem // the last result of package fitness; zero if this node may hold it
+	Checks    []health.Standing
+	StuckHook string // a killed process of a hook that still exists
+	Outage    Outage
+
+	Routers     []Router
+	ActivePeer  Peer           // the other router that was heard to be active
+	HolderSince int64          // of a group without a ledger, in Unix milliseconds; 0 if unknown
+	Conflicts   []api.Stranger // other hosts that have its addresses
+	Unreachable []api.Problem  // why clients can't reach addresses that are up
+
+	HasDatabase bool // by the configuration or by the ledger
+	Proof       proof.Watch
+	Server      *Server // nil unless this node runs a database server for it
+}
+
+// HeldOffByConflict reports whether the group is down here while another host has its addresses.
+func (g *Group) HeldOffByConflict() bool {
+	return g.Config.Protected() && !g.Machine.Up && len(g.Conflicts) > 0
+}
+
+// Outage is a change of holder that has not ended yet.
+type Outage struct {
+	Ongoing    bool
+	Since      int64 // Unix milliseconds
+	Partial    bool  // this node did not see it begin
+	From, Why  string
+	Failures   int    // of holders that never brought the group up
+	Failure    string // the last of them
+	FailedWith string // Failure without its node
+}
+
+// Server is this node's database server behind a group.
+type Server struct {
+	Report     database.Report
+	AloneSince time.Duration // since when the writer has no partner; far in the future if it has one
+	DownAt     time.Duration // from when on the server is logged as down; far in the future if it runs
+}
+
+// Router is one virtual router of a group.
+type Router struct {
+	Name         string
+	VRID         uint8
+	Priority     uint8
+	Addresses    []netip.Addr
+	State        vrrp.State
+	Why          string // it is in that state
+	DownInterval time.Duration
+
+	Deaf      bool          // its socket has failed for good
+	LinkErr   error         // why it can neither send nor receive for now
+	LinkErrAt time.Duration // since when
+	SendErr   error         // of the last advert
+
+	Active     Peer
+	Last       vrrp.Heard // the newest advert of another router; zero if there was none
+	LastAt     time.Duration
+	Senders    []Sender // oldest first
+	Mismatches []string
+}
+
+// Peer is another router that was heard to be active. The zero value means none.
+type Peer struct {
+	Name     string // see [SenderName]
+	Priority uint8
+}
+
+// Sender is the source of recent adverts.
+type Sender struct {
+	From netip.Addr
+	At   time.Duration
+}
+
+// An operator may have MaxIgnoredSenders ignored. A router remembers more than that, so ignored
+// senders cannot push all others out.
+const (
+	MaxIgnoredSenders = 8
+	MaxSenders        = 2 * MaxIgnoredSenders
+)

@@ -1,0 +1,290 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// DatabaseCase is the input with which package proof explains the state of a group's database.
+func DatabaseCase(cl *snapshot.Cluster, g *snapshot.Group) proof.Case {
+	return proof.Case{
+		Known: fitness.Proof(cl, g), Name: g.Name, Members: g.Config.Members, Unread: unread(cl, cl.Record.Groups[g.LedgerName].Data),
+		Heard: func(node string) bool { return cl.Pulses[node].At > cl.Pulses[node].Began },
+	}
+}
+
+// dataDown says why the group's database takes no writes. It is zero with proof that it does, and
+// without a database. Two codes need no human: [problem.DatabaseSettling] passes, and
+// [problem.DatabaseUnreported] means that this node does not know yet.
+func dataDown(cl *snapshot.Cluster, g *snapshot.Group) problem.Problem {
+	if !g.HasDatabase {
+		return problem.Problem{}
+	}
+	return g.Proof.Down(cl.Now, DatabaseCase(cl, g))
+}
+
+// dataSuccessor names the partner that is proved to have every acknowledged write. Why is zero only
+// if that one can take over, or there is no database. [problem.DatabaseSettling] passes.
+func dataSuccessor(cl *snapshot.Cluster, g *snapshot.Group) (node string, why problem.Problem) {
+	if !g.HasDatabase {
+		return "", problem.Problem{}
+	}
+	return g.Proof.Successor(cl.Now, DatabaseCase(cl, g))
+}
+
+// noFailover says why no node could take a group from its silent writer, or "".
+func noFailover(cl *snapshot.Cluster, writer string) string {
+	left := slices.DeleteFunc(slices.Clone(cl.Health.Voters), func(voter string) bool { return voter == writer || cl.Silent(voter) })
+	switch {
+	case cl.Record.Maintenance.On:
+		return "maintenance is on"
+	case len(cl.Health.Voters) > 0 && 2*len(left) <= len(cl.Health.Voters):
+		return fmt.Sprintf("without %s there would be no quorum", writer)
+	}
+	return ""
+}
+
+// databaseStatus is nil for a group without a database.
+func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Problem) *api.Database {
+	in := cl.Record.Groups[g.LedgerName]
+	if !g.HasDatabase {
+		return nil
+	}
+	s := &api.Database{
+		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(cl.Self),
+		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
+		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data),
+	}
+	if in.Writes() && in.Data.Partner != "" && !cl.Silent(in.Data.Writer) {
+		s.NoFailover = noFailover(cl, in.Data.Writer)
+	}
+	s.NoWrites = dataDown(cl, g)
+	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1
+	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
+		s.Nodes = append(s.Nodes, databaseNode(cl, g, name))
+	}
+	if g.Server == nil {
+		return s
+	}
+	r := g.Server.Report
+	s.Server = &api.DatabaseServer{
+		Up: r.Up, Writable: r.Writable, Version: r.Version, Position: r.Position, Waiting: r.Waiting, AnswersHeld: r.AnswersHeld,
+		OldestWaitMS: r.OldestWait.Milliseconds(), LagMS: -1, Doing: r.Doing, Failed: r.Failed, Stopped: r.Stop.Ordered,
+		NotSetUp: r.NotSetUp || !in.Data.Known() && !s.Unread, Undecided: r.Undecided,
+	}
+	s.Server.Copying = copyingStatus(r.Copying)
+	if r.Lag >= 0 {
+		s.Server.LagMS = r.Lag.Milliseconds()
+	}
+	if in.Data.IsDetached() { // nothing is promised, so nothing is wrong
+		return s
+	}
+	r.Problems = slices.Concat(r.Problems, drift)
+	for _, p := range r.Problems {
+		s.Server.Problems = append(s.Server.Problems, api.DatabaseProblem{Code: cmp.Or(p.Code, problem.Other), Text: p.Text, Remedy: p.Remedy, Command: p.Command, Breaks: p.Breaks, Kept: p.Kept})
+	}
+	if r.Extra != nil {
+		s.Server.Extra = describeExtra(r.Extra, cl.Self, g.Name)
+	}
+	s.Warnings = problem.Texts(DatabaseWarnings(cl, g, r))
+	return s
+}
+
+// databaseNode is a member's server. The last report of a node that is off or silent is not shown
+// as current; only the heartbeats that it had stay, for an operator who must choose a copy.
+func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.DatabaseNode {
+	c := DatabaseCase(cl, g)
+	data, side, verdict := cl.Record.Groups[c.Group].Data, c.Side(name), c.Verdict(name)
+	reported, _ := cl.Record.Nodes[name].Server(c.Group)
+	n := api.DatabaseNode{
+		Node: name, Up: side.Answers(reported), Detached: data.IsOrdinary(name),
+		MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: reported.Note,
+		Untrusted: name != data.Writer && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
+	}
+	switch {
+	case cl.Record.Nodes[name].Fenced:
+		n.Off, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
+	case cl.Silent(name):
+		n.Unknown, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
+	case !c.Heard(name):
+		n.Unknown, n.Up, n.Note = true, false, ""
+	case side.FullDisk != "" && name != data.Writer && n.MayTakeOver:
+		n.MayTakeOver, n.Why = false, proof.FullDisk(name, side.FullDisk).What
+	}
+	return n
+}
+
+// unread reports whether the ledger may know a database although this node's record has none. A
+// record is empty after a start, and is up to date once it has this boot.
+func unread(cl *snapshot.Cluster, data arbiter.Data) bool {
+	return !data.Known() && cl.Record.Nodes[cl.Self].Boot != cl.Boot
+}
+
+// databaseProblems are the [DatabaseWarnings] of a group, in words that name it.
+func databaseProblems(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Problem) {
+	if g.Server == nil {
+		return nil
+	}
+	for _, p := range DatabaseWarnings(cl, g, g.Server.Report) {
+		out = append(out, OfGroup(g.Name, "database of "+g.Name, p))
+	}
+	return out
+}
+
+// DatabaseWarnings say what could lose writes, or keeps this node's server out of service. They are
+// published, so no text has a number that changes by itself. The texts do not name the group.
+func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report) []problem.Problem {
+	c, self := DatabaseCase(cl, g), cl.Self
+	in := cl.Record.Groups[c.Group]
+	switch { // db init repairs what is wrong with the server, or names it
+	case in.Data.IsDetached() || c.Unread:
+		return nil
+	case !in.Data.Known():
+		return []problem.Problem{c.Unnamed()}
+	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != self:
+		return []problem.Problem{c.NeedsCopy(self, self+" has no copy of the data yet")}
+	}
+	var out []problem.Problem
+	side := c.Side(self)
+	if side.Lacks != "" {
+		out = append(out, c.Outdated(side))
+	}
+	if in.Data.Writer != self && side.Life != "" && !side.Trusted && in.Writes() {
+		out = append(out, c.NeedsCopy(self, proof.Untrusted(self)))
+	}
+	if in.Holder == cl.Boot && in.Writes() {
+		out = append(out, partnerWarnings(cl, g, c)...)
+	}
+	if r.Stop.Ordered {
+		return append(out, proof.Stopped(self, r.Stop.Undo))
+	}
+	if r.Extra != nil {
+		out = append(out, c.HasExtra(self))
+	}
+	for _, p := range r.Problems {
+		if p.Breaks || p.Warns {
+			out = append(out, c.Advised(serverProblem(self, p)))
+		}
+	}
+	return out
+}
+
+// partnerWarnings warn on the writer, once it has had no proved partner for a while.
+func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []problem.Problem {
+	if cl.Now >= g.Server.AloneSince+proof.PairingTime {
+		return []problem.Problem{{
+			Code: problem.NoPartner, Node: cl.Self, Remedy: "to see why", Command: problem.Solevip("db", "status", g.Name),
+			What: fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back", cl.Self),
+		}}
+	}
+	// Without writes there is no proof, and that has a cause of its own.
+	if cl.Record.Groups[c.Group].Data.Partner == "" || !g.Proof.LongUnproved(cl.Now) || !g.Proof.Down(cl.Now, c).IsZero() {
+		return nil
+	}
+	partner, why := g.Proof.Successor(cl.Now, c)
+	switch {
+	case partner != "": // it was proved just now
+		return nil
+	case why.Code == problem.Behind:
+		why.What = why.Node + "'s server stays too far behind to take over"
+	}
+	return []problem.Problem{why}
+}
+
+// serverProblem is a problem of a node's server, as all nodes show it.
+func serverProblem(node string, p database.Problem) problem.Problem {
+	out := problem.Problem{Code: cmp.Or(p.Code, problem.Other), Node: node, What: node + ": " + p.Text, Remedy: p.Remedy, Command: p.Command}
+	if p.Command != "" {
+		out.RunOn = node
+	}
+	return out
+}
+
+// halfDetached warns of this node's servers that an unfinished detach has left in a bad state.
+func halfDetached(snap *snapshot.Snapshot) (out []api.Problem) {
+	cl := snap.Cluster
+	for _, g := range snap.Groups {
+		data := cl.Record.Groups[g.LedgerName].Data
+		if !data.IsDetached() || !g.Config.Member {
+			continue
+		}
+		var r database.Report
+		if g.Server != nil {
+			r = g.Server.Report
+		}
+		var why, remedy string
+		switch writer := data.Writer == cl.Self; {
+		case g.Server == nil && !data.IsOrdinary(cl.Self):
+			why, remedy = "still needs solevip to start", "put database: back into the file, run solevip reload, then"
+		case r.At == 0:
+		case writer && !r.Writable:
+			why, remedy = "takes no writes, and solevip doesn't open it", "start it if it is down, then"
+		case !writer && r.Writable:
+			why, remedy = "takes writes, although "+data.Writer+" is the writer", "make it read-only, then"
+		}
+		if why != "" {
+			out = append(out, api.Problem{
+				Code: problem.DetachUnfinished, Group: g.Name, Node: cl.Self,
+				What:   fmt.Sprintf("the database of %s is detached, and the server on %s %s", g.Name, cl.Self, why),
+				Remedy: remedy, Command: problem.Solevip("db", "detach", g.Name), RunOn: cl.Self,
+			})
+		}
+	}
+	return out
+}
+
+func copyingStatus(c database.Copying) api.Copying {
+	return api.Copying{Phase: c.Phase, Bytes: c.Bytes, TotalBytes: c.Total, BytesPerSecond: c.Rate, LeftMS: c.Left.Milliseconds()}
+}
+
+// describeExtra describes errant transactions without their rows, which are private.
+func describeExtra(e *database.Extra, node, group string) string {
+	if e.Rows.IsZero() {
+		return LocateExtra(e)
+	}
+	return fmt.Sprintf("%s; as root on %s, %s shows the rows", LocateExtra(e), node, problem.Solevip("db", "extra", group))
+}
+
+// LocateExtra says where a server's errant transactions are.
+func LocateExtra(e *database.Extra) string {
+	return fmt.Sprintf("%s (positions: %s)", e.Detail, e.Positions)
+}
+
+// ServedGroup is a group whose database is open, and has a partner.
+type ServedGroup struct {
+	Name         string
+	Writer       proof.Side
+	HandOverTime time.Duration // the writer reports a refusal within this time
+}
+
+// ServedBy lists the databases that a node writes, and could hand over.
+func ServedBy(snap *snapshot.Snapshot, node string) (out []ServedGroup) {
+	for _, g := range snap.Groups {
+		in, writer := snap.Cluster.Record.Groups[g.LedgerName], fitness.Proof(snap.Cluster, g).Side(node)
+		if in.Holder.Node == node && in.Data.Partner != "" && writer.Fresh && writer.Open {
+			out = append(out, ServedGroup{g.Name, writer, g.Config.HandOverTime})
+		}
+	}
+	return out
+}
+
+// keptOn ends the sentence about a node on standby that could not hand a database over yet.
+func keptOn(snap *snapshot.Snapshot, node string) string {
+	for _, g := range ServedBy(snap, node) {
+		if g.Writer.Refused != "" {
+			return fmt.Sprintf(", and still serves %s: %s", g.Name, g.Writer.Refused)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,146 @@
+package status
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/daemon/internal/sysclock"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// paired is what db1 knows of a database that it writes, with db2 as its partner. Nobody was
+// seen to beat yet.
+func paired(partner proof.Facts) (*snapshot.Snapshot, *snapshot.Group) {
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Data: arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "life"}})
+	cl := snap.Cluster
+	writer := proof.Facts{Up: true, Open: true, Data: "D", Applied: 100, Waits: true, Answered: true, Beating: true}
+	for name, facts := range map[string]proof.Facts{"db1": writer, "db2": partner} {
+		n := cl.Record.Nodes[name]
+		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Note: "a note", Facts: facts.String()}})
+		cl.Record.Nodes[name] = n
+	}
+	snap.Group("db").Server = &snapshot.Server{AloneSince: sysclock.Never - proof.PairingTime}
+	return snap, snap.Group("db")
+}
+
+var following = proof.Facts{Up: true, Data: "D", Applied: 100, Received: 100, Source: "db1", Receiving: true, Acknowledges: true, Applying: true, Advancing: true}
+
+func TestNoServerIsUpByAnOldReport(t *testing.T) {
+	snap, g := paired(following)
+	cl := snap.Cluster
+	if d := databaseStatus(cl, g, nil); d.NoWrites.Code != problem.DatabaseUnreported || d.Nodes[0].Up || !d.Nodes[0].Unknown {
+		t.Errorf("by the first record: %+v", d)
+	}
+	snapshottest.Beat(cl, time.Second, "db1", "db2")
+	if d := databaseStatus(cl, g, nil); !d.NoWrites.IsZero() || !d.Nodes[1].Up || !d.Nodes[1].MayTakeOver {
+		t.Errorf("after a beat: %+v", d)
+	}
+	snapshottest.Beat(cl, time.Minute, "db1")
+	if n := databaseStatus(cl, g, nil).Nodes[1]; n.Up || !n.Unknown || n.Note != "" {
+		t.Errorf("a silent node: %+v", n)
+	}
+	writer := cl.Record.Nodes["db1"]
+	writer.Fenced = true
+	cl.Record.Nodes["db1"] = writer
+	if n := databaseStatus(cl, g, nil).Nodes[0]; n.Up || !n.Off || n.MayTakeOver {
+		t.Errorf("a fenced node: %+v", n)
+	}
+}
+
+func TestAPartnerThatStaysUnprovedIsAWarning(t *testing.T) {
+	behind := following
+	behind.Applied = 60
+	snap, g := paired(behind)
+	cl := snap.Cluster
+	var said [][]string
+	for _, now := range []time.Duration{time.Second, time.Second + proof.PairingTime, time.Hour} {
+		snapshottest.Beat(cl, now, "db1", "db2")
+		g.Proof.Note(now, DatabaseCase(cl, g))
+		said = append(said, problem.Texts(DatabaseWarnings(cl, g, database.Report{})))
+	}
+	if len(said[0]) != 0 || len(said[1]) != 1 || !slices.Equal(said[1], said[2]) {
+		t.Errorf("at first, after a while, and after an hour: %q", said)
+	}
+}
+
+func TestAServersProblemHasANextStep(t *testing.T) {
+	snap, g := paired(following)
+	cl := snap.Cluster
+	snapshottest.Beat(cl, time.Second, "db1", "db2")
+	var r database.Report
+	r.Problems = []database.Problem{
+		{Code: problem.ServerDown, Text: "no answer", Warns: true},
+		{Code: problem.Unconfirmed, Text: "unread", Breaks: true},
+		{Code: problem.DiskFull, Text: "full", Remedy: "make room", Warns: true},
+	}
+	want := []string{
+		"db1: no answer; read the server's log, and on db1: solevip db status db",
+		"db1: unread; for details, on db1: solevip db status db",
+		"db1: full; make room",
+	}
+	if got := problem.Texts(DatabaseWarnings(cl, g, r)); !slices.Equal(got, want) {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestTheVerdictOnReadersHeedsTheServers(t *testing.T) {
+	crash := func(cl *snapshot.Cluster, node string) {
+		n := cl.Record.Nodes[node]
+		n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Facts: proof.Facts{Serial: 1}.String()}})
+		cl.Record.Nodes[node] = n
+	}
+	for name, row := range map[string]struct {
+		change func(*snapshot.Cluster, *api.Group)
+		state  api.State
+		code   api.Code
+	}{
+		"both answer":                  {func(*snapshot.Cluster, *api.Group) {}, api.StateReady, ""},
+		"the partner's server is down": {func(cl *snapshot.Cluster, _ *api.Group) { crash(cl, "db2") }, api.StateDown, problem.ServerDown},
+		"the writer's server is down":  {func(cl *snapshot.Cluster, _ *api.Group) { crash(cl, "db1") }, api.StateNoFailover, problem.ServerDown},
+		"the lone writer is off": {func(cl *snapshot.Cluster, s *api.Group) {
+			*s = api.Group{}
+			cl.Record.Groups["db"] = arbiter.Group{Epoch: 1, Data: arbiter.Data{Writer: "db3", Epoch: 1}}
+			writer, replica := cl.Record.Nodes["db3"], cl.Record.Nodes["db2"]
+			writer.Fenced, replica.Unfit = true, arbiter.Unfit(map[string]string{"readers": "db3 serves the readers of db"})
+			cl.Record.Nodes["db3"], cl.Record.Nodes["db2"] = writer, replica
+		}, api.StateDown, problem.DatabaseWriterGone},
+	} {
+		snap, db := paired(following)
+		cl := snap.Cluster
+		db.Config.Members = []string{"db1", "db2"}
+		readers := snapshottest.Group("readers", arbiter.ProtectLease, "db1", "db2")
+		readers.Config.Reads = "db"
+		readers.Unfit.What = "another node serves the readers of db"
+		snap = snapshot.New(cl, db, readers)
+		s := api.Group{Holder: "db2", Held: true}
+		snapshottest.Beat(cl, time.Second, "db1", "db2")
+		row.change(cl, &s)
+		if got := newJudge(snap, true).verdict(readers, &s); got.State != row.state || got.Cause.Code != row.code || got.Passing {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestADatabaseThatIsDownBehindItsAddressIsAnOutage(t *testing.T) {
+	snap, g := paired(following)
+	cl := snap.Cluster
+	n := cl.Record.Nodes["db1"]
+	n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Facts: proof.Facts{Serial: 1}.String()}})
+	cl.Record.Nodes["db1"] = n
+	for _, now := range []time.Duration{time.Minute, 2 * time.Minute} {
+		snapshottest.Beat(cl, now, "db1", "db2")
+		g.Proof.Note(now, DatabaseCase(cl, g))
+	}
+	s := api.Group{Name: "db", Holder: "db1", Held: true, Verdict: api.Verdict{State: api.StateDown, Cause: dataDown(cl, g)}}
+	all := outages(snap, []api.Group{s}, true)
+	if len(all) != 1 || all[0].From != "db1" || all[0].Why != s.Verdict.Cause.What || time.Since(all[0].Since) < 59*time.Second {
+		t.Errorf("the outages are %+v", all)
+	}
+}

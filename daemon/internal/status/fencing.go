@@ -1,0 +1,157 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// Two things prevent a failover. A group is unprotected if this node could not take it over from a
+// peer. It is blocked if its suspect could not be proved harmless.
+
+// obstacles lists why a group is unprotected or blocked. Each text names the group.
+func obstacles(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Problem) {
+	for _, p := range unprotected(cl, g) {
+		out = append(out, OfGroup(g.Name, "group "+g.Name+" is unprotected", p))
+	}
+	if p := Blocked(cl, agreed(cl, g)); !p.IsZero() {
+		out = append(out, OfGroup(g.Name, "group "+g.Name+" is blocked", p))
+	}
+	return out
+}
+
+// unprotected has one problem for each peer from which this node could not take a group over.
+func unprotected(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Problem) {
+	for _, n := range cl.Nodes {
+		if why := UnprotectedFrom(cl, g, n.Name); !why.IsZero() {
+			out = append(out, why)
+		}
+	}
+	return out
+}
+
+// unfenceableNodes has the problems of [unprotected] once for each node, whatever the group.
+func unfenceableNodes(snap *snapshot.Snapshot) (out []api.Problem) {
+	for _, n := range snap.Cluster.Nodes {
+		for _, g := range snap.Groups {
+			if why := UnprotectedFrom(snap.Cluster, g, n.Name); !why.IsZero() {
+				out = append(out, why)
+				break
+			}
+		}
+	}
+	return out
+}
+
+// UnprotectedFrom says why a group could not be taken over from a node; it is zero if it could.
+func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.Problem {
+	_, member := g.Config.Priority[node]
+	switch causes := cl.Paths[node].Causes; {
+	case g.Config.Protection != arbiter.ProtectFence || !g.Config.Member || !member || node == cl.Self:
+	case watchdogCovers(cl, g, cl.Node(node)):
+	case !cl.Node(node).Fenceable:
+		return api.Problem{
+			Code: problem.NoFenceDevice, Node: node,
+			What: fmt.Sprintf("no fence device of %s is known on %s", node, cl.Self), Remedy: "name one under fencing." + node,
+		}
+	case causes != "":
+		first := causes.First()
+		return api.Problem{
+			Code: problem.FencePathBroken, Node: node, Device: first.Device, What: fmt.Sprintf("no fence path to %s works (%v)", node, causes),
+			Remedy: cmp.Or(first.Remedy(node), "repair it") + ", then", Command: problem.Solevip("fence", "test", node), RunOn: cl.Self,
+		}
+	}
+	return api.Problem{}
+}
+
+// watchdogCovers reports whether a group could be taken from a node once its watchdog has reset it.
+// The group must accept that evidence, and the node must have a watchdog. On the holder, the
+// watchdog must also be armed and count as proof.
+func watchdogCovers(cl *snapshot.Cluster, g *snapshot.Group, n snapshot.Node) bool {
+	holds := cl.Entry(g).Holder.Node == n.Name
+	return n.Watchdog && g.Config.Accept.Takes(arbiter.WatchdogAssumed) && (!holds || cl.Record.Nodes[n.Name].Watchdog.Proves())
+}
+
+// Blocked says why no node may take a group: its suspect must not be fenced, or the last finished
+// fence has failed. It is zero otherwise.
+func Blocked(cl *snapshot.Cluster, g arbiter.Group) api.Problem {
+	if g.Suspect.IsZero() || g.Protection != arbiter.ProtectFence {
+		return api.Problem{}
+	}
+	if why := spared(cl, g.Suspect.Node, g); !why.IsZero() {
+		return why
+	}
+	if why := claim.WhyStranded(cl.Record, g, cl.Pulses[g.Suspect.Node], cl.Now, cl.TTL, cl.Margin); !why.IsZero() {
+		return why
+	}
+	for _, f := range slices.Backward(cl.Record.Fences) {
+		switch {
+		case f.Target != g.Suspect || f.State == arbiter.FenceOpen:
+		case f.State == arbiter.FenceFailed:
+			causes := f.Why()
+			first := causes.First()
+			return api.Problem{
+				Code: problem.NotProvedOff, Node: f.Target.Node, Device: first.Device, What: fmt.Sprintf("%s is not proved off (%v)", f.Target.Node, causes),
+				Remedy: cmp.Or(first.Remedy(f.Target.Node), "wait for the next attempt") + ", or, if " + f.Target.Node + " is certainly off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
+			}
+		default:
+			return api.Problem{}
+		}
+	}
+	return api.Problem{}
+}
+
+// spared says why a group's suspect must not be fenced, or is zero. It first gives a restarted
+// daemon the time to take its former process's place.
+func spared(cl *snapshot.Cluster, node string, g arbiter.Group) api.Problem {
+	p, patience := cl.Pulses[node], cl.TTL
+	if p.Node.Boot.Space() != g.Suspect.Space() { // the daemon waits for the former lease to end
+		patience += claim.TakeoverFrom(p.Node, cl.TTL, cl.Margin)
+	}
+	if p.Node.Boot.Follows(g.Suspect) && cl.Now < p.Began+patience {
+		return api.Problem{}
+	}
+	return claim.WhySpared(cl.Record, g, cl.Self, cl.Silent(node))
+}
+
+// leftOff names the silent nodes that a power cycle should have switched on again by now.
+func leftOff(cl *snapshot.Cluster) (out []api.Problem) {
+	for _, n := range cl.Nodes {
+		_, open := cl.Record.OpenFence(n.Name)
+		if cycle := cl.Record.Nodes[n.Name].Cycle; cycle.Owed && !open && cl.Now >= cl.SilentAt(n.Name)+snapshot.CycleTime {
+			out = append(out, api.Problem{
+				Code: problem.NodeLeftOff, Node: n.Name,
+				What: fmt.Sprintf("%s was to be switched off and on again by %s, and is not back", n.Name, cycle.By), Remedy: "if it is off, switch it on",
+			})
+		}
+	}
+	return out
+}
+
+// unidentified names the nodes whose fence devices report an identity that no operator has verified
+// yet. It leaves out a device with an error, which is reported elsewhere.
+func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
+	for _, n := range cl.Nodes {
+		known := func(c snapshot.DeviceCheck) bool {
+			h := c.Health
+			_, recorded := cl.Record.Devices[n.Name][h.Device]
+			return h.Identity != "" && h.Err == nil && !recorded
+		}
+		_, beat := cl.Pulses[n.Name]
+		away := beat && cl.Presence(n.Name) < verdict.IsAwaited // its test has to wait
+		if cl.Known && !away && slices.ContainsFunc(cl.Paths[n.Name].Checks, known) {
+			out = append(out, api.Problem{
+				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("nobody has checked that the fence devices of %s cut %[1]s", n.Name),
+				Remedy: "do it once, on any other member", Command: problem.Solevip("fence", "test", n.Name), RunOn: cl.Self,
+			})
+		}
+	}
+	return out
+}

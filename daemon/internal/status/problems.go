@@ -1,0 +1,273 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/lasterror"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// ownProblems lists all problems that this node finds itself, in the order in which they are shown.
+func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []api.Problem {
+	cl := snap.Cluster
+	all := slices.Concat(
+		fileProblems(cl.Self, local), d.Ledger.Problems, ledgerMoving(cl), local.Alarms,
+		present(local.Ended, maintenanceProblem(snap.Maintenance, cl.Now)),
+		groupProblems(snap, obstacles, databaseProblems, conflictProblems),
+		certificateProblems(cl.Self, local.Certificates),
+		unidentified(cl), barred(cl), leftOff(cl), onStandby(snap), unrecorded(cl), unreleased(snap),
+		d.OtherFiles, failureProblems(snap, cl.Self), localProblems(snap, local),
+	)
+	own := make([]api.Problem, len(all)) // never null in JSON
+	for i, p := range all {
+		own[i], own[i].ReportedBy = p, cl.Self
+	}
+	return own
+}
+
+// Findings are the facts and problems that a node publishes, because other nodes can't see them.
+func Findings(snap *snapshot.Snapshot, local *snapshot.Local) api.Findings {
+	cl := snap.Cluster
+	f := api.Findings{Version: local.Version, CanFence: canFence(cl), NoQuorumWithout: noQuorumWithout(cl)}
+	ownLedger := slices.DeleteFunc(slices.Clone(cl.Health.Problems), func(p api.Problem) bool { return p.Node != cl.Self })
+	f.Problems = slices.Concat(ownLedger, certificateProblems(cl.Self, local.Certificates),
+		groupProblems(snap, databaseProblems, conflictProblems, lackedAddresses),
+		unreleased(snap), local.Alarms, localProblems(snap, local), fileProblems(cl.Self, local),
+		unfenceableNodes(snap), unidentified(cl))
+	return f
+}
+
+// localProblems are about this node's own hardware, network and services.
+func localProblems(snap *snapshot.Snapshot, local *snapshot.Local) []api.Problem {
+	return slices.Concat(
+		watchdogProblems(local.Watchdog, snap.Cluster.Self, snap.Groups),
+		unheard(snap), unsent(snap), mismatches(snap), otherRouters(snap), outOfReach(snap),
+		halfDetached(snap), stuckHooks(snap), local.External,
+	)
+}
+
+// present leaves out the problems that are zero.
+func present(all ...api.Problem) []api.Problem { return slices.DeleteFunc(all, api.Problem.IsZero) }
+
+// OfGroup assigns a problem to a group. lead names the group, and is put before the problem's text.
+func OfGroup(group, lead string, p api.Problem) api.Problem {
+	p.Group, p.What = group, lead+": "+p.What
+	return p
+}
+
+// groupProblems applies the finders to every group, and sorts the results by their text.
+func groupProblems(snap *snapshot.Snapshot, finders ...func(*snapshot.Cluster, *snapshot.Group) []api.Problem) (out []api.Problem) {
+	for _, g := range snap.Groups {
+		for _, find := range finders {
+			out = append(out, find(snap.Cluster, g)...)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b api.Problem) int { return cmp.Compare(a.What, b.What) })
+	return out
+}
+
+// fileProblems are the problems of the configuration in force, and a failed reload.
+func fileProblems(self string, local *snapshot.Local) []api.Problem {
+	out := slices.Clone(local.FileProblems)
+	if refused := local.File.Refused; len(refused) > 0 {
+		out = append(out, api.Problem{
+			Code: problem.FileRefused, Node: self,
+			What:   fmt.Sprintf("on %s, %s is not in force as it is now, but as it was before: %s", self, local.File.File, refused[0]),
+			Remedy: "correct it, then", Command: problem.Solevip("reload"), RunOn: self,
+		})
+	}
+	return out
+}
+
+// lackedAddresses is the problem of a member whose file lacks addresses that the holder has up.
+// Their clients would get no answer after a take-over.
+func lackedAddresses(cl *snapshot.Cluster, g *snapshot.Group) []api.Problem {
+	name := g.LedgerName
+	in := cl.Record.Groups[name]
+	if !g.Config.Member || in.Holder.IsZero() || in.Holder.Node == cl.Self || in.Addresses == snapshot.Unique(name) {
+		return nil
+	}
+	lacked := arbiter.Without(in.Addresses, g.Config.Unique)
+	if lacked == "" {
+		return nil
+	}
+	return []api.Problem{{
+		Code: problem.OtherFile, Group: g.Name, Node: cl.Self, What: fmt.Sprintf("the file of %s does not give the group the address %s", cl.Self, strings.Fields(lacked)[0]),
+		Remedy: "use the same file on every node, and on one after the other", Command: problem.Solevip("reload"),
+	}}
+}
+
+// certificateProblems say what is to be done about a node's certificates.
+func certificateProblems(node string, all []api.Certificate) (out []api.Problem) {
+	for _, c := range all {
+		if c.Warning != "" {
+			p := cmp.Or(c.Problem, api.Problem{Code: problem.Other, What: c.Warning})
+			p.Node, p.Device, p.What = node, c.Section, c.Section+": "+p.What
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// maintenanceProblem is zero unless a maintenance is active.
+func maintenanceProblem(m snapshot.Maintenance, now time.Duration) api.Problem {
+	if !m.Active(now) {
+		return api.Problem{}
+	}
+	return api.Problem{
+		Code: problem.Maintenance, What: fmt.Sprintf("maintenance by %s (%s): nobody is fenced, and nothing that needs a fence is taken over", m.Entry.Operator, m.Entry.Reason),
+		Remedy: "to end it sooner", Command: problem.Solevip("maintenance", "off"),
+	}
+}
+
+// ledgerMoving warns of a ledger whose move isn't finished.
+func ledgerMoving(cl *snapshot.Cluster) []api.Problem {
+	if cl.Record.Sealed() {
+		// Unsealing is no Command: after the import it would leave two ledgers that give out
+		// groups.
+		return []api.Problem{{
+			Code: problem.LedgerSealed, What: cl.Record.Seal.Operator + " sealed the ledger for a move, so there is no failover",
+			Remedy: "run solevip ledger import with the new file, then restart the daemons with it, holders last. To call the move off: solevip ledger unseal",
+		}}
+	}
+	return present(cl.Record.AbsenceProblem())
+}
+
+// barred names the nodes that came back after a fence, and wait for an operator to unfence them.
+func barred(cl *snapshot.Cluster) (out []api.Problem) {
+	for _, n := range cl.Nodes {
+		if cl.Record.Nodes[n.Name].Barred {
+			out = append(out, api.Problem{
+				Code: problem.NodeBarred, Node: n.Name, What: n.Name + " was fenced and came back",
+				Remedy: "it holds nothing until", Command: problem.Solevip("fence", "unfence", n.Name),
+			})
+		}
+	}
+	return out
+}
+
+// onStandby names the nodes that were taken out of service, so that none is forgotten there.
+func onStandby(snap *snapshot.Snapshot) (out []api.Problem) {
+	for _, n := range snap.Cluster.Nodes {
+		if why := fitness.Standby(snap.Cluster.Record, n.Name); why != "" {
+			out = append(out, api.Problem{
+				Code: problem.NodeOnStandby, Node: n.Name, What: why + keptOn(snap, n.Name), Remedy: "it takes nothing until", Command: problem.Solevip("node", "online", n.Name),
+			})
+		}
+	}
+	return out
+}
+
+// unrecorded warns of groups whose addresses the ledger doesn't know. A holder records them with
+// its first beat after an upgrade. If it hasn't, it is down or has another configuration.
+func unrecorded(cl *snapshot.Cluster) (out []api.Problem) {
+	if !cl.Record.KnowsAddresses() {
+		return nil
+	}
+	for _, name := range cl.Record.Unrecorded() {
+		g := cl.Record.Groups[name]
+		node := cmp.Or(g.Suspect.Node, g.Holder.Node)
+		if g.Suspect.IsZero() && cl.Renews(node) {
+			continue
+		}
+		out = append(out, api.Problem{
+			Code: problem.AddressesUnrecorded, Group: name, Node: node,
+			What:   fmt.Sprintf("the ledger doesn't know which addresses %s has, or had, as group %s, and until it does, no group can be taken that was free before", node, name),
+			Remedy: "start " + node + ", or, if it is certainly off", Command: problem.Solevip("fence", "confirm", node),
+		})
+	}
+	return out
+}
+
+// unreleased warns of groups that the ledger assigns to this boot, and that no machine here will
+// release.
+func unreleased(snap *snapshot.Snapshot) (out []api.Problem) {
+	cl := snap.Cluster
+	for name, g := range cl.Record.Groups {
+		if (g.Holder == cl.Boot || g.Suspect == cl.Boot) && !releases(snap, name) {
+			out = append(out, api.Problem{
+				Code: problem.GroupNotInFile, Group: name, Node: cl.Self,
+				What:   "by the ledger " + cl.Self + " still has group " + name + ", and its file says otherwise, so no other node can take it",
+				Remedy: "restore the group's former settings in the file and run solevip reload, then make the change",
+			})
+		}
+	}
+	slices.SortFunc(out, func(a, b api.Problem) int { return cmp.Compare(a.Group, b.Group) })
+	return out
+}
+
+// releases reports whether a machine here is responsible for the group that the ledger knows by
+// name.
+func releases(snap *snapshot.Snapshot, name string) bool {
+	if g := snap.Group(name); g != nil && g.Config.Protected() {
+		return true
+	}
+	return slices.ContainsFunc(snap.Groups, func(g *snapshot.Group) bool { return g.Config.Protected() && g.LedgerName == name })
+}
+
+// failureProblems are a node's last errors. Groups that fail alike share a problem.
+func failureProblems(snap *snapshot.Snapshot, node string) []problem.Problem {
+	out := lasterror.Problems(node, snap.Failures[node])
+	for i := range out {
+		out[i].ReportedBy = node
+	}
+	return out
+}
+
+// stuckHooks warns of killed hooks that still exist.
+func stuckHooks(snap *snapshot.Snapshot) (out []api.Problem) {
+	cl := snap.Cluster
+	for _, g := range snap.Groups {
+		if g.StuckHook != "" {
+			out = append(out, api.Problem{
+				Code: problem.HookStuck, Group: g.Name, Node: cl.Self,
+				What: fmt.Sprintf("group %s: killed %s of a hook hangs in the kernel of %s", g.Name, g.StuckHook, cl.Self), Remedy: AfterStuckHook(g.Config.Protection, cl.Self),
+			})
+		}
+	}
+	return out
+}
+
+// AfterStuckHook says what follows while a killed hook exists, and what an operator can do.
+func AfterStuckHook(protection arbiter.Protection, self string) string {
+	meanwhile := "another member may start the service before that, as protection " + string(protection) + " has no fence"
+	if protection == arbiter.ProtectFence {
+		meanwhile = "a member that takes the group before that fences " + self
+	}
+	return fmt.Sprintf("the service is demoted when it has ended; %s; repair the disk or mount that it waits for, or reboot %s", meanwhile, self)
+}
+
+// watchdogProblems are the problems of this node's watchdog. w is nil without one.
+func watchdogProblems(w *claim.WatchdogView, node string, groups []*snapshot.Group) (out []api.Problem) {
+	if w == nil {
+		return nil
+	}
+	add := func(code problem.Code, what, remedy string) {
+		out = append(out, api.Problem{Code: code, Node: node, Device: w.Device.Name, What: "the watchdog of " + node + " " + what, Remedy: remedy})
+	}
+	if w.Trouble != "" {
+		add(problem.WatchdogBroken, "does not work: "+w.Trouble, "check the device, and that no other program has it open")
+	}
+	if w.Starved {
+		add(problem.WatchdogStarved, "is "+w.Reason, "it resets "+node+" unless that ends in time")
+	}
+	counts := func(g *snapshot.Group) bool {
+		return g.Config.Protected() && g.Config.Accept.Takes(arbiter.WatchdogAssumed)
+	}
+	if w.Open && !w.Device.Hard && slices.ContainsFunc(groups, counts) {
+		add(problem.WatchdogSoft, "("+w.Device.Name+") stops with its kernel or its daemon: it is never evidence", "use a hardware watchdog, or a fence device")
+	}
+	if w.Open && !w.Device.Stops {
+		add(problem.WatchdogUnstoppable, fmt.Sprintf("can't be stopped (nowayout): %v after the daemon ends it resets the machine", w.Device.Timeout), "load its driver with nowayout=0")
+	}
+	return out
+}

@@ -1,0 +1,195 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/confdiff"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// nodeGroup is a group on one node.
+type nodeGroup struct{ node, group string }
+
+// judge gathers the facts for each group's verdict. It gathers the facts about nodes only once.
+type judge struct {
+	snap        *snapshot.Snapshot
+	cl          *snapshot.Cluster
+	cluster     verdict.Cluster
+	unreachable map[nodeGroup]api.Problem   // why clients can't reach the group
+	lacks       map[nodeGroup]api.Problem   // an address that the node's configuration lacks
+	conflicts   map[nodeGroup]api.Problem   // an address that another host has
+	files       map[string]confdiff.Summary // of the nodes with another configuration
+}
+
+func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
+	cl := snap.Cluster
+	j := &judge{
+		snap: snap, cl: cl, unreachable: map[nodeGroup]api.Problem{}, lacks: map[nodeGroup]api.Problem{},
+		conflicts: map[nodeGroup]api.Problem{}, files: map[string]confdiff.Summary{},
+	}
+	j.cluster = verdict.Cluster{
+		Self: cl.Self, Quorum: quorum, Joined: cl.Record.Nodes[cl.Self].Boot == cl.Boot, Voters: cl.Health.Voters, Nodes: map[string]verdict.Node{},
+		Maintenance: maintenanceProblem(snap.Maintenance, cl.Now),
+	}
+	if why := ledgerMoving(cl); len(why) > 0 {
+		j.cluster.Halted = why[0]
+	}
+	for _, n := range cl.Nodes {
+		j.addNode(n)
+		if text := cl.Record.Nodes[n.Name].Shared; text != cl.Record.Nodes[cl.Self].Shared {
+			j.files[n.Name] = confdiff.Decode(text)
+		}
+	}
+	return j
+}
+
+// addNode takes another node's facts from the ledger. This node's own come from the snapshot, which
+// is fresher.
+func (j *judge) addNode(n snapshot.Node) {
+	in := j.cl.Record.Nodes[n.Name]
+	out := verdict.Node{Presence: j.cl.Presence(n.Name), Barred: in.Barred, Standby: in.Standby, Watchdog: n.Watchdog}
+	switch f := findingsOf(j.snap, n.Name); {
+	case out.Presence == verdict.IsFenced:
+		out.FencedFor = fencedFor(j.cl, in.Boot)
+	case n.Name == j.cl.Self:
+		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
+		j.noteProblems(n.Name, slices.Concat(outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
+		for _, g := range j.snap.Groups {
+			if !g.Unfit.IsZero() {
+				out.Unfit[g.Name] = arbiter.Brief(g.Unfit.What)
+			}
+		}
+	case f != nil:
+		out.CanFence, out.NoQuorumWithout = f.CanFence, f.NoQuorumWithout
+		j.noteProblems(n.Name, f.Problems)
+		fallthrough
+	default:
+		out.Unfit = in.AllUnfit()
+	}
+	j.cluster.Nodes[n.Name] = out
+}
+
+// noteProblems keeps those of a node's problems that bear on a verdict.
+func (j *judge) noteProblems(node string, all []api.Problem) {
+	for _, p := range all {
+		switch p.ReportedBy = ""; p.Code {
+		case problem.NoRouteToClients, problem.GatewayStale:
+			j.unreachable[nodeGroup{node, p.Group}] = p
+		case problem.OtherFile:
+			j.lacks[nodeGroup{node, p.Group}] = p
+		case problem.AddressContested:
+			j.conflicts[nodeGroup{node, p.Group}] = p
+		}
+	}
+}
+
+// fencedFor is the reason of the fence that proved a boot off, or "".
+func fencedFor(cl *snapshot.Cluster, b arbiter.Boot) string {
+	for _, f := range slices.Backward(cl.Record.Fences) {
+		if f.Target == b && f.State == arbiter.FenceOff {
+			return Fence(f).Reason
+		}
+	}
+	return ""
+}
+
+// canFence is this node's last check of each other member's fence devices.
+func canFence(cl *snapshot.Cluster) map[string]bool {
+	out := map[string]bool{}
+	for node, p := range cl.Paths {
+		out[node] = p.Fault == nil
+	}
+	return out
+}
+
+// noQuorumWithout names the members whose loss would leave this node without a quorum.
+func noQuorumWithout(cl *snapshot.Cluster) (out []string) {
+	for _, n := range cl.Nodes {
+		if !cl.Arbiter && !n.Arbiter && n.Name != cl.Self && !arbiter.QuorumWithout(cl.Health.Seats, n.Name) {
+			out = append(out, n.Name)
+		}
+	}
+	return out
+}
+
+// verdict judges a group. s is its status, complete but for the verdict.
+func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
+	in := j.cl.Record.Groups[g.LedgerName]
+	facts := verdict.Group{
+		Name: g.Name, VRRP: g.Config.Protection == arbiter.ProtectVRRP, Holder: s.Holder, Suspect: s.Suspect, Next: s.Next, Held: s.Held,
+		Deaf:    !slices.ContainsFunc(g.Routers, func(r snapshot.Router) bool { return !r.Deaf && r.LinkErr == nil }),
+		Fence:   g.Config.Protection == arbiter.ProtectFence || in.Protection == arbiter.ProtectFence,
+		Watched: in.Accept.Takes(arbiter.WatchdogAssumed) && g.Config.Accept.Takes(arbiter.WatchdogAssumed) && j.cl.Record.Nodes[s.Holder].Watchdog.Proves(),
+		Broken:  dataCause(dataDown(j.cl, g)),
+	}
+	if of := j.snap.Group(g.Config.Reads); of != nil && s.Held {
+		facts.Broken = dataCause(DatabaseCase(j.cl, of).Unreadable(s.Holder))
+	}
+	if p, is := j.unreachable[nodeGroup{s.Holder, g.Name}]; is && s.Held && facts.Broken.IsZero() {
+		facts.Broken = verdict.OutOfReach(p)
+	}
+	if s.Suspect != "" {
+		facts.Blocked, facts.FormerBoot = Blocked(j.cl, in), j.cl.Record.Nodes[s.Suspect].Boot != in.Suspect
+		if f, open := j.cl.Record.OpenFence(s.Suspect); open && j.cl.Presence(f.By.Node) == verdict.IsAlive {
+			facts.Fencer = f.By.Node
+		}
+	}
+	for _, name := range g.Config.Members {
+		m := verdict.Member{Name: name, Failure: j.snap.Failures[name][g.Name].First(), OtherFile: j.files[name].Withholds(g.Name, name)}
+		m.Contest = j.conflicts[nodeGroup{name, g.Name}]
+		j.addData(&m, g, s)
+		if p, is := j.lacks[nodeGroup{name, g.Name}]; is {
+			m.Doubt = verdict.Cause{Problem: p}
+		}
+		facts.Members = append(facts.Members, m)
+	}
+	return j.cluster.Of(&facts)
+}
+
+// addData adds why a member's data keep it from taking over.
+func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
+	if of := j.snap.Group(g.Config.Reads); of != nil {
+		j.addReadData(m, g, of, s.Held)
+		return
+	}
+	if !g.HasDatabase || s.Held && m.Name == s.Holder {
+		return
+	}
+	name := g.LedgerName
+	reported, _ := j.cl.Record.Nodes[m.Name].Server(name)
+	refusal := j.cl.Record.MayWrite(name, m.Name, reported.Life)
+	if refusal != nil {
+		m.Data = verdict.MayNotOpen(g.Name, m.Name, refusal)
+	}
+	switch successor, why := dataSuccessor(j.cl, g); {
+	case !s.Held:
+	case m.Name == successor:
+		m.Doubt = dataCause(why)
+	case successor == "":
+		m.Data = dataCause(why)
+	}
+}
+
+// addReadData is addData for the readers' addresses of a database. The writer gets them when its
+// partner is gone.
+func (j *judge) addReadData(m *verdict.Member, g, of *snapshot.Group, held bool) {
+	m.FitOnceAlone = held && m.Name == j.cl.Record.Groups[of.LedgerName].Data.Writer
+	if m.FitOnceAlone || j.cluster.Nodes[m.Name].Unfit[g.Name] == "" {
+		m.Doubt = dataCause(DatabaseCase(j.cl, of).Unreadable(m.Name))
+		return
+	}
+	_, why := dataSuccessor(j.cl, of)
+	m.Data = dataCause(why)
+	if down := dataCause(dataDown(j.cl, of)); m.Data.Passing && !down.IsZero() && !down.Passing { // nobody pairs while nobody writes
+		m.Data = down
+	}
+}
+
+// dataCause is a database's problem as the cause of a verdict.
+func dataCause(p problem.Problem) verdict.Cause {
+	return verdict.Cause{Problem: p, Passing: p.Code == problem.DatabaseSettling || p.Code == problem.DatabaseUnreported}
+}
