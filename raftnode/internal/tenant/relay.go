@@ -4,78 +4,92 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
-	"time"
 
-	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/reply"
 )
 
-// fewDetours is how many beats, and how many other requests, may be under way for guests that have
-// just left an overloaded leader. A guest can't tell a slow leader from a broken path, so all of them
-// come when it is slowest. A relayed request costs it several times as much, and it would never catch up.
-const fewDetours = 16
+// A follower sends these requests to the leader, which answers with [Server.ServeRelayed].
+const (
+	AskProposeFor = "propose-for"
+	AskReadFor    = "read-for"
+)
 
-// fewPending is how many requests a small cluster has under way at most.
-const fewPending = 16
-
-// detours counts them.
-type detours struct{ beats, others atomic.Int64 }
-
-// relay asks the leader on a guest's behalf.
-func (a *session) relay(ctx context.Context, leader string, t *request) (wire.Agreed, error) {
-	s := a.server
-	cutOff := a.cutOff(t.came)
-	if !cutOff && s.LoadLevel() == wire.Overloaded && !s.savesAMachine(t) {
-		count := &s.detours.others
-		if t.beat() {
-			count = &s.detours.beats
-		}
-		defer count.Add(-1)
-		if count.Add(1) > fewDetours { // no pause is named: the leader would not know of it
-			return wire.Agreed{}, &wire.Error{Code: wire.Later, Text: "the leader is overloaded, and this arbiter relays no more to it"}
-		}
-	}
-	s.broadcast.relaying(a)
-	got, err := s.passOn(ctx, leader, t, a.Pending())
-	if err == nil && t.beat() && (cutOff || s.LoadLevel() < wire.Overloaded) {
-		a.relayedUntil.Store(new(t.came.Add(max(got.Record.Nodes[a.peer].TTL(), wire.ComeBack))))
-	}
-	return got, err
+// relayedRequest is the body of such a request. The leader trusts the follower to name the right
+// tenant and node, as it trusts its votes.
+type relayedRequest struct {
+	Tenant  string `json:"space"`
+	Node    string `json:"guest"`
+	Command []byte `json:"command,omitempty"`
 }
 
-// savesAMachine reports whether a guest may be fenced or reset if its request is not served.
-func (s *Server) savesAMachine(t *request) bool {
-	_, release := t.command.(arbiter.Release)
-	return release || t.beat() && s.node.Record(t.item.Tenant).Nodes[t.guest].Watchdog.Armed()
+const (
+	// maxOverloadRelays limits the beats, and separately the other requests, in flight for nodes
+	// that have just left an overloaded leader. A slow leader looks like a broken path, so all
+	// nodes turn to the followers when the leader is slowest. A relayed request costs the leader
+	// several times as much as a direct one, so without a limit it would never catch up.
+	maxOverloadRelays = 16
+
+	// smallTenantPending is the most requests that a node of a small tenant has pending.
+	smallTenantPending = 16
+)
+
+// relay sends tenant nodes' requests from a follower to the leader, and limits those in flight.
+type relay struct {
+	backend Backend
+	load    *loadMonitor
+	self    string
+
+	inFlight                      atomic.Int64 // all requests except beats
+	overloadBeats, overloadOthers atomic.Int64 // see [maxOverloadRelays]
 }
 
-// cutOff reports whether a guest has renewed by way of this node since before an overload.
-func (a *session) cutOff(now time.Time) bool {
-	until := a.relayedUntil.Load()
-	return until != nil && now.Before(*until)
+// preventsFence reports whether a node may be fenced, or reset by its watchdog, unless its request
+// is served.
+func (r *relay) preventsFence(req *request) bool {
+	return req.isRelease() || req.isBeat() && r.backend.Record(req.item.Tenant).Nodes[req.node].Watchdog.Armed()
 }
 
-// passOn asks the leader. An answer that was lost on the way leaves the outcome unknown, and one that
-// wasn't asked for leaves it nothing; the leader's word is passed on as it is.
-func (s *Server) passOn(ctx context.Context, leader string, t *request, asking int) (wire.Agreed, error) {
-	what, ask := AskProposeFor, askFor{t.item.Tenant, t.guest, t.item.Command}
-	if t.command == nil {
-		what = AskReadFor
+// reserveDuringOverload takes one of the [maxOverloadRelays] slots for a request.
+func (r *relay) reserveDuringOverload(req *request) (release func(), _ error) {
+	count := &r.overloadOthers
+	if req.isBeat() {
+		count = &r.overloadBeats
 	}
-	if !t.beat() { // all guests share one connection to the leader, which must have room for beats and for small clusters
-		defer s.relays.Add(-1)
-		if all := s.relays.Add(1); all > wire.MaxPending*3/4 || all > wire.MaxPending/2 && asking > fewPending {
-			return wire.Agreed{}, reply.Nothing("%s is busy", s.self)
+	release = func() { count.Add(-1) }
+	if count.Add(1) > maxOverloadRelays {
+		release()
+		// The error names no pause, because the leader would give the node no grace period for it.
+		return nil, &wire.Error{Code: wire.Later, Text: "the leader is overloaded, and this arbiter relays no more to it"}
+	}
+	return release, nil
+}
+
+// send relays a request, and returns the leader's answer unchanged. Pending is the number of
+// requests that its node has pending. A lost answer leaves the outcome unknown; only a request that
+// was never sent fails with [wire.Nothing].
+func (r *relay) send(ctx context.Context, leader string, req *request, pending int) (wire.Agreed, error) {
+	ask := AskProposeFor
+	if req.isRead() {
+		ask = AskReadFor
+	}
+	// All nodes share one connection to the leader, which must keep room for beats and small
+	// tenants.
+	if !req.isBeat() {
+		defer r.inFlight.Add(-1)
+		if all := r.inFlight.Add(1); all > wire.MaxPending*3/4 || all > wire.MaxPending/2 && pending > smallTenantPending {
+			return wire.Agreed{}, reply.Nothing("%s is busy", r.self)
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if _, reign := s.node.Leader(); s.load.large() { // beacons are rare, so guests wait long for an answer
-		defer context.AfterFunc(reign, cancel)()
+	// With many nodes keepalives are rare, and a node would wait long for a deposed leader's
+	// answer.
+	if _, leadership := r.backend.Leader(); r.load.manyNodes() {
+		defer context.AfterFunc(leadership, cancel)()
 	}
 	var answer wire.Agreed
-	err := s.node.Link(leader).Call(ctx, what, ask, &answer)
+	err := r.backend.Link(leader).Call(ctx, ask, relayedRequest{req.item.Tenant, req.node, req.item.Command}, &answer)
 	if err == nil {
 		return answer, nil
 	}

@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"sync"
@@ -23,7 +24,7 @@ func (follower) Leader() (string, context.Context) { return "arb2", context.Back
 
 func (f follower) Link(string) *wire.Link { return f.link }
 
-// A guest sends a command again after "nothing was proposed". So only one that never left may get
+// A node sends a command again after "nothing was proposed". So only one that never left may get
 // that answer.
 func TestARelayedCommandWithoutAnAnswerHasAnUnknownOutcome(t *testing.T) {
 	for name, row := range map[string]struct {
@@ -56,11 +57,39 @@ func TestARelayedCommandWithoutAnAnswerHasAnUnknownOutcome(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			s := NewServer(ctx, follower{link: link}, Options{Self: "arb1", Start: wg.Go})
-			take := &request{guest: "db1", command: arbiter.Take{}}
-			_, err := s.passOn(ctx, "arb2", take, 1)
+			take := &request{node: "db1", command: arbiter.Take{}}
+			_, err := s.relay.send(ctx, "arb2", take, 1)
 			if w, coded := errors.AsType[*wire.Error](err); err == nil || (coded && w.Code != wire.Unknown) != row.nothing {
 				t.Errorf("%s: %#v", name, err)
 			}
 		})
+	}
+}
+
+// Arbiters of different releases relay to each other.
+func TestTheFormatOfARelayedRequestIsStable(t *testing.T) {
+	got, err := json.Marshal(relayedRequest{Tenant: "shop", Node: "db1", Command: []byte("{}")})
+	if string(got) != `{"space":"shop","guest":"db1","command":"e30="}` {
+		t.Errorf("written as %s, %v", got, err)
+	}
+}
+
+func TestOtherRequestsTakeNoRelaySlotsFromBeats(t *testing.T) {
+	var r relay
+	for _, req := range []*request{{command: arbiter.Take{}}, {command: arbiter.Beat{}}} {
+		var release func()
+		var err error
+		for range maxOverloadRelays {
+			if release, err = r.reserveDuringOverload(req); err != nil {
+				t.Fatalf("%T within the limit: %v", req.command, err)
+			}
+		}
+		if _, err := r.reserveDuringOverload(req); !wire.TurnedAway(err) {
+			t.Errorf("%T beyond the limit: %v", req.command, err)
+		}
+		release()
+		if _, err := r.reserveDuringOverload(req); err != nil {
+			t.Errorf("%T after a slot became free: %v", req.command, err)
+		}
 	}
 }

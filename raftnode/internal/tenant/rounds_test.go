@@ -12,21 +12,21 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 )
 
-// leaderOfOld is a node that takes itself for the leader. Its replica is at entry 1 until a barrier
+// staleLeader is a node that takes itself for the leader. Its replica is at entry 1 until a barrier
 // is committed.
-type leaderOfOld struct {
+type staleLeader struct {
 	Backend
 	barrier error // the outcome of a barrier
 	index   uint64
 }
 
-func (*leaderOfOld) Leading(context.Context) error { return nil }
+func (*staleLeader) Leading(context.Context) error { return nil }
 
-func (*leaderOfOld) Lease(string, string) (bool, time.Time) { return false, time.Time{} }
+func (*staleLeader) Lease(string, string) (bool, time.Time) { return false, time.Time{} }
 
-func (l *leaderOfOld) Record(string) arbiter.Record { return arbiter.Record{Index: l.index} }
+func (l *staleLeader) Record(string) arbiter.Record { return arbiter.Record{Index: l.index} }
 
-func (l *leaderOfOld) Read(context.Context, string) (wire.Agreed, error) {
+func (l *staleLeader) Read(context.Context, string) (wire.Agreed, error) {
 	if l.barrier == nil {
 		l.index++
 	}
@@ -48,10 +48,10 @@ func TestARoundOfReadsWaitsForABarrier(t *testing.T) {
 			defer wg.Wait()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			s := NewServer(ctx, &leaderOfOld{barrier: row.barrier, index: 1}, Options{Attempt: time.Second, Start: wg.Go})
-			s.load.guests.Store(fewGuests + 1)
-			read, _ := s.ticketFor(askFor{Tenant: "shop", Guest: "db2"}, AskReadFor)
-			if got, err := s.serveTicket(ctx, read); !errors.Is(err, row.barrier) || got.Record.Index != row.want {
+			s := NewServer(ctx, &staleLeader{barrier: row.barrier, index: 1}, Options{Attempt: time.Second, Start: wg.Go})
+			s.load.nodes.Store(fewNodes + 1)
+			read := newRequest(Caller{Tenant: "shop", Node: "db2"})
+			if got, err := s.serveAsLeader(ctx, read); !errors.Is(err, row.barrier) || got.Record.Index != row.want {
 				t.Errorf("%s: record %d, %v", name, got.Record.Index, err)
 			}
 		})

@@ -2,128 +2,174 @@ package tenant
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
-	"github.com/solevip/solevip/internal/batch"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/reply"
 )
 
-// Backend is all that the server knows of the Raft node below it.
+// Backend is the Raft node below the server.
 type Backend interface {
 	// Commit commits one entry as the leader, and returns an outcome for each item.
 	Commit(ctx context.Context, items []proposal.Item) ([]proposal.Outcome, error)
-	// Read returns a cluster's record after a barrier, as the leader.
-	Read(ctx context.Context, space string) (wire.Agreed, error)
-	// Record returns a cluster's newest applied record.
-	Record(space string) arbiter.Record
-	// Lease reports whether a node holds a group or is a suspect, and since when it has renewed in time.
-	Lease(space, node string) (holds bool, since time.Time)
-	// Accepts says why a command must not be proposed now.
+	// Read returns a tenant's record after a barrier, as the leader.
+	Read(ctx context.Context, tenant string) (wire.Agreed, error)
+	// Record returns a tenant's newest applied record.
+	Record(tenant string) arbiter.Record
+	// Lease reports whether a node is a holder or a suspect, and since when it has renewed in time.
+	Lease(tenant, node string) (holds bool, since time.Time)
+	// Accepts returns an error if a command must not be proposed now.
 	Accepts(arbiter.Command) error
-	// Leads reports whether Raft is in the leader state. Leading also fails after a disk failure.
+	// Leads reports whether Raft is in the leader state.
 	Leads() bool
+	// Leading returns an error unless this arbiter leads and its disk has not failed.
 	Leading(context.Context) error
 	// Leader returns the leader's name, and a context that ends when the leader changes.
 	Leader() (string, context.Context)
 	// Link returns the connection to another arbiter, or nil.
 	Link(peer string) *wire.Link
+	// Keepalive returns the state of this arbiter that keepalives carry.
 	Keepalive() wire.Beacon
 }
 
 // Options configure a server.
 type Options struct {
-	Self          string
-	Pace, Attempt time.Duration
-	Cache         *reply.Cache
-	Start         func(func()) // runs a goroutine that the node waits for
-	Log           *slog.Logger
+	Self    string        // this arbiter's name
+	Pace    time.Duration // a node gets up to three keepalives in this time
+	Attempt time.Duration // the time for one attempt at a request; it sets the length of a round
+	Cache   *reply.Cache
+	Start   func(func()) // runs a goroutine that the Raft node waits for
+	Log     *slog.Logger
 }
 
-// Server serves the nodes of other clusters.
-type Server struct {
-	node    Backend
-	self    string
-	pace    time.Duration
-	encoded *reply.Cache
-	start   func(func())
-	life    context.Context
-	log     *slog.Logger
+// Caller identifies the node at the other end of a connection. Tenant is [proposal.Own] for a node
+// of the arbiters' own cluster.
+type Caller struct {
+	Node, Tenant string
+}
 
-	load      loadMonitor
-	beats     *proposal.Batcher // of few guests
-	commands  *proposal.Batcher // their other commands
-	rounds    rounds            // of many guests
-	readers   *workerPool[*Conn]
-	broadcast *broadcaster
-	relays    atomic.Int64 // commands on their way to the leader, except beats
-	detours   detours
+// Server serves tenant nodes.
+type Server struct {
+	backend Backend
+	opt     Options
+
+	load        loadMonitor
+	readers     *workerPool[*Conn]
+	broadcaster *broadcaster
+	relay       relay
+
+	// With few nodes, beats and other commands have a batcher each, so beats never queue behind
+	// bulk commands. With many nodes, all requests are served in rounds.
+	beats, commands *proposal.Batcher
+	rounds          *rounds
 }
 
 // NewServer returns a server whose goroutines end with ctx.
-func NewServer(ctx context.Context, node Backend, o Options) *Server {
-	s := &Server{node: node, self: o.Self, pace: o.Pace, encoded: o.Cache, start: o.Start, life: ctx, log: o.Log}
-	s.beats = proposal.NewBeatBatcher(node.Commit, o.Start)
-	s.commands = proposal.NewBatcher(node.Commit, o.Start)
-	s.rounds = rounds{server: s, urgent: make(chan struct{}, 1)}
-	s.rounds.queue = batch.NewQueue[*request](o.Start, s.rounds.run)
-	s.rounds.admission = admission{
-		span: o.Attempt * 6 / 5, guests: s.load.guests.Load,
-		excused: map[Caller]time.Time{}, releasing: map[Caller]time.Time{},
-		standing: func(space, guest string) standing {
-			holds, since := node.Lease(space, guest)
-			return standing{holds, since}
-		},
-	}
-	s.readers = newWorkerPool((*Conn).read, o.Start, s.load.gather)
-	s.broadcast = newBroadcaster(s)
+func NewServer(ctx context.Context, backend Backend, o Options) *Server {
+	s := &Server{backend: backend, opt: o}
+	s.readers = newWorkerPool((*Conn).readRequests, o.Start, s.load.poolPause)
+	s.broadcaster = newBroadcaster(ctx, backend, &s.load, o)
+	s.relay = relay{backend: backend, load: &s.load, self: o.Self}
+	s.beats = proposal.NewBeatBatcher(backend.Commit, o.Start)
+	s.commands = proposal.NewBatcher(backend.Commit, o.Start)
+	s.rounds = newRounds(ctx, backend, &s.load, o)
 	return s
 }
 
-// Changed notes that a cluster has a new record.
-func (s *Server) Changed(space string) { s.broadcast.changed(space) }
-
-// HasManyNodes reports whether so many nodes are connected that the server saves work on them.
-func (s *Server) HasManyNodes() bool { return s.load.large() }
-
-// leaderElsewhere is the other node that leads, if this one knows of one.
-func (s *Server) leaderElsewhere() (string, bool) {
-	if s.node.Leads() {
-		return "", false
-	}
-	leader, _ := s.node.Leader()
-	return leader, leader != "" && leader != s.self
-}
-
-// session is the connection of one node of another cluster.
-type session struct {
-	*reply.Writer
-	server *Server
-	tenant string
-	peer   string
-	wg     sync.WaitGroup
-
-	listener     listener
-	shown        shownBeacon               // of the herald's sender
-	relayedUntil atomic.Pointer[time.Time] // see [guestSession.cutOff]
-}
-
-// Serve answers a guest's requests until its connection ends.
+// Serve answers a tenant node's requests until its connection ends.
 func (s *Server) Serve(ctx context.Context, who Caller, c *Conn) {
 	ctx, cancel := context.WithCancel(ctx)
-	a := &session{Writer: reply.NewWriter(s.self, who.Tenant, c, s.encoded, s.LoadLevel), server: s, tenant: who.Tenant, peer: who.Node}
-	defer a.wg.Wait()
+	replies := reply.NewWriter(s.opt.Self, who.Tenant, c, s.opt.Cache, s.LoadLevel)
+	sess := &session{server: s, caller: who, replies: replies}
+	defer sess.wg.Wait()
 	defer cancel()
-	defer s.broadcast.remove(a)
-	c.receive(s.readers, func(req wire.Request, came time.Time) { a.takeFromGuest(ctx, req, came) })
+	defer s.broadcaster.remove(sess)
+	c.receive(s.readers, func(req wire.Request, arrived time.Time) { sess.dispatch(ctx, req, arrived) })
 }
 
-// Caller is who is at the other end: a node of this cluster (space is own), or a guest.
-type Caller struct {
-	Node, Tenant string
+// ServeRelayed answers a request that another arbiter relays for a tenant node. Only the leader
+// does so, which keeps requests from going in circles.
+func (s *Server) ServeRelayed(ctx context.Context, req wire.Request) (any, error) {
+	var body relayedRequest
+	if err := json.Unmarshal(req.Body, &body); err != nil || body.Tenant == proposal.Own {
+		return nil, reply.Denied("request %q on behalf of no cluster: %v", req.Ask, err)
+	}
+	if !s.backend.Leads() {
+		return nil, reply.Nothing("%s doesn't lead", s.opt.Self)
+	}
+	r := newRequest(Caller{Node: body.Node, Tenant: body.Tenant})
+	if req.Ask != AskReadFor {
+		if err := r.setCommand(body.Command, s.opt.Log); err != nil {
+			return nil, err
+		}
+	}
+	got, err := s.serveAsLeader(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return s.opt.Cache.AgreedBody(body.Tenant, got)
+}
+
+// Changed notifies the server that a tenant has a new record.
+func (s *Server) Changed(tenant string) { s.broadcaster.changed(tenant) }
+
+// HasManyNodes reports whether so many nodes are connected that the server saves work on them.
+func (s *Server) HasManyNodes() bool { return s.load.manyNodes() }
+
+// LoadLevel returns the leader's load level. A follower learns it from the leader's replies.
+func (s *Server) LoadLevel() wire.Strain {
+	if leader, _ := s.backend.Leader(); s.backend.Link(leader) != nil {
+		s.load.adopt(s.backend.Link(leader).Heard())
+	}
+	return s.load.levelAt(time.Now())
+}
+
+// otherLeader returns the leader's name, and whether another arbiter is known to lead.
+func (s *Server) otherLeader() (string, bool) {
+	if s.backend.Leads() {
+		return "", false
+	}
+	leader, _ := s.backend.Leader()
+	return leader, leader != "" && leader != s.opt.Self
+}
+
+// servesInRounds reports whether this arbiter has many nodes, and no leader to relay to.
+func (s *Server) servesInRounds() bool {
+	_, other := s.otherLeader()
+	return !other && s.load.manyNodes()
+}
+
+// check returns an error if the leader must not serve a request. It refuses new tenants while the
+// existing ones are served slowly.
+func (s *Server) check(r *request) error {
+	if s.load.levelAt(time.Now()) != wire.Calm && s.backend.Record(r.item.Tenant).Index == 0 {
+		return reply.Denied("the arbiters are at their capacity with %d nodes, and accept no new cluster: use other arbiters, or give these more processors or faster disks", s.load.nodes.Load())
+	}
+	if r.isRead() {
+		return nil
+	}
+	return s.backend.Accepts(r.command)
+}
+
+// serveAsLeader commits a request's command, or reads its tenant's record, and waits for the
+// result.
+func (s *Server) serveAsLeader(ctx context.Context, r *request) (wire.Agreed, error) {
+	batcher := s.commands
+	switch err := s.check(r); {
+	case err != nil:
+		return wire.Agreed{}, err
+	case s.load.manyNodes():
+		return s.rounds.do(ctx, r)
+	case r.isRead():
+		return s.backend.Read(ctx, r.item.Tenant)
+	case r.isBeat():
+		batcher = s.beats
+	}
+	out, err := batcher.Do(ctx, r.item)
+	return out.Agreed, errors.Join(err, out.Err)
 }
