@@ -14,13 +14,14 @@ type Options[C, R any] struct {
 	// Start runs its argument in a new goroutine.
 	Start func(func())
 
-	// Size measures a command, in any unit. Fits reports whether a batch of size used has room for a
-	// command of the given size. The first command of a batch always fits.
+	// Size measures a command, in any unit. Fits reports whether a batch of size used has room for
+	// a command of the given size. The first command of a batch always fits.
 	Size func(C) int
 	Fits func(used, size int) bool
 
-	// Window, if set, is how long the first command of a batch waits for others, unless the batch is
-	// full earlier. Writes may then overlap. Without a window, a batch waits only for the previous one.
+	// Window, if set, is how long the first command of a batch waits for others, unless the batch
+	// is full earlier. Writes may then overlap. Without a window, a batch waits only for the
+	// previous one.
 	Window time.Duration
 	// Prepare, if set, runs before the first batch after an idle time. Commands gather meanwhile.
 	Prepare func()
@@ -30,8 +31,8 @@ type Options[C, R any] struct {
 
 	// Withdraw selects what happens when a caller's context ends.
 	//
-	// If it is false, the command is written all the same. A write lasts until the latest deadline of
-	// its callers; a caller without a deadline counts as having Timeout.
+	// If it is false, the command is written all the same. A write lasts until the latest deadline
+	// of its callers; a caller without a deadline counts as having Timeout.
 	//
 	// If it is true, a command that is still queued is dropped. A write has no deadline, and is
 	// cancelled by the last caller that gives up. That caller gets the write's own result.

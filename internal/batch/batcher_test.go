@@ -20,7 +20,8 @@ type caller struct {
 
 type options = Options[string, string]
 
-// In each row a batch has room for four letters. A write takes 10 s, and returns them in upper case.
+// In each row a batch has room for four letters. A write takes 10 s, and returns them in upper
+// case.
 func TestBatcher(t *testing.T) {
 	for name, row := range map[string]struct {
 		opt     options

@@ -2,8 +2,8 @@
 //
 // A [Batcher] is for callers that wait for their results. It owns the order of the commands, the
 // cut between batches, and what happens to a command whose caller gives up. A [Queue] is the part
-// below it, for a user that selects its own batches and has no waiting callers. Both run a goroutine
-// only while there is work.
+// below it, for a user that selects its own batches and has no waiting callers. Both run a
+// goroutine only while there is work.
 //
 // The package does not know what a command is, never retries a write, and has no priorities.
 // Commands that must not wait behind others need a Batcher of their own.

@@ -10,9 +10,45 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-var someBeat = arbiter.Encode(arbiter.Beat{Boot: arbiter.Boot{Node: "db1"}, Seen: 7})
+var (
+	beat     = arbiter.Beat{Boot: arbiter.Boot{Node: "db1", Kernel: "k", Incarnation: "i"}, Seen: 7}
+	someBeat = arbiter.Encode(beat)
+)
 
-// asParsed fails unless an entry means the same to releases that only parse it. With a space in front it can't be cut.
+// All releases must read both layouts: they are on disks, and mixed during a rolling upgrade.
+const (
+	beatJSON     = `{"kind":"beat","body":{"boot":{"node":"db1","kernel":"k","incarnation":"i"},"seen":7}}`
+	compactEntry = `[{"command":` + beatJSON + `},{"space":"shop","command":` + beatJSON + `}]`
+	entryInLines = "[\n" + `{"space":"","command":` + beatJSON + "},\n" + `{"space":"shop","command":` + beatJSON + `}]`
+)
+
+func TestTheEntryFormatIsStable(t *testing.T) {
+	want := []Item{{Own, someBeat}, {"shop", someBeat}}
+	if got, err := EncodeEntry(want...); string(got) != entryInLines {
+		t.Errorf("written as %s, %v", got, err)
+	}
+	for _, entry := range []string{compactEntry, entryInLines} {
+		items, commands := asParsed(t, []byte(entry))
+		if !cmp.Equal(items, want) || !cmp.Equal(commands, []arbiter.Command{beat, beat}) {
+			t.Errorf("%s is read as %s, %v", entry, items, commands)
+		}
+	}
+}
+
+func TestAnEntryIsReadWholeOrNotAtAll(t *testing.T) {
+	for name, rest := range map[string]string{
+		"an unknown field":   `{"urgent":true,"command":` + beatJSON + `}]`,
+		"an unknown command": `{"command":{"kind":"teleport","body":{}}}]`,
+		"cut short":          `{"command":`,
+	} {
+		if _, commands, err := DecodeEntry([]byte(`[{"command":` + beatJSON + `},` + rest)); err == nil || commands != nil {
+			t.Errorf("%s: %v, %v", name, commands, err)
+		}
+	}
+}
+
+// asParsed decodes an entry, and fails unless a release that only parses JSON reads the same. A
+// leading blank forces the parser.
 func asParsed(t *testing.T, entry []byte) ([]Item, []arbiter.Command) {
 	t.Helper()
 	items, commands, err := DecodeEntry(entry)
@@ -23,10 +59,10 @@ func asParsed(t *testing.T, entry []byte) ([]Item, []arbiter.Command) {
 	return items, commands
 }
 
-func FuzzEntryIsCutAsItIsParsed(f *testing.F) {
+func FuzzEntryIsSplitAsItIsParsed(f *testing.F) {
 	entry, _ := EncodeEntry(Item{Tenant: Own, Command: someBeat}, Item{Tenant: "c1", Command: someBeat})
-	if len(cutEntry(entry)) != 2 {
-		f.Fatalf("%q can't be cut", entry)
+	if len(splitEntry(entry)) != 2 {
+		f.Fatalf("%q can't be split", entry)
 	}
 	f.Add(entry)
 	f.Add([]byte("[\n" + `{"space":"a","command":` + string(someBeat) + `,"space":"b"}]`))
@@ -34,7 +70,7 @@ func FuzzEntryIsCutAsItIsParsed(f *testing.F) {
 	f.Fuzz(func(t *testing.T, entry []byte) { asParsed(t, entry) })
 }
 
-func FuzzACommandStaysInItsSpace(f *testing.F) {
+func FuzzACommandStaysWithItsTenant(f *testing.F) {
 	f.Add(someBeat)
 	f.Add([]byte(`{"kind":"beat","body":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + `,"body":{}}`))
 	f.Add([]byte("{\"kind\":\"beat\",\n\"body\":{}}"))
@@ -44,9 +80,9 @@ func FuzzACommandStaysInItsSpace(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for _, space := range []string{"mine", `ü"`} {
-			entry, _ := EncodeEntry(Item{Tenant: space, Command: command})
-			if items, got := asParsed(t, entry); len(got) != 1 || items[0].Tenant != space || !cmp.Equal(got[0], want) {
+		for _, tenant := range []string{"mine", `ü"`} {
+			entry, _ := EncodeEntry(Item{Tenant: tenant, Command: command})
+			if items, got := asParsed(t, entry); len(got) != 1 || items[0].Tenant != tenant || !cmp.Equal(got[0], want) {
 				t.Fatalf("%q is read as %v", entry, got)
 			}
 		}
