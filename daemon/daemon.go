@@ -15,13 +15,13 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/alert"
 	"github.com/solevip/solevip/daemon/internal/confdiff"
+	"github.com/solevip/solevip/daemon/internal/conflict"
 	"github.com/solevip/solevip/daemon/internal/feeder"
 	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
-	"github.com/solevip/solevip/daemon/internal/neighbour"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
@@ -174,7 +174,7 @@ func (d *Daemon) addGroup(now time.Duration, o Group) *group {
 		Peers: peers(o.Priority, d.o.Node), Patience: o.patience(), Grace: o.demoteTime() + max(time.Second, d.o.TTL),
 		Demoted:   d.process.former != nil && d.process.former.Groups[o.Name].Down,
 		Database:  o.Database != nil,
-		Addresses: o.unique(), Others: d.groups.configured, Shared: d.ledger.Shared(), Left: d.process.leftovers, Asks: d.workers.prober != nil, Jitter: neighbour.Jitter(),
+		Addresses: o.unique(), Others: d.groups.configured, Shared: d.ledger.Shared(), Left: d.process.leftovers, Asks: d.workers.prober != nil, Jitter: conflict.Jitter(),
 	}
 	if o.Member {
 		c.Inherited, c.Abandoned = d.o.inheritance(now, o, d.log), d.o.abandoned(o)

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon/internal/conflict"
 	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
-	"github.com/solevip/solevip/daemon/internal/neighbour"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 )
 
@@ -16,15 +16,15 @@ type workers struct {
 	// Announcements have a queue of their own, because a burst for a thousand addresses must not
 	// delay an Unbind. Both queues are nil on an arbiter.
 	kernel, announcer *kernelq.Queue
-	prober            *neighbour.Prober // nil if the kernel can't probe for address conflicts
-	files             *rundir.Writer    // nil without a run directory
+	prober            *conflict.Prober // nil if the kernel can't probe for address conflicts
+	files             *rundir.Writer   // nil without a run directory
 }
 
 func newWorkers(o Options, survey func()) workers {
 	log := o.Log.With("component", "daemon")
 	var w workers
 	if n, can := o.Kernel.(Neighbours); can {
-		w.prober = neighbour.NewProber(n, log)
+		w.prober = conflict.NewProber(n, log)
 	}
 	if o.Kernel != nil {
 		w.kernel, w.announcer = kernelq.New(o.Kernel, log, survey), kernelq.New(o.Kernel, log, nil)

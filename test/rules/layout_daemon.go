@@ -11,9 +11,17 @@ var daemonArea = area{
 			may: []string{"api", "arbiter", "claim", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "internal/verdict", "notify"},
 			why: "it reports changes of the status, and no rule reads it",
 		},
+		"daemon/internal/announce": {
+			may: []string{"daemon/internal/sysclock"},
+			why: "it times announcements, and sends nothing",
+		},
 		"daemon/internal/confdiff": {
 			may: []string{"api", "arbiter"},
 			why: "it compares keys and values, and never reads the file",
+		},
+		"daemon/internal/conflict": {
+			may: []string{"claim", "daemon/internal/sysclock"},
+			why: "it batches probes, and is handed the kernel",
 		},
 		"daemon/internal/feeder": {
 			may: []string{"claim", "daemon/internal/mailbox", "daemon/internal/sysclock"},
@@ -45,10 +53,6 @@ var daemonArea = area{
 			why: "it talks to the ledger and remembers its answers, and knows no group",
 		},
 		"daemon/internal/mailbox": {why: leaf},
-		"daemon/internal/neighbour": {
-			may: []string{"claim", "daemon/internal/sysclock"},
-			why: "it times announcements and probes, and is handed the kernel",
-		},
 		"daemon/internal/operator": {
 			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof"},
 			why: "it sees the loop's state only as snapshots",

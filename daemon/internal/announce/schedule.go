@@ -1,7 +1,6 @@
-// Package neighbour times what a node says to other hosts on its links: announcements of its
-// addresses, and probes for address conflicts. Package vip builds the packets, and package claim
-// decides what a conflict means.
-package neighbour
+// Package announce times the announcements of a group's addresses to other hosts on their links.
+// It sends nothing: package vip builds the packets.
+package announce
 
 import (
 	"time"

@@ -1,4 +1,6 @@
-package neighbour
+// Package conflict probes for other hosts that have a group's addresses, and passes their answers
+// on. Package vip builds the packets, and package claim decides what a conflict means.
+package conflict
 
 import (
 	"context"
