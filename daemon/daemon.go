@@ -66,10 +66,10 @@ type Daemon struct {
 
 // process is how this process took over from a former one, and how it ends.
 type process struct {
-	former    *rundir.Handover // nil if there was no former process, or it was killed
-	leftovers []string         // the groups that this process only releases
-	trialEnds time.Duration    // by when a new configuration must have renewed the inherited leases
-	ready     bool             // Options.Ready was called
+	former    *rundir.ReloadState // nil if there was no former process, or it was killed
+	leftovers []string            // the groups that this process only releases
+	trialEnds time.Duration       // by when a new configuration must have renewed the inherited leases
+	ready     bool                // Options.Ready was called
 
 	leaving  *leaving // a reload that is under way
 	exit     error    // what Run returns when it leaves everything up
@@ -104,7 +104,7 @@ func New(o Options) (*Daemon, error) {
 	d.fencer = fencer.New(o.Boot, devices, d.ledger, d.mailbox, fenceListener{o.Observer, d.publisher, d.watchers}, o.Log)
 
 	var err error
-	if d.process.former, err = rundir.ReadHandover(o.RunDir, o.Boot, o.Clock(), o.TTL); err != nil {
+	if d.process.former, err = rundir.ReadReloadState(o.RunDir, o.Boot, o.Clock(), o.TTL); err != nil {
 		d.log.Warn("hand-over file of the former process not read", "error", err)
 	}
 	if o.Notify != nil {
@@ -201,9 +201,9 @@ func (d *Daemon) Run(ctx context.Context) (err error) {
 func (d *Daemon) work(ctx context.Context) error {
 	defer d.mailbox.Wait()
 	defer d.mailbox.Close()
-	if d.process.former != nil { // the hand-over is only true until this process acts
-		if err := rundir.RemoveHandover(d.o.RunDir); err != nil {
-			return fmt.Errorf("hand-over file of the former process: %w", err)
+	if d.process.former != nil { // the reload state is only true until this process acts
+		if err := rundir.RemoveReloadState(d.o.RunDir); err != nil {
+			return fmt.Errorf("reload state file of the former process: %w", err)
 		}
 	}
 	if d.o.Kernel != nil {

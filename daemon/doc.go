@@ -11,7 +11,7 @@
 //   - daemon.go builds, starts and stops the loop.
 //   - loop.go hands events to the machines.
 //   - perform.go performs their actions.
-//   - reload.go hands over to a new process.
+//   - reload.go makes way for a new process.
 //   - api.go answers callers from other goroutines, and takes the snapshots.
 //
 // Each other concern is a package below internal, and none of them imports this one:

@@ -354,11 +354,11 @@ func (t *groupTable) unfinished(cl *snapshot.Cluster, orders []arbiter.Boot) str
 	return ""
 }
 
-// handover is what a successor would need to know now.
-func (t *groupTable) handover(cl *snapshot.Cluster, n *alert.Notifier) rundir.Handover {
-	h := rundir.Handover{Boot: cl.Boot, Clock: int64(cl.Now), Groups: map[string]rundir.GroupHandover{}}
+// reloadState is what a successor would need to know now.
+func (t *groupTable) reloadState(cl *snapshot.Cluster, n *alert.Notifier) rundir.ReloadState {
+	h := rundir.ReloadState{Boot: cl.Boot, Clock: int64(cl.Now), Groups: map[string]rundir.GroupReloadState{}}
 	for _, g := range t.all {
-		h.Groups[g.o.Name] = rundir.GroupHandover{Down: g.machine.Idle(), Notified: n.Last(g.o.Name)}
+		h.Groups[g.o.Name] = rundir.GroupReloadState{Down: g.machine.Idle(), Notified: n.Last(g.o.Name)}
 	}
 	return h
 }

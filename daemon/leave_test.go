@@ -213,7 +213,7 @@ func (c *cluster) obstruct(name, file string) (clear func()) {
 
 // Without these files the successor would demote, release and promote again what is up.
 func TestADaemonDoesNotLeaveWhileItsRunDirectoryCannotBeWritten(t *testing.T) {
-	for name, file := range map[string]string{"the hand-over": "left.json.prepared", "a group's file": "groups/db.json"} {
+	for name, file := range map[string]string{"the reload state": "left.json.prepared", "a group's file": "groups/db.json"} {
 		t.Run(name, func(t *testing.T) {
 			story(t, func(t *testing.T, c *cluster) {
 				c.held()

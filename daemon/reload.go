@@ -26,7 +26,7 @@ type leaving struct {
 	why  string        // what it waits for
 	done chan struct{} // closed when the loop has ended for it
 
-	prepared   *rundir.Handover // the hand-over that is on the disk
+	prepared   *rundir.ReloadState // the reload state that is on the disk
 	preparing  bool
 	unprepared chan error // why it can't be written
 }
@@ -39,13 +39,13 @@ type leaving struct {
 // written, because the successor would then run hooks again.
 func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 	if d.workers.files != nil { // before anything is done for the successor
-		h, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) rundir.Handover {
-			return d.groups.handover(d.cluster(now), d.notifier)
+		h, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) rundir.ReloadState {
+			return d.groups.reloadState(d.cluster(now), d.notifier)
 		})
 		if err != nil {
 			return err
 		}
-		if err := d.workers.files.TryHandover(ctx, h); err != nil {
+		if err := d.workers.files.TryReloadState(ctx, h); err != nil {
 			return unwritable(d.o.RunDir, err)
 		}
 	}
@@ -127,14 +127,14 @@ func (d *Daemon) mayLeave(now time.Duration) bool {
 	return d.process.exit != nil
 }
 
-// isPrepared reports whether the hand-over on the disk is up to date. If not, it starts writing
+// isPrepared reports whether the reload state on the disk is up to date. If not, it starts writing
 // one.
 func (d *Daemon) isPrepared(now time.Duration, l *leaving) bool {
 	if d.workers.files == nil {
 		return true
 	}
 	cl := d.cluster(now)
-	is := d.groups.handover(cl, d.notifier)
+	is := d.groups.reloadState(cl, d.notifier)
 	if was := l.prepared; was != nil && now < time.Duration(was.Clock)+d.o.TTL/4 && reflect.DeepEqual(was.Groups, is.Groups) {
 		return true
 	}
@@ -146,7 +146,7 @@ func (d *Daemon) isPrepared(now time.Duration, l *leaving) bool {
 	for _, g := range d.groups.all {
 		g.writeFile(cl, d.workers.files, false)
 	}
-	d.workers.files.PrepareHandover(is, func(err error) {
+	d.workers.files.PrepareReloadState(is, func(err error) {
 		d.mailbox.Post(func(time.Duration) {
 			l.preparing = false
 			if err != nil {
@@ -194,7 +194,7 @@ func (d *Daemon) leaveUp() error {
 	d.dropUnpermitted()
 	d.mailbox.Wait()
 	if d.workers.files != nil {
-		h := d.groups.handover(d.cluster(d.o.Clock()), d.notifier)
+		h := d.groups.reloadState(d.cluster(d.o.Clock()), d.notifier)
 		if err := h.Commit(d.o.RunDir, errors.Is(d.process.exit, ErrLeft)); err != nil {
 			d.log.Warn("hand-over file not written; hooks may run again", "error", err)
 		}

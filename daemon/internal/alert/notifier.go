@@ -44,7 +44,7 @@ func NewNotifier(cluster, node string, open map[string]notify.Incident, deliver 
 }
 
 // Inherit takes over what a former process has notified, so that a reload repeats nothing.
-func (n *Notifier) Inherit(l *rundir.Handover) {
+func (n *Notifier) Inherit(l *rundir.ReloadState) {
 	if n == nil || l == nil {
 		return
 	}
@@ -56,7 +56,7 @@ func (n *Notifier) Inherit(l *rundir.Handover) {
 	}
 }
 
-// Last returns the state of a group that was last notified, for a hand-over.
+// Last returns the state of a group that was last notified, for a reload state.
 func (n *Notifier) Last(group string) api.Group {
 	if n == nil {
 		return api.Group{}

@@ -95,33 +95,34 @@ func groupPath(runDir, group string) string {
 	return filepath.Join(runDir, "groups", group+".json")
 }
 
-// Handover is what a process that exits on purpose leaves for its successor, besides the group
+// ReloadState is what a process that exits on purpose leaves for its successor, besides the group
 // files. A killed process leaves none.
-type Handover struct {
-	Boot   arbiter.Boot             `json:"boot"`
-	Clock  int64                    `json:"clock_ns"` // when it left, by the node's own clock
-	Groups map[string]GroupHandover `json:"groups"`
+type ReloadState struct {
+	Boot   arbiter.Boot                `json:"boot"`
+	Clock  int64                       `json:"clock_ns"` // when it left, by the node's own clock
+	Groups map[string]GroupReloadState `json:"groups"`
 }
 
-// GroupHandover is one group's part of a [Handover].
-type GroupHandover struct {
+// GroupReloadState is one group's part of a [ReloadState].
+type GroupReloadState struct {
 	Down     bool      `json:"down"` // nothing of it is up, and its service is demoted
 	Notified api.Group `json:"told"` // the state in the last notification
 }
 
-func handoverPath(runDir string) string { return filepath.Join(runDir, "left.json") }
+func reloadStatePath(runDir string) string { return filepath.Join(runDir, "left.json") }
 
-// preparedPath is where a hand-over waits, because it is not true until the process exits. Renaming
-// it then needs no free space.
-func preparedPath(runDir string) string { return handoverPath(runDir) + ".prepared" }
+// preparedPath is where a reload state waits, because it is not true until the process exits.
+// Renaming it then needs no free space.
+func preparedPath(runDir string) string { return reloadStatePath(runDir) + ".prepared" }
 
-// ReadHandover returns the hand-over that a process of this boot wrote within the last ttl, or nil.
-func ReadHandover(runDir string, boot arbiter.Boot, now, ttl time.Duration) (*Handover, error) {
+// ReadReloadState returns the reload state that a process of this boot wrote within the last ttl,
+// or nil.
+func ReadReloadState(runDir string, boot arbiter.Boot, now, ttl time.Duration) (*ReloadState, error) {
 	if runDir == "" {
 		return nil, nil
 	}
-	h := &Handover{}
-	b, err := os.ReadFile(handoverPath(runDir))
+	h := &ReloadState{}
+	b, err := os.ReadFile(reloadStatePath(runDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -134,19 +135,20 @@ func ReadHandover(runDir string, boot arbiter.Boot, now, ttl time.Duration) (*Ha
 	return h, nil
 }
 
-// Commit puts the prepared hand-over in force. A process that had no time to prepare one writes h
-// instead.
-func (h Handover) Commit(runDir string, prepared bool) error {
+// Commit puts the prepared reload state in force. A process that had no time to prepare one writes
+// h instead.
+func (h ReloadState) Commit(runDir string, prepared bool) error {
 	if prepared {
-		return os.Rename(preparedPath(runDir), handoverPath(runDir))
+		return os.Rename(preparedPath(runDir), reloadStatePath(runDir))
 	}
-	return writeFile(handoverPath(runDir), h)
+	return writeFile(reloadStatePath(runDir), h)
 }
 
-// RemoveHandover deletes the hand-over that is in force.
-func RemoveHandover(runDir string) error { return os.Remove(handoverPath(runDir)) }
+// RemoveReloadState deletes the reload state that is in force.
+func RemoveReloadState(runDir string) error { return os.Remove(reloadStatePath(runDir)) }
 
-// DiscardPrepared deletes a prepared hand-over. A failure is harmless, as nothing reads that file.
+// DiscardPrepared deletes a prepared reload state. A failure is harmless, as nothing reads that
+// file.
 func DiscardPrepared(runDir string) { _ = os.Remove(preparedPath(runDir)) }
 
 func incidentsPath(runDir string) string { return filepath.Join(runDir, "incidents.json") }

@@ -31,13 +31,13 @@ func TestAGroupFileIsReplacedEvenIfItsDirectoryIsGone(t *testing.T) {
 	}
 }
 
-func TestAHandOverIsForTheNextProcessOfThisBoot(t *testing.T) {
+func TestAReloadStateIsForTheNextProcessOfThisBoot(t *testing.T) {
 	const ttl = 3 * time.Second
 	dir, boot := t.TempDir(), arbiter.Boot{Node: "db1", Kernel: "k", Incarnation: "i"}
-	if h, err := ReadHandover(dir, boot, 0, ttl); h != nil || err != nil {
-		t.Error("a hand-over that nobody wrote is read")
+	if h, err := ReadReloadState(dir, boot, 0, ttl); h != nil || err != nil {
+		t.Error("a reload state that nobody wrote is read")
 	}
-	left := Handover{Boot: boot, Clock: int64(time.Minute), Groups: map[string]GroupHandover{"db": {Down: true}}}
+	left := ReloadState{Boot: boot, Clock: int64(time.Minute), Groups: map[string]GroupReloadState{"db": {Down: true}}}
 	if err := left.Commit(dir, false); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestAHandOverIsForTheNextProcessOfThisBoot(t *testing.T) {
 		{"one that comes after the ttl", boot, ttl + 1, false},
 		{"one of another boot", arbiter.Boot{Node: "db1", Kernel: "k2", Incarnation: "i"}, time.Second, false},
 	} {
-		h, err := ReadHandover(dir, tt.boot, time.Minute+tt.after, ttl)
+		h, err := ReadReloadState(dir, tt.boot, time.Minute+tt.after, ttl)
 		if err != nil || (h != nil) != tt.read || h != nil && !h.Groups["db"].Down {
 			t.Errorf("%s reads %+v", tt.name, h)
 		}

@@ -24,18 +24,18 @@ type Writer struct {
 	wake   chan struct{}
 	groups groupDir // only Run uses it
 
-	mu        sync.Mutex
-	waiting   map[string]Group
-	handover  *pendingHandover           // nil: none waits
-	incidents map[string]notify.Incident // nil: none wait
-	failed    map[string]string          // group: the error that was logged last
+	mu          sync.Mutex
+	waiting     map[string]Group
+	reloadState *pendingReloadState        // nil: none waits
+	incidents   map[string]notify.Incident // nil: none wait
+	failed      map[string]string          // group: the error that was logged last
 
 	ended chan struct{} // closed when Run returns
 }
 
-// pendingHandover is a hand-over on its way to the disk.
-type pendingHandover struct {
-	content Handover
+// pendingReloadState is a reload state on its way to the disk.
+type pendingReloadState struct {
+	content ReloadState
 	written func(error) // is called once
 }
 
@@ -55,11 +55,11 @@ func (w *Writer) PutGroup(f Group) {
 	w.notify()
 }
 
-// PrepareHandover queues a hand-over. written gets nil if the hand-over and every group's file are
-// on the disk.
-func (w *Writer) PrepareHandover(h Handover, written func(error)) {
+// PrepareReloadState queues a reload state. written gets nil if the reload state and every group's
+// file are on the disk.
+func (w *Writer) PrepareReloadState(h ReloadState, written func(error)) {
 	w.mu.Lock()
-	w.handover = &pendingHandover{h, written}
+	w.reloadState = &pendingReloadState{h, written}
 	w.mu.Unlock()
 	w.notify()
 }
@@ -72,10 +72,10 @@ func (w *Writer) PutIncidents(open map[string]notify.Incident) {
 	w.notify()
 }
 
-// TryHandover is [Writer.PrepareHandover] that waits for the result.
-func (w *Writer) TryHandover(ctx context.Context, h Handover) error {
+// TryReloadState is [Writer.PrepareReloadState] that waits for the result.
+func (w *Writer) TryReloadState(ctx context.Context, h ReloadState) error {
 	written := make(chan error, 1)
-	w.PrepareHandover(h, func(err error) { written <- err })
+	w.PrepareReloadState(h, func(err error) { written <- err })
 	select {
 	case err := <-written:
 		return err
@@ -109,8 +109,8 @@ func (w *Writer) Run(ctx context.Context) {
 
 func (w *Writer) flush() {
 	w.mu.Lock()
-	waiting, last, incidents := w.waiting, w.handover, w.incidents
-	w.waiting, w.handover, w.incidents = make(map[string]Group, len(waiting)), nil, nil
+	waiting, last, incidents := w.waiting, w.reloadState, w.incidents
+	w.waiting, w.reloadState, w.incidents = make(map[string]Group, len(waiting)), nil, nil
 	w.mu.Unlock()
 	var first error
 	defer w.groups.close()
