@@ -15,9 +15,9 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/durable"
 )
 
@@ -79,7 +79,7 @@ func (s *Server) tlsWords() (text string) {
 }
 
 // hasOtherTLS reports whether a standby follows by other rules for TLS than those of the options.
-func (s *Server) hasOtherTLS(f status.Facts) bool {
+func (s *Server) hasOtherTLS(f replstate.Facts) bool {
 	want := pgsql.ParseConninfo(s.tlsWords())
 	return f.Standby() && f.Source["user"] == role.Name &&
 		slices.ContainsFunc([]string{"sslmode", "sslrootcert", "sslcert", "sslkey"}, func(name string) bool { return f.Source[name] != want[name] })
@@ -185,7 +185,7 @@ func (s *Server) Admit(ctx context.Context, node string, seen netip.Addr, m acco
 	})
 }
 
-func (s *Server) accountProblems(ctx context.Context, c *session, f status.Facts) []database.Problem {
+func (s *Server) accountProblems(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
 	return s.accounts.Problems(func() (accounts.Standing, error) {
 		is, _, err := s.compareAccount(ctx, c)
 		is.Differs = is.Differs || s.hasOtherTLS(f)
@@ -193,7 +193,7 @@ func (s *Server) accountProblems(ctx context.Context, c *session, f status.Facts
 	})
 }
 
-func (s *Server) mendAccount(ctx context.Context, c *session, f status.Facts) error {
+func (s *Server) mendAccount(ctx context.Context, c *session, f replstate.Facts) error {
 	tabled, err := role.PasswordInTable(ctx, c)
 	if err != nil || !s.accounts.Shared() {
 		return nil // the look reports a server that doesn't answer, or isn't set up

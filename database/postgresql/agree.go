@@ -11,8 +11,8 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/relay"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 )
 
@@ -45,7 +45,7 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	if err := c.pauseArchive(ctx); err != nil {
 		return err
 	}
-	f, err := c.settle(ctx, func(status.Facts) bool { return true })
+	f, err := c.settle(ctx, func(replstate.Facts) bool { return true })
 	switch {
 	case errors.Is(err, errRestoreHangs):
 		if err := s.restartWithoutArchive(ctx); err != nil {

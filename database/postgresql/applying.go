@@ -12,12 +12,12 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 )
 
 // resume ends a pause. At a recovery target that would open the server, without the rest of its log.
 // A standby that paused for a limit ends instead, and its next start has the higher value.
-func (c *session) resume(ctx context.Context, f status.Facts) error {
+func (c *session) resume(ctx context.Context, f replstate.Facts) error {
 	if name := f.Target(); name != "" {
 		return fmt.Errorf("the standby is paused, and %s is set; remove that setting, and restart the server", name)
 	}
@@ -72,11 +72,11 @@ func (c *session) restoreDelay(ctx context.Context) error {
 
 // unconnected is one round of the wait for a standby's connection. A delayed standby would keep its
 // old connection, perhaps under a partner's name. Any other may need what only the archive has.
-func (c *session) unconnected(ctx context.Context, f status.Facts, waited time.Duration) (done bool, err error) {
+func (c *session) unconnected(ctx context.Context, f replstate.Facts, waited time.Duration) (done bool, err error) {
 	if f.AwaitsDelay() {
 		return true, cmp.Or(c.Do(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver"), errDelayed)
 	}
-	if waited > 2*status.RestoreTime && f.Settings["restore_command"] == autoconf.NoArchive && c.s.data().ReloadsRestoreCommand() {
+	if waited > 2*replstate.RestoreTime && f.Settings["restore_command"] == autoconf.NoArchive && c.s.data().ReloadsRestoreCommand() {
 		if err := c.resumeArchive(ctx); err != nil {
 			return true, err
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -228,7 +228,7 @@ func (w partnerWatch) AwaitApplied(ctx context.Context) error {
 
 // Reopen implements [database.Server]. A server that has begun to stop can't be kept from it.
 func (s *Server) Reopen(ctx context.Context) error {
-	return s.withFacts(ctx, func(c *session, f status.Facts) error {
+	return s.withFacts(ctx, func(c *session, f replstate.Facts) error {
 		if f.Standby() {
 			return errors.New("the server was started anew since it was closed")
 		}

@@ -14,10 +14,10 @@ import (
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // Detach implements [database.Detacher]. A standby stays one by its standby.signal. The drop-in
@@ -124,7 +124,7 @@ func (c *session) endPartnership(ctx context.Context) error {
 
 // sourceWaits reports whether the writer's commits still wait after some seconds. A writer that
 // doesn't answer holds nothing up.
-func (c *session) sourceWaits(ctx context.Context, f status.Facts) (waits bool) {
+func (c *session) sourceWaits(ctx context.Context, f replstate.Facts) (waits bool) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	there, err := c.s.remote(ctx, c, database.Peer{Node: f.Source["host"], Address: f.Follows()})
@@ -143,7 +143,7 @@ func (c *session) sourceWaits(ctx context.Context, f status.Facts) (waits bool) 
 }
 
 // signalSteps make standby.signal agree with what the server is, so that a restart changes nothing.
-func (s *Server) signalSteps(writer bool, f status.Facts) []database.Step {
+func (s *Server) signalSteps(writer bool, f replstate.Facts) []database.Step {
 	path := s.data().Path(datadir.StandbyFile)
 	_, err := os.Stat(path)
 	switch missing := errors.Is(err, fs.ErrNotExist); {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 	"github.com/solevip/solevip/internal/private"
@@ -19,7 +19,7 @@ import (
 // mayDiscard says why a tail must wait for a person, or nil: its commits waited for a partner, and
 // that partner is the writer now, and lacks them. A client that cancelled such a wait was answered
 // with success all the same, so they are kept before they are removed.
-func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f status.Facts) error {
+func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f replstate.Facts) error {
 	switch {
 	case !t.Known:
 		return errors.New("its log can't be matched with the writer's, so nothing says where the two parted")
@@ -36,7 +36,7 @@ func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f status.Facts) e
 }
 
 // waitedForWriter says why a former writer's note doesn't cover its tail, or nil.
-func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f status.Facts) error {
+func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f replstate.Facts) error {
 	writer, err := l.writersNote(ctx)
 	if err != nil {
 		return err

@@ -12,10 +12,10 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // conninfo is how a standby connects to the writer. The server writes it into its log, so the
@@ -50,7 +50,7 @@ func (s *Server) Follow(ctx context.Context, writer database.Peer, partner bool)
 }
 
 // asStandby closes the server unless it is closed, with all that it has.
-func (s *Server) asStandby(ctx context.Context) (status.Facts, error) {
+func (s *Server) asStandby(ctx context.Context) (replstate.Facts, error) {
 	f, err := s.ask(ctx)
 	if err != nil || f.Standby() {
 		return f, err

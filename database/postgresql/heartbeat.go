@@ -10,7 +10,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
@@ -69,7 +69,7 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 	if before["standby"] == "t" {
 		return "", errors.New("the server is closed")
 	}
-	insists := slices.Contains(status.SyncLevels, before["level"])
+	insists := slices.Contains(replstate.SyncLevels, before["level"])
 	if !insists {
 		defer c.Drop() // it would keep a role's setting after that is gone
 	}

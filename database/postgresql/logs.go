@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/solevip/solevip/database/postgresql/internal/localwal"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/salvage"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/database/postgresql/internal/waldump"
 )
@@ -30,7 +30,7 @@ const sample = 512
 var errPurged = errors.New("the writer no longer has the log that this server needs, so it needs a new copy: solevip db rebuild")
 
 // ownLog finds the timelines of this server's log. The server must have applied all that it has.
-func (s *Server) ownLog(ctx context.Context, here *session, f status.Facts) (l logs, err error) {
+func (s *Server) ownLog(ctx context.Context, here *session, f replstate.Facts) (l logs, err error) {
 	size, _ := strconv.ParseUint(f.Settings["wal_segment_size"], 10, 64)
 	l = logs{s: s, here: here}
 	end, err := wal.ParseLSN(f.Server["at"])
@@ -42,7 +42,7 @@ func (s *Server) ownLog(ctx context.Context, here *session, f status.Facts) (l l
 }
 
 // findLogs finds the timelines of both logs.
-func (s *Server) findLogs(ctx context.Context, here, there *session, f status.Facts) (l logs, err error) {
+func (s *Server) findLogs(ctx context.Context, here, there *session, f replstate.Facts) (l logs, err error) {
 	if l, err = s.ownLog(ctx, here, f); err != nil {
 		return l, err
 	}

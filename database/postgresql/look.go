@@ -14,22 +14,22 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 // lookTime is how long the whole of [Server.Look] may take.
 const lookTime = 900 * time.Millisecond
 
-func (c *session) facts(ctx context.Context) (status.Facts, error) {
-	return status.Read(ctx, c, c.s.data(), &c.s.torn)
+func (c *session) facts(ctx context.Context) (replstate.Facts, error) {
+	return replstate.Read(ctx, c, c.s.data(), &c.s.torn)
 }
 
-func (s *Server) ask(ctx context.Context) (status.Facts, error) {
+func (s *Server) ask(ctx context.Context) (replstate.Facts, error) {
 	c, err := s.take(ctx, s.watch)
 	if err != nil {
-		return status.Facts{}, err
+		return replstate.Facts{}, err
 	}
 	defer c.Close()
 	return c.facts(ctx)

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // Mend implements [database.Prover]. A stranger loses its power first.
 func (s *Server) Mend(ctx context.Context) error {
-	return s.withFacts(ctx, func(c *session, f status.Facts) (err error) {
+	return s.withFacts(ctx, func(c *session, f replstate.Facts) (err error) {
 		if f.WaitProblems() != nil {
 			s.release()
 		}

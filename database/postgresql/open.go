@@ -10,9 +10,9 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // Complete implements [database.Server].
@@ -39,7 +39,7 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 			return database.State{}, err
 		}
 	}
-	f, err = c.settle(ctx, func(f status.Facts) bool { return f.Receiver == nil })
+	f, err = c.settle(ctx, func(f replstate.Facts) bool { return f.Receiver == nil })
 	if !errors.Is(err, errRestoreHangs) {
 		return f.State(), err
 	}
@@ -51,9 +51,9 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 
 // settle waits until a standby has applied all that it has, and something else is so. Neither a
 // pause nor a reader may keep it from that. A delay may, while the standby has a source.
-func (c *session) settle(ctx context.Context, also func(status.Facts) bool) (f status.Facts, err error) {
+func (c *session) settle(ctx context.Context, also func(replstate.Facts) bool) (f replstate.Facts, err error) {
 	defer func() { err = errors.Join(err, c.restoreDelay(ctx)) }()
-	var restore status.RestoreWatch
+	var restore replstate.RestoreWatch
 	err = poll.Until(ctx, func() (bool, error) {
 		if f, err = c.facts(ctx); err != nil {
 			return true, err
@@ -81,7 +81,7 @@ func (c *session) settle(ctx context.Context, also func(status.Facts) bool) (f s
 
 // staysAt reports whether the facts have the place at which a standby without a receiver came to
 // rest. They read the place first, and the standby may have applied more before they saw it rest.
-func (c *session) staysAt(ctx context.Context, f status.Facts) (bool, error) {
+func (c *session) staysAt(ctx context.Context, f replstate.Facts) (bool, error) {
 	if f.Receiver != nil {
 		return true, nil
 	}
@@ -150,7 +150,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 
 // meetArchive prepares a promotion for the archive, and notes what this server archives. The
 // function it returns is that of [logs.skipTimelines]. A failure keeps no server from opening.
-func (c *session) meetArchive(ctx context.Context, f status.Facts, n *datadir.Note) (fill func() error) {
+func (c *session) meetArchive(ctx context.Context, f replstate.Facts, n *datadir.Note) (fill func() error) {
 	fill = func() error { return nil }
 	if f.Settings["archive_mode"] == "off" && f.Settings["restore_command"] == "" {
 		return fill

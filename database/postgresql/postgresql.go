@@ -21,7 +21,7 @@
 //   - A commit whose wait is cancelled is acknowledged, with a warning. No setting prevents that.
 //
 // This package keeps the steps and their order. The packages below internal have what the steps are
-// made of: pgsql the sessions, status and standbys the server's state, datadir and autoconf its
+// made of: pgsql the sessions, replstate and standbys the server's state, datadir and autoconf its
 // files, install its programs, and wal, localwal and waldump its WAL.
 package postgresql
 
@@ -52,9 +52,9 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/logins"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/proc"
 )
@@ -125,7 +125,7 @@ type Server struct {
 
 	releasing releasing
 	backlog   backlog.Watch
-	torn      status.TornWatch
+	torn      replstate.TornWatch
 	lowering  atomic.Bool // see [Server.lowerLimits] and [Server.restartWithoutArchive]
 }
 

@@ -9,16 +9,16 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 const surveyEvery = 5 * time.Second
 
 // problems are those of this server by itself. With an error some are missing.
-func (s *Server) problems(ctx context.Context, c *session, f status.Facts) ([]database.Problem, error) {
+func (s *Server) problems(ctx context.Context, c *session, f replstate.Facts) ([]database.Problem, error) {
 	out := settings.Problems(f)
 	if f.Standby() {
 		out = append(out, f.StandbyProblems()...)
@@ -53,7 +53,7 @@ type survey struct {
 	found []database.Problem
 }
 
-func (s *Server) surveyed(ctx context.Context, c *session, f status.Facts) []database.Problem {
+func (s *Server) surveyed(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
 	s.mu.Lock()
 	old := s.survey
 	s.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
@@ -66,7 +66,7 @@ func (s *Server) polling(ctx context.Context) (*session, error) {
 }
 
 // tendMeter gives the meter a connection of its own, unless that would be one of the last.
-func (s *Server) tendMeter(f status.Facts) {
+func (s *Server) tendMeter(f replstate.Facts) {
 	if !f.Standby() && f.Activity["full"] != "t" {
 		s.polls.Warm()
 	}

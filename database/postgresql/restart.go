@@ -7,11 +7,11 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 )
 
 // restart is the restart of a setup. A server that is the daemon's to open starts as a standby.
-func (s *Server) restart(ctx context.Context, p database.Plan, f status.Facts, names []string) setup.Restart {
+func (s *Server) restart(ctx context.Context, p database.Plan, f replstate.Facts, names []string) setup.Restart {
 	r := setup.Restart{For: names, Stop: s.stop, Look: s.Look, Runs: s.runs, Start: s.startOpen}
 	if p.Managed || f.Standby() {
 		r.Start = func(ctx context.Context) error { return s.Start(ctx, database.Replica) }

@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -68,7 +68,7 @@ func (c *session) resumeArchive(ctx context.Context) error {
 
 // archivePaused reports a server that may read from the archive again, and doesn't yet. A standby
 // that streams right after its start is never compared: it has applied all of its own log by then.
-func (s *Server) archivePaused(f status.Facts) []database.Problem {
+func (s *Server) archivePaused(f replstate.Facts) []database.Problem {
 	if f.Settings["restore_command"] != autoconf.NoArchive || !s.data().ReloadsRestoreCommand() || f.Standby() && f.Receiver["status"] != "streaming" {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (s *Server) fetchBy(ctx context.Context, command, name string) (path string
 
 // factsAtRest asks again while a standby is between two rests. It searches its disk and its archive
 // about twice a second and after each reload, also when it has applied everything.
-func (c *session) factsAtRest(ctx context.Context) (f status.Facts, err error) {
+func (c *session) factsAtRest(ctx context.Context) (f replstate.Facts, err error) {
 	since := time.Now()
 	err = poll.Until(ctx, func() (bool, error) {
 		f, err = c.facts(ctx)
@@ -135,7 +135,7 @@ func (s *Server) restartWithoutArchive(ctx context.Context) error {
 
 // resumeOnTimeline brings restore_command back when a standby streams the writer's timeline. Before
 // each timeline it would ask the archive first.
-func (c *session) resumeOnTimeline(ctx context.Context, f status.Facts, there *session) error {
+func (c *session) resumeOnTimeline(ctx context.Context, f replstate.Facts, there *session) error {
 	if f.Settings["restore_command"] != autoconf.NoArchive {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (c *session) resumeOnTimeline(ctx context.Context, f status.Facts, there *s
 	if err != nil {
 		return err
 	}
-	brief, cancel := context.WithTimeout(ctx, status.RestoreTime)
+	brief, cancel := context.WithTimeout(ctx, replstate.RestoreTime)
 	defer cancel()
 	_ = poll.Until(brief, func() (bool, error) { // one that is far behind may need the archive
 		r, err := c.Row(ctx, "SELECT received_tli AS id FROM pg_stat_wal_receiver WHERE status = 'streaming'")
@@ -163,7 +163,7 @@ func (l logs) skipTimelines(ctx context.Context) (fill func() error, err error) 
 		if _, missing := os.Lstat(l.s.data().WALPath(id.HistoryFile())); missing == nil {
 			continue
 		}
-		brief, cancel := context.WithTimeout(ctx, status.RestoreTime)
+		brief, cancel := context.WithTimeout(ctx, replstate.RestoreTime)
 		text := archive.Fetch(brief, id.HistoryFile())
 		if text == nil && brief.Err() != nil {
 			l.s.o.Log.Warn("restore_command is too slow, so the new timeline isn't compared with the archive")

@@ -14,10 +14,10 @@ import (
 	"github.com/solevip/solevip/database/internal/setup"
 	"github.com/solevip/solevip/database/internal/unit"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // Setup lists what is still to be done before solevip can manage this server. It changes nothing
@@ -144,7 +144,7 @@ func (s *Server) accessSteps(ctx context.Context, c *session, renews bool) ([]da
 
 // settings has the running server take what the promise rests on: by a restart only where it must
 // be.
-func (s *Server) settings(ctx context.Context, p database.Plan, f status.Facts) []database.Step {
+func (s *Server) settings(ctx context.Context, p database.Plan, f replstate.Facts) []database.Step {
 	change, restart := settings.Required(f, func() uint64 { return slots.Limit(s.data()) })
 	if len(change) == 0 {
 		return nil

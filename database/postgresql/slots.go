@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/logical"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 // dropIdleSlots drops those of our slots that no standby uses. A standby that returns makes its own
@@ -29,7 +29,7 @@ type writersSlots struct {
 }
 
 // logicalWriter reads what a writer has of logical slots.
-func (c *session) logicalWriter(ctx context.Context, f status.Facts) (w logical.Writer, err error) {
+func (c *session) logicalWriter(ctx context.Context, f replstate.Facts) (w logical.Writer, err error) {
 	w.Prefix, w.Waits = slots.Prefix, f.Awaited() != nil
 	if w.Server, err = logical.Read(ctx, c.Rows); err != nil {
 		return w, err
@@ -41,7 +41,7 @@ func (c *session) logicalWriter(ctx context.Context, f status.Facts) (w logical.
 }
 
 // logicalStandby reads what a standby has of logical slots, and asks the writer for its own.
-func (s *Server) logicalStandby(ctx context.Context, c *session, f status.Facts) (standby logical.Standby, lacked time.Time, err error) {
+func (s *Server) logicalStandby(ctx context.Context, c *session, f replstate.Facts) (standby logical.Standby, lacked time.Time, err error) {
 	standby.Prefix = slots.Prefix
 	if standby.Server, err = logical.Read(ctx, c.Rows); err != nil || !f.Follows().IsValid() {
 		return standby, lacked, err
@@ -75,7 +75,7 @@ func (s *Server) writersSlots(ctx context.Context, source netip.AddrPort, own lo
 }
 
 // logicalProblems are left out when they can't be read: the promise doesn't rest on them.
-func (s *Server) logicalProblems(ctx context.Context, c *session, f status.Facts) []database.Problem {
+func (s *Server) logicalProblems(ctx context.Context, c *session, f replstate.Facts) []database.Problem {
 	if f.Settings["wal_level"] != "logical" {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (s *Server) logicalProblems(ctx context.Context, c *session, f status.Facts
 	return writer.Problems()
 }
 
-func (s *Server) mendLogical(ctx context.Context, c *session, f status.Facts) error {
+func (s *Server) mendLogical(ctx context.Context, c *session, f replstate.Facts) error {
 	if f.Settings["wal_level"] != "logical" {
 		return nil
 	}

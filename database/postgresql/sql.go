@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 )
 
 // pause is between two looks at something that will happen soon.
@@ -96,7 +96,7 @@ func (s *Server) visit(ctx context.Context, password string, peer database.Peer)
 }
 
 // withFacts runs a step with a connection and the server's facts.
-func (s *Server) withFacts(ctx context.Context, do func(*session, status.Facts) error) error {
+func (s *Server) withFacts(ctx context.Context, do func(*session, replstate.Facts) error) error {
 	return s.with(func(c *session, ctx context.Context) error {
 		f, err := c.facts(ctx)
 		if err != nil {

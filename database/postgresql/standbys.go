@@ -13,14 +13,14 @@ import (
 	"github.com/solevip/solevip/database/internal/poll"
 	"github.com/solevip/solevip/database/postgresql/internal/inquiry"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 )
 
 // whoAnswers classifies the primary's replication connections. It takes a new census first if one
 // is due.
-func (s *Server) whoAnswers(ctx context.Context, f status.Facts) standbys.Connected {
+func (s *Server) whoAnswers(ctx context.Context, f replstate.Facts) standbys.Connected {
 	e, all, c := s.expected(), standbys.Senders(f.Replicas), s.census.Last()
 	if e.Partner.Address.IsValid() && !slices.Contains(e.Members, e.Partner) {
 		e.Members = append(slices.Clone(e.Members), e.Partner)
@@ -133,7 +133,7 @@ type nameCheck struct {
 
 // outdated reports whether the partner must connect under another name. It asks the writer at each
 // look, and less often while that fails.
-func (s *Server) outdated(ctx context.Context, f status.Facts) bool {
+func (s *Server) outdated(ctx context.Context, f replstate.Facts) bool {
 	source, who := f.Follows(), f.Source["application_name"]
 	check := s.nameCheck.Last()
 	if source.IsValid() && (!check.failed || check.source != source || time.Since(check.at) > standbys.RecheckEvery) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/role"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -66,14 +66,14 @@ func (e *Exemptions) forget(one exemption) {
 
 // Problems reports the roles, databases and sessions whose commits don't wait for the standby,
 // whatever the server's own setting is.
-func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f status.Facts) (out []database.Problem, err error) {
+func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) (out []database.Problem, err error) {
 	all, err := c.All(ctx, exemptQuery)
 	if err != nil {
 		return nil, err
 	}
 	var set []exemption
 	for _, r := range all[1] {
-		if !slices.Contains(status.SyncLevels, r["value"]) {
+		if !slices.Contains(replstate.SyncLevels, r["value"]) {
 			who := cmp.Or(r["who"], "all roles")
 			set = append(set, exemption{r["setrole"], r["setdatabase"], who})
 			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})

@@ -13,7 +13,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -46,7 +46,7 @@ const (
 var rules = []rule{
 	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can ruin the data", effect: breaks},
 	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can ruin the data, and a former writer can't come back without a new copy", effect: warns},
-	{name: "synchronous_commit", fine: status.SyncLevels, want: "on", why: "commits don't wait until the partner has them on its disk", effect: breaksWriter, mendable: true},
+	{name: "synchronous_commit", fine: replstate.SyncLevels, want: "on", why: "commits don't wait until the partner has them on its disk", effect: breaksWriter, mendable: true},
 	{name: "wal_level", fine: []string{"replica", "logical"}, want: "replica", why: "nothing can be replicated", effect: breaks, restart: true},
 	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a closed server doesn't answer", effect: warns, restart: true},
 	{name: "restart_after_crash", fine: []string{"off"}, want: "off",
@@ -61,7 +61,7 @@ func (r rule) remedy() string {
 }
 
 // Problems reports the settings that endanger a failover, or the return of a former primary.
-func Problems(f status.Facts) []database.Problem {
+func Problems(f replstate.Facts) []database.Problem {
 	var out []database.Problem
 	add := func(code problem.Code, remedy, text string, args ...any) {
 		out = append(out, database.Problem{Code: code, Text: fmt.Sprintf(text, args...), Remedy: remedy})
@@ -88,7 +88,7 @@ func Problems(f status.Facts) []database.Problem {
 // Required returns the statements with which db init prepares a server, and the names of the
 // changed settings that need a restart. It calls slotLimit, for a size in MB, if slots have no
 // limit yet.
-func Required(f status.Facts, slotLimit func() uint64) (change, restart []string) {
+func Required(f replstate.Facts, slotLimit func() uint64) (change, restart []string) {
 	want := func(name, value string, again bool) {
 		change = append(change, "ALTER SYSTEM SET "+name+" = "+pgsql.Quote(value))
 		if again {
@@ -157,7 +157,7 @@ func CheckFiles(ctx context.Context, c pgsql.Querier) error {
 
 // FileProblems reports the first mistake in the files. A standby that ignores reloads can't stop
 // receiving, so it can't take over. A primary with a mistake keeps its partner, which still can.
-func FileProblems(ctx context.Context, c pgsql.Querier, f status.Facts) ([]database.Problem, error) {
+func FileProblems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]database.Problem, error) {
 	if r, err := c.Row(ctx, "SELECT error FROM pg_file_settings WHERE error IS NOT NULL"); err != nil || r == nil {
 		return nil, err // the usual case reads the files only once
 	}

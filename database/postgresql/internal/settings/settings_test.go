@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/sqltest"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 func TestWhatAWrongValueCosts(t *testing.T) {
@@ -25,7 +25,7 @@ func TestWhatAWrongValueCosts(t *testing.T) {
 		{"listen_addresses", "localhost, ::1", "f", cost{0, 1, 1, false}},
 		{"max_slot_wal_keep_size", "-1", "f", cost{0, 1, 0, false}},
 	} {
-		f := status.Facts{Server: pgsql.Row{"standby": row.standby}, Settings: pgsql.Row{
+		f := replstate.Facts{Server: pgsql.Row{"standby": row.standby}, Settings: pgsql.Row{
 			"data_checksums": "on", "listen_addresses": "*", "max_wal_senders": "5", "wal_keep_size": "64", "wal_receiver_timeout": "10000",
 		}}
 		for _, r := range rules {
@@ -50,7 +50,7 @@ func TestAnExemptionLastsAsLongAsItsSessions(t *testing.T) {
 			"pg_db_role_setting": {{{"now": "noon"}}, {{"setrole": "7", "value": step.level}}},
 			"pg_stat_activity":   {{{"n": step.sessions}}},
 		}
-		if got, err := e.Problems(t.Context(), c, status.Facts{}); err != nil || len(got) != step.problems {
+		if got, err := e.Problems(t.Context(), c, replstate.Facts{}); err != nil || len(got) != step.problems {
 			t.Errorf("%+v: %v, %v", step, got, err)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -40,7 +40,7 @@ func NameFor(incarnation string) string { return Prefix + strings.ToLower(incarn
 // Claim creates the slot of the standby c on the primary there, and returns its name, or "" if it
 // gets none. A slot serves one connection, so if a copy of the standby uses it, the standby gets
 // another.
-func Claim(ctx context.Context, c, there pgsql.Querier, f status.Facts) (string, error) {
+func Claim(ctx context.Context, c, there pgsql.Querier, f replstate.Facts) (string, error) {
 	own := NameFor(f.Note.Life + f.Note.Alias)
 	slot := own
 	if now := f.Settings["primary_slot_name"]; strings.HasPrefix(now, own) {
@@ -79,7 +79,7 @@ func Reserve(ctx context.Context, c pgsql.Querier, slot string) (bool, error) {
 }
 
 // Abandoned returns the idle slots that the partner used before its current one.
-func Abandoned(f status.Facts, a standbys.Connected) (out []string) {
+func Abandoned(f replstate.Facts, a standbys.Connected) (out []string) {
 	if len(a.Awaited()) != 1 {
 		return nil
 	}
@@ -127,7 +127,7 @@ func Limit(data datadir.Dir) uint64 {
 }
 
 // Problems reports slots that can fill the disk.
-func Problems(ctx context.Context, c pgsql.Querier, f status.Facts) ([]database.Problem, error) {
+func Problems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]database.Problem, error) {
 	slots, err := c.Rows(ctx, "SELECT slot_name AS name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1")
 	if err != nil {
 		return nil, err

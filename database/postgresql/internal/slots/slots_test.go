@@ -6,13 +6,13 @@ import (
 
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/database/postgresql/internal/replstate"
 	"github.com/solevip/solevip/database/postgresql/internal/sqltest"
-	"github.com/solevip/solevip/database/postgresql/internal/status"
 )
 
 func TestWhichSlotAStandbyGets(t *testing.T) {
 	own := NameFor("A")
-	f := status.Facts{Note: datadir.Note{Life: "A"}, Settings: pgsql.Row{"primary_slot_name": own}}
+	f := replstate.Facts{Note: datadir.Note{Life: "A"}, Settings: pgsql.Row{"primary_slot_name": own}}
 	free := sqltest.Session{"SELECT slot_name": {{{}}}}
 	used := sqltest.Session{"SELECT slot_name": {{{}}}, "AS used": {{{}}}}
 	receives := sqltest.Session{"pg_stat_wal_receiver": {{{"conninfo": "application_name=a"}}}}

@@ -1,7 +1,7 @@
-// Package status takes a snapshot of a server's replication state in one round trip, and interprets
-// it: whether the server is a standby, whom it follows, whether it has applied all of its WAL, and
-// what holds it up. It changes no setting and no data.
-package status
+// Package replstate takes a snapshot of a server's replication state in one round trip, and
+// interprets it: whether the server is a standby, whom it follows, whether it has applied all of
+// its WAL, and what holds it up. It changes no setting and no data.
+package replstate
 
 import (
 	"context"
