@@ -72,7 +72,7 @@ const plansWithOwnersCode = `EXISTS (SELECT FROM pg_depend AS d JOIN pg_roles AS
 // Row is a row that a tail wrote or deleted.
 type Row struct {
 	Table string // "" for a table that can't be read
-	Line  string // the table, and the row's values
+	Line  string // the table, and the row's values; private, so never for a log or an error
 }
 
 // Rows yields a line for each row that a tail's commits wrote or deleted. A row that they changed

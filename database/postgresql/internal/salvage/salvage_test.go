@@ -34,5 +34,12 @@ func TestADirectoryIsSavedWholeAndOnce(t *testing.T) {
 		if got, _ := os.ReadFile(path + "/a"); err != nil || string(got) != "first" {
 			t.Errorf("after the %s attempt the file has %q: %v", text, got, err)
 		}
+		for _, saved := range []string{path, path + "/a"} {
+			info, err := os.Stat(saved)
+			must(t, err)
+			if info.Mode()&0o077 != 0 {
+				t.Errorf("others can read the rows in %s: %v", saved, info.Mode())
+			}
+		}
 	}
 }
