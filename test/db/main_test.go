@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
@@ -74,7 +75,7 @@ func runAll(m *testing.M) int {
 	}
 	code := m.Run()
 	if *onlyKind+*onlyName != "" && !chosen.Load() {
-		fmt.Printf("no scenario has %q in its name and is played with %q: the databases are mariadb, mysql and postgresql\n", *onlyName, *onlyKind)
+		fmt.Printf("no scenario has %q in its name and is played with %q: the databases are %s\n", *onlyName, *onlyKind, strings.Join(dbkind.Names(), ", "))
 		return 1
 	}
 	if err := tell(); err != nil {

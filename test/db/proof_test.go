@@ -3,8 +3,11 @@
 package db_test
 
 import (
+	"reflect"
+	"slices"
 	"testing"
 
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -27,6 +30,23 @@ func (s scenario) with(kind kinds) scenario {
 	s.name += map[kinds]string{onMariaDB: " (MariaDB)", onMySQL: " (MySQL)", onPostgreSQL: " (PostgreSQL)"}[kind]
 	s.o.mysql, s.o.postgresql = kind == onMySQL, kind == onPostgreSQL
 	return s
+}
+
+// TestEveryKindPlaysTheScenarios needs neither root nor a server.
+func TestEveryKindPlaysTheScenarios(t *testing.T) {
+	engines := map[reflect.Type]string{}
+	for _, k := range dbkind.All() {
+		i := slices.IndexFunc(eachKind, func(kind kinds) bool { return scenario{}.with(kind).o.kind() == k.Name })
+		if i < 0 || onAll&eachKind[i] == 0 {
+			t.Errorf("no scenario is played with %s: add it to eachKind, onAll, scenario.with and options.kind", k.Name)
+			continue
+		}
+		engine := reflect.TypeOf(scenario{}.with(eachKind[i]).o.engine(builtIn{}))
+		if other, shared := engines[engine]; shared {
+			t.Errorf("%s is played with the server of %s: implement engine for it, and return that from options.engine", k.Name, other)
+		}
+		engines[engine] = k.Name
+	}
 }
 
 // playOn plays a scenario with some kinds of server in make test-db, and with the short ones in make

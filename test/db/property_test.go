@@ -105,7 +105,7 @@ type round struct {
 // them.
 func roundOf(seed uint64) round {
 	dice := rand.New(rand.NewPCG(seed, 0))
-	r := round{kind: eachKind[seed%3], asked: lab.Nodes[dice.IntN(len(lab.Nodes))].Name}
+	r := round{kind: eachKind[seed%uint64(len(eachKind))], asked: lab.Nodes[dice.IntN(len(lab.Nodes))].Name}
 	r.o = options{alone: []string{patient, "never"}[dice.IntN(2)], names: dice.IntN(2) == 0}
 	gentle := dice.IntN(3) == 0
 	draw := func(from []change, n int) {
