@@ -8,8 +8,9 @@ import (
 // Prover is a [Server] that can prove, every second, that a take-over would lose nothing. The
 // partner of a server that is no Prover is never shown as able to take over.
 //
-// CommitHeartbeat, LastHeartbeat and HasReceived may run beside each other, and beside any step except
-// Complete, Close and Replace: the keeper ends a heartbeat before those.
+// CommitHeartbeat, LastHeartbeat and HasReceived may run beside each other, and beside any step.
+// Only CommitHeartbeat never runs beside Complete, Drain, Close and Replace: the keeper ends a
+// heartbeat before those.
 type Prover interface {
 	// Expect says what the ledger knows. It is called before the first look and after each change,
 	// and returns at once.

@@ -2,7 +2,8 @@
 // driver of each kind in [dbkind]. It decides nothing: [database.Keeper] chooses the steps.
 //
 // To add a kind, implement [Driver] in a package below database, add its row to dbkind, and add its
-// constructor to drivers.go. The compiler and this package's tests then name what is missing.
+// constructor to drivers.go. The compiler, this package's tests and TestEveryKindPlaysTheScenarios
+// in test/db then name what is missing.
 //
 // The code says writer for the primary, and partner for its synchronous standby. A server is open
 // while it accepts writes, and closed while it is read-only or down.
@@ -18,10 +19,15 @@ import (
 )
 
 // Driver controls the database server on this node. Every method may be repeated, and returns soon
-// after ctx ends. A step is a method that changes the server's role or data; steps never overlap.
-// Commands such as db init construct a driver of their own while the daemon has one, too.
+// after ctx ends, unless stopping half-way would do harm, as in a rewind or a shutdown.
+//
+// A step is a method that changes the server's role or data. The daemon runs one step at a time.
+// But commands such as db init and db leave run beside it, each with a driver of its own.
+//
+// Errors, problems and log lines must contain no password, and no row or statement of a client.
+// Such quotes belong in [database.Problem.Private] and [database.Extra.Rows].
 type Driver interface {
-	// Monitoring. These methods change nothing, and may run beside any step.
+	// Monitoring. These methods are no steps, and may run beside any.
 
 	// Look returns the server's role, replication state and problems within a second. For a server
 	// that hangs or is down it returns Up false, with a problem that says why.
@@ -39,9 +45,11 @@ type Driver interface {
 
 	// The server's process.
 
-	// Start starts a server that is down. It must come up read-only, whatever its role.
+	// Start starts a server that is down, and waits until it answers. It must come up read-only,
+	// whatever its role.
 	Start(ctx context.Context, role database.Role) error
 	// Environment returns the environment file with which systemd starts the server in a role.
+	// It is "" for a server that starts alike in every role.
 	Environment(role database.Role) string
 	// Kill ends the server at once, so that it acknowledges no further commit.
 	Kill(ctx context.Context) error
@@ -53,7 +61,8 @@ type Driver interface {
 	// Promotion and demotion. A failover calls Complete, and then Open.
 
 	// Complete stops receiving and applies all of the log that was received. It fails rather than
-	// skip a transaction. The server stays read-only, and the result is its state at that moment.
+	// skip a transaction. It first closes a server that is open. Afterwards the server is up and
+	// read-only, and the result is its state at that moment.
 	Complete(ctx context.Context) (database.State, error)
 	// Open promotes the server. With wait, a commit ends only when a replica has it.
 	Open(ctx context.Context, wait bool) error
@@ -70,12 +79,14 @@ type Driver interface {
 	// Replication.
 
 	// Follow makes the server a read-only replica of the primary. With partner it acknowledges what
-	// it receives. If it has errant transactions, Follow changes nothing and returns a
-	// [*database.Extra].
+	// it receives. Follow first closes a server that is open. It may remove commits that the
+	// primary lacks only if they provably waited in vain for the standby, and must save them first.
+	// With any other errant transaction it keeps the data, and returns a [*database.Extra].
 	Follow(ctx context.Context, writer database.Peer, partner bool) error
 	// Pair makes replication to one standby synchronous, without a timeout. It returns when that
 	// standby has all earlier commits. While the standby is far behind, Pair fails and no commit
-	// waits. After any other error, commits may or may not wait.
+	// waits. After any other error, commits may or may not wait. [database.ErrNotInForce] asks the
+	// keeper to leave the setting in place, and to try again.
 	Pair(ctx context.Context, partner database.Peer) error
 	// Unpair makes replication asynchronous, which also releases the commits that wait now.
 	Unpair(ctx context.Context) error
@@ -84,10 +95,11 @@ type Driver interface {
 	Admit(ctx context.Context, node string, seen netip.Addr, m account.Message) (account.Message, error)
 
 	// The proof, once a second, that a failover would lose nothing. The three heartbeat methods may
-	// run beside each other, and beside any step except Complete, Close and Replace.
+	// run beside each other. CommitHeartbeat may run beside any step except Complete, Drain, Close
+	// and Replace. The two that read may run beside every step, and from Restore's callbacks.
 
-	// Expect passes on the members and the synchronous standby that the ledger names. It is called
-	// before the first Look and after each change, and returns at once.
+	// Expect passes on the members and the synchronous standby that the ledger names. The daemon
+	// calls it before the first Look and after each change; commands never do. It returns at once.
 	Expect(database.Expected)
 	// CommitHeartbeat commits the heartbeat row like a client's write, and returns its position in
 	// the log. It creates the table if needed, and writes nothing on a read-only server. It fails
@@ -97,17 +109,19 @@ type Driver interface {
 	LastHeartbeat(ctx context.Context) (database.Heartbeat, error)
 	// HasReceived reports whether this replica has the log up to such a position, applied or not.
 	HasReceived(ctx context.Context, position string) (bool, error)
-	// Mend corrects the problems that Look marked as Mendable. It loses nothing, restarts nothing,
-	// and releases no waiting commit.
+	// Mend corrects the problems that Look marked as Mendable. It loses nothing, and doesn't
+	// restart the server. While replication is synchronous, it releases no waiting commit.
 	Mend(ctx context.Context) error
 
-	// A switchover calls these in order, and then Close with patient.
+	// A switchover calls these in order, and then Close with patient. The first two are no steps,
+	// and may be skipped.
 
-	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
-	WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error)
 	// Unfinished lists the clients' open write transactions and backups, never from a cache.
 	Unfinished(ctx context.Context) ([]database.Work, error)
-	// Drain lets no new transaction write, and waits for those that have written. It aborts none.
+	// WatchPartner connects to the standby, so that the caller can wait until it has caught up.
+	WatchPartner(ctx context.Context, partner database.Peer) (database.PartnerWatch, error)
+	// Drain makes new transactions read-only, and waits for those that have written. It aborts
+	// none. A client may be able to override it, so only Close ends all writes.
 	// If ctx ends first, the error is that of [database.Work.Holds].
 	Drain(ctx context.Context) error
 
@@ -120,14 +134,15 @@ type Driver interface {
 	Replace(ctx context.Context, from io.Reader) error
 	// Received returns how many bytes of a copy under way are on this node's disk.
 	Received() uint64
-	// Describe returns, on the primary, what a backup must match. Restore gets it as JSON.
+	// Describe returns, on the primary, what a backup must match. Restore gets it as JSON. It may
+	// contain the replication password, so it is never shown.
 	Describe(ctx context.Context) (any, error)
 	// Restore is Replace with the data of rebuild_command. The old data also come back unless the
 	// backup's Identify and CatchUp succeed.
 	Restore(ctx context.Context, b database.Backup) error
 
-	// The commands db init and db detach. These methods change nothing. They return steps, which
-	// the command shows to the operator before it runs them.
+	// The commands db init and db detach. These methods change nothing. The command shows each
+	// [database.Step] that they return to the operator before it runs it.
 
 	// Contents lists the users' databases by name.
 	Contents(ctx context.Context) ([]database.Content, error)
@@ -148,8 +163,9 @@ type Driver interface {
 // These abilities are optional, because only some servers need them. Decide on each, and list the
 // ones that a driver has in drivers.go.
 type (
-	// Trimmer cuts unacknowledged commits from a former primary's log before it starts. Without it
-	// Follow must remove them, as PostgreSQL does by a rewind, or report them as errant.
+	// Trimmer cuts unacknowledged commits from a former primary's log before it starts, or saves
+	// those that the server cuts by itself. Without it Follow must remove them, as PostgreSQL does
+	// by a rewind, or report them as errant.
 	Trimmer = database.Trimmer
 
 	// Renewer seeds a third member again after it applied commits that the standby never received.
@@ -161,7 +177,7 @@ type (
 	GapMarker = database.GapMarker
 
 	// Swapper lets a former primary follow its successor without a restart. Without it the new
-	// primary runs asynchronously after a switchover, until the former one is back.
+	// primary has no synchronous standby after a switchover, until another member follows it.
 	Swapper = database.Swapper
 
 	// Flusher writes dirty pages before a switchover. Without it that work is left to Close.
