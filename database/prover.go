@@ -12,8 +12,8 @@ import (
 // Only CommitHeartbeat never runs beside Complete, Drain, Close and Replace: the keeper ends a
 // heartbeat before those.
 type Prover interface {
-	// Expect says what the ledger knows. It is called before the first look and after each change,
-	// and returns at once.
+	// Expect says what the ledger knows. It is called soon after the start and after each change,
+	// and returns at once. A look may come first.
 	Expect(Expected)
 	// CommitHeartbeat commits the heartbeat row as a client's write is committed: logged, synced,
 	// and waiting for the partner where commits wait. It creates the table if that is missing, and

@@ -99,7 +99,8 @@ type Driver interface {
 	// and Replace. The two that read may run beside every step, and from Restore's callbacks.
 
 	// Expect passes on the members and the synchronous standby that the ledger names. The daemon
-	// calls it before the first Look and after each change; commands never do. It returns at once.
+	// calls it soon after its start and after each change, so a Look may come first. Commands never
+	// call it. It returns at once.
 	Expect(database.Expected)
 	// CommitHeartbeat commits the heartbeat row like a client's write, and returns its position in
 	// the log. It creates the table if needed, and writes nothing on a read-only server. It fails
