@@ -16,9 +16,9 @@ import (
 // MoveAway is the remedy for a damaged disk.
 const MoveAway = "move that directory away and start again; the node will be re-admitted like one with a new disk"
 
-// checkFile reads the log's whole file once, and returns an error if it is damaged. bbolt maps the
-// file into memory and trusts it. Without this check, a truncated or overwritten file would crash
-// the process at some later read.
+// checkFile visits every entry of the log's file, and returns an error if it is damaged. bbolt maps
+// the file into memory and trusts it. Without this check, a truncated or overwritten file would
+// crash the process at some later read.
 func checkFile(path string) (err error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -35,13 +35,14 @@ func checkFile(path string) (err error) {
 	} else if err != nil {
 		return fmt.Errorf("%s is damaged (%w): %s", path, err, MoveAway)
 	}
-	read := 0
 	err = db.View(func(tx *bbolt.Tx) error {
+		// The visit reads only the first page of a large entry, so it could miss a cut. The size is
+		// read under the lock, while no other process can grow the file.
+		if info, err := os.Stat(path); err == nil && info.Size() < tx.Size() {
+			return fmt.Errorf("%s is damaged (it has %d of %d bytes): %s", path, info.Size(), tx.Size(), MoveAway)
+		}
 		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-			return b.ForEach(func(k, v []byte) error {
-				read += len(string(k)) + len(string(v)) // the conversions read every byte
-				return nil
-			})
+			return b.ForEach(func(_, _ []byte) error { return nil })
 		})
 	})
 	return errors.Join(err, db.Close())

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -97,5 +98,29 @@ func TestMarksAreLoadedFromBeforeAGapInTheLog(t *testing.T) {
 	err := log.StoreLogs([]*raft.Log{{Index: 4, Extensions: []byte(`{"has":{"b/1":3}}`)}, {Index: 9}})
 	if err := errors.Join(err, m.Load(log)); err != nil || m.Of("b/1") != 3 {
 		t.Errorf("%v, %v", m.All(), err)
+	}
+}
+
+// A large entry spans many pages, and listing the entries reads only the first of them.
+func TestALogThatEndsInsideALargeEntrySaysWhatToDo(t *testing.T) {
+	dir := t.TempDir()
+	s, err := Open(dir, "a", "orders", discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data := bytes.Repeat([]byte("x"), 512<<10)
+	if err := errors.Join(s.bolt.StoreLog(&raft.Log{Index: 1, Term: 1, Data: data}), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(s.Dir(), "raft.db")
+	whole, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Truncate(file, int64(bytes.Index(whole, data)+len(data)/2)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(dir, "a", "orders", discard); err == nil || !strings.Contains(err.Error(), MoveAway) {
+		t.Errorf("got %v, and reading the entry would go beyond the file", err)
 	}
 }
