@@ -3,6 +3,7 @@ package disk
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -122,5 +123,33 @@ func TestALogThatEndsInsideALargeEntrySaysWhatToDo(t *testing.T) {
 	}
 	if _, err := Open(dir, "a", "orders", discard); err == nil || !strings.Contains(err.Error(), MoveAway) {
 		t.Errorf("got %v, and reading the entry would go beyond the file", err)
+	}
+}
+
+// These keys are on the disks of existing clusters.
+func TestTheKeysOfEarlierReleasesAreRead(t *testing.T) {
+	s, err := Open(t.TempDir(), "a", "orders", discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	for key, value := range map[string]string{
+		"solevip/disk":      `{"id":"1","node":"a","cluster":"orders"}`,
+		"solevip/ledger":    "0123",
+		"solevip/pledge":    `["a/1","b/2"]`,
+		"solevip/addresses": `{"b":"b:7420"}`,
+		"solevip/differs":   "entry 3",
+	} {
+		err = errors.Join(err, s.bolt.Set([]byte(key), []byte(value)))
+	}
+	if err := errors.Join(err, s.identify("a", "orders")); err != nil {
+		t.Fatal(err)
+	}
+	ledger, _ := s.Ledger()
+	pledge, _ := s.Pledge()
+	addresses, _ := s.Addresses()
+	moved, _ := s.moveIfDiverged()
+	if got := fmt.Sprintln(s.ID(), ledger, pledge, addresses, moved != ""); got != "a/1 0123 [a/1 b/2] map[b:b:7420] true\n" {
+		t.Error(got)
 	}
 }

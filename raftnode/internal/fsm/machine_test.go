@@ -177,3 +177,11 @@ func TestTenantsListsThoseWithARecordAndTheirLastBeats(t *testing.T) {
 		}
 	})
 }
+
+func TestTheSnapshotOfAnEarlierReleaseIsRestored(t *testing.T) {
+	m := newMachine("a", arbiter.Version, feed.Open(), failOn(t))
+	err := m.Restore(io.NopCloser(strings.NewReader(`{"format":2,"spaces":{"":{"index":4},"shop":{"index":5}}}`)))
+	if err != nil || m.Own().Index != 4 || m.Record("shop").Index != 5 {
+		t.Errorf("%+v, %+v, %v", m.Own(), m.Record("shop"), err)
+	}
+}
