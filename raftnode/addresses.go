@@ -9,14 +9,14 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/paths"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 	"github.com/solevip/solevip/raftnode/internal/transport"
 )
 
 // openBook loads the addresses at which the nodes answered last. If that fails, only the file's
 // addresses are used.
-func openBook(cfg *settings.Node, store *disk.Store) *paths.Book {
+func openBook(cfg *nodeconf.Config, store *disk.Store) *paths.Book {
 	file := map[string]string{}
 	for _, p := range cfg.Peers {
 		file[p.Name] = p.Address
@@ -36,7 +36,7 @@ func openBook(cfg *settings.Node, store *disk.Store) *paths.Book {
 // The node also listens at its own former address until all others reach it at the new one. A peer
 // must prove its name at either address.
 type addressKeeper struct {
-	cfg      *settings.Node
+	cfg      *nodeconf.Config
 	state    *lifecycle.State
 	store    *disk.Store
 	monitor  *disk.StallMonitor
@@ -60,7 +60,7 @@ func (k *addressKeeper) run(ctx context.Context) {
 			// The stall monitor reports a failure, as for any other write.
 			_ = k.monitor.Write("addresses", func() error { return k.store.SetAddresses(known) })
 		}
-		if !slices.ContainsFunc(k.cfg.Peers, func(p settings.Peer) bool { return k.saved[p.Name] != p.Address }) {
+		if !slices.ContainsFunc(k.cfg.Peers, func(p nodeconf.Peer) bool { return k.saved[p.Name] != p.Address }) {
 			return
 		}
 		if k.book.Former(k.cfg.Self) == "" {

@@ -15,13 +15,13 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/engine"
-	"github.com/solevip/solevip/raftnode/internal/settings"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 )
 
 // stage is a cluster whose arbiter leads, and whose node b renews as a daemon does.
 type stage struct {
 	*cluster
-	times *settings.Node
+	times *nodeconf.Config
 	disks map[string]*sickDisk
 	hang  chan struct{} // closed when the test ends
 

@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/raftnode/internal/disk"
-	"github.com/solevip/solevip/raftnode/internal/settings"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/transport"
 )
 
@@ -136,21 +136,21 @@ func (o *Options) tcp() transport.TCP {
 	return transport.TCP{DeadPeer: 4 * max(o.Heartbeat, maxHeartbeat)}
 }
 
-// settings returns the values that the node's parts share.
-func (o *Options) settings(t Timing) *settings.Node {
-	cfg := &settings.Node{
+// config returns the values that the node's parts share.
+func (o *Options) config(t Timing) *nodeconf.Config {
+	cfg := &nodeconf.Config{
 		Self: o.Self, Cluster: o.Cluster, Version: o.knows, Left: o.Left, Log: o.Log,
 		Heartbeat: t.Heartbeat, Pace: t.Pace, Lease: t.Lease, Commit: t.Commit, Attempt: t.Attempt,
 		Slow: t.Slow, Stall: t.Stall, TTL: o.TTL, RPCTimeout: o.messageLimit(t),
 	}
 	for _, p := range o.Peers {
-		cfg.Peers = append(cfg.Peers, settings.Peer(p))
+		cfg.Peers = append(cfg.Peers, nodeconf.Peer(p))
 	}
 	return cfg
 }
 
-// untimed returns the settings for callers that need only names and addresses.
-func (o *Options) untimed() *settings.Node { return o.settings(Timing{}) }
+// untimed returns the configuration for callers that need only names and addresses.
+func (o *Options) untimed() *nodeconf.Config { return o.config(Timing{}) }
 
 // check reports every mistake at once. If there is none, it fills in the defaults.
 func (o *Options) check() error {

@@ -21,11 +21,11 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/engine"
 	"github.com/solevip/solevip/raftnode/internal/fsm"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/replica"
 	"github.com/solevip/solevip/raftnode/internal/reply"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // AskBatch is the request that proposes many commands at once. It takes one entry of the log, and
@@ -55,7 +55,7 @@ type Parts struct {
 
 // Committer commits commands while this node leads. It is safe for concurrent use.
 type Committer struct {
-	cfg      *settings.Node
+	cfg      *nodeconf.Config
 	state    *lifecycle.State
 	engine   *engine.Engine
 	machine  *fsm.Machine
@@ -67,7 +67,7 @@ type Committer struct {
 }
 
 // New returns a committer.
-func New(cfg *settings.Node, state *lifecycle.State, p Parts) *Committer {
+func New(cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Committer {
 	c := &Committer{
 		cfg: cfg, state: state,
 		engine: p.Engine, machine: p.Machine, store: p.Store, replicas: p.Replicas,

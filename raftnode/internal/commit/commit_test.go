@@ -15,9 +15,9 @@ import (
 // A proposer retries after wire.Nothing, and gives up after wire.Denied.
 func TestAFollowerDeniesBadBatchesAndCommitsNothing(t *testing.T) {
 	n := meshtest.New(t, nil)
-	c := New(n.Settings, n.State, Parts{
-		Engine:   engine.New(t.Context(), n.Settings, n.State, engine.Parts{}),
-		Replicas: replica.NewChecker(n.Settings, n.State, nil, nil, nil),
+	c := New(n.Config, n.State, Parts{
+		Engine:   engine.New(t.Context(), n.Config, n.State, engine.Parts{}),
+		Replicas: replica.NewChecker(n.Config, n.State, nil, nil, nil),
 	})
 	beat := func(node string) []byte { return arbiter.Encode(arbiter.Beat{Boot: arbiter.Boot{Node: node}}) }
 	for name, row := range map[string]struct {

@@ -12,9 +12,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/replica"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // ErrLostEntries means that a vote doesn't count, because the voter lost entries and doesn't know
@@ -23,7 +23,7 @@ var ErrLostEntries = errors.New("its disk was put back to an older copy, and its
 
 // Examiner gathers the evidence of lost entries, on this node's disk and on those of its voters.
 type Examiner struct {
-	cfg      *settings.Node
+	cfg      *nodeconf.Config
 	state    *lifecycle.State
 	ballot   *Ballot
 	marks    *disk.Marks
@@ -33,7 +33,7 @@ type Examiner struct {
 }
 
 // NewExaminer returns an examiner that updates ballot.
-func NewExaminer(cfg *settings.Node, state *lifecycle.State, ballot *Ballot, marks *disk.Marks, peers *mesh.Mesh, replicas *replica.Checker) *Examiner {
+func NewExaminer(cfg *nodeconf.Config, state *lifecycle.State, ballot *Ballot, marks *disk.Marks, peers *mesh.Mesh, replicas *replica.Checker) *Examiner {
 	return &Examiner{
 		cfg: cfg, state: state, ballot: ballot, marks: marks, mesh: peers, replicas: replicas,
 		logLimit: logging.NewLimiter(logging.RepeatEvery),

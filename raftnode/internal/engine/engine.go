@@ -18,11 +18,11 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/logging"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/raftrpc"
 	"github.com/solevip/solevip/raftnode/internal/replica"
 	"github.com/solevip/solevip/raftnode/internal/reply"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 	"github.com/solevip/solevip/raftnode/internal/transport"
 )
 
@@ -48,7 +48,7 @@ type Parts struct {
 // Engine runs one node's Raft. It is safe for concurrent use.
 type Engine struct {
 	ctx   context.Context // ends when the node closes
-	cfg   *settings.Node
+	cfg   *nodeconf.Config
 	state *lifecycle.State
 	parts Parts
 	gate  gate
@@ -59,7 +59,7 @@ type Engine struct {
 }
 
 // New returns an engine whose Raft has not started yet. Its goroutines and waits end with ctx.
-func New(ctx context.Context, cfg *settings.Node, state *lifecycle.State, parts Parts) *Engine {
+func New(ctx context.Context, cfg *nodeconf.Config, state *lifecycle.State, parts Parts) *Engine {
 	return &Engine{ctx: ctx, cfg: cfg, state: state, parts: parts}
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftrpc"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // blocked is a state machine that applies nothing until resume is closed.
@@ -29,7 +29,7 @@ func (b *blocked) Apply(*raft.Log) any { <-b.resume; return nil }
 // alone starts an engine that is its own only voter, and waits until it leads.
 func alone(ctx context.Context, t *testing.T, machine raft.FSM) (*Engine, *raft.Raft) {
 	t.Helper()
-	cfg := &settings.Node{Self: "a", Heartbeat: time.Second, Lease: time.Second, Commit: time.Second, Log: slog.New(slog.DiscardHandler)}
+	cfg := &nodeconf.Config{Self: "a", Heartbeat: time.Second, Lease: time.Second, Commit: time.Second, Log: slog.New(slog.DiscardHandler)}
 	store, err := disk.Open(t.TempDir(), "a", "orders", cfg.Log)
 	if err != nil {
 		t.Fatal(err)

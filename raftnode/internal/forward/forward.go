@@ -18,9 +18,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/commit"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/routing"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // maxUnbatched is how many commands in flight are sent one by one, so that none waits for another.
@@ -45,7 +45,7 @@ type Parts struct {
 // Forwarder takes one node's requests to the leader. It is safe for concurrent use.
 type Forwarder struct {
 	ctx    context.Context // ends when the node closes
-	cfg    *settings.Node
+	cfg    *nodeconf.Config
 	state  *lifecycle.State
 	mesh   *mesh.Mesh
 	routes *routing.Table
@@ -65,7 +65,7 @@ type batchKey struct {
 }
 
 // New returns a forwarder whose requests end with ctx at the latest.
-func New(ctx context.Context, cfg *settings.Node, state *lifecycle.State, p Parts) *Forwarder {
+func New(ctx context.Context, cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Forwarder {
 	f := &Forwarder{
 		ctx: ctx, cfg: cfg, state: state, mesh: p.Mesh, routes: p.Routes, local: p.Local, feed: p.Feed,
 		batchers: map[batchKey]*proposal.Batcher{},

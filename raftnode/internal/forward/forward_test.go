@@ -22,7 +22,7 @@ var self = arbiter.Boot{Node: "a", Kernel: "k", Incarnation: "i"}
 func follower(t *testing.T, peers meshtest.Peers) *Forwarder {
 	n := meshtest.New(t, peers)
 	n.Routes.FromRaft("b", 1)
-	return New(t.Context(), n.Settings, n.State, Parts{Mesh: n.Mesh, Routes: n.Routes, Feed: feed.New(), Go: func(f func()) { go f() }})
+	return New(t.Context(), n.Config, n.State, Parts{Mesh: n.Mesh, Routes: n.Routes, Feed: feed.New(), Go: func(f func()) { go f() }})
 }
 
 func propose(f *Forwarder, cmd arbiter.Command) (arbiter.Record, error) {

@@ -8,8 +8,8 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/routing"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // ErrDenied means that the leader refused a change, and that a retry is useless.
@@ -23,7 +23,7 @@ type Result struct {
 
 // Client takes an operator's changes to whichever node leads.
 type Client struct {
-	cfg    *settings.Node
+	cfg    *nodeconf.Config
 	state  *lifecycle.State
 	mesh   *mesh.Mesh
 	routes *routing.Table
@@ -31,7 +31,7 @@ type Client struct {
 }
 
 // NewClient returns a client that uses local while this node leads.
-func NewClient(cfg *settings.Node, state *lifecycle.State, peers *mesh.Mesh, routes *routing.Table, local *Manager) *Client {
+func NewClient(cfg *nodeconf.Config, state *lifecycle.State, peers *mesh.Mesh, routes *routing.Table, local *Manager) *Client {
 	return &Client{cfg: cfg, state: state, mesh: peers, routes: routes, local: local}
 }
 

@@ -20,9 +20,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/routing"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // formPoll is how often a node polls its peers while it has no ledger.
@@ -38,7 +38,7 @@ const formPoll = 100 * time.Millisecond
 // another disk, the node has lost its votes. It then asks the leader to admit the new disk, and
 // doesn't vote before that. A node that isn't listed waits until an operator adds it.
 type Joiner struct {
-	cfg       *settings.Node
+	cfg       *nodeconf.Config
 	state     *lifecycle.State
 	store     *disk.Store
 	mesh      *mesh.Mesh
@@ -63,7 +63,7 @@ type JoinerParts struct {
 
 // NewJoiner returns a joiner. Call [Joiner.Resume] once, and then [Joiner.Step] after each poll at
 // which the node has no vote or no leader.
-func NewJoiner(cfg *settings.Node, state *lifecycle.State, p JoinerParts) *Joiner {
+func NewJoiner(cfg *nodeconf.Config, state *lifecycle.State, p JoinerParts) *Joiner {
 	return &Joiner{
 		cfg: cfg, state: state, store: p.Store, mesh: p.Mesh, routes: p.Routes,
 		startRaft: p.StartRaft, hangUp: p.HangUp, logLimit: logging.NewLimiter(logging.RepeatEvery),

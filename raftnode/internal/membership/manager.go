@@ -17,9 +17,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/reply"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // caughtUp is how many entries a new disk may lack when it gets its vote.
@@ -33,7 +33,7 @@ type Successors interface {
 
 // Manager changes Raft's configuration while this node leads. It is safe for concurrent use.
 type Manager struct {
-	cfg        *settings.Node
+	cfg        *nodeconf.Config
 	state      *lifecycle.State
 	engine     *engine.Engine
 	mesh       *mesh.Mesh
@@ -43,7 +43,7 @@ type Manager struct {
 }
 
 // NewManager returns a manager that commits its changes through e.
-func NewManager(cfg *settings.Node, state *lifecycle.State, e *engine.Engine, peers *mesh.Mesh, s Successors) *Manager {
+func NewManager(cfg *nodeconf.Config, state *lifecycle.State, e *engine.Engine, peers *mesh.Mesh, s Successors) *Manager {
 	return &Manager{cfg: cfg, state: state, engine: e, mesh: peers, successors: s}
 }
 

@@ -16,19 +16,19 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/engine"
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/mesh/meshtest"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 func TestALedgerIsFormedOnlyOfTheDisksThatAllHavePledged(t *testing.T) {
 	n := meshtest.New(t, nil)
-	store, err := disk.Open(t.TempDir(), "a", "orders", n.Settings.Log)
+	store, err := disk.Open(t.TempDir(), "a", "orders", n.Config.Log)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close()
 	var formed []string
-	j := NewJoiner(n.Settings, n.State, JoinerParts{Store: store, StartRaft: func(ids []string) error { formed = ids; return nil }})
+	j := NewJoiner(n.Config, n.State, JoinerParts{Store: store, StartRaft: func(ids []string) error { formed = ids; return nil }})
 	first, second := []string{"a/1", "b/1", "c/1"}, []string{"a/1", "b/1", "c/2"}
 	for _, step := range []struct {
 		name, diskOfC string
@@ -39,8 +39,8 @@ func TestALedgerIsFormedOnlyOfTheDisksThatAllHavePledged(t *testing.T) {
 		{"all pledge the same", "c/1", first, first},
 	} {
 		_, err := j.Step(t.Context(), nil, map[string]hello.Answer{
-			"b": {ID: "b/1", Nodes: n.Settings.Names(), Pledge: step.pledge},
-			"c": {ID: step.diskOfC, Nodes: n.Settings.Names(), Pledge: step.pledge},
+			"b": {ID: "b/1", Nodes: n.Config.Names(), Pledge: step.pledge},
+			"c": {ID: step.diskOfC, Nodes: n.Config.Names(), Pledge: step.pledge},
 		}, nil)
 		if ledger, _ := store.Ledger(); !slices.Equal(formed, step.want) || (ledger == "") != (step.want == nil) {
 			t.Fatalf("%s: formed %v as %q: %v", step.name, formed, ledger, err)
@@ -57,7 +57,7 @@ func (f followers) CheckSuccessor(_ context.Context, _ *raft.Raft, name string) 
 
 func TestARemovalNeedsAQuorumOfTheRest(t *testing.T) {
 	for why, want := range map[error]wire.Code{nil: wire.OK, engine.ErrBehind: wire.Nothing, net.ErrClosed: wire.Denied} {
-		m, got := NewManager(&settings.Node{Self: "a"}, nil, nil, nil, followers{"b": why}), wire.OK
+		m, got := NewManager(&nodeconf.Config{Self: "a"}, nil, nil, nil, followers{"b": why}), wire.OK
 		if w, ok := errors.AsType[*wire.Error](m.quorumWithout(t.Context(), nil, "c", []string{"a", "b"})); ok {
 			got = w.Code
 		}

@@ -20,9 +20,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/logging"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/paths"
 	"github.com/solevip/solevip/raftnode/internal/routing"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // AskReach is the request that asks a node whether the named nodes answer it now.
@@ -38,7 +38,7 @@ type Port interface {
 
 // Mesh is one node's links to all others. It is safe for concurrent use.
 type Mesh struct {
-	cfg      *settings.Node
+	cfg      *nodeconf.Config
 	state    *lifecycle.State
 	port     Port
 	routes   *routing.Table
@@ -52,7 +52,7 @@ type Mesh struct {
 
 // New returns a mesh whose links dial on first use. It records the leaders that it finds in routes,
 // and the paths that fail in book.
-func New(cfg *settings.Node, state *lifecycle.State, port Port, routes *routing.Table, book *paths.Book) *Mesh {
+func New(cfg *nodeconf.Config, state *lifecycle.State, port Port, routes *routing.Table, book *paths.Book) *Mesh {
 	m := &Mesh{
 		cfg: cfg, state: state, port: port, routes: routes, book: book,
 		logLimit: logging.NewLimiter(logging.RepeatEvery),

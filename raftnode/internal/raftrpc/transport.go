@@ -20,9 +20,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/election"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/replica"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // maxPool is how many connections Raft keeps to each peer.
@@ -68,7 +68,7 @@ type Transport struct {
 }
 
 // New returns a transport on top of streams. Its waits end with ctx.
-func New(ctx context.Context, cfg *settings.Node, state *lifecycle.State, checks Checks, streams raft.StreamLayer, log hclog.Logger) *Transport {
+func New(ctx context.Context, cfg *nodeconf.Config, state *lifecycle.State, checks Checks, streams raft.StreamLayer, log hclog.Logger) *Transport {
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streams, MaxPool: maxPool, Timeout: cfg.RPCTimeout, Logger: log,
 		// A pipeline can deadlock on a follower whose disk stalled (hashicorp/raft issue 612).

@@ -33,9 +33,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/logging"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/reply"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // AskEntry is the request for the digest of an applied entry. Older releases don't know it, so they
@@ -52,7 +52,7 @@ type Peers interface {
 
 // Checker compares one replica with the others. It is safe for concurrent use.
 type Checker struct {
-	cfg      *settings.Node
+	cfg      *nodeconf.Config
 	state    *lifecycle.State
 	store    *disk.Store
 	peers    Peers
@@ -72,7 +72,7 @@ type dispute struct {
 }
 
 // NewChecker returns a checker. The function digests returns those of the local records, by index.
-func NewChecker(cfg *settings.Node, state *lifecycle.State, store *disk.Store, peers Peers, digests func() map[uint64]string) *Checker {
+func NewChecker(cfg *nodeconf.Config, state *lifecycle.State, store *disk.Store, peers Peers, digests func() map[uint64]string) *Checker {
 	return &Checker{
 		cfg: cfg, state: state, store: store, peers: peers, digests: digests,
 		logLimit: logging.NewLimiter(logging.RepeatEvery), outvoted: map[raft.ServerID]bool{},

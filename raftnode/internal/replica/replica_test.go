@@ -13,7 +13,7 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/disk"
 	"github.com/solevip/solevip/raftnode/internal/hello"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
-	"github.com/solevip/solevip/raftnode/internal/settings"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 )
 
 func TestCompareReplicas(t *testing.T) {
@@ -54,7 +54,7 @@ func TestOnlyAMajorityEndsADispute(t *testing.T) {
 		{split: true}:     {"b": other},
 		{bOutvoted: true}: {"b": other, "c": mine},
 	} {
-		cfg := &settings.Node{Self: "a", Log: slog.New(slog.DiscardHandler)}
+		cfg := &nodeconf.Config{Self: "a", Log: slog.New(slog.DiscardHandler)}
 		store, err := disk.Open(t.TempDir(), "a", "orders", cfg.Log)
 		if err != nil {
 			t.Fatal(err)

@@ -36,9 +36,9 @@ import (
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/logging"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/routing"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // A node with a lower rank is a better leader.
@@ -72,7 +72,7 @@ type Parts struct {
 
 // Steerer moves leadership away from one node. It is safe for concurrent use.
 type Steerer struct {
-	cfg      *settings.Node
+	cfg      *nodeconf.Config
 	state    *lifecycle.State
 	engine   *engine.Engine
 	mesh     *mesh.Mesh
@@ -89,7 +89,7 @@ type Steerer struct {
 }
 
 // New returns a steerer. It acts by itself only while [Steerer.Run] runs.
-func New(cfg *settings.Node, state *lifecycle.State, p Parts) *Steerer {
+func New(cfg *nodeconf.Config, state *lifecycle.State, p Parts) *Steerer {
 	return &Steerer{
 		cfg: cfg, state: state, engine: p.Engine, mesh: p.Mesh, routes: p.Routes, monitor: p.Monitor,
 		load: p.Load, record: p.Record, logLimit: logging.NewLimiter(logging.RepeatEvery),

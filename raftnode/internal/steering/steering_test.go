@@ -7,7 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/raftnode/internal/hello"
-	"github.com/solevip/solevip/raftnode/internal/settings"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 )
 
 func TestManyTenantsChangeTheirLeaderOnlyForAQuickDisk(t *testing.T) {
@@ -22,7 +22,7 @@ func TestManyTenantsChangeTheirLeaderOnlyForAQuickDisk(t *testing.T) {
 		{"a quick peer is", true, hello.Answer{Writes: 5 * time.Millisecond}, true},
 		{"unless it was slow lately", true, hello.Answer{Writes: 5 * time.Millisecond, Slow: true}, false},
 	} {
-		s := &Steerer{cfg: &settings.Node{Slow: 250 * time.Millisecond}}
+		s := &Steerer{cfg: &nodeconf.Config{Slow: 250 * time.Millisecond}}
 		if s.writesFaster(row.peer, row.manyTenants) != row.want {
 			t.Errorf("%s: got %v", row.name, !row.want)
 		}
@@ -30,7 +30,7 @@ func TestManyTenantsChangeTheirLeaderOnlyForAQuickDisk(t *testing.T) {
 }
 
 func TestArbitersLeadFirstAndHoldersLast(t *testing.T) {
-	cfg := &settings.Node{Peers: []settings.Peer{{Name: "holder"}, {Name: "idle"}, {Name: "witness", Arbiter: true}}}
+	cfg := &nodeconf.Config{Peers: []nodeconf.Peer{{Name: "holder"}, {Name: "idle"}, {Name: "witness", Arbiter: true}}}
 	s := New(cfg, nil, Parts{Record: func() arbiter.Record {
 		return arbiter.Record{Groups: map[string]arbiter.Group{"g": {Holder: arbiter.Boot{Node: "holder"}}}}
 	}})

@@ -11,14 +11,14 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/raftconf"
 	"github.com/solevip/solevip/raftnode/internal/rawio"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // DialOnce opens a request stream to a peer without a running node, and without a ledger.
-func DialOnce(ctx context.Context, cfg *settings.Node, certs *cert.TLS, dial func(context.Context, string) (net.Conn, error), peer string) (net.Conn, error) {
+func DialOnce(ctx context.Context, cfg *nodeconf.Config, certs *cert.TLS, dial func(context.Context, string) (net.Conn, error), peer string) (net.Conn, error) {
 	p := NewPort(cfg, Options{
 		Dial: dial, TLS: certs,
 		Identity: func() (ledger, server string) { return "", "" },

@@ -10,7 +10,7 @@ import (
 
 	"github.com/solevip/solevip/internal/limit"
 	"github.com/solevip/solevip/internal/printable"
-	"github.com/solevip/solevip/raftnode/internal/settings"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 )
 
 // handshakes limits the file descriptors and log lines that unauthenticated connections can use.
@@ -33,7 +33,7 @@ const (
 
 // handshakesBySender returns a function that picks the limits for a connection. The addresses of
 // the cluster's nodes have separate limits, so that other senders can never lock a node out.
-func handshakesBySender(peers []settings.Peer) func(net.Conn) *handshakes {
+func handshakesBySender(peers []nodeconf.Peer) func(net.Conn) *handshakes {
 	nodes := &handshakes{Pool: limit.Pool{Max: limit.MaxHandshakes}}
 	others := &handshakes{Pool: limit.Pool{Max: limit.MaxHandshakes}}
 	isNode := map[netip.Addr]bool{}

@@ -22,10 +22,10 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/raftnode/internal/logging"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/paths"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
 	"github.com/solevip/solevip/raftnode/internal/rawio"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 	"github.com/solevip/solevip/raftnode/internal/tenant"
 )
 
@@ -59,7 +59,7 @@ type Handlers struct {
 
 // Port accepts and dials one node's connections. It is safe for concurrent use.
 type Port struct {
-	cfg      *settings.Node
+	cfg      *nodeconf.Config
 	opt      Options
 	logLimit *logging.Limiter
 
@@ -72,7 +72,7 @@ type Port struct {
 }
 
 // NewPort returns a port that can dial at once. [Port.Accept] makes it accept connections.
-func NewPort(cfg *settings.Node, o Options) *Port {
+func NewPort(cfg *nodeconf.Config, o Options) *Port {
 	return &Port{cfg: cfg, opt: o, logLimit: logging.NewLimiter(time.Minute)}
 }
 

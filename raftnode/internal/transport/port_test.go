@@ -14,8 +14,8 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/paths"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 	"github.com/solevip/solevip/raftnode/internal/tenant"
 )
 
@@ -83,12 +83,12 @@ func TestUnknownSendersTurnNoNodeAwayAndDoNotFillTheLog(t *testing.T) {
 	}
 }
 
-var peers = []settings.Peer{{Name: "a", Address: "new:7420"}, {Name: "b", Address: "192.0.2.2:7420"}}
+var peers = []nodeconf.Peer{{Name: "a", Address: "new:7420"}, {Name: "b", Address: "192.0.2.2:7420"}}
 
 func noRecord(string) arbiter.Record { return arbiter.Record{} }
 
 func portOfA(ln net.Listener, log slog.Handler) *Port {
-	cfg := &settings.Node{Self: "a", Cluster: "orders", Peers: peers, Log: slog.New(log)}
+	cfg := &nodeconf.Config{Self: "a", Cluster: "orders", Peers: peers, Log: slog.New(log)}
 	return NewPort(cfg, Options{Listener: ln, Record: noRecord, Identity: func() (string, string) { return "", "a/disk" }})
 }
 
@@ -101,7 +101,7 @@ func TestAFormerAddressIsUsedUntilTheFilesAnswers(t *testing.T) {
 		go a.Accept(t.Context(), h)
 		defer a.Close()
 		book := paths.NewBook("b", map[string]string{"a": "new:7420", "b": ""}, map[string]string{"a": "old:7420"}, 0)
-		b := NewPort(&settings.Node{Self: "b", Cluster: "orders", Peers: peers}, Options{
+		b := NewPort(&nodeconf.Config{Self: "b", Cluster: "orders", Peers: peers}, Options{
 			Dial: network.Dialer("b"), Book: book, Record: noRecord, Identity: func() (_, _ string) { return },
 		})
 		atFormer, err := b.Dial(t.Context(), wire.KindRequest, "a")

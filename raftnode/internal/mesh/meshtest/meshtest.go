@@ -14,10 +14,10 @@ import (
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/lifecycle"
 	"github.com/solevip/solevip/raftnode/internal/mesh"
+	"github.com/solevip/solevip/raftnode/internal/nodeconf"
 	"github.com/solevip/solevip/raftnode/internal/paths"
 	"github.com/solevip/solevip/raftnode/internal/reply"
 	"github.com/solevip/solevip/raftnode/internal/routing"
-	"github.com/solevip/solevip/raftnode/internal/settings"
 )
 
 // Peers answers a request that came by a route. A result of type [arbiter.Record] is sent as the
@@ -30,16 +30,16 @@ var ErrSilent = errors.New("no answer")
 
 // Node has the lower parts of node a, whose disk is "a/1", in a cluster with b and c.
 type Node struct {
-	Settings *settings.Node
-	State    *lifecycle.State
-	Routes   *routing.Table
-	Mesh     *mesh.Mesh
+	Config *nodeconf.Config
+	State  *lifecycle.State
+	Routes *routing.Table
+	Mesh   *mesh.Mesh
 }
 
 // New returns a node whose connections end with the test. Its heartbeat is one second.
 func New(t *testing.T, peers Peers) Node {
-	cfg := &settings.Node{
-		Self: "a", Cluster: "orders", Peers: []settings.Peer{{Name: "a"}, {Name: "b"}, {Name: "c"}},
+	cfg := &nodeconf.Config{
+		Self: "a", Cluster: "orders", Peers: []nodeconf.Peer{{Name: "a"}, {Name: "b"}, {Name: "c"}},
 		Heartbeat: time.Second, Pace: time.Second, Attempt: time.Second,
 		Log: slog.New(slog.DiscardHandler),
 	}

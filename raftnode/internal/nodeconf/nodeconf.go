@@ -1,7 +1,7 @@
-// Package settings holds the values that all parts of a Raft node share: its name, the nodes of the
+// Package nodeconf holds the values that all parts of a Raft node share: its name, the nodes of the
 // configuration file, and the time-outs. Package raftnode checks and derives them. They never
 // change while the node runs.
-package settings
+package nodeconf
 
 import (
 	"log/slog"
@@ -16,8 +16,8 @@ type Peer struct {
 	Arbiter bool   // it votes, and never holds a group
 }
 
-// Node is the settings of one node.
-type Node struct {
+// Config is the configuration of one node.
+type Config struct {
 	Self    string
 	Cluster string
 	Peers   []Peer // includes this node
@@ -33,18 +33,18 @@ type Node struct {
 }
 
 // Peer returns the node with this name, or the zero value if the file doesn't list it.
-func (n *Node) Peer(name string) Peer {
-	i := slices.IndexFunc(n.Peers, func(p Peer) bool { return p.Name == name })
+func (c *Config) Peer(name string) Peer {
+	i := slices.IndexFunc(c.Peers, func(p Peer) bool { return p.Name == name })
 	if i < 0 {
 		return Peer{}
 	}
-	return n.Peers[i]
+	return c.Peers[i]
 }
 
 // Names returns the sorted names of all nodes. Nodes compare them to check that their files agree.
-func (n *Node) Names() []string {
+func (c *Config) Names() []string {
 	var out []string
-	for _, p := range n.Peers {
+	for _, p := range c.Peers {
 		out = append(out, p.Name)
 	}
 	slices.Sort(out)
@@ -52,6 +52,6 @@ func (n *Node) Names() []string {
 }
 
 // Others returns the sorted names of all nodes except this one, in a new slice.
-func (n *Node) Others() []string {
-	return slices.DeleteFunc(n.Names(), func(name string) bool { return name == n.Self })
+func (c *Config) Others() []string {
+	return slices.DeleteFunc(c.Names(), func(name string) bool { return name == c.Self })
 }
