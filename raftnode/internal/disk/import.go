@@ -49,7 +49,7 @@ type Seed struct {
 func Import(dir, node, cluster string, seed Seed) (former string, err error) {
 	at := filepath.Join(dir, "raft")
 	if _, err := os.Stat(at); err == nil {
-		// Fails if it is in use.
+		// Open fails if a daemon uses the disk, or if it belongs to another node.
 		held, err := Open(dir, node, cluster, slog.New(slog.DiscardHandler))
 		if err == nil {
 			err = held.Close()

@@ -152,7 +152,7 @@ func (m *Machine) stop(why error) []proposal.Outcome {
 	return []proposal.Outcome{{Err: why}}
 }
 
-// timeOf returns the time to display for an entry. That is the present, except for an entry that is
+// timeOf returns the time of an entry's renewals. That is the present, except for an entry that is
 // replayed after a restart: then it is the time at which the leader appended it.
 func (m *Machine) timeOf(l *raft.Log) time.Time {
 	if !l.AppendedAt.IsZero() && l.AppendedAt.Before(m.started) {

@@ -127,7 +127,7 @@ func (c *Checker) resolve(ctx context.Context, voters []raft.ServerID, peers map
 		c.endDispute(false)
 		return "", open
 	}
-	mine := EntryDigest(&own)
+	mine := entryDigest(&own)
 	count := map[string]int{mine: 1}
 	for _, id := range voters {
 		if name := raftconf.NodeOf(id); peers[name].ID == string(id) {
@@ -169,7 +169,7 @@ func (c *Checker) HandleEntry(body json.RawMessage) (sum string, _ error) {
 	if c.state.Ended() != nil || c.state.AppliedIndex() < index || c.store.Storage().GetLog(index, &l) != nil {
 		return "", reply.Nothing("%s has no entry %d", c.cfg.Self, index)
 	}
-	return EntryDigest(&l), nil
+	return entryDigest(&l), nil
 }
 
 // endDispute closes a dispute after which this node stays. If right is set, a majority has this

@@ -29,7 +29,7 @@ func Contradiction(logs raft.LogStore, applied uint64, req *raft.AppendEntriesRe
 		switch {
 		case logs.GetLog(e.Index, &l) != nil:
 			return 0 // the entry is new
-		case EntryDigest(&l) == EntryDigest(e):
+		case entryDigest(&l) == entryDigest(e):
 		case l.Term == e.Term || e.Index <= applied:
 			return e.Index
 		default:
@@ -39,8 +39,8 @@ func Contradiction(logs raft.LogStore, applied uint64, req *raft.AppendEntriesRe
 	return 0
 }
 
-// EntryDigest returns the digest of an entry, without the marks that it carries.
-func EntryDigest(l *raft.Log) string {
+// entryDigest returns the digest of an entry, without the marks that it carries.
+func entryDigest(l *raft.Log) string {
 	h := sha256.New()
 	fmt.Fprintln(h, l.Index, l.Term, l.Type, l.AppendedAt.UnixNano())
 	h.Write(l.Data)

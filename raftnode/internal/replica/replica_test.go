@@ -42,7 +42,7 @@ func TestCompareReplicas(t *testing.T) {
 type entries map[string]*raft.Log
 
 func (e entries) Call(_ context.Context, peer, _ string, _, answer any) error {
-	*answer.(*string) = EntryDigest(e[peer])
+	*answer.(*string) = entryDigest(e[peer])
 	return nil
 }
 

@@ -267,7 +267,7 @@ func (s *Steerer) CheckSuccessor(ctx context.Context, r *raft.Raft, name string)
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Heartbeat/2)
 	defer cancel()
 	if !s.mesh.Has(name) {
-		return a, fmt.Errorf("%q is no other node of this cluster", name)
+		return a, fmt.Errorf("%q is not a peer of this node", name)
 	}
 	if err := s.mesh.Call(ctx, name, wire.AskHello, nil, &a); err != nil {
 		return a, err
