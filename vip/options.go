@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -141,23 +142,6 @@ func (o Options) checkRoutes() (errs []error) {
 
 const longestName = 15 // IFNAMSIZ, less its final zero
 
-func (a Address) check() error {
-	ip := a.IP()
-	switch {
-	case !a.Prefix.IsValid():
-		return fmt.Errorf("address %v: not an address with a prefix length", a.Prefix)
-	case ip.Is4In6():
-		return fmt.Errorf("address %v: write it as %v", a.Prefix, ip.Unmap())
-	case ip.IsUnspecified(), ip.IsMulticast(), ip.IsLoopback():
-		return fmt.Errorf("address %v: a virtual address must be unicast and not loopback", a.Prefix)
-	case a.Interface == "" || len(a.Interface) > longestName:
-		return fmt.Errorf("address %v: interface %q: want a name of 1 to 15 characters", a.Prefix, a.Interface)
-	case len(a.Label) > longestName:
-		return fmt.Errorf("address %v: label %q: want up to 15 characters", a.Prefix, a.Label)
-	}
-	return nil
-}
-
 func (l Link) check() error {
 	switch {
 	case l.Name == "" || len(l.Name) > longestName:
@@ -170,11 +154,4 @@ func (l Link) check() error {
 	return nil
 }
 
-func groupNames[V any](m map[string]V) []string {
-	names := make([]string, 0, len(m))
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func groupNames[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

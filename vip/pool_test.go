@@ -272,6 +272,9 @@ func TestTheTimeOfADissolutionIsNotGranted(t *testing.T) {
 	if err := k.guard.Arm(guard.Entries(k.groups.byName["db"].opened, time.Hour, true)); !errors.Is(err, guard.ErrGone) || !s.endsBy(k, "db", until) {
 		t.Errorf("the entries were used, or the group is closed: %v", err)
 	}
+	if members := s.poolSize(); members > 0 {
+		t.Errorf("the pool still has %d members", members)
+	}
 }
 
 // A release that knows no pool took over after a crash, and serves beside what is left of it.

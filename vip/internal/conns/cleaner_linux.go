@@ -150,5 +150,5 @@ func (c *Cleaner) destroySockets(groups []*Group) (left []*Group, gone map[subje
 }
 
 func (c *Cleaner) destroy(gone map[subject.Key]bool) (killed int, err error) {
-	return c.sockets.Destroy(func(a netip.Addr, link int) bool { return gone[c.keyOf(a, link)] })
+	return c.sockets.destroy(func(a netip.Addr, link int) bool { return gone[c.keyOf(a, link)] })
 }

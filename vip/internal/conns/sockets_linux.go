@@ -29,8 +29,8 @@ func DialSockets() (*Sockets, error) {
 // Close closes the connection to the kernel.
 func (s *Sockets) Close() error { return s.conn.Close() }
 
-// Destroy destroys every connected socket whose local address is gone, and returns their number.
-func (s *Sockets) Destroy(gone func(addr netip.Addr, link int) bool) (killed int, err error) {
+// destroy destroys every connected socket whose local address is gone, and returns their number.
+func (s *Sockets) destroy(gone func(addr netip.Addr, link int) bool) (killed int, err error) {
 	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_UDP} {
 		all, unlisted := s.conn.List(protocol, func(c sockdiag.Socket) bool { return gone(c.Local.Addr(), c.Link) })
 		n, failed := s.conn.Destroy(all)
@@ -88,7 +88,7 @@ func Try() error {
 		return err
 	}
 	defer s.Close()
-	n, err := s.Destroy(func(a netip.Addr, _ int) bool { return a.IsLoopback() })
+	n, err := s.destroy(func(a netip.Addr, _ int) bool { return a.IsLoopback() })
 	if err == nil && n == 0 {
 		err = errors.New("it lists no sockets")
 	}

@@ -43,6 +43,48 @@ func TestALateRenewalOpensNothing(t *testing.T) {
 	}
 }
 
+// Dissolving the pool takes time, so the entries that caused it must not be used.
+func TestRenewingPartOfThePoolDissolvesItAndAsksForNewEntries(t *testing.T) {
+	nstest.Enter(t)
+	var members []subject.Key
+	for a := four.Addr; len(members) < minPool; a = a.Next() {
+		members = append(members, subject.Key{Addr: a})
+	}
+	g, _ := start(t, true, members...)
+	if !g.Owned() {
+		t.Skip("a pool needs Linux 6.9")
+	}
+	nstest.Check(t, g.Arm(Entries(members, time.Hour, false)))
+	nstest.Check(t, g.Arm(Entries(members, time.Hour, true)))
+	part := Entries(members[:1], 2*time.Hour, true)
+	if err := g.Arm(part); !errors.Is(err, errDissolved) {
+		t.Fatalf("got %v, want %v", err, errDissolved)
+	}
+	if open, all := nstest.Must(g.ReadBack()).Span(members...); !all || open.Last > time.Hour {
+		t.Errorf("all members are live: %v, for up to %v", all, open.Last)
+	}
+	nstest.Check(t, g.Arm(part))
+}
+
+func TestAnAlteredHoldIsNoticedAndRepaired(t *testing.T) {
+	const chain = " chain inet solevip_test hold_80"
+	nstest.Enter(t)
+	g, _ := start(t, false, four)
+	nstest.Check(t, g.Ports().Hold(80, []netip.Addr{four.Addr}))
+	// Hold has recorded the chain for the first round, and Install for the second.
+	for _, change := range []string{"nft flush" + chain, "nft flush" + chain + "; nft delete" + chain} {
+		nstest.Run(t, change)
+		nstest.Check(t, g.Ports().Hold(81, []netip.Addr{four.Addr}))
+		if nstest.Must(g.Check()) {
+			t.Errorf("%s: not noticed", change)
+		}
+		nstest.Check(t, g.Install())
+		if got := nstest.Run(t, "nft list"+chain); !strings.Contains(got, "drop") {
+			t.Errorf("%s: repaired as\n%s", change, got)
+		}
+	}
+}
+
 func TestASubjectMustBeLiveInAllItsSets(t *testing.T) {
 	nstest.Enter(t)
 	g, _ := start(t, false, four)

@@ -59,9 +59,9 @@ func (s *Session) Dump(fd int, kind uint16, request []byte, found func(body []by
 	return changed, errors.Join(err, refused)
 }
 
-// Results returns the outcome of each of the last count requests. Only the last of them must have
-// asked for an acknowledgement. The kernel handles requests in order and reports each failure, so a
-// request without a report has succeeded.
+// Results returns the outcome of each of the last count requests. The last one must have asked for
+// an acknowledgement; the others need not. The kernel handles requests in order and reports each
+// failure, so a request without a report has succeeded.
 func (s *Session) Results(fd, count int) []error {
 	first, errs := s.seq-uint32(count)+1, make([]error, count)
 	err := s.read(fd, func(h unix.NlMsghdr, body []byte) bool {
