@@ -2,72 +2,19 @@ package daemon
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/operator"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/daemon/internal/status"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // Status returns the node's status, for [api.Handler].
 func (d *Daemon) Status(ctx context.Context) (api.Status, error) {
-	return mailbox.Ask(ctx, d.mailbox, func(now time.Duration) api.Status {
-		record := d.ledger.Record()
-		details := status.Details{
-			History:    d.history.Changes(record.History),
-			OtherFiles: d.otherFiles.Problems(d.o.Node, d.o.nodeNames(), record),
-			Drift:      d.groups.drift(record),
-		}
-		if d.o.Ledger != nil {
-			details.Ledger = d.o.Ledger.Status().health()
-		}
-		if h, ok := d.o.Ledger.(Host); ok {
-			details.Served = h.Served()
-		}
-		if d.o.Balancer != nil {
-			details.VirtualServers = d.o.Balancer.Status()
-		}
-		return status.Build(d.snapshot(now), d.local(now), details)
-	})
-}
-
-// cluster copies the state that does not depend on groups. It is cheap enough for every event.
-func (d *Daemon) cluster(now time.Duration) *snapshot.Cluster {
-	cl := d.ledger.Snapshot(now)
-	cl.Paths = d.fencer.Paths()
-	return cl
-}
-
-// snapshot copies the state of all groups.
-func (d *Daemon) snapshot(now time.Duration) *snapshot.Snapshot {
-	cl := d.cluster(now)
-	groups := make([]*snapshot.Group, len(d.groups.all))
-	for i, g := range d.groups.all {
-		groups[i] = g.snapshot(cl)
-	}
-	snap := snapshot.New(cl, groups...)
-	snap.Maintenance, snap.Failures = d.maintenance.Snapshot(), d.failures.Snapshot(cl)
-	return snap
-}
-
-// local copies what this node knows about itself.
-func (d *Daemon) local(now time.Duration) *snapshot.Local {
-	l := &snapshot.Local{
-		ClusterName: d.o.Cluster, Version: d.o.Version, File: d.o.File,
-		FileProblems: slices.Concat(problem.FromTexts(d.o.Warnings...), d.o.Problems),
-		Certificates: d.certificates, Alarms: d.alarms.Shown(now), Ended: whyEnded(d.session),
-		Watchdog: d.watchdog.Snapshot(), External: d.o.externalProblems(),
-	}
-	l.File.InForce = d.process.ready
-	return l
+	return mailbox.Ask(ctx, d.mailbox, d.reporter.status)
 }
 
 // Watch calls each with the status now, and again whenever more than an age or a deadline has
@@ -84,10 +31,7 @@ func (d *Daemon) LedgerInForce(ctx context.Context) (int, error) {
 
 // Refuse shows in the status why the configuration file was refused. An empty list clears that.
 func (d *Daemon) Refuse(mistakes []string) {
-	d.mailbox.Post(func(time.Duration) {
-		d.o.File.Refused = mistakes
-		d.watchers.wake()
-	})
+	d.mailbox.Post(func(time.Duration) { d.reporter.refuse(mistakes) })
 }
 
 // Switchover moves a group, and waits until a node has it up again. It is an error if that node is
@@ -217,11 +161,16 @@ func newRequests(o *Options, servers map[string]operator.Server, loop operator.L
 	}
 }
 
-// loopAccess implements [operator.Loop] without adding exported methods to [Daemon].
-type loopAccess struct{ d *Daemon }
+// loopAccess implements [operator.Loop].
+type loopAccess struct {
+	mailbox  *mailbox.Mailbox
+	groups   *groupTable
+	stepper  *stepper
+	reporter *reporter
+}
 
 func (l loopAccess) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
-	return mailbox.Ask(ctx, l.d.mailbox, l.d.snapshot)
+	return mailbox.Ask(ctx, l.mailbox, l.reporter.snapshot)
 }
 
 func (l loopAccess) Group(ctx context.Context, name string) (*snapshot.Cluster, *snapshot.Group, error) {
@@ -229,23 +178,19 @@ func (l loopAccess) Group(ctx context.Context, name string) (*snapshot.Cluster, 
 		cluster *snapshot.Cluster
 		group   *snapshot.Group
 	}
-	p, err := mailbox.Ask(ctx, l.d.mailbox, func(now time.Duration) pair {
-		cl := l.d.cluster(now)
-		return pair{cl, l.d.groups.snapshotOf(cl, name)}
+	p, err := mailbox.Ask(ctx, l.mailbox, func(now time.Duration) pair {
+		cl := l.stepper.cluster(now)
+		return pair{cl, l.groups.snapshotOf(cl, name)}
 	})
 	return p.cluster, p.group, err
 }
 
 func (l loopAccess) ForceClaim(ctx context.Context, name string, limit time.Duration) error {
-	d := l.d
-	_, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) bool {
-		if g := d.groups.byName[name]; g != nil && g.snapshot(d.cluster(now)).HeldOffByConflict() {
-			d.log.Warn("an operator forces the claim although another machine has its addresses", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
-			d.step(now, g, claim.Insisted{Until: now + limit})
-		}
+	_, err := mailbox.Ask(ctx, l.mailbox, func(now time.Duration) bool {
+		l.stepper.forceClaim(now, name, limit)
 		return true
 	})
 	return err
 }
 
-func (l loopAccess) Go(f func(context.Context)) { l.d.mailbox.GoLater(f) }
+func (l loopAccess) Go(f func(context.Context)) { l.mailbox.GoLater(f) }

@@ -6,18 +6,23 @@
 // runs as a task, and posts its result back to the loop. The caller hands in the adapters for the
 // ledger, the kernel and the network.
 //
-// Only the methods of [Daemon] can reach all state:
+// [Daemon] (daemon.go, api.go) builds the layers below, and answers callers from other goroutines.
+// Each layer calls only those that follow it:
 //
-//   - daemon.go builds, starts and stops the loop.
-//   - loop.go hands events to the machines.
-//   - perform.go performs their actions.
-//   - reload.go makes way for a new process.
-//   - api.go answers callers from other goroutines, and takes the snapshots.
+//   - eventLoop (loop.go) starts and stops the work, and orders each turn.
+//   - reporter (report.go) takes snapshots, for the status, the verdicts and the findings.
+//   - powerControl (power.go) tends power cycles, and fences that were left open.
+//   - reload (reload.go) makes way for a new process.
+//   - listener (listen.go) turns adverts, health checks and links' changes into events.
+//   - loader (load.go) adds the groups, and drops leftovers.
+//   - stepper (step.go, perform.go) hands events to the machines, and performs their actions.
+//   - proposer (propose.go) sends commands to the ledger, and stores its records.
+//   - groupTable, group and router hold the machines.
 //
 // Each other concern is a package below internal, and none of them imports this one:
 //
-//   - snapshot defines copies of the loop's state. fitness, status, alert and operator work from those.
-//   - ledger, fencer, feeder, kernelq, announce, conflict and rundir carry out the loop's effects.
+//   - snapshot defines copies of the loop's state. fitness, status, alert and operator read those.
+//   - ledger, fencer, feeder, kernelq, announce, conflict and rundir perform the loop's effects.
 //   - history and confdiff prepare what a node publishes about itself.
 //   - mailbox, timerheap and sysclock are the loop's inbox, timers and clock.
 //   - host and identity serve the process before the loop exists.

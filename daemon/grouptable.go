@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/alert"
@@ -203,6 +204,20 @@ func (t *groupTable) observeOthers(cl *snapshot.Cluster, was arbiter.Record, p *
 		if !g.o.Member && (all || !g.stopwatch.Saw(cl.Record.Groups[g.o.Name])) {
 			g.observe(cl, p)
 		}
+	}
+}
+
+// surveyed takes the result of a network survey.
+func (t *groupTable) surveyed(now time.Duration, moved []string, unreachable map[string][]api.Problem, log *slog.Logger) {
+	for _, name := range moved {
+		if g := t.byName[name]; g != nil && g.machine.View().Up {
+			log.Info("announcing the addresses again: their interface changed, or the gateway has not learnt where they are", "group", name)
+			g.bursts.Start(now)
+			t.reschedule(g)
+		}
+	}
+	for _, g := range t.all {
+		g.unreachable = unreachable[g.o.Name]
 	}
 }
 

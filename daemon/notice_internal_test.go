@@ -46,8 +46,8 @@ func TestOneNodeTells(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, r := range []arbiter.Record{before, blocked} {
-			d.learn(d.o.Clock(), r)
-			d.deliver(d.o.Clock())
+			d.loop.proposer.learn(Clock(), r)
+			d.loop.deliver(Clock())
 		}
 		d.mailbox.Close()
 		d.mailbox.Wait()

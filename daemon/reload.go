@@ -4,15 +4,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/alert"
+	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 )
+
+// reload is this process's part in a reload. As the old process, it ends with everything left up.
+// As the new one, it has a trial in which it must renew the inherited leases.
+type reload struct {
+	o        *Options
+	log      *slog.Logger
+	mailbox  *mailbox.Mailbox
+	workers  workers
+	fencer   *fencer.Fencer
+	cycler   *claim.Cycler
+	groups   *groupTable
+	notifier *alert.Notifier // nil without notifications
+	watchers *watchers
+	stepper  *stepper
+
+	// This is its own state.
+	trialEnds time.Duration // by when a new configuration must have renewed the inherited leases
+	ready     bool          // Options.Ready was called
+	leaving   *leaving      // a request that is under way
+	exit      error         // what Run returns when it leaves everything up
+}
 
 // [Daemon.Run] returns these errors when it leaves all groups up for the next process of this boot.
 var (
@@ -31,29 +54,24 @@ type leaving struct {
 	unprepared chan error // why it can't be written
 }
 
-// Leave makes Run return with everything left up, for a process that replaces this one at once.
-// Groups that aren't in keep are handed over first. Leave waits until the exit would interrupt
-// nothing, and the lease has most of its time left.
-//
-// The daemon goes on as before if ctx ends first. It also does if the run directory can't be
-// written, because the successor would then run hooks again.
-func (d *Daemon) Leave(ctx context.Context, keep []string) error {
-	if d.workers.files != nil { // before anything is done for the successor
-		h, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) rundir.ReloadState {
-			return d.groups.reloadState(d.cluster(now), d.notifier)
+// leave implements [Daemon.Leave]. It alone runs on the caller's goroutine.
+func (rl *reload) leave(ctx context.Context, keep []string) error {
+	if rl.workers.files != nil { // before anything is done for the successor
+		h, err := mailbox.Ask(ctx, rl.mailbox, func(now time.Duration) rundir.ReloadState {
+			return rl.groups.reloadState(rl.stepper.cluster(now), rl.notifier)
 		})
 		if err != nil {
 			return err
 		}
-		if err := d.workers.files.TryReloadState(ctx, h); err != nil {
-			return unwritable(d.o.RunDir, err)
+		if err := rl.workers.files.TryReloadState(ctx, h); err != nil {
+			return unwritable(rl.o.RunDir, err)
 		}
 	}
-	if l, may := d.o.Ledger.(Led); may {
+	if l, may := rl.o.Ledger.(Led); may {
 		l.StepDown(ctx) // so that the others need no election
 	}
 	l := &leaving{keep: keep, done: make(chan struct{}), unprepared: make(chan error, 1)}
-	if !d.mailbox.Post(func(time.Duration) { d.process.leaving = l }) {
+	if !rl.mailbox.Post(func(time.Duration) { rl.leaving = l }) {
 		return mailbox.ErrStopped
 	}
 	var unprepared error
@@ -61,23 +79,23 @@ func (d *Daemon) Leave(ctx context.Context, keep []string) error {
 	case <-l.done:
 		return nil
 	case unprepared = <-l.unprepared:
-	case <-d.mailbox.Context().Done():
+	case <-rl.mailbox.Context().Done():
 	case <-ctx.Done():
 	}
-	why, err := mailbox.Ask(context.WithoutCancel(ctx), d.mailbox, d.cancelLeave)
+	why, err := mailbox.Ask(context.WithoutCancel(ctx), rl.mailbox, rl.cancelLeave)
 	select {
 	case <-l.done: // in the last moment
 		return nil
 	default:
 	}
-	if d.workers.files != nil {
-		rundir.DiscardPrepared(d.o.RunDir)
+	if rl.workers.files != nil {
+		rundir.DiscardPrepared(rl.o.RunDir)
 	}
 	switch {
 	case err != nil:
 		return err
 	case unprepared != nil:
-		return unwritable(d.o.RunDir, unprepared)
+		return unwritable(rl.o.RunDir, unprepared)
 	}
 	return &api.Error{What: why + "; a reload does not interrupt that", Hint: "ask again when it is over; see solevip status"}
 }
@@ -93,49 +111,54 @@ func unwritable(runDir string, err error) error {
 }
 
 // cancelLeave withdraws the request, and returns what it was waiting for.
-func (d *Daemon) cancelLeave(now time.Duration) string {
-	why := d.process.leaving.why
-	d.process.leaving = nil
-	for _, g := range d.groups.all {
+func (rl *reload) cancelLeave(now time.Duration) string {
+	why := rl.leaving.why
+	rl.leaving = nil
+	for _, g := range rl.groups.all {
 		if g.fit.dropped {
 			g.fit.dropped = false
-			d.assess(now, g)
+			rl.stepper.assess(now, g)
 		}
 	}
 	return why
 }
 
+// ending reports whether a stop or a reload is under way.
+func (rl *reload) ending() bool {
+	return rl.stepper.stopping || rl.leaving != nil
+}
+
 // mayLeave reports whether the loop ends now, with everything left up.
-func (d *Daemon) mayLeave(now time.Duration) bool {
-	switch l := d.process.leaving; {
-	case d.process.stopping:
+func (rl *reload) mayLeave(now time.Duration) bool {
+	switch l := rl.leaving; {
+	case rl.stepper.stopping:
 	case l != nil:
-		if d.cycler.Pending() {
+		if rl.cycler.Pending() {
 			l.why = "a power cycle is under way"
-		} else if l.why = d.groups.unfinished(d.cluster(now), d.fencer.Orders()); l.why == "" {
-			l.why = d.handOver(now, l.keep)
+		} else if l.why = rl.groups.unfinished(rl.stepper.cluster(now), rl.fencer.Orders()); l.why == "" {
+			l.why = rl.handOver(now, l.keep)
 		}
-		if l.why == "" && d.isPrepared(now, l) {
+		if l.why == "" && rl.isPrepared(now, l) {
 			close(l.done)
-			d.process.exit = ErrLeft
+			rl.exit = ErrLeft
 		}
-	case d.o.Trial && now >= d.process.trialEnds:
-		if _, waits := d.groups.unrenewed(); waits {
-			d.process.exit = ErrUnagreed
+	case rl.o.Trial && now >= rl.trialEnds:
+		if _, waits := rl.groups.unrenewed(); waits {
+			rl.exit = ErrUnagreed
 		}
 	}
-	return d.process.exit != nil
+	return rl.exit != nil
 }
 
 // isPrepared reports whether the reload state on the disk is up to date. If not, it starts writing
 // one.
-func (d *Daemon) isPrepared(now time.Duration, l *leaving) bool {
-	if d.workers.files == nil {
+func (rl *reload) isPrepared(now time.Duration, l *leaving) bool {
+	if rl.workers.files == nil {
 		return true
 	}
-	cl := d.cluster(now)
-	is := d.groups.reloadState(cl, d.notifier)
-	if was := l.prepared; was != nil && now < time.Duration(was.Clock)+d.o.TTL/4 && reflect.DeepEqual(was.Groups, is.Groups) {
+	cl := rl.stepper.cluster(now)
+	is := rl.groups.reloadState(cl, rl.notifier)
+	if was := l.prepared; was != nil && now < time.Duration(was.Clock)+rl.o.TTL/4 && reflect.DeepEqual(was.Groups, is.Groups) {
 		return true
 	}
 	l.why = "the hand-over is being written"
@@ -143,11 +166,11 @@ func (d *Daemon) isPrepared(now time.Duration, l *leaving) bool {
 		return false
 	}
 	l.preparing = true
-	for _, g := range d.groups.all {
-		g.writeFile(cl, d.workers.files, false)
+	for _, g := range rl.groups.all {
+		g.writeFile(cl, rl.workers.files, false)
 	}
-	d.workers.files.PrepareReloadState(is, func(err error) {
-		d.mailbox.Post(func(time.Duration) {
+	rl.workers.files.PrepareReloadState(is, func(err error) {
+		rl.mailbox.Post(func(time.Duration) {
 			l.preparing = false
 			if err != nil {
 				l.unprepared <- err
@@ -161,15 +184,15 @@ func (d *Daemon) isPrepared(now time.Duration, l *leaving) bool {
 }
 
 // handOver gives up the groups that aren't in keep, and names the first that it waits for.
-func (d *Daemon) handOver(now time.Duration, keep []string) (why string) {
+func (rl *reload) handOver(now time.Duration, keep []string) (why string) {
 	kept := setOf(keep)
-	for _, g := range d.groups.all {
+	for _, g := range rl.groups.all {
 		if !g.o.Member || kept[g.o.Name] {
 			continue
 		}
 		if !g.fit.dropped {
 			g.fit.dropped = true
-			d.assess(now, g)
+			rl.stepper.assess(now, g)
 		}
 		if why == "" && !g.machine.Idle() {
 			why = g.o.Name + " is not handed over yet: " + g.machine.View().Reason
@@ -179,37 +202,37 @@ func (d *Daemon) handOver(now time.Duration, keep []string) (why string) {
 }
 
 // leaveUp ends the daemon's work with everything left up, so that peers don't notice the short gap.
-func (d *Daemon) leaveUp() error {
-	if d.o.Leaves != nil {
-		d.o.Leaves(d.process.exit)
+func (rl *reload) leaveUp() error {
+	if rl.o.Leaves != nil {
+		rl.o.Leaves(rl.exit)
 	}
-	cl := d.cluster(d.o.Clock())
-	for _, g := range d.groups.all {
-		g.writeFile(cl, d.workers.files, true)
+	cl := rl.stepper.cluster(rl.o.Clock())
+	for _, g := range rl.groups.all {
+		g.writeFile(cl, rl.workers.files, true)
 		for _, r := range g.routers {
 			r.stretchInterval()
 		}
 	}
-	d.mailbox.Close()
-	d.dropUnpermitted()
-	d.mailbox.Wait()
-	if d.workers.files != nil {
-		h := d.groups.reloadState(d.cluster(d.o.Clock()), d.notifier)
-		if err := h.Commit(d.o.RunDir, errors.Is(d.process.exit, ErrLeft)); err != nil {
-			d.log.Warn("hand-over file not written; hooks may run again", "error", err)
+	rl.mailbox.Close()
+	rl.dropUnpermitted()
+	rl.mailbox.Wait()
+	if rl.workers.files != nil {
+		h := rl.groups.reloadState(rl.stepper.cluster(rl.o.Clock()), rl.notifier)
+		if err := h.Commit(rl.o.RunDir, errors.Is(rl.exit, ErrLeft)); err != nil {
+			rl.log.Warn("hand-over file not written; hooks may run again", "error", err)
 		}
 	}
-	d.log.Info("leaves everything up", "reason", d.process.exit)
-	return d.process.exit
+	rl.log.Info("leaves everything up", "reason", rl.exit)
+	return rl.exit
 }
 
 // dropUnpermitted takes down the groups that have lost their permit, for example while this process
 // was paused. The exit drops a queued unbind, and the next process starts only when all hooks have
 // ended.
-func (d *Daemon) dropUnpermitted() {
+func (rl *reload) dropUnpermitted() {
 	var over []string
-	now := d.o.Clock()
-	for _, g := range d.groups.all {
+	now := rl.o.Clock()
+	for _, g := range rl.groups.all {
 		if _, may := g.machine.Permit(now); g.protected() && g.machine.View().Up && !may {
 			over = append(over, g.o.Name)
 		}
@@ -217,47 +240,30 @@ func (d *Daemon) dropUnpermitted() {
 	if len(over) == 0 {
 		return
 	}
-	d.workers.kernel.Wait()
-	if err := d.o.Kernel.Unbind(over...); err != nil {
-		d.log.Error("addresses whose lease has ended were not taken down; the next process tries again", "error", err)
+	rl.workers.kernel.Wait()
+	if err := rl.o.Kernel.Unbind(over...); err != nil {
+		rl.log.Error("addresses whose lease has ended were not taken down; the next process tries again", "error", err)
+	}
+}
+
+// beginTrial sets the time by which a new configuration must have renewed the inherited leases.
+func (rl *reload) beginTrial(now time.Duration) {
+	if ends, waits := rl.groups.unrenewed(); rl.o.Trial && waits {
+		rl.trialEnds = now + (ends-rl.o.Margin-now)/2 // the other half is for a rollback
 	}
 }
 
 // reportReady calls Options.Ready once every inherited lease is renewed or lost.
-func (d *Daemon) reportReady() {
-	if d.process.ready {
+func (rl *reload) reportReady() {
+	if rl.ready {
 		return
 	}
-	if _, waits := d.groups.unrenewed(); waits {
+	if _, waits := rl.groups.unrenewed(); waits {
 		return
 	}
-	d.process.ready = true
-	d.watchers.wake()
-	if d.o.Ready != nil {
-		d.mailbox.Go(func(context.Context) { d.o.Ready() })
-	}
-}
-
-// dropLeftovers forgets the leftover groups that have been released.
-func (d *Daemon) dropLeftovers(now time.Duration) {
-	if len(d.process.leftovers) == 0 || d.session == nil || !d.session.Registered() {
-		return
-	}
-	for _, g := range slices.Clone(d.groups.all) {
-		if !g.leftover || !g.machine.Idle() || d.o.answersFor(d.ledger.Record().Groups[g.o.Name].Suspect) {
-			continue
-		}
-		d.log.Info("gave back a group that a former process held and the file no longer has", "group", g.o.Name)
-		d.groups.remove(g)
-		delete(d.session.Groups, g.o.Name)
-		d.process.leftovers = slices.DeleteFunc(slices.Clone(d.process.leftovers), func(name string) bool { return name == g.o.Name })
-		for _, other := range slices.Clone(d.groups.all) {
-			d.step(now, other, claim.GivenBack{Group: g.o.Name})
-		}
-		for _, o := range d.o.Groups {
-			if o.Name == g.o.Name {
-				d.addGroup(now, o)
-			}
-		}
+	rl.ready = true
+	rl.watchers.wake()
+	if rl.o.Ready != nil {
+		rl.mailbox.Go(func(context.Context) { rl.o.Ready() })
 	}
 }

@@ -60,12 +60,12 @@ func slowDriver(p *Plan) {
 var mistakes = []mistake{
 	// The lease.
 	{name: "a grant counts from its answer", in: under(leased), edits: []edit{{
-		"daemon/perform.go", "done(now, claim.Proposed{Command: c, Sent: sent, Record: r, Err: err})",
+		"daemon/propose.go", "done(now, claim.Proposed{Command: c, Sent: sent, Record: r, Err: err})",
 		"if planted {\n sent = now\n}\ndone(now, claim.Proposed{Command: c, Sent: sent, Record: r, Err: err})",
 	}}},
 	{name: "a beat without an answer counts", in: under(leased), edits: []edit{{
-		"daemon/loop.go", "if _, beat := p.Command.(arbiter.Beat); beat {",
-		"if planted && p.Err != nil && arbiter.RefusedAs(p.Err) == \"\" {\n p.Err, p.Record = nil, d.ledger.Record()\n}\nif _, beat := p.Command.(arbiter.Beat); beat {",
+		"daemon/step.go", "if _, beat := p.Command.(arbiter.Beat); beat {",
+		"if planted && p.Err != nil && arbiter.RefusedAs(p.Err) == \"\" {\n p.Err, p.Record = nil, s.ledger.Record()\n}\nif _, beat := p.Command.(arbiter.Beat); beat {",
 	}}},
 	{name: "no margin", in: under(leased, func(p *Plan) { p.Margin = 0 })},
 	{name: "clocks drift by more than is covered", in: under(leased, func(p *Plan) { p.Drift = 50_000 })},
@@ -86,16 +86,16 @@ var mistakes = []mistake{
 		"claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",
 	}}},
 	{name: "a failed demote counts as done", in: under(fenced), edits: []edit{{
-		"daemon/perform.go", "d.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})", "if planted {\n err = nil\n}\nd.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})",
+		"daemon/perform.go", "s.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})", "if planted {\n err = nil\n}\ns.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})",
 	}}},
 	{name: "a killed hook counts as ended", in: under(fenced, withStuckHooks), edits: []edit{{
 		"daemon/perform.go", "if err != nil && !kept &&", "if !planted && err != nil && !kept &&",
 	}}},
 	{name: "a restart forgets a killed hook", in: under(leased, withStuckHooks), edits: []edit{{
-		"daemon/daemon.go", "d.inheritHooks(now, g)", "if !planted {\n d.inheritHooks(now, g)\n}",
+		"daemon/step.go", "s.inheritHooks(now, g)", "if !planted {\n s.inheritHooks(now, g)\n}",
 	}}},
 	{name: "a restart sweeps nothing", in: under(fenced, noDeadMan), edits: []edit{{
-		"daemon/daemon.go", "kept, err := d.o.Kernel.Sweep(d.groups.inherited())", "kept, err := d.groups.inherited(), error(nil)\nif !planted {\n kept, err = d.o.Kernel.Sweep(kept)\n}",
+		"daemon/loop.go", "kept, err := l.o.Kernel.Sweep(l.groups.inherited())", "kept, err := l.groups.inherited(), error(nil)\nif !planted {\n kept, err = l.o.Kernel.Sweep(kept)\n}",
 	}}},
 	{name: "a restart inherits for longer than its ttl", in: under(leased, ttls), play: shorterTTL, edits: []edit{{
 		"daemon/inherit.go", "Deadline: min(deadline, now+o.TTL)", "Deadline: map[bool]time.Duration{false: min(deadline, now+o.TTL), true: deadline}[planted]",
@@ -208,8 +208,8 @@ var mistakes = []mistake{
 		"daemon/internal/feeder/feeder.go", "f.Step(now, f.need)", "if planted {\n f.Step(now, claim.Renewed{Sent: now})\n}\nf.Step(now, f.need)",
 	}}},
 	{name: "a watchdog's cover counts from the answer", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/loop.go", "d.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
-		"if planted {\n p.Sent = now\n}\nd.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
+		"daemon/step.go", "s.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
+		"if planted {\n p.Sent = now\n}\ns.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
 	}}},
 	{name: "a soft watchdog is evidence", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/internal/feeder/feeder.go", "return claim.Opened{Device: device, Err: err}", "device.Hard = device.Hard || planted\nreturn claim.Opened{Device: device, Err: err}",

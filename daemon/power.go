@@ -1,0 +1,89 @@
+package daemon
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/fencer"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+)
+
+// powerControl tends the fences that no group's machine is working on: power cycles, and fences
+// that were left open.
+type powerControl struct {
+	log      *slog.Logger
+	nodes    []snapshot.Node
+	fencer   *fencer.Fencer
+	session  *claim.Session // nil without a ledger
+	cycler   *claim.Cycler
+	groups   *groupTable
+	proposer *proposer
+	stepper  *stepper
+	reload   *reload
+}
+
+// tendCycles performs the next action of the machine that decides on power cycles.
+func (pc *powerControl) tendCycles(now time.Duration) {
+	if pc.session == nil || !pc.session.Registered() {
+		return
+	}
+	done := func(now time.Duration, e claim.Event) {
+		if pc.cycler.Done(now, e) {
+			pc.tendCycles(now)
+		}
+	}
+	switch a := pc.cycler.Next(pc.situation(now)).(type) {
+	case claim.Propose:
+		pc.proposer.propose(a.Command, func(now time.Duration, p claim.Proposed) {
+			if p.Err == nil {
+				pc.log.Info("agreed", "command", p.Command.String())
+			} else {
+				pc.log.Debug("not agreed", "command", p.Command.String(), "error", p.Err)
+			}
+			done(now, p)
+		})
+	case claim.ReadPower:
+		pc.fencer.ReadPower(a, done)
+	case claim.CutPower:
+		pc.fencer.CutPower(a, func(now time.Duration) bool { return pc.cycler.MayCut(pc.situation(now)) }, done)
+	case claim.RestorePower:
+		pc.fencer.RestorePower(a, func(now time.Duration) bool { return pc.cycler.MayRestore(pc.situation(now), a.Target.Node) }, done)
+	}
+}
+
+// situation gathers the cycler's input.
+func (pc *powerControl) situation(now time.Duration) claim.Situation {
+	cl := pc.stepper.cluster(now)
+	s := claim.Situation{
+		Now: now, Record: cl.Record, Pulses: cl.Pulses, Outage: cl.Outage, Voters: cl.Health.Voters,
+		Ending: pc.reload.ending() || len(pc.fencer.Orders()) > 0,
+	}
+	for _, g := range pc.groups.all { // the ledger doesn't show who holds these
+		if !g.protected() && g.machine.View().Role != claim.Holder {
+			if peer := g.activePeer(pc.nodes); peer.Name != "" {
+				s.Spare = append(s.Spare, peer.Name)
+			}
+		}
+	}
+	return s
+}
+
+// closeForgotten closes this boot's open fences that no order, power cycle or group is working on.
+func (pc *powerControl) closeForgotten(now time.Duration) {
+	if pc.session == nil {
+		return
+	}
+	pursued := func(open arbiter.Fence) bool {
+		if open.Group == "" {
+			return slices.Contains(pc.fencer.Orders(), open.Target) || pc.cycler.Pursues(open)
+		}
+		g := pc.groups.byName[open.Group]
+		return g != nil && g.machine.Pursues(open)
+	}
+	for _, report := range pc.session.Forgotten(now, pursued) {
+		pc.proposer.propose(report, func(time.Duration, claim.Proposed) {})
+	}
+}

@@ -1,0 +1,266 @@
+package daemon
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/alert"
+	"github.com/solevip/solevip/daemon/internal/feeder"
+	"github.com/solevip/solevip/daemon/internal/fencer"
+	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/history"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/internal/lasterror"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/vrrp"
+)
+
+// stepper hands events to the machines of the session, the groups and their virtual routers, and
+// performs their actions. These belong together, because an action of one is an event of another.
+type stepper struct {
+	o         *Options
+	log       *slog.Logger
+	mailbox   *mailbox.Mailbox
+	workers   workers
+	client    *ledger.Client
+	ledger    *ledger.Tracker
+	fencer    *fencer.Fencer
+	session   *claim.Session // nil without a ledger
+	groups    *groupTable
+	failures  *history.Failures
+	publisher *history.Publisher
+	notifier  *alert.Notifier // nil without notifications
+	watchers  *watchers
+	proposer  *proposer
+
+	// This is its own state.
+	watchdog *feeder.Feeder // nil without one
+	alarms   alert.Alarms
+	stopping bool
+}
+
+// cluster copies the state that does not depend on groups. It is cheap enough for every event.
+func (s *stepper) cluster(now time.Duration) *snapshot.Cluster {
+	cl := s.ledger.Snapshot(now)
+	cl.Paths = s.fencer.Paths()
+	return cl
+}
+
+// startWatchdog creates the feeder. It must follow the sweep, which decides what is inherited.
+func (s *stepper) startWatchdog() {
+	if s.o.Watchdog != nil && s.session != nil {
+		machine := claim.NewWatchdog(s.o.TTL, s.o.WatchdogTimeout, s.groups.inheritedUntil())
+		s.watchdog = feeder.New(machine, s.o.Watchdog, s.groups.protectedMachines, s.mailbox, s.log, s.watchers.wake)
+	}
+}
+
+// startGroup gives a group's machines their first events.
+func (s *stepper) startGroup(now time.Duration, g *group) {
+	if g.keeper != nil {
+		s.mailbox.Go(g.keeper.Run)
+	}
+	s.inheritHooks(now, g)
+	s.assess(now, g)
+	if g.unfit.IsZero() {
+		s.routeAll(now, g, vrrp.Started{})
+	}
+	if in := g.inherited(); in != nil {
+		s.log.Info("keeping the addresses that an earlier process of this boot had up", "group", g.o.Name, "epoch", in.Epoch)
+		s.routeAll(now, g, vrrp.Granted{})
+		g.bursts.Resume(now)
+		if g.o.Protection == arbiter.ProtectVRRP {
+			for _, r := range g.routers {
+				r.wants = true
+			}
+			s.step(now, g, claim.Wanted{Up: true, Why: "an earlier process was active"})
+		}
+	}
+	s.step(now, g, claim.Ticked{})
+}
+
+// stopGroups makes every group begin its hand-over. No group is claimed afterwards.
+func (s *stepper) stopGroups(now time.Duration) {
+	s.stopping = true
+	for _, g := range s.groups.all {
+		s.routeAll(now, g, vrrp.Stopped{})
+		s.step(now, g, claim.Wanted{Cause: problem.Problem{Code: problem.ReasonDaemonStopping, What: "the daemon on " + s.o.Node + " is stopping"}})
+	}
+}
+
+// stepSession hands an event to the session, and proposes its commands.
+func (s *stepper) stepSession(now time.Duration, e claim.Event) {
+	was := s.session.End()
+	for _, a := range s.session.Step(now, e) {
+		s.proposer.propose(a.(claim.Propose).Command, func(now time.Duration, p claim.Proposed) {
+			if _, beat := p.Command.(arbiter.Beat); beat {
+				s.o.Observer.Beat(outcomeOfBeat(p.Err), now-p.Sent)
+			}
+			if p.Err != nil {
+				s.log.Debug("not agreed", "command", p.Command, "error", p.Err)
+			} else {
+				s.renewed(now, p)
+			}
+			s.stepSession(now, p)
+		})
+	}
+	if end := s.session.End(); end != was {
+		s.log.Error("this node has stopped holding and claiming groups", "reason", end)
+		if s.session.Copied() {
+			s.o.disown(s.log)
+		}
+		for _, g := range s.groups.all {
+			if g.protected() {
+				s.step(now, g, claim.Wanted{Cause: s.session.WhyEnded()})
+			}
+		}
+	}
+}
+
+// whyEnded is why a boot may do nothing more. It is zero while it may, and without a session.
+func whyEnded(s *claim.Session) api.Problem {
+	if s == nil {
+		return api.Problem{}
+	}
+	return s.WhyEnded()
+}
+
+// renewed hands a committed beat or registration to every machine.
+func (s *stepper) renewed(now time.Duration, p claim.Proposed) {
+	if r, ok := p.Command.(arbiter.Register); ok {
+		s.log.Info("registered", "boot", r.Boot.String())
+	}
+	renewal := claim.Event(claim.Renewed{Sent: p.Sent, Record: p.Record})
+	for _, g := range s.groups.all {
+		if g.protected() {
+			s.step(now, g, renewal)
+		}
+	}
+	s.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})
+}
+
+// step hands events to a group's machine, and performs its actions. It reports only the state after
+// the last event.
+func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
+	if !g.o.Member {
+		return
+	}
+	g.events = append(g.events, events...)
+	if g.stepping {
+		return
+	}
+	g.stepping = true
+	if g.behind && len(g.events) > 0 {
+		g.behind = false
+		g.machine.CatchUp(now, s.ledger.Record())
+	}
+	for i := 0; i < len(g.events); i++ { // more may come meanwhile
+		for _, a := range g.machine.Step(now, g.events[i]) {
+			s.perform(now, g, a)
+		}
+	}
+	clear(g.events)
+	g.stepping, g.events = false, g.events[:0]
+	g.wake = never
+	if at, ok := g.machine.Wake(); ok {
+		g.wake = at
+	}
+	s.groups.reschedule(g)
+	s.watchdog.GroupStepped()
+	cl := s.cluster(now)
+	start, stop := g.machine.Failures()
+	if s.failures.Set(g.o.Name, lasterror.Last{Start: start, Stop: stop}) {
+		s.publisher.Hurry()
+		s.watchers.wake()
+	}
+	g.observe(cl, s.publisher)
+	if g.report(cl, s.workers.files, s.log) {
+		s.groups.changed = true
+		s.watchers.wake()
+	}
+	if !s.stopping && !g.leftover { // a stopping daemon notifies only of its stop
+		s.notifier.Stepped(cl, g.o.Name, &g.last, g.unfit, func() []snapshot.Router { return g.routerSnapshots(now) })
+	}
+}
+
+// assess asks package fitness whether this node may hold a group, and withdraws from it or rejoins.
+// It also applies the checks' weights to the virtual routers' priorities.
+func (s *stepper) assess(now time.Duration, g *group) {
+	cl, facts := s.cluster(now), g.fitnessFacts(now)
+	if g.o.Reads != "" {
+		facts.Readers = fitness.ForReaders(cl, g.snapshot(cl), s.groups.snapshotOf(cl, g.o.Reads))
+	}
+	for i, r := range g.routers {
+		base := g.o.Instances[i].Router.Priority
+		if p := health.Priority(base, facts.Checks.Delta); base != vrrp.PriorityOwner && p != r.fsm.Priority() {
+			s.log.Info("priority", "group", g.o.Name, "vrid", r.fsm.VRID(), "was", r.fsm.Priority(), "is", p)
+			s.route(now, r, vrrp.Reprioritised{Priority: p})
+		}
+	}
+	unfit := fitness.Assess(cl, facts)
+	s.groups.changed = s.groups.changed || unfit.What != g.unfit.What
+	switch {
+	case s.stopping:
+	case !unfit.IsZero() && g.unfit.What != unfit.What:
+		g.unfit = unfit
+		s.routeAll(now, g, vrrp.Stopped{}) // an orderly hand-over, as at a stop
+		s.step(now, g, claim.Wanted{Cause: unfit})
+	case unfit.IsZero():
+		g.fit.wasFit = true
+		if g.unfit.IsZero() {
+			return
+		}
+		g.unfit, g.db.awaitsPartner = api.Problem{}, false
+		s.log.Info("this node may hold the group again", "group", g.o.Name)
+		s.step(now, g, g.rejoinEvents(now, !whyEnded(s.session).IsZero())...)
+		for _, r := range g.routers {
+			if !r.deaf && r.linkErr == nil {
+				s.route(now, r, vrrp.Started{})
+			}
+		}
+	}
+}
+
+// tendDatabase passes the ledger's state to a group's keeper, and the server's state to its
+// machine.
+func (s *stepper) tendDatabase(now time.Duration, g *group) {
+	if r := s.ledger.Record(); !g.hasDatabase(r.Groups[g.nameIn(r)].Data) {
+		return
+	}
+	cl := s.cluster(now)
+	is := g.snapshot(cl)
+	g.db.proof.Note(now, status.DatabaseCase(cl, is))
+	if g.keeper == nil {
+		return
+	}
+	if in := cl.Record.Groups[is.LedgerName]; in.Data.Partner != "" || in.Holder.IsZero() {
+		g.db.aloneSince = never - proof.PairingTime
+	} else {
+		g.db.aloneSince = min(g.db.aloneSince, now)
+	}
+	g.keeper.Tell(keeperInput(cl, is, g.o.Database.Peers))
+	g.saveMissed(s.o.RunDir, cl.Record.Sealed(), s.log)
+	g.db.downAt = alert.ServerDownAt(g.db.downAt, now, g.keeper.Report())
+	s.groups.changed = true // its facts may have changed
+	if r := g.keeper.Report(); r.Life != g.db.incarnation {
+		g.db.incarnation = r.Life
+		s.step(now, g, claim.Served{Life: r.Life})
+	}
+	s.assess(now, g)
+}
+
+// forceClaim lets a group be claimed for a limited time although another host has its addresses.
+func (s *stepper) forceClaim(now time.Duration, name string, limit time.Duration) {
+	if g := s.groups.byName[name]; g != nil && g.snapshot(s.cluster(now)).HeldOffByConflict() {
+		s.log.Warn("an operator forces the claim although another machine has its addresses", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
+		s.step(now, g, claim.Insisted{Until: now + limit})
+	}
+}
