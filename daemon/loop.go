@@ -65,7 +65,7 @@ func (l *eventLoop) run(ctx context.Context) error {
 	defer l.mailbox.Close()
 	if l.former != nil { // the reload state is only true until this process acts
 		if err := rundir.RemoveReloadState(l.o.RunDir); err != nil {
-			return fmt.Errorf("reload state file of the former process: %w", err)
+			return fmt.Errorf("hand-over file of the former process: %w", err)
 		}
 	}
 	if l.o.Kernel != nil {
