@@ -140,6 +140,24 @@ func (t *groupTable) protectedMachines(yield func(string, *claim.Machine) bool) 
 	}
 }
 
+// snapshot copies the state of all groups. It overwrites and returns reuse, unless that is nil or
+// has other groups.
+func (t *groupTable) snapshot(cl *snapshot.Cluster, reuse *snapshot.Snapshot) *snapshot.Snapshot {
+	sameName := func(s *snapshot.Group, g *group) bool { return s.Name == g.o.Name }
+	if reuse != nil && slices.EqualFunc(reuse.Groups, t.all, sameName) {
+		reuse.Cluster = cl
+		for i, g := range t.all {
+			g.copyTo(reuse.Groups[i], cl)
+		}
+		return reuse
+	}
+	groups := make([]*snapshot.Group, len(t.all))
+	for i, g := range t.all {
+		groups[i] = g.snapshot(cl)
+	}
+	return snapshot.New(cl, groups...)
+}
+
 // snapshotOf copies the state of one group. It returns nil for an unknown name.
 func (t *groupTable) snapshotOf(cl *snapshot.Cluster, name string) *snapshot.Group {
 	if g := t.byName[name]; g != nil {
@@ -148,13 +166,18 @@ func (t *groupTable) snapshotOf(cl *snapshot.Cluster, name string) *snapshot.Gro
 	return nil
 }
 
-// summaries yields a copy of each group without its checks and routers. It runs every second, and
+// summaries yields what [alert.DangerLog.Update] reads of each group. It runs every second, and
 // reuses one buffer, so a copy is valid only until the next.
 func (t *groupTable) summaries(cl *snapshot.Cluster) iter.Seq[*snapshot.Group] {
 	return func(yield func(*snapshot.Group) bool) {
 		var s snapshot.Group
 		for _, g := range t.all {
-			if g.summarize(&s, cl); !yield(&s) {
+			if g.keeper != nil {
+				g.copyTo(&s, cl)
+			} else {
+				g.summarize(&s)
+			}
+			if !yield(&s) {
 				return
 			}
 		}

@@ -21,8 +21,9 @@ type DangerLog struct {
 	open dangers // logged, and without an all-clear so far
 }
 
-// Update compares the groups' dangers with those of the last call. The groups come without their
-// checks and routers. n gets an alarm for new dangers that have no notification of their own.
+// Update compares the groups' dangers with those of the last call. n gets an alarm for new dangers
+// that have no notification of their own. A group without a Server comes with only Name, Config,
+// Machine, Conflicts and Unreachable.
 func (l *DangerLog) Update(cl *snapshot.Cluster, groups iter.Seq[*snapshot.Group], log *slog.Logger, n *Notifier) {
 	l.open = findDangers(cl, groups).report(l.open, log, n)
 }

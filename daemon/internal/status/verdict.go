@@ -23,6 +23,7 @@ type judge struct {
 	lacks       map[nodeGroup]api.Problem   // an address that the node's configuration lacks
 	conflicts   map[nodeGroup]api.Problem   // an address that another host has
 	files       map[string]confdiff.Summary // of the nodes with another configuration
+	members     []verdict.Member            // a buffer that each verdict reuses
 }
 
 func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
@@ -125,6 +126,7 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 		Fence:   g.Config.Protection == arbiter.ProtectFence || in.Protection == arbiter.ProtectFence,
 		Watched: in.Accept.Takes(arbiter.WatchdogAssumed) && g.Config.Accept.Takes(arbiter.WatchdogAssumed) && j.cl.Record.Nodes[s.Holder].Watchdog.Proves(),
 		Broken:  dataCause(dataDown(j.cl, g)),
+		Members: slices.Grow(j.members[:0], len(g.Config.Members)),
 	}
 	if of := j.snap.Group(g.Config.Reads); of != nil && s.Held {
 		facts.Broken = dataCause(DatabaseCase(j.cl, of).Unreadable(s.Holder))
@@ -147,6 +149,7 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 		}
 		facts.Members = append(facts.Members, m)
 	}
+	j.members = facts.Members
 	return j.cluster.Of(&facts)
 }
 
