@@ -185,12 +185,8 @@ func (l loopAccess) Group(ctx context.Context, name string) (*snapshot.Cluster, 
 	return p.cluster, p.group, err
 }
 
-func (l loopAccess) ForceClaim(ctx context.Context, name string, limit time.Duration) error {
-	_, err := mailbox.Ask(ctx, l.mailbox, func(now time.Duration) bool {
-		l.stepper.forceClaim(now, name, limit)
-		return true
-	})
-	return err
+func (l loopAccess) ForceClaim(ctx context.Context, name string, limit time.Duration) (bool, error) {
+	return mailbox.Ask(ctx, l.mailbox, func(now time.Duration) bool { return l.stepper.forceClaim(now, name, limit) })
 }
 
 func (l loopAccess) Go(f func(context.Context)) { l.mailbox.GoLater(f) }

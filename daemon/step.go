@@ -258,9 +258,12 @@ func (s *stepper) tendDatabase(now time.Duration, g *group) {
 }
 
 // forceClaim lets a group be claimed for a limited time although another host has its addresses.
-func (s *stepper) forceClaim(now time.Duration, name string, limit time.Duration) {
-	if g := s.groups.byName[name]; g != nil && g.snapshot(s.cluster(now)).HeldOffByConflict() {
-		s.log.Warn("an operator forces the claim although another machine has its addresses", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
-		s.step(now, g, claim.Insisted{Until: now + limit})
+func (s *stepper) forceClaim(now time.Duration, name string, limit time.Duration) (forced bool) {
+	g := s.groups.byName[name]
+	if g == nil || !g.snapshot(s.cluster(now)).HeldOffByConflict() {
+		return false
 	}
+	s.log.Warn("an operator forces the claim although another machine has its addresses", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
+	s.step(now, g, claim.Insisted{Until: now + limit})
+	return true
 }

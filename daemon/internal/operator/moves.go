@@ -88,11 +88,8 @@ type move struct {
 	writer   proof.Side // the holder's database server, when the move was planned
 }
 
-// planMove checks a request, and chooses its target. g is nil for an unknown group.
+// planMove checks a request, and chooses its target.
 func planMove(cl *snapshot.Cluster, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
-	if g == nil {
-		return move{}, &api.Error{What: fmt.Sprintf("no group is called %q", req.Group), Hint: "see solevip status"}
-	}
 	from, to, err := chooseTarget(cl, g, req.To)
 	unproved := err == nil && fitness.DataForMove(cl, g, to).Level == proof.Unproved
 	if why := fitness.ForMove(cl, g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
@@ -181,6 +178,9 @@ func (q *Moves) rehearse(ctx context.Context, group string, p move) error {
 	if err != nil {
 		return err
 	}
+	if g == nil {
+		return noSuchGroup(group)
+	}
 	number := fitness.Proof(cl, g).Upcoming(p.to)
 	if number == 0 {
 		return nil
@@ -215,7 +215,7 @@ func (q *Moves) claimContested(ctx context.Context, req api.SwitchoverRequest) (
 		}
 	}
 	limit := switchoverTime + local.Config.PromoteTime
-	if err := q.Loop.ForceClaim(ctx, req.Group, limit); err != nil {
+	if forced, err := q.Loop.ForceClaim(ctx, req.Group, limit); err != nil || !forced {
 		return a, false, err
 	}
 	began := time.Now()
@@ -297,6 +297,10 @@ func refusedMove(group string, p move, why string) error {
 		What: fmt.Sprintf("the switchover of %s to %s was not done: %s keeps it, because %s", group, p.to, p.from.Holder.Node, why),
 		Hint: askAgain(group),
 	}
+}
+
+func noSuchGroup(name string) error {
+	return &api.Error{What: fmt.Sprintf("no group is called %q", name), Hint: "see solevip status"}
 }
 
 func askAgain(group string) string {

@@ -20,19 +20,23 @@ type Loop interface {
 	Snapshot(ctx context.Context) (*snapshot.Snapshot, error)
 	// Group copies the state of one group. The group is nil if there is none of that name.
 	Group(ctx context.Context, name string) (*snapshot.Cluster, *snapshot.Group, error)
-	// ForceClaim lets a group's machine ignore address conflicts for a time, if they still hold it off.
-	ForceClaim(ctx context.Context, group string, limit time.Duration) error
+	// ForceClaim lets a group's machine ignore address conflicts for a time. It does nothing, and
+	// returns false, unless they still hold the group off.
+	ForceClaim(ctx context.Context, group string, limit time.Duration) (forced bool, err error)
 	// Go runs f as a task of the daemon, which outlives the request.
 	Go(f func(context.Context))
 }
 
 // poll checks snapshots of a group until the answer is final or the time is over. It returns the
-// last answer.
+// last answer. It fails if the group is unknown, or is a leftover that was dropped meanwhile.
 func poll[T any](ctx context.Context, loop Loop, group string, within time.Duration, check func(*snapshot.Cluster, *snapshot.Group) (answer T, final bool)) (T, error) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(within); ; {
 		cl, g, err := loop.Group(ctx, group)
+		if err == nil && g == nil {
+			err = noSuchGroup(group)
+		}
 		if err != nil {
 			var none T
 			return none, err

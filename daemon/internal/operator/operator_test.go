@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -14,6 +15,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 func TestASwitchoverIsPlannedFromWhatIsKnown(t *testing.T) {
@@ -124,5 +126,29 @@ func TestOnlyAMoveThatMayBeAgreedIsWithdrawn(t *testing.T) {
 		if _, err := q.Switchover(t.Context(), api.SwitchoverRequest{Group: "db"}); err == nil || !slices.Equal(backend.targets, want) {
 			t.Errorf("after %v: proposed moves to %q, and returned %v", answer, backend.targets, err)
 		}
+	}
+}
+
+// ForceClaim finds that the conflict has ended since the snapshot.
+func (fixedLoop) ForceClaim(context.Context, string, time.Duration) (bool, error) { return false, nil }
+
+func TestAClaimThatWasNotForcedIsNotAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		snap := snapshottest.New(arbiter.Group{})
+		snap.Group("db").Conflicts = []api.Stranger{{}}
+		q := Moves{Self: "db1", Loop: fixedLoop{snap: snap}, Client: ledger.NewClient(t.Context(), nil, time.Minute, nil, nil)}
+		if _, err := q.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", Force: true}); err == nil || !strings.Contains(err.Error(), "is not held") {
+			t.Errorf("returned %v", err)
+		}
+	})
+}
+
+func TestARequestEndsWhenItsGroupIsGone(t *testing.T) {
+	q := Moves{Loop: fixedLoop{snap: snapshottest.New(arbiter.Group{})}}
+	if err := q.rehearse(t.Context(), "gone", move{writer: proof.Side{Reports: true}}); err == nil || !strings.Contains(err.Error(), "no group is called") {
+		t.Errorf("a dry run: %v", err)
+	}
+	if why := q.awaitRefusal(t.Context(), "gone", proof.Side{}, time.Minute); why != "" {
+		t.Errorf("refused because %s", why)
 	}
 }
