@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
@@ -91,5 +92,17 @@ func TestAReusedSnapshotEqualsANewOne(t *testing.T) {
 	add("web")
 	if got := table.snapshot(cl, snap); got.Group("db") != nil || got.Group("web") == nil {
 		t.Errorf("after a group was replaced: %+v", got)
+	}
+}
+
+func TestTheReloadStateSaysWhichGroupsAreDown(t *testing.T) {
+	cl, table := snapshottest.New(arbiter.Group{}).Cluster, newGroupTable(nil)
+	cl.Now = time.Minute
+	for name, in := range map[string]*claim.Inheritance{"idle": nil, "up": {Epoch: 1, Deadline: time.Hour}} {
+		c := claim.Config{Group: name, Self: cl.Boot, Protection: arbiter.ProtectLease, TTL: cl.TTL, Inherited: in}
+		table.add(newGroup(0, Group{Name: name, Protection: c.Protection, Member: true}, c))
+	}
+	if s := table.reloadState(cl, nil); s.Boot != cl.Boot || s.Clock != int64(cl.Now) || !s.Groups["idle"].Down || s.Groups["up"].Down {
+		t.Errorf("%+v", s)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/internal/lasterror"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestATakeoverIsTimedAndPublishedUntilThereIsAnAnswer(t *testing.T) {
@@ -38,5 +40,14 @@ func TestATakeoverIsTimedAndPublishedUntilThereIsAnAnswer(t *testing.T) {
 	}
 	if c, _ := p.Command(cl, api.Findings{}); c.History != "" {
 		t.Errorf("published again: %s", c.History)
+	}
+}
+
+func TestASnapshotDoesNotFollowTheFailures(t *testing.T) {
+	cl, f := snapshottest.New(arbiter.Group{}).Cluster, NewFailures([]string{"db"})
+	earlier := f.Snapshot(cl)
+	f.Set("db", lasterror.Last{Start: problem.Failure{Detail: "no disk"}})
+	if later := f.Snapshot(cl); len(earlier[cl.Self]) != 0 || len(later[cl.Self]) != 1 {
+		t.Errorf("before the failure %v, after it %v", earlier, later)
 	}
 }

@@ -29,25 +29,13 @@ func TestLockWaitsForAFormerProcessToBeGone(t *testing.T) {
 	}
 }
 
-func TestLockKeepsASecondDaemonOut(t *testing.T) {
-	dir := t.TempDir()
-	unlock, err := LockDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer unlock()
-	if _, err := LockDir(dir); err == nil || !strings.Contains(err.Error(), "another solevip uses this directory") {
-		t.Errorf("a second lock: %v", err)
-	}
-}
-
 func TestLockIsForOne(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "made")
 	unlock, err := LockDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LockDir(dir); err == nil || !strings.Contains(err.Error(), "another solevip uses") {
+	if _, err := LockDir(dir); err == nil || !strings.Contains(err.Error(), "another solevip uses this directory") {
 		t.Errorf("a second lock: %v", err)
 	}
 	if err := unlock(); err != nil {

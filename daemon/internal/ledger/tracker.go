@@ -32,7 +32,7 @@ func (t *Tracker) Record() arbiter.Record { return t.state.Record }
 // Snapshot returns a copy of the state, without fence paths. It takes constant time.
 func (t *Tracker) Snapshot(now time.Duration) *snapshot.Cluster {
 	cl := t.state
-	cl.Now = now
+	cl.Now, cl.Outage = now, t.shared.Outage
 	return &cl
 }
 
@@ -59,7 +59,6 @@ func (t *Tracker) Deliver() (previous arbiter.Record, isNew bool) {
 // Agreed notes that a proposal was agreed, which may end an outage of the ledger.
 func (t *Tracker) Agreed(now, sent time.Duration, c claim.Connection) {
 	t.shared.Outage.Agreed(now, sent, t.state.TTL, c)
-	t.state.Outage = t.shared.Outage
 }
 
 // SetHealth stores the ledger's health. It logs the loss and the return of a quorum, and a new

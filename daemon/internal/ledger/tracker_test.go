@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 )
 
@@ -52,5 +53,13 @@ func TestTheTimeOfAMaintenanceIsCountedHere(t *testing.T) {
 	}
 	if !m.See(3*time.Minute, arbiter.Maintenance{Serial: 2}, log) || overdue(time.Hour) {
 		t.Error("its end in the ledger is not the end")
+	}
+}
+
+func TestASnapshotKnowsOfAnOutage(t *testing.T) {
+	l := NewTracker(snapshot.Cluster{TTL: 3 * time.Second})
+	l.Agreed(time.Minute, time.Minute, claim.Connection{Reconnect: 5 * time.Second})
+	if left := l.Snapshot(time.Minute).ReconnectsFor("db2"); left < 5*time.Second {
+		t.Errorf("a node has %v to reconnect", left)
 	}
 }

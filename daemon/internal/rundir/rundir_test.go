@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +68,21 @@ func TestAMarkerNeedsARunDirectory(t *testing.T) {
 		}
 		if err := errors.Join(m.Remove(), m.Remove()); err != nil || m.Exists() {
 			t.Errorf("in %q it was not removed: %v", dir, err)
+		}
+	}
+}
+
+// A reload may start another release, so no key may change.
+func TestTheFilesKeepTheirKeys(t *testing.T) {
+	for text, into := range map[string]any{
+		`{"boot":{},"clock_ns":1,"groups":{"db":{"down":true,"told":{"name":"db"}}}}`: &ReloadState{},
+		`{"group":"db","epoch":1,"holder":"db1","up":true,"keep":true,"deadline":"","clock_ns":1,"boot":{},
+			"addresses":"10.0.0.1","ledger":3,"left":{"protection":"lease","demote":{},"addresses":"10.0.0.1"}}`: &Group{},
+	} {
+		d := json.NewDecoder(strings.NewReader(text))
+		d.DisallowUnknownFields()
+		if err := d.Decode(into); err != nil {
+			t.Errorf("%T: %v", into, err)
 		}
 	}
 }

@@ -124,3 +124,13 @@ func TestWatchdogThatIsNoEvidenceIsNamed(t *testing.T) {
 		t.Errorf("another node without one: %+v", s)
 	}
 }
+
+func TestABrokenFencePathShowsItsLastCheck(t *testing.T) {
+	snap, fault := snapshottest.New(arbiter.Group{}), errors.New("no route")
+	checks := []snapshot.DeviceCheck{{Health: fence.Health{Power: fence.PowerOn}}, {Health: fence.Health{Err: fault}}}
+	snap.Cluster.Paths = map[string]snapshot.FencePath{"db2": {Fault: fault, Checks: checks}}
+	db2 := Build(snap, &snapshot.Local{}, Details{}).Nodes[1]
+	if good, bad := db2.FencePaths[0], db2.FencePaths[1]; *db2.FencePathOK || good.Power != "on" || bad.OK || bad.Error != "no route" {
+		t.Errorf("%+v", db2)
+	}
+}
