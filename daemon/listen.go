@@ -116,8 +116,8 @@ func (ls *listener) heard(now time.Duration, r *router, h vrrp.Heard) {
 		}
 		ls.groups.reschedule(r.group)
 	case r.fsm.Outranked(h):
-		// Otherwise this router was paused, and lets the other one go on at a lower priority. A
-		// last advert would make that one yield.
+		// A router that yields without being outranked was paused, and lets the other one go on at
+		// a lower priority. It sends no last advert, which would make that one yield.
 		r.sendLastAdvert(now, priority, ls.log)
 	}
 }

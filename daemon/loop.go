@@ -106,8 +106,8 @@ func (l *eventLoop) start(now time.Duration) {
 	}
 }
 
-// turn repeats until the daemon ends. Each turn handles the inbox first, then the
-// newest record, and then the timers.
+// turn repeats until the daemon ends. Each turn handles the inbox first, then the newest record,
+// and then the timers.
 func (l *eventLoop) turn(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

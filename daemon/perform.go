@@ -84,7 +84,7 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 }
 
 // runHook runs the hook of an action as a task. A promote hook never outlives the permit, because
-// the machine cancels it. Only the end of the daemon waits for a post hook.
+// the machine cancels it. Only a reload and the end of the daemon wait for a post hook.
 func (s *stepper) runHook(now time.Duration, g *group, a claim.Action) {
 	h, stage, facts := g.hookFor(now, a, s.o)
 	ctx, stop := context.WithCancelCause(s.mailbox.Context())

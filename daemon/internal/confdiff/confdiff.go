@@ -23,13 +23,7 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// What must be the same on every node travels with each registration, as a text in the ledger, and
-// every node compares the others' with its own: so a file that was changed on one node only is seen
-// on all of them, whatever keeps the ledger.
-//
-// The text is small, because the ledger goes to every node with every beat. Its first line says how
-// much detail it has; then comes a key and a value per line. Long values are hashes, and in a large
-// file each group's keys are folded into one hash, or all groups into one.
+// These limit a summary, and a warning about it.
 const (
 	maxText   = 2048 // bytes of the text
 	maxValue  = 64   // bytes of a value that is not hashed

@@ -16,8 +16,8 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Devices are the fence devices of the other nodes. Its methods only read them, and are safe for
-// concurrent use. Its fields must not change.
+// Devices are the fence devices of the other nodes. Its methods never switch the power, and are
+// safe for concurrent use. Its fields must not change.
 type Devices struct {
 	Self   string
 	UUID   string // of this node's hardware; "" if unknown

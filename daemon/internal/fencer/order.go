@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -22,7 +21,7 @@ import (
 func (f *Fencer) Orders() []arbiter.Boot { return slices.Collect(maps.Keys(f.orders)) }
 
 // Planner turns an operator's request into an order, or refuses it. It runs in the loop, so no
-// other order can begin meanwhile.
+// other order can begin meanwhile. The snapshot has no fence paths.
 type Planner func(cl *snapshot.Cluster, underWay []arbiter.Boot) (arbiter.Order, error)
 
 // TryOrder returns the error that [Fencer.Order] would get before it touches a device. It must be
@@ -94,7 +93,7 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 	f.devices.Client.Conclude(ctx, c.report(o, f.devices.Client.Newest()))
 	f.mailbox.Post(func(time.Duration) { delete(f.orders, o.Target) })
 	if thenOn && c.off.Outcome == fence.Off {
-		c.on = f.powerOn(ctx, plan, req, o, c.off, log)
+		c.on = f.powerOn(ctx, plan, req, o, c.off)
 		c.took = time.Since(began)
 	}
 	return c
@@ -102,7 +101,7 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 
 // powerOn restores the power of a node that this order has cut and proved off. The ledger must have
 // that proof, and the node's entry must not have changed since.
-func (f *Fencer) powerOn(ctx context.Context, plan *fence.Plan, req fence.Shot, o arbiter.Order, off fence.Result, log *slog.Logger) *fence.Revived {
+func (f *Fencer) powerOn(ctx context.Context, plan *fence.Plan, req fence.Shot, o arbiter.Order, off fence.Result) *fence.Revived {
 	if !off.Commanded {
 		return &fence.Revived{Err: errors.New("it was off before the fence began, so it stays off")}
 	}
@@ -117,7 +116,7 @@ func (f *Fencer) powerOn(ctx context.Context, plan *fence.Plan, req fence.Shot, 
 		}
 		return nil
 	}
-	res := fence.Revive(ctx, plan, req, off.Method, authorize, log)
+	res := fence.Revive(ctx, plan, req, off.Method, authorize, f.deviceLog)
 	f.devices.Client.Conclude(ctx, arbiter.Revive{
 		Boot: o.Boot, Target: o.Target, On: res.On, Method: res.Method, Detail: res.Detail, Operator: o.Operator, Reason: o.Reason,
 	})

@@ -85,16 +85,16 @@ func Standby(r arbiter.Record, node string) string {
 }
 
 // ForReaders returns why the local node must not hold g, the readers' addresses of the database
-// group of, or "". of is nil if this node does not know that group.
+// group db, or "". db is nil if this node does not know that group.
 //
 // Only one node is fit for such a group, so it moves like any other. That node is the writer's
 // partner. It is the writer while the partner is missing, on standby or too far behind.
-func ForReaders(cl *snapshot.Cluster, g, of *snapshot.Group) string {
+func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	data := cl.Record.Groups[g.Config.Reads].Data
 	lags := false
-	if of != nil {
-		data = cl.Record.Groups[of.LedgerName].Data
-		lags = Proof(cl, of).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Writer)
+	if db != nil {
+		data = cl.Record.Groups[db.LedgerName].Data
+		lags = Proof(cl, db).LagsForReaders(g.Config.MaxLag, cl.Record.Groups[g.LedgerName].Holder.Node == data.Writer)
 	}
 	reader := data.Writer
 	if data.Partner != "" && !cl.Silent(data.Partner) && Standby(cl.Record, data.Partner) == "" && !lags {

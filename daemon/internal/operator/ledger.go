@@ -242,7 +242,7 @@ func (q *Ledger) GC(ctx context.Context) (api.LedgerGCAnswer, error) {
 	if err != nil {
 		return api.LedgerGCAnswer{}, err
 	}
-	removed, kept, err := t.Clean(ctx, q.Nodes, q.Groups)
+	removed, kept, err := t.Clean(ctx, slices.Clone(q.Nodes), slices.Clone(q.Groups))
 	if err != nil {
 		return api.LedgerGCAnswer{}, &api.Error{What: fmt.Sprint(err), Hint: "see solevip status, and try again"}
 	}
@@ -257,7 +257,7 @@ func (q *Ledger) Confirm(ctx context.Context, r api.LedgerConfirmRequest) error 
 		return err
 	}
 	if c, can := t.(GroupConfirmer); can {
-		err = c.ConfirmGroups(ctx, r.Operator, r.Reason, q.Groups)
+		err = c.ConfirmGroups(ctx, r.Operator, r.Reason, slices.Clone(q.Groups))
 	} else {
 		err = t.Confirm(ctx, r.Operator, r.Reason)
 	}

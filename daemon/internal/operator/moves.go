@@ -270,7 +270,7 @@ func (q *Moves) waitMoved(ctx context.Context, group string, epoch uint64, limit
 	}
 }
 
-// withdraw withdraws a move that did not happen, so that it doesn't happen later by surprise.
+// withdraw cancels a move that did not happen, so that it doesn't happen later by surprise.
 func (q *Moves) withdraw(ctx context.Context, m arbiter.Move) {
 	m.To = ""
 	if err := q.Client.Agree(ctx, m); err != nil && arbiter.RefusedAs(err) == "" {

@@ -3,8 +3,9 @@
 // once.
 //
 // A request runs on its caller's goroutine. It checks a snapshot, proposes a command, and waits for
-// the effect. The snapshot may be stale by then, so the ledger has the last word. The package never
-// sees the event loop's own state.
+// the effect. The snapshot may be stale by then, so the ledger has the last word. Only a fence
+// order is planned inside the loop, so that no two begin at once. The package never sees the event
+// loop's own state.
 package operator
 
 import (

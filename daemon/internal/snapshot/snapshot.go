@@ -6,8 +6,8 @@
 // exception is the snapshot for findings and verdicts, which stays in the loop and is reused.
 //
 // There are three sizes, because a node may have thousands of groups. A [Cluster] and a [Group]
-// cost the same however many groups there are. A [Snapshot] copies all groups, and is never taken
-// for a single event of the loop.
+// cost the same however many groups there are. A [Snapshot] copies all groups, and is taken only
+// for requests, findings and verdicts.
 package snapshot
 
 import (
@@ -24,8 +24,8 @@ type Snapshot struct {
 	Cluster     *Cluster
 	Groups      []*Group
 	Maintenance Maintenance
-	// Failures are the last failed starts and stops, by node and group. Silent and fenced peers have
-	// none.
+	// Failures are the last failed starts and stops, by node and group. Silent and fenced peers
+	// have none.
 	Failures map[string]map[string]lasterror.Last
 
 	byName map[string]*Group

@@ -1,5 +1,6 @@
 // Package status turns snapshots into what people see: [api.Status], its problems and verdicts, and
-// the findings that a node publishes. It changes nothing, and no rule of the daemon reads it.
+// the findings that a node publishes. It changes nothing. The beats' reports of databases and the
+// answers to operators use some of its results, too.
 //
 // group.go has the whole way from a machine's reason to the status. problems.go lists every
 // warning, and verdict.go gathers the facts for package verdict.
