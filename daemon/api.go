@@ -136,11 +136,15 @@ type requests struct {
 	ledger    *operator.Ledger
 }
 
-func newRequests(o *Options, servers map[string]operator.Server, loop operator.Loop, client *ledger.Client, f *fencer.Fencer) requests {
+func newRequests(o *Options, groups *groupTable, loop operator.Loop, client *ledger.Client, f *fencer.Fencer) requests {
 	log := o.Log.With("component", "daemon")
 	configs := map[string]*snapshot.GroupConfig{}
 	for _, g := range o.Groups {
-		configs[g.Name] = g.config()
+		if is := groups.byName[g.Name]; is.leftover { // it stands in for the configured group
+			configs[g.Name] = g.config()
+		} else {
+			configs[g.Name] = is.static
+		}
 	}
 	fences := &operator.Fences{
 		Self: o.Node, Arbiter: o.Arbiter, HasGroups: len(o.Groups) > 0, Reachable: o.Reachable,
@@ -150,7 +154,7 @@ func newRequests(o *Options, servers map[string]operator.Server, loop operator.L
 		moves:  &operator.Moves{Self: o.Node, Loop: loop, Client: client, Log: log},
 		fences: fences,
 		databases: &operator.Databases{
-			Self: o.Node, RunDir: o.RunDir, Servers: servers, Copies: o.Copies,
+			Self: o.Node, RunDir: o.RunDir, Servers: groups.servers(), Copies: o.Copies,
 			Fences: fences, Loop: loop, Client: client, Log: o.Log,
 		},
 		ledger: &operator.Ledger{

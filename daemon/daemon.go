@@ -101,7 +101,7 @@ func New(o Options) (*Daemon, error) {
 	}
 	return &Daemon{
 		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp,
-		requests: newRequests(&o, groups.servers(), loopAccess{box, groups, s, rp}, pr.client, fences),
+		requests: newRequests(&o, groups, loopAccess{box, groups, s, rp}, pr.client, fences),
 	}, nil
 }
 

@@ -28,8 +28,9 @@ type groupTable struct {
 	routers    map[routerKey]*router
 	batches    map[batchKey]*advertBatch
 	timers     timerheap.Heap[*group]
-	configured []string // the names of the configuration's groups
-	changed    bool     // some group has changed since the last updateSession
+	configured []string       // the names of the configuration's groups
+	changed    bool           // some group has changed since the last updateSession
+	summary    snapshot.Group // the buffer of summaries
 }
 
 // routerKey finds the virtual router that an advert is for.
@@ -170,14 +171,14 @@ func (t *groupTable) snapshotOf(cl *snapshot.Cluster, name string) *snapshot.Gro
 // reuses one buffer, so a copy is valid only until the next.
 func (t *groupTable) summaries(cl *snapshot.Cluster) iter.Seq[*snapshot.Group] {
 	return func(yield func(*snapshot.Group) bool) {
-		var s snapshot.Group
+		s := &t.summary
 		for _, g := range t.all {
 			if g.keeper != nil {
-				g.copyTo(&s, cl)
+				g.copyTo(s, cl)
 			} else {
-				g.summarize(&s)
+				g.summarize(s)
 			}
-			if !yield(&s) {
+			if !yield(s) {
 				return
 			}
 		}

@@ -118,13 +118,15 @@ func (q *Queue) Wait() { <-q.ended }
 // down whatever is still up, and nothing may come up after that.
 func (q *Queue) Run(ctx context.Context) {
 	defer close(q.ended)
+	var spare []job // two buffers take turns, because every beat queues a job for each group
 	for {
 		select {
 		case <-q.wake:
 		case <-ctx.Done():
 			return
 		}
-		jobs := q.take()
+		jobs := q.take(spare)
+		spare = jobs
 		for limit := firstBatch; len(jobs) > 0 && ctx.Err() == nil; {
 			most := len(jobs)
 			if jobs[0].kind == bindJob {
@@ -134,18 +136,20 @@ func (q *Queue) Run(ctx context.Context) {
 			batch, jobs = nextBatch(jobs, most)
 			q.do(ctx, batch)
 			if len(jobs) > 0 { // new jobs may join the next batch
-				jobs = append(jobs, q.take()...)
+				jobs = append(jobs, q.take(nil)...)
 			}
 		}
+		clear(spare)
 	}
 }
 
 // take empties the queue.
-func (q *Queue) take() []job {
+// take returns the waiting jobs. Later ones are collected in spare.
+func (q *Queue) take(spare []job) []job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	jobs := q.queue
-	q.queue = make([]job, 0, len(jobs))
+	q.queue = spare[:0]
 	return jobs
 }
 
