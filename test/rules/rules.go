@@ -43,6 +43,7 @@ func Check(root string) ([]string, error) {
 	}
 	out = append(out, comments(files)...)
 	out = append(out, unusedCodes(files)...)
+	out = append(out, scatteredTypes(files)...)
 	slices.Sort(out)
 	return out, nil
 }
