@@ -1,33 +1,30 @@
 package app
 
 import (
+	"context"
 	"os"
 	"runtime"
-	"runtime/debug"
+	"sync"
 
 	"github.com/solevip/solevip/config"
 )
 
-// ManyGroups is the number of groups from which garbage collection matters to a node.
-const ManyGroups = 64
-
-// TuneRuntime fits Go's runtime to the node's work.
-func TuneRuntime(conf config.Config) {
-	servesTenants := conf.ArbitersOnly()
-	if servesTenants || len(conf.Groups) >= ManyGroups {
+// TuneRuntime fits Go's runtime to the node's work, until stop is called.
+func TuneRuntime(conf config.Config) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	switch {
+	case conf.ArbitersOnly(): // those serve thousands of clusters
+		wg.Go(func() { collectInBackground(ctx) })
+	case len(conf.Groups) >= ManyGroups:
 		collectLessOften()
-	}
-	if !servesTenants {
+		fallthrough
+	default:
 		limitProcessors()
 	}
-}
-
-// collectLessOften trades memory for processor time, unless GOGC is set. Each collection scans the
-// state of all groups or tenants, and delays their beats. With 2,000 tenant nodes, Go's default
-// collected twice as often.
-func collectLessOften() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(200)
+	return func() {
+		cancel()
+		wg.Wait()
 	}
 }
 
