@@ -141,24 +141,6 @@ func (t *groupTable) protectedMachines(yield func(string, *claim.Machine) bool) 
 	}
 }
 
-// snapshot copies the state of all groups. It overwrites and returns reuse, unless that is nil or
-// has other groups.
-func (t *groupTable) snapshot(cl *snapshot.Cluster, reuse *snapshot.Snapshot) *snapshot.Snapshot {
-	sameName := func(s *snapshot.Group, g *group) bool { return s.Name == g.o.Name }
-	if reuse != nil && slices.EqualFunc(reuse.Groups, t.all, sameName) {
-		reuse.Cluster = cl
-		for i, g := range t.all {
-			g.copyTo(reuse.Groups[i], cl)
-		}
-		return reuse
-	}
-	groups := make([]*snapshot.Group, len(t.all))
-	for i, g := range t.all {
-		groups[i] = g.snapshot(cl)
-	}
-	return snapshot.New(cl, groups...)
-}
-
 // snapshotOf copies the state of one group. It returns nil for an unknown name.
 func (t *groupTable) snapshotOf(cl *snapshot.Cluster, name string) *snapshot.Group {
 	if g := t.byName[name]; g != nil {

@@ -2,13 +2,11 @@ package daemon
 
 import (
 	"net/netip"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
@@ -70,28 +68,6 @@ func TestADaemonLeavesWhenNothingIsCutOff(t *testing.T) {
 	g.tasks.posts = 0
 	if why := table.unfinished(cl, nil); why != "" {
 		t.Errorf("at rest: %q", why)
-	}
-}
-
-func TestAReusedSnapshotEqualsANewOne(t *testing.T) {
-	cl, table := snapshottest.New(arbiter.Group{}).Cluster, newGroupTable(nil)
-	add := func(name string) *group {
-		g := newGroup(0, Group{Name: name, Protection: arbiter.ProtectVRRP}, claim.Config{})
-		table.add(g)
-		return g
-	}
-	db, earlier := add("db"), *cl
-	earlier.Now--
-	snap := table.snapshot(&earlier, nil)
-	snap.Groups[0].Conflicts = []api.Stranger{{Address: "10.0.0.1"}}
-	db.fit.stuck = "process 7"
-	if got := table.snapshot(cl, snap); got != snap || !reflect.DeepEqual(got, table.snapshot(cl, nil)) {
-		t.Errorf("after a group has changed: %+v", got.Groups[0])
-	}
-	table.remove(db)
-	add("web")
-	if got := table.snapshot(cl, snap); got.Group("db") != nil || got.Group("web") == nil {
-		t.Errorf("after a group was replaced: %+v", got)
 	}
 }
 

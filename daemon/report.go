@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"slices"
 	"time"
-	"weak"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/claim"
@@ -42,23 +41,16 @@ type reporter struct {
 	history      status.HistoryCache
 	otherFiles   *confdiff.Checker
 	certificates []api.Certificate
-	borrowed     weak.Pointer[snapshot.Snapshot] // weak, so that it does not add to the live heap
 }
 
-// snapshot copies the state of all groups. Any goroutine may keep the result.
-func (rp *reporter) snapshot(now time.Duration) *snapshot.Snapshot { return rp.take(now, nil) }
-
-// borrowSnapshot is like snapshot, but the next call overwrites the result. A copy of thousands of
-// groups has megabytes, and the loop needs one every few seconds.
-func (rp *reporter) borrowSnapshot(now time.Duration) *snapshot.Snapshot {
-	snap := rp.take(now, rp.borrowed.Value())
-	rp.borrowed = weak.Make(snap)
-	return snap
-}
-
-func (rp *reporter) take(now time.Duration, reuse *snapshot.Snapshot) *snapshot.Snapshot {
+// snapshot copies the state of all groups.
+func (rp *reporter) snapshot(now time.Duration) *snapshot.Snapshot {
 	cl := rp.stepper.cluster(now)
-	snap := rp.groups.snapshot(cl, reuse)
+	groups := make([]*snapshot.Group, len(rp.groups.all))
+	for i, g := range rp.groups.all {
+		groups[i] = g.snapshot(cl)
+	}
+	snap := snapshot.New(cl, groups...)
 	snap.Maintenance, snap.Failures = rp.proposer.maintenance.Snapshot(), rp.failures.Snapshot(cl)
 	return snap
 }
@@ -100,7 +92,7 @@ func (rp *reporter) publish(now time.Duration) {
 	if rp.session == nil || !rp.session.Registered() || !rp.publisher.Due(rp.stepper.cluster(now)) {
 		return
 	}
-	snap := rp.borrowSnapshot(now)
+	snap := rp.snapshot(now)
 	if c, ok := rp.publisher.Command(snap.Cluster, status.Findings(snap, rp.local(now))); ok {
 		rp.proposer.propose(c, func(_ time.Duration, p claim.Proposed) { rp.publisher.Answered(p.Err) })
 	}
@@ -109,7 +101,7 @@ func (rp *reporter) publish(now time.Duration) {
 // notifyVerdicts notifies of changed verdicts, unless this process is about to end.
 func (rp *reporter) notifyVerdicts(now time.Duration) {
 	if rp.notifier.VerdictsDue(now) && !rp.reload.ending() {
-		rp.notifier.Verdicts(rp.borrowSnapshot(now), rp.workers.files)
+		rp.notifier.Verdicts(rp.snapshot(now), rp.workers.files)
 	}
 }
 

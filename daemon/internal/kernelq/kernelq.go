@@ -118,15 +118,13 @@ func (q *Queue) Wait() { <-q.ended }
 // down whatever is still up, and nothing may come up after that.
 func (q *Queue) Run(ctx context.Context) {
 	defer close(q.ended)
-	var spare []job // two buffers take turns, because every beat queues a job for each group
 	for {
 		select {
 		case <-q.wake:
 		case <-ctx.Done():
 			return
 		}
-		jobs := q.take(spare)
-		spare = jobs
+		jobs := q.take()
 		for limit := firstBatch; len(jobs) > 0 && ctx.Err() == nil; {
 			most := len(jobs)
 			if jobs[0].kind == bindJob {
@@ -136,20 +134,18 @@ func (q *Queue) Run(ctx context.Context) {
 			batch, jobs = nextBatch(jobs, most)
 			q.do(ctx, batch)
 			if len(jobs) > 0 { // new jobs may join the next batch
-				jobs = append(jobs, q.take(nil)...)
+				jobs = append(jobs, q.take()...)
 			}
 		}
-		clear(spare)
 	}
 }
 
 // take empties the queue.
-// take returns the waiting jobs. Later ones are collected in spare.
-func (q *Queue) take(spare []job) []job {
+func (q *Queue) take() []job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	jobs := q.queue
-	q.queue = spare[:0]
+	q.queue = make([]job, 0, len(jobs))
 	return jobs
 }
 

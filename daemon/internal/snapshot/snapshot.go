@@ -2,8 +2,7 @@
 // and operators' requests are computed from these alone.
 //
 // A snapshot is plain values. Its maps and slices are either copies, or are replaced and never
-// changed by the loop. So any goroutine may keep and read one, and none may modify it. The
-// exception is the snapshot for findings and verdicts, which stays in the loop and is reused.
+// changed by the loop. So any goroutine may keep and read one, and none may modify it.
 //
 // There are three sizes, because a node may have thousands of groups. A [Cluster] and a [Group]
 // cost the same however many groups there are. A [Snapshot] copies all groups, and is taken only
