@@ -354,9 +354,9 @@ func (t *groupTable) unrenewed() (ends time.Duration, waits bool) {
 	return ends, ends != never
 }
 
-// unfinished says what an exit of this process would interrupt, or "". orders are the targets of
+// pendingWork says what an exit of this process would interrupt, or "". orders are the targets of
 // operators' fences.
-func (t *groupTable) unfinished(cl *snapshot.Cluster, orders []arbiter.Boot) string {
+func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) string {
 	if len(orders) > 0 {
 		return orders[0].Node + " is being fenced on an operator's order"
 	}

@@ -58,15 +58,15 @@ func TestADaemonLeavesWhenNothingIsCutOff(t *testing.T) {
 	o := Group{Name: "db", Protection: arbiter.ProtectFence, Member: true}
 	g := newGroup(0, o, claim.Config{Group: o.Name, Self: cl.Boot, Protection: o.Protection, TTL: cl.TTL})
 	table.add(g)
-	if why := table.unfinished(cl, []arbiter.Boot{snapshottest.Boot("db2")}); !strings.Contains(why, "on an operator's order") {
+	if why := table.pendingWork(cl, []arbiter.Boot{snapshottest.Boot("db2")}); !strings.Contains(why, "on an operator's order") {
 		t.Errorf("while it carries out an order: %q", why)
 	}
 	g.tasks.posts = 1
-	if why := table.unfinished(cl, nil); why != "the post hook of db runs" {
+	if why := table.pendingWork(cl, nil); why != "the post hook of db runs" {
 		t.Errorf("while a hook runs: %q", why)
 	}
 	g.tasks.posts = 0
-	if why := table.unfinished(cl, nil); why != "" {
+	if why := table.pendingWork(cl, nil); why != "" {
 		t.Errorf("at rest: %q", why)
 	}
 }

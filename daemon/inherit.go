@@ -31,7 +31,8 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 	}
 	deadline := time.Duration(f.Clock)
 	if g.Protection == arbiter.ProtectVRRP {
-		// Only the kernel knows the deadline; see keepOnly. It gets a new permit at once.
+		// A vrrp group's deadline is stored only in the kernel; see keepOnly. Assume one beat,
+		// because the group gets a new permit at once.
 		deadline = now + o.Margin + claim.Beat(o.TTL)
 	}
 	// A challenger goes by the ttl that this process registers, which may be shorter than the

@@ -135,7 +135,7 @@ func (rl *reload) mayLeave(now time.Duration) bool {
 	case l != nil:
 		if rl.cycler.Pending() {
 			l.why = "a power cycle is under way"
-		} else if l.why = rl.groups.unfinished(rl.stepper.cluster(now), rl.fencer.Orders()); l.why == "" {
+		} else if l.why = rl.groups.pendingWork(rl.stepper.cluster(now), rl.fencer.Orders()); l.why == "" {
 			l.why = rl.handOver(now, l.keep)
 		}
 		if l.why == "" && rl.isPrepared(now, l) {

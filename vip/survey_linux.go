@@ -13,12 +13,12 @@ import (
 // surveyState is what surveys remember about a group that is up. The zero value means that the
 // group has just come up.
 type surveyState struct {
-	locations map[subject.Key]location // at the last survey
+	locations map[subject.Key]addressOnLink // at the last survey
 	verified  map[subject.Key]*reach.Verification
 }
 
-// location is where neighbours find an address.
-type location struct {
+// addressOnLink is where neighbours find an address.
+type addressOnLink struct {
 	index   int // of its link
 	mac     string
 	running bool
@@ -29,11 +29,11 @@ type location struct {
 func (s *surveyState) moved(addrs []Address, links rtnl.Links) (moved bool) {
 	first := s.locations == nil
 	if first {
-		s.locations = map[subject.Key]location{}
+		s.locations = map[subject.Key]addressOnLink{}
 	}
 	for _, a := range addrs {
 		on := links[a.Interface]
-		was, is := s.locations[a.subject()], location{on.Index, string(on.MAC), on.Running}
+		was, is := s.locations[a.subject()], addressOnLink{on.Index, string(on.MAC), on.Running}
 		moved = moved || !first && is.running && is != was
 		if is != was {
 			s.locations[a.subject()] = is

@@ -197,8 +197,8 @@ func (s sighting) whyLeft(node string) string {
 	return why + "; on " + node + ", " + unclean
 }
 
-// PlannedMove returns the target of a group's last release, or "". Before version 3 of the ledger,
-// only the release's reason has the target, and why the release was unclean.
+// PlannedMove returns the target of a group's last release, or "". A ledger before version 3 has no
+// field for it, so both results are then read from the text of the release's reason.
 func PlannedMove(g arbiter.Group) (to, unclean string) {
 	if g.MovedTo != "" {
 		return g.MovedTo, ""

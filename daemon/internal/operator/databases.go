@@ -40,7 +40,8 @@ type Copies interface {
 	Get(ctx context.Context, node, group string) (io.ReadCloser, error)
 }
 
-// originGetter is a [Copies] that also asks the writer what a backup must fit.
+// originGetter is a [Copies] that can also fetch the writer's description of its data, against
+// which a restored backup is verified.
 type originGetter interface {
 	GetOrigin(ctx context.Context, node, group string, into any) error
 }

@@ -144,7 +144,7 @@ func (m *Mesh) helloBy(ctx context.Context, to routing.Route) (a hello.Answer, _
 		m.routes.Answered(to.Leader)
 	}
 	switch {
-	case m.mayBeACopy(a):
+	case m.mayBeAClone(a):
 		now, _ := m.routes.Route()
 		m.routes.Forget(now)
 	case a.Leads && (to.Via == "" || m.routes.Silence(to.Leader) > time.Since(began)):
@@ -153,10 +153,10 @@ func (m *Mesh) helloBy(ctx context.Context, to routing.Route) (a hello.Answer, _
 	return a, nil
 }
 
-// mayBeACopy reports whether a peer knows of entries that this node's disk once had and now lacks.
+// mayBeAClone reports whether a peer knows of entries that this node's disk once had and now lacks.
 // This node may then be a clone, which must not renew in the original's name. So it waits until
 // Raft names a leader.
-func (m *Mesh) mayBeACopy(a hello.Answer) bool {
+func (m *Mesh) mayBeAClone(a hello.Answer) bool {
 	r := m.state.Raft()
 	return r != nil && !m.state.Lost() && a.Marks[string(m.state.ID())] > r.LastIndex()
 }

@@ -27,7 +27,8 @@ type Path struct {
 // Report is one node's paths, by the node that they lead to.
 type Report map[string]Path
 
-// Book is one node's notes on the paths. It is safe for concurrent use.
+// Book records the address at which each peer last answered, and which peers fail to. It is safe
+// for concurrent use.
 type Book struct {
 	self    string
 	lasting time.Duration // a fault is reported after this time, which outlasts any stale report

@@ -33,7 +33,7 @@ func (p *Port) Dial(ctx context.Context, kind byte, to string) (net.Conn, error)
 	name := raftconf.NodeOf(to)
 	former := p.opt.Book.Former(name)
 	if former == "" {
-		return p.dialFile(ctx, kind, to)
+		return p.dialConfigured(ctx, kind, to)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -42,7 +42,7 @@ func (p *Port) Dial(ctx context.Context, kind byte, to string) (net.Conn, error)
 	tried := make(chan struct{})
 	go func() {
 		defer close(tried)
-		if c, err = p.dialFile(ctx, kind, to); err == nil {
+		if c, err = p.dialConfigured(ctx, kind, to); err == nil {
 			cancel()
 		}
 	}()
@@ -73,16 +73,16 @@ func (p *Port) DialVia(ctx context.Context, to, via string) (net.Conn, error) {
 
 // Probe checks that a peer accepts a new connection at the file's address.
 func (p *Port) Probe(ctx context.Context, peer string) error {
-	c, err := p.dialFile(ctx, wire.KindRequest, peer)
+	c, err := p.dialConfigured(ctx, wire.KindRequest, peer)
 	if err == nil {
 		c.Close()
 	}
 	return err
 }
 
-// dialFile opens a stream at the file's address. On success it closes the connections to the node's
+// dialConfigured opens a stream at the file's address. On success it closes the connections to the node's
 // former address, because another host with the same name may still run there.
-func (p *Port) dialFile(ctx context.Context, kind byte, to string) (net.Conn, error) {
+func (p *Port) dialConfigured(ctx context.Context, kind byte, to string) (net.Conn, error) {
 	name := raftconf.NodeOf(to)
 	c, err := p.open(ctx, kind, to, name, p.at(p.cfg.Peer(name).Address))
 	if err == nil {

@@ -155,7 +155,8 @@ func (l *layout) holdChain(port uint16) *nftables.Chain {
 	return &c
 }
 
-// of lists the sets that a subject must be live in. Only the first can mark it deaf or lenient.
+// of returns the nftables sets in which a permitted address must be listed. Only the first of them
+// carries the address's options Deaf and Lenient.
 func (l *layout) of(s subject.Key) []sets {
 	switch {
 	case !s.Addr.IsValid():
