@@ -167,22 +167,46 @@ type (
 	// Trimmer cuts unacknowledged commits from a former primary's log before it starts, or saves
 	// those that the server cuts by itself. Without it Follow must remove them, as PostgreSQL does
 	// by a rewind, or report them as errant.
-	Trimmer = database.Trimmer
+	Trimmer interface {
+		// Trim discards the log after fork, the position at which the standby took over, as far as
+		// it safely can.
+		Trim(ctx context.Context, fork string) error
+	}
 
 	// Renewer seeds a third member again after it applied commits that the standby never received.
 	// Without it Follow must remove them, or the member waits for an operator's db rebuild.
-	Renewer = database.Renewer
+	Renewer interface {
+		// IsTail reports whether all errant transactions continue the old primary's log after fork.
+		IsTail(extra database.Extra, fork string) bool
+		// Renew is Replace for a server with such a tail. It keeps only the tail, or all of the old
+		// data if that fails.
+		Renew(ctx context.Context, from io.Reader, extra database.Extra, fork string) error
+	}
 
 	// GapMarker records in the data that writes bypassed the log. Without it Restore can't refuse a
 	// backup from before such a gap, so it is needed wherever logging can be switched off.
-	GapMarker = database.GapMarker
+	GapMarker interface {
+		// MarkGap records that the named gap lasts until now. It may run beside any step, and
+		// waits for no replica.
+		MarkGap(ctx context.Context, name string) error
+	}
 
 	// Swapper lets a former primary follow its successor without a restart. Without it the new
 	// primary has no synchronous standby after a switchover, until another member follows it.
-	Swapper = database.Swapper
+	Swapper interface {
+		// StepDown is called on the old primary once no Reopen can follow. It may start work that
+		// shortens the next Follow, and doesn't wait for it.
+		StepDown(ctx context.Context)
+		// PrepareSwap is called on the successor after Complete, so that a replica with all of its
+		// log can connect at once. The switchover goes on if it fails.
+		PrepareSwap(ctx context.Context) error
+	}
 
 	// Flusher writes dirty pages before a switchover. Without it that work is left to Close.
-	Flusher = database.Flusher
+	Flusher interface {
+		// Flush may take minutes, beside any step. The switchover goes on if it fails.
+		Flush(ctx context.Context) error
+	}
 
 	// StopPreparer is for a server whose orderly shutdown would acknowledge waiting commits.
 	// Without it systemd stops the server as it is.
@@ -218,3 +242,18 @@ var _ interface {
 	database.Stoppable
 	account.Admitter
 } = Driver(nil)
+
+// The same holds for the optional abilities.
+var _ interface {
+	database.Flusher
+	database.GapMarker
+	database.Renewer
+	database.Swapper
+	database.Trimmer
+} = interface {
+	Flusher
+	GapMarker
+	Renewer
+	Swapper
+	Trimmer
+}(nil)
