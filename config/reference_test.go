@@ -87,7 +87,7 @@ func TestEveryKeyIsUsed(t *testing.T) {
 	}
 	for _, k := range Keys() {
 		if !used[k.Path] {
-			t.Errorf("no file uses %s", k.Path)
+			t.Errorf("no file uses %s: set it in testdata/files/full.yaml", k.Path)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func imports(f source) []string {
 	var out []string
 	row, known := layout[f.dir]
 	if !known && !f.test {
-		out = append(out, f.says(f.ast.Package, "package %s is not in the layout table of test/rules: say there whom it may know, and why", f.dir))
+		out = append(out, f.says(f.ast.Package, "package %s is not in test/rules/layout_*.go: say there whom it may know, and why", f.dir))
 	}
 	for _, i := range f.ast.Imports {
 		p, _ := strconv.Unquote(i.Path.Value)
