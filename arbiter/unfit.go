@@ -45,8 +45,11 @@ func Unfit(why map[string]string) string {
 }
 
 // WhyUnfit is why the node's boot can't take a group, as of its last beat, or "".
-func (n Node) WhyUnfit(group string) string {
-	for line := range strings.Lines(n.Unfit) {
+func (n Node) WhyUnfit(group string) string { return lookUp(n.Unfit, group) }
+
+// lookUp finds a group's value in lines of a name, a tab and a value.
+func lookUp(lines, group string) string {
+	for line := range strings.Lines(lines) {
 		if name, reason, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t"); name == group {
 			return reason
 		}

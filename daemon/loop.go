@@ -280,6 +280,9 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 	if l.cycler.Pending() {
 		l.stopBy += snapshot.CycleTime
 	}
+	if l.o.Stopping != nil {
+		l.o.Stopping(l.stopBy - now)
+	}
 }
 
 // groupsPerSecond is how many groups a busy node hands over in a second. A group that is not

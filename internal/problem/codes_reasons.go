@@ -37,6 +37,7 @@ const (
 	ReasonBinding             Code = "binding"
 	ReasonStopping            Code = "stopping"
 	ReasonHookHangs           Code = "awaiting-killed-hook"
+	ReasonAwaitingProbe       Code = "awaiting-probe"
 	ReasonReleasing           Code = "releasing"
 	ReasonUnreachable         Code = "up-but-unreachable"
 	ReasonContested           Code = "up-but-contested"

@@ -10,16 +10,19 @@ type Step string
 
 // The steps of a start, and those of a stop.
 const (
+	StepStart   Step = "start" // of an item of the services, whose name begins the detail
 	StepOpen    Step = "open"
 	StepPromote Step = "promote"
 	StepBind    Step = "bind"
 
+	StepStop   Step = "stop"
 	StepClose  Step = "close"
 	StepDemote Step = "demote"
 	StepUnbind Step = "unbind"
 )
 
 var stepNames = map[Step]string{
+	StepStart: "starting a service", StepStop: "stopping a service",
 	StepOpen: "opening the database", StepPromote: "the promote hook", StepBind: "binding the address",
 	StepClose: "closing the database", StepDemote: "the demote hook", StepUnbind: "removing the address",
 }
@@ -28,7 +31,9 @@ var stepNames = map[Step]string{
 func (s Step) String() string { return cmp.Or(stepNames[s], "a step") }
 
 // Stops reports whether the step is part of a stop.
-func (s Step) Stops() bool { return s == StepClose || s == StepDemote || s == StepUnbind }
+func (s Step) Stops() bool {
+	return s == StepStop || s == StepClose || s == StepDemote || s == StepUnbind
+}
 
 // Failure is a step that failed. It is zero for none.
 type Failure struct {

@@ -4,7 +4,7 @@ package rules
 var daemonArea = area{
 	rows: map[string]row{
 		"daemon": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/lasterror", "internal/proof", "internal/substance", "notify", "proc", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/...", "database", "fence", "health", "hook", "internal/lasterror", "internal/proof", "internal/service", "internal/substance", "notify", "proc", "vrrp"},
 			why: "it performs actions and decides nothing; adapters are handed to it by cmd, which alone knows the file",
 		},
 		"daemon/internal/alert": {
@@ -62,7 +62,7 @@ var daemonArea = area{
 			why: "it stores what it is given, and knows no state machine",
 		},
 		"daemon/internal/snapshot": {
-			may: []string{"api", "arbiter", "claim", "database", "fence", "health", "internal/lasterror", "internal/proof", "internal/verdict", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "database", "fence", "health", "internal/lasterror", "internal/proof", "internal/service", "internal/verdict", "vrrp"},
 			why: "it is plain values, and must not reach anything that the loop changes",
 		},
 		"daemon/internal/snapshot/snapshottest": {

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -23,7 +24,8 @@ type GroupConfig struct {
 	Addresses    []string // as the operator wrote them
 	Unique       string   // see [Unique]
 	StartDelay   time.Duration
-	PromoteTime  time.Duration // the promote hook's timeout
+	Services     service.List
+	PromoteTime  time.Duration // how long the promote hook and the services may take to start
 	HandOverTime time.Duration // how long a planned move may take on the former holder
 	Database     bool          // this node has a server for the group
 	CopyIDs      bool          // that server identifies its copy of the data
@@ -56,6 +58,7 @@ type Group struct {
 	Checks    []health.Standing
 	StuckHook string // a killed process of a hook that still exists
 	Outage    Outage
+	Services  service.Report // zero on a node that is no member
 
 	Routers     []Router
 	ActivePeer  Peer           // the other router that was heard to be active
