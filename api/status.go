@@ -175,6 +175,8 @@ type Group struct {
 	Rivals []string `json:"rivals,omitempty"`
 	// Database is what is known of the data behind it; null without a database.
 	Database *Database `json:"database,omitempty"`
+	// Services are what moves with the addresses, in the order of the start.
+	Services []Service `json:"services,omitempty"`
 	// Instances are the group's virtual routers on this node, in the order of the file.
 	Instances []Instance `json:"instances,omitempty"`
 	// ReasonParts is Reason in its parts, only if it has a next step.
