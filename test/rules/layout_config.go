@@ -7,7 +7,7 @@ var configArea = area{
 
 		"config/internal/report":   {may: []string{"internal/printable"}, why: "it collects problems, and judges no value"},
 		"config/internal/textlint": {may: []string{"config/internal/report"}, why: "it finds stray characters, and parses no YAML"},
-		"config/internal/schema":   {may: []string{"config/internal/report", "config/internal/textlint"}, why: "it decodes by tags, and knows no key"},
+		"config/internal/schema":   {may: []string{"config/internal/report", "config/internal/textlint", "internal/spelling"}, why: "it decodes by tags, and knows no key"},
 		"config/internal/validate": {may: []string{"config/internal/report"}, why: "it judges single values, and knows no section"},
 		"config/internal/files":    {may: []string{"config/internal/report", "config/internal/textlint", "internal/input"}, why: "it reads the files that it is given, and knows no section"},
 		"config/internal/program":  {may: []string{"config/internal/files", "config/internal/report", "internal/input", "internal/shell"}, why: "it inspects programs, and runs none"},

@@ -23,6 +23,7 @@ var generalArea = area{
 		"internal/private":   {why: leaf},
 		"internal/rafttrace": {why: leaf},
 		"internal/shell":     {why: leaf},
+		"internal/spelling":  {why: leaf},
 
 		"fence":             {why: "it declares Fencer and runs levels; devices know it, not the other way round"},
 		"fence/ipmi":        {may: []string{"fence", "fence/ipmi/internal/verify"}, why: adapter},
