@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/config/internal/report"
 	"github.com/solevip/solevip/config/internal/validate"
+	"github.com/solevip/solevip/internal/service"
 )
 
 // Protection is what a group demands before a claim.
@@ -23,7 +24,7 @@ const (
 	ProtectFence Protection = "fence"
 )
 
-// Group is the addresses and hooks that move together.
+// Group is the addresses, services and hooks that move together.
 type Group struct {
 	Name       string     `mapstructure:"name"`
 	Protection Protection `mapstructure:"protection" default:"fence" oneof:"vrrp lease fence"`
@@ -49,9 +50,11 @@ type Group struct {
 	Reads string `mapstructure:"reads"`
 	// MaxLag is how far that partner may lag before the writer serves the readers. Zero is no
 	// limit.
-	MaxLag   time.Duration `mapstructure:"max_lag" default:"0s" range:"0s-24h" json:",omitempty"`
-	Hooks    Hooks         `mapstructure:"hooks"`
-	Announce Announce      `mapstructure:"announce"`
+	MaxLag time.Duration `mapstructure:"max_lag" default:"0s" range:"0s-24h" json:",omitempty"`
+	// Services start from the top and stop from the bottom.
+	Services []Service `mapstructure:"services" each:"marker" json:",omitempty" hint:"write services: [{unit: nginx}]: a list, with one unit, mount or agent in each item"`
+	Hooks    Hooks     `mapstructure:"hooks"`
+	Announce Announce  `mapstructure:"announce"`
 	// Checks say whether a node is fit to hold the group. Every member runs them.
 	Checks []Check `mapstructure:"checks" hint:"write checks: [{tcp: {address: \"127.0.0.1:3306\"}}]: a list, one kind in each"`
 	// VirtualServers balance the group's addresses over real servers.
@@ -60,6 +63,14 @@ type Group struct {
 
 // MayHold reports whether a node is a member of the group.
 func (g Group) MayHold(node string) bool { return slices.Contains(g.Members, node) }
+
+// ServiceList returns the services as the daemon runs them.
+func (g Group) ServiceList() (list service.List) {
+	for _, s := range g.Services {
+		list = append(list, s.spec())
+	}
+	return list
+}
 
 // CountsNewBoot reports whether a new boot of a node may prove the end of the old one.
 func (g Group) CountsNewBoot() bool { return slices.Contains(g.Accept, newBoot) }
@@ -323,6 +334,7 @@ func resolveGroups(rs *resolver, c *Config) map[string][]report.Entry {
 
 func resolveGroup(rs *resolver, g *Group) {
 	p := "groups." + g.Name
+	resolveServices(rs, g, p+".services")
 	resolveHooks(rs, g.Hooks, p+".hooks")
 	resolveChecks(rs, g, p+".checks")
 	if g.Database != nil {

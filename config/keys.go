@@ -72,6 +72,9 @@ func explainUnknownKey(key string, here []string) (what, hint string) {
 	if slices.Contains(here, key+"_file") {
 		return explainInlineSecret(key, here)
 	}
+	if instead, ok := explainServiceKey(key, here); ok {
+		return what, instead
+	}
 	if why, ok := plannedKeys[key]; ok {
 		return why, "remove it"
 	}
@@ -93,6 +96,44 @@ func explainUnknownKey(key string, here []string) (what, hint string) {
 	return what, "remove it; known here: " + strings.Join(here, ", ")
 }
 
+// serviceGuesses has likely guesses in and around services. Each applies in the mapping that has
+// the keys in beside. The first match wins. A row without guesses takes all but misspelt keys.
+var serviceGuesses = []struct{ beside, guesses, hint string }{
+	{"services", "resources units mounts mount agents", "write services: [{unit: nginx}], with one unit, mount or agent in each item"},
+	{"restarts", "service systemd lsb", "write unit"},
+	{"restarts", "ocf resource primitive", "write agent"},
+	{"restarts", "filesystem Filesystem fs", "write mount"},
+	{"restarts", "addresses address vip", "write - addresses, without a colon; the addresses themselves stand under instances"},
+	{"restarts", "name", "write unit: NAME, or agent: {name: NAME}"},
+	{"restarts", "options params provider id device path type", "it belongs inside the mapping of agent or mount"},
+	{"restarts", "timeout", "write start_timeout or stop_timeout"},
+	{"restarts", "migration-threshold", "write restarts"},
+	{"restarts", "op monitor", "write interval, start_timeout or stop_timeout"},
+	{"provider", "params parameters args", "write options"},
+	{"provider", "type", "write name"},
+	{"provider", "start_timeout stop_timeout interval restarts", "it belongs beside agent, not inside it"},
+	{"provider", "", "if the agent has this parameter, write it under options"},
+	{"device type", "fstype fs", "write type"},
+	{"device type", "directory dir mountpoint target where", "write path"},
+	{"device type", "source src what", "write device"},
+	{"device type", "opts", "write options"},
+	{"device type", "start_timeout stop_timeout interval restarts", "it belongs beside mount, not inside it"},
+	{"device type", "", `a mount has device, path, type and options; several options need quotes: "noatime,nodev"`},
+}
+
+func explainServiceKey(key string, here []string) (hint string, ok bool) {
+	lacks := func(k string) bool { return !slices.Contains(here, k) }
+	for _, g := range serviceGuesses {
+		if slices.ContainsFunc(strings.Fields(g.beside), lacks) {
+			continue
+		}
+		if _, near := schema.Nearest(key, here); g.guesses == "" && !near || slices.Contains(strings.Fields(g.guesses), key) {
+			return g.hint, true
+		}
+	}
+	return "", false
+}
+
 // explainInlineSecret returns the message and the remedy for a secret that is written in the file.
 func explainInlineSecret(key string, here []string) (what, hint string) {
 	hint = fmt.Sprintf("put it in a file that only root can read, and name that with %s_file", key)
@@ -112,7 +153,7 @@ func onlyPlace(key string) (string, bool) {
 	for _, k := range everyKey() {
 		switch {
 		case !strings.HasSuffix(k.Path, "."+key) && k.Path != key:
-		case strings.Contains(k.Path, "virtual_servers."), strings.HasPrefix(k.Path, "ipvs."): // These reuse common names.
+		case strings.Contains(k.Path, "virtual_servers."), strings.Contains(k.Path, "services[]."), strings.HasPrefix(k.Path, "ipvs."): // These reuse common names.
 		case strings.Contains(k.Path, "[]"):
 			items = append(items, k.Path)
 		default:

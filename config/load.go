@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/config/internal/textlint"
 	"github.com/solevip/solevip/internal/input"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/service"
 )
 
 // MaxBytes is the size of the largest file that is read.
@@ -50,6 +51,11 @@ type Options struct {
 	// CheckServerProbe is CheckProbe for the checks of real servers.
 	CheckServerProbe func(ServerCheck) error
 	CheckNotify      func(Notify) error
+	// InspectService compares an item of a group's services with this machine. It is called only for
+	// the groups that Node may hold, and not with SkipFiles.
+	InspectService func(service.Spec) ServiceFacts
+	// OwnPaths are the daemon's file and directories. No group may mount a file system over them.
+	OwnPaths []string
 	// CheckStart returns why a script cannot start. Unless MustStart is set that is a warning, so
 	// that one broken script does not keep the daemon from starting.
 	CheckStart func(path string) error

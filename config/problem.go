@@ -39,6 +39,7 @@ type Section string
 const (
 	SectionDatabase Section = "database"
 	SectionHooks    Section = "hooks"
+	SectionServices Section = "services"
 )
 
 // ProblemOf converts an error to a problem of a file, with the error's code and remedy. An error

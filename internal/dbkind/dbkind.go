@@ -23,14 +23,22 @@ type Kind struct {
 	// VerifiesCAAlone says that a replica can verify the primary's CA without verifying its
 	// address. The mode verify-ca of replication_tls needs that.
 	VerifiesCAAlone bool
+	// Units has patterns for the units of the kind's packages, and DataDirs has the directories in
+	// which those keep their data. A group's services must leave both alone.
+	Units, DataDirs []string
 }
 
 // All returns the table. After a row is added, the tests of dbdriver say what else the kind needs.
 func All() []Kind {
+	units, dirs := []string{"mariadb.service", "mysql.service", "mysqld.service"}, []string{"/var/lib/mysql"}
 	return []Kind{
-		{Name: "mariadb", Title: "MariaDB", Port: 3306, User: "root"},
-		{Name: "mysql", Title: "MySQL", Port: 3306, User: "root", VerifiesCAAlone: true},
-		{Name: "postgresql", Title: "PostgreSQL", Port: 5432, VerifiesCAAlone: true},
+		{Name: "mariadb", Title: "MariaDB", Port: 3306, User: "root", Units: units, DataDirs: dirs},
+		{Name: "mysql", Title: "MySQL", Port: 3306, User: "root", VerifiesCAAlone: true, Units: units, DataDirs: dirs},
+		{
+			Name: "postgresql", Title: "PostgreSQL", Port: 5432, VerifiesCAAlone: true,
+			Units:    []string{"postgresql.service", "postgresql@*.service", "postgresql-[0-9]*.service"},
+			DataDirs: []string{"/var/lib/postgresql", "/var/lib/pgsql"},
+		},
 	}
 }
 

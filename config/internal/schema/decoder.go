@@ -34,6 +34,8 @@ func (d *decoder) value(n *yaml.Node, f field, path string) (any, bool) {
 	case n.Kind == yaml.AliasNode:
 		d.rep.ErrorAt(positionOf(n), path, "an alias (*) is not supported", "write the value out")
 		return nil, false
+	case f.verbatim && isScalar(f.kind) && n.Kind == yaml.ScalarNode:
+		return d.verbatim(n, path)
 	case n.Tag == "!!null":
 		d.rep.Error(path, "has no value", cmp.Or(f.hint, "give it one, or remove the key"))
 		return nil, false
@@ -83,6 +85,10 @@ func (d *decoder) short(n *yaml.Node, f field, path string) (any, bool) {
 	}
 	if f.kind.Kind() == reflect.Pointer {
 		f.kind = f.kind.Elem()
+	}
+	if target, _ := findField(fieldsOf(f.kind), f.short); target.bare {
+		v, ok := d.value(n, target, path)
+		return map[string]any{f.short: v}, ok
 	}
 	key := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: f.short, Line: n.Line, Column: n.Column}
 	long := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: []*yaml.Node{key, n}, Line: n.Line, Column: n.Column}
@@ -174,12 +180,27 @@ func (d *decoder) table(n *yaml.Node, f field, path string) (any, bool) {
 	of := f.item()
 	of.entry = ""
 	m := reflect.MakeMap(f.kind)
+	if f.verbatim && !d.expectColons(n, path) {
+		return nil, false
+	}
 	for _, p := range d.pairs(n, path) {
 		if v, ok := d.value(p.value, of, p.path); ok {
 			m.SetMapIndex(reflect.ValueOf(p.name), reflect.ValueOf(v).Convert(f.kind.Elem()))
 		}
 	}
 	return m.Interface(), true
+}
+
+// expectColons refuses {a=b} and {a: b,c}, in which YAML finds a key without a value. The message
+// does not repeat that key, which may be part of a secret.
+func (d *decoder) expectColons(n *yaml.Node, path string) bool {
+	for i := 1; n.Style&yaml.FlowStyle != 0 && i < len(n.Content); i += 2 {
+		if v := n.Content[i]; v.Tag == "!!null" && v.Value == "" {
+			d.rep.ErrorAt(positionOf(n.Content[i-1]), path, "has a name without a value", `write name: value, and put a value in quotes if it is empty or has a comma`)
+			return false
+		}
+	}
+	return true
 }
 
 // list reads a sequence. A wrong item becomes a zero value, so that the others keep their indexes.

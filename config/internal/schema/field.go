@@ -30,6 +30,8 @@ type field struct {
 	required  bool
 	file      bool // the text is the path of a file
 	plain     bool // a text that may be written as a number, or as true or false
+	verbatim  bool
+	bare      bool
 }
 
 func parseDefault(f reflect.StructField) *yaml.Node {
@@ -65,6 +67,7 @@ func fieldsOf(t reflect.Type) []field {
 			def: f.Tag.Get("default"), parsedDef: parseDefault(f), computed: f.Tag.Get("computed"), hint: f.Tag.Get("hint"),
 			short: f.Tag.Get("short"), each: f.Tag.Get("each"), entry: f.Tag.Get("entry"), words: strings.Fields(f.Tag.Get("oneof")),
 			required: f.Tag.Get("required") != "", plain: f.Tag.Get("plain") != "",
+			verbatim: f.Tag.Get("verbatim") != "", bare: f.Tag.Get("bare") != "",
 			file: f.Tag.Get("file") != "" || strings.HasSuffix(key, "_file"),
 		})
 	}
@@ -91,7 +94,7 @@ func keysOf(t reflect.Type, entry bool) []field {
 	if entry {
 		fs = fs[1:] // The first field holds the name.
 	}
-	return fs
+	return slices.DeleteFunc(fs, func(f field) bool { return f.bare })
 }
 
 func findField(fs []field, key string) (field, bool) {

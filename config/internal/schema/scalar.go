@@ -167,6 +167,20 @@ func (d *decoder) text(n *yaml.Node, f field, path string) (any, bool) {
 	return nil, false
 }
 
+// verbatim reads a text for another program, whatever type YAML sees in it.
+func (d *decoder) verbatim(n *yaml.Node, path string) (any, bool) {
+	switch {
+	case strings.ContainsRune(n.Value, 0):
+		d.rep.Error(path, "has a null character", "remove it")
+	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str", n.Anchor != "":
+		d.rep.Error(path, "begins with ! or &, which YAML does not read as text", "put it in quotes")
+	default:
+		d.warnOfPasted(n, path)
+		return n.Value, true
+	}
+	return nil, false
+}
+
 var decimal = regexp.MustCompile(`^-?(0|[1-9][0-9]*)$`)
 
 // number reads a whole number. It accepts only decimal, because YAML reads 051 as 41.

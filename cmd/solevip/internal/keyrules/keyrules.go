@@ -8,6 +8,7 @@ package keyrules
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,6 +44,9 @@ func Shared(c config.Config) map[string]string {
 		for i, in := range byVRID(g.Instances) {
 			out[fmt.Sprintf("%sinstances.%d", key, i+1)] = instanceText(in)
 		}
+		if len(g.Services) > 0 {
+			out[key+"services"] = servicesDigest(g.Services)
+		}
 	}
 	return out
 }
@@ -77,6 +81,10 @@ func RestartOnly(file string, current, next config.Config, node string, held []s
 			add("groups."+name+".protection", restartHint, "changes from %s to %s, and the group is up here", before, after)
 		}
 	}
+	for _, m := range config.MovedServices(current, next) {
+		add(m.Key, "remove it from "+m.From+" on every node, and switch that group over so that it stops; add it here in a second reload",
+			"%s comes from group %s, and a node with the former file could run it as well", m.Name, m.From)
+	}
 	slices.SortFunc(all, func(a, b config.Problem) int { return cmp.Compare(a.Key, b.Key) })
 	return all
 }
@@ -95,6 +103,17 @@ func ledgerOf(c config.Config) string {
 		return c.Ledger.Backend + " " + c.Ledger.Etcd.Prefix
 	}
 	return c.Ledger.Backend
+}
+
+// servicesDigest covers what the items are, and their order. It leaves out the timings, which may
+// come from each node's own agents, and the options: even a digest would let a password be guessed.
+func servicesDigest(list []config.Service) string {
+	h := sha256.New()
+	for _, s := range list {
+		m, a := cmp.Or(s.Mount, &config.Mount{}), cmp.Or(s.Agent, &config.ResourceAgent{})
+		fmt.Fprintf(h, "%q\n", []string{s.Marker, s.Unit, m.Device, m.Path, a.Provider, a.Name, a.ID})
+	}
+	return fmt.Sprintf("#%x", h.Sum(nil)[:6]) // The status shows no value that begins with #.
 }
 
 func byVRID(in []config.Instance) []config.Instance {
