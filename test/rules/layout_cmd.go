@@ -43,6 +43,6 @@ var cmdArea = area{
 	modules: []foreign{
 		{"github.com/spf13/cobra", []string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold", "cmd/solevip-lab"}, "verbs and flags are the commands'"},
 		{"golang.org/x/term", []string{"cmd/solevip", "cmd/solevip/internal/cli", "cmd/solevip/internal/scaffold"}, "the terminal is the command's"},
-		{"github.com/coreos/go-systemd", []string{"cmd/solevip/internal/app", "cmd/solevip/internal/reload"}, "the service manager is the command's"},
+		{"github.com/coreos/go-systemd", []string{"cmd/solevip/internal/app", "cmd/solevip/internal/reload", "internal/service/unit"}, "the service manager is the command's, and that of the item that runs units"},
 	},
 }

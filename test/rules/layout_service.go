@@ -5,5 +5,7 @@ var serviceArea = area{
 	rows: map[string]row{
 		"internal/service":       {why: "the file, the daemon and the items share its words, so it knows none of them"},
 		"internal/service/agent": {may: []string{"internal/input", "internal/mask", "internal/printable", "internal/service", "internal/spelling", "proc"}, why: adapter},
+		"internal/service/unit":  {may: []string{"durable", "internal/printable", "internal/service", "internal/systemctl"}, why: adapter},
+		"internal/systemctl":     {may: []string{"proc"}, why: "databases and services share it, so it knows neither"},
 	},
 }

@@ -3,16 +3,14 @@ package unit
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/database"
-	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/internal/systemctl"
 )
 
 // Detach is the step that removes the drop-in, unless it is gone and systemd knows that.
@@ -28,7 +26,7 @@ func (u Unit) Detach(ctx context.Context) []database.Step {
 				return err
 			}
 			_ = os.Remove(filepath.Dir(path)) // it stays if it has other drop-ins
-			_, err := systemctl(ctx, "daemon-reload")
+			_, err := systemctl.Run(ctx, "daemon-reload")
 			return err
 		},
 	}}
@@ -36,18 +34,6 @@ func (u Unit) Detach(ctx context.Context) []database.Step {
 
 // loaded reports whether systemd still goes by the file: a run may have ended before the reload.
 func loaded(ctx context.Context, unit, path string) bool {
-	paths, _ := systemctl(ctx, "show", "--property=DropInPaths", "--value", unit)
+	paths, _ := systemctl.Run(ctx, "show", "--property=DropInPaths", "--value", unit)
 	return slices.Contains(strings.Fields(paths), path)
-}
-
-func systemctl(ctx context.Context, args ...string) (string, error) {
-	path, err := exec.LookPath("systemctl")
-	if err != nil {
-		return "", err
-	}
-	r, err := proc.Run(ctx, proc.Command{Path: path, Args: args, Env: proc.Env()})
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("systemctl %s: status %d: %s", args[0], r.Code, r.LastLine())
-	}
-	return string(r.Output), err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/systemctl"
 )
 
 // Parts are what a kind of server adds to its drop-in.
@@ -69,7 +70,7 @@ ExecStopPost=+/bin/sh -c '[ -e %[4]s ] || systemd-run --no-block --collect --rem
 // Load has systemd read a drop-in that was written while the server runs. A note from the time
 // without a drop-in is out of date: no start has removed it.
 func (u Unit) Load(ctx context.Context) error {
-	_, err := systemctl(ctx, "daemon-reload")
+	_, err := systemctl.Run(ctx, "daemon-reload")
 	return errors.Join(err, u.ForgetStop())
 }
 

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"os"
 	"strings"
+
+	"github.com/solevip/solevip/internal/systemctl"
 )
 
 // Property is a property of the unit, or "" if systemd doesn't answer.
 func (u Unit) Property(ctx context.Context, name string) string {
-	out, err := systemctl(ctx, "show", "--property="+name, u.Name)
-	if _, value, found := strings.Cut("\n"+out, "\n"+name+"="); err == nil && found { // warnings may come first
+	out, err := systemctl.Run(ctx, "show", "--property="+name, u.Name)
+	if _, value, found := strings.Cut("\n"+out, "\n"+name+"="); err == nil && found {
 		value, _, _ = strings.Cut(value, "\n")
 		return value
 	}
@@ -19,7 +21,7 @@ func (u Unit) Property(ctx context.Context, name string) string {
 
 // Restart is one job, which systemd finishes even if the caller is killed.
 func (u Unit) Restart(ctx context.Context) error {
-	_, err := systemctl(ctx, "restart", u.Name)
+	_, err := systemctl.Run(ctx, "restart", u.Name)
 	return err
 }
 
@@ -29,7 +31,7 @@ func (u Unit) Stop(ctx context.Context) error {
 	if err := errors.Join(os.MkdirAll(u.Notes, 0o755), os.WriteFile(u.own(), nil, 0o644)); err != nil {
 		return err
 	}
-	_, err := systemctl(ctx, "stop", u.Name)
+	_, err := systemctl.Run(ctx, "stop", u.Name)
 	if err != nil && ctx.Err() != nil { // the stop goes on
 		return err
 	}

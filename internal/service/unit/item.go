@@ -1,0 +1,178 @@
+package unit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/internal/systemctl"
+)
+
+// settleTime is how long a service must live that can't tell systemd when it is ready.
+const settleTime = 500 * time.Millisecond
+
+type item struct {
+	m    *Manager
+	env  service.Env
+	name string
+	// stopped holds from a successful Stop to the next Look. That Look must confirm the stop even if
+	// the unit was masked or uninstalled while it ran.
+	stopped bool
+}
+
+// Start implements [service.Item].
+func (it *item) Start(ctx context.Context) error {
+	if err := checkUsable(it.name); err != nil {
+		return err
+	}
+	s, err := resolve(ctx, it.name)
+	if err != nil {
+		return err
+	}
+	if err := it.m.checkOwner(s.id()); err != nil {
+		return err
+	}
+	if f := s.obstacle(); f.Refuses && !s.active() {
+		return errors.New(f.What)
+	}
+	if err := it.m.gates.open(s.id()); err != nil {
+		return err
+	}
+	if _, found := readDropIn(persistentDir, s.id()); !found || !s.gated() {
+		it.sync(ctx)
+	}
+	if s.active() {
+		return nil
+	}
+	_, _ = systemctl.Run(ctx, "reset-failed", "--", s.id()) // resets the start limit; fails for a unit that is not in memory
+	_, errStart := systemctl.Run(ctx, "start", "--", s.id())
+	return awaitStart(ctx, s, errStart)
+}
+
+// awaitStart goes by the unit's state: a job outlives its systemctl, and a skipped start succeeds.
+func awaitStart(ctx context.Context, s status, errStart error) error {
+	settled := !slices.Contains([]string{"simple", "exec", "idle"}, s.p["Type"])
+	for {
+		now, err := showOne(ctx, s.id())
+		switch {
+		case err != nil:
+		case now.active() && settled:
+			return nil
+		case now.active():
+			settled = true
+		case !now.idle():
+		case now.failed():
+			return errors.New(now.failure(ctx))
+		case errStart != nil:
+			return errStart
+		default:
+			return errors.New("it ended at once, or one of its conditions is not met" + s.seeJournal())
+		}
+		if !sleep(ctx, settleTime) {
+			return fmt.Errorf("its start did not finish: %w%s", context.Cause(ctx), s.seeJournal())
+		}
+	}
+}
+
+// sync fails no start and no stop: without a drop-in, the daemon still stops a unit on a backup.
+func (it *item) sync(ctx context.Context) {
+	if err := it.m.Sync(ctx); err != nil {
+		it.env.Note("drop-ins are not up to date: " + printable.Line(err.Error()))
+	}
+}
+
+// Stop implements [service.Item].
+func (it *item) Stop(ctx context.Context) error {
+	if checkUsable(it.name) != nil {
+		return nil
+	}
+	if err := newStop(ctx, it).run(ctx); err != nil {
+		return err
+	}
+	it.stopped = true
+	if !slices.Contains(it.m.o.Units, it.name) {
+		it.sync(ctx)
+	}
+	return nil
+}
+
+// Look implements [service.Item]. It makes one change: it closes a gate that an earlier daemon left
+// open, if the unit is stopped and should be.
+func (it *item) Look(ctx context.Context, expected service.State) service.Result {
+	if err := checkUsable(it.name); err != nil {
+		return service.Result{State: service.Invalid, Why: err.Error()}
+	}
+	r, err := it.look(ctx, expected)
+	if err != nil {
+		return service.Result{State: service.Unknown, Why: printable.Line(err.Error())}
+	}
+	it.stopped = false
+	return r
+}
+
+func (it *item) look(ctx context.Context, expected service.State) (r service.Result, err error) {
+	s, err := resolve(ctx, it.name)
+	if err != nil {
+		return r, err
+	}
+	if err := it.m.checkOwner(s.id()); err != nil {
+		return r, err
+	}
+	open := it.m.gates.isOpen(s.id())
+	switch {
+	case s.active():
+		return service.Result{State: service.Running}, nil
+	case !s.down(), s.hasJob() && (open || !s.gated()): // a closed gate makes a job harmless, as at boot
+		return service.Result{State: service.Changing, Why: "it is " + s.phase()}, nil
+	case open && expected == service.Stopped && it.m.gates.close(s.id()) == nil:
+		return it.look(ctx, expected)
+	}
+	units, err := it.withParts(ctx, s)
+	if err != nil {
+		return r, err
+	}
+	left, err := remains(units)
+	if err != nil {
+		return r, err
+	}
+	why := s.failure(ctx)
+	switch f := s.obstacle(); {
+	case left != "" && why != "":
+		return service.Result{State: service.Failed, Why: left + "; " + why}, nil
+	case left != "":
+		return service.Result{State: service.Failed, Why: left}, nil
+	case f.Refuses && !it.stopped:
+		return service.Result{State: service.Invalid, Why: f.What}, nil
+	case why == "" && expected == service.Running:
+		why = "it ended, or was stopped" + s.seeJournal()
+	}
+	return service.Result{State: service.Stopped, Why: why}, nil
+}
+
+// withParts returns the unit, and then the services that do its work: those that it triggers, and
+// those that are PartOf it. A service that is an item itself is no part.
+func (it *item) withParts(ctx context.Context, s status) ([]status, error) {
+	names := slices.DeleteFunc(append(s.p.List("Triggers"), s.p.List("ConsistsOf")...), func(name string) bool {
+		return !isService(name) || name == daemonUnit() || slices.Contains(it.m.o.Units, name)
+	})
+	parts, err := show(ctx, names...)
+	return append([]status{s}, slices.DeleteFunc(parts, status.gated)...), err
+}
+
+// remains says what still runs of the units, or is "".
+func remains(units []status) (string, error) {
+	for _, s := range units {
+		if !s.down() {
+			return s.id() + " is still " + s.phase(), nil
+		}
+	}
+	pids, err := processes(cgroupMount, units)
+	if len(pids) == 0 {
+		return "", err
+	}
+	return "it left " + nameProcesses(pids), nil
+}
