@@ -1,10 +1,12 @@
 #!/bin/sh
 # Gets what the lab's virtual machines need: qemu, and the kernels of the Debian releases that are
 # named as arguments (default: bookworm). Kernels are unpacked into a cache folder, not installed.
+# It also makes a disk with Debian 12, systemd, an NFS server and Redis.
 # On a system that can't have them this says why, and the tests that need them are skipped.
 set -eu
 . "$(dirname "$0")/setup-common.sh"
 
+scripts=$(realpath "$(dirname "$0")")
 folder=${SOLEVIP_MACHINES:-$cache/machines}
 without() {
 	echo "setup: tests in virtual machines are skipped: $*"
@@ -84,3 +86,23 @@ for release in "${@:-bookworm}"; do
 	quietly depmod -b kernel "$(ls kernel/lib/modules)"
 	mv kernel "$folder/$release"
 done
+
+# The disk has the files of the lab with systemd. What would only keep an emulated processor busy
+# is masked. So is the cleaning of /tmp, where a guest may have a directory of the host.
+[ ! -e "$folder/system.ext4" ] || exit 0
+"$scripts/setup-systemd.sh" storage
+[ -d "$cache/systemd-lab/storage" ] || exit 0 # it has said why
+echo "setup: making the disk $folder/system.ext4"
+cd "$work"
+mkdir upper scratch root
+quietly unshare --mount sh -ec '
+	mount -t overlay overlay -o "lowerdir=$0/storage:$0/base,upperdir=upper,workdir=scratch" root
+	rm -rf root/etc/hostname root/var/cache/apt root/var/lib/apt/lists root/usr/share/doc root/usr/share/locale
+	: >root/etc/resolv.conf
+	for unit in timers.target getty.target ssh.service cron.service e2scrub_reap.service; do
+		ln -s /dev/null root/etc/systemd/system/$unit
+	done
+	ln -s /dev/null root/etc/tmpfiles.d/tmp.conf
+	mkfs.ext4 -q -d root system.ext4 1G' "$cache/systemd-lab"
+sync system.ext4
+mv system.ext4 "$folder"

@@ -66,7 +66,8 @@ for kind; do
 	none) ;;
 	mariadb) make_layer mariadb mariadb-server mariadb-backup ;;
 	postgresql) make_layer postgresql postgresql ;;
+	storage) make_layer storage udev kmod nfs-kernel-server redis-server ;; # for setup-machines.sh
 	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
-	*) fail "there are none, mariadb, postgresql and firewalls, but no $kind" ;;
+	*) fail "there are none, mariadb, postgresql, storage and firewalls, but no $kind" ;;
 	esac
 done

@@ -5,6 +5,7 @@ package guest
 import (
 	"debug/elf"
 	_ "embed"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,9 @@ import (
 
 //go:embed init.sh
 var initScript []byte
+
+//go:embed jobs.sh
+var jobsScript []byte
 
 // Image is what guests boot from. Its paths are absolute, because a BMC starts a guest without
 // any environment.
@@ -68,7 +72,8 @@ func (t tree) fill(k Kernel, programs []string) error {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(string(t), "init"), initScript, 0o755)
+	return errors.Join(os.WriteFile(filepath.Join(string(t), "init"), initScript, 0o755),
+		os.WriteFile(filepath.Join(string(t), "jobs"), jobsScript, 0o755))
 }
 
 var libraryPath = regexp.MustCompile(`(/\S+) \(0x`)

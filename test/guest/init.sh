@@ -24,17 +24,25 @@ if [ -e "$dir/disk" ]; then
 	mount -t ext4 /dev/vda /disk
 fi
 sh -e "$dir/boot.sh"
+if [ ! -e "$dir/system" ]; then
+	/jobs
+	exit
+fi
 
-# Each line on the second serial port names a directory with a command to run.
-exec </dev/ttyS1
-stty -echo
-cat /proc/sys/kernel/random/boot_id >"$dir/booted.new"
-mv "$dir/booted.new" "$dir/booted"
-set +e
-while read -r job; do
-	(
-		job=$dir/$job
-		sh "$job/script" <"$job/stdin" >"$job/stdout" 2>"$job/stderr"
-		echo $? >"$job/code"
-	) &
+# This guest has a system of its own, whose systemd runs the jobs.
+modprobe -a virtio_blk ext4
+mkdir /system
+mount -t ext4 /dev/vda /system
+cp /jobs /system/usr/local/sbin/lab-jobs
+cat >/system/etc/systemd/system/lab-jobs.service <<EOF
+[Unit]
+After=multi-user.target
+[Service]
+Environment=dir=$dir HOME=/root
+ExecStart=/usr/local/sbin/lab-jobs
+EOF
+for point in /lib/modules "$shared" /dev; do
+	mkdir -p "/system$point"
+	mount -o move "$point" "/system$point"
 done
+exec switch_root /system /lib/systemd/systemd

@@ -24,6 +24,8 @@ type Machine struct {
 	Dir      string           // the machine's own files: Shared, or a directory below it
 	Boot     string           // shell commands that every boot runs
 	Disk     bool             // it has a disk, mounted at /disk, which keeps what was synced
+	System   string           // in place of Disk: it boots systemd from its own copy of this [SystemDisk]
+	SAN      []string         // files that other guests may have as disks too: /dev/disk/by-id/virtio-BASENAME
 	MemoryMB int              // 512 unless given
 	MAC      net.HardwareAddr // of its network card, if it has one
 }
@@ -39,6 +41,7 @@ const (
 		"-device i6300esb -action watchdog=reset"
 	kernelOptions = "console=ttyS0 loglevel=4 no_timer_check tsc=reliable mitigations=off cryptomgr.notests " +
 		"init_on_alloc=0 nowatchdog lsm=capability initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
+	systemdOptions = " net.ifnames=0 systemd.wants=lab-jobs.service systemd.show_status=error"
 )
 
 // Prepare returns the emulator's process. [Start] switches the power on, and killing it cuts
@@ -55,13 +58,11 @@ func (m Machine) Prepare(tap *os.File) (*exec.Cmd, error) {
 	cmd.Dir, cmd.SysProcAttr = m.Dir, &syscall.SysProcAttr{Setsid: true}
 	cmd.Args = append(cmd.Args, strings.Fields(hardware)...)
 	cmd.Args = append(cmd.Args, "-m", strconv.Itoa(cmp.Or(m.MemoryMB, 512)),
-		"-kernel", m.Kernel, "-initrd", m.Initramfs, "-append", kernelOptions+" shared="+m.Shared+" dir="+m.Dir,
+		"-kernel", m.Kernel, "-initrd", m.Initramfs, "-append", kernelOptions+systemdOptions+" shared="+m.Shared+" dir="+m.Dir,
 		"-serial", "stdio", "-serial", "pipe:jobs", "-qmp", "unix:monitor,server=on,wait=off",
 		"-virtfs", "local,mount_tag=modules,security_model=none,readonly=on,path="+m.Modules,
 		"-virtfs", "local,mount_tag=shared,security_model=none,multidevs=remap,path="+m.Shared)
-	if m.Disk {
-		cmd.Args = append(cmd.Args, "-drive", "file=disk,if=virtio,format=raw,cache=unsafe,file.locking=off")
-	}
+	cmd.Args = append(cmd.Args, m.diskOptions()...)
 	if tap != nil {
 		cmd.ExtraFiles = []*os.File{tap}
 		cmd.Args = append(cmd.Args, "-netdev", "tap,id=net,fd=3", "-device", "virtio-net-pci,netdev=net,romfile=,mac="+m.MAC.String())
@@ -88,10 +89,8 @@ func (m Machine) prepareFiles() error {
 			return err
 		}
 	}
-	if _, err := os.Stat(m.path("disk")); m.Disk && err != nil {
-		if _, err := output("mkfs.ext4", "-q", m.path("disk"), "64M"); err != nil {
-			return err
-		}
+	if err := m.makeOwnDisk(); err != nil {
+		return err
 	}
 	return errors.Join(syscall.Mkfifo(m.path("jobs.in"), 0o600), os.Symlink(os.DevNull, m.path("jobs.out")),
 		os.WriteFile(m.path("boot.sh"), []byte(m.Boot), 0o600))

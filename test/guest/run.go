@@ -69,7 +69,7 @@ func (m Machine) RunWithInput(ctx context.Context, script, input string) (string
 	return read("stdout"), err
 }
 
-// submit hands a job to the loop at the end of init.sh.
+// submit hands a job to the loop in jobs.sh.
 func (m Machine) submit(job, script, input string) error {
 	for name, text := range map[string]string{"script": script, "stdin": input} {
 		if err := os.WriteFile(filepath.Join(job, name), []byte(text), 0o600); err != nil {

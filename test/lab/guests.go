@@ -55,8 +55,15 @@ func (l *Lab) buildImage() (err error) {
 // Guest is the virtual machine of a node. It sees the lab's directory under the same path.
 func (l *Lab) Guest(node string) guest.Machine {
 	n, _ := NodeNamed(node)
-	boot := fmt.Sprintf(guestBoot, node, nodeLink, n.Addr.String()+nodeBits, bmcNet) + l.guestStart(n)
-	return guest.Machine{Image: l.Image, Shared: l.Dir, Dir: l.path(node), Boot: boot, Disk: true, MAC: macOf(n.Addr)}
+	boot := fmt.Sprintf(guestBoot, node, nodeLink, n.Addr.String()+nodeBits, bmcNet)
+	m := guest.Machine{Image: l.Image, Shared: l.Dir, Dir: l.path(node), Boot: boot, System: l.System, MAC: macOf(n.Addr)}
+	if l.System == "" {
+		m.Disk, m.Boot = true, boot+l.guestStart(n)
+	}
+	if n.Member {
+		m.SAN = l.SAN
+	}
+	return m
 }
 
 // guestBoot is what a distribution does before it starts services. The kernel loads all other

@@ -66,6 +66,8 @@ type Options struct {
 
 	Kernel      guest.Kernel `json:"kernel"`       // the machines are guests that boot it; namespaces unless given
 	Image       guest.Image  `json:"image"`        // what guests boot from; Create fills it in
+	System      string       `json:"system"`       // guests boot systemd from this disk, and the caller installs the daemon
+	SAN         []string     `json:"san"`          // files that all members, which must be guests, have as disks
 	Watchdog    bool         `json:"watchdog"`     // the members, which must be guests, use their hardware watchdog
 	RealServers bool         `json:"real_servers"` // the switch also has the namespaces of [RealServers]
 }
