@@ -16,6 +16,14 @@ const withProbes = 3
 // KnowsProbes reports whether members report their probes.
 func (r Record) KnowsProbes() bool { return r.AtLeast(withProbes) }
 
+// probes is a command's report, as far as the version in force keeps it.
+func (r Record) probes(text string) string {
+	if !r.KnowsProbes() {
+		return ""
+	}
+	return text
+}
+
 // Probe says why a group's services may run on a member that doesn't hold it. It is "" if they
 // were seen stopped.
 type Probe string

@@ -74,7 +74,7 @@ func succeeding(sealed Record) Record {
 	r := sealed
 	r.Seal, r.Findings, r.Nodes, r.Groups = Seal{}, nil, maps.Clone(r.Nodes), maps.Clone(r.Groups)
 	for name, n := range r.Nodes { // these reports go on to the sealed ledger, and are stale here
-		n.Watchdog, n.Down, n.Unfit, n.Servers, n.ServersStale = Watchdog{}, "", "", "", false
+		n.Watchdog, n.Down, n.Unfit, n.Probes, n.Servers, n.ServersStale = Watchdog{}, "", "", "", "", false
 		r.Nodes[name] = n
 	}
 	var awaited []string

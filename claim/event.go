@@ -82,6 +82,7 @@ type Revived struct {
 type Promoted struct {
 	Err      error
 	Database bool // the database server failed, not the hook
+	Item     bool // an item of the services failed
 }
 
 // Demoted is the end of a [Demote]. Kept says that a planned one was given up, and the service goes on
@@ -90,7 +91,13 @@ type Demoted struct {
 	Err      error
 	Kept     bool
 	Database bool // the database server failed, not the hook
+	Item     bool // an item of the services failed
+	// Remains says that there are items above the addresses, which need a [Stop].
+	Remains bool
 }
+
+// Stopped is the end of a [Stop]. Without an error, every item was seen stopped.
+type Stopped struct{ Err error }
 
 // Stuck says that a process of a promotion or demotion was killed and still exists, so its system
 // call may still take effect. It comes before the [Promoted] or [Demoted] of that hook. An empty
@@ -123,6 +130,7 @@ func (Fenced) event()    {}
 func (Revived) event()   {}
 func (Promoted) event()  {}
 func (Demoted) event()   {}
+func (Stopped) event()   {}
 func (Stuck) event()     {}
 func (Bound) event()     {}
 func (Unbound) event()   {}
@@ -155,16 +163,21 @@ type Revive struct {
 // CallOff ends a fence that is under way: the right to shoot is gone.
 type CallOff struct{}
 
-// Promote runs the promote hook: the service must be up before the addresses are.
+// Promote starts what must run before the addresses are up: the items above them, the database and
+// the promote hook.
 type Promote struct{ Permit Permit }
 
-// Demote runs the demote hook.
+// Demote stops the items below the addresses, closes the database, and runs the demote hook.
 type Demote struct {
 	Epoch uint64
 	// Planned says that the addresses are still up, and stay so until the hook is done or the
 	// permit ends.
 	Planned bool
 }
+
+// Stop stops the items above the addresses, which are down by now. It follows only a [Demoted] that
+// asks for it.
+type Stop struct{ Epoch uint64 }
 
 // Cancel ends a promote hook that is under way.
 type Cancel struct{}
@@ -187,6 +200,7 @@ func (Revive) action()   {}
 func (CallOff) action()  {}
 func (Promote) action()  {}
 func (Demote) action()   {}
+func (Stop) action()     {}
 func (Cancel) action()   {}
 func (Bind) action()     {}
 func (Unbind) action()   {}
@@ -208,6 +222,7 @@ func (a Demote) String() string {
 	}
 	return fmt.Sprintf("demote epoch %d", a.Epoch)
 }
+func (a Stop) String() string     { return fmt.Sprintf("stop the services of epoch %d", a.Epoch) }
 func (Cancel) String() string     { return "cancel the promote hook" }
 func (a Bind) String() string     { return "bind: " + a.Permit.String() }
 func (a Unbind) String() string   { return fmt.Sprintf("unbind epoch %d", a.Epoch) }

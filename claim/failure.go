@@ -54,6 +54,9 @@ func failureOf(step problem.Step, err error) problem.Failure {
 }
 
 func (e Promoted) failure() problem.Failure {
+	if e.Item {
+		return failureOf(problem.StepStart, e.Err)
+	}
 	if e.Database {
 		return failureOf(problem.StepOpen, e.Err)
 	}
@@ -61,6 +64,9 @@ func (e Promoted) failure() problem.Failure {
 }
 
 func (e Demoted) failure() problem.Failure {
+	if e.Item {
+		return failureOf(problem.StepStop, e.Err)
+	}
 	if e.Database {
 		return failureOf(problem.StepClose, e.Err)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 )
 
-// service is what the hooks have made of the service behind the group.
+// service is what has become of the hooks, the database and the services behind the group.
 type service int
 
 const (
@@ -15,6 +15,8 @@ const (
 	promoted                 // a promote hook finished
 	unclean                  // it may be promoted: a hook failed, or a former process left it
 	demoting                 // a demote hook runs
+	remaining                // it is demoted, but the items above the addresses still run
+	stopping                 // those are being stopped
 )
 
 // grip is what this node has of the group: the service behind it, and its addresses in the kernel.

@@ -25,7 +25,7 @@ func (m *Machine) leave(now time.Duration) {
 // no shot under way whose right ends with the epoch.
 func (m *Machine) mustRelease() bool {
 	switch {
-	case m.pursuit.running || m.up || m.binding || m.service == promoting || m.service == demoting || m.service == promoted:
+	case m.pursuit.running || m.up || m.binding || m.service != demoted && m.service != unclean:
 		return false
 	case (m.group.Suspect == m.cfg.Self || m.underFormerName()) && !m.cfg.Self.IsZero():
 		return m.service == demoted && !m.leavesOpen() // a failed demote is never reported as released

@@ -48,6 +48,7 @@ type Session struct {
 	down       string          // what the ledger should know of groups that are held and not up
 	unfit      string          // what the ledger should know of groups that can't be taken here
 	servers    string          // what the ledger should know of the database servers here
+	probes     string          // what the ledger should know of services that were not seen stopped here
 	newsAt     time.Duration   // when a beat may be early, because others wait for what it says
 	burstAt    time.Duration   // the same for news of a database server; see newsBurst
 	end        problem.Problem // why this boot may do nothing more
@@ -198,9 +199,10 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 		return nil, becausef(problem.ReasonNotRegistered, "checking that no other machine is running as %s", s.self.Node)
 	}
 	s.proposing, s.twin.spoke = true, true
+	first := len(s.rec.Nodes) == 0 && !s.plain
 	return Propose{arbiter.Register{
 		Boot: s.self, Seen: s.former().Beat, Shared: s.shared, TTLMS: s.ttl.Milliseconds(), Manual: s.Manual, Knows: arbiter.Version, Nodes: s.Nodes,
-		First: len(s.rec.Nodes) == 0 && !s.plain, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID),
+		First: first, Probes: s.probesFor(first), Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID),
 	}}, registering
 }
 
@@ -246,17 +248,18 @@ func (s *Session) TellUnfit(groups string) bool {
 func (s *Session) beat() arbiter.Beat {
 	b := arbiter.Beat{Boot: s.self, Seen: s.former().Beat, Down: s.down, Machine: s.untold(s.Machine, s.former().Machine), UUID: s.untold(s.UUID, s.former().UUID)}
 	if s.rec.AtLeast(2) {
-		b.Unfit, b.Servers = s.unfit, s.servers
+		b.Unfit, b.Servers, b.Probes = s.unfit, s.servers, s.probesFor(false)
 	}
 	return b
 }
 
 // news reports whether others believe that a group is down which came up, or that one can't be taken
-// here which can be, or don't know the life of a database server. Other bad news can wait for the next beat: what went down is mostly given back before.
+// here which can be, or don't know the life of a database server or the result of a probe.
+// Other bad news can wait for the next beat: what went down is mostly given back before.
 func (s *Session) news() bool {
 	was := s.former()
 	better := len(s.down) < len(was.Down) || strings.Count(s.unfit, "\n") < strings.Count(was.Unfit, "\n")
-	return s.registered && was.Boot == s.self && (better || s.newLife())
+	return s.registered && was.Boot == s.self && (better || s.newLife() || was.Probes != s.probesFor(false))
 }
 
 // mustArm reports whether the ledger knows something else of the watchdog than it should.

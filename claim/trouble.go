@@ -10,6 +10,9 @@ func kernelTrouble(err error) trouble { return trouble{what: "the kernel: " + er
 
 // trouble says why a promotion failed.
 func (e Promoted) trouble() trouble {
+	if e.Item {
+		return trouble{what: e.failure().Past()}
+	}
 	if e.Database {
 		return trouble{what: "the database server was not opened: " + e.Err.Error()}
 	}
@@ -18,6 +21,9 @@ func (e Promoted) trouble() trouble {
 
 // trouble says why a demotion failed.
 func (e Demoted) trouble() trouble {
+	if e.Item {
+		return trouble{what: e.failure().Past(), ofDemote: true}
+	}
 	if e.Database {
 		return trouble{what: "the database server was not closed: " + e.Err.Error(), ofDemote: true}
 	}
@@ -26,6 +32,9 @@ func (e Demoted) trouble() trouble {
 
 // retry says what follows a demotion that failed.
 func (e Demoted) retry() string {
+	if e.Item {
+		return "trying again to stop it"
+	}
 	if e.Database {
 		return "trying again to close it"
 	}

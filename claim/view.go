@@ -71,7 +71,7 @@ func (m *Machine) MayFence(now time.Duration) bool {
 // go on where this one ends.
 func (m *Machine) Pending() string {
 	busy := m.proposing || m.binding || m.unbinding || m.pursuit.running || m.pursuit.proof != nil || m.revival.running || m.revival.done != nil
-	if busy || m.service == promoting || m.service == demoting || m.up && !m.View().Keeps {
+	if busy || m.service == promoting || m.service == demoting || m.service == stopping || m.up && !m.View().Keeps {
 		return m.reason.String()
 	}
 	return ""
