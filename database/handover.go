@@ -47,6 +47,14 @@ type refusal struct{ why error }
 func (r refusal) Error() string   { return "the database stays open: " + r.why.Error() }
 func (r refusal) Unwrap() []error { return []error{ErrKept, r.why} }
 
+type beforeCloseKey struct{}
+
+// BeforeClose returns a context with which a planned move calls f when it has waited for the partner,
+// and is about to close the server. A move that is refused earlier never calls it.
+func BeforeClose(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, beforeCloseKey{}, f)
+}
+
 // Leave is a planned [Keeper.Demote] that is never refused, for a daemon that ends. The partner and
 // open transactions get their time, and then the server is closed or killed.
 func (k *Keeper) Leave(ctx context.Context, limit time.Duration) error {
@@ -67,14 +75,21 @@ func (k *Keeper) handOver(ctx context.Context, h *handover) error {
 	} else {
 		err = h.lookAhead(ctx)
 	}
+	before, _ := ctx.Value(beforeCloseKey{}).(func())
+	demote := func(move *handover) error {
+		if before != nil {
+			before()
+		}
+		return k.demote(ctx, h.limit, move)
+	}
 	switch {
 	case err == nil:
-		err = k.demote(ctx, h.limit, h)
+		err = demote(h)
 	case errors.Is(err, errNotServing):
-		err = k.demote(ctx, h.limit, nil)
+		err = demote(nil)
 	case h.forced():
 		k.o.Log.Warn("a stop can't wait any longer, so the database is closed", "group", k.o.Group, "reason", err)
-		err = k.demote(ctx, h.limit, h)
+		err = demote(h)
 	default:
 		err = refusal{err}
 	}
