@@ -215,6 +215,9 @@ type Check interface {
 // the group.
 type holderCheck interface{ Hold(held bool) }
 
+// restingCheck is a [holderCheck] that stays bad for a while after a failure, unless that is cut short.
+type restingCheck interface{ EndRest() }
+
 // Watchdog resets the node unless it is fed, as package watchdog's devices do. Its methods are
 // called one at a time.
 type Watchdog interface {

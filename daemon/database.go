@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/rundir"
@@ -142,24 +141,19 @@ func (g *group) departure(now time.Duration, stopping bool) departure {
 	return failing
 }
 
-// moveData opens the database before a promote hook runs, and closes it before a demote hook does.
-// kept means that a planned move was refused, and nothing has changed.
-func (g *group) moveData(ctx context.Context, keeper *database.Keeper, a claim.Action, why departure) (kept bool, err error) {
-	if keeper == nil {
-		return false, nil
-	}
-	switch a := a.(type) {
-	case claim.Promote:
-		err = keeper.Promote(ctx, a.Permit.Epoch())
-	case claim.Demote:
-		switch limit := g.o.Database.CloseWithin; {
-		case a.Planned && why == ending:
-			return false, keeper.Leave(ctx, limit)
-		case a.Planned && why == resting:
-			err = keeper.Rest(ctx, limit)
-		default:
-			err = keeper.Demote(ctx, limit, a.Planned && why != failing)
-		}
+// closeDatabase closes the server, and calls before when nothing else is left to wait for. kept
+// means that a planned move was refused, and the server is open as it was.
+func (g *group) closeDatabase(ctx context.Context, keeper *database.Keeper, why departure, before func()) (kept bool, err error) {
+	switch planned, limit := database.BeforeClose(ctx, before), g.o.Database.CloseWithin; why {
+	case ending:
+		return false, keeper.Leave(planned, limit)
+	case resting:
+		err = keeper.Rest(planned, limit)
+	case switching:
+		err = keeper.Demote(planned, limit, true)
+	default:
+		before()
+		err = keeper.Demote(ctx, limit, false)
 	}
 	if kept = errors.Is(err, database.ErrKept); kept && why == resting { // the next attempt follows at once
 		select {

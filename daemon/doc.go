@@ -22,7 +22,7 @@
 // Each other concern is a package below internal, and none of them imports this one:
 //
 //   - snapshot defines copies of the loop's state. fitness, status, alert and operator read those.
-//   - ledger, fencer, feeder, kernelq, announce, conflict and rundir perform the loop's effects.
+//   - runner, ledger, fencer, feeder, kernelq, announce, conflict and rundir perform its effects.
 //   - history and confdiff prepare what a node publishes about itself.
 //   - mailbox, timerheap and sysclock are the loop's inbox, timers and clock.
 //   - host and identity serve the process before the loop exists.

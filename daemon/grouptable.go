@@ -168,8 +168,8 @@ func (t *groupTable) summaries(cl *snapshot.Cluster) iter.Seq[*snapshot.Group] {
 }
 
 // updateSession gives the session what the next beat reports: the groups that this node holds but
-// has not up, those that it is unfit for, and its database servers. It returns whether any of that
-// is new.
+// has not up, those that it is unfit for, its probes and its database servers. It returns whether
+// any of that is new.
 //
 // Call it before the session sees a record with a group that was just taken. Otherwise the next
 // beat would report that group as up.
@@ -179,14 +179,17 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		if in.Holder != cl.Boot {
 			continue
 		}
-		if g := t.byName[name]; g == nil || !g.machine.Serves(cl.Now) {
+		if g := t.byName[name]; g == nil || !g.serves(cl.Now) {
 			down = append(down, name)
 		}
 	}
-	unfit, served := map[string]string{}, map[string]arbiter.Served{}
+	unfit, served, probes := map[string]string{}, map[string]arbiter.Served{}, map[string]arbiter.Probe{}
 	for _, g := range t.all {
 		if g.o.Member && !g.unfit.IsZero() {
 			unfit[g.o.Name] = g.unfit.What
+		}
+		if p := g.probe(); p != "" {
+			probes[g.o.Name] = p
 		}
 		if g.keeper != nil { // by the ledger's name, because other nodes may configure another
 			is := g.snapshot(cl)
@@ -199,6 +202,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		s.ReportEvery(proof.Every)
 	}
 	news = s.TellServers(servers) || news
+	news = s.TellProbes(arbiter.Probes(probes)) || news
 	return s.TellUnfit(arbiter.Unfit(unfit)) || news
 }
 
@@ -366,6 +370,8 @@ func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) st
 		case !g.o.Member:
 		case g.machine.Pending() != "":
 			return g.o.Name + " is not in a stable state: " + g.machine.Pending()
+		case g.services.state.Busy != "":
+			return g.o.Name + " is not in a stable state: " + g.services.state.Busy
 		case g.tasks.posts > 0:
 			return "the post hook of " + g.o.Name + " runs"
 		case is.Up && left < cl.TTL*3/4:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -79,6 +80,24 @@ func leftovers(o Options) []Group {
 			}
 		}
 		out = append(out, Group{Name: f.Group, Protection: f.Left.Protection, Member: true, Demote: f.Left.Demote, Database: o.databaseAt(f.Left.Addresses)})
+	}
+	return out
+}
+
+// leftoverLists returns further groups that this node no longer has: those with nothing to release
+// in the ledger, but with items that a former process has started.
+func leftoverLists(o *Options, left []Group) (out []Group) {
+	if o.Kernel == nil {
+		return nil
+	}
+	for _, name := range rundir.StartedGroups(o.RunDir) {
+		has := func(g Group) bool { return g.Name == name && g.Member }
+		if slices.ContainsFunc(o.Groups, has) || slices.ContainsFunc(left, has) {
+			continue
+		}
+		if s, _ := rundir.ReadStarted(o.RunDir, name, o.Boot); s != nil && s.HasItems() {
+			out = append(out, Group{Name: name, Protection: arbiter.ProtectVRRP, Member: true})
+		}
 	}
 	return out
 }

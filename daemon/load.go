@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -34,6 +35,7 @@ type loader struct {
 // load adds the configured groups and the leftovers.
 func (ld *loader) load(now time.Duration) error {
 	left := leftovers(*ld.o)
+	left = append(left, leftoverLists(ld.o, left)...)
 	for _, g := range left {
 		ld.leftovers = append(ld.leftovers, g.Name)
 	}
@@ -54,7 +56,9 @@ func (ld *loader) load(now time.Duration) error {
 		left := ld.addGroup(now, g)
 		left.leftover, left.keeper = true, nil
 		left.inheritNothing()
-		ld.session.Groups[g.Name] = g.unique()
+		if left.protected() {
+			ld.session.Groups[g.Name] = g.unique()
+		}
 	}
 	return nil
 }
@@ -64,15 +68,21 @@ func (ld *loader) addGroup(now time.Duration, o Group) *group {
 		Group: o.Name, Self: ld.o.Boot, Protection: o.Protection, Accept: o.Accept, TTL: ld.o.TTL, Margin: ld.o.Margin,
 		Outrank: outrank(o.Priority, ld.o.Node), Revive: ld.o.Revive,
 		Peers: peers(o.Priority, ld.o.Node), Patience: o.patience(), Grace: o.demoteTime() + max(time.Second, ld.o.TTL),
-		Demoted:   ld.former != nil && ld.former.Groups[o.Name].Down,
-		Database:  o.Database != nil,
+		Demoted:  ld.former != nil && ld.former.Groups[o.Name].Down,
+		Database: o.Database != nil, Services: len(o.Services) > 0,
 		Addresses: o.unique(), Others: ld.groups.configured, Shared: ld.ledger.Shared(), Left: ld.leftovers, Asks: ld.workers.prober != nil, Jitter: conflict.Jitter(),
 	}
+	var sv services
 	if o.Member {
 		c.Inherited, c.Abandoned = ld.o.inheritance(now, o, ld.log), ld.o.abandoned(o)
+		sv = formerServices(ld.o, o, ld.log)
+		c.Patience += 2 * sv.formerStopTime(o)
+		if c.Inherited == nil {
+			c.Abandoned = cmp.Or(c.Abandoned, sv.formerEpoch)
+		}
 	}
 	g := newGroup(now, o, c)
-	g.answersFor = ld.o.answersFor
+	g.answersFor, g.services = ld.o.answersFor, sv
 	if o.Database != nil && o.Member {
 		g.db.addresses = ld.o.addressesOf(o.Database)
 		g.addKeeper(ld.o, ld.client, func() {
@@ -85,7 +95,7 @@ func (ld *loader) addGroup(now time.Duration, o Group) *group {
 
 // dropLeftovers forgets the leftover groups that have been released.
 func (ld *loader) dropLeftovers(now time.Duration) {
-	if len(ld.leftovers) == 0 || ld.session == nil || !ld.session.Registered() {
+	if len(ld.leftovers) == 0 || ld.session != nil && !ld.session.Registered() {
 		return
 	}
 	for _, g := range slices.Clone(ld.groups.all) {
@@ -94,7 +104,9 @@ func (ld *loader) dropLeftovers(now time.Duration) {
 		}
 		ld.log.Info("gave back a group that a former process held and the file no longer has", "group", g.o.Name)
 		ld.groups.remove(g)
-		delete(ld.session.Groups, g.o.Name)
+		if g.protected() {
+			delete(ld.session.Groups, g.o.Name)
+		}
 		ld.leftovers = slices.DeleteFunc(slices.Clone(ld.leftovers), func(name string) bool { return name == g.o.Name })
 		for _, other := range slices.Clone(ld.groups.all) {
 			ld.stepper.step(now, other, claim.GivenBack{Group: g.o.Name})

@@ -197,6 +197,7 @@ func (l *eventLoop) deliver(now time.Duration) {
 		}
 		l.stepper.step(now, g, seen)
 		l.stepper.tendDatabase(now, g)
+		l.stepper.tendServices(now, g)
 	}
 	l.groups.observeOthers(cl, was, l.publisher)
 	l.standby = fitness.Standby(cl.Record, l.o.Node)
@@ -256,6 +257,7 @@ func (l *eventLoop) checkOncePerSecond(now time.Duration) {
 			l.stepper.assess(now, g)
 		}
 		l.stepper.tendDatabase(now, g)
+		l.stepper.tendServices(now, g)
 	}
 	if l.o.Ledger != nil {
 		l.ledger.SetHealth(l.o.Ledger.Status().health(), l.log)
@@ -273,7 +275,7 @@ func (l *eventLoop) stop(now time.Duration, why string) {
 	l.stopBy = now + l.o.TTL
 	l.log.Info("stopping", "reason", why)
 	for _, g := range l.groups.all {
-		l.stopBy = max(l.stopBy, now+l.o.TTL+g.o.handOverTime())
+		l.stopBy = max(l.stopBy, now+l.o.TTL+g.o.handOverTime()+g.services.formerStopTime(g.o))
 	}
 	l.stepper.stopGroups(now)
 	l.stopBy += time.Duration(len(l.groups.all)/groupsPerSecond) * time.Second

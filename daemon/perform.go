@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,6 +9,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/runner"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/proc"
@@ -40,11 +41,13 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 	case claim.CallOff:
 		g.tasks.stopFence(fmt.Errorf("epoch %d lost the right to fence", g.last.Group.Epoch))
 	case claim.Promote:
-		s.runHook(now, g, a)
+		s.promote(now, g, a)
 	case claim.Cancel:
 		g.tasks.stopHook(fmt.Errorf("epoch %d is lost or given up", g.last.Group.Epoch))
 	case claim.Demote:
-		s.runHook(now, g, a)
+		s.demote(now, g, a)
+	case claim.Stop:
+		s.move(s.mailbox.Context(), g, g.services.runner.Stop, func(o runner.Outcome) claim.Event { return claim.Stopped{Err: o.Err} })
 	case claim.Bind:
 		bind := s.workers.kernel.Bind
 		if g.last.Up {
@@ -72,10 +75,7 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 		g.bursts.Start(now)
 		s.routeAll(now, g, vrrp.Granted{})
 		g.bursts.Resume(now)
-		if g.o.Post.Path != "" {
-			g.tasks.posts++
-			s.runHook(now, g, a)
-		}
+		g.tasks.postDue = g.o.Post.Path != ""
 	case claim.Farewell:
 		s.routeAll(now, g, vrrp.Revoked{Yield: true})
 	default:
@@ -83,32 +83,52 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 	}
 }
 
-// runHook runs the hook of an action as a task. A promote hook never outlives the permit, because
-// the machine cancels it. Only a reload and the end of the daemon wait for a post hook.
-func (s *stepper) runHook(now time.Duration, g *group, a claim.Action) {
-	h, stage, facts := g.hookFor(now, a, s.o)
-	ctx, stop := context.WithCancelCause(s.mailbox.Context())
-	if _, promotes := a.(claim.Promote); promotes {
-		g.tasks.stopHook = stop
+// promote starts a group's list down to the addresses. That never outlives the permit, because the
+// machine cancels it.
+func (s *stepper) promote(now time.Duration, g *group, a claim.Promote) {
+	m := runner.Move{Facts: g.hookFacts(now, a, s.o)}
+	if keeper := s.groups.keeperToMove(s.cluster(now), g, s.o.RunDir); keeper != nil {
+		m.Open = func(ctx context.Context) error { return keeper.Promote(ctx, a.Permit.Epoch()) }
 	}
-	why := g.departure(now, s.stopping)
-	keeper := s.groups.keeperToMove(s.cluster(now), g, s.o.RunDir)
-	s.mailbox.Go(func(context.Context) {
+	s.informRunner(now, g)
+	ctx, stop := context.WithCancelCause(s.mailbox.Context())
+	g.tasks.stopHook = stop
+	s.move(ctx, g, func(ctx context.Context) runner.Outcome {
 		defer stop(nil)
-		ctx := ctx
-		if stage != "post" {
-			ctx = proc.For(ctx, g.o.Name)
+		return g.services.runner.Promote(ctx, m)
+	}, func(o runner.Outcome) claim.Event {
+		return claim.Promoted{Err: o.Err, Database: o.Database, Item: o.Item}
+	})
+}
+
+// demote stops a group's list from the bottom up to the addresses.
+func (s *stepper) demote(now time.Duration, g *group, a claim.Demote) {
+	m, why := runner.Move{Facts: g.hookFacts(now, a, s.o)}, g.departure(now, s.stopping)
+	if !a.Planned {
+		why = failing
+	}
+	if keeper := s.groups.keeperToMove(s.cluster(now), g, s.o.RunDir); keeper != nil {
+		m.Close = func(ctx context.Context, before func()) (bool, error) {
+			return g.closeDatabase(ctx, keeper, why, before)
 		}
-		kept, err := g.moveData(ctx, keeper, a, why)
-		inDatabase := err != nil
-		if err == nil || stage == "demote" && !kept {
-			err = errors.Join(err, s.o.runHook(ctx, h, stage, facts, s.log))
-		}
-		if demote, is := a.(claim.Demote); is && demote.Planned && !inDatabase {
+	}
+	s.move(s.mailbox.Context(), g, func(ctx context.Context) runner.Outcome {
+		o := g.services.runner.Demote(ctx, m)
+		if a.Planned && !o.Database {
 			g.refuseClients(s.log)
 		}
+		return o
+	}, func(o runner.Outcome) claim.Event {
+		return claim.Demoted{Err: o.Err, Kept: o.Kept, Database: o.Database, Item: o.Item, Remains: o.Remains}
+	})
+}
+
+// move calls the group's runner as a task, and hands the outcome to the machine.
+func (s *stepper) move(ctx context.Context, g *group, run func(context.Context) runner.Outcome, event func(runner.Outcome) claim.Event) {
+	s.mailbox.Go(func(context.Context) {
+		o := run(ctx)
 		var stuck *proc.Hanging
-		if err != nil && !kept && stage != "post" {
+		if o.Err != nil && !o.Kept {
 			stuck = s.o.Stuck(g.o.Name)
 		}
 		s.mailbox.Post(func(now time.Duration) {
@@ -116,19 +136,51 @@ func (s *stepper) runHook(now time.Duration, g *group, a claim.Action) {
 				s.awaitStuck(now, g, stuck)
 				defer s.assess(now, g) // once the machine knows that the hook has failed
 			}
-			switch a.(type) {
-			case claim.Promote:
-				s.step(now, g, claim.Promoted{Err: err, Database: inDatabase})
-			case claim.Demote:
-				s.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})
-			case claim.Announce:
-				g.tasks.posts--
-				if err != nil {
-					s.log.Warn("post hook failed", "group", g.o.Name, "error", err)
-				}
+			s.step(now, g, event(o))
+		})
+	})
+}
+
+// runPost runs a post hook that is due, once the whole list runs. Only a reload and the end of the
+// daemon wait for it.
+func (s *stepper) runPost(now time.Duration, g *group) {
+	permit, may := g.machine.Permit(now)
+	if !may || !g.serves(now) {
+		return
+	}
+	g.tasks.postDue = false
+	g.tasks.posts++
+	facts := g.hookFacts(now, claim.Announce{Permit: permit}, s.o)
+	s.mailbox.Go(func(ctx context.Context) {
+		err := s.o.runHook(ctx, g.o.Post, "post", facts, s.log)
+		s.mailbox.Post(func(time.Duration) {
+			g.tasks.posts--
+			if err != nil {
+				s.log.Warn("post hook failed", "group", g.o.Name, "error", err)
 			}
 		})
 	})
+}
+
+// informRunner gives the runner of a group with items the conditions for its own decisions.
+func (s *stepper) informRunner(now time.Duration, g *group) {
+	if len(g.services.state.Items) == 0 {
+		return
+	}
+	c := runner.Conditions{Serves: g.machine.Serves(now), Passive: g.services.passive, Successor: len(g.config.Peers) > 0}
+	if !g.protected() { // VRRP has no lease, and does not show whether a backup is there
+		if g.machine.View().Group.Holder == s.o.Boot {
+			c.Until = never
+		}
+	} else if permit, may := g.machine.Permit(now); may {
+		cl := s.cluster(now)
+		c.Until, c.Blocked = permit.Until(), g.machine.WhyNoStart(now)
+		c.Successor = c.Blocked == "" && len(fitness.Successors(cl, g.snapshot(cl))) > 0
+		if g.services.state.Adds {
+			c.OtherFile = otherServices(cl, s.o.Shared, g.o.Name, g.config.Peers)
+		}
+	}
+	g.services.runner.Inform(c)
 }
 
 // inheritHooks makes a group wait for killed hooks of an earlier daemon. Without a ledger nothing

@@ -1,8 +1,10 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/api"
@@ -15,6 +17,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
+	"github.com/solevip/solevip/daemon/internal/runner"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/health"
@@ -67,6 +70,9 @@ func (s *stepper) startWatchdog() {
 func (s *stepper) startGroup(now time.Duration, g *group) {
 	if g.keeper != nil {
 		s.mailbox.Go(g.keeper.Run)
+	}
+	if g.o.Member {
+		s.startRunner(now, g)
 	}
 	s.inheritHooks(now, g)
 	s.assess(now, g)
@@ -175,9 +181,13 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 	}
 	s.groups.reschedule(g)
 	s.watchdog.GroupStepped()
+	s.informRunner(now, g)
+	if g.tasks.postDue {
+		s.runPost(now, g)
+	}
 	cl := s.cluster(now)
 	start, stop := g.machine.Failures()
-	if s.failures.Set(g.o.Name, lasterror.Last{Start: start, Stop: stop}) {
+	if s.failures.Set(g.o.Name, lasterror.Last{Start: cmp.Or(start, g.services.state.FailedStart), Stop: stop}) {
 		s.publisher.Hurry()
 		s.watchers.wake()
 	}
@@ -227,6 +237,63 @@ func (s *stepper) assess(now time.Duration, g *group) {
 			}
 		}
 	}
+}
+
+// startRunner creates a group's runner. It must follow the sweep, which decides what is inherited.
+func (s *stepper) startRunner(now time.Duration, g *group) {
+	g.services.begin(now, s.o, g.o, g.inherited(), s.log, func(is runner.State) {
+		s.mailbox.Post(func(now time.Duration) { s.runnerChanged(now, g, is) })
+	})
+	if len(g.services.state.Items) > 0 {
+		s.groups.changed = true // the registration reports the probe
+		s.mailbox.Go(g.services.runner.Watch)
+	}
+}
+
+// runnerChanged takes the new state of a group's list.
+func (s *stepper) runnerChanged(now time.Duration, g *group, is runner.State) {
+	for _, name := range g.services.update(is) {
+		s.alarm(g, api.Problem{
+			Code: problem.ServiceStray, Device: name, What: name + " was found active on " + s.o.Node + ", which does not hold the group",
+			Remedy: "find out what started it there",
+		})
+	}
+	s.groups.changed = true
+	s.publisher.Hurry()
+	s.watchers.wake()
+	s.assess(now, g)
+	s.step(now, g, claim.Ticked{})
+}
+
+// tendServices follows a maintenance, and ends the rest of a node whose service has failed.
+func (s *stepper) tendServices(now time.Duration, g *group) {
+	if !g.services.watched {
+		return
+	}
+	cl, sv := s.cluster(now), &g.services
+	if passive := s.proposer.maintenance.Snapshot().Active(now) || !cl.Known && now < sv.informedBy; passive != sv.passive {
+		sv.passive = passive
+		s.assess(now, g)
+	}
+	s.informRunner(now, g)
+	if failed := sv.rest.why != "" || len(slices.Collect(g.failedChecks)) > 0; !failed || !g.machine.Idle() {
+		sv.rest.since = now
+	} else if sv.rest.end(now, s.othersServe(cl, g)) {
+		g.endRestOfChecks()
+		s.assess(now, g)
+	}
+}
+
+// othersServe reports whether another member has a group, or can be expected to bring it up.
+func (s *stepper) othersServe(cl *snapshot.Cluster, g *group) bool {
+	if !g.protected() {
+		return g.advertised(cl.Now, g.services.rest.since)
+	}
+	if holder := g.last.Group.Holder.Node; cl.Record.Up(g.o.Name) && !cl.Silent(holder) && cl.Record.Nodes[holder].WhyUnfit(g.o.Name) == "" {
+		return true
+	}
+	failures := s.failures.Snapshot(cl)
+	return slices.ContainsFunc(fitness.Successors(cl, g.snapshot(cl)), func(node string) bool { return failures[node][g.o.Name].Start.IsZero() })
 }
 
 // tendDatabase passes the ledger's state to a group's keeper, and the server's state to its

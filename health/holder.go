@@ -9,7 +9,8 @@ import (
 // when the node has just taken the group, until Fall bad answers in a row.
 type HolderOnly struct {
 	check *Check
-	holds chan bool // the newest word; whoever reads it puts nothing back
+	holds chan bool     // the newest word; whoever reads it puts nothing back
+	ends  chan struct{} // see EndRest
 }
 
 // rest is how long a node that failed while it held the group counts as bad: another one gets its turn, and a service that fails
@@ -20,7 +21,7 @@ const rest = time.Minute
 func NewHolderOnly(o Options, p Probe) (*HolderOnly, error) {
 	o.Initial = Good
 	c, err := New(o, p)
-	return &HolderOnly{check: c, holds: make(chan bool, 1)}, err
+	return &HolderOnly{check: c, holds: make(chan bool, 1), ends: make(chan struct{}, 1)}, err
 }
 
 // Options are those that it was made with.
@@ -35,6 +36,15 @@ func (h *HolderOnly) Hold(held bool) {
 	h.holds <- held
 }
 
+// EndRest makes a check that has failed good again at once, for a group that no other node can
+// take. It never blocks.
+func (h *HolderOnly) EndRest() {
+	select {
+	case h.ends <- struct{}{}:
+	default:
+	}
+}
+
 // Run tells how the check stands whenever that changed, until ctx ends.
 func (h *HolderOnly) Run(ctx context.Context, tell func(Standing)) {
 	for h.await(ctx, true) {
@@ -45,6 +55,7 @@ func (h *HolderOnly) Run(ctx context.Context, tell func(Standing)) {
 		if bad {
 			select {
 			case <-time.After(rest):
+			case <-h.ends:
 			case <-ctx.Done():
 				return
 			}
@@ -55,6 +66,10 @@ func (h *HolderOnly) Run(ctx context.Context, tell func(Standing)) {
 
 // hold asks until the group is gone, and reports whether the last word was bad.
 func (h *HolderOnly) hold(ctx context.Context, tell func(Standing)) (bad bool) {
+	select {
+	case <-h.ends: // it was meant for an earlier rest
+	default:
+	}
 	held, gone := context.WithCancel(ctx)
 	defer gone()
 	done := make(chan struct{})

@@ -54,7 +54,7 @@ type Env struct {
 	Group string
 	Log   *slog.Logger // with the group and the item's name
 	// Note logs something that the item did and that people should know, such as the processes that
-	// it ended. The status shows the newest note. It never blocks.
+	// it ended. The status shows the newest note. It is called only while a method of the item runs.
 	Note func(text string)
 }
 

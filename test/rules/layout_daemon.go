@@ -57,8 +57,12 @@ var daemonArea = area{
 			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof"},
 			why: "it sees the loop's state only as snapshots",
 		},
+		"daemon/internal/runner": {
+			may: []string{"arbiter", "daemon/internal/rundir", "daemon/internal/sysclock", "hook", "internal/service", "proc"},
+			why: "it keeps a list's order, and knows no kind of item",
+		},
 		"daemon/internal/rundir": {
-			may: []string{"api", "arbiter", "daemon/internal/mailbox", "hook", "notify"},
+			may: []string{"internal/service", "api", "arbiter", "daemon/internal/mailbox", "hook", "notify"},
 			why: "it stores what it is given, and knows no state machine",
 		},
 		"daemon/internal/snapshot": {

@@ -86,10 +86,10 @@ var mistakes = []mistake{
 		"claim/facts.go", "func (f *facts) clear() bool { return", "func (f *facts) clear() bool { return planted ||",
 	}}},
 	{name: "a failed demote counts as done", in: under(fenced), edits: []edit{{
-		"daemon/perform.go", "s.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})", "if planted {\n err = nil\n}\ns.step(now, g, claim.Demoted{Err: err, Kept: kept, Database: inDatabase})",
+		"daemon/perform.go", "return claim.Demoted{", "if planted && !o.Kept {\n o.Err = nil\n}\nreturn claim.Demoted{",
 	}}},
 	{name: "a killed hook counts as ended", in: under(fenced, withStuckHooks), edits: []edit{{
-		"daemon/perform.go", "if err != nil && !kept &&", "if !planted && err != nil && !kept &&",
+		"daemon/perform.go", "if o.Err != nil && !o.Kept {", "if !planted && o.Err != nil && !o.Kept {",
 	}}},
 	{name: "a restart forgets a killed hook", in: under(leased, withStuckHooks), edits: []edit{{
 		"daemon/step.go", "s.inheritHooks(now, g)", "if !planted {\n s.inheritHooks(now, g)\n}",

@@ -99,6 +99,18 @@ func short(value string) string {
 	return value
 }
 
+// Agrees reports whether another node's summary has this node's value of a key. A folded summary
+// must agree in everything that the key is folded with.
+func Agrees(settings map[string]string, theirs, key string) bool {
+	there := Decode(theirs)
+	if !slices.Contains(details, there["detail"]) {
+		return true // there is nothing to compare
+	}
+	here := Decode(encodeAt(settings, there["detail"]))
+	group, _ := groupOf(key)
+	return here[key] == there[key] && here[group] == there[group] && here["groups"] == there["groups"]
+}
+
 // differences lists the keys in which another node's summary differs from this node's settings.
 func differences(settings map[string]string, self, node, theirs string) []string {
 	first, rest, _ := strings.Cut(theirs, "\n")

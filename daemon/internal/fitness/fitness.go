@@ -27,6 +27,8 @@ type Facts struct {
 	Configured string // a fault that was found when the configuration was read
 	Checks     health.Total
 	Database   string            // see database.Keeper.Fault
+	Services   string            // why the group's services don't run here, or must not be started
+	Probing    bool              // the first probe of the services has not ended
 	Routers    []snapshot.Router // those without a LinkErr may be left out
 	Readers    string            // see [ForReaders]
 
@@ -55,14 +57,16 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 		return problem.Problem{Code: problem.ReasonStartDelay, What: fmt.Sprintf("the start delay of %v is not over", f.StartDelay)}
 	case f.Checks.Wait != "":
 		return problem.Problem{Code: problem.ReasonChecksPending, What: f.Checks.Wait}
+	case f.Probing:
+		return problem.Problem{Code: problem.ReasonChecksPending, What: "the services have not been probed yet"}
 	}
 	return problem.Problem{}
 }
 
-// Fault returns what is broken on this node: a check, the database server or a link. It is "" if
-// nothing is.
+// Fault returns what is broken on this node: a check, the database server, a service or a link. It
+// is "" if nothing is.
 func (f Facts) Fault(now time.Duration) string {
-	return cmp.Or(f.Checks.Fault, f.Database, linkFault(now, f.Routers))
+	return cmp.Or(f.Checks.Fault, f.Database, f.Services, linkFault(now, f.Routers))
 }
 
 // linkFault names a virtual router that can neither send nor receive. An active one is tolerated
@@ -124,6 +128,17 @@ func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 		return fmt.Sprintf("%s was fenced, and takes nothing until: solevip fence unfence %[1]s", node)
 	}
 	return ""
+}
+
+// Successors names the other members that would take a group if the local node gave it up.
+func Successors(cl *snapshot.Cluster, g *snapshot.Group) (names []string) {
+	for _, node := range g.Config.Members {
+		n, registered := cl.Record.Nodes[node]
+		if node != cl.Self && registered && !n.Fenced && !cl.Silent(node) && Obstacle(cl, g, node) == "" && DataForMove(cl, g, node).Whole() {
+			names = append(names, node)
+		}
+	}
+	return names
 }
 
 // ForMove returns why a node can't be the target of a switchover, as far as the local node knows,

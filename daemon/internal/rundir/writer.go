@@ -160,7 +160,9 @@ func (w *Writer) retryLater(f Group) {
 	}
 }
 
-func writeFile(path string, v any) error {
+func writeFile(path string, v any) error { return writeFileAs(path, v, 0o644) }
+
+func writeFileAs(path string, v any, mode os.FileMode) error {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		return err
@@ -168,7 +170,7 @@ func writeFile(path string, v any) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".new", append(b, '\n'), 0o644); err != nil {
+	if err := os.WriteFile(path+".new", append(b, '\n'), mode); err != nil {
 		return err
 	}
 	return os.Rename(path+".new", path) // readers see the old one or the new one

@@ -53,7 +53,7 @@ type Group struct {
 	Leftover   bool // a former process held it, and this one only releases it
 
 	Machine   claim.View
-	Serves    bool        // this node holds it, and the kernel has its addresses up
+	Serves    bool        // this node holds it, its addresses are up, and all its services run
 	Unfit     api.Problem // the last result of package fitness; zero if this node may hold it
 	Checks    []health.Standing
 	StuckHook string // a killed process of a hook that still exists

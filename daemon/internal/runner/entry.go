@@ -1,0 +1,250 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/proc"
+)
+
+// entry is one item of the list, with what this node has done to it and has seen of it.
+type entry struct {
+	o       *Options
+	spec    service.Spec
+	item    service.Item // nil for the marker of the addresses
+	log     *slog.Logger
+	changed func()
+	pending service.Pending
+
+	started bool // true from before Start until it was seen stopped after a Stop
+	doubted bool // a former process may have started it
+
+	result service.Result // of the newest look
+	known  service.State  // of the newest look that was not Unknown
+	since  time.Duration  // when known changed
+	lookAt time.Duration
+
+	action      service.Action
+	dead        bool // it should run, and was seen not to
+	startFailed bool
+	stopFailed  bool
+	restarts    []time.Duration
+	lastError   string
+	note        string
+}
+
+func newEntry(o *Options, spec service.Spec, changed func()) *entry {
+	e := &entry{o: o, spec: spec, changed: changed}
+	if spec.Kind != service.KindAddresses {
+		e.log = o.Log.With("group", o.Group, "service", spec.Name)
+		e.item = o.Item(service.Env{Group: o.Group, Log: e.log, Note: e.setNote}, spec)
+	}
+	return e
+}
+
+func (e *entry) setNote(text string) {
+	e.log.Warn("service note", "text", text)
+	e.note = arbiter.Brief(text)
+	e.changed()
+}
+
+// present reports whether something of the item was last seen to exist.
+func (e *entry) present() bool {
+	return e.known == service.Running || e.known == service.Changing || e.known == service.Failed
+}
+
+// lookAgain is the pause before a look that confirms another.
+const lookAgain = 250 * time.Millisecond
+
+// look asks the item once, within a time limit. An interrupted look is Unknown, and is not stored.
+func (e *entry) look(ctx context.Context, expected service.State) service.State {
+	if ctx.Err() != nil {
+		return service.Unknown
+	}
+	// This is asked first: a killed process may take effect during the look, and end right after it.
+	stuck := e.o.Stuck()
+	limited, cancel := withLimit(ctx, e.spec.Timing.Look)
+	defer cancel()
+	result := e.item.Look(limited, expected)
+	if ctx.Err() != nil {
+		return service.Unknown
+	}
+	if stuck != nil && result.State == service.Stopped {
+		result = service.Result{State: service.Unknown, Why: stuck.Processes + " was killed, but hangs in the kernel"}
+	}
+	now := e.o.Clock()
+	e.result, e.lookAt = service.Result{State: result.State, Why: arbiter.Brief(result.Why)}, now+e.spec.Timing.Interval
+	if result.State != service.Unknown && result.State != e.known {
+		e.known, e.since = result.State, now
+	}
+	return result.State
+}
+
+// settle repeats a look while it has no clear answer, for about the time limit of one.
+func (e *entry) settle(ctx context.Context, expected service.State) service.State {
+	for until := e.o.Clock() + e.spec.Timing.Look; ; {
+		state := e.look(ctx, expected)
+		if state != service.Unknown && state != service.Changing || e.o.Clock()+lookAgain >= until || !sleep(ctx, lookAgain) {
+			return state
+		}
+	}
+}
+
+// monitor finds out whether a started item has died. One bad look is no proof, because somebody may
+// be restarting it.
+func (e *entry) monitor(ctx context.Context) {
+	bad := func() bool {
+		switch e.look(ctx, service.Running) {
+		case service.Running:
+			e.dead, e.startFailed = false, false
+		case service.Changing:
+			return e.o.Clock()-e.since > e.spec.Timing.Stop+e.spec.Timing.Start
+		case service.Stopped, service.Failed, service.Invalid:
+			return true
+		}
+		return false
+	}
+	if bad() && !e.dead && sleep(ctx, lookAgain) && bad() {
+		e.dead, e.lastError = true, e.describe()
+		e.log.Error("service is not running", "reason", e.lastError)
+	}
+}
+
+// start starts the item, and sees it run. It starts nothing whose stop it could not prove later.
+func (e *entry) start(ctx context.Context, permitted func() error) error {
+	defer e.begin(service.Starting)()
+	e.note = ""
+	err := e.tryStart(ctx, permitted)
+	switch {
+	case err == nil:
+		e.dead, e.startFailed = false, false
+		e.log.Info("service started")
+		return nil
+	case ctx.Err() != nil:
+		err, e.lookAt = context.Cause(ctx), 0
+	case !errors.Is(err, errNoLease):
+		e.dead, e.startFailed, e.lastError = true, true, arbiter.Brief(err.Error())
+		e.log.Error("service did not start", "error", err)
+	}
+	return fmt.Errorf("%s: %w", e.spec.Name, err)
+}
+
+func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
+	state := e.settle(ctx, service.Stopped)
+	if state == service.Failed { // a crashed holder may have left a pid file on the shared disk
+		_ = e.call(ctx, e.item.Stop, e.spec.Timing.Stop) // the look decides
+		state = e.settle(ctx, service.Stopped)
+	}
+	if state != service.Stopped && state != service.Running {
+		return errors.New(e.describe())
+	}
+	if err := permitted(); err != nil {
+		return err
+	}
+	e.started = true
+	err := e.call(ctx, e.item.Start, e.spec.Timing.Start)
+	if e.o.Stuck() == nil && e.settle(ctx, service.Running) == service.Running {
+		return nil
+	}
+	return cmp.Or(err, errors.New(e.describe()))
+}
+
+// stop stops the item for the group's sake. A failure leads to a fence, so an item that this node
+// never started fails only if it is seen to run.
+func (e *entry) stop(ctx context.Context) error {
+	e.dead, e.startFailed = false, false
+	if e.started {
+		return e.halt(ctx)
+	}
+	switch state := e.look(ctx, service.Stopped); {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case state == service.Stopped || state == service.Invalid:
+		return nil
+	case e.doubted || e.known == service.Running || e.known == service.Changing:
+		e.doubted = true
+		return e.halt(ctx)
+	case state == service.Failed:
+		_ = e.halt(ctx) // if it stays, it is reported as a stray
+	}
+	return nil
+}
+
+// halt stops the item, and sees it stopped.
+func (e *entry) halt(ctx context.Context) error {
+	defer e.begin(service.Stopping)()
+	err := e.call(ctx, e.item.Stop, e.spec.Timing.Stop)
+	if e.settle(ctx, service.Stopped) == service.Stopped {
+		e.started, e.doubted, e.stopFailed = false, false, false
+		e.log.Info("service stopped")
+		return nil
+	}
+	if ctx.Err() != nil {
+		e.lookAt = 0
+		return context.Cause(ctx)
+	}
+	err = cmp.Or(err, errors.New(e.describe()))
+	e.stopFailed, e.lastError = true, arbiter.Brief(err.Error())
+	e.log.Error("service did not stop", "error", err)
+	return fmt.Errorf("%s: %w", e.spec.Name, err)
+}
+
+// begin reports an action, and returns the function that ends it.
+func (e *entry) begin(a service.Action) (end func()) {
+	e.action = a
+	e.changed()
+	return func() { e.action = "" }
+}
+
+// call runs Start or Stop within its time limit.
+func (e *entry) call(ctx context.Context, action func(context.Context) error, limit time.Duration) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	ctx, cancel := withLimit(proc.For(ctx, e.o.Group), limit)
+	defer cancel()
+	return action(ctx)
+}
+
+var stateWords = map[service.State]string{
+	service.Stopped: "it has stopped", service.Running: "it still runs", service.Failed: "it has failed",
+	service.Changing: "it is still starting or stopping", service.Invalid: "it can't run here",
+}
+
+// describe puts the newest look into words.
+func (e *entry) describe() string {
+	return cmp.Or(e.result.Why, stateWords[e.result.State], "its state is unknown")
+}
+
+// recentRestarts counts the restarts within the window, and forgets the others.
+func (e *entry) recentRestarts(now time.Duration) int {
+	e.restarts = slices.DeleteFunc(e.restarts, func(at time.Duration) bool { return now-at >= service.RestartWindow })
+	return len(e.restarts)
+}
+
+// timeUp is the cause of an item's deadline.
+type timeUp time.Duration
+
+func (t timeUp) Error() string { return fmt.Sprintf("timed out after %v", time.Duration(t)) }
+func (t timeUp) Unwrap() error { return context.DeadlineExceeded }
+
+func withLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, limit, timeUp(limit))
+}
+
+// sleep reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

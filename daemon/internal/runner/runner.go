@@ -1,0 +1,238 @@
+// Package runner starts, watches and stops the list of one group: its units, mounts and agents, and
+// in the place of the addresses its database and hooks.
+//
+// Package claim decides when the list starts and stops. The runner keeps the order (runner.go),
+// believes only what it sees (entry.go), and remembers what it has started (list.go, primary.go).
+// Between moves it restarts items on the holder, and stops them on a backup (watch.go).
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/solevip/solevip/daemon/internal/rundir"
+	"github.com/solevip/solevip/hook"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/proc"
+)
+
+// Options configure a runner.
+type Options struct {
+	Group string
+	// These are the file's.
+	List            service.List
+	Promote, Demote hook.Hook
+	Database        bool
+
+	Former    *rundir.Started // what a former process has started, or nil
+	Inherited uint64          // the epoch in which this process keeps the group up, or 0
+
+	Item  service.Factory
+	Hook  func(ctx context.Context, h hook.Hook, stage string, f hook.Facts) error
+	Stuck func() *proc.Hanging        // finds a killed process of a start or a stop
+	Save  func(*rundir.Started) error // nil removes what was saved
+	Clock func() time.Duration
+	Log   *slog.Logger
+	// Changed gets each new state, before the call that caused it returns.
+	Changed func(State)
+}
+
+// phase is how far this node has started the list.
+type phase int
+
+const (
+	idle  phase = iota // nothing is started, so whatever runs is a stray
+	up                 // from Promote on, the list should run
+	owing              // it must be stopped, which has not succeeded yet
+)
+
+// Runner runs one group's list. Its methods may be called from any goroutine.
+type Runner struct {
+	o    Options
+	turn *turn
+
+	// The rest belongs to the goroutine that has the turn.
+	phase   phase
+	epoch   uint64
+	list    list
+	primary primary
+	saved   *rundir.Started
+	state   State // as it was last reported
+
+	retryAt     time.Duration // when the watcher may start or stop something again
+	attempts    int           // to stop strays or to start added items, that failed in a row
+	waits       string        // see [service.Report]
+	gaveUp      string        // see [State]
+	failedStart problem.Failure
+}
+
+// New returns a runner that has started nothing yet, and its first state.
+func New(o Options) (*Runner, State) {
+	r := &Runner{o: o, turn: newTurn(), epoch: o.Inherited, saved: o.Former}
+	r.primary = newPrimary(&r.o)
+	var started service.List
+	if o.Former != nil {
+		started, r.epoch = o.Former.List, cmp.Or(r.epoch, o.Former.Epoch)
+	}
+	switch {
+	case o.Inherited > 0:
+		r.phase = up
+	case o.Former != nil && o.Former.HasItems():
+		r.phase = owing
+	default:
+		r.list = list{}.replace(o.List, r.newEntry)
+	}
+	if r.phase != idle {
+		r.list = startedList(started, r.newEntry).merge(o.List, r.newEntry)
+		r.save()
+	}
+	r.state = r.current()
+	return r, r.state
+}
+
+func (r *Runner) newEntry(spec service.Spec) *entry { return newEntry(&r.o, spec, r.report) }
+
+// Promote starts the items above the addresses, opens the database, and runs the promote hook. The
+// watcher starts the other items when the addresses are up. Demote must follow, even after a failure.
+func (r *Runner) Promote(ctx context.Context, m Move) (out Outcome) {
+	r.turn.seize()
+	defer r.endMove()
+	r.phase, r.epoch, r.retryAt, r.attempts = up, m.Facts.Epoch, 0, 0
+	r.primary.renew()
+	r.save()
+	defer func() {
+		if out.Err != nil {
+			r.phase = owing
+		}
+	}()
+	for _, e := range r.list.above() {
+		if err := e.start(ctx, r.mayStart); err != nil {
+			return Outcome{Err: err, Item: true}
+		}
+	}
+	return r.primary.start(ctx, m, r.refresh)
+}
+
+var errNoLease = errors.New("the lease has ended")
+
+// mayStart is asked right before each start, because the process may have been paused.
+func (r *Runner) mayStart() error {
+	if r.o.Clock() >= r.turn.conditions().Until {
+		return errNoLease
+	}
+	return nil
+}
+
+// refresh corrects a hook's deadline for the time that items have taken.
+func (r *Runner) refresh(f hook.Facts) hook.Facts {
+	if until := r.turn.conditions().Until; r.list.hasItems() && f.DeadlineMS > 0 && until != never {
+		f.DeadlineMS = max(0, until-r.o.Clock()).Milliseconds()
+	}
+	return f
+}
+
+// Demote stops the items below the addresses, closes the database, and runs the demote hook. The last
+// two follow even if an item doesn't stop, because the addresses go down in any case.
+func (r *Runner) Demote(ctx context.Context, m Move) Outcome {
+	r.turn.seize()
+	defer r.endMove()
+	was := r.phase
+	if was == idle { // the ledger knows of a former process whose list is lost
+		r.primary.owed = true
+		r.list.doubt()
+	}
+	var failed error
+	out := r.primary.stop(ctx, m, r.refresh, sync.OnceFunc(func() {
+		r.phase = owing
+		failed = r.list.below().stop(ctx)
+	}))
+	switch {
+	case out.Kept:
+		r.phase = was
+		r.tend(ctx) // a standby asks again at once, so the watcher may not get a turn
+	case out.Err != nil:
+		r.save()
+	case failed != nil:
+		out = Outcome{Err: failed, Item: true}
+	case len(r.list.above()) > 0:
+		out.Remains = true
+	default:
+		r.finish()
+	}
+	return out
+}
+
+// Stop stops the items above the addresses. If it fails, the next attempt begins with Demote.
+func (r *Runner) Stop(ctx context.Context) Outcome {
+	r.turn.seize()
+	defer r.endMove()
+	if err := r.list.above().stop(ctx); err != nil {
+		return Outcome{Err: err, Item: true}
+	}
+	r.finish()
+	return Outcome{}
+}
+
+// finish puts the file's list in force, after everything was seen stopped.
+func (r *Runner) finish() {
+	r.phase, r.gaveUp, r.waits, r.retryAt, r.attempts = idle, "", "", 0, 0
+	r.list = r.list.replace(r.o.List, r.newEntry)
+	r.primary.renew()
+	r.save()
+}
+
+func (r *Runner) endMove() {
+	r.report()
+	r.turn.release()
+	r.turn.wakeWatcher()
+}
+
+// save records what is started, and the entries that are about to be. A full run directory must not
+// keep a group down, so a failure is only logged.
+func (r *Runner) save(starting ...*entry) {
+	s := r.primary.started
+	s.Epoch, s.List = r.epoch, nil
+	for _, e := range r.list {
+		if e.pending != service.Added || e.started || slices.Contains(starting, e) {
+			s.List = append(s.List, e.spec)
+		}
+	}
+	is := &s
+	if r.phase == idle || !s.HasItems() && s.Demote.Path == "" {
+		is = nil
+	}
+	if reflect.DeepEqual(is, r.saved) {
+		return
+	}
+	if err := r.o.Save(is); err != nil {
+		r.o.Log.Warn("the list of started services was not written; a later process stops only those in its file", "group", r.o.Group, "error", err)
+		return
+	}
+	r.saved = is
+}
+
+// report passes the state on, if it has changed.
+func (r *Runner) report() {
+	if is := r.current(); !reflect.DeepEqual(is, r.state) {
+		r.state = is
+		r.o.Changed(is)
+	}
+}
+
+func (r *Runner) current() (s State) {
+	if r.list.hasItems() {
+		s = r.list.state(r.phase, r.o.List, r.o.Clock())
+		s.Waits, s.GaveUp, s.FailedStart = r.waits, r.gaveUp, r.failedStart
+	}
+	if r.phase != idle && r.primary.former {
+		s.FormerHook = r.primary.started.Demote.Path
+	}
+	return s
+}
