@@ -54,7 +54,7 @@ func (g Group) Data() string {
 		return g.detached()
 	case d.node(d.Writer).Outdated:
 		return fmt.Sprintf("nobody writes; %s. Bring the newest data back, or: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
-	case !g.Held || g.Holder != d.Writer:
+	case !g.Held && !g.UpInPart() || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case d.NoWrites.Code == problem.DatabaseUnreported || d.node(d.Writer).Unknown:
 		return d.Writer + " wrote last, and there is no fresh report from it"
@@ -89,7 +89,7 @@ func (d *Database) node(name string) DatabaseNode {
 // Paired reports whether the group's database has a writer, and a partner that may take over.
 func (g Group) Paired() bool {
 	d := g.Database
-	return d != nil && g.Held && d.NoWrites.IsZero() && d.Partner != "" && !slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool {
+	return d != nil && (g.Held || g.UpInPart()) && d.NoWrites.IsZero() && d.Partner != "" && !slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool {
 		return n.Node == d.Writer && !n.Up || n.Node == d.Partner && !n.MayTakeOver
 	})
 }

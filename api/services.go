@@ -9,6 +9,9 @@ type Service struct {
 	Members []ServiceMember `json:"members"`
 }
 
+// ServiceAddresses is the kind and the name of the item that stands for the group's addresses.
+const ServiceAddresses = "addresses"
+
 // ServiceMember is the state of an item on one member.
 type ServiceMember struct {
 	Node   string       `json:"node"`
@@ -66,4 +69,9 @@ func (s Service) On(node string) ServiceMember {
 		}
 	}
 	return ServiceMember{}
+}
+
+// UpInPart reports whether the holder has the addresses up, but not all of the group's services.
+func (g Group) UpInPart() bool {
+	return g.Verdict.State == StateDown && !g.Held && g.Service(ServiceAddresses).On(g.Holder).State == ServiceRunning
 }

@@ -161,6 +161,7 @@ type Group struct {
 	Up       bool   `json:"up"`                 // the addresses are up on this node
 	// Held says that the holder has the addresses up, and that this node can know it: there is a quorum, nobody is suspected of
 	// still having them up, and the holder beats and says so. A holder that still fences, or promotes, does not.
+	// All of its services must run, too.
 	Held   bool    `json:"held"`
 	Checks []Check `json:"checks,omitempty"` // of this node's fitness, in the order of the file
 	// Unprotected says why this node could not take the group over from which peers.

@@ -87,7 +87,7 @@ func New(o Options) (*Daemon, error) {
 	rp := &reporter{
 		o: &o, log: log, mailbox: box, workers: queues, ledger: tracker, session: session, groups: groups,
 		failures: failures, publisher: publisher, notifier: notifier, watchers: watching, proposer: pr,
-		stepper: s, reload: rl, file: o.File, otherFiles: confdiff.NewChecker(o.Shared),
+		stepper: s, reload: rl, file: o.File, services: history.NewServices(serviceLists(o.Groups)), otherFiles: confdiff.NewChecker(o.Shared),
 	}
 	l := &eventLoop{
 		o: &o, log: log, nodes: nodes, former: former, mailbox: box, workers: queues, ledger: tracker,

@@ -164,6 +164,9 @@ func (l *eventLoop) untilNext(now time.Duration) time.Duration {
 			next = min(next, at)
 		}
 	}
+	if at, ok := l.publisher.Wake(now); ok {
+		next = min(next, at)
+	}
 	return max(next-now, 0)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/service"
 )
 
 // reporter takes snapshots of all groups, and makes the status, the verdicts and the published
@@ -39,8 +40,18 @@ type reporter struct {
 	// This is its own state.
 	file         api.Configuration
 	history      status.HistoryCache
+	services     *history.Services
 	otherFiles   *confdiff.Checker
 	certificates []api.Certificate
+}
+
+// serviceLists returns the configured services by group.
+func serviceLists(groups []Group) map[string]service.List {
+	lists := map[string]service.List{}
+	for _, g := range groups {
+		lists[g.Name] = g.Services
+	}
+	return lists
 }
 
 // snapshot copies the state of all groups.
@@ -52,6 +63,7 @@ func (rp *reporter) snapshot(now time.Duration) *snapshot.Snapshot {
 	}
 	snap := snapshot.New(cl, groups...)
 	snap.Maintenance, snap.Failures = rp.proposer.maintenance.Snapshot(), rp.failures.Snapshot(cl)
+	snap.Services = rp.services.Snapshot(cl, groups)
 	return snap
 }
 
@@ -93,7 +105,7 @@ func (rp *reporter) publish(now time.Duration) {
 		return
 	}
 	snap := rp.snapshot(now)
-	if c, ok := rp.publisher.Command(snap.Cluster, status.Findings(snap, rp.local(now))); ok {
+	if c, ok := rp.publisher.Command(snap.Cluster, status.Findings(snap, rp.local(now)), rp.services.Pack(snap)); ok {
 		rp.proposer.propose(c, func(_ time.Duration, p claim.Proposed) { rp.publisher.Answered(p.Err) })
 	}
 }

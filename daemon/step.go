@@ -195,6 +195,9 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 	if g.report(cl, s.workers.files, s.log) {
 		s.groups.changed = true
 		s.watchers.wake()
+		if len(g.o.Services) > 0 { // their report includes the addresses
+			s.publisher.Hurry()
+		}
 	}
 	if !s.stopping && !g.leftover { // a stopping daemon notifies only of its stop
 		s.notifier.Stepped(cl, g.o.Name, &g.last, g.unfit, func() []snapshot.Router { return g.routerSnapshots(now) })

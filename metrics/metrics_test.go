@@ -73,7 +73,12 @@ var whole = api.Status{
 		{Name: "mysql", Protection: "fence", Role: "claiming", Holder: "db1", Epoch: 1 << 32, Suspect: "db2", DeadlineMS: 2400,
 			Unprotected: []string{"no fence path to db2 works"}, Blocked: "db2 is not proved off",
 			Verdict: api.Verdict{State: api.StateDown, Cause: api.Problem{Code: "not-proved-off", Node: "db2"}},
-			Checks:  []api.Check{{Name: "disk", State: "bad"}},
+			Services: []api.Service{
+				{Kind: "unit", Name: "pool.service", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning, Restarts: 2}, {Node: "db2", State: api.ServiceNodeSilent}}},
+				{Kind: "mount", Name: "/srv", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceFailed}, {Node: "db2", State: api.ServiceUnknown}}},
+				{Kind: "addresses", Name: "addresses", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning}}},
+			},
+			Checks: []api.Check{{Name: "disk", State: "bad"}},
 			Database: &api.Database{Writer: "db1", Partner: "db2", Nodes: []api.DatabaseNode{{Node: "db2", Complete: true, MayTakeOver: true}}, Server: &api.DatabaseServer{Up: true, Writable: true, Waiting: 3, OldestWaitMS: 2000, LagMS: 1500, Extra: "x",
 				Problems: []api.DatabaseProblem{{Text: "a", Breaks: true}, {Text: "b"}}}}},
 		{Name: "web", Protection: "vrrp", Role: "arbiter"},

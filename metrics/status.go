@@ -216,6 +216,7 @@ func (g gauges) group(x api.Group) {
 	g.truth(groupOpen, len(x.Unprotected) > 0, x.Name)
 	g.truth(groupBlocked, x.Blocked != "", x.Name)
 	g.truth(groupContest, len(x.Contested) > 0, x.Name)
+	g.services(x)
 	g.database(x.Name, x.Database)
 	for _, c := range x.Checks {
 		g.one(checkState, states, c.State, x.Name, c.Name)

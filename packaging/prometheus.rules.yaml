@@ -94,6 +94,20 @@ groups:
         annotations:
           summary: "the {{ $labels.stage }} hook of {{ $labels.group }} failed on {{ $labels.instance }}"
           description: "The log has its last line. A failed demote leaves the node suspect."
+      # A service that stays down pages as SolevipGroupDown.
+      - alert: SolevipServiceRestarted
+        expr: max by (cluster, group, service, node) (solevip_service_recent_restarts) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.service }} of {{ $labels.group }} failed on {{ $labels.node }}, and was restarted"
+          description: "More failures move the group. solevip status {{ $labels.group }} on any node shows the last error."
+      - alert: SolevipServiceProblem
+        expr: max by (cluster, code) (solevip_problems{code=~"service-stray|service-stray-stuck|service-invalid|service-unknown|service-not-started"}) > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a service in {{ $labels.cluster }} needs attention: {{ $labels.code }}"
+          description: "It was active on a backup, can't run on a member, or can't be probed. solevip status on any node says which, and what to type."
       - alert: SolevipBeatsLost
         expr: rate(solevip_beats_total{outcome="lost"}[5m]) > 0.05
         for: 10m

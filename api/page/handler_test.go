@@ -77,6 +77,7 @@ func TestBalancersFindTheHolder(t *testing.T) {
 	s := orders()
 	s.Groups = []api.Group{
 		{Name: "held", Role: "holder", Holder: "db2", Up: true},
+		{Name: "restarting", Role: "holder", Holder: "db2", Up: true, ReasonCode: "up-but-service-down"},
 		{Name: "promoting", Role: "claiming", Holder: "db2"},
 		{Name: "elsewhere", Role: "backup", Holder: "db1"},
 	}
@@ -89,6 +90,7 @@ func TestBalancersFindTheHolder(t *testing.T) {
 		{"where the addresses are up", "GET", "held", up, 200},
 		{"asked as HAProxy does", "OPTIONS", "held", up, 200},
 		{"without a body", "HEAD", "held", up, 200},
+		{"while a service is down", "GET", "restarting", up, 503},
 		{"before they are up", "GET", "promoting", up, 503},
 		{"where another node holds it", "GET", "elsewhere", up, 503},
 		{"a name that is misspelt", "GET", "hled", up, 404},

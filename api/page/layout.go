@@ -47,6 +47,9 @@ func (w *writer) answers(v view) {
 
 // details are the sections below the answers. One that has nothing to show is left out.
 func (w *writer) details(v view) {
+	if all := ServiceTables(v.Status); len(all) > 0 {
+		w.section("services", "Services", func() { list(w, "", all, w.services, "") })
+	}
 	if len(v.Changes) > 0 {
 		w.section("changes", "Recent changes", func() { list(w, "<ul>\n", v.Changes, w.change, "</ul>\n") })
 	}
@@ -206,6 +209,23 @@ func (w *writer) served(s api.Served) {
 func (w *writer) database(d database) {
 	w.item(d.mark, d.Name)
 	w.print(" %s</li>\n", d.Data())
+}
+
+func (w *writer) services(t ServiceTable) {
+	w.print("<table>\n<tr><th>%s", t.Group)
+	for _, node := range t.Members {
+		w.print("<th>%s", node)
+	}
+	for _, row := range t.Rows {
+		w.print("\n<tr><td><b>%s</b>", row.Name)
+		for _, cell := range row.Cells {
+			w.print("<td>")
+			w.sign(mark{cell.Class, cell.Sign})
+			w.print("%s", cell.Text)
+		}
+	}
+	w.print("\n</table>\n")
+	list(w, "<ul>\n", t.Notes, func(note string) { w.print("<li>%s</li>\n", note) }, "</ul>\n")
 }
 
 func (w *writer) check(c check) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/limit"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Node is who is asked for a status; package daemon implements it.
@@ -44,7 +45,7 @@ func hash(text string) string {
 //
 //	/                the page
 //	/v1/status       what `solevip status -o json` prints
-//	/holder/{group}  for load balancers: 200 where the group's addresses are up, 503 elsewhere
+//	/holder/{group}  for load balancers: 200 where the group's addresses and services are up, 503 elsewhere
 func Handler(name string, n Node) http.Handler {
 	now := &latest{name: name, node: n}
 	mux := http.NewServeMux()
@@ -92,6 +93,8 @@ func holds(s api.Status, group string) (int, string) {
 	switch {
 	case i < 0:
 		return http.StatusNotFound, fmt.Sprintf("no group is called %q", group)
+	case s.Groups[i].ReasonCode == problem.ReasonServiceDown:
+		return http.StatusServiceUnavailable, fmt.Sprintf("%s holds %s, but not all of its services run", s.Node, group)
 	case s.Groups[i].Role == "holder" && s.Groups[i].Up:
 		return http.StatusOK, fmt.Sprintf("%s holds %s", s.Node, group)
 	}

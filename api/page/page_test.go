@@ -168,8 +168,18 @@ func states() map[string]api.Status {
 	whole.Groups[0].Verdict = alone("db1", api.Problem{
 		Code: problem.NodeUnfit, Group: "mysql", Node: "db2", What: "db2 can't hold it: check disk: full", Remedy: "mend that; for details", Command: "solevip status mysql", RunOn: "db2",
 	})
+	services := orders()
+	services.Groups[0].Services = []api.Service{
+		{Kind: "mount", Name: "/srv", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning, Pending: "changed"}, {Node: "db2", State: api.ServiceStopped, Note: "ended rsync"}}},
+		{Kind: "unit", Name: "nfs.service", Members: []api.ServiceMember{
+			{Node: "db1", State: api.ServiceRunning, Restarts: 1, LastError: "killed"}, {Node: "db2", State: api.ServiceRunning, Stray: true, StopFailed: true},
+		}},
+		{Kind: "addresses", Name: "addresses", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning}, {Node: "db2", State: api.ServiceUnreported}}},
+	}
+	services.Groups[0].Verdict = alone("db1", api.Problem{Code: problem.ServiceStuck, What: "nfs.service does not stop on db2", Remedy: "stop it"})
 	return map[string]api.Status{
-		"whole": completed(whole, problem.FromTexts("cluster.insecure is on")...), "healthy": completed(orders()), "failed-over": completed(failedOver()),
+		"services": completed(services),
+		"whole":    completed(whole, problem.FromTexts("cluster.insecure is on")...), "healthy": completed(orders()), "failed-over": completed(failedOver()),
 		"claimed": completed(claimed), "blocked": completed(crashed()), "spared": completed(spared), "cut-off": cutOff, "busy": completed(day),
 		"many": completed(many), "voter": completed(voter), "arbiters": completed(arbiters), "older": older(orders()), "older-blocked": older(crashed()),
 	}
@@ -205,6 +215,9 @@ func TestWhatOthersSayIsText(t *testing.T) {
 		g.Name, g.Holder, g.Suspect, g.Previous, g.Evidence, g.Reason, g.Blocked = words, words, words, words, words, words, words
 		g.Verdict = down(api.Problem{Code: problem.Other, What: words, Remedy: words, Command: words, RunOn: words})
 		g.Database = &api.Database{Writer: words, Partner: words}
+		g.Services = []api.Service{{Kind: words, Name: words, Members: []api.ServiceMember{
+			{Node: words, State: api.ServiceState(words), Reason: words, LastError: words + ".", Note: words, Pending: words},
+		}}}
 		g.Checks[0] = api.Check{Name: words, State: words, Reason: words}
 		s.Fences[0] = api.Fence{Target: words, By: words, Group: words, Method: words, Outcome: words, Evidence: words, At: s.Fences[0].At}
 		s.VirtualServers = []api.VirtualServer{{Name: words, RealServers: []api.RealServer{{Address: words, State: words}}}}

@@ -40,7 +40,7 @@ func tasksOf(s api.Status) []Task {
 	for _, t := range tasks.Of(s) {
 		text := t.What
 		switch {
-		case t.Code.OfDatabase() && t.Node != "" && t.Node == t.ReportedBy: // its words name the node
+		case (t.Code.OfDatabase() || t.Code.OfServices()) && t.Node != "" && t.Node == t.ReportedBy: // its words name the node
 		case t.ReportedBy != "" && t.ReportedBy != s.Node:
 			text = "on " + listed(append([]string{t.ReportedBy}, without(others[t.String()], t.ReportedBy)...)) + ": " + text
 		case t.ReportedBy == "" && t.OnlyGroups:

@@ -27,6 +27,7 @@ type stored struct {
 	CanFence        map[string]bool   `json:"can_fence,omitempty"`
 	NoQuorumWithout []string          `json:"no_quorum_without,omitempty"`
 	Failed          *lasterror.Packed `json:"failed,omitempty"`
+	Services        []byte            `json:"services,omitempty"` // see [Pack]
 	Warnings        []string          `json:"warnings,omitempty"`
 	Labels          []label           `json:"labels,omitempty"`
 	MoreWarnings    int               `json:"more_warnings,omitempty"`
@@ -38,10 +39,13 @@ const withLabels = 3
 // Encode returns at most [arbiter.MaxFindings] bytes. It stores f.Problems, not f.Warnings, in the
 // room that the rest leaves. Long texts are shortened first; then the least urgent problems are
 // left out, and counted.
-func Encode(f api.Findings, failed *lasterror.Packed, by arbiter.Boot) string {
+func Encode(f api.Findings, failed *lasterror.Packed, services []byte, by arbiter.Boot) string {
 	all := slices.Clone(f.Problems)
 	slices.SortStableFunc(all, func(a, b api.Problem) int { return cmp.Compare(rank(a.Code), rank(b.Code)) })
-	bare := stored{Version: f.Version, Boot: digest(by), CanFence: f.CanFence, NoQuorumWithout: f.NoQuorumWithout, Failed: failed, MoreWarnings: len(all)}
+	bare := stored{Version: f.Version, Boot: digest(by), CanFence: f.CanFence, NoQuorumWithout: f.NoQuorumWithout, Failed: failed, Services: services, MoreWarnings: len(all)}
+	if !bare.fits() { // a verdict needs the fence paths more
+		bare.Services = nil
+	}
 	bare.forgetFencePaths()
 	var s stored
 	for _, longest := range []int{math.MaxInt, 400, 200} {
@@ -149,9 +153,20 @@ func Of(r *arbiter.Record, node string) *api.Findings {
 // Failures returns the last errors in a node's stored findings. It is nil if there are none, or
 // another boot wrote them.
 func Failures(text string, by arbiter.Boot) *lasterror.Packed {
+	return storedBy(text, by).Failed
+}
+
+// Services returns the reports in a node's stored findings, for a reader with this catalog. It is
+// nil if there are none, or another boot wrote them.
+func Services(text string, by arbiter.Boot, c Catalog) Reports {
+	return unpack(c, storedBy(text, by).Services)
+}
+
+// storedBy is zero unless the boot wrote the text.
+func storedBy(text string, by arbiter.Boot) stored {
 	var s stored
 	if json.Unmarshal([]byte(text), &s) != nil || s.Boot != digest(by) {
-		return nil
+		return stored{}
 	}
-	return s.Failed
+	return s
 }

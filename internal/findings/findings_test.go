@@ -23,7 +23,7 @@ func read(text string, n arbiter.Node) *api.Findings {
 
 func roundTrip(t testing.TB, f api.Findings) *api.Findings {
 	t.Helper()
-	text := Encode(f, nil, boot)
+	text := Encode(f, nil, nil, boot)
 	got := read(text, arbiter.Node{Boot: boot, Knows: arbiter.Version})
 	if len(text) > arbiter.MaxFindings || got == nil {
 		t.Fatalf("%d bytes: %s", len(text), text)
@@ -54,7 +54,7 @@ func TestAnOlderReleaseReadsTheSentences(t *testing.T) {
 	var older struct {
 		Warnings []string `json:"warnings"`
 	}
-	text := Encode(api.Findings{Problems: samples}, nil, boot)
+	text := Encode(api.Findings{Problems: samples}, nil, nil, boot)
 	if err := json.Unmarshal([]byte(text), &older); err != nil || !slices.Equal(older.Warnings, problem.Texts(samples)) {
 		t.Errorf("%q, %v", older.Warnings, err)
 	}
@@ -65,7 +65,7 @@ func TestAnOlderReleaseReadsTheSentences(t *testing.T) {
 
 func TestOnlyThePresentBootsFindingsCount(t *testing.T) {
 	const older = `{"version":"0.9","warnings":["a; b"]}`
-	ours, next := Encode(api.Findings{}, nil, boot), boot
+	ours, next := Encode(api.Findings{}, nil, nil, boot), boot
 	next.Incarnation = "next"
 	for name, tt := range map[string]struct {
 		text string

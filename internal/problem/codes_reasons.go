@@ -40,6 +40,7 @@ const (
 	ReasonAwaitingProbe       Code = "awaiting-probe"
 	ReasonReleasing           Code = "releasing"
 	ReasonUnreachable         Code = "up-but-unreachable"
+	ReasonServiceDown         Code = "up-but-service-down"
 	ReasonContested           Code = "up-but-contested"
 	ReasonWatchdogIdle        Code = "watchdog-idle"
 	ReasonWatchdogArming      Code = "watchdog-arming"

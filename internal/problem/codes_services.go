@@ -11,3 +11,12 @@ const (
 	ServicePending Code = "service-change-pending"
 	HookPending    Code = "hook-change-pending"
 )
+
+// OfServices reports whether the code is one of these.
+func (c Code) OfServices() bool {
+	switch c {
+	case ServiceDown, ServiceStray, ServiceStuck, ServiceInvalid, ServiceUnknown, ServiceAdded, ServicePending, HookPending:
+		return true
+	}
+	return false
+}

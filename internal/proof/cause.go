@@ -15,6 +15,8 @@ type Case struct {
 	Name    string   // of the group in commands; the ledger's differs during a rename
 	Members []string // first choice first
 	Unread  bool     // the node has not reached the ledger since it started
+	// Services says that the group has some. One of them can keep it down while the server writes.
+	Services bool
 	// Heard reports whether a node's boot was seen to beat. Until then its report may be of any age.
 	Heard func(node string) bool
 }
@@ -45,7 +47,9 @@ func (c Case) gone(node string) bool {
 
 // held reports whether a node that still beats has the group's addresses up.
 func (c Case) held() bool {
-	return c.Record.Up(c.Group) && !c.gone(c.group().Holder.Node)
+	in := c.group()
+	inPart := c.Services && in.Suspect.IsZero() && c.Side(in.Holder.Node).Open
+	return (c.Record.Up(c.Group) || inPart) && !c.gone(in.Holder.Node)
 }
 
 // opening reports whether a node has claimed the group, and its server has not opened since.

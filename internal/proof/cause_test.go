@@ -18,6 +18,7 @@ type site struct {
 	older               bool   // the nodes' release
 	reloaded            bool   // the daemons have committed no heartbeat yet
 	down                string // the groups that their holders don't have up
+	services            bool
 	note                string
 }
 
@@ -46,7 +47,7 @@ func (s site) seen() Case {
 	alive := func(node string) bool { return !slices.Contains(s.silent, node) }
 	heard := func(node string) bool { return !slices.Contains(s.unseen, node) }
 	known := Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return s.Obstacle }}
-	return Case{Known: known, Name: "orders", Members: []string{"db1", "db2"}, Heard: heard}
+	return Case{Known: known, Name: "orders", Members: []string{"db1", "db2"}, Heard: heard, Services: s.services}
 }
 
 func (s *site) alone()         { s.group.Data.Partner, s.group.Data.Life, s.Writer.Waits = "", "", false }
@@ -110,6 +111,7 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 			problem.DiskFull, "wait for a partner, and the disk of /data on db2", true},
 		"the holder's server does not open": {func(s *site) { s.down, s.reloaded, s.Writer.Open = "db", true, false },
 			problem.ServerClosed, "db1's server has not opened yet", true},
+		"only a service is down":    {func(s *site) { s.down, s.services = "db", true }, "", "", false},
 		"it has closed for a move":  {func(s *site) { s.down, s.Writer.Open = "db", false }, problem.DatabaseSettling, "", true},
 		"the only copy is off":      {func(s *site) { s.alone(); s.off = []string{"db1"} }, problem.DatabaseWriterGone, "only db1 has all writes, and it is off", false},
 		"both copies are gone":      {func(s *site) { s.silent = []string{"db1", "db2"} }, problem.DatabaseWriterGone, "only db1 and db2", false},

@@ -21,6 +21,8 @@ func identityOf(p api.Problem) identity {
 	case problem.NoSpareVote, problem.NodeSilent, problem.NodeFenced, problem.NodeBarred, problem.NodeOnStandby, problem.OtherFile,
 		problem.NoFenceDevice, problem.FencePathBroken, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded:
 		return identity{code: p.Code, node: p.Node}
+	case problem.ServiceStray: // it is an alarm, too
+		return identity{code: p.Code, node: p.Node, device: p.Device}
 	case problem.UnderWay, problem.NodeUnfit: // their command only shows a group's status
 		return identity{code: p.Code, node: p.Node, what: p.What}
 	}

@@ -16,6 +16,10 @@ func (c *Cluster) whyDown(g *Group) Cause {
 		return Cause{Problem: g.Blocked}
 	case !c.Halted.IsZero() && !claimed:
 		return Cause{Problem: c.Halted}
+	case claimed && !g.Services.Down.IsZero():
+		return g.Services.Down
+	case former == "" && !g.Services.Blocked.IsZero() && !g.Services.Blocked.Passing:
+		return g.Services.Blocked
 	case able == "" && len(obstacles) > 0:
 		return stuck(g, obstacles)
 	case !g.Broken.IsZero() && !g.Broken.Passing && g.Fencer == "":

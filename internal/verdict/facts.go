@@ -63,7 +63,17 @@ type Group struct {
 	Blocked               problem.Problem // why the suspect can't be proved harmless
 	// Broken is why clients get no service, though the addresses may be up: the database takes no
 	// writes, say.
-	Broken Cause
+	Broken   Cause
+	Services Services
+}
+
+// Services is what is known of a group's services. It is zero for a group without any.
+type Services struct {
+	Down    Cause  // an item has failed on the holder, whose addresses are up
+	Step    string // what the holder is starting or stopping
+	Unsure  Cause  // the holder can't tell whether an item runs
+	Unheard bool   // there is no report from the holder
+	Blocked Cause  // another member has not seen its items stopped, so nobody starts one
 }
 
 // Member is a node that the file lets hold a group.
@@ -72,6 +82,7 @@ type Member struct {
 	OtherFile bool            // it was started with a file that does not give it the group
 	Data      Cause           // why its copy of the data may not be opened
 	Doubt     Cause           // why a take-over would not serve all clients; the verdict's own causes come first
+	Service   Cause           // why one of its items makes it unfit
 	Failure   problem.Failure // of its last attempt to hold the group
 	Contest   problem.Problem // its report that another machine has an address of the group
 	// FitOnceAlone says that it is unfit only while the holder lives, as a writer is for its readers' addresses.

@@ -48,6 +48,8 @@ func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
 		return obstacle{stage: stageOperator, Cause: otherFile(m.Name)}
 	case !m.Data.IsZero():
 		return obstacle{stage: stageData, Cause: m.Data}
+	case !m.Service.IsZero():
+		return obstacle{stage: stageFitness, Cause: m.Service}
 	case unfit != "" && !m.FitOnceAlone:
 		return obstacle{stage: stageFitness, unfit: unfit, Cause: Cause{Problem: unfitFor(g.Name, unfit, m.Name)}}
 	case !m.Failure.IsZero():
@@ -63,6 +65,9 @@ func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
 	}
 	if o := c.againstClaiming(g, m); !o.IsZero() {
 		return o
+	}
+	if blocked := g.Services.Blocked; !blocked.IsZero() {
+		return obstacle{stage: stageCluster, Cause: blocked}
 	}
 	return obstacle{stage: stageData, Cause: m.Doubt}
 }

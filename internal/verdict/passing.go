@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/solevip/solevip/internal/problem"
@@ -29,7 +30,12 @@ func moving(g *Group) Cause {
 }
 
 func starting(g *Group) Cause {
-	return underWay(g, g.Holder, g.Holder+" has claimed it, and does not have it up")
+	return underWay(g, g.Holder, cmp.Or(g.Services.Step, g.Services.Blocked.What, g.Holder+" has claimed it, and does not have it up"))
+}
+
+// Probing is the cause for a member whose first probe of a group's services has no answer yet.
+func Probing(group, node string) Cause {
+	return underWay(&Group{Name: group}, node, node+" is still probing its services")
 }
 
 func lost(g *Group, able string) Cause {
@@ -60,4 +66,8 @@ func noAdverts(self string) Cause {
 
 func backupsUnheard() Cause {
 	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: "VRRP does not tell whether a backup is ready; ask one"}}
+}
+
+func servicesUnheard(holder string) Cause {
+	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: "VRRP does not tell whether its services run; ask " + holder}}
 }

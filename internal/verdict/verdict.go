@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/solevip/solevip/api"
@@ -9,6 +10,20 @@ import (
 
 // Of is the verdict on a group.
 func (c *Cluster) Of(g *Group) api.Verdict {
+	v := c.ofAddresses(g)
+	// A doubt about the holder's services hides nothing that is known to be wrong.
+	switch {
+	case v.UpOn == "" || v.State == api.StateNoFailover:
+	case !g.Services.Unsure.IsZero():
+		return because(api.StateUnknown, "", g.Services.Unsure)
+	case g.VRRP && g.Services.Unheard:
+		return because(api.StateUnknown, g.Holder, servicesUnheard(g.Holder))
+	}
+	return v
+}
+
+// ofAddresses is the verdict if the services run wherever the group is held.
+func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 	// What can't be known comes first, then what is down.
 	switch holder := c.Nodes[g.Holder].Presence; {
 	case g.VRRP:
@@ -57,6 +72,8 @@ func (c *Cluster) ofVRRP(g *Group) api.Verdict {
 		own = c.againstHolding(g, g.Members[self])
 	}
 	switch {
+	case !g.Held && g.Services.Step != "":
+		return because(api.StateDown, "", cmp.Or(g.Services.Down, starting(g)))
 	case g.Deaf && !g.Held && !own.IsZero():
 		return because(api.StateUnknown, "", together([]obstacle{own}))
 	case g.Deaf && !g.Held:

@@ -36,7 +36,7 @@ var daemonArea = area{
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/history": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/findings", "internal/lasterror"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/findings", "internal/lasterror", "internal/service", "internal/verdict"},
 			why: "it records for people, and no rule reads it",
 		},
 		"daemon/internal/host": {why: leaf},
@@ -54,7 +54,7 @@ var daemonArea = area{
 		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/operator": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof", "internal/service"},
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {
@@ -74,7 +74,7 @@ var daemonArea = area{
 			why: "it builds snapshots for tests",
 		},
 		"daemon/internal/status": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/findings", "internal/lasterror", "internal/proof", "internal/tasks", "internal/verdict", "vrrp"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/confdiff", "daemon/internal/fitness", "daemon/internal/snapshot", "database", "fence", "internal/findings", "internal/lasterror", "internal/proof", "internal/service", "internal/tasks", "internal/verdict", "vrrp"},
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/sysclock": {why: leaf},

@@ -44,7 +44,7 @@ var generalArea = area{
 
 		"internal/substance": {may: []string{"api"}, why: "it compares statuses, and knows nothing of who made them"},
 		"internal/verdict":   {may: []string{"api"}, why: "it is pure: whether a group would survive the next failure"},
-		"internal/findings":  {may: []string{"api", "arbiter", "internal/lasterror"}, why: "it is pure: how findings are kept in the ledger"},
+		"internal/findings":  {may: []string{"api", "arbiter", "internal/lasterror", "internal/service"}, why: "it is pure: how findings are kept in the ledger"},
 		"internal/lasterror": {may: []string{"internal/printable"}, why: "it packs values, and knows neither the ledger nor who reads them"},
 		"internal/proof":     {may: []string{"arbiter"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
 		"internal/drift":     {may: []string{"database", "internal/printable"}, why: "it compares settings, and knows no kind of server and no transport"},

@@ -32,13 +32,13 @@ func TestATakeoverIsTimedAndPublishedUntilThereIsAnAnswer(t *testing.T) {
 	observe(7, cleared, false)
 	observe(8, cleared, true)
 	for _, answer := range []error{errors.New("no answer"), nil} {
-		c, ok := p.Command(cl, api.Findings{})
+		c, ok := p.Command(cl, api.Findings{}, nil)
 		if all := c.History.Changes(); !ok || len(all) != 1 || all[0].WaitMS != 4000 || all[0].FenceMS != 2000 || all[0].PromoteMS != 1000 {
 			t.Fatalf("published %+v", all)
 		}
 		p.Answered(answer)
 	}
-	if c, _ := p.Command(cl, api.Findings{}); c.History != "" {
+	if c, _ := p.Command(cl, api.Findings{}, nil); c.History != "" {
 		t.Errorf("published again: %s", c.History)
 	}
 }

@@ -84,6 +84,12 @@ func ConcernsAll(cl *snapshot.Cluster, was arbiter.Record) bool {
 // proposal.
 func (p *Publisher) Hurry() { p.dueAt = min(p.dueAt, p.lookedAt+100*time.Millisecond) }
 
+// Wake returns when hurried findings are due, if that is still to come. The regular looks need no
+// timer of their own.
+func (p *Publisher) Wake(now time.Duration) (at time.Duration, ok bool) {
+	return p.dueAt, now < p.dueAt && p.dueAt < p.lookedAt+p.every
+}
+
 func (p *Publisher) isDown(r *arbiter.Record, node, group string) bool {
 	set := p.down[node]
 	if set.index != r.Index {
@@ -116,10 +122,10 @@ func (p *Publisher) Due(cl *snapshot.Cluster) bool {
 
 // Command returns the command that publishes the news, if there are any. The caller proposes it,
 // and then calls [Publisher.Answered].
-func (p *Publisher) Command(cl *snapshot.Cluster, found api.Findings) (c arbiter.Publish, ok bool) {
+func (p *Publisher) Command(cl *snapshot.Cluster, found api.Findings, services []byte) (c arbiter.Publish, ok bool) {
 	p.lookedAt, p.dueAt = cl.Now, cl.Now+p.every
 	p.unsure, p.changes = p.unsure.Append(arbiter.HistoryOf(p.changes...)), nil
-	c = arbiter.Publish{Node: cl.Self, Findings: findings.Encode(found, p.failures.pack(), cl.Boot), History: p.unsure, Short: p.short}
+	c = arbiter.Publish{Node: cl.Self, Findings: findings.Encode(found, p.failures.pack(), services, cl.Boot), History: p.unsure, Short: p.short}
 	if c.History == "" && c.Findings == cl.Record.Findings[c.Node] || cl.Record.Readable(c) != nil {
 		return c, false
 	}

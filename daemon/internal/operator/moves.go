@@ -59,9 +59,13 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 		return api.SwitchoverAnswer{}, ledger.Explain(err)
 	}
 	seen := progress{move: p, group: req.Group}
-	r, err := q.waitMoved(ctx, req.Group, p.from.Epoch, p.limit, seen.note)
+	target := targetServices{loop: q.Loop, group: req.Group, move: p}
+	r, err := q.waitMoved(ctx, req.Group, p.from.Epoch, p.limit, func(r arbiter.Record) error {
+		return cmp.Or(seen.note(r), target.failure(ctx, r))
+	})
 	answer := seen.answer(r, time.Since(began))
 	if err == nil && answer.To == p.to {
+		target.awaitReport(ctx)
 		return answer, nil
 	}
 	if g := r.Groups[req.Group]; g.Epoch <= p.from.Epoch {
@@ -86,6 +90,7 @@ type move struct {
 	// unproved says that it is refused for want of a proof that may yet come.
 	unproved bool
 	writer   proof.Side // the holder's database server, when the move was planned
+	services bool       // the group has some
 }
 
 // planMove checks a request, and chooses its target.
@@ -101,7 +106,11 @@ func planMove(cl *snapshot.Cluster, g *snapshot.Group, req api.SwitchoverRequest
 			refusal.Hint = askAgain(g.Name)
 		}
 	}
-	return move{from, to, switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime, unproved, fitness.Proof(cl, g).Side(from.Holder.Node)}, err
+	// The holder would stop the services, and no member would start them. So --force does not apply.
+	if why := status.StartBlocked(cl, g); !why.IsZero() && to != "" && to != from.Holder.Node {
+		err, unproved = &api.Error{What: fmt.Sprintf("%s can't move: %s", g.Name, why.What), Hint: why.Advice()}, why.Passing
+	}
+	return move{from, to, switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime, unproved, fitness.Proof(cl, g).Side(from.Holder.Node), len(g.Config.Services) > 0}, err
 }
 
 // chooseTarget returns the named node, or else the other living member with the highest priority.
@@ -155,7 +164,7 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, to string) (arbiter.G
 const proofTime = 5 * time.Second
 
 // planWhenProved plans a move. It waits up to [proofTime] if only the proof of the target's data is
-// missing.
+// missing, or a member's first probe of the services.
 func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
 	type plan struct {
 		move    move

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/service"
 )
 
 func TestASwitchoverIsPlannedFromWhatIsKnown(t *testing.T) {
@@ -150,5 +151,31 @@ func TestARequestEndsWhenItsGroupIsGone(t *testing.T) {
 	}
 	if why := q.awaitRefusal(t.Context(), "gone", proof.Side{}, time.Minute); why != "" {
 		t.Errorf("refused because %s", why)
+	}
+}
+
+func TestAThirdMembersProbeRefusesEvenAForcedMove(t *testing.T) {
+	for probe, awaited := range map[arbiter.Probe]bool{arbiter.Stray: false, arbiter.Probing: true} {
+		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")})
+		snap.Cluster.Record.Nodes["db3"] = arbiter.Node{Probes: arbiter.Probes(map[string]arbiter.Probe{"db": probe})}
+		m, err := planMove(snap.Cluster, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: "db2", Force: true})
+		if err == nil || !strings.Contains(err.Error(), "db3") || m.unproved != awaited {
+			t.Errorf("%s: %v; awaited: %v", probe, err, m.unproved)
+		}
+	}
+}
+
+func (l fixedLoop) Snapshot(context.Context) (*snapshot.Snapshot, error) { return l.snap, nil }
+
+func TestAMoveFailsWithAnItemThatWaitsButNotWithAnOldError(t *testing.T) {
+	for waits, fails := range map[string]bool{"": false, "a pause": true} {
+		snap := snapshottest.New(arbiter.Group{Epoch: 2, Holder: snapshottest.Boot("db2")})
+		snap.Services = map[string]map[string]service.Report{"db2": {"db": {Down: "web", Waits: waits, Items: []service.ItemReport{
+			{Kind: service.KindAddresses, Result: service.Result{State: service.Running}}, {Kind: service.KindAgent, Name: "web", LastError: "port in use"},
+		}}}}
+		target := targetServices{loop: fixedLoop{snap: snap}, group: "db", move: move{to: "db2", services: true}}
+		if err := target.failure(t.Context(), snap.Cluster.Record); err != nil != fails || fails && !strings.Contains(err.Error(), "port in use") {
+			t.Errorf("while it waits for %q: %v", waits, err)
+		}
 	}
 }

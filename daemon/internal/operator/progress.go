@@ -106,6 +106,7 @@ func (p *progress) failure(r arbiter.Record, a api.SwitchoverAnswer, err error) 
 	switch {
 	case err == nil:
 		e.What = fmt.Sprintf("%s; %s has it now, at epoch %d", declined, g.Holder.Node, g.Epoch)
+	case errors.As(err, &e): // see [targetServices.failure]
 	case !p.endedAt.IsZero():
 		e.What = declined + "; no node has it up yet"
 		e.Hint = "the members go on trying; to see whether one succeeds: " + problem.Solevip("status", p.group)

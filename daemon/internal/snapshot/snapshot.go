@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/lasterror"
+	"github.com/solevip/solevip/internal/service"
 )
 
 // Snapshot is the cluster with all of its groups.
@@ -26,6 +27,9 @@ type Snapshot struct {
 	// Failures are the last failed starts and stops, by node and group. Silent and fenced peers
 	// have none.
 	Failures map[string]map[string]lasterror.Last
+	// Services are the reports of this node and of the living members, by node and group. The marker
+	// in each has the state of the addresses.
+	Services map[string]map[string]service.Report
 
 	byName map[string]*Group
 }

@@ -20,7 +20,8 @@ import (
 func DatabaseCase(cl *snapshot.Cluster, g *snapshot.Group) proof.Case {
 	return proof.Case{
 		Known: fitness.Proof(cl, g), Name: g.Name, Members: g.Config.Members, Unread: unread(cl, cl.Record.Groups[g.LedgerName].Data),
-		Heard: func(node string) bool { return cl.Pulses[node].At > cl.Pulses[node].Began },
+		Services: len(g.Config.Services) > 0,
+		Heard:    func(node string) bool { return cl.Pulses[node].At > cl.Pulses[node].Began },
 	}
 }
 

@@ -26,6 +26,9 @@ func Groups(snap *snapshot.Snapshot, quorum bool, drift map[string][]database.Pr
 		j := newJudge(snap, quorum)
 		for _, g := range snap.Groups {
 			s := groupStatus(snap.Cluster, g, quorum)
+			if g.Config.Protection == arbiter.ProtectVRRP && snap.Services[s.Holder][g.Name].Down != "" {
+				s.Held = false // its adverts go on
+			}
 			s.Database = databaseStatus(snap.Cluster, g, drift[g.Name])
 			s.Verdict = j.verdict(g, &s)
 			if !yield(g, s) {
@@ -91,13 +94,15 @@ func groupStatus(cl *snapshot.Cluster, g *snapshot.Group, quorum bool) api.Group
 	return s
 }
 
-// describeNetwork adds the network faults that keep clients from a group.
+// describeNetwork adds the faults that keep clients from a group.
 func describeNetwork(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) {
 	s.Rivals = problem.Texts(otherRoutersOf(cl, g))
 	if !s.Up {
 		return
 	}
 	switch s.Unreachable = problem.Texts(g.Unreachable); {
+	case g.Services.Down != "":
+		overrideReason(s, problem.ReasonServiceDown, "the addresses are up, but "+g.Services.Down+" doesn't run")
 	case len(s.Unreachable) > 0:
 		overrideReason(s, problem.ReasonUnreachable, "up, but clients can't reach it")
 	case len(s.Contested) > 0:

@@ -77,7 +77,7 @@ func outageOf(snap *snapshot.Snapshot, s *api.Group) (one api.Outage, failedWith
 	case !s.Held && o.Ongoing:
 		return api.Outage{
 			Ongoing: true, Since: time.UnixMilli(o.Since).UTC(), Partial: o.Partial,
-			From: o.From, Why: cmp.Or(o.Why, whyNotLeft(cl, o.From)), Failures: o.Failures, Failure: o.Failure,
+			From: o.From, Why: cmp.Or(o.Why, whyNotLeft(cl, s, o.From)), Failures: o.Failures, Failure: o.Failure,
 		}, o.FailedWith
 	case s.Held && stalled && s.Verdict.State == api.StateDown && !s.Verdict.Passing:
 		began := time.Now().Add(since - cl.Now).Round(time.Second).UTC()
@@ -87,9 +87,12 @@ func outageOf(snap *snapshot.Snapshot, s *api.Group) (one api.Outage, failedWith
 }
 
 // whyNotLeft explains why a group is down although the ledger still names a holder.
-func whyNotLeft(cl *snapshot.Cluster, holder string) string {
+func whyNotLeft(cl *snapshot.Cluster, s *api.Group, holder string) string {
 	if cl.Silent(holder) {
 		return holder + " stopped responding"
+	}
+	if s.UpInPart() {
+		return s.Verdict.Cause.What
 	}
 	return holder + " holds it, but its addresses are not up"
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
@@ -20,9 +19,9 @@ import (
 func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []api.Problem {
 	cl := snap.Cluster
 	all := slices.Concat(
-		fileProblems(cl.Self, local), d.Ledger.Problems, ledgerMoving(cl), local.Alarms,
-		present(local.Ended, maintenanceProblem(snap.Maintenance, cl.Now)),
-		groupProblems(snap, obstacles, databaseProblems, conflictProblems),
+		fileProblems(cl.Self, local), d.Ledger.Problems, ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
+		present(local.Ended, maintenanceProblem(snap)),
+		groupProblems(snap, obstacles, databaseProblems, conflictProblems, silentStrays),
 		certificateProblems(cl.Self, local.Certificates),
 		unidentified(cl), barred(cl), leftOff(cl), onStandby(snap), unrecorded(cl), unreleased(snap),
 		d.OtherFiles, failureProblems(snap, cl.Self), localProblems(snap, local),
@@ -119,12 +118,16 @@ func certificateProblems(node string, all []api.Certificate) (out []api.Problem)
 }
 
 // maintenanceProblem is zero unless a maintenance is active.
-func maintenanceProblem(m snapshot.Maintenance, now time.Duration) api.Problem {
-	if !m.Active(now) {
+func maintenanceProblem(snap *snapshot.Snapshot) api.Problem {
+	m, paused := snap.Maintenance, "nobody is fenced"
+	if !m.Active(snap.Cluster.Now) {
 		return api.Problem{}
 	}
+	if slices.ContainsFunc(snap.Groups, func(g *snapshot.Group) bool { return len(g.Config.Services) > 0 }) {
+		paused += ", no service is restarted"
+	}
 	return api.Problem{
-		Code: problem.Maintenance, What: fmt.Sprintf("maintenance by %s (%s): nobody is fenced, and nothing that needs a fence is taken over", m.Entry.Operator, m.Entry.Reason),
+		Code: problem.Maintenance, What: fmt.Sprintf("maintenance by %s (%s): %s, and nothing that needs a fence is taken over", m.Entry.Operator, m.Entry.Reason, paused),
 		Remedy: "to end it sooner", Command: problem.Solevip("maintenance", "off"),
 	}
 }

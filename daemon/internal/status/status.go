@@ -3,7 +3,8 @@
 // answers to operators use some of its results, too.
 //
 // group.go has the whole way from a machine's reason to the status. problems.go lists every
-// warning, and verdict.go gathers the facts for package verdict.
+// warning, and verdict.go gathers the facts for package verdict. The files services*.go do all
+// three for the groups' services.
 package status
 
 import (
@@ -42,7 +43,8 @@ func Build(snap *snapshot.Snapshot, local *snapshot.Local, d Details) api.Status
 		Certificates: local.Certificates, Maintenance: maintenanceStatus(snap.Maintenance, cl.Now),
 		Upgrade: upgrade(cl), Sealed: cl.Record.Sealed(),
 	}
-	for _, one := range Groups(snap, s.Quorum, d.Drift) {
+	for g, one := range Groups(snap, s.Quorum, d.Drift) {
+		one.Services = serviceStatus(snap, g, s.Quorum)
 		s.Groups = append(s.Groups, one)
 	}
 	s.Problems = ownProblems(snap, local, d)
@@ -96,7 +98,7 @@ func findingsOf(snap *snapshot.Snapshot, node string) *api.Findings {
 		return nil
 	}
 	f := findings.Of(&cl.Record, node)
-	if failed := failureProblems(snap, node); f != nil {
+	if failed := append(failureProblems(snap, node), serviceProblems(snap, node)...); f != nil {
 		f.Problems, f.Warnings = append(failed, f.Problems...), append(problem.Texts(failed), f.Warnings...)
 	}
 	return f

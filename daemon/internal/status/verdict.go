@@ -34,7 +34,7 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 	}
 	j.cluster = verdict.Cluster{
 		Self: cl.Self, Quorum: quorum, Joined: cl.Record.Nodes[cl.Self].Boot == cl.Boot, Voters: cl.Health.Voters, Nodes: map[string]verdict.Node{},
-		Maintenance: maintenanceProblem(snap.Maintenance, cl.Now),
+		Maintenance: maintenanceProblem(snap),
 	}
 	if why := ledgerMoving(cl); len(why) > 0 {
 		j.cluster.Halted = why[0]
@@ -149,6 +149,7 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 		}
 		facts.Members = append(facts.Members, m)
 	}
+	addServices(j.snap, g, &facts)
 	j.members = facts.Members
 	return j.cluster.Of(&facts)
 }

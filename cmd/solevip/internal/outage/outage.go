@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Change is what a command does to a node.
@@ -143,6 +144,9 @@ func (p planner) members(g api.Group) []string {
 func (p planner) move(g api.Group) Move {
 	if p.Sealed && g.Protection != vrrp {
 		return Move{Group: g, Why: "the ledger is sealed for a move"}
+	}
+	if why := g.Verdict.Cause; why.Code == problem.ServiceStray || why.Code == problem.ServiceStuck {
+		return Move{Group: g, Why: why.What}
 	}
 	m, members := Move{Group: g}, p.members(g)
 	if file := p.change.File; file != nil {

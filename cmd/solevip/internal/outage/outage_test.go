@@ -78,6 +78,8 @@ func TestPlan(t *testing.T) {
 		"nor does one come":     {func(c C) { c.db2.BeatAgeMS, c.waited = 21000, patience }, "db -> db2 is silent (down)"},
 		"the peer that is asked is unhealthy": {
 			func(c C) { c.Node, c.db.Role, c.db.Reason = "db2", "fault", "link down" }, "db -> db2 can't take it: link down (down)"},
+		"a third member has a stray": {
+			func(c C) { c.db.Verdict.Cause = api.Problem{Code: "service-stray", What: "nfs is active"} }, "db -> nfs is active (down)"},
 		"a third member is well": {
 			func(c C) { c.db2.Silent, c.db.Members = true, []string{"db1", "db2", "arb"} }, "db -> arb"},
 		"the holder is dead already": {

@@ -1,0 +1,68 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/service"
+)
+
+// targetServices follows the services on the target of a switchover. The ledger says when all of
+// them run, but only the target's report says that one below the addresses has failed.
+type targetServices struct {
+	loop   Loop
+	group  string
+	move   move
+	lookAt time.Time
+}
+
+const (
+	reportPause = 50 * time.Millisecond // between two looks at the report
+	reportTime  = time.Second           // by which the report may follow the beat
+)
+
+// report is zero if there is none.
+func (t *targetServices) report(ctx context.Context) service.Report {
+	if !t.move.services {
+		return service.Report{}
+	}
+	snap, err := t.loop.Snapshot(ctx)
+	if err != nil { // the wait for the move ends for the same reason
+		return service.Report{}
+	}
+	return snap.Services[t.move.to][t.group]
+}
+
+// failure is an [api.Error] if the target keeps the group although an item did not start. A target
+// that gives the group up says why in the ledger.
+func (t *targetServices) failure(ctx context.Context, r arbiter.Record) error {
+	if r.Groups[t.group].Holder.Node != t.move.to || time.Now().Before(t.lookAt) {
+		return nil
+	}
+	t.lookAt = time.Now().Add(reportPause)
+	report := t.report(ctx)
+	item := status.ItemOf(report, report.Down)
+	if !status.AddressesUp(report) || report.Waits == "" || item.LastError == "" {
+		return nil
+	}
+	return &api.Error{
+		What: fmt.Sprintf("%s moved to %s, but %s did not start there: %s", t.group, t.move.to, item.Name, item.LastError),
+		Hint: report.Waits + "; see " + problem.Solevip("status", t.group),
+	}
+}
+
+// awaitReport waits a moment for the report that the list runs, so that the next status agrees with
+// the answer.
+func (t *targetServices) awaitReport(ctx context.Context) {
+	for range reportTime / reportPause {
+		if r := t.report(ctx); len(r.Items) == 0 || r.Down == "" && status.AddressesUp(r) {
+			return
+		}
+		time.Sleep(reportPause)
+	}
+}
