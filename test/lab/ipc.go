@@ -19,7 +19,7 @@ func (l *Lab) ipcFile() string { return l.path("ipc") }
 
 // makeIPC makes that namespace, in a lab whose machines run software of their own.
 func (l *Lab) makeIPC(ctx context.Context) error {
-	if len(l.OwnDirs) == 0 {
+	if len(l.OwnDirs) == 0 && !l.Disk {
 		return nil
 	}
 	if err := os.WriteFile(l.ipcFile(), nil, 0o600); err != nil {

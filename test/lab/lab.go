@@ -61,6 +61,10 @@ type Options struct {
 	OwnDirs    []string      `json:"own_dirs"`   // directories that each machine has for itself ([Lab.Own]); none unless given
 	Init       []string      `json:"init"`       // a program that a member's boot runs before the daemon, with its arguments; none unless given
 
+	// Disk gives the machines a shared disk ([Options.DiskDevice]). Each also gets one mount namespace
+	// for all its processes, which lasts until its power is cut.
+	Disk bool `json:"disk"`
+
 	// RunRoot has the run directories, for a lab whose other files are on a disk; Dir unless given.
 	RunRoot string `json:"run_root"`
 
@@ -176,6 +180,9 @@ func (l *Lab) create(ctx context.Context) error {
 		}
 	}
 	if err := l.makeIPC(ctx); err != nil {
+		return err
+	}
+	if err := l.makeDisk(ctx); err != nil {
 		return err
 	}
 	if err := l.buildImage(); err != nil {

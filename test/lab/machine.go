@@ -54,6 +54,9 @@ func (l *Lab) powerOff(node, told string) error {
 			err = killAll(l.Namespace(node))
 		}
 		if err == nil {
+			err = l.detachDisk(node)
+		}
+		if err == nil {
 			err = inside(l.Namespace(node), wipe)
 		}
 		if err == nil {
@@ -135,6 +138,9 @@ func (l *Lab) bootMachine(n Node, start func(Node) error) error {
 	}
 	p := port{addr: n.Addr, far: bmcNet}
 	if err := inside(l.Namespace(n.Name), func() error { return configure(p) }); err != nil {
+		return err
+	}
+	if err := l.attachDisk(n.Name); err != nil {
 		return err
 	}
 	return start(n)

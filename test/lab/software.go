@@ -25,9 +25,17 @@ const furnish = `while [ "$1" != -- ]; do mount --bind "$1" "$2" || exit 1; shif
 
 // furnished is a command that sees a machine's own directories.
 func (l *Lab) furnished(node string, argv []string) []string {
+	if pid, _, ok := l.attached(node); ok {
+		return entered(pid, argv)
+	}
 	if len(l.OwnDirs) == 0 {
 		return argv
 	}
+	return l.unshared(node, argv)
+}
+
+// unshared is a command in a new mount namespace, with a machine's own directories.
+func (l *Lab) unshared(node string, argv []string) []string {
 	out := []string{"nsenter", "--ipc=" + l.ipcFile(), "unshare", "--mount", "sh", "-c", furnish, "sh"}
 	for _, dir := range l.OwnDirs {
 		out = append(out, l.Own(node, dir), dir)
