@@ -14,13 +14,13 @@ import (
 
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/thread"
 	"github.com/solevip/solevip/vip/internal/address"
 	"github.com/solevip/solevip/vip/internal/conns"
 	"github.com/solevip/solevip/vip/internal/guard"
 	"github.com/solevip/solevip/vip/internal/neighbour"
 	"github.com/solevip/solevip/vip/internal/reach"
 	"github.com/solevip/solevip/vip/internal/rtnl"
-	"github.com/solevip/solevip/vip/internal/thread"
 )
 
 // The functions in this file serve commands that run beside the daemon, or before it. They need no

@@ -50,6 +50,7 @@ var generalArea = area{
 		"internal/drift":     {may: []string{"database", "internal/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
 		"internal/sockdiag": {why: leaf},
+		"internal/thread":   {why: leaf},
 
 		"balance":             {may: []string{"api"}, why: "it is pure: what the kernel's load balancer should contain"},
 		"balance/director":    {may: []string{"api", "balance", "health", "proc"}, why: "it stands beside the daemon, and is handed the kernel"},

@@ -5,7 +5,13 @@ var serviceArea = area{
 	rows: map[string]row{
 		"internal/service":       {why: "the file, the daemon and the items share its words, so it knows none of them"},
 		"internal/service/agent": {may: []string{"internal/input", "internal/mask", "internal/printable", "internal/service", "internal/spelling", "proc"}, why: adapter},
+		"internal/service/mount": {may: []string{"internal/printable", "internal/service", "internal/thread", "proc"}, why: adapter},
 		"internal/service/unit":  {may: []string{"durable", "internal/printable", "internal/service", "internal/systemctl"}, why: adapter},
 		"internal/systemctl":     {may: []string{"proc"}, why: "databases and services share it, so it knows neither"},
+	},
+	modules: []foreign{
+		{"github.com/moby/sys/mountinfo", []string{"internal/service/mount"}, "the library's types stop at its adapter"},
+		{"github.com/coreos/go-systemd", []string{"internal/service/mount"}, "it names the mount unit of a path"},
+		{"golang.org/x/sys/unix", []string{"internal/service/mount"}, "system calls are the adapters'"},
 	},
 }

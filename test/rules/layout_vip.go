@@ -4,7 +4,7 @@ package rules
 var vipArea = area{
 	rows: map[string]row{
 		"vip": {
-			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl", "subject", "sysctl", "thread", "unreachable", "vmac"), "claim"),
+			may: append(belowVIP("address", "conns", "events", "guard", "neighbour", "reach", "route", "rtnl", "subject", "sysctl", "unreachable", "vmac"), "claim", "internal/thread"),
 			why: adapter + "; of claim it wants the Permit",
 		},
 		"vip/internal/address":     {may: belowVIP("nlraw", "rtnl", "subject", "sysctl"), why: "the core keeps the order between guard and address"},
@@ -19,8 +19,7 @@ var vipArea = area{
 		"vip/internal/route":       {may: belowVIP("rtnl"), why: "the core says which groups get their routes"},
 		"vip/internal/rtnl":        {may: belowVIP("nlraw"), why: "it does not know which addresses are virtual"},
 		"vip/internal/subject":     {why: leaf},
-		"vip/internal/sysctl":      {may: belowVIP("thread"), why: "it only writes settings, in the right namespace"},
-		"vip/internal/thread":      {why: leaf},
+		"vip/internal/sysctl":      {may: []string{"internal/thread"}, why: "it only writes settings, in the right namespace"},
 		"vip/internal/unreachable": {why: leaf},
 		"vip/internal/vmac":        {may: belowVIP("rtnl", "sysctl"), why: "the core keeps the order between guard and link"},
 	},
@@ -37,7 +36,7 @@ var vipArea = area{
 		{"golang.org/x/net/icmp", belowVIP("unreachable"), "ICMP messages are made in one place"},
 		{
 			"golang.org/x/sys/unix",
-			append(belowVIP("address", "conns", "events", "guard", "header", "neighbour", "nlraw", "nstest", "reach", "route", "rtnl", "sysctl", "thread", "unreachable", "vmac"), "vip"),
+			append(belowVIP("address", "conns", "events", "guard", "header", "neighbour", "nlraw", "nstest", "reach", "route", "rtnl", "sysctl", "unreachable", "vmac"), "vip", "internal/thread"),
 			"system calls are the adapters', and the clock is daemon's",
 		},
 		{"golang.org/x/time/rate", belowVIP("unreachable"), "clients are limited in one place, and packets in another"},

@@ -1,3 +1,3 @@
 // Package thread runs a function on a disposable thread, so that the function may enter another
-// network namespace. It enters none itself.
+// namespace. It enters none itself.
 package thread
