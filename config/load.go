@@ -51,9 +51,11 @@ type Options struct {
 	// CheckServerProbe is CheckProbe for the checks of real servers.
 	CheckServerProbe func(ServerCheck) error
 	CheckNotify      func(Notify) error
-	// InspectService compares an item of a group's services with this machine. It is called only for
-	// the groups that Node may hold, and not with SkipFiles.
-	InspectService func(service.Spec) ServiceFacts
+	// CheckService compares an item of a group's list with this machine, and ServiceTimeouts returns
+	// the time-outs that a resource agent advises. They are called only for the groups that Node may
+	// hold, and not with SkipFiles.
+	CheckService    func(service.Spec, service.List) []service.Finding
+	ServiceTimeouts func(service.Agent) (service.Timing, error)
 	// OwnPaths are the daemon's file and directories. No group may mount a file system over them.
 	OwnPaths []string
 	// CheckStart returns why a script cannot start. Unless MustStart is set that is a warning, so

@@ -174,7 +174,7 @@ func validateServiceProtection(rep *report.Report, g *Group, path string) {
 		return
 	}
 	for i, s := range g.Services {
-		if _, mounts := s.fileSystem(); mounts || isMountUnit(s.Unit) {
+		if _, mounts := s.fileSystem(); mounts {
 			rep.Error(fmt.Sprintf("%s[%d]", path, i), fmt.Sprintf("a group with protection: %s can't mount a file system: two nodes could write to it at once", g.Protection),
 				"write protection: fence")
 		}
@@ -185,40 +185,47 @@ func validateServiceProtection(rep *report.Report, g *Group, path string) {
 	}
 }
 
-// ServiceFacts is what a machine knows of one item of a group's services.
-type ServiceFacts struct {
-	// Start, Stop and Monitor are the time-outs that an agent advises. Zero means unknown.
-	Start, Stop, Monitor time.Duration
-	Findings             []service.Finding
-}
-
-// resolveServices compares the items with this machine, and gives agents their own time-outs.
+// resolveServices gives agents their own time-outs, and compares the items with this machine.
 func resolveServices(rs *resolver, g *Group, path string) {
 	for i := range g.Services {
 		s, at := &g.Services[i], fmt.Sprintf("%s[%d]", path, i)
-		if rs.o.InspectService == nil || s.isMarker() || rs.rep.HasError(at) {
+		if s.isMarker() || rs.rep.HasError(at) {
 			continue
 		}
-		spec := s.spec()
-		facts := rs.o.InspectService(spec)
-		if facts.Start > 0 && !rs.rep.Has(at+".start_timeout") {
-			s.StartTimeout = facts.Start
+		if s.Agent != nil && rs.o.ServiceTimeouts != nil {
+			resolveAgentTimeouts(rs, s, at)
 		}
-		if facts.Stop > 0 && !rs.rep.Has(at+".stop_timeout") {
-			s.StopTimeout = facts.Stop
+		if rs.o.CheckService != nil {
+			reportFindings(rs, s.spec().Kind, rs.o.CheckService(s.spec(), g.ServiceList()), at)
 		}
-		s.LookTimeout = max(s.LookTimeout, facts.Monitor)
-		for _, f := range facts.Findings {
-			key := strings.TrimSuffix(at+"."+string(spec.Kind)+"."+f.Key, ".")
-			switch {
-			case !f.Refuses:
-				rs.rep.Warn(key, f.What, f.Remedy)
-			case f.Missing, rs.o.Node == "" && spec.Kind != service.KindAgent:
-				// An agent is the same everywhere, but this machine's units and disks may not be a member's.
-				rs.rep.Unusable(rs.severity, key, f.What, f.Remedy)
-			default:
-				rs.rep.Error(key, f.What, f.Remedy)
-			}
+	}
+}
+
+func resolveAgentTimeouts(rs *resolver, s *Service, path string) {
+	advised, err := rs.o.ServiceTimeouts(s.spec().Agent)
+	if err != nil && rs.o.CheckService == nil { // The check would name the same cause.
+		rs.rep.Warn(path+".agent", "the agent's own time-outs are not in force: "+err.Error(), "run solevip reload once the agent answers")
+	}
+	if advised.Start > 0 && !rs.rep.Has(path+".start_timeout") {
+		s.StartTimeout = advised.Start
+	}
+	if advised.Stop > 0 && !rs.rep.Has(path+".stop_timeout") {
+		s.StopTimeout = advised.Stop
+	}
+	s.LookTimeout = max(s.LookTimeout, advised.Look)
+}
+
+func reportFindings(rs *resolver, kind service.Kind, findings []service.Finding, path string) {
+	for _, f := range findings {
+		key := strings.TrimSuffix(path+"."+string(kind)+"."+f.Key, ".")
+		switch {
+		case !f.Refuses:
+			rs.rep.Warn(key, f.What, f.Remedy)
+		case f.Missing || kind != service.KindAgent:
+			// An agent is the same everywhere, but a laptop's units and disks are not a member's.
+			rs.rep.Unusable(rs.severity, key, f.What, f.Remedy)
+		default:
+			rs.rep.Error(key, f.What, f.Remedy)
 		}
 	}
 }

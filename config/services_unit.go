@@ -18,8 +18,7 @@ var (
 	unitTypes = strings.Fields(".service .socket .timer .path .target .mount .automount .swap .device .scope .slice")
 	// vitalUnits must run on a backup, too.
 	vitalUnits = strings.Fields(`solevip.service dbus.service dbus.socket dbus-broker.service systemd-journald.service
-		systemd-udevd.service systemd-networkd.service NetworkManager.service networking.service
-		default.target multi-user.target basic.target sysinit.target local-fs.target network.target network-online.target`)
+		systemd-udevd.service systemd-networkd.service NetworkManager.service networking.service`)
 )
 
 // fullUnitName adds .service as systemctl does. A dot alone makes no suffix: php8.2-fpm has none.
@@ -28,10 +27,6 @@ func fullUnitName(name string) string {
 		return name
 	}
 	return name + ".service"
-}
-
-func isMountUnit(name string) bool {
-	return path.Ext(name) == ".mount" || path.Ext(name) == ".automount"
 }
 
 // validateUnit returns the unit's full name.
@@ -48,8 +43,10 @@ func validateUnit(rep *report.Report, name, key string) string {
 		rep.Error(key, fmt.Sprintf("%q is not the name of a unit", name), "write it as systemctl list-unit-files shows it, such as nginx.service")
 	case strings.HasSuffix(stem, "@"):
 		rep.Error(key, full+" is a template", "name one instance, such as "+stem+"main"+suffix)
-	case suffix == ".device" || suffix == ".scope" || suffix == ".slice":
-		rep.Error(key, "a "+suffix+" unit starts no service", "name the service itself")
+	case suffix == ".mount" || suffix == ".automount":
+		rep.Error(key, "systemd can't unmount a file system that is in use", "write mount: {device: ..., path: ...}")
+	case !slices.Contains([]string{".service", ".socket", ".timer", ".path"}, suffix):
+		rep.Error(key, "a "+suffix+" unit doesn't show whether a service runs", "list the services, sockets, timers or paths themselves")
 	case slices.Contains(vitalUnits, full):
 		rep.Error(key, "every node needs "+full+", and it would be stopped on the backups", "remove it")
 	}

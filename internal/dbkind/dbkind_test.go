@@ -1,6 +1,7 @@
 package dbkind
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -10,7 +11,7 @@ func TestEachRowIsCompleteAndFoundByItsName(t *testing.T) {
 		if k.Name == "" || k.Title == "" || k.Port == 0 {
 			t.Errorf("%+v: a row needs a name, a title and a port", k)
 		}
-		if found, err := Lookup(k.Name); err != nil || found != k {
+		if found, err := Lookup(k.Name); err != nil || !reflect.DeepEqual(found, k) {
 			t.Errorf("Lookup(%q) = %+v, %v; want %+v", k.Name, found, err, k)
 		}
 	}
@@ -18,7 +19,7 @@ func TestEachRowIsCompleteAndFoundByItsName(t *testing.T) {
 
 func TestAnUnknownKindIsAnError(t *testing.T) {
 	for _, name := range []string{"", "postgres", "MariaDB"} {
-		if k, err := Lookup(name); err == nil || k != (Kind{}) || !strings.Contains(err.Error(), "postgresql") {
+		if k, err := Lookup(name); err == nil || !reflect.DeepEqual(k, Kind{}) || !strings.Contains(err.Error(), "postgresql") {
 			t.Errorf("Lookup(%q) = %+v, %v; want an error that lists the kinds", name, k, err)
 		}
 	}

@@ -22,5 +22,18 @@ const (
 // Paths say which node this is and where its files are. run and doctor share them.
 type Paths struct{ Config, Node, StateDir, RunDir string }
 
+// Own lists the file and the two directories, also by where their links lead.
+func (f Paths) Own() (all []string) {
+	for _, path := range []string{f.Config, f.StateDir, f.RunDir} {
+		if whole, err := filepath.Abs(path); path != "" && err == nil {
+			all = append(all, whole)
+			if target, err := filepath.EvalSymlinks(whole); err == nil && target != whole {
+				all = append(all, target)
+			}
+		}
+	}
+	return all
+}
+
 // Home returns the two directories that hold the node's identity.
 func (f Paths) Home() daemon.Home { return daemon.Home{State: f.StateDir, Run: f.RunDir} }

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/service"
 )
 
 // Excluded maps each group that this node can't hold to the reasons, such as a missing interface or
@@ -31,6 +32,21 @@ func (a Excluded) JoinErrors(runDir string, err error) error {
 		return sortByPosition(bad)
 	}
 	return err
+}
+
+// InChangedServices returns the problems of the lists of services that differ from those in force.
+// They refuse a reload on a backup, too. An old problem does not hold up other changes.
+func (a Excluded) InChangedServices(is, next config.Config) (all config.Errors) {
+	for name, problems := range a {
+		before, _ := is.Group(name)
+		after, _ := next.Group(name)
+		for _, p := range problems {
+			if p.Section == config.SectionServices && !slices.EqualFunc(before.ServiceList(), after.ServiceList(), service.Spec.Same) {
+				all = append(all, p)
+			}
+		}
+	}
+	return sortByPosition(all)
 }
 
 // Warnings returns the problems that don't count as errors.

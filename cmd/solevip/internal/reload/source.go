@@ -153,11 +153,12 @@ func (s *Source) NodeName(flag string) (string, error) {
 func (s *Source) Configure(o config.Options, f app.Paths) (config.Config, error) {
 	node := o.Node
 	s.node = node
+	o.CheckService, o.OwnPaths = nil, f.Own() // the daemon's first look at an item finds its mistakes
 	if s.previous != nil {
 		o.CheckAgent = nil
 	}
 	if s.RolledBack() { // this text has worked, so missing hooks or users don't stop it
-		o = config.Options{Node: node, Files: config.WarnFiles, Kept: s.previousTexts, AgentTime: o.AgentTime}
+		o = config.Options{Node: node, Files: config.WarnFiles, Kept: s.previousTexts, AgentTime: o.AgentTime, ServiceTimeouts: o.ServiceTimeouts}
 	}
 	o.Read = &s.texts
 	if !s.RolledBack() {

@@ -23,6 +23,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/ledgers"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/notifiers"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/services"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
@@ -65,6 +66,7 @@ func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.Ca
 	if err := w.addGroups(ctx, &o); err != nil {
 		return o, err
 	}
+	o.Item = services.Start(w.env)
 	if w.env.Conf.Protected() {
 		if w.binding, err = ledgers.Open(ctx, w.env, w.certs, &o, fail); err != nil {
 			return o, err

@@ -1,0 +1,98 @@
+// Package services connects a group's services to the packages that run units, mounts and agents.
+//
+// Only commands check items against the machine. The daemon leaves that to each item's first look,
+// which costs no lease its time, and is repeated until the mistake is gone.
+package services
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
+	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/internal/service/agent"
+	"github.com/solevip/solevip/internal/service/mount"
+	"github.com/solevip/solevip/internal/service/unit"
+)
+
+// Start returns the daemon's factory of items, and updates the units' drop-ins in the background.
+// A node without services needs both, too: a former file may have had some.
+func Start(env *startup.Env) service.Factory {
+	var own service.List
+	for _, g := range env.Conf.Groups {
+		if g.MayHold(env.Node) {
+			own = append(own, g.ServiceList()...)
+		}
+	}
+	log := env.Log.With("component", "units")
+	units := unit.NewManager(unit.Options{RunDir: env.Paths.RunDir, Units: unitsOf(own), Log: log})
+	env.Go("drop-ins of units", func(ctx context.Context) {
+		retry(ctx, log, "the units' drop-ins were not updated, so a unit may start on a backup", units.Sync)
+	})
+	env.Go("order of a shutdown", func(ctx context.Context) {
+		order := func(ctx context.Context) error { return unit.OrderShutdown(ctx, log, own) }
+		retry(ctx, log, "systemd was not given the order of a shutdown, so it may stop services before the hand-over", order)
+	})
+	return func(e service.Env, spec service.Spec) service.Item {
+		switch spec.Kind {
+		case service.KindUnit:
+			return units.Item(e, spec)
+		case service.KindMount:
+			return mount.New(e, spec)
+		}
+		return agent.New(e, spec) // A later release's kind names no agent, so it is invalid.
+	}
+}
+
+func unitsOf(list service.List) (names []string) {
+	for _, s := range list {
+		if s.Kind == service.KindUnit {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+const (
+	attemptTimeout = 2 * time.Minute
+	longestPause   = 5 * time.Minute
+)
+
+// retry calls f until it succeeds, and logs the warning after each failure.
+func retry(ctx context.Context, log *slog.Logger, warning string, f func(context.Context) error) {
+	for pause := time.Second; ; pause = min(2*pause, longestPause) {
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := f(attempt)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		log.Warn(warning, "error", err, "retry_in", pause)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Validator returns the check of an item for package config.
+func Validator(ctx context.Context) func(service.Spec, service.List) []service.Finding {
+	b := &budget{left: usualBudget}
+	return func(spec service.Spec, list service.List) []service.Finding {
+		found, err := within(ctx, b, func(ctx context.Context) ([]service.Finding, error) {
+			switch spec.Kind {
+			case service.KindUnit:
+				return unit.Check(ctx, spec.Name, unitsOf(list)...), nil
+			case service.KindMount:
+				return mount.Check(ctx, spec), nil
+			}
+			return agent.Check(ctx, spec), nil
+		})
+		if err != nil {
+			return []service.Finding{{What: "it was not checked: " + err.Error(), Remedy: "try again"}}
+		}
+		return found
+	}
+}
