@@ -52,8 +52,11 @@ func absence(what, remedy string) service.Finding {
 	return service.Finding{Refuses: true, Missing: true, What: what, Remedy: remedy}
 }
 
+// doesNothing matches the commands of a wrapper, such as Debian's postgresql.service.
+var doesNothing = regexp.MustCompile(`^ExecStart=\{ path=(\S*/)?true ;.*\n$`)
+
 // obstacle is why the unit can't be started and stopped as an item, or zero.
-func (s status) obstacle() service.Finding {
+func (s status) obstacle(ctx context.Context) service.Finding {
 	switch {
 	case s.missing():
 		return absence("it is not installed", "install it, or correct the name")
@@ -69,6 +72,8 @@ func (s status) obstacle() service.Finding {
 		return refusal("it is the server of a group's database, and must run on every member", "remove it from services")
 	case slices.Contains(slices.Concat(s.p.List("RequiredBy"), s.p.List("BoundBy"), s.p.List("ConsistsOf")), daemonUnit()):
 		return refusal("its stop would stop solevip, too", "remove that dependency with systemctl edit "+daemonUnit())
+	case s.p["Type"] == "oneshot" && s.p["ConsistsOf"] != "" && doesNothing.MatchString(s.startCommands(ctx)):
+		return refusal("its work runs in other units, which would start on every node", "list those instead: "+s.p["ConsistsOf"])
 	}
 	return service.Finding{}
 }
@@ -82,16 +87,13 @@ func Check(ctx context.Context, name string, listed ...string) []service.Finding
 	if err != nil {
 		return []service.Finding{{What: "it was not checked: " + err.Error()}}
 	}
-	if f := s.obstacle(); f.Refuses {
+	if f := s.obstacle(ctx); f.Refuses {
 		return []service.Finding{f}
 	}
 	for _, other := range s.p.List("Names") {
 		if other != name && slices.Contains(listed, other) {
 			return []service.Finding{refusal("it is the same unit as "+other, "list it once")}
 		}
-	}
-	if parts := s.p.List("ConsistsOf"); len(parts) > 0 && strings.Contains(s.startCommands(ctx), "/true ; argv") {
-		return []service.Finding{refusal("its work runs in other units, which would start on every node", "list those instead: "+strings.Join(parts, ", "))}
 	}
 	return s.warnings(ctx, name, listed)
 }
@@ -110,7 +112,7 @@ func (s status) warnings(ctx context.Context, name string, listed []string) (fou
 	triggers, _ := show(ctx, s.p.List("TriggeredBy")...)
 	for _, t := range triggers {
 		if (t.active() || t.enabled()) && !t.gated() && !slices.Contains(listed, t.id()) {
-			warn(t.id()+" tries to start it on a backup, too", "list that unit above it, or run systemctl disable --now "+t.id())
+			warn(t.id()+" tries to start it on a backup, too", "list that unit instead, or run systemctl disable --now "+t.id())
 		}
 	}
 	later, _ := afterDaemon(ctx)

@@ -36,7 +36,7 @@ func (it *item) Start(ctx context.Context) error {
 	if err := it.m.checkOwner(s.id()); err != nil {
 		return err
 	}
-	if f := s.obstacle(); f.Refuses && !s.active() {
+	if f := s.obstacle(ctx); f.Refuses && !s.active() {
 		return errors.New(f.What)
 	}
 	if err := it.m.gates.open(s.id()); err != nil {
@@ -140,7 +140,7 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 		return r, err
 	}
 	why := s.failure(ctx)
-	switch f := s.obstacle(); {
+	switch f := s.obstacle(ctx); {
 	case left != "" && why != "":
 		return service.Result{State: service.Failed, Why: left + "; " + why}, nil
 	case left != "":
