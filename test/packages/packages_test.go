@@ -48,6 +48,7 @@ ls /usr/share/doc/solevip/docs/databases.md /usr/share/doc/solevip/examples/post
 systemctl enable --now solevip
 echo mine >/etc/solevip/solevip.yaml
 mkdir -p /var/lib/solevip && echo ledger >/var/lib/solevip/raft.db
+mkdir -p /etc/systemd/system/report.timer.d && : >/etc/systemd/system/report.timer.d/solevip-gate.conf
 install_it
 say upgraded
 mkdir -p /etc/systemd/system/mariadb.service.d && : >/etc/systemd/system/mariadb.service.d/solevip.conf
@@ -57,10 +58,12 @@ grep -o "solevip db detach GROUP" /log
 install_it
 say upgraded with a database
 rm /etc/systemd/system/mariadb.service.d/solevip.conf
+ls /etc/systemd/system/report.timer.d
 dpkg -r solevip >/dev/null 2>&1
 say removed
 cat /etc/solevip/solevip.yaml /var/lib/solevip/raft.db
 test ! -e /usr/sbin/solevip
+test ! -e /etc/systemd/system/report.timer.d
 dpkg -P solevip >/dev/null 2>&1
 say purged
 ls -d /etc/solevip /var/lib/solevip 2>/dev/null || true
@@ -84,8 +87,10 @@ solevip db detach GROUP
 systemctl daemon-reload
 systemctl --quiet is-active solevip.service
 systemctl reload solevip.service
+solevip-gate.conf
 == removed
 systemctl --quiet disable --now solevip.service
+systemctl is-enabled report.timer
 systemctl daemon-reload
 mine
 ledger
