@@ -28,6 +28,7 @@ type Manager struct {
 	o       Options
 	gates   gates
 	syncing chan struct{} // a lock
+	unread  bool          // systemd has not read a change yet; protected by syncing
 }
 
 // NewManager does no I/O.
@@ -58,7 +59,6 @@ func (m *Manager) Sync(ctx context.Context) error {
 	}
 	var errs []error
 	var listed []string
-	reload := false
 	for _, name := range m.o.Units {
 		if CheckName(name) != nil {
 			continue
@@ -72,18 +72,19 @@ func (m *Manager) Sync(ctx context.Context) error {
 		}
 		listed = append(listed, s.id())
 		changed, err := m.install(s.id(), name)
-		reload = reload || changed || err == nil && s.loaded() && !s.gated()
+		m.unread = m.unread || changed || err == nil && s.loaded() && !s.gated()
 		errs = append(errs, err)
 	}
 	for _, d := range readDropIns() {
 		if d.uses(m.gates) && !slices.Contains(listed, d.unit) {
 			removed, err := m.uninstall(ctx, d)
-			reload = reload || removed
+			m.unread = m.unread || removed
 			errs = append(errs, err)
 		}
 	}
-	if reload {
+	if m.unread {
 		_, err := systemctl.Run(ctx, "daemon-reload")
+		m.unread = err != nil
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
