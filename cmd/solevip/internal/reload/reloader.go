@@ -31,7 +31,7 @@ type Reloader struct {
 	source *Source
 	flags  app.Paths
 	node   string
-	hooks  time.Duration // the longest timeout of any hook
+	work   time.Duration // the longest timeout of a group's hook, with that of its services
 	log    *slog.Logger
 
 	reloading chan struct{} // a lock, held during a reload
@@ -43,7 +43,8 @@ type Reloader struct {
 func NewReloader(d *daemon.Daemon, s *Source, f app.Paths, node string, conf config.Config, log *slog.Logger) *Reloader {
 	r := &Reloader{Daemon: d, source: s, flags: f, node: node, log: log, reloading: make(chan struct{}, 1)}
 	for _, g := range conf.Groups {
-		r.hooks = max(r.hooks, g.Hooks.Promote.Timeout, g.Hooks.Demote.Timeout, g.Hooks.Post.Timeout)
+		list := g.ServiceList()
+		r.work = max(r.work, g.Hooks.Promote.Timeout+list.StartTime(), g.Hooks.Demote.Timeout+list.StopTime(), g.Hooks.Post.Timeout)
 	}
 	return r
 }
@@ -177,7 +178,8 @@ func (r *Reloader) check(ctx context.Context) (checkOutput, error) {
 
 // leave waits for running requests, then ends the daemon with its addresses left up.
 func (r *Reloader) leave(ctx context.Context, keep []string) error {
-	ctx, cancel := context.WithTimeout(ctx, settleTime+r.hooks)
+	app.ExtendTimeout(r.log, settleTime+r.work)
+	ctx, cancel := context.WithTimeout(ctx, settleTime+r.work)
 	defer cancel()
 	for !r.requests.TryLock() {
 		select {
