@@ -9,10 +9,10 @@ cd "$(dirname "$0")/.."
 needs="ip=iproute2 nft=nftables fence_ipmilan=fence-agents ping=iputils-ping ps=procps ipmi_sim=openipmi ipmitool=ipmitool
 	keepalived=keepalived aiosmtpd=python3-aiosmtpd tcpdump=tcpdump tshark=tshark mariadbd=mariadb-server-core mariadb=mariadb-client-core
 	mariadb-backup=mariadb-backup mariadb-binlog=mariadb-client nova=python3-novaclient
-	mkfs.ext4=e2fsprogs mkfs.xfs=xfsprogs mkfs.btrfs=btrfs-progs"
+	mkfs.ext4=e2fsprogs mkfs.xfs=xfsprogs mkfs.btrfs=btrfs-progs fuser=psmisc modprobe=kmod"
 # The same, but only unpacked here, in bin/tools: to install it would start a service.
 unpacked="etcd=etcd-server etcdctl=etcd-client vrrpd=frr bird=bird2 initdb=postgresql pgbackrest=pgbackrest
-	pgbouncer=pgbouncer conntrackd=conntrackd"
+	pgbouncer=pgbouncer conntrackd=conntrackd nginx=nginx"
 # Only a run that has the lock changes bin/tools. One that was interrupted leaves bin/tools/deb.
 if [ "$(id -u)" = 0 ]; then
 	lock bin/tools
@@ -37,6 +37,7 @@ if ! command -v go >/dev/null 2>&1; then
 fi
 install=$(lacking "$needs")
 unpack=$(lacking "$unpacked")
+[ -x bin/tools/usr/lib/ocf/resource.d/heartbeat/nginx ] || unpack="$unpack resource-agents"
 if [ -z "$install$unpack" ]; then
 	echo "setup: nothing to install"
 	exit 0
@@ -52,7 +53,12 @@ if [ -n "$unpack" ]; then
 	# The package postgresql is empty: it names the version that this system has.
 	version=$(apt-cache depends postgresql | sed -n 's/^ *Depends: postgresql-\([0-9]*\)$/\1/p')
 	unpack=$(echo "$unpack" | sed "s/postgresql/postgresql-$version postgresql-client-$version/")
-	libraries=$(apt-cache depends $unpack | sed -n 's/^ *Depends: \(lib[^ ]*\)$/\1/p' | sort -u)
+	# Ubuntu splits the agents, and its release 22.04 has the program nginx in nginx-core.
+	split=$(apt-cache search --names-only '^resource-agents-(base|common|extra)$' | cut -d' ' -f1 | xargs)
+	core=$(apt-cache depends nginx | sed -n 's/^[ |]*Depends: \(nginx-core\)$/\1/p' | sort -u)
+	unpack=$(echo "$unpack" | sed "s/resource-agents/${split:-&}/; s/nginx/${core:-&}/")
+	# A module of nginx would bring its service along.
+	libraries=$(apt-cache depends $unpack | sed -n '/libnginx-mod/d; s/^ *Depends: \(lib[^ ]*\)$/\1/p' | sort -u)
 	echo "setup: unpacking into bin/tools:$unpack; installing their libraries:" $libraries
 	patiently apt-get install -y --no-install-recommends --no-upgrade $libraries
 	mkdir -p bin/tools/deb

@@ -81,6 +81,7 @@ var generalArea = area{
 		"test/fleet":      {may: []string{"arbiter", "arbiter/remote", "arbiter/wire", "cert", "claim", "test/ports"}, why: "its nodes are the real client of remote arbiters"},
 		"test/deaddisk":   {why: leaf},
 		"test/unsynced":   {why: leaf},
+		"test/ocf":        {why: leaf},
 		"test/ports":      {why: leaf},
 		"test/postgres":   {why: leaf},
 		"test/planted":    {why: leaf},
