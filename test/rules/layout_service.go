@@ -10,7 +10,7 @@ var serviceArea = area{
 		"internal/systemctl":     {may: []string{"proc"}, why: "databases and services share it, so it knows neither"},
 	},
 	modules: []foreign{
-		{"github.com/moby/sys/mountinfo", []string{"internal/service/mount"}, "the library's types stop at its adapter"},
+		{"github.com/moby/sys/mountinfo", []string{"internal/service/agent", "internal/service/mount"}, "the library's types stop at its adapter"},
 		{"github.com/coreos/go-systemd", []string{"internal/service/mount"}, "it names the mount unit of a path"},
 		{"golang.org/x/sys/unix", []string{"internal/service/mount"}, "system calls are the adapters'"},
 	},

@@ -13,6 +13,7 @@ type exitCode int
 
 const (
 	success    exitCode = 0
+	badSyntax  exitCode = 2 // of the options, or in the agent's shell
 	notRunning exitCode = 7
 )
 
@@ -23,7 +24,7 @@ var meanings = map[exitCode]struct {
 	text   string
 }{
 	success:    {service.Running, true, ""},
-	2:          {service.Invalid, false, "invalid settings"},
+	badSyntax:  {service.Invalid, false, "invalid settings"},
 	3:          {service.Invalid, false, "the agent lacks this action"},
 	4:          {service.Invalid, false, "insufficient privileges"},
 	5:          {service.Invalid, false, "something that the agent needs is not installed"},

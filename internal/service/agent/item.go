@@ -54,6 +54,9 @@ func (it *item) Stop(ctx context.Context) error {
 	it.stopping, it.timeouts = true, 0
 	said, err := it.change(ctx, stop)
 	it.cleaned = err == nil || said.code.state() == service.Invalid
+	if err == nil && endNginxWorkers(ctx, it.spec.Agent) {
+		it.env.Note("ended the workers of an nginx master that was killed")
+	}
 	return err
 }
 
@@ -68,9 +71,6 @@ func (it *item) change(ctx context.Context, do action) (answer, error) {
 	}
 	if said.code.state() != service.Running && (do != stop || said.code != notRunning) {
 		return said, errors.New(said.why())
-	}
-	if trouble := exitReason(said.text()); trouble != "" && do == stop {
-		it.env.Note("while stopping: " + trouble)
 	}
 	return said, nil
 }
@@ -127,7 +127,7 @@ func (it *item) unanswered(ctx context.Context, do action, err error) service.Re
 }
 
 // unobservable judges an active item whose agent rejects its settings, say after an edit of
-// nginx.conf. The service may be well. The agent can't stop it either, so a hand-over would end in a
+// its files. The service may be well. The agent can't stop it either, so a hand-over would end in a
 // fence. The item is therefore Invalid only if a probe finds it stopped.
 func (it *item) unobservable(ctx context.Context, do action, why string) service.Result {
 	if do == monitor {

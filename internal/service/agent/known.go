@@ -1,8 +1,9 @@
 package agent
 
 import (
-	"path"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/solevip/solevip/internal/service"
 )
@@ -29,33 +30,36 @@ func insteadOfPromotable(a service.Agent) string {
 }
 
 // knownChoices are values that the meta-data calls strings. With any other value, LVM-activate
-// reports an active volume group as running, and can't stop it.
+// reports an active volume group as running, and can't stop it. Filesystem would evict nobody.
 func knownChoices(a service.Agent, option string) []string {
 	switch a.Type + " " + option {
 	case "LVM-activate vg_access_mode":
 		return []string{"system_id", "tagging", "lvmlockd", "clvmd"}
 	case "LVM-activate activation_mode":
 		return []string{"exclusive", "shared"}
+	case "Filesystem force_unmount":
+		return []string{"true", "safe", "false", "yes", "no", "on", "off", "1", "0"}
 	}
 	return nil
 }
 
-// knownRisks warns of agents whose monitor may report a stop too early.
+var hostName = regexp.MustCompile(`^[A-Za-z][\w.-]*$`)
+
+// knownRisks warns of settings with which an agent's stop can't be relied on.
 func knownRisks(a service.Agent) []service.Finding {
-	if a.Type != "Filesystem" {
+	var f service.Finding
+	switch {
+	case a.Type == "Filesystem" && slices.Contains([]string{"false", "no", "off", "0"}, a.Options["force_unmount"]):
+		f.Key, f.Remedy = "options.force_unmount", "leave the option out"
+		f.What = "without force_unmount, a shell in the directory makes the stop fail, which can get the node fenced"
+	case a.Type == "Filesystem" && strings.HasPrefix(a.Options["device"], "/dev/"):
+		f.Key, f.Remedy = "name", "use a mount item, which checks the device"
+		f.What = "Filesystem reports a disk as stopped while a container still has it mounted"
+	case a.Type == "exportfs" && hostName.MatchString(a.Options["clientspec"]):
+		f.Key, f.Remedy = "options.clientspec", "write an address or a network"
+		f.What = "exportfs loses track of an export to a host name that is not the canonical one, and its disk stays busy"
+	default:
 		return nil
 	}
-	return []service.Finding{{
-		Key:    "name",
-		What:   "Filesystem reports a disk as stopped while a container still has it mounted",
-		Remedy: "use a mount item, which checks the device",
-	}}
-}
-
-// checkTarget refuses a Filesystem on one of the node's own directories.
-func checkTarget(a service.Agent) error {
-	if a.Type == "Filesystem" && path.Clean(a.Options["directory"]) == "/" {
-		return unusable(refusal("options.directory", "the node itself needs this directory", "choose an empty directory"))
-	}
-	return nil
+	return []service.Finding{f}
 }

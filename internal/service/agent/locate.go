@@ -53,7 +53,7 @@ func locate(a service.Agent) (string, error) {
 func howToGet(a service.Agent) string {
 	install := "install the package that has the agents of " + a.Provider
 	if a.Provider == "heartbeat" {
-		install = "install the package resource-agents (where it is split: resource-agents-base and resource-agents-extra)"
+		install = "install the package resource-agents (on Ubuntu: resource-agents-base and resource-agents-extra)"
 	}
 	dir := filepath.Join(root(), "resource.d")
 	if near, ok := spelling.Nearest(a.Type, namesIn(filepath.Join(dir, a.Provider))); ok && near != a.Type {

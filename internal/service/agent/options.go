@@ -96,7 +96,7 @@ var valueTypes = map[string]struct {
 }
 
 // checkValue trusts a type only as far as the rest of the meta-data confirms it. Some agents call a
-// path a boolean, and Filesystem's boolean force_unmount may also be "safe".
+// path a boolean, and others describe a third value for one.
 func (p parameter) checkValue(a service.Agent) []service.Finding {
 	value, preset := a.Options[p.Name], p.Content.Default
 	choices := knownChoices(a, p.Name)
@@ -105,19 +105,14 @@ func (p parameter) checkValue(a service.Agent) []service.Finding {
 	}
 	wrong := refusal("options."+p.Name, fmt.Sprintf("%s does not expect this value of %s", a.Type, p.Name), "")
 	switch kind, typed := valueTypes[p.Content.Type]; {
-	case value == "", slices.Contains(choices, value):
+	case value == "", slices.Contains(choices, value), strings.Contains(p.Long, `"`+value+`"`):
 		return nil
 	case len(choices) > 0:
 		wrong.Remedy = "write one of " + strings.Join(choices, ", ")
-	case !typed, kind.form.MatchString(value), p.mentions(value), preset != "" && !kind.form.MatchString(preset):
+	case !typed, kind.form.MatchString(value), preset != "" && !kind.form.MatchString(preset):
 		return nil
 	default:
 		wrong.Refuses, wrong.Remedy = preset != "", "write "+kind.want
 	}
 	return []service.Finding{wrong}
-}
-
-// mentions reports whether the description has the value as a word.
-func (p parameter) mentions(value string) bool {
-	return slices.Contains(strings.FieldsFunc(p.Long, func(r rune) bool { return strings.ContainsRune(" \t\n\"'`,.:;()|", r) }), value)
 }

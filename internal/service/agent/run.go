@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -29,8 +30,10 @@ func (it *item) run(ctx context.Context, do action) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	if err := checkTarget(it.spec.Agent); err != nil {
-		return answer{}, err
+	if !it.active {
+		if err := checkTarget(it.spec.Agent); err != nil {
+			return answer{}, err
+		}
 	}
 	// A hanging monitor does not delay a stop, which may be what frees it.
 	for _, earlier := range []action{start, stop, do} {
@@ -40,9 +43,19 @@ func (it *item) run(ctx context.Context, do action) (answer, error) {
 	}
 	_ = os.MkdirAll(stateDir(), 0o755) // an agent that needs it reports its lack
 
+	said, err := it.execute(ctx, path, it.spec, do)
+	if said.code == badSyntax && do != start {
+		if spec, ok := withPidOnly(it.spec); ok {
+			return it.execute(ctx, path, spec, do)
+		}
+	}
+	return said, err
+}
+
+func (it *item) execute(ctx context.Context, path string, spec service.Spec, do action) (answer, error) {
 	output := &tail{limit: outputLimit}
 	res, err := proc.Run(proc.For(ctx, it.subject(do)), proc.Command{
-		Path: path, Args: []string{do.name}, Env: environment(ctx, it.spec, do),
+		Path: path, Args: []string{do.name}, Env: environment(ctx, spec, do),
 		KeepChildren: true, Quiet: true, Tee: output,
 	})
 	said := answer{exitCode(res.Code), output.String(), secretsIn(it.spec.Agent.Options)}
