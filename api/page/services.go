@@ -96,7 +96,7 @@ func serviceRemarks(m api.ServiceMember) (text string) {
 		text += ", restarted " + plural(m.Restarts, "once", fmt.Sprintf("%d times", m.Restarts))
 	}
 	if m.Pending != "" {
-		text += ", " + m.Pending + " in the file"
+		text += ", " + m.Pending + " by a reload"
 	}
 	return text
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/internal/lasterror"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/service"
 )
 
 func TestATakeoverIsTimedAndPublishedUntilThereIsAnAnswer(t *testing.T) {
@@ -49,5 +50,36 @@ func TestASnapshotDoesNotFollowTheFailures(t *testing.T) {
 	f.Set("db", lasterror.Last{Start: problem.Failure{Detail: "no disk"}})
 	if later := f.Snapshot(cl); len(earlier[cl.Self]) != 0 || len(later[cl.Self]) != 1 {
 		t.Errorf("before the failure %v, after it %v", earlier, later)
+	}
+}
+
+func TestServicesArePublishedOnceAndShownWhileTheirNodeBeats(t *testing.T) {
+	snap, p, services := snapshottest.New(arbiter.Group{}), NewPublisher(time.Minute, false, NewFailures(nil)), NewServices(nil)
+	cl, g := snap.Cluster, snap.Group("db")
+	g.Services.Items = []service.ItemReport{{Kind: service.KindAddresses}}
+	publishes := func() bool {
+		snap.Services = services.Snapshot(cl, snap.Groups)
+		c, ok := p.Command(cl, api.Findings{}, services.Pack(snap))
+		cl.Record.Findings = map[string]string{"db1": c.Findings}
+		return ok
+	}
+	if first, again := publishes(), publishes(); !first || again {
+		t.Errorf("published at first: %v; without a change: %v", first, again)
+	}
+	if g.Machine.Up = true; !publishes() {
+		t.Error("the addresses came up unpublished")
+	}
+	_, idle := p.Wake(cl.Now)
+	p.Hurry()
+	if _, hurried := p.Wake(cl.Now); idle || !hurried {
+		t.Errorf("the loop wakes when idle: %v; when hurried: %v", idle, hurried)
+	}
+	cl.Self = "db2"
+	snapshottest.Beat(cl, time.Second, "db1")
+	if got := services.Snapshot(cl, nil)["db1"]["db"].Items; len(got) != 1 || got[0].State != service.Running {
+		t.Errorf("db2 sees %+v", got)
+	}
+	if cl.Now = time.Minute; services.Snapshot(cl, nil)["db1"] != nil {
+		t.Error("a silent node's report is shown")
 	}
 }

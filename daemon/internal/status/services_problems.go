@@ -42,6 +42,7 @@ func silentStrays(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Problem) {
 // be the cause of its verdict.
 type memberServices struct {
 	service.Report
+	snap        *snapshot.Snapshot
 	group       *snapshot.Group
 	node        string
 	maintenance bool
@@ -50,7 +51,7 @@ type memberServices struct {
 
 func servicesOf(snap *snapshot.Snapshot, g *snapshot.Group, node string) memberServices {
 	next := snap.Cluster.Record.Groups[g.LedgerName].Next
-	return memberServices{snap.Services[node][g.Name], g, node, snap.Maintenance.Active(snap.Cluster.Now), next != "" && next != node}
+	return memberServices{snap.Services[node][g.Name], snap, g, node, snap.Maintenance.Active(snap.Cluster.Now), next != "" && next != node}
 }
 
 func (m memberServices) problems() []api.Problem {
@@ -112,10 +113,14 @@ func (m memberServices) interrupted(item service.ItemReport) bool {
 
 func (m memberServices) down(item service.ItemReport) api.Problem {
 	p := m.about(item, problem.ServiceDown, "%s has failed on %s%s", item.Name, m.node, aside(cmp.Or(item.LastError, item.Why)))
-	switch {
+	switch blocked := blockedByItem(m.snap, m.group); {
 	case item.Action == "" && m.maintenance:
 		p.What = fmt.Sprintf("%s doesn't run on %s%s, and is not restarted during the maintenance", item.Name, m.node, aside(item.Why))
 		p.Remedy, p.Command = "start it by hand, or run", problem.Solevip("maintenance", "off")
+		return p
+	case item.Action == "" && !blocked.IsZero():
+		p.What += ", and is not restarted because " + blocked.What
+		p.Remedy, p.Command, p.RunOn = blocked.Remedy, blocked.Command, blocked.RunOn
 		return p
 	case item.Action == "" && m.Waits != "":
 		p.What += "; " + m.Waits
@@ -129,11 +134,14 @@ func (m memberServices) stray(item service.ItemReport) api.Problem {
 	p := m.about(item, problem.ServiceStray, "%s is active on %s, which is not the holder", item.Name, m.node)
 	switch {
 	case item.StopFailed:
-		p.Code, p.What = problem.ServiceStuck, p.What+", and does not stop"+aside(cmp.Or(item.LastError, item.Why))
+		p.Code, p.What = problem.ServiceStuck, "the stray "+item.Name+" does not stop on "+m.node+aside(cmp.Or(item.LastError, item.Why))
 		p.Remedy = "stop it there by hand, or reboot " + m.node
-		if m.group.Config.Protection == arbiter.ProtectFence {
+		// Only another member can fence it.
+		c := m.group.Config
+		fencer := slices.IndexFunc(c.Members, func(node string) bool { return node != m.node && m.snap.Cluster.Presence(node) == verdict.IsAlive })
+		if c.Protection == arbiter.ProtectFence && fencer >= 0 {
 			p.Remedy = "no member starts a service meanwhile; stop it there by hand, or cut the power"
-			p.Command = problem.Solevip("fence", "off", m.node)
+			p.Command, p.RunOn = problem.Solevip("fence", "off", m.node), c.Members[fencer]
 		}
 	case m.maintenance:
 		p.What += ", and is not stopped during the maintenance"
@@ -175,7 +183,7 @@ func (m memberServices) pending(item service.ItemReport) api.Problem {
 	if !waitsForStop(item) {
 		return api.Problem{}
 	}
-	p := m.about(item, problem.ServicePending, "%s was %s in the file; %s keeps it as it is until the group stops there", rowName(item.Kind, item.Name), item.Pending, m.node)
+	p := m.about(item, problem.ServicePending, "a reload has %s %s; %s keeps it as it was until the group stops there", item.Pending, rowName(item.Kind, item.Name), m.node)
 	return m.untilStop(p, "to apply that now")
 }
 

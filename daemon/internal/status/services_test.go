@@ -100,11 +100,16 @@ func TestVerdictsAndTasksOfServices(t *testing.T) {
 		"a stray that stays, and its alarm": {func(s *site) {
 			s.probe(arbiter.Stray)
 			s.nfs("db3").StopFailed, s.local.Alarms = true, []api.Problem{{Code: problem.ServiceStray, Group: "db", Node: "db3"}}
-		}, alone + "nfs is active on db3", problem.ServiceStuck, "solevip fence off db3"},
+		}, alone + "the stray nfs does not stop on db3", problem.ServiceStuck, "solevip fence off db3"},
 		"a stray on a silent node": {
 			func(s *site) { s.probe(arbiter.Stray); s.silence() }, alone + "db3 fell silent", problem.ServiceStuck, "solevip fence confirm db3"},
 		"a stray on a fenced node": {func(s *site) { s.probe(arbiter.Stray); s.fence(); s.silence() }, ready, "", ""},
-		"a changed item":           {func(s *site) { s.nfs("db2").Pending = service.Changed }, ready, problem.ServicePending, "solevip switchover db"},
+		"the backups' files lack it": {func(s *site) {
+			delete(s.Services, "db1")
+			s.silence()
+			s.change("db2", func(n *arbiter.Node, _ *service.Report) { n.Shared = "other" })
+		}, alone + "db1 has another file", "", ""},
+		"a changed item": {func(s *site) { s.nfs("db2").Pending = service.Changed }, ready, problem.ServicePending, "solevip switchover db"},
 		"an added item fails": {
 			func(s *site) { s.nfs("db2").Pending, s.nfs("db2").State = service.Added, service.Invalid }, ready, problem.ServiceAdded, "journalctl -eu nfs"},
 		"a former hook": {func(s *site) {
@@ -123,6 +128,16 @@ func TestVerdictsAndTasksOfServices(t *testing.T) {
 				t.Errorf("the tasks are %q", tasks)
 			}
 		})
+	}
+}
+
+func TestARestartThatAStrayBlocksHasTheStraysRemedy(t *testing.T) {
+	s := newSite()
+	s.die()
+	s.probe(arbiter.Stray)
+	s.nfs("db3").StopFailed = true
+	if v := s.status().Groups[0].Verdict; v.State != api.StateDown || v.Cause.Command != "solevip fence off db3" || v.Cause.RunOn != "db1" {
+		t.Errorf("%+v", v)
 	}
 }
 

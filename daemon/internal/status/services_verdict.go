@@ -14,22 +14,51 @@ import (
 // addServices adds the members' reports on a group's services to the facts for its verdict.
 func addServices(snap *snapshot.Snapshot, g *snapshot.Group, facts *verdict.Group) {
 	holder := servicesOf(snap, g, facts.Holder)
+	if len(g.Config.Services) == 0 && len(holder.Items) == 0 && StartBlocked(snap.Cluster, g).IsZero() {
+		return
+	}
 	facts.Services = verdict.Services{
 		Down: holder.first(problem.ServiceDown), Step: serviceStep(holder), Unsure: unsure(holder),
-		Unheard: len(g.Config.Services) > 0 && len(holder.Items) == 0,
+		Unheard: len(g.Config.Services) > 0 && len(holder.Items) == 0, Blocked: blockedByItem(snap, g),
 	}
 	for i, m := range facts.Members {
 		if m.Name == facts.Holder || m.Name == facts.Suspect {
 			continue
 		}
 		report := servicesOf(snap, g, m.Name)
-		stray := cmp.Or(report.first(problem.ServiceStuck), report.first(problem.ServiceStray))
-		probe := probeCause(snap.Cluster, g, m.Name)
-		facts.Members[i].Service = cmp.Or(stray, report.first(problem.ServiceInvalid, problem.ServiceUnknown), probe)
-		if known := facts.Services.Blocked; !probe.IsZero() && (known.IsZero() || known.Passing) {
-			facts.Services.Blocked = cmp.Or(stray, probe)
+		facts.Members[i].Service = cmp.Or(worstStray(report), report.first(problem.ServiceInvalid, problem.ServiceUnknown), probeCause(snap.Cluster, g, m.Name))
+		facts.Members[i].Doubt = cmp.Or(m.Doubt, lackedItem(holder, report))
+	}
+}
+
+func worstStray(m memberServices) verdict.Cause {
+	var worst verdict.Cause
+	for _, item := range m.Items {
+		if item.Stray && (worst.IsZero() || item.StopFailed) {
+			worst.Problem = m.stray(item)
 		}
 	}
+	return worst
+}
+
+// blockedByItem is [StartBlocked] with the item's name and error, if the member has published them.
+func blockedByItem(snap *snapshot.Snapshot, g *snapshot.Group) verdict.Cause {
+	why := StartBlocked(snap.Cluster, g)
+	return cmp.Or(worstStray(servicesOf(snap, g, why.Node)), why)
+}
+
+// lackedItem is the cause for a member that would take over without an item that the holder runs.
+func lackedItem(holder, m memberServices) verdict.Cause {
+	nodes := m.snap.Cluster.Record.Nodes
+	for _, item := range holder.Items {
+		needed := item.Kind != service.KindAddresses && item.State == service.Running && item.Pending != service.Removed
+		if needed && nodes[m.node].Shared != nodes[holder.node].Shared && ItemOf(m.Report, item.Name).Kind == "" {
+			p := m.about(item, problem.OtherFile, "%s has another file, and does not report %s", m.node, item.Name)
+			p.Remedy, p.Command, p.RunOn = "use the same file on every node, then", problem.Solevip("reload"), m.node
+			return verdict.Cause{Problem: p}
+		}
+	}
+	return verdict.Cause{}
 }
 
 // serviceStep says what a holder is doing while the group is not up, or is "".
@@ -86,11 +115,11 @@ func probeCause(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Ca
 	case probe == arbiter.Probing:
 		return verdict.Probing(g.Name, node)
 	case cl.Presence(node) == verdict.IsSilent:
-		p.Code, p.What = problem.ServiceStuck, node+" fell silent while a service was active there, so no member starts one"
+		p.Code, p.What = problem.ServiceStuck, node+" fell silent while a stray service was active there"
 		p.Remedy = "start its daemon, cut its power with solevip fence off, or, if it is certainly off"
 		p.Command = problem.Solevip("fence", "confirm", node)
 	default:
-		p.What = "a service is active on "+node+", which is not the holder"
+		p.What = "a service is active on " + node + ", which is not the holder"
 		p.Remedy, p.Command, p.RunOn = "it must stop first; for details", problem.Solevip("status", g.Name), node
 	}
 	return verdict.Cause{Problem: p}
