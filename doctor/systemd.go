@@ -131,8 +131,9 @@ func Unit(show string, n Node, stop time.Duration) []Finding {
 			out = append(out, fault(Problem, problem.UnitSetting, about, "the daemon may not change the network ("+rights+" lacks "+c+")", "add "+strings.ToUpper(c)+" to it"))
 		}
 	}
-	if allows := span(unit["TimeoutStopUSec"]); allows > 0 && allows < stop {
-		out = append(out, fault(Warning, problem.UnitSetting, about, "the daemon is killed before its demote hooks and the release are done (TimeoutStopUSec is "+unit["TimeoutStopUSec"]+")",
+	extends := is("main", "exec", "all")(unit["NotifyAccess"]) // the daemon asks for the time that it needs
+	if allows := span(unit["TimeoutStopUSec"]); allows > 0 && allows < stop && !extends {
+		out = append(out, fault(Warning, problem.UnitSetting, about, "the daemon is killed before it has stopped and released its groups (TimeoutStopUSec is "+unit["TimeoutStopUSec"]+")",
 			"write TimeoutStopSec="+strconv.Itoa(int(stop.Seconds()+1))))
 	}
 	if len(out) == 0 {

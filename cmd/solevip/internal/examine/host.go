@@ -179,12 +179,23 @@ func (e *hostExam) checkUnit(ctx context.Context) []doctor.Finding {
 		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "service", What: err.Error()}}
 	}
 	var stop time.Duration
-	for _, g := range e.conf.Groups {
-		if g.MayHold(e.node) && !g.Hooks.Demote.IsZero() {
-			stop = max(stop, g.Hooks.Demote.Timeout)
-		}
+	for _, g := range ownGroups(e.conf, e.node) {
+		stop = max(stop, g.Hooks.Demote.Timeout+g.ServiceList().StopTime())
 	}
 	return doctor.Unit(show, e.wants, stop+e.conf.Timing.TTL)
+}
+
+// checkHooks finds the fenced groups whose hooks start and stop something that nothing watches.
+// Without a fence, hooks often only move a route or send a message.
+func (e *hostExam) checkHooks(context.Context) []doctor.Finding {
+	var unwatched []string
+	for _, g := range ownGroups(e.conf, e.node) {
+		watched := len(g.Checks) > 0 || len(g.Services) > 0 || g.Database != nil
+		if g.Protection == config.ProtectFence && !g.Hooks.Promote.IsZero() && !g.Hooks.Demote.IsZero() && !watched {
+			unwatched = append(unwatched, g.Name)
+		}
+	}
+	return doctor.UnwatchedHooks(unwatched)
 }
 
 // checkRoutes judges the groups that aren't up here; the daemon reports on the others.
