@@ -93,11 +93,14 @@ groups:
       - interface: %s
         vrid: %d
         addresses: [%s]
-    # To move the service with the address, add a database (databases.md) or hooks (hooks.md):
-    # hooks:
-    #   promote: /etc/solevip/promote.sh
-    #   demote: /etc/solevip/demote.sh
+    # To move the service with the address, add a database (docs/databases.md), or
+    # list its parts in the order of their start (docs/services.md):
+    # services:
 `, yamlText(s.Interface), s.VRID, addresses)
+	if config.Protection(s.Protection) == config.ProtectFence {
+		b.WriteString("    #   - mount: {device: /dev/disk/by-label/data, path: /srv/data}\n")
+	}
+	b.WriteString("    #   - addresses\n    #   - unit: nginx.service\n")
 }
 
 // write makes a new directory with the files of all nodes, and checks them. After an error nothing
