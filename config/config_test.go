@@ -163,6 +163,7 @@ func FuzzParse(f *testing.F) {
 	}
 	for _, s := range []string{"a: &a [*a]", "{}", "cluster: {nodes: {a: }}", "? [a]\n: b", "groups: {\"\": {}}",
 		"groups: {x: {instances: [{interface: {}, vrid: 1, addresses: [~]}]}}", "fencing: {a: {levels: [[~, {ipmi: {ciphers: [x, ~]}}]]}}",
+		"groups: {a: {services: [~, addresses, {agent: \"ocf::\"}, {mount: {device: /, path: //}}, {agent: {options: {a: ~}}}]}}",
 		"groups: {a: {members: [~, {}], priority: {\"*\": 1}}}", "ledger: {ttl: 60s, margin: 9s}", "%YAML 1.1\n---\na: !!binary x"} {
 		f.Add([]byte(s))
 	}
@@ -190,6 +191,9 @@ func FuzzParse(f *testing.F) {
 // sound checks what the rest of the program relies on.
 func sound(t *testing.T, c Config) {
 	t.Helper()
+	for _, g := range c.Groups {
+		soundServices(t, g.ServiceList())
+	}
 	if len(c.Groups) == 0 && !c.ArbitersOnly() || c.Timing.Slack() < electionTakes*c.Timing.Heartbeat {
 		t.Errorf("config %+v", c)
 	}

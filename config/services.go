@@ -221,8 +221,8 @@ func reportFindings(rs *resolver, kind service.Kind, findings []service.Finding,
 		switch {
 		case !f.Refuses:
 			rs.rep.Warn(key, f.What, f.Remedy)
-		case f.Missing || kind != service.KindAgent:
-			// An agent is the same everywhere, but a laptop's units and disks are not a member's.
+		case f.Missing || kind == service.KindUnit:
+			// A laptop may have set up a unit of that name differently.
 			rs.rep.Unusable(rs.severity, key, f.What, f.Remedy)
 		default:
 			rs.rep.Error(key, f.What, f.Remedy)

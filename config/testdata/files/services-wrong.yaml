@@ -58,7 +58,7 @@ groups:
       - mount: {device: tmpfs, path: /opt}
       - mount: {device: tmpfs, path: /var/lib/mysql}
       - mount: {device: /dev/inner, path: /srv/outer/inner}
-      - mount: {device: /srv/outer/part, path: /srv/bound, options: bind}
+      - agent: {name: Filesystem, id: bound, options: {device: /srv/outer/part, directory: /srv/bound}}
       - mount: {device: UUID=1234, path: /srv/outer}
       - mount: {device: /dev/disk/by-uuid/1234, path: /srv/outer2}
       - agent: {name: Filesystem, options: {device: /dev/b, directory: /srv/outer/}}

@@ -12,7 +12,7 @@ groups:
     services:
       - agent: {name: LVM-activate, options: {vgname: san}}
       - mount: {device: /dev/san/files, path: /srv/files/, type: xfs, options: "noatime,nodev"}
-      - mount: {device: /srv/files/nfs, path: /var/lib/nfs, options: bind}
+      - mount: {device: LABEL=logs, path: /srv/files/logs}
         restarts: 1
       - unit: php8.2-fpm
         restarts: 0

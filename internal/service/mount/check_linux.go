@@ -55,7 +55,7 @@ func checkDevice(ctx context.Context, m service.Mount, v view) []service.Finding
 	var kind string
 	switch {
 	case !v.device.exists():
-		return warning("device", "correct it, unless an item above makes it", "%s doesn't exist on this node now", m.Device)
+		return []service.Finding{{Missing: true, Key: "device", What: m.Device + " doesn't exist on this node now", Remedy: "correct it, unless an item above makes it"}}
 	case v.mounted != nil:
 		kind = v.mounted.FSType
 	case v.inUse():

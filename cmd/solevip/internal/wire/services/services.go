@@ -7,6 +7,7 @@ package services
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
@@ -86,7 +87,7 @@ func Validator(ctx context.Context) func(service.Spec, service.List) []service.F
 			case service.KindUnit:
 				return unit.Check(ctx, spec.Name, unitsOf(list)...), nil
 			case service.KindMount:
-				return mount.Check(ctx, spec), nil
+				return checkMount(ctx, spec, list), nil
 			}
 			return agent.Check(ctx, spec), nil
 		})
@@ -95,4 +96,15 @@ func Validator(ctx context.Context) func(service.Spec, service.List) []service.F
 		}
 		return found
 	}
+}
+
+// checkMount doesn't warn of a missing device below an agent. A logical volume, for one, exists only
+// on the holder, so every backup would have that warning.
+func checkMount(ctx context.Context, spec service.Spec, list service.List) []service.Finding {
+	found := mount.Check(ctx, spec)
+	above := list[:max(0, slices.IndexFunc(list, spec.Same))]
+	if !slices.ContainsFunc(above, func(s service.Spec) bool { return s.Kind == service.KindAgent }) {
+		return found
+	}
+	return slices.DeleteFunc(found, func(f service.Finding) bool { return f.Missing && !f.Refuses })
 }
