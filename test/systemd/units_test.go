@@ -18,8 +18,11 @@ func (s *site) testUnitPackage() {
 	if out, err := build.CombinedOutput(); err != nil {
 		s.t.Fatalf("%v:\n%s", err, out)
 	}
-	out := s.run(nspawn.Client, "systemd-run --wait --pipe --unit solevip -E SOLEVIP_DISPOSABLE_SYSTEMD=1 /mnt/unit.test -test.v -test.skip TestWithoutSystemd")
-	if s.t.Log(out); strings.Contains(out, "--- SKIP") {
-		s.t.Error("tests were skipped")
+	// One test has systemd execute itself again, which would end systemd-run --wait early.
+	out := s.run(nspawn.Client, `mkfifo /run/results
+		systemd-run --unit solevip -E SOLEVIP_DISPOSABLE_SYSTEMD=1 sh -c 'exec /mnt/unit.test -test.v -test.skip TestWithoutSystemd >/run/results 2>&1'
+		cat /run/results`)
+	if !strings.HasSuffix(out, "\nPASS") || strings.Contains(out, "--- SKIP") {
+		s.t.Error(out)
 	}
 }
