@@ -15,7 +15,8 @@ import (
 const deviceWait = 10 * time.Second
 
 type item struct {
-	note func(string)
+	note  func(string) // is called only on the goroutine of a caller
+	notes chan string
 	// turn is full while a call runs, also after its caller has given up. It guards the observer.
 	turn chan struct{}
 	observer
@@ -25,7 +26,7 @@ type item struct {
 func New(env service.Env, spec service.Spec) service.Item { return newItem(env, spec) }
 
 func newItem(env service.Env, spec service.Spec) *item {
-	return &item{note: env.Note, turn: make(chan struct{}, 1), observer: observer{spec: spec}}
+	return &item{note: env.Note, notes: make(chan string, 1), turn: make(chan struct{}, 1), observer: observer{spec: spec}}
 }
 
 var errHangs = errors.New("the disk doesn't answer")
@@ -46,17 +47,31 @@ func (it *item) inTurn(ctx context.Context, f func(context.Context) error) error
 		defer func() { <-it.turn }()
 		done <- f(ctx)
 	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
+	var abandon <-chan time.Time
+	for ended := ctx.Done(); ; {
+		select {
+		case text := <-it.notes:
+			it.note(text)
+		case err := <-done:
+			if len(it.notes) > 0 {
+				it.note(<-it.notes)
+			}
+			return err
+		case <-ended:
+			ended, abandon = nil, time.After(time.Second)
+		case <-abandon:
+			return errHangs
+		}
 	}
+}
+
+// post replaces the note that waits for a caller.
+func (it *item) post(text string) {
 	select {
-	case err := <-done:
-		return err
-	case <-time.After(time.Second):
-		return errHangs
+	case <-it.notes:
+	default:
 	}
+	it.notes <- text
 }
 
 func (it *item) Start(ctx context.Context) error { return it.inTurn(ctx, it.start) }
@@ -66,6 +81,7 @@ func (it *item) Look(ctx context.Context, expected service.State) service.Result
 	var r service.Result
 	err := it.inTurn(ctx, func(ctx context.Context) (err error) {
 		r, err = it.look(ctx, expected)
+		it.last = r.State
 		return err
 	})
 	if err != nil {
@@ -75,6 +91,7 @@ func (it *item) Look(ctx context.Context, expected service.State) service.Result
 }
 
 func (it *item) start(ctx context.Context) error {
+	it.owesStop = it.owesStop || it.last == service.Stopped
 	giveUp := time.Now().Add(share(ctx, deviceWait))
 	for failures := 0; ; {
 		v, err := it.observe(ctx, true)
@@ -125,7 +142,7 @@ func (it *item) mount(ctx context.Context, v view) error {
 }
 
 func (it *item) stop(ctx context.Context) error {
-	e := newEviction(it.note, share(ctx, termGrace))
+	e := newEviction(it.post, share(ctx, termGrace))
 	defer e.report()
 	for wait := time.Duration(0); ; wait = min(2*wait+10*time.Millisecond, 500*time.Millisecond) {
 		v, err := it.observe(ctx, false)

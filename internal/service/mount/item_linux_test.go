@@ -89,6 +89,17 @@ func TestADeviceThatComesLate(t *testing.T) {
 	b.free()
 }
 
+func TestADeviceThatTurnsOutWrongFailsNoStop(t *testing.T) {
+	b := newBed(t, "ext4")
+	b.spec.Mount.Device = b.dir + "/late"
+	b.restart()
+	b.looks(service.Stopped, service.Stopped, "")
+	b.sh("mkdir late")
+	b.fails(b.item.Start, "no block device")
+	b.stop()
+	b.looks(service.Stopped, service.Invalid, "no block device")
+}
+
 func TestAFailedStartSaysWhyAndStops(t *testing.T) {
 	b := newBed(t, "ext4")
 	b.spec.Mount.Options = "notime"

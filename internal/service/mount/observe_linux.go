@@ -20,6 +20,10 @@ type observer struct {
 	spec service.Spec
 	// started is true from a start, or a holder's sight of the mount, until a stop is proved.
 	started bool
+	// owesStop is true after a start from the state Stopped, even one that was refused. Until the
+	// stop is proved the item isn't Invalid, because that would cost the node its power.
+	owesStop bool
+	last     service.State
 	// owned is the device that a stop may free, whatever becomes of its name. It is forgotten as soon
 	// as it is free, because another disk may get its number.
 	owned device
@@ -66,12 +70,12 @@ func (o *observer) look(ctx context.Context, expected service.State) (service.Re
 	case v.inUse():
 		// This may be the shared disk, so no other node may mount it. Invalid would allow that.
 		return service.Result{State: service.Failed, Why: v.use()}, nil
-	case v.refusal != nil && !o.started:
+	case v.refusal != nil && !o.started && !o.owesStop:
 		return service.Result{State: service.Invalid, Why: v.refusal.What}, nil
 	case expected == service.Running:
 		return service.Result{State: service.Stopped, Why: "it is not mounted"}, nil
 	}
-	o.started = false
+	o.started, o.owesStop = false, false
 	return service.Result{State: service.Stopped}, nil
 }
 
