@@ -40,8 +40,8 @@ func warning(key, remedy, format string, args ...any) []service.Finding {
 }
 
 func check(ctx context.Context, m service.Mount, v view) []service.Finding {
-	if v.mounted == nil && len(v.mounts) > 0 {
-		v.refusal = refusal("device", "unmount it if it is the shared disk, or else correct the device", "%s", v.use())
+	if v.refusal == nil && v.mounted == nil && len(v.mounts) > 0 {
+		v.refusal = refusal("device", correctOrFree, "%s", v.use())
 	}
 	if v.refusal != nil {
 		// What depends on this node can be mended without a reload, and each look judges it anew.

@@ -23,6 +23,16 @@ func (b *bed) finds(refuses bool, what string) {
 	}
 }
 
+// The kernel may have no device mapper, so the test plays its claim and its entry in sysfs.
+func TestAPartOfAnotherDeviceIsInvalid(t *testing.T) {
+	b := newBed(t, "ext4")
+	holders := "/sys/class/block/${DEV##*/}/holders"
+	b.user(`mkdir -p h/dm-0/dm; echo mpatha >h/dm-0/dm/name; mount --bind h ` + holders + `; play fsck`)
+	defer b.sh("umount " + holders)
+	b.looks(service.Stopped, service.Invalid, "part of the device mpatha")
+	b.finds(true, "part of the device mpatha")
+}
+
 func TestCheck(t *testing.T) {
 	for _, c := range []struct {
 		name, script, device, path, kind, options string

@@ -154,7 +154,8 @@ func TestAVanishedDeviceIsUnmounted(t *testing.T) {
 func TestStartReadsWhatAnotherNodeWrote(t *testing.T) {
 	b := newBed(t, "ext4")
 	here, there := b.attach("san"), b.attach("san")
-	b.sh("mkfs.ext4 -q -b 4096 " + there + " 8M; blockdev --setbsz 4096 " + here + "; head -c 8M " + here + " >/dev/null")
+	// With another block size, the mount itself would drop the cache.
+	b.sh("mkfs.ext4 -q -b 1024 " + there + " 8M; blockdev --setbsz 1024 " + here + "; head -c 8M " + here + " >/dev/null")
 	b.sh("mkdir other; mount " + there + " other; touch other/new; umount other")
 	b.spec.Mount.Device = here
 	b.restart()

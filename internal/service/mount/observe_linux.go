@@ -185,8 +185,7 @@ func (v view) wrongPath() *service.Finding {
 		return refusal("path", remedy, "a mount at %s would hide the system's files", v.path)
 	}
 	if other := v.all.at(v.path); len(other) > 0 {
-		return refusal("path", "correct the path or the device, or unmount that",
-			"another file system is mounted at %s: %s (%s)", v.path, other[0].Source, other[0].FSType)
+		return refusal("path", correctOrFree, "another file system is mounted at %s: %s (%s)", v.path, other[0].Source, other[0].FSType)
 	}
 	if info, err := os.Stat(v.path); err == nil && !info.IsDir() || errors.Is(err, unix.ENOTDIR) {
 		return refusal("path", remedy, "%s is no directory", v.path)
