@@ -152,10 +152,9 @@ func TestAVanishedDeviceIsUnmounted(t *testing.T) {
 }
 
 func TestStartReadsWhatAnotherNodeWrote(t *testing.T) {
-	b := newBed(t, "ext4")
+	b := newBed(t, "xfs")
 	here, there := b.attach("san"), b.attach("san")
-	// With another block size, the mount itself would drop the cache.
-	b.sh("mkfs.ext4 -q -b 1024 " + there + " 8M; blockdev --setbsz 1024 " + here + "; head -c 8M " + here + " >/dev/null")
+	b.sh("mkswap " + here + "; head -c 8M " + here + " >/dev/null; mkfs.xfs -qf " + there)
 	b.sh("mkdir other; mount " + there + " other; touch other/new; umount other")
 	b.spec.Mount.Device = here
 	b.restart()
