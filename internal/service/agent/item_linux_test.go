@@ -14,7 +14,8 @@ import (
 	"github.com/solevip/solevip/test/deaddisk"
 )
 
-// scripted is an agent for what real ones can't be made to do. Its actions are files in its state directory.
+// scripted is an agent for what real ones can't be made to do. Its actions are files in its state
+// directory.
 func scripted(t *testing.T, o options) *subject {
 	t.Setenv("OCF_ROOT", t.TempDir())
 	t.Setenv("HA_RSCTMP", t.TempDir())
