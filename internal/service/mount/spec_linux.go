@@ -16,7 +16,7 @@ var systemPaths = []string{
 }
 
 const (
-	useOtherKind  = "use a .mount unit or the agent Filesystem for what is no block device"
+	useOtherKind  = "use the agent Filesystem for what is no block device"
 	useSharedDisk = "name the shared disk; lsblk -f lists all"
 	correctOrFree = "correct the device or the path; if both are right, move the group away first, or unmount what was mounted by hand"
 )
