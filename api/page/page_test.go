@@ -174,6 +174,7 @@ func states() map[string]api.Status {
 		{Kind: "unit", Name: "nfs.service", Members: []api.ServiceMember{
 			{Node: "db1", State: api.ServiceRunning, Restarts: 1, LastError: "killed"}, {Node: "db2", State: api.ServiceRunning, Stray: true, StopFailed: true},
 		}},
+		{Kind: "agent", Name: "new", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceProbing, Pending: "added"}, {Node: "db2", State: api.ServiceInvalid, Reason: "not installed"}}},
 		{Kind: "addresses", Name: "addresses", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning}, {Node: "db2", State: api.ServiceUnreported}}},
 	}
 	services.Groups[0].Verdict = alone("db1", api.Problem{Code: problem.ServiceStuck, What: "nfs.service does not stop on db2", Remedy: "stop it"})

@@ -73,6 +73,8 @@ func serviceState(kind string, m api.ServiceMember) string {
 	switch {
 	case m.Action != "":
 		return m.Action
+	case m.Pending == "added" && m.State == api.ServiceProbing: // it is not probed while it waits
+		return "not started"
 	case kind == "mount" && m.State == api.ServiceRunning:
 		return "mounted"
 	case kind == "mount" && m.State == api.ServiceStopped:
