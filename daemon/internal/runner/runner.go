@@ -113,11 +113,25 @@ func (r *Runner) Promote(ctx context.Context, m Move) (out Outcome) {
 		}
 	}()
 	for _, e := range r.list.above() {
+		r.awaitProbes(ctx)
 		if err := e.start(ctx, r.mayStart); err != nil {
 			return Outcome{Err: err, Item: true}
 		}
 	}
 	return r.primary.start(ctx, m, r.refresh)
+}
+
+// awaitProbes waits while items may run on another member. Package claim does that before the first
+// start, but a member may boot while the list is starting.
+func (r *Runner) awaitProbes(ctx context.Context) {
+	for {
+		if r.waits = r.turn.conditions().Blocked; r.waits == "" {
+			return
+		}
+		if r.report(); !sleep(ctx, lookAgain) {
+			return
+		}
+	}
 }
 
 var errNoLease = errors.New("the lease has ended")
@@ -189,9 +203,9 @@ func (r *Runner) finish() {
 }
 
 func (r *Runner) endMove() {
+	defer r.turn.wakeWatcher()
+	defer r.turn.release()
 	r.report()
-	r.turn.release()
-	r.turn.wakeWatcher()
 }
 
 // save records what is started, and the entries that are about to be. A full run directory must not

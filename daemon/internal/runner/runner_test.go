@@ -181,3 +181,17 @@ func TestADemoteHookThatFailsCanBeReplaced(t *testing.T) {
 		n.did("demote down, unbind, demote down2")
 	})
 }
+
+func TestAPromotionWaitsForAStrayThatIsReportedLate(t *testing.T) {
+	play(t, "/disk |", func(n *node) {
+		free := n.cond
+		n.cond.Blocked = "it runs on db2"
+		n.wait(0)
+		time.AfterFunc(time.Minute, func() {
+			n.log(n.state().Waits)
+			n.Inform(free)
+		})
+		n.take()
+		n.did("it runs on db2, start /disk, bind")
+	})
+}
