@@ -175,7 +175,7 @@ func (r *Runner) Demote(ctx context.Context, m Move) Outcome {
 		r.save()
 	case failed != nil:
 		out = Outcome{Err: failed, Item: true}
-	case len(r.list.above()) > 0:
+	case len(r.list.above()) > 0 || r.list.outdated():
 		out.Remains = true
 	default:
 		r.finish()
@@ -187,7 +187,13 @@ func (r *Runner) Demote(ctx context.Context, m Move) Outcome {
 func (r *Runner) Stop(ctx context.Context) Outcome {
 	r.turn.seize()
 	defer r.endMove()
-	if err := r.list.above().stop(ctx); err != nil {
+	err := r.list.above().stop(ctx)
+	if err == nil && r.list.outdated() {
+		// The next holder starts the file's items at once, and somebody may have started them here.
+		r.list = r.list.replace(r.o.List, r.newEntry)
+		err = r.list.stop(ctx)
+	}
+	if err != nil {
 		return Outcome{Err: err, Item: true}
 	}
 	r.finish()

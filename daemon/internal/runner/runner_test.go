@@ -195,3 +195,16 @@ func TestAPromotionWaitsForAStrayThatIsReportedLate(t *testing.T) {
 		n.did("it runs on db2, start /disk, bind")
 	})
 }
+
+func TestAHolderStopsWhatSomebodyStartedOfAListThatWaits(t *testing.T) {
+	play(t, "| old", func(n *node) {
+		n.hold()
+		n.reload("/new |")
+		n.set("/new", service.Running)
+		n.fail("stop /new", errExit)
+		n.want("error", n.give().Err, "/new: exit status 1")
+		n.mend()
+		n.want("error", n.give().Err, nil)
+		n.did("stop old, unbind, stop /new, stop /new")
+	})
+}
