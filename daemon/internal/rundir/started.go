@@ -24,7 +24,19 @@ type Started struct {
 	Database bool         `json:"database,omitempty"` // the group had one beside the hooks
 	// Replaceable says that another demote hook in the file is taken for a correction of this one.
 	Replaceable bool `json:"replaceable,omitempty"`
+	// Progress has, by name, the items of the list that are not known to run.
+	Progress map[string]Progress `json:"progress,omitempty"`
 }
+
+// Progress is how far an item has got.
+type Progress string
+
+// What an item may be, other than running.
+const (
+	Unstarted Progress = "unstarted" // it was not started, or was seen stopped after a stop
+	Unsettled Progress = "unsettled" // it has died, or is being started or stopped
+	OnTrial   Progress = "on-trial"  // a reload has added it, and its first start has not succeeded
+)
 
 // HasItems reports whether the list has more than the marker of the addresses.
 func (s *Started) HasItems() bool { return len(s.List) > 1 }

@@ -25,6 +25,7 @@ type entry struct {
 
 	started bool // true from before Start until it was seen stopped after a Stop
 	doubted bool // a former process may have started it
+	onTrial bool // a reload has added it, and it has not run yet
 
 	result service.Result // of the newest look
 	known  service.State  // of the newest look that was not Unknown
@@ -115,6 +116,9 @@ func (e *entry) monitor(ctx context.Context) {
 		e.dead, e.lastError = true, e.describe()
 		e.log.Error("service is not running", "reason", e.lastError)
 	}
+	if e.dead && e.lastError == "" { // a former process has found that
+		e.lastError = e.describe()
+	}
 }
 
 // start starts the item, and sees it run. It starts nothing whose stop it could not prove later.
@@ -149,6 +153,7 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 		return err
 	}
 	e.started = true
+	e.changed() // that is saved first
 	err := e.call(ctx, e.item.Start, e.spec.Timing.Start)
 	if e.o.Stuck() == nil && e.settle(ctx, service.Running) == service.Running {
 		return nil

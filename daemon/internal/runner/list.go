@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/internal/service"
 )
 
@@ -21,12 +22,33 @@ func withMarker(specs service.List) service.List {
 }
 
 // startedList is what a former process has started.
-func startedList(specs service.List, create func(service.Spec) *entry) list {
-	l := list{}.replace(specs, create)
+func startedList(was rundir.Started, create func(service.Spec) *entry) list {
+	l := list{}.replace(was.List, create)
 	for _, e := range l {
-		e.started = true
+		p := was.Progress[e.spec.Name]
+		e.started, e.dead, e.onTrial = p != rundir.Unstarted, p == rundir.Unsettled, p == rundir.OnTrial
 	}
 	return l
+}
+
+// record is what a later process must know of the list.
+func (l list) record() (specs service.List, progress map[string]rundir.Progress) {
+	progress = map[string]rundir.Progress{}
+	for _, e := range l {
+		switch mayRun := e.started || e.doubted; {
+		case e.item == nil:
+		case e.onTrial && !mayRun:
+			continue
+		case e.onTrial:
+			progress[e.spec.Name] = rundir.OnTrial
+		case !mayRun:
+			progress[e.spec.Name] = rundir.Unstarted
+		case e.dead || e.action != "":
+			progress[e.spec.Name] = rundir.Unsettled
+		}
+		specs = append(specs, e.spec)
+	}
+	return specs, progress
 }
 
 func (l list) marker() int    { return slices.IndexFunc(l, func(e *entry) bool { return e.item == nil }) }
@@ -57,7 +79,7 @@ func (l list) replace(file service.List, create func(service.Spec) *entry) (out 
 		if e == nil {
 			e = create(spec)
 		}
-		e.pending, e.doubted, e.restarts = "", false, nil
+		e.pending, e.doubted, e.onTrial, e.restarts = "", false, false, nil
 		out = append(out, e)
 	}
 	return out
@@ -81,6 +103,9 @@ func (l list) merge(file service.List, create func(service.Spec) *entry) (out li
 		e := l.find(spec)
 		if e == nil {
 			e = create(spec)
+			e.onTrial = true
+		}
+		if e.onTrial {
 			e.pending = service.Added
 		}
 		out = append(out, e)
@@ -100,6 +125,9 @@ func (l list) markDifferences(kept list, file service.List) {
 		case slices.ContainsFunc(file, func(s service.Spec) bool { return s.Name == e.spec.Name }):
 			e.pending = service.Changed
 		default:
+			e.pending = service.Removed
+		}
+		if e.onTrial { // the group has never needed it
 			e.pending = service.Removed
 		}
 	}

@@ -64,6 +64,7 @@ type Runner struct {
 	list    list
 	primary primary
 	saved   *rundir.Started
+	unsaved bool  // the last attempt to save has failed
 	state   State // as it was last reported
 
 	retryAt     time.Duration // when the watcher may start or stop something again
@@ -77,9 +78,9 @@ type Runner struct {
 func New(o Options) (*Runner, State) {
 	r := &Runner{o: o, turn: newTurn(), epoch: o.Inherited, saved: o.Former}
 	r.primary = newPrimary(&r.o)
-	var started service.List
+	var started rundir.Started
 	if o.Former != nil {
-		started, r.epoch = o.Former.List, cmp.Or(r.epoch, o.Former.Epoch)
+		started, r.epoch = *o.Former, cmp.Or(r.epoch, o.Former.Epoch)
 	}
 	switch {
 	case o.Inherited > 0:
@@ -91,6 +92,9 @@ func New(o Options) (*Runner, State) {
 	}
 	if r.phase != idle {
 		r.list = startedList(started, r.newEntry).merge(o.List, r.newEntry)
+		if slices.ContainsFunc(r.list, func(e *entry) bool { return needed(e) && !e.started }) {
+			r.retryAt = o.Clock() // a former process's restart is not continued in a maintenance
+		}
 		r.save()
 	}
 	r.state = r.current()
@@ -214,16 +218,12 @@ func (r *Runner) endMove() {
 	r.report()
 }
 
-// save records what is started, and the entries that are about to be. A full run directory must not
-// keep a group down, so a failure is only logged.
-func (r *Runner) save(starting ...*entry) {
+// save records what is started. A full run directory must not keep a group down, so a failure is
+// only logged.
+func (r *Runner) save() {
 	s := r.primary.started
-	s.Epoch, s.List = r.epoch, nil
-	for _, e := range r.list {
-		if e.pending != service.Added || e.started || slices.Contains(starting, e) {
-			s.List = append(s.List, e.spec)
-		}
-	}
+	s.Epoch = r.epoch
+	s.List, s.Progress = r.list.record()
 	is := &s
 	if r.phase == idle || !s.HasItems() && s.Demote.Path == "" {
 		is = nil
@@ -231,15 +231,20 @@ func (r *Runner) save(starting ...*entry) {
 	if reflect.DeepEqual(is, r.saved) {
 		return
 	}
-	if err := r.o.Save(is); err != nil {
+	err := r.o.Save(is)
+	if err != nil && !r.unsaved {
 		r.o.Log.Warn("the list of started services was not written; a later process stops only those in its file", "group", r.o.Group, "error", err)
-		return
 	}
-	r.saved = is
+	if r.unsaved = err != nil; err == nil {
+		r.saved = is
+	}
 }
 
-// report passes the state on, if it has changed.
+// report saves the state and passes it on, if it has changed.
 func (r *Runner) report() {
+	if r.phase != idle && r.list.hasItems() {
+		r.save()
+	}
 	if is := r.current(); !reflect.DeepEqual(is, r.state) {
 		r.state = is
 		r.o.Changed(is)

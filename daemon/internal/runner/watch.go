@@ -223,15 +223,13 @@ func (r *Runner) startAdded(ctx context.Context) {
 
 // add tries to start an added item, and undoes a start that fails.
 func (r *Runner) add(ctx context.Context, e *entry) bool {
-	r.save(e)
 	if e.start(ctx, r.mayStart) == nil {
-		e.pending, r.attempts, r.retryAt = "", 0, 0
+		e.pending, e.onTrial, r.attempts, r.retryAt = "", false, 0, 0
 		return true
 	}
-	if e.started {
+	if e.started && e.known != service.Running { // a failed look is no reason to stop an adopted item
 		_ = e.halt(ctx) // if it stays, the group's stop tries again
 	}
-	r.save()
 	r.backOff()
 	return false
 }

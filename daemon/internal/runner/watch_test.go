@@ -178,3 +178,29 @@ func TestARemovedItemIsNotRestarted(t *testing.T) {
 		n.want("items", len(n.state().Items), 3)
 	})
 }
+
+func TestANewProcessKnowsWhatWasNeverStarted(t *testing.T) {
+	play(t, "| a b", func(n *node) {
+		n.set("a", service.Invalid)
+		n.hold()
+		n.reload("| a b")
+		n.want("down", n.state().Down, "a")
+		n.want("error", n.give().Err, nil)
+		n.did("unbind")
+	})
+}
+
+func TestAnAddedItemMovesNothingAfterItsStartWasCutOff(t *testing.T) {
+	for _, next := range []string{"/new=1 a |", "/new=2 a |"} {
+		play(t, "a |", func(n *node) {
+			n.hold()
+			n.fail("start /new1", errHangs)
+			n.reload("/new=1 a |")
+			n.mend()
+			n.reload(next)
+			n.wait(time.Minute)
+			n.want("trouble", n.state().Down+n.state().GaveUp, "")
+			n.want("state", n.state().Items[0].State, service.Running)
+		})
+	}
+}
