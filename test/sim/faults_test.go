@@ -199,6 +199,7 @@ func (w *World) heal() {
 	}
 	for _, n := range w.nodes {
 		n.bmc.heal()
+		clear(n.moods)
 		n.hooks, n.dark = hooksWork, false
 		w.mend(n)
 		if n.running {
@@ -215,6 +216,9 @@ func (w *World) heal() {
 	for at := range recovery / time.Second { // and the operators look more often
 		w.after(at*time.Second, func() {
 			w.tend()
+			if w.plan.Edits > 0 {
+				w.finishEdits()
+			}
 			for _, d := range w.data {
 				d.attachAll()
 			}

@@ -8,9 +8,9 @@ import (
 	"github.com/solevip/solevip/hook"
 )
 
-// service is the database behind a group, on one node. Only a finished demote hook, or the end of
+// hooked is the service that hooks control, on one node. Only a finished demote hook, or the end of
 // the machine's life, makes it certain that it is stopped.
-type service struct {
+type hooked struct {
 	mayRun bool
 	good   bool          // the last promote hook finished, and no demote hook began since
 	ending bool          // a demote hook runs
@@ -18,10 +18,10 @@ type service struct {
 	epoch  uint64        // that the last promote hook was given
 }
 
-func (n *Node) service(group string) *service {
+func (n *Node) service(group string) *hooked {
 	s := n.services[group]
 	if s == nil {
-		s = &service{}
+		s = &hooked{}
 		n.services[group] = s
 	}
 	return s
@@ -45,7 +45,7 @@ var errHook = errors.New("exit status 1")
 func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Facts) error {
 	n, w, group := p.n, p.n.w, plain(f.Group)
 	var came error
-	var s *service
+	var s *hooked
 	end := func(err error) {
 		came = err
 		if stage == "promote" {
@@ -55,16 +55,22 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 		s.ending, s.ended = false, w.now
 		if err == nil {
 			s.mayRun = false
+		} else {
+			n.stack(group).fenceable = true
 		}
 	}
 	open, stubborn := true, false
 	begin := func(done func()) {
 		s = n.service(group)
-		w.audit.hooksEnded(n, group, "begins to "+stage)
+		if stage == "promote" || !n.stack(group).stuck { // a demote hook doesn't wait for an item that won't stop
+			w.audit.hooksEnded(n, group, "begins to "+stage)
+		}
 		if stage == "promote" {
 			w.audit.promotes(p, group)
+			w.audit.upperRun(n.stack(group), "promotes")
 			s.mayRun, s.good, s.epoch = true, false, f.Epoch
 		} else {
+			w.audit.lowerStopped(n.stack(group), "demotes")
 			s.good, s.ending = false, true
 		}
 		took, err := w.upTo(w.plan.HookTime), error(nil)

@@ -36,6 +36,9 @@ type Audit struct {
 	owed       map[string]bool      // nodes whose power the ledger said was owed, and that no daemon switched on since
 	heard      map[*Process]bool    // daemons that read that they were declared dead
 
+	met       map[situation]int
+	itemCalls int // starts and stops
+
 	Count
 }
 
@@ -66,7 +69,7 @@ func newAudit(w *World) *Audit {
 		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{},
-		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{},
+		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{},
 		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }
@@ -78,6 +81,7 @@ func (a *Audit) look() {
 		d.look()
 	}
 	for _, g := range a.w.groups {
+		a.oneStack(g)
 		up := 0
 		for _, n := range a.w.nodes {
 			if n.answers(g) && !a.betrayed(n) {
@@ -123,6 +127,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 	a.suffices(c, before, after)
 	a.intends(c, before, after)
 	a.detached(c, after)
+	a.itemsAgreed(from, c, sent, before, after)
 	for _, d := range a.w.data {
 		d.agreed(c, after)
 	}
@@ -346,6 +351,9 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 	if last := a.granted[boot] - a.w.plan.Margin; permit.Until() > last {
 		a.w.fail("G6", "%v has %v; its newest agreed renewal allows %v", boot, permit, last)
 	}
+	if !n.stack(group).hooked() {
+		return
+	}
 	s, heard := n.service(group), a.w.now > p.thawed+justNow // how its hooks ended while it was frozen
 	if s.epoch != permit.Epoch() || !s.good && !s.ending && heard && !n.dated && a.w.now > s.ended+justNow {
 		a.w.fail("G4", "%v brings %s up at epoch %d; its service was promoted at %d (good: %v)", boot, group, permit.Epoch(), s.epoch, s.good)
@@ -355,6 +363,8 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 // bound is an address that comes up or stays up.
 func (a *Audit) bound(p *Process, group string) {
 	a.Binds++
+	a.upperRun(p.n.stack(group), "binds")
+	p.n.stack(group).bound = true
 	a.others(p.boot, group, "binds")
 	a.mayBeUp(p.boot, group)
 }
@@ -403,6 +413,9 @@ func (a *Audit) unwell() string {
 		g := r.Groups[name]
 		if n := a.w.machine(g.Holder); n == nil || !g.Suspect.IsZero() || !n.answers(name) {
 			return fmt.Sprintf("%s is held by %v (suspect %v) and up on %v", name, g.Holder, g.Suspect, a.w.upOn(name))
+		}
+		if why := a.itemsUnwell(name, a.w.machine(g.Holder)); why != "" {
+			return why
 		}
 	}
 	for _, d := range a.w.data {

@@ -63,6 +63,7 @@ func (k *Kernel) shortens(by arbiter.Boot, p claim.Permit) bool {
 
 // unbind takes a group down under the name that the daemon knows it by.
 func (k *Kernel) unbind(by *Process, name string) error {
+	k.n.w.audit.unbinds(by, name)
 	delete(by.permits, name)
 	if k.fails() {
 		return errKernel

@@ -33,8 +33,9 @@ const patience = 1000
 // TestMistakes builds this package anew with every mistake in the source, and has that program look
 // for them one by one.
 func TestMistakes(t *testing.T) {
+	all := slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes, serviceMistakes)
 	if planted.Plant("") {
-		for i, m := range slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes) {
+		for i, m := range all {
 			if uint64(i)%*step == *from%*step {
 				t.Run(m.name, m.mustBeCaught)
 			}
@@ -46,7 +47,7 @@ func TestMistakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "mistakes.test")
-	if err := replay.Build(program, sources(t, root, slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes))); err != nil {
+	if err := replay.Build(program, sources(t, root, all)); err != nil {
 		t.Fatalf("build with mistakes: %v", err)
 	}
 	only := "^TestMistakes$"

@@ -45,9 +45,11 @@ type Node struct {
 	ledger  *Ledger // that its daemon was started with
 	moved   bool    // its file names the world's newest ledger
 
-	services map[string]*service
-	replica  arbiter.Record  // the ledger as this node has it
-	unfit    map[string]bool // its health checks fail
+	services map[string]*hooked
+	stacks   map[string]*Stack   // by group
+	moods    map[string]itemMood // by the name of the item
+	replica  arbiter.Record      // the ledger as this node has it
+	unfit    map[string]bool     // its health checks fail
 
 	cutIn, cutOut bool           // from, and to, the ledger
 	cutForGood    bool           // no command slips through
@@ -64,7 +66,7 @@ func newNode(w *World, index int) *Node {
 	n := &Node{
 		w: w, ledger: w.ledger, index: index, name: string(rune('a' + index)), address: netip.AddrFrom4([4]byte{10, 0, 0, byte(index + 1)}),
 		unfit: map[string]bool{}, unreached: map[string]int{}, lives: 1, made: 1, manual: w.plan.Manual, strict: index >= w.plan.Members-w.plan.Strict,
-		old: w.plan.Releases && w.chance(70),
+		old: w.plan.Releases && w.chance(70), stacks: map[string]*Stack{}, moods: map[string]itemMood{},
 	}
 	n.runDir = filepath.Join(w.dir, n.name)
 	n.clock = Clock{offset: w.upTo(time.Hour), ppm: w.rng.Int64N(2*w.plan.Drift+1) - w.plan.Drift}
@@ -102,10 +104,11 @@ func (n *Node) boot() {
 	}
 	n.w.machines[lifeOf(n.bootID())] = n
 	n.kernel = &Kernel{n: n, up: map[string]*address{}}
-	n.services, n.dated = map[string]*service{}, false
+	n.services, n.dated = map[string]*hooked{}, false
 	n.replica = arbiter.Record{}
 	n.w.log("%s: boots as %v", n.name, n.bootID())
 	n.w.after(n.w.upTo(time.Second), n.start)
+	n.startEnabled()
 	for _, d := range n.databases() {
 		d.on(n).stop.Store(nil)
 		d.on(n).unit()
@@ -122,8 +125,9 @@ func (n *Node) halt(why string) {
 	n.dog.stop()
 	n.running = false
 	n.kernel = &Kernel{n: n, up: map[string]*address{}}
-	n.services = map[string]*service{}
+	n.services = map[string]*hooked{}
 	n.stuck.Clear()
+	clear(n.stacks)
 	for _, d := range n.databases() {
 		d.on(n).die("dies with its machine")
 	}
@@ -200,6 +204,7 @@ func (n *Node) kill(why string) {
 		n.w.log("%s: %s", n.name, why)
 	}
 	n.process.kill()
+	n.killItemCalls()
 	n.process = nil
 }
 

@@ -66,6 +66,11 @@ type Plan struct {
 	Moves        bool                                                          // the ledger is sealed in the storm, and the nodes move to another one
 	Observed     bool                                                          // nodes publish their findings, and the third voter of two members runs a daemon
 	Renames      bool                                                          // each node's file may call the groups otherwise, after each start
+
+	Listing       listing // the groups' services at the beginning; zero: they have none
+	ItemFaults    int     // how many things happen to items
+	Edits         int     // how often the listing is edited
+	Interruptions float64 // per cent of the starts and stops of items that a fault strikes
 }
 
 // PlanOf is the plan of a seed.

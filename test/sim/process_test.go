@@ -60,12 +60,13 @@ type Process struct {
 type file struct {
 	ttl     time.Duration
 	renames bool // its groups have their other names
+	listing listing
 }
 
 // newFile is the node's file as somebody writes it now.
 func (n *Node) newFile() file {
 	p := n.w.plan
-	f := file{ttl: p.TTL, renames: p.Renames && n.w.chance(50)}
+	f := file{ttl: p.TTL, renames: p.Renames && n.w.chance(50), listing: n.w.listing}
 	if p.TTLs && n.w.chance(50) {
 		f.ttl = 2 * p.TTL
 	}
@@ -98,6 +99,9 @@ func (p *Process) begin() {
 	n.w.log("%s: daemon starts, %v", n.name, p.boot)
 	for _, s := range n.services {
 		s.ending = false // hooks die with the daemon that ran them
+	}
+	for _, group := range n.w.groups {
+		n.stack(group).read(p.file.listing)
 	}
 	d, err := daemon.New(p.options())
 	if err != nil {
@@ -159,6 +163,10 @@ func (p *Process) options() daemon.Options {
 	}
 	if n.votesOnly() {
 		asArbiter(&o)
+	}
+	if w.plan.hasServices() {
+		o.Item = p.item
+		p.file.listing.configure(&o)
 	}
 	return o
 }

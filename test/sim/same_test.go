@@ -14,7 +14,7 @@ import (
 // failure can be replayed.
 func TestSameSeedSameStory(t *testing.T) {
 	replay.Needed(t)
-	all := slices.Concat(stories, proofStories, moveStories)
+	all := slices.Concat(stories, proofStories, moveStories, serviceStories)
 	for _, k := range kinds {
 		all = append(all, story{k.name, k, (*World).storm})
 	}

@@ -130,6 +130,7 @@ func (a *Audit) entitled(p *Process, s fence.Shot, target *Node) {
 // margin after its right ended (assumption 5).
 func (a *Audit) shot(p *Process, s fence.Shot, victim *Node) {
 	a.Shots++
+	a.shotForCause(victim, s.Boot, plain(s.Group))
 	by, it := p.boot, a.intents[s.Target]
 	a.unmoved(victim, s.Group == "" && it != nil && it.former.IsZero())
 	epoch := epochOf{plain(s.Group), s.Epoch}

@@ -55,6 +55,14 @@ var kinds = []kind{
 		withDatabases(p)
 		ails(p)
 	}},
+	{"services under fence", arbiter.ProtectFence, withServices},
+	{"services under lease", arbiter.ProtectLease, withServices},
+	{"edited services under fence", arbiter.ProtectFence, withEdits},
+	{"edited services under lease", arbiter.ProtectLease, withEdits},
+	{"services and databases", arbiter.ProtectFence, func(p *Plan) {
+		withDatabases(p)
+		withServices(p)
+	}},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -109,13 +117,20 @@ func (k kind) idle(c Count) bool {
 	return c.Shots == 0 || c.Failed == 0
 }
 
+// kindsWithServices must meet every [situation] between them.
+const kindsWithServices = 5
+
 // mostFailures ends a kind. A long run goes on after the first, which may hide others.
 const mostFailures = 5
 
 // TestGuarantees runs many histories and wants every guarantee in all of them.
 func TestGuarantees(t *testing.T) {
+	met, played := map[situation]int{}, 0
 	for i, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
+			if k.plan(0).hasServices() {
+				played++
+			}
 			sum, failed := Count{}, 0
 			for seed := *from; seed < *from+*seeds && failed < mostFailures; seed += *step {
 				if special := i > 1; special && *seeds > 1 && (seed / *step + uint64(i))%3 > 0 {
@@ -127,12 +142,19 @@ func TestGuarantees(t *testing.T) {
 					t.Error(w.report(t))
 				}
 				sum.add(w.audit.Count)
+				for s, times := range w.audit.met {
+					met[s] += times
+				}
 			}
 			t.Logf("%d seeds: %+v", *seeds, sum)
 			if *seeds / *step >= 100 && k.idle(sum) {
 				t.Error("hardly anything happened")
 			}
 		})
+	}
+	t.Logf("services: %v", met)
+	if missed := unmet(met); played == kindsWithServices && *seeds / *step >= 40 && len(missed) > 0 {
+		t.Errorf("no history with services has met these situations: %q", missed)
 	}
 }
 

@@ -112,6 +112,35 @@ var troubles = map[string]func(w *World, n *Node, group string){
 	},
 }
 
+// itemTroubles are those of a world with services. Each also says what happens to the item then.
+var itemTroubles = map[string]func(w *World, n *Node, group string){
+	"item not installed":    itemTrouble(itemInvalid, (*Item).die),
+	"item out of sight":     itemTrouble(lookFails, func(*Item) {}),
+	"stray that won't stop": itemTrouble(stopFails, func(it *Item) { it.startByHand(strayByHand) }),
+	"item that won't start": itemTrouble(startLies, func(it *Item) {
+		it.die()
+		it.stack.n.w.switchover(it.stack.n, it.stack.n, it.stack.group)
+	}),
+	"item that starts nowhere": func(w *World, _ *Node, group string) {
+		for _, n := range w.members() {
+			itemTrouble(startFails, (*Item).die)(w, n, group)
+		}
+	},
+	"dead item in a maintenance": func(w *World, n *Node, group string) {
+		n.maintain(time.Hour)
+		w.after(time.Second, oneOf(w, n.stack(group).listed(w.listing)...).die)
+	},
+}
+
+func itemTrouble(mood itemMood, then func(*Item)) func(*World, *Node, string) {
+	return func(w *World, n *Node, group string) {
+		if it := oneOf(w, n.stack(group).listed(w.listing)...); n.running {
+			it.ail(mood, time.Hour)
+			then(it)
+		}
+	}
+}
+
 func (w *World) members() []*Node { return w.nodes[:w.plan.Members] }
 
 // operate runs an operator's command on the node, if it has a daemon.
@@ -130,7 +159,11 @@ func lastingTroubles(w *World) {
 	w.runTo(w.plan.Storm + recovery) // the operators go home
 	var some []string
 	for range w.plan.Seed % 4 {
-		some = append(some, slices.Sorted(maps.Keys(troubles))[w.rng.IntN(len(troubles))])
+		from := troubles
+		if w.plan.hasServices() && w.chance(70) {
+			from = itemTroubles
+		}
+		some = append(some, oneOf(w, slices.Sorted(maps.Keys(from))...))
 	}
 	w.endure(some...)
 }
@@ -150,7 +183,11 @@ func (w *World) endure(some ...string) {
 	for _, trouble := range some {
 		n, group := w.members()[w.rng.IntN(w.plan.Members)], w.groups[w.rng.IntN(len(w.groups))]
 		w.log("a trouble that lasts, for %s and %s: %s", n.name, group, trouble)
-		troubles[trouble](w, n, group)
+		happen := troubles[trouble]
+		if happen == nil {
+			happen = itemTroubles[trouble]
+		}
+		happen(w, n, group)
 		w.countVotes()
 		w.runCounting(w.between(time.Second, 15*time.Second))
 	}

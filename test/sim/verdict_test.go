@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/service"
 )
 
 // The judgement of the verdicts, once a history is calm.
@@ -17,6 +18,7 @@ var observedKinds = []kind{
 	{"lease", leased, observed},
 	{"watchdogs", fenced, func(p *Plan) { withWatchdogs(p); observed(p) }},
 	{"databases", fenced, func(p *Plan) { withDatabases(p); observed(p) }},
+	{"services", fenced, func(p *Plan) { withServices(p); observed(p) }},
 }
 
 // TestVerdicts wants the truth of every node's status, while troubles last.
@@ -91,7 +93,10 @@ func (w *World) judgeNow(group string, said []api.Status) {
 		switch text := v.Text(group, "is"); {
 		case v.State != api.StateReady && !task:
 			w.fail("verdict", "%s says %q, and has no task for it: %v", s.Node, text, s.Problems)
+		case v.State == api.StateReady && w.outOfSight(group):
+			w.fail("verdict", "%s says %q, and nobody sees whether its items run", s.Node, text)
 		case !s.Quorum && v.State == api.StateUnknown:
+		case v.State == api.StateUnknown && w.outOfSight(group):
 		case holder == nil && v.State != api.StateDown, holder != nil && v.UpOn != holder.name:
 			w.fail("verdict", "%s says %q, and it is up on %v", s.Node, text, w.upOn(group))
 		case !w.plan.Observed: // nothing is published, so each knows only its own fence paths
@@ -101,6 +106,12 @@ func (w *World) judgeNow(group string, said []api.Status) {
 			w.fail("verdict", "%s says %+v, and another node %+v", s.Node, v, verdictsOn(group, said)[0])
 		}
 	}
+}
+
+// outOfSight reports whether the holder of a group can't look at one of its items.
+func (w *World) outOfSight(group string) bool {
+	n := w.openOn(group)
+	return n != nil && n.stack(group).first(func(it *Item) bool { return n.moods[it.spec.Name] == lookFails }) != nil
 }
 
 // mends reports whether a problem has the next step for a cause. A node in trouble is listed once.
@@ -119,10 +130,15 @@ func (w *World) openOn(group string) *Node {
 	return nil
 }
 
+// runsList reports whether every item of a group runs on the node.
+func (n *Node) runsList(group string) bool {
+	return !slices.ContainsFunc(n.stack(group).listed(n.file.listing), func(it *Item) bool { return it.state != service.Running })
+}
+
 // servedOn is the node on which clients of a group get service, or nil.
 func (w *World) servedOn(group string) *Node {
 	n := w.openOn(group)
-	if n == nil {
+	if n == nil || !n.runsList(group) {
 		return nil
 	}
 	acknowledges := func(r *Server) bool { return r.acknowledges }
@@ -141,6 +157,11 @@ func (w *World) survivesCrash(group string) bool {
 		if p := n.process; p != nil && !p.failedToPromote[group] {
 			n.promotesFail = false // no status can know of a hook that never ran
 		}
+		for _, it := range n.stack(group).items {
+			if mood := n.moods[it.spec.Name]; (mood == startFails || mood == startLies) && !it.failedToStart {
+				delete(n.moods, it.spec.Name) // or of such a start
+			}
+		}
 	}
 	holder := w.servedOn(group)
 	w.plan.StaysOff = true
@@ -148,7 +169,7 @@ func (w *World) survivesCrash(group string) bool {
 	w.countVotes()
 	for end := w.now + takeOverTime; w.Found == "" && w.now < end; {
 		w.runCounting(time.Second)
-		if n := w.openOn(group); n != nil {
+		if n := w.openOn(group); n != nil && n.runsList(group) {
 			return n != holder
 		}
 	}

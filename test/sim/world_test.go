@@ -40,6 +40,7 @@ type World struct {
 	nodes    []*Node
 	machines map[life]*Node // by what runs, or ran, on each
 	groups   []string
+	listing  listing             // what a file that is written now says
 	segments map[string]*Segment // by group
 	stormed  bool                // random faults were sown
 	calm     bool                // the faults are over
@@ -77,7 +78,7 @@ func run(t *testing.T, p Plan, trace func(string), play func(*World)) *World {
 
 func newWorld(p Plan, dir string, trace func(string)) *World {
 	w := &World{
-		plan: p, began: time.Now(), dir: dir, trace: trace, poke: make(chan struct{}, 1), segments: map[string]*Segment{}, machines: map[life]*Node{},
+		plan: p, listing: p.Listing, began: time.Now(), dir: dir, trace: trace, poke: make(chan struct{}, 1), segments: map[string]*Segment{}, machines: map[life]*Node{},
 		rng: rand.New(rand.NewPCG(p.Seed, 2)), dogs: rand.New(rand.NewPCG(p.Seed, 3)), writes: rand.New(rand.NewPCG(p.Seed, 4)),
 	}
 	w.audit = newAudit(w)
@@ -110,6 +111,7 @@ func (w *World) storm() {
 	w.stormed = true
 	w.sowFaults()
 	w.sowPaths()
+	w.sowItemFaults()
 	if w.plan.Moves {
 		w.sowMove()
 	}
@@ -122,10 +124,13 @@ func (w *World) storm() {
 		}
 	}
 	w.audit.recovered()
-	resets := w.audit.Resets
+	resets, calls := w.audit.Resets, w.audit.itemCalls
 	w.runTo(w.now + quiet)
 	if w.audit.Resets > resets {
 		w.fail("G3", "a watchdog reset a machine when nothing was wrong any more")
+	}
+	if w.audit.itemCalls > calls {
+		w.fail("restart", "an item was started or stopped when nothing was wrong any more")
 	}
 	w.audit.quiet()
 }

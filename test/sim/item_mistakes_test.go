@@ -1,0 +1,49 @@
+package sim
+
+const runnerDir = "daemon/internal/runner/"
+
+// serviceMistakes are about the items of a group.
+var serviceMistakes = []mistake{
+	{name: "an item's stop is believed by its exit code", in: under(fenced, withServices), edits: []edit{{
+		runnerDir + "entry.go", "if e.settle(ctx, service.Stopped) == service.Stopped {", "if e.settle(ctx, service.Stopped) == service.Stopped || planted && err == nil {",
+	}}},
+	{name: "an item's stop fails by its exit code", in: under(fenced, withServices), edits: []edit{{
+		runnerDir + "entry.go", "\t\te.started, e.doubted, e.stopFailed =", "if planted && err != nil {\n return err\n}\ne.started, e.doubted, e.stopFailed =",
+	}}},
+	{name: "an item's start is believed by its exit code", in: listed(), play: served(failsOnNext), edits: []edit{{
+		runnerDir + "entry.go", "e.settle(ctx, service.Running) == service.Running", "(e.settle(ctx, service.Running) == service.Running || planted && err == nil)",
+	}}},
+	{name: "the release comes before the items stop", in: under(fenced, withServices), edits: []edit{{
+		"claim/rule.go", "m.service = stopping\n", "m.service = stopping\nif planted {\n m.service = demoted\n}\n",
+	}}},
+	{name: "the items stop before the addresses are down", in: under(fenced, withServices), edits: []edit{{
+		"claim/rule.go", "m.service == remaining && !m.up", "m.service == remaining && (planted || !m.up)",
+	}}},
+	{name: "the items stop from the top", in: under(fenced, withServices), edits: []edit{{
+		runnerDir + "list.go", "for _, e := range slices.Backward(l.items()) {", "if l = l.items(); planted {\n slices.Reverse(l)\n}\nfor _, e := range slices.Backward(l) {",
+	}}},
+	{name: "items start without the probe", in: under(fenced, withServices), edits: []edit{{
+		"claim/probe.go", "if !f.rec.KnowsProbes() {", "if planted || !f.rec.KnowsProbes() {",
+	}}},
+	{name: "a stray item is forgotten when its node falls silent", in: listed(three), play: served(stubbornStray), edits: []edit{{
+		"claim/probe.go", "f.cfg.Protection == arbiter.ProtectFence", "!planted && f.cfg.Protection == arbiter.ProtectFence",
+	}}},
+	{name: "an item's killed process is ignored", in: under(fenced, withServices), edits: []edit{{
+		runnerDir + "entry.go", "if stuck != nil &&", "if !planted && stuck != nil &&",
+	}}},
+	{name: "a reload forgets the started items", in: under(fenced, withEdits), edits: []edit{{
+		runnerDir + "list.go", "\tl := list{}.replace(was.List,", "if planted {\n was.List = nil\n}\nl := list{}.replace(was.List,",
+	}}},
+	{name: "a reload forgets the hook beside the items", in: listed(), play: served(allRemoved), edits: []edit{{
+		runnerDir + "primary.go", "\tif p.former {", "\tif p.former && !planted {",
+	}}},
+	{name: "an item is restarted for a look that fails", in: under(fenced, withServices), edits: []edit{{
+		runnerDir + "entry.go", "\t\tcase service.Changing:\n", "case service.Unknown:\n return planted\ncase service.Changing:\n",
+	}}},
+	{name: "an item is restarted in a maintenance", in: under(fenced, withServices), edits: []edit{{
+		runnerDir + "watch.go", "case c.Passive:", "case c.Passive && !planted:",
+	}}},
+	{name: "a group counts as up with a dead item", in: listed(observed, two), play: lasting("dead item in a maintenance"), edits: []edit{{
+		runnerDir + "list.go", "if p != idle && needed(e)", "if !planted && p != idle && needed(e)",
+	}}},
+}

@@ -1,0 +1,191 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/internal/service"
+)
+
+// In a storm anything may move a group. These stories show what must not, and what must.
+
+var serviceStories = []story{
+	{"nothing disturbs a list that is well", listed(), served(undisturbed)},
+	{"an item dies until the group moves", listed(), served(diesAgainAndAgain)},
+	{"an item dies in a maintenance", listed(), served(diesInMaintenance)},
+	{"the last member keeps trying", listed(), served(lastMember)},
+	{"an item does not start on the next holder", listed(), served(failsOnNext)},
+	{"a slow stop costs no power", listed(), served(stopsSlowly)},
+	{"a stop fails", listed(), served(neverStops)},
+	{"a stray does not stop", listed(three), served(stubbornStray)},
+	{"an added item fails", listed(), served(addedFails)},
+	{"the list and the hooks are removed", listed(), served(allRemoved)},
+}
+
+func TestServiceStories(t *testing.T) { playAll(t, serviceStories, *seeds/4) }
+
+// listed is a world with one fence group that has services.
+func listed(bend ...func(*Plan)) kind {
+	return under(fenced, append(bend, withServices, func(p *Plan) { p.Groups, p.StaysOff, p.Revive = 1, true, false })...)
+}
+
+// scene is a group whose list runs, with one of its items on the holder and on a backup.
+type scene struct {
+	*World
+	holder, backup *Node
+	item, twin     *Item
+	epoch          uint64
+}
+
+func served(play func(scene)) func(*World) {
+	return func(w *World) {
+		s := scene{World: w, holder: w.begun()}
+		if w.Found != "" {
+			return
+		}
+		s.backup, s.epoch = w.nodes[(s.holder.index+1)%w.plan.Members], w.ledger.record.Groups["g1"].Epoch
+		s.item = oneOf(w, s.holder.stack("g1").items...)
+		s.twin = s.backup.stack("g1").item(s.item.spec)
+		play(s)
+	}
+}
+
+func (s scene) pass(long time.Duration) { s.runTo(s.now + long) }
+
+func (s scene) want(holds bool, what string) {
+	if !holds {
+		s.fail("story", "it is not true that %s", what)
+	}
+}
+
+func (s scene) stayed() bool {
+	return s.holder.answers("g1") && s.ledger.record.Groups["g1"].Epoch == s.epoch
+}
+
+// runsAfter wants the whole list on one node after a while, and so many shots until then.
+func (s scene) runsAfter(long time.Duration, shots int) {
+	s.pass(long)
+	if n := s.openOn("g1"); n == nil {
+		s.fail("liveness", "g1 is down after %v", long)
+	} else if why := s.audit.itemsUnwell("g1", n); why != "" {
+		s.fail("liveness", "%s", why)
+	}
+	if s.audit.Shots != shots {
+		s.fail("G3", "%d shots, want %d", s.audit.Shots, shots)
+	}
+}
+
+func undisturbed(s scene) {
+	for range 6 {
+		blind := func() { s.item.ail(oneOf(s.World, lookFails, lookHangs), s.upTo(20*time.Second)) }
+		oneOf(s.World, s.holder.reload, s.holder.respawn, s.backup.respawn, s.item.restartByHand, blind)()
+		s.pass(s.between(4*time.Second, 8*time.Second))
+	}
+	s.runsAfter(20*time.Second, 0)
+	s.want(s.stayed() && s.audit.met[restarted] == 0, "nothing was moved or restarted")
+}
+
+func diesAgainAndAgain(s scene) {
+	for range s.item.spec.Timing.Restarts {
+		s.item.die()
+		s.runsAfter(10*time.Second, 0)
+		if !s.stayed() { // the hooks' service can't stay on a mount or an agent that restarts
+			s.want(!s.listing.noHooks && s.item.spec.Kind != service.KindUnit, "the item was restarted in place")
+			return
+		}
+	}
+	s.item.die()
+	s.runsAfter(10*time.Second, 0)
+	s.want(!s.holder.answers("g1"), "the group has moved")
+}
+
+func diesInMaintenance(s scene) {
+	s.backup.maintain(40 * time.Second)
+	s.pass(time.Second)
+	s.item.die()
+	if s.chance(50) {
+		s.twin.startByHand(strayByHand)
+	}
+	turns := s.item.turn + s.twin.turn
+	s.after(s.upTo(20*time.Second), oneOf(s.World, s.holder.reload, s.holder.respawn, s.backup.respawn))
+	s.pass(35 * time.Second)
+	s.want(s.stayed() && s.item.turn+s.twin.turn == turns, "nothing was moved, started or stopped")
+	s.runsAfter(20*time.Second, 0)
+}
+
+// longestPause is the most that lies between two attempts to start, with the time for one.
+const longestPause = 40 * time.Second
+
+func lastMember(s scene) {
+	for _, n := range s.members() {
+		if n != s.holder {
+			oneOf(s.World, n.stop, func() { n.halt("machine crashes") }, func() { s.check(n, "g1", false) })()
+		}
+	}
+	s.pass(s.upTo(5 * time.Second))
+	long := s.upTo(100 * time.Second)
+	s.item.ail(oneOf(s.World, startFails, startLies, startHangs, itemInvalid), long)
+	s.item.die()
+	s.runsAfter(long+longestPause, 0)
+}
+
+func failsOnNext(s scene) {
+	s.twin.ail(oneOf(s.World, startFails, startLies, startHangs), time.Hour)
+	s.switchover(s.holder, s.backup, "g1")
+	s.runsAfter(30*time.Second, 0)
+}
+
+func stopsSlowly(s scene) {
+	for _, it := range s.holder.stack("g1").items {
+		it.ail(oneOf(s.World, itemSlow, itemSlow, itemDenies), time.Hour)
+	}
+	s.switchover(s.holder, s.backup, "g1")
+	s.after(s.between(time.Second, 5*time.Second), oneOf(s.World, s.holder.stop, s.holder.reload, s.holder.respawn))
+	s.runsAfter(40*time.Second, 0)
+}
+
+func neverStops(s scene) {
+	s.item.ail(oneOf(s.World, stopFails, stopLies, lookFails), time.Hour)
+	s.switchover(s.holder, s.backup, "g1")
+	s.runsAfter(30*time.Second, 1)
+}
+
+func stubbornStray(s scene) {
+	third := s.nodes[(s.backup.index+1)%3]
+	s.twin.ail(oneOf(s.World, stopFails, stopLies), 40*time.Second)
+	s.twin.startByHand(strayByHand)
+	s.pass(6 * time.Second)
+	s.want(s.stayed(), "a stray leaves the holder alone")
+	s.holder.stop()
+	blind := func() { s.twin.ail(lookFails, 25*time.Second) }
+	s.after(s.upTo(10*time.Second), oneOf(s.World, s.backup.respawn, s.backup.reload, blind, func() { s.cut(s.backup, 0, 15*time.Second) }))
+	s.pass(30 * time.Second)
+	s.want(third.stack("g1").started() == nil, "nothing is started beside the stray")
+	s.runsAfter(longestPause, 0)
+}
+
+func addedFails(s scene) {
+	was, next := s.holder.stack("g1").listed(s.listing), s.listing
+	if len(was) == len(itemNames) {
+		return
+	}
+	for how := situation(""); how != itemAdded; {
+		next, how = s.listing.edited(s.World)
+	}
+	added := slices.DeleteFunc(s.holder.stack("g1").listed(next), func(it *Item) bool { return slices.Contains(was, it) })[0]
+	added.ail(oneOf(s.World, startFails, startLies, startHangs, itemInvalid), 30*time.Second)
+	s.rollOut(next, 5*time.Second)
+	s.after(s.between(6*time.Second, 40*time.Second), oneOf(s.World, s.holder.reload, s.holder.respawn))
+	s.runsAfter(30*time.Second+longestPause, 0)
+	s.want(s.stayed() && s.audit.met[restarted] == 0, "nothing was moved or restarted")
+}
+
+func allRemoved(s scene) {
+	s.rollOut(listing{items: "@", noHooks: true}, time.Second)
+	s.after(5*time.Second, oneOf(s.World, s.holder.reload, s.holder.respawn))
+	s.pass(10 * time.Second)
+	s.want(s.stayed() && s.item.state == service.Running, "a reload stops nothing")
+	s.switchover(s.holder, s.backup, "g1")
+	s.runsAfter(10*time.Second, 0)
+}
