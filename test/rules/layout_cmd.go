@@ -10,12 +10,12 @@ var cmdArea = area{
 	rows: map[string]row{
 		"cmd/solevip": {
 			may: []string{
-				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/dbdriver", "internal/drift", "internal/hardware", "internal/systemctl", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/printable", "internal/tasks",
+				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/dbdriver", "internal/drift", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/printable", "internal/tasks",
 			},
 			why: "the product does not contain its tests",
 		},
 		"cmd/solevip-lab":                  {may: []string{"test/bmc", "test/fleet", "test/guest", "test/lab", "test/nspawn"}, why: "the lab drives the built binary from outside, as a user does"},
-		parts + "app":                      {may: []string{"arbiter", parts + "hint", "config", "daemon", "internal/hardware"}, why: part},
+		parts + "app":                      {may: []string{"arbiter", parts + "hint", "config", "daemon", "internal/systemctl", "internal/hardware"}, why: part},
 		parts + "cli":                      {may: []string{parts + "hint", "config"}, why: part},
 		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database"}, why: part},
 		parts + "examine":                  {may: []string{"api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/hardware", "internal/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog"}, why: part},
