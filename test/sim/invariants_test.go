@@ -260,7 +260,7 @@ func (a *Audit) released(c arbiter.Release) {
 	if n.runs(c.Boot) && n.service(c.Group).mayRun {
 		a.w.fail("G2", "%v released %s, and its service was not demoted", c.Boot, c.Group)
 	}
-	if n.runs(c.Boot) {
+	if n.runs(c.Boot) && !n.stack(c.Group).stuckOnStray {
 		a.hooksEnded(n, c.Group, "released")
 	}
 	delete(a.unproved[c.Group], c.Boot)

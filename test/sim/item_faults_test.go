@@ -58,6 +58,11 @@ func (w *World) itemFault() {
 		return
 	}
 	it := oneOf(w, items...)
+	if it.ours && w.chance(10) { // this needs a fence, which comes only after a second attempt
+		it.ail(oneOf(w, stopFails, stopLies), w.plan.Storm)
+		w.switchover(n, w.nodes[(n.index+1)%w.plan.Members], group)
+		return
+	}
 	if w.chance(65) {
 		it.ail(oneOf(w, itemMoods...), w.between(2*time.Second, 25*time.Second))
 	}

@@ -158,7 +158,7 @@ func stubbornStray(s scene) {
 	s.pass(6 * time.Second)
 	s.want(s.stayed(), "a stray leaves the holder alone")
 	s.holder.stop()
-	blind := func() { s.twin.ail(lookFails, 25*time.Second) }
+	blind := func() { s.twin.ail(lookFails, 35*time.Second) }
 	s.after(s.upTo(10*time.Second), oneOf(s.World, s.backup.respawn, s.backup.reload, blind, func() { s.cut(s.backup, 0, 15*time.Second) }))
 	s.pass(30 * time.Second)
 	s.want(third.stack("g1").started() == nil, "nothing is started beside the stray")
