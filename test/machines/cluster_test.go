@@ -4,7 +4,7 @@
 // hardware watchdog, delay, VLANs, bonds and IPVS. Their processors are emulated, so the tests check
 // what happens and in which order, never how fast. One cluster runs at a time.
 //
-// `make test` runs the power cut, and `make test-machines` everything.
+// `make test` runs the power cut and the shared disks, and `make test-machines` everything.
 package machines_test
 
 import (
@@ -33,7 +33,7 @@ var build = sync.OnceValue(func() (err error) {
 	if binaries, err = os.MkdirTemp("", "solevip-machines-"); err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", binaries+"/", "../../cmd/solevip", "../../cmd/solevip-lab")
+	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", binaries+"/", "../../cmd/solevip", "../../cmd/solevip-lab", "./writer")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build: %w\n%s", err, out)

@@ -89,9 +89,11 @@ var generalArea = area{
 		"test/figures":    {why: leaf},
 		"test/trial":      {why: leaf},
 		"test/golden":     {why: leaf},
+		"test/manual":     {why: leaf},
 		"test/rules":      {why: leaf},
 
 		"test/guest":           {why: "a virtual machine knows nothing of what runs in it"},
+		"test/machines/writer": {why: "a client knows nothing of the cluster"},
 		"test/guest/guesttest": {may: []string{"test/guest"}, why: "a virtual machine knows nothing of what runs in it"},
 	},
 	modules: []foreign{

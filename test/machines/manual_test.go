@@ -1,0 +1,126 @@
+//go:build linux
+
+package machines_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/solevip/solevip/test/guest"
+	"github.com/solevip/solevip/test/manual"
+)
+
+// inLab replaces the addresses and devices of docs/services.md with the lab's.
+var inLab = strings.NewReplacer(
+	"10.0.0.5", "10.77.0.11", "10.0.0.6", "10.77.0.12", "10.0.0.7", "10.77.0.13",
+	"10.1.0.5", "10.77.1.11", "10.1.0.6", "10.77.1.12",
+	"10.0.0.100", "10.77.0.50", "10.0.0.", "10.77.0.",
+	"/dev/mapper/", "/dev/disk/by-id/virtio-",
+).Replace
+
+// recipes are all code blocks of the two examples in docs/services.md.
+type recipes struct {
+	init, reload                                    string
+	formatFiles, setUpNFS, folder, mount, moveFiles string
+	formatRedis, setUpRedis, tryRedis               string
+	filesYAML, redisYAML                            string
+}
+
+func (c cluster) recipes() (r recipes) {
+	read := func(heading, language string, into ...*string) {
+		for i, block := range manual.Blocks(c.t, "docs/services.md", heading, language, len(into)) {
+			*into[i] = inLab(block)
+		}
+	}
+	const nfs, redis = "A protected NFS export", "Redis on a shared disk"
+	read(nfs, "sh", &r.init, &r.formatFiles, &r.setUpNFS, &r.reload, &r.folder, &r.mount, &r.moveFiles)
+	read(nfs, "yaml", &r.filesYAML)
+	read(redis, "sh", &r.formatRedis, &r.setUpRedis, &r.tryRedis)
+	read(redis, "yaml", &r.redisYAML)
+	return r
+}
+
+// shAll runs shell commands on several machines at once.
+func (c cluster) shAll(nodes []string, script string) {
+	c.t.Helper()
+	var running sync.WaitGroup
+	errs := make([]error, len(nodes))
+	for i, node := range nodes {
+		running.Go(func() { _, errs[i] = c.RunOn(c.ctx(), node, "sh", "-ec", script) })
+	}
+	running.Wait()
+	for _, err := range errs {
+		c.must(err)
+	}
+}
+
+// protectAddress installs the package's program and unit, and the files that solevip init writes.
+// With the longer ttl the host may stall for 15 s without a failover.
+func (c cluster) protectAddress() {
+	const supply = `cp ../../packaging/solevip.service "$0/solevip" "$0/writer" "$1"; cd "$1"; PATH=$0:$PATH
+		cat bmc.pass bmc.pass | `
+	if out, err := exec.Command("sh", "-ec", supply+c.recipes().init, binaries, c.Dir).CombinedOutput(); err != nil {
+		c.t.Fatalf("%v\n%s", err, out)
+	}
+	c.shAll(nodes, fmt.Sprintf(`cd %s
+		cp solevip writer /usr/sbin
+		cp solevip.service /lib/systemd/system
+		cp -r store/$(hostname) /etc/solevip
+		sed -i 's/ttl: 3s/ttl: 20s/' /etc/solevip/solevip.yaml
+		journalctl --follow --output=short-precise >>$(hostname)/log 2>&1 &
+		systemctl enable --now solevip`, guest.Quote(c.Dir)))
+	c.awaitServing("files")
+}
+
+// extendFile adds lines to the configuration, and reloads one node after the other.
+func (c cluster) extendFile(lines string) {
+	for _, node := range nodes {
+		add := guest.Quote("echo", lines) + " >>/etc/solevip/solevip.yaml\n"
+		c.t.Logf("%s: %s", node, c.sh(node, add+c.recipes().reload))
+	}
+}
+
+func (c cluster) exportFiles() {
+	r := c.recipes()
+	c.sh("db1", r.formatFiles)
+	c.shAll(members, r.setUpNFS)
+	c.extendFile(r.filesYAML)
+	c.sh(c.awaitServing("files", "nfs-server.service").Holder, r.folder)
+	c.sh(client, r.mount)
+	c.startWriter("files", "/mnt/scratch")
+}
+
+func (c cluster) addRedis() {
+	r := c.recipes()
+	c.sh("db1", r.formatRedis)
+	c.shAll(members, r.setUpRedis)
+	// The user's number depends on what was installed before Redis.
+	c.sh("db2", "usermod --uid 321 redis; chown -R redis /etc/redis /var/log/redis")
+	c.extendFile(r.redisYAML)
+	before := c.awaitServing("redis", redisUnit)
+	c.startWriter("redis", inLab("10.0.0.101:6379"), "CHANGE-ME")
+	if out := c.sh(client, r.tryRedis); !strings.HasSuffix(out, "\nhello") {
+		c.t.Errorf("the greeting didn't move:\n%s", out)
+	}
+	c.expectMoves(before, 1)
+	c.expectRedisRecords()
+}
+
+// emptyDisks makes files that are named as the manual's devices.
+func emptyDisks(dir string) (disks []string, err error) {
+	for _, name := range []string{"files", "redis"} {
+		disk := filepath.Join(dir, name)
+		if err := os.WriteFile(disk, nil, 0o600); err != nil {
+			return nil, err
+		}
+		if err := os.Truncate(disk, 1<<30); err != nil {
+			return nil, err
+		}
+		disks = append(disks, disk)
+	}
+	return disks, nil
+}
