@@ -35,12 +35,12 @@ func (m Machine) path(name string) string { return filepath.Join(m.Dir, name) }
 // Emulator's and kernel's settings that every guest has. Without no_timer_check a boot on a busy
 // host can hang, and without tsc=reliable the kernel may distrust its clock there. The processor
 // lacks cx16 because under qemu 7.2 a kernel crashed with corrupt flags right after a cmpxchg16b.
-// The rest saves time.
+// The rest saves time: with norandmaps a program is translated once, and not at each of its starts.
 const (
-	hardware = "-accel tcg,tb-size=128 -cpu qemu64,+rdrand,-cx16 -nodefaults -no-user-config -display none " +
+	hardware = "-accel tcg,tb-size=384 -cpu qemu64,+rdrand,-cx16 -nodefaults -no-user-config -display none " +
 		"-device i6300esb -action watchdog=reset"
 	kernelOptions = "console=ttyS0 loglevel=4 no_timer_check tsc=reliable mitigations=off cryptomgr.notests " +
-		"init_on_alloc=0 nowatchdog lsm=capability initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
+		"norandmaps init_on_alloc=0 nowatchdog lsm=capability initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
 	systemdOptions = " net.ifnames=0 systemd.wants=lab-jobs.service systemd.show_status=error"
 )
 

@@ -80,7 +80,10 @@ func (c cluster) protectAddress() {
 func (c cluster) extendFile(lines string) {
 	for _, node := range nodes {
 		add := guest.Quote("echo", lines) + " >>/etc/solevip/solevip.yaml\n"
-		c.t.Logf("%s: %s", node, c.sh(node, add+c.recipes().reload))
+		out, err := c.RunOn(c.ctx(), node, "sh", "-ec", "exec 2>&1\n"+add+c.recipes().reload)
+		if err != nil || strings.Contains(out, "warning") {
+			c.t.Fatalf("check and reload on %s: %v\n%s", node, err, out)
+		}
 	}
 }
 
