@@ -122,6 +122,11 @@ func (r *Runner) Promote(ctx context.Context, m Move) (out Outcome) {
 			return Outcome{Err: err, Item: true}
 		}
 	}
+	if len(r.list.above()) > 0 { // they have taken their time
+		if err := r.mayStart(); err != nil {
+			return Outcome{Err: err, Item: true}
+		}
+	}
 	return r.primary.start(ctx, m, r.refresh)
 }
 

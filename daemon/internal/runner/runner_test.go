@@ -208,3 +208,14 @@ func TestAHolderStopsWhatSomebodyStartedOfAListThatWaits(t *testing.T) {
 		n.did("stop old, unbind, stop /new, stop /new")
 	})
 }
+
+func TestNothingIsPromotedAfterAStartHasOutlastedTheLease(t *testing.T) {
+	play(t, "", func(n *node) {
+		n.cond.Until = time.Second
+		n.withDatabase("a |", new(""))
+		n.fail("start a", errHangs)
+		time.AfterFunc(time.Second, func() { n.set("a", service.Running) })
+		n.want("error", n.take().Err, "the lease has ended")
+		n.did("start a")
+	})
+}
