@@ -132,7 +132,7 @@ func (e *entry) start(ctx context.Context, permitted func() error) error {
 		e.log.Info("service started")
 		return nil
 	case ctx.Err() != nil:
-		err, e.lookAt = context.Cause(ctx), 0
+		err, e.lookAt, e.dead = context.Cause(ctx), 0, e.started // until it is seen to run
 	case !errors.Is(err, errNoLease):
 		e.dead, e.startFailed, e.lastError = true, true, arbiter.Brief(err.Error())
 		e.log.Error("service did not start", "error", err)
@@ -192,7 +192,7 @@ func (e *entry) halt(ctx context.Context) error {
 		return nil
 	}
 	if ctx.Err() != nil {
-		e.lookAt = 0
+		e.lookAt, e.dead = 0, e.started
 		return context.Cause(ctx)
 	}
 	err = cmp.Or(err, errors.New(e.describe()))

@@ -247,10 +247,11 @@ func (r *Runner) save() {
 
 // report saves the state and passes it on, if it has changed.
 func (r *Runner) report() {
+	is := r.current()
 	if r.phase != idle && r.list.hasItems() {
 		r.save()
 	}
-	if is := r.current(); !reflect.DeepEqual(is, r.state) {
+	if !reflect.DeepEqual(is, r.state) {
 		r.state = is
 		r.o.Changed(is)
 	}

@@ -219,3 +219,15 @@ func TestNothingIsPromotedAfterAStartHasOutlastedTheLease(t *testing.T) {
 		n.did("start a")
 	})
 }
+
+func TestAStartThatWasInterruptedDoesNotCountAsDone(t *testing.T) {
+	play(t, "", func(n *node) {
+		n.withDatabase("| a b", new("early"))
+		n.fail("start a", errHangs)
+		n.hold()
+		n.set("a", service.Changing)
+		n.mend()
+		n.want("kept", n.give().Kept, true)
+		n.did("stop a, start a, start b")
+	})
+}
