@@ -38,7 +38,7 @@ func formerServices(o *Options, g Group, log *slog.Logger) (sv services) {
 		log.Warn("the former process's list of started services was not read; only those in the file are stopped", "group", g.Name, "error", err)
 	}
 	if sv.former != nil && sv.former.HasItems() {
-		sv.formerEpoch = sv.former.Epoch
+		sv.formerEpoch = max(1, sv.former.Epoch) // a node that never held the group knows none
 	}
 	return sv
 }

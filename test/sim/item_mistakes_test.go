@@ -28,6 +28,12 @@ var serviceMistakes = []mistake{
 	{name: "a stray item is forgotten when its node falls silent", in: listed(three), play: served(stubbornStray), edits: []edit{{
 		"claim/probe.go", "f.cfg.Protection == arbiter.ProtectFence", "!planted && f.cfg.Protection == arbiter.ProtectFence",
 	}}},
+	{name: "the items of a second suspect are not reported", in: listed(three), play: served(secondSuspect), edits: []edit{{
+		"daemon/group.go", "(holds || suspected &&", "(planted || holds || suspected &&",
+	}}},
+	{name: "recorded items are not stopped without the ledger's word", in: listed(three), play: served(secondSuspect), edits: []edit{{
+		"daemon/services.go", "if sv.former != nil && sv.former.HasItems() {", "if !planted && sv.former != nil && sv.former.HasItems() {",
+	}}},
 	{name: "an item's killed process is ignored", in: under(fenced, withServices), edits: []edit{{
 		runnerDir + "entry.go", "if stuck != nil &&", "if !planted && stuck != nil &&",
 	}}},

@@ -19,6 +19,7 @@ var serviceStories = []story{
 	{"a slow stop costs no power", listed(), served(stopsSlowly)},
 	{"a stop fails", listed(), served(neverStops)},
 	{"a stray does not stop", listed(three), served(stubbornStray)},
+	{"a stop fails on a node that waits for a fence", listed(three), served(secondSuspect)},
 	{"an added item fails", listed(), served(addedFails)},
 	{"the list and the hooks are removed", listed(), served(allRemoved)},
 }
@@ -163,6 +164,23 @@ func stubbornStray(s scene) {
 	s.pass(30 * time.Second)
 	s.want(third.stack("g1").started() == nil, "nothing is started beside the stray")
 	s.runsAfter(longestPause, 0)
+}
+
+// secondSuspect is a daemon that restarts beside a stray, while its node waits for a fence. Its release
+// is dirty, but the ledger already has a suspect.
+func secondSuspect(s scene) {
+	third := s.nodes[(s.backup.index+1)%3]
+	s.check(third, "g1", false)
+	s.holder.losePower(25 * time.Second)
+	s.pass(6 * time.Second)
+	s.twin.ail(stopFails, 45*time.Second)
+	s.twin.startByHand(strayByHand)
+	s.backup.respawn()
+	s.after(s.between(3*time.Second, 40*time.Second), s.backup.respawn)
+	s.check(third, "g1", true)
+	s.pass(44 * time.Second)
+	s.want(s.openOn("g1") == nil, "nothing is started beside the stray")
+	s.runsAfter(longestPause, s.audit.Shots)
 }
 
 func addedFails(s scene) {

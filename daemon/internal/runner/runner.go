@@ -168,7 +168,7 @@ func (r *Runner) Demote(ctx context.Context, m Move) Outcome {
 	defer r.endMove()
 	was := r.phase
 	if was == idle { // the ledger knows of a former process whose list is lost
-		r.primary.owed = true
+		r.primary.owed, r.epoch = true, m.Facts.Epoch
 		r.list.doubt()
 	}
 	var failed error
