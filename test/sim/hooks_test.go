@@ -70,7 +70,9 @@ func (p *Process) hook(ctx context.Context, h hook.Hook, stage string, f hook.Fa
 			w.audit.upperRun(n.stack(group), "promotes")
 			s.mayRun, s.good, s.epoch = true, false, f.Epoch
 		} else {
-			w.audit.lowerStopped(n.stack(group), "demotes")
+			if ctx.Err() == nil { // otherwise the daemon ends, and a real hook would not begin
+				w.audit.lowerStopped(n.stack(group), "demotes")
+			}
 			s.good, s.ending = false, true
 		}
 		took, err := w.upTo(w.plan.HookTime), error(nil)

@@ -134,7 +134,7 @@ func (s *Stack) startedBelow(spec service.Spec) *Item {
 // database that refuses a hand-over has the items below it started again.
 func (a *Audit) restartsWithCause(p *Process, it *Item) {
 	s := it.stack
-	if !it.came {
+	if !it.came || !s.bound { // a promotion that was cancelled may begin again in its epoch
 		return
 	}
 	a.met[restarted]++
@@ -274,7 +274,11 @@ func (a *Audit) itemsAgreed(p *Process, c arbiter.Command, sent time.Duration, b
 		return
 	}
 	switch c := c.(type) {
-	case arbiter.Register, arbiter.Beat:
+	case arbiter.Beat:
+		if c.Seen == before.Nodes[c.Boot.Node].Beat { // any other may be a late copy, and reports nothing
+			a.couldReport(p, sent, after)
+		}
+	case arbiter.Register:
 		a.couldReport(p, sent, after)
 	case arbiter.Take:
 		was := before.Groups[c.Group]
