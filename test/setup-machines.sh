@@ -94,7 +94,7 @@ done
 [ -d "$cache/systemd-lab/storage" ] || exit 0 # it has said why
 echo "setup: making the disk $folder/system.ext4"
 cd "$work"
-mkdir upper scratch root
+mkdir -m 755 upper scratch root
 quietly unshare --mount sh -ec '
 	mount -t overlay overlay -o "lowerdir=$0/storage:$0/base,upperdir=upper,workdir=scratch" root
 	rm -rf root/etc/hostname root/var/cache/apt root/var/lib/apt/lists root/usr/share/doc root/usr/share/locale
