@@ -138,6 +138,11 @@ func (l list) outdated() bool {
 	return slices.ContainsFunc(l, func(e *entry) bool { return e.pending == service.Changed || e.pending == service.Removed })
 }
 
+// unseen returns the items whose next look is due.
+func (l list) unseen(now time.Duration) list {
+	return slices.DeleteFunc(l.items(), func(e *entry) bool { return now < e.lookAt })
+}
+
 // doubt notes that any item may have been started.
 func (l list) doubt() {
 	for _, e := range l {

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/rundir"
 	"github.com/solevip/solevip/hook"
 	"github.com/solevip/solevip/internal/problem"
@@ -67,6 +68,7 @@ type Runner struct {
 	unsaved bool  // the last attempt to save has failed
 	state   State // as it was last reported
 
+	stopping    bool          // an attempt to stop the list is under way, and keeps the watcher from looking
 	retryAt     time.Duration // when the watcher may start or stop something again
 	attempts    int           // to stop strays or to start added items, that failed in a row
 	waits       string        // see [service.Report]
@@ -173,22 +175,24 @@ func (r *Runner) Demote(ctx context.Context, m Move) Outcome {
 	}
 	var failed error
 	out := r.primary.stop(ctx, m, r.refresh, sync.OnceFunc(func() {
-		r.phase = owing
+		r.phase, r.stopping = owing, true
+		r.report()
 		failed = r.list.below().stop(ctx)
 	}))
 	switch {
 	case out.Kept:
-		r.phase = was
+		r.phase, r.stopping = was, false
 		r.tend(ctx) // a standby asks again at once, so the watcher may not get a turn
 	case out.Err != nil:
 		r.save()
 	case failed != nil:
 		out = Outcome{Err: failed, Item: true}
-	case len(r.list.above()) > 0 || r.list.outdated():
+	case len(r.list.above()) > 0 || r.list.outdated() || len(r.list.unseen(r.o.Clock())) > 0:
 		out.Remains = true
 	default:
 		r.finish()
 	}
+	r.stopping = out.Remains
 	return out
 }
 
@@ -197,12 +201,13 @@ func (r *Runner) Stop(ctx context.Context) Outcome {
 	r.turn.seize()
 	defer r.endMove()
 	err := r.list.above().stop(ctx)
-	if err == nil && r.list.outdated() {
-		// The next holder starts the file's items at once, and somebody may have started them here.
+	if err == nil {
+		// The next holder starts the file's items at once. Somebody may have started one here, while
+		// a former list was in force or during a slow stop.
 		r.list = r.list.replace(r.o.List, r.newEntry)
-		err = r.list.stop(ctx)
+		err = r.list.unseen(r.o.Clock()).stop(ctx)
 	}
-	if err != nil {
+	if r.stopping = false; err != nil {
 		return Outcome{Err: err, Item: true}
 	}
 	r.finish()
@@ -261,6 +266,9 @@ func (r *Runner) current() (s State) {
 	if r.list.hasItems() {
 		s = r.list.state(r.phase, r.o.List, r.o.Clock())
 		s.Waits, s.GaveUp, s.FailedStart = r.waits, r.gaveUp, r.failedStart
+		if r.stopping {
+			s.Probe = cmp.Or(s.Probe, arbiter.Probing)
+		}
 	}
 	if r.phase != idle && r.primary.former {
 		s.FormerHook = r.primary.started.Demote.Path

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
 )
@@ -229,5 +230,21 @@ func TestAStartThatWasInterruptedDoesNotCountAsDone(t *testing.T) {
 		n.mend()
 		n.want("kept", n.give().Kept, true)
 		n.did("stop a, start a, start b")
+	})
+}
+
+func TestAnItemThatReturnsDuringASlowStopIsStoppedAgain(t *testing.T) {
+	play(t, "| a", func(n *node) {
+		n.move.Close = func(_ context.Context, before func()) (bool, error) {
+			before()
+			n.set("a", service.Running)
+			time.Sleep(time.Minute)
+			n.want("reported as stopped", n.state().Probe == "", false)
+			return false, nil
+		}
+		n.hold()
+		n.want("error", n.give().Err, nil)
+		n.did("stop a, unbind, stop a")
+		n.want("probe", n.state().Probe, arbiter.Probe(""))
 	})
 }
