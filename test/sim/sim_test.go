@@ -169,6 +169,11 @@ func TestRareHistories(t *testing.T) {
 		"databases and blunders": {35, 89, 700, 3220},
 		"changes under fence":    {2124, 4321, 4560, 6390, 9804, 12048},
 		"changes under lease":    {6562, 17146},
+
+		"services under fence":        {2768},
+		"services under lease":        {2278},
+		"edited services under fence": {2058, 2106, 2478},
+		"edited services under lease": {2216, 3218, 3398},
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {

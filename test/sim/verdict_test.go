@@ -66,7 +66,7 @@ func (w *World) judgeVerdicts() {
 		if !w.survivesCrash(group) {
 			w.fail("verdict", "a status said %q, and nobody took over", verdicts[ready].Text(group, "is"))
 		}
-	case len(verdicts) > 0 && w.rulesOutTakeOver(group, verdicts[0]):
+	case len(verdicts) > 0 && w.servedOn(group) != nil && w.rulesOutTakeOver(group, verdicts[0]):
 		w.audit.NoFailover++
 		if w.survivesCrash(group) {
 			w.fail("verdict", "a status said %q, and %v took over", verdicts[0].Text(group, "is"), w.upOn(group))
@@ -97,6 +97,7 @@ func (w *World) judgeNow(group string, said []api.Status) {
 			w.fail("verdict", "%s says %q, and nobody sees whether its items run", s.Node, text)
 		case !s.Quorum && v.State == api.StateUnknown:
 		case v.State == api.StateUnknown && w.outOfSight(group):
+		case v.State == api.StateNoFailover && holder == nil && w.outOfSight(group): // a known fault comes before a doubt
 		case holder == nil && v.State != api.StateDown, holder != nil && v.UpOn != holder.name:
 			w.fail("verdict", "%s says %q, and it is up on %v", s.Node, text, w.upOn(group))
 		case !w.plan.Observed: // nothing is published, so each knows only its own fence paths
