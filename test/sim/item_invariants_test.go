@@ -171,7 +171,9 @@ func (a *Audit) dies(it *Item) {
 func (a *Audit) stops(p *Process, it *Item) {
 	w, s := a.w, it.stack
 	w.log("%v: stop", it)
-	a.itemCalls++
+	if it.state != service.Stopped { // a stop that timed out is repeated, even if it has worked since
+		a.itemCalls++
+	}
 	if it.stray != nil {
 		a.met[strayStopped]++
 	}
