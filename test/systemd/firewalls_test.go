@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/manual"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
@@ -72,7 +73,7 @@ func TestFirewalls(t *testing.T) {
 }
 
 func (s *site) firewallBlock(i int) string {
-	return blocks(s.t, "docs/install.md", "Firewalls", "sh", 4)[i]
+	return manual.Blocks(s.t, "docs/install.md", "Firewalls", "sh", 4)[i]
 }
 
 func (s *site) setUp(node string, f firewall) {

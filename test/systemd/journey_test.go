@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/solevip/solevip/test/manual"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
@@ -50,7 +51,7 @@ func TestFromTheREADMEToLeaving(t *testing.T) {
 }
 
 func (s *site) followREADME() {
-	steps := blocks(s.t, "README.md", "Protect an address", "sh", 3)
+	steps := manual.Blocks(s.t, "README.md", "Protect an address", "sh", 3)
 	s.run(nspawn.Client, `ln -s /mnt dist; dpkg-deb -x dist/solevip_*.deb built; ln -s built/usr/sbin bin`)
 	passwords := fmt.Sprintf(`printf '%%s\n' %s %[1]s | `, nspawn.BMCPassword)
 	s.run(nspawn.Client, passwords+strings.TrimPrefix(steps[0], "make build packages\n")) // they are built already
@@ -64,7 +65,7 @@ func (s *site) followREADME() {
 func (s *site) makePair() {
 	s.run("db1", s.engine.createShop)
 	s.client = startClient(s.lab, s.engine)
-	steps := blocks(s.t, "docs/databases.md", pairSection, "sh", 4)
+	steps := manual.Blocks(s.t, "docs/databases.md", pairSection, "sh", 4)
 	line := databaseLine(s.t, s.engine.kind)
 	for _, node := range nodes {
 		s.run(node, fmt.Sprintf(`sed -i '/^  orders:/a\%s' /etc/solevip/solevip.yaml`, line))
@@ -79,7 +80,7 @@ func (s *site) makePair() {
 
 func (s *site) switchOver() {
 	before := s.awaitPair()
-	s.run(before.partner, blocks(s.t, "docs/databases.md", pairSection, "sh", 4)[3])
+	s.run(before.partner, manual.Blocks(s.t, "docs/databases.md", pairSection, "sh", 4)[3])
 	s.expectOneMove(before)
 }
 
@@ -160,7 +161,7 @@ func (s *site) stopWhileDown() {
 
 func (s *site) detach() {
 	s.last = s.awaitPair()
-	steps := blocks(s.t, "docs/databases.md", "Leaving", "sh", 2)
+	steps := manual.Blocks(s.t, "docs/databases.md", "Leaving", "sh", 2)
 	s.confirm(s.last.writer, steps[0])
 	s.confirm(s.last.partner, steps[0])
 	for _, node := range nodes {
