@@ -11,7 +11,7 @@ import (
 )
 
 // lastErrors are the steps that failed here, and have not succeeded since. They are for people: no
-// rule depends on them.
+// guarantee depends on them.
 type lastErrors struct{ start, demote, unbind lastError }
 
 // lastError is the failure of something that is tried again and again. The other nodes learn it
