@@ -363,6 +363,26 @@ func TestANewFileThatWorksIsInForceWithTheFirstBeat(t *testing.T) {
 	})
 }
 
+// A group that is lost before its addresses are down has no lease, like one that was never renewed.
+// But the trial of the file was over long before.
+func TestAFileInForceIsNotGivenUpWithTheGroup(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		c.protection = arbiter.ProtectLease
+		c.alter = func(_ string, o *daemon.Options) { o.Trial = true }
+		c.held()
+		c.replace("db1")
+		time.Sleep(time.Minute)
+		c.failKernel("db1", "unbind")
+		c.machine["db1"].running.replica.set(silent)
+		c.await("db2 binds db", 3*takeover)
+		c.machine["db1"].running.replica.set(reachable)
+		time.Sleep(ttl)
+		c.failKernel("db1", "nothing")
+		time.Sleep(ttl)
+		c.want("holder", c.db("db1").Holder, "db2")
+	})
+}
+
 // The new file has a ttl that is shorter than what was left of the lease, or a longer one.
 func TestTheTTLOfAHolderIsChanged(t *testing.T) {
 	for name, changed := range map[string]time.Duration{"shorter": time.Second, "longer": 12 * time.Second} {

@@ -142,7 +142,7 @@ func (rl *reload) mayLeave(now time.Duration) bool {
 			close(l.done)
 			rl.exit = ErrLeft
 		}
-	case rl.o.Trial && now >= rl.trialEnds:
+	case rl.o.Trial && !rl.ready && now >= rl.trialEnds:
 		if _, waits := rl.groups.unrenewed(); waits {
 			rl.exit = ErrUnagreed
 		}
