@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // Ledger is one linearizable record, as Raft or etcd give it, behind a network that delays, loses
@@ -79,6 +80,10 @@ func (l *Ledger) carry(long time.Duration, p *Process, c arbiter.Command, sent t
 	switch c.(type) {
 	case arbiter.Move, arbiter.Detach:
 		l.w.settles = max(l.w.settles, l.w.now+long)
+	case arbiter.Beat: // a late one makes the node's report stale until its next beat
+		if back == nil {
+			l.w.copyEnds = max(l.w.copyEnds, l.w.now+long+proof.Fresh)
+		}
 	}
 	l.w.after(long, func() {
 		if back == nil {

@@ -45,6 +45,7 @@ func TestVerdicts(t *testing.T) {
 // stormAndVerdicts is a storm, after which the status must be true.
 func stormAndVerdicts(w *World) {
 	w.storm()
+	w.runTo(max(w.now, w.copyEnds))
 	w.judgeVerdicts()
 }
 

@@ -45,6 +45,7 @@ type World struct {
 	stormed  bool                // random faults were sown
 	calm     bool                // the faults are over
 	settles  time.Duration       // when what began in the storm will have ended: hooks, and commands to power devices
+	copyEnds time.Duration       // when no late copy of a beat shows in a status any more
 	stirred  time.Duration       // until when news may have been held up by the network
 	audit    *Audit
 	dir      string       // for the run directories
