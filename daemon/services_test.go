@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/health"
@@ -38,6 +39,9 @@ func (u unit) set(verb string, runs bool) error {
 }
 
 func (u unit) Look(context.Context, items.State) items.Result {
+	if _, blind := u.runs.Load(u.node + " can't see " + u.name); blind {
+		return items.Result{State: items.Unknown, Why: "a typo"}
+	}
 	if runs, _ := u.runs.Load(u.node + " " + u.name); runs == true {
 		return items.Result{State: items.Running}
 	}
@@ -105,6 +109,33 @@ func TestAUnitThatKeepsDyingMovesAndReturnsWhenNobodyElseIsLeft(t *testing.T) {
 		c.want("stop", c.stop("db2"), nil)
 		c.await("db1 starts lower", 10*time.Second)
 		c.want("shots", c.tape.count("db2 shoots")+c.tape.count("db1 shoots"), 0)
+	})
+}
+
+func TestAMoveWhoseStopCannotBeProvedNeedsForce(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		runs := c.withUnits(func(o *daemon.Options) { o.PublishEvery = ttl })
+		c.held()
+		runs.Store("db1 can't see upper", true)
+		time.Sleep(5 * time.Second)
+		standby := func(on, node string, enter bool) error {
+			return c.machine[on].running.Standby(t.Context(), api.StandbyRequest{Node: node, On: enter, Operator: "ann"})
+		}
+		for _, on := range []string{"db1", "db2"} {
+			_, err := c.switchover(on, "db2")
+			c.says(err, "the probe of upper fails on db1 (a typo)", "db1 would be fenced", "solevip switchover db --force")
+			c.says(standby(on, "db1", true), "db1 would be fenced")
+			_, err = c.switchover(on, "db1")
+			c.want("a switchover to the holder", err, nil)
+		}
+		c.want("the backup's standby", errors.Join(standby("db1", "db2", true), standby("db1", "db2", false)), nil)
+		time.Sleep(time.Minute)
+		c.want("stops", c.tape.count("db1 stops"), 0)
+
+		_, err := c.machine["db2"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", Force: true})
+		c.want("with --force", err, nil)
+		c.want("shots", c.tape.count("db2 shoots"), 1)
+		runs.Delete("db1 can't see upper")
 	})
 }
 

@@ -34,6 +34,9 @@ const switchoverTime = 15 * time.Second
 // if that node is not the target.
 func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
 	p, err := q.planWhenProved(ctx, req)
+	if err == nil && !req.Force {
+		err = q.checkSource(ctx, req.Group, p)
+	}
 	if req.DryRun && err == nil {
 		err = q.rehearse(ctx, req.Group, p)
 	}
@@ -326,16 +329,16 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 		return &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}
 	}
 	var served []status.ServedGroup
-	if snap, err := q.Loop.Snapshot(ctx); err == nil { // without it, nothing is waited for
+	if snap, err := q.Loop.Snapshot(ctx); err == nil && req.On { // without it, nothing is waited for
+		if err := refuseBlindStop(snap, req.Node, snap.Groups...); err != nil {
+			return err
+		}
 		served = status.ServedBy(snap, req.Node)
 	}
 	if err := q.Client.Agree(ctx, command); err != nil {
 		return ledger.Explain(err)
 	}
 	for _, g := range served {
-		if !req.On {
-			break
-		}
 		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime); why != "" {
 			return &api.Error{
 				What: fmt.Sprintf("%s is on standby, and still serves %s: %s", req.Node, g.Name, why),

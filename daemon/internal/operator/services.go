@@ -7,10 +7,47 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 )
+
+// refuseBlindStop is an [api.Error] if a node holds one of the groups, and can't probe its services.
+// They may be well, but their stop would count as failed.
+func refuseBlindStop(snap *snapshot.Snapshot, node string, groups ...*snapshot.Group) error {
+	for _, g := range groups {
+		why := status.StopUnprovable(snap, g)
+		if why.IsZero() || why.Node != node {
+			continue
+		}
+		cost := "no other member would start the services"
+		if g.Config.Protection == arbiter.ProtectFence {
+			cost = node + " would be fenced"
+		}
+		return &api.Error{
+			What: fmt.Sprintf("%s can't move: %s, so its stop can't be proved, and %s", g.Name, why.What, cost),
+			Hint: "nothing has changed; repair that first, or accept it with " + problem.Solevip("switchover", g.Name, "--force"),
+		}
+	}
+	return nil
+}
+
+// checkSource applies [refuseBlindStop] to a planned move.
+func (q *Moves) checkSource(ctx context.Context, group string, p move) error {
+	if p.to == p.from.Holder.Node {
+		return nil
+	}
+	snap, err := q.Loop.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	g := snap.Group(group)
+	if g == nil {
+		return noSuchGroup(group)
+	}
+	return refuseBlindStop(snap, p.from.Holder.Node, g)
+}
 
 // targetServices follows the services on the target of a switchover. The ledger says when all of
 // them run, but only the target's report says that one below the addresses has failed.

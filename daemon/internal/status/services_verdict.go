@@ -85,6 +85,12 @@ func unsure(holder memberServices) verdict.Cause {
 	return cause
 }
 
+// StopUnprovable is why a group's holder would not see its services stopped if it stopped them now.
+// It is zero if the holder sees all that it has started.
+func StopUnprovable(snap *snapshot.Snapshot, g *snapshot.Group) problem.Problem {
+	return servicesOf(snap, g, snap.Cluster.Record.Groups[g.LedgerName].Holder.Node).first(problem.ServiceUnknown).Problem
+}
+
 // StartBlocked is why no member would start a group's services if its holder stopped them now. It
 // is zero if nothing is in the way.
 func StartBlocked(cl *snapshot.Cluster, g *snapshot.Group) (worst verdict.Cause) {
