@@ -4,31 +4,55 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
+
+	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
 )
 
-// printSteps prints the stops and starts of a group's services until finish is called. It ignores
+// followServices prepares this command for the move of a group's services, if it has some. It ignores
 // errors, because the switchover reports them itself.
-func printSteps(ctx context.Context, daemon *api.Client, w io.Writer, group string) (finish func()) {
-	in := func(s api.Status) api.Group {
-		if i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == group }); i >= 0 {
-			return s.Groups[i]
+func (f *client) followServices(c *cobra.Command, group string) (finish func()) {
+	if s, _ := f.api().Status(c.Context()); len(groupIn(s, group).Services) > 0 {
+		f.outliveShell()
+		if !f.json() {
+			return printSteps(c.Context(), f.api(), c.ErrOrStderr(), groupIn(s, group))
 		}
-		return api.Group{}
 	}
-	s, _ := daemon.Status(ctx)
-	steps := moveSteps{w: w, before: in(s), printed: map[string]bool{}}
-	if len(steps.before.Services) == 0 {
-		return func() {}
+	return func() {}
+}
+
+// outliveShell is for a command that was typed inside a mount. The stop ends whatever works there,
+// and the end of this command would call the move off half way.
+func (f *client) outliveShell() {
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+	if dir, err := filepath.Abs(f.runDir); err == nil && os.Chdir("/") == nil {
+		f.runDir = dir
 	}
+}
+
+// groupIn is zero if the status has no such group.
+func groupIn(s api.Status, name string) api.Group {
+	if i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.Name == name }); i >= 0 {
+		return s.Groups[i]
+	}
+	return api.Group{}
+}
+
+// printSteps prints the stops and starts of a group's services until finish is called.
+func printSteps(ctx context.Context, daemon *api.Client, w io.Writer, before api.Group) (finish func()) {
+	steps := moveSteps{w: w, before: before, printed: map[string]bool{}}
 	watching, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		_ = daemon.Watch(watching, func(s api.Status) error {
-			steps.see(in(s))
+			steps.see(groupIn(s, before.Name))
 			return nil
 		})
 	})
@@ -36,7 +60,7 @@ func printSteps(ctx context.Context, daemon *api.Client, w io.Writer, group stri
 		stop()
 		watcher.Wait()
 		if s, err := daemon.Status(ctx); err == nil {
-			steps.see(in(s))
+			steps.see(groupIn(s, before.Name))
 		}
 	}
 }

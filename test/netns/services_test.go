@@ -38,6 +38,19 @@ func TestServicesMoveDespiteABusyShell(t *testing.T) {
 	c.lostPower()
 }
 
+// The stop ends the operator's shell, whose end hangs up on the command.
+func TestServicesMoveFromInsideTheMount(t *testing.T) {
+	t.Parallel()
+	c := newFileCluster(t)
+	switchover := c.Binary + " switchover " + lab.GroupOf(c.status(c.first)).Name + " --run-dir " + c.RunDir(c.first)
+	c.awaits("a fit backup", func() bool { return c.types(c.first, switchover+" --dry-run >/dev/null 2>&1 || echo no") == "" })
+	c.types(c.first, `(cd files; `+switchover+` & trap "kill -HUP $!" TERM; wait) >own/said 2>&1 &`)
+	c.serves(c.second)
+	c.awaits("the command's answer", func() bool { return strings.Contains(c.types(c.first, "cat own/said"), "up after") })
+	c.did(aStops + ", " + bStarts)
+	c.lostPower()
+}
+
 func TestServicesThatDoNotStart(t *testing.T) {
 	t.Parallel()
 	c := newFileCluster(t)
