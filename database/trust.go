@@ -162,6 +162,8 @@ func (g Standing) whyNoCopy() error {
 		return fmt.Errorf("%w, and trusts no new copy: restart the daemons on the new ledger first", arbiter.ErrSealed)
 	case writer.Lacks != "":
 		return fmt.Errorf("%s; this node's data may be the only complete copy", writer.Lacks)
+	case writer.Up && !writer.Open && !writer.Trusted && g.Data.Epoch > 0: // it judges them only when it tries to open
+		return fmt.Errorf("the data on %s were replaced or restored, and it has not opened them; this node's data may be the only complete copy", writer.Node)
 	case writer.Gap && writer.Open:
 		return fmt.Errorf("%s: %s; a copy would fall behind unnoticed", writer.Node, writer.Breaks)
 	}

@@ -166,7 +166,7 @@ func TestRareHistories(t *testing.T) {
 		"renames under fence":    {10529, 1516, 19030},
 		"databases":              {10398, 15318, 17634},
 		"virtual databases":      {31, 4190},
-		"databases and blunders": {35, 89, 700, 3220},
+		"databases and blunders": {35, 89, 700, 3220, 7088},
 		"changes under fence":    {2124, 4321, 4560, 6390, 9804, 12048},
 		"changes under lease":    {6562, 17146},
 
