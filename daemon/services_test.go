@@ -25,6 +25,9 @@ type unit struct {
 
 func (u unit) Start(context.Context) error {
 	time.Sleep(100 * time.Millisecond)
+	if _, broken := u.runs.Load(u.node + " can't start " + u.name); broken {
+		return errors.New("a typo")
+	}
 	return u.set("starts", true)
 }
 func (u unit) Stop(context.Context) error { return u.set("stops", false) }
@@ -137,6 +140,48 @@ func TestAMoveWhoseStopCannotBeProvedNeedsForce(t *testing.T) {
 		c.want("shots", c.tape.count("db2 shoots"), 1)
 		runs.Delete("db1 can't see upper")
 	})
+}
+
+func TestNoSwitchoverToAMemberWhoseFileLacksAnItem(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		stale := "db2"
+		c.withUnits(func(o *daemon.Options) {
+			o.PublishEvery, o.Shared = ttl, map[string]string{"groups.db.services": "upper lower"}
+			if o.Node == stale {
+				o.Groups[0].Services, o.Shared["groups.db.services"] = o.Groups[0].Services[:2], "upper"
+			}
+		})
+		c.held()
+		time.Sleep(5 * time.Second)
+		_, err := c.switchover("db1", "")
+		c.says(err, "db2 has another file, and does not report lower", "solevip reload")
+		stale = ""
+		c.replace("db2")
+		time.Sleep(5 * time.Second)
+		_, err = c.switchover("db1", "")
+		c.want("after the reload", err, nil)
+	})
+}
+
+func TestMembersTakeTurnsWithPausesIfAnItemStartsNowhere(t *testing.T) {
+	for _, item := range []string{"upper", "lower"} {
+		story(t, func(t *testing.T, c *cluster) {
+			runs := c.withUnits(func(o *daemon.Options) { o.PublishEvery = ttl })
+			c.held()
+			runs.Store("db1 can't start "+item, true)
+			runs.Store("db2 can't start "+item, true)
+			runs.Delete("db1 " + item)
+			time.Sleep(5 * time.Minute)
+			before := c.db("db1").Epoch
+			time.Sleep(5 * time.Minute)
+			if turns := c.db("db1").Epoch - before; turns == 0 || turns > 20 {
+				t.Errorf("%s: %d turns in five minutes, want up to two a minute for each member", item, turns)
+			}
+			runs.Delete("db2 can't start " + item)
+			c.await("db2 starts lower", time.Minute)
+			c.want("shots", c.tape.count("db2 shoots")+c.tape.count("db1 shoots"), 0)
+		})
+	}
 }
 
 func TestTheUnitsOfAGroupThatLeftTheFileAreStopped(t *testing.T) {

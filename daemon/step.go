@@ -257,7 +257,7 @@ func (s *stepper) startRunner(now time.Duration, g *group) {
 func (s *stepper) runnerChanged(now time.Duration, g *group, is runner.State) {
 	for _, name := range g.services.update(is) {
 		s.alarm(g, api.Problem{
-			Code: problem.ServiceStray, Device: name, What: name + " was found active on " + s.o.Node + ", which does not hold the group",
+			Code: problem.ServiceStray, Device: name, What: name + " was found active on " + s.o.Node + " while that was a backup",
 			Remedy: "find out what started it there",
 		})
 	}

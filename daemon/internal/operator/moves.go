@@ -35,7 +35,7 @@ const switchoverTime = 15 * time.Second
 func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.SwitchoverAnswer, error) {
 	p, err := q.planWhenProved(ctx, req)
 	if err == nil && !req.Force {
-		err = q.checkSource(ctx, req.Group, p)
+		err = q.checkServices(ctx, req.Group, p)
 	}
 	if req.DryRun && err == nil {
 		err = q.rehearse(ctx, req.Group, p)

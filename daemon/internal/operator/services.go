@@ -33,8 +33,8 @@ func refuseBlindStop(snap *snapshot.Snapshot, node string, groups ...*snapshot.G
 	return nil
 }
 
-// checkSource applies [refuseBlindStop] to a planned move.
-func (q *Moves) checkSource(ctx context.Context, group string, p move) error {
+// checkServices refuses a planned move that would lose an item, or end in a failed stop.
+func (q *Moves) checkServices(ctx context.Context, group string, p move) error {
 	if p.to == p.from.Holder.Node {
 		return nil
 	}
@@ -45,6 +45,9 @@ func (q *Moves) checkSource(ctx context.Context, group string, p move) error {
 	g := snap.Group(group)
 	if g == nil {
 		return noSuchGroup(group)
+	}
+	if why := status.LackedItem(snap, g, p.from.Holder.Node, p.to); !why.IsZero() {
+		return &api.Error{What: fmt.Sprintf("%s can't take %s: %s", p.to, group, why.What), Hint: why.Advice()}
 	}
 	return refuseBlindStop(snap, p.from.Holder.Node, g)
 }

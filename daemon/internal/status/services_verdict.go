@@ -91,6 +91,11 @@ func StopUnprovable(snap *snapshot.Snapshot, g *snapshot.Group) problem.Problem 
 	return servicesOf(snap, g, snap.Cluster.Record.Groups[g.LedgerName].Holder.Node).first(problem.ServiceUnknown).Problem
 }
 
+// LackedItem is why a member would serve a group without an item that the holder runs, or is zero.
+func LackedItem(snap *snapshot.Snapshot, g *snapshot.Group, holder, node string) problem.Problem {
+	return lackedItem(servicesOf(snap, g, holder), servicesOf(snap, g, node)).Problem
+}
+
 // StartBlocked is why no member would start a group's services if its holder stopped them now. It
 // is zero if nothing is in the way.
 func StartBlocked(cl *snapshot.Cluster, g *snapshot.Group) (worst verdict.Cause) {
