@@ -185,7 +185,7 @@ func (r *Runner) startMissing(ctx context.Context) bool {
 			r.waits = inMaintenance
 		case c.Blocked != "":
 			r.waits = c.Blocked
-		case r.o.Clock() < r.retryAt:
+		case r.o.Clock() < r.retryAt && !c.Successor:
 			r.waits = "it is started again after a pause, because no other member can take the group"
 		case e.start(ctx, r.mayStart) == nil:
 			r.retryAt = 0

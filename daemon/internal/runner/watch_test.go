@@ -50,6 +50,19 @@ func TestTheLastMemberKeepsRestartingWithPauses(t *testing.T) {
 	})
 }
 
+func TestAMemberThatBecomesFitEndsThePause(t *testing.T) {
+	play(t, "a |", func(n *node) {
+		n.cond.Successor = false
+		n.hold()
+		n.fail("start a", errExit)
+		n.crash("a")
+		n.wait(5*time.Minute + 10*time.Second)
+		n.cond.Successor = true
+		n.wait(time.Second)
+		n.want("gave up", n.state().GaveUp, "a: exit status 1")
+	})
+}
+
 func TestAFailedStartBelowTheAddressesHandsOverAtOnce(t *testing.T) {
 	play(t, "| a", func(n *node) {
 		n.fail("start a", errExit)
