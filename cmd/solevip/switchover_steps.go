@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // followServices prepares this command for the move of a group's services, if it has some. It ignores
@@ -87,6 +88,9 @@ func (m *moveSteps) see(g api.Group) {
 		if is.StopFailed && !was.StopFailed {
 			m.print(item.Name + " did not stop on " + from + ": " + is.LastError)
 		}
+	}
+	if why := g.Verdict.Cause; g.Suspect != "" && !why.IsZero() && why.Code != problem.UnderWay {
+		m.print("waiting: " + why.String())
 	}
 	for _, item := range g.Services {
 		if is := item.On(g.Holder); taken && (is.Action == "starting" || is.State == api.ServiceRunning) {

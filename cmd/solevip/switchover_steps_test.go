@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 func TestAMovePrintsEachStepOnceAndInOrder(t *testing.T) {
@@ -33,4 +34,8 @@ func TestAMovePrintsEachStepOnceAndInOrder(t *testing.T) {
 	srv[0].Note, nfs[1].State = "ended rsync", api.ServiceRunning
 	prints("/srv on db1: ended rsync\nstarting nfs on db2\n")
 	prints("")
+	g.Suspect, g.Verdict.Cause = "db1", api.Problem{Code: problem.UnderWay, What: "db2 is fencing db1"}
+	prints("")
+	g.Verdict.Cause = api.Problem{Code: problem.Maintenance, What: "a maintenance is on"}
+	prints("waiting: a maintenance is on\n")
 }
