@@ -98,13 +98,18 @@ func Validator(ctx context.Context) func(service.Spec, service.List) []service.F
 	}
 }
 
-// checkMount doesn't warn of a missing device below an agent. A logical volume, for one, exists only
-// on the holder, so every backup would have that warning.
+// checkMount judges a missing device by the items above it. If none of them can make it, the
+// group's next start would fail, so it is refused. Below an agent it gets no warning: a logical
+// volume, for one, exists only on the holder.
 func checkMount(ctx context.Context, spec service.Spec, list service.List) []service.Finding {
 	found := mount.Check(ctx, spec)
 	above := list[:max(0, slices.IndexFunc(list, spec.Same))]
-	if !slices.ContainsFunc(above, func(s service.Spec) bool { return s.Kind == service.KindAgent }) {
-		return found
+	switch i := slices.IndexFunc(found, func(f service.Finding) bool { return f.Missing && !f.Refuses }); {
+	case i < 0:
+	case slices.ContainsFunc(above, func(s service.Spec) bool { return s.Kind == service.KindAgent }):
+		return slices.Delete(found, i, i+1)
+	case !slices.ContainsFunc(above, func(s service.Spec) bool { return s.Kind != service.KindMount }):
+		found[i].Refuses, found[i].Remedy = true, "attach the disk, or correct the name; see lsblk -f"
 	}
-	return slices.DeleteFunc(found, func(f service.Finding) bool { return f.Missing && !f.Refuses })
+	return found
 }
