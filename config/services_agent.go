@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -52,4 +53,25 @@ func validateResourceAgent(rep *report.Report, group string, a *ResourceAgent, p
 			rep.Error(path+".options."+option, "is not the name of an option", letters)
 		}
 	}
+}
+
+// secretValue matches a password inside mount options, a command line or a URL.
+var secretValue = regexp.MustCompile(`(?i)\b(pass|passwd|password|secret|token)=|://[^/:\s]*:[^/\s]+@`)
+
+// SecretOptions returns the keys of the resource agents' options that seem to carry a secret.
+func SecretOptions(c Config) (keys []string) {
+	for _, g := range c.Groups {
+		for i, s := range g.Services {
+			if s.Agent == nil {
+				continue
+			}
+			for _, name := range slices.Sorted(maps.Keys(s.Agent.Options)) {
+				value := s.Agent.Options[name]
+				if value != "" && (secretOption.MatchString(name) || secretVariable.MatchString(name) || secretValue.MatchString(value)) {
+					keys = append(keys, fmt.Sprintf("groups.%s.services[%d].agent.options.%s", g.Name, i, name))
+				}
+			}
+		}
+	}
+	return keys
 }

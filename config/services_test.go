@@ -116,3 +116,15 @@ func TestNoMessageRepeatsTheValueOfAnOption(t *testing.T) {
 		t.Errorf("said:\n%s", text)
 	}
 }
+
+func TestWhichOptionsAreSecret(t *testing.T) {
+	for option, want := range map[string]int{
+		"incoming_password: x": 1, "client_secret: x": 1, `options: "user=a,password=x"`: 1, `url: "https://a:x@host/"`: 1,
+		`password: ""`: 0, "password_file: /etc/x": 0, "options: credentials=/etc/x": 0, `url: "https://host:80/a@b"`: 0,
+	} {
+		c, err := parseServices("{unit: a}, {agent: {name: Dummy, options: {"+option+"}}}", Options{})
+		if got := SecretOptions(c); err != nil || len(got) != want {
+			t.Errorf("%s: got %q, %v", option, got, err)
+		}
+	}
+}
