@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/app"
 	"github.com/solevip/solevip/cmd/solevip/internal/lineage"
 	"github.com/solevip/solevip/cmd/solevip/internal/reload"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
@@ -18,6 +20,26 @@ import (
 )
 
 // This file has the findings that solevip check adds to those of package config.
+
+// WarningsHere returns the warnings of a file that was read for all nodes. If this machine is one of
+// them, it leaves out what is missing here and only others need, such as its own BMC's password.
+func WarningsHere(conf config.Config) []config.Problem {
+	var names []string
+	for _, n := range conf.Cluster.Nodes {
+		names = append(names, n.Name)
+	}
+	name, _ := app.NodeName("", names) // an unclear host name is no node's
+	self, isNode := conf.Node(name)
+	return slices.DeleteFunc(slices.Clone(conf.Warnings), func(p config.Problem) bool {
+		switch {
+		case !isNode || p.Code != problem.PathUnusable:
+			return false
+		case p.Section == "fencing":
+			return self.Role == config.Arbiter || strings.HasPrefix(p.Key, "fencing."+name+".levels[")
+		}
+		return slices.ContainsFunc(conf.Groups, func(g config.Group) bool { return g.Name == p.Group && !g.MayHold(name) })
+	})
+}
 
 // OtherLedger warns if a file names another ledger than the state directory belongs to. That is no
 // error, because it is normal while a ledger is being moved.
