@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -120,8 +121,10 @@ func itemMeant(text string) string {
 	word, _, _ := strings.Cut(text, " ") // Parameters may follow, and may be secret.
 	class, name, _ := strings.Cut(word, ":")
 	_, near := schema.Nearest(word, []string{addressesMarker})
+	host, _, _ := strings.Cut(word, "/")
+	_, noAddress := netip.ParseAddr(host)
 	switch {
-	case near || word == "vip" || word == "ip":
+	case near || noAddress == nil || word == "vip" || word == "ip":
 		return addressesMarker
 	case class == "ocf":
 		return "agent: " + word

@@ -128,3 +128,11 @@ func TestWhichOptionsAreSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAddressInTheListIsNotTakenForAUnit(t *testing.T) {
+	for _, item := range []string{"10.0.0.9", "10.0.0.9/24", `"2001:db8::9/64"`} {
+		if got := aboutServices(parseServices(item, Options{})); !strings.Contains(got, "write - addresses") {
+			t.Errorf("%s: %s", item, got)
+		}
+	}
+}
