@@ -79,6 +79,9 @@ func (n *Notifier) Stepped(cl *snapshot.Cluster, group string, is *claim.View, u
 	was, looked := n.groups[group]
 	in := is.Group
 	role, why := status.Role(cl, true, is, unfit)
+	if was.Role == notify.Fault && role == notify.Backup && why.Code == problem.ReasonStopping {
+		role = was.Role // another attempt at a failed stop is no recovery
+	}
 	f := api.Group{
 		Name: group, Role: role, Epoch: in.Epoch, Holder: in.Holder.Node, Previous: in.Previous, Evidence: string(in.Evidence),
 	}

@@ -1,0 +1,28 @@
+package alert
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/notify"
+)
+
+func TestAStopThatKeepsFailingIsOneFault(t *testing.T) {
+	var got []string
+	n := NewNotifier("c", "db1", nil, func(e notify.Event) { got = append(got, e.Role) })
+	cl := snapshottest.New(arbiter.Group{}).Cluster
+	stopping := claim.View{Role: claim.Backup, Cause: api.Problem{Code: problem.ReasonStopping}}
+	failed := claim.View{Role: claim.Fault}
+	for _, is := range []claim.View{{Role: claim.Holder}, stopping, failed, stopping, failed, stopping, {Role: claim.Backup}} {
+		n.Stepped(cl, "db", &is, api.Problem{}, func() []snapshot.Router { return nil })
+	}
+	if want := []string{"holder", "backup", "fault", "backup"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
