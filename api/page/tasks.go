@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/tasks"
 )
 
@@ -40,7 +41,7 @@ func tasksOf(s api.Status) []Task {
 	for _, t := range tasks.Of(s) {
 		text := t.What
 		switch {
-		case (t.Code.OfDatabase() || t.Code.OfServices()) && t.Node != "" && t.Node == t.ReportedBy: // its words name the node
+		case namesNode(t.Code) && t.Node != "" && t.Node == t.ReportedBy:
 		case t.ReportedBy != "" && t.ReportedBy != s.Node:
 			text = "on " + listed(append([]string{t.ReportedBy}, without(others[t.String()], t.ReportedBy)...)) + ": " + text
 		case t.ReportedBy == "" && t.OnlyGroups:
@@ -52,6 +53,11 @@ func tasksOf(s api.Status) []Task {
 		out = append(out, Task{text, t.Command, t.RunOn, t.Passing})
 	}
 	return out
+}
+
+// namesNode reports whether the words of such a problem say which node has it.
+func namesNode(c api.Code) bool {
+	return c.OfDatabase() || c.OfServices() || c == problem.PromoteFailed || c == problem.DemoteFailed || c == problem.FileRefused
 }
 
 func without(names []string, name string) []string {
