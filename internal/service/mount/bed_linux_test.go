@@ -64,6 +64,10 @@ func playUser(role string) {
 		dir, _ := os.Getwd()
 		os.Chdir("/")
 		err = unix.Chroot(dir)
+	case "daemon":
+		spec := service.Spec{Name: os.Getenv("MNT"), Mount: service.Mount{Device: os.Getenv("DEV")}}
+		fmt.Println(New(service.Env{}, spec).Look(context.Background(), service.Stopped))
+		os.Exit(0)
 	case "fsck":
 		_, err = unix.Open(os.Getenv("DEV"), unix.O_RDWR|unix.O_EXCL, 0)
 	}

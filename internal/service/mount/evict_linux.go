@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/internal/printable"
@@ -24,6 +26,8 @@ type eviction struct {
 	grace  time.Duration
 	rounds int
 	termed map[process]time.Time
+	began  time.Time // of the first signal
+	outrun bool      // new users still came after the grace
 
 	// What it did, and the last note on that.
 	thawed, ended, unmounted []string
@@ -49,10 +53,14 @@ func (e *eviction) round(ctx context.Context, v view) error {
 	if v.mounted != nil && !v.confined && mountOfPath(procfs, v.path) == v.mounted.ID && thaw(v.path) {
 		e.thawed = []string{v.path}
 	}
-	left, refused := unmountAll(ctx, procfs, v.all, v.mounts, func(path string) error {
-		_, err := run(ctx, "umount", []string{"-c", path}) // without -c it would stat the path
-		if err == nil && path != v.path {
-			e.unmounted = append(e.unmounted, path)
+	left, refused := unmountAll(ctx, procfs, v.all, v.mounts, func(m *mountinfo.Info) error {
+		args := []string{"-c"} // without it, umount would stat the path
+		if e.detaches(v, v.all, m) {
+			args = append(args, "-l")
+		}
+		_, err := run(ctx, "umount", append(args, m.Mountpoint))
+		if err == nil && m.Mountpoint != v.path {
+			e.unmounted = append(e.unmounted, m.Mountpoint)
 		}
 		return err
 	})
@@ -81,6 +89,13 @@ func (e *eviction) round(ctx context.Context, v view) error {
 	return nil
 }
 
+// detaches reports whether to unmount lazily, which keeps out the successors of ended users. The
+// stop still waits until the device is free. The remaining users must then be found by the device's
+// number, which the files of btrfs and of submounts don't have.
+func (e *eviction) detaches(v view, all table, m *mountinfo.Info) bool {
+	return e.outrun && !v.confined && superblock(m) == v.device.number && len(all.withSubmounts(table{m})) == 1
+}
+
 // thaw undoes fsfreeze, and reports whether there was one. A frozen file system would keep its
 // device after the unmount, and have no path by which to thaw it.
 func thaw(path string) bool {
@@ -103,11 +118,14 @@ func (e *eviction) unmountCopies(ctx context.Context, v view, s *search) (names 
 		left := all.withSubmounts(copies)
 		if len(copies) > 0 && len(v.mounts) == 0 {
 			n.enter(func() {
-				left, _ = unmountAll(ctx, s.procfs, all, copies, func(path string) error {
-					mount := mountOfPath(s.procfs, path)
-					err := unix.Unmount(path, unix.UMOUNT_NOFOLLOW)
+				left, _ = unmountAll(ctx, s.procfs, all, copies, func(m *mountinfo.Info) error {
+					flags := unix.UMOUNT_NOFOLLOW
+					if e.detaches(v, all, m) {
+						flags |= unix.MNT_DETACH
+					}
+					err := unix.Unmount(m.Mountpoint, flags)
 					// The kernel locks the mounts that a user namespace has inherited.
-					if err == unix.EINVAL && mountOfPath(s.procfs, path) == mount {
+					if err == unix.EINVAL && mountOfPath(s.procfs, m.Mountpoint) == m.ID {
 						s.locked[n.id] = true
 					}
 					return err
@@ -158,6 +176,8 @@ func (e *eviction) signal(p process, pidfd int) {
 		}
 	} else if name := p.String(); unix.PidfdSendSignal(pidfd, unix.SIGTERM, nil, 0) == nil {
 		e.termed[p], e.ended = time.Now(), append(e.ended, name)
+		e.began = cmp.Or(e.began, time.Now())
+		e.outrun = time.Since(e.began) >= e.grace
 	}
 }
 

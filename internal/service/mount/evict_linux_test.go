@@ -47,11 +47,31 @@ func TestStopKillsWhatIgnoresTerm(t *testing.T) {
 	}
 }
 
+// The masters don't use the disk themselves, like those of Samba or PHP.
+func TestStopOutrunsUsersThatAreReplaced(t *testing.T) {
+	const pool = `sh -c 'for i in 1 2 3; do
+		while (cd "$MNT/lost+found" && echo && exec sleep 1h); [ $? -gt 128 ]; do :; done 2>/dev/null &
+	done; exec sleep 1h'`
+	for name, prefix := range map[string]string{"on the host": "exec ", "in a container": "exec unshare -m "} {
+		t.Run(name, func(t *testing.T) {
+			b := newBed(t, "ext4")
+			b.start()
+			master := b.user(prefix + pool)
+			b.free()
+			b.lives(master, true)
+		})
+	}
+}
+
 func TestStopEndsNoProcessWithoutNeed(t *testing.T) {
 	for _, c := range []struct{ name, script, note, after string }{
 		{"a service's copy", `exec unshare -m --propagation slave sh -c "$IDLE"`, "", ""},
 		{"a private copy", `exec unshare -m sh -c "$IDLE"`, "in the mount namespace of", ""},
 		{"a container's volume", `mkdir v; exec unshare -m sh -c 'mount --bind "$MNT" v; mount -t tmpfs none /proc;'"$IDLE"`, "unmounted", ""},
+		{"a sandbox that hides it", `exec unshare -m --propagation slave sh -c 'mount -t tmpfs cover srv;'"$IDLE"`, "", ""},
+		{"ReadWritePaths", `exec unshare -m --propagation slave sh -c 'mount --rbind "$MNT/lost+found" "$MNT/lost+found";'"$IDLE"`, "unmounted", ""},
+		{"a stack of copies", `exec unshare -m sh -c 'for i in 1 2 3; do mount --rbind "$MNT" "$MNT"; done;'"$IDLE"`, "unmounted", ""},
+		{"a sandbox that binds its parent", `exec unshare -m --propagation slave sh -c 'mount --rbind srv srv;'"$IDLE"`, "", ""},
 		{"a frozen file system", `fsfreeze -f "$MNT"; idle`, "thawed", ""},
 		{"a reader of the device", `exec 3<$DEV; idle`, "", ""},
 		{
@@ -97,6 +117,15 @@ func TestStopNamesWhatItMayNotEnd(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStopNeverEndsFsck(t *testing.T) {
+	b := newBed(t, "ext4")
+	b.start()
+	fsck := b.user(`umount "$MNT"; play fsck`)
+	b.fails(b.item.Stop, "with the device open")
+	b.looks(service.Stopped, service.Failed, "is in use")
+	b.lives(fsck, true)
 }
 
 func TestWhatIsNotItsOwnIsLeftAlone(t *testing.T) {

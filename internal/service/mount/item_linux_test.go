@@ -66,6 +66,36 @@ func TestALabelOnTwoDisksMountsNeither(t *testing.T) {
 	b.free()
 }
 
+func TestASnapshotWithTheSameLabelIsNotTakenForTheDisk(t *testing.T) {
+	for name, script := range map[string]string{
+		"mounted":          `mkdir copy; mount $COPY copy`,
+		"with udev's link": `mkdir -p /dev/disk/by-label; ln -s $COPY '/dev/disk/by-label/my\x20disk'`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBed(t, "ext4")
+			defer os.Remove(`/dev/disk/by-label/my\x20disk`)
+			b.spec.Mount.Device = "LABEL=my disk"
+			b.restart()
+			b.start()
+			b.sh("COPY=" + b.attach("snapshot") + "; mkfs.ext4 -q -L 'my disk' $COPY; " + script)
+			b.restart()
+			b.looks(service.Running, service.Running, "")
+			b.free()
+		})
+	}
+}
+
+func TestAStopLeavesAMountedSnapshotAlone(t *testing.T) {
+	b := newBed(t, "ext4")
+	b.spec.Mount.Device = "LABEL=my disk"
+	b.restart()
+	b.start()
+	backup := b.user("COPY=" + b.attach("snapshot") + "; mkfs.ext4 -q -L 'my disk' $COPY; mkdir copy; mount $COPY copy; cd copy; idle")
+	b.free()
+	b.stop()
+	b.lives(backup, true)
+}
+
 func TestBtrfsOnTwoDevices(t *testing.T) {
 	b := newBed(t, "btrfs")
 	b.sh("mkfs.btrfs -qf -L both " + b.attach("first") + " $DEV")
@@ -106,6 +136,13 @@ func TestAFailedStartSaysWhyAndStops(t *testing.T) {
 	b.restart()
 	b.fails(b.item.Start, "mount: ")
 	b.free()
+}
+
+func TestASandboxedDaemonMountsNothing(t *testing.T) {
+	b := newBed(t, "ext4")
+	const daemon = `env SYSTEMD_EXEC_PID=$$ ` + userRole + `=daemon "$0"`
+	b.contains(b.sh("exec "+daemon), "stopped")
+	b.contains(b.sh("exec unshare -m --propagation slave "+daemon), "invalid solevip's unit")
 }
 
 func TestFaults(t *testing.T) {

@@ -38,6 +38,12 @@ func otherNamespaces(own table) (all []namespace) {
 	return all
 }
 
+// sandboxed reports whether systemd has started this process in a mount namespace of its own.
+func sandboxed() bool {
+	self, host := os.Getpid(), process(1).namespace()
+	return os.Getenv("SYSTEMD_EXEC_PID") == fmt.Sprint(self) && host != "" && host != process(self).namespace()
+}
+
 // enter calls f on a thread in the namespace, unless that has ended or is closed to the daemon.
 // Paths, also /proc, are the namespace's there.
 func (n namespace) enter(f func()) {
@@ -55,7 +61,7 @@ func (n namespace) enter(f func()) {
 
 // unmountAll unmounts some mounts of the calling thread's namespace, and all that is mounted on
 // them. It returns those that are left, and the first error.
-func unmountAll(ctx context.Context, procfs int, all, mounts table, unmount func(path string) error) (left table, first error) {
+func unmountAll(ctx context.Context, procfs int, all, mounts table, unmount func(*mountinfo.Info) error) (left table, first error) {
 	// A path may lead to another mount that hides this one. To unmount the root makes it read-only.
 	reachable := func(m *mountinfo.Info) bool {
 		return ctx.Err() == nil && m.Mountpoint != "/" && mountOfPath(procfs, m.Mountpoint) == m.ID
@@ -75,7 +81,7 @@ func unmountAll(ctx context.Context, procfs int, all, mounts table, unmount func
 	for _, m := range tree {
 		if !slices.Contains(visible, m) || !reachable(m) {
 			left = append(left, m)
-		} else if err := unmount(m.Mountpoint); err != nil {
+		} else if err := unmount(m); err != nil {
 			left = append(left, m)
 			if first == nil {
 				first = err

@@ -27,6 +27,7 @@ type observer struct {
 	// owned is the device that a stop may free, whatever becomes of its name. It is forgotten as soon
 	// as it is free, because another disk may get its number.
 	owned device
+	seen  string // the device that was last mounted at the path
 
 	tagged      device // blkid's last answer
 	taggedAmong string // the mounts for which that answer holds
@@ -106,7 +107,7 @@ func (o *observer) observe(ctx context.Context, search bool) (v view, err error)
 	}
 	for _, m := range v.mounts.at(v.path) {
 		if m.Root == "/" || m.FSType == "btrfs" { // otherwise it is a bind mount of one directory
-			v.mounted, o.owned = m, v.device
+			v.mounted, o.owned, o.seen = m, v.device, v.device.node
 			return v, nil
 		}
 	}
@@ -132,14 +133,32 @@ func (o *observer) findDevice(ctx context.Context, v view, search bool) (device,
 			return lost, nil
 		}
 	}
-	if err != nil || d.exists() || link == "" {
+	if err != nil || link == "" {
 		return d, err
 	}
 	// udev doesn't know a file system that another node has made since this one booted.
-	if search {
-		return deviceTagged(ctx, name)
+	if !d.exists() && search {
+		d, err = deviceTagged(ctx, name)
+	} else if !d.exists() {
+		d, err = o.findMounted(ctx, v.all)
 	}
-	return o.findMounted(ctx, v.all)
+	if likely := o.likelyDevice(v, search); likely.exists() && (err != nil || d.exists() && d != likely) {
+		if tagged, err := deviceTagged(ctx, name, likely.node); err != nil || tagged.exists() {
+			return tagged, err
+		}
+	}
+	return d, err
+}
+
+// likelyDevice tells the disk from a snapshot with the same tag: it is the one that is or was at the
+// path. A search for what to mount doesn't go by the past, because devices get other numbers.
+func (o *observer) likelyDevice(v view, search bool) (d device) {
+	if here := v.all.at(v.path); len(here) > 0 {
+		d, _ = deviceAt(here[0].Source)
+	} else if !search {
+		d, _ = deviceAt(o.seen)
+	}
+	return d
 }
 
 // findMounted searches the mounted devices for the tag, once for each set of mounts.
@@ -183,6 +202,9 @@ func (v view) wrongPath() *service.Finding {
 	const remedy = "name an empty directory"
 	if slices.Contains(systemPaths, v.path) {
 		return refusal("path", remedy, "a mount at %s would hide the system's files", v.path)
+	}
+	if sandboxed() {
+		return refusal("", "remove that setting", "solevip's unit has a setting such as PrivateTmp or ProtectSystem, so no other unit would see the mount")
 	}
 	if other := v.all.at(v.path); len(other) > 0 {
 		return refusal("path", correctOrFree, "another file system is mounted at %s: %s (%s)", v.path, other[0].Source, other[0].FSType)
