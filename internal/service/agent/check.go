@@ -25,7 +25,7 @@ func examine(ctx context.Context, spec service.Spec, from *describer) ([]service
 	var d Description
 	err := checkPurpose(a)
 	if err == nil {
-		err = checkTarget(a)
+		err = checkTarget(ctx, a)
 	}
 	if err == nil {
 		d, err = from.describe(ctx, a)

@@ -45,6 +45,7 @@ func TestCheck(t *testing.T) {
 		{"nginx", options{"client": "curl"}, "warning options.client: nginx does not document"},
 		{"nginx", options{"port": "http"}, "warning options.port"},
 		{"Filesystem", options{"device": "/dev/x", "directory": "/x", "fstype": "xfs", "force_unmount": "safe"}, "use a mount item"},
+		{"Filesystem", options{"device": "/var/x", "directory": "/x", "fstype": "none", "options": "bind"}, "force_unmount: safe"},
 		{"Filesystem", options{"directory": "//"}, "error options.directory: the node itself needs"},
 		{"Filesystem", options{"device": "nas:/x", "directory": "/x", "fstype": "nfs"}, ""},
 		{"Filesystem", options{"device": "nas:/x", "directory": "/x", "fstype": "nfs", "force_unmount": "no"}, "warning options.force_unmount"},

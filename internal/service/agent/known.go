@@ -55,6 +55,9 @@ func knownRisks(a service.Agent) []service.Finding {
 	case a.Type == "Filesystem" && strings.HasPrefix(a.Options["device"], "/dev/"):
 		f.Key, f.Remedy = "name", "use a mount item, which checks the device"
 		f.What = "Filesystem reports a disk as stopped while a container still has it mounted"
+	case a.Type == "Filesystem" && isBind(a.Options) && a.Options["force_unmount"] != "safe":
+		f.Key, f.Remedy = "options.force_unmount", "write force_unmount: safe"
+		f.What = "to free a busy bind mount, Filesystem kills the users of the whole disk that it comes from"
 	case a.Type == "exportfs" && hostName.MatchString(a.Options["clientspec"]):
 		f.Key, f.Remedy = "options.clientspec", "write an address or a network"
 		f.What = "exportfs loses track of an export to a host name that is not the canonical one, and its disk stays busy"

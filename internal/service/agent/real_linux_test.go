@@ -70,11 +70,35 @@ func TestFilesystemLeavesAnotherDiskAlone(t *testing.T) {
 	dir := t.TempDir()
 	shell(t, "mount "+disk(t)+" "+dir)
 	defer shell(t, "umount "+dir) // this fails if the agent has done it
-	for _, device := range []string{disk(t), "/dev/san/inactive"} {
-		s := newSubject(t, "Filesystem", options{"device": device, "directory": dir + "/", "fstype": "ext4"})
-		s.finds(service.Stopped, service.Invalid, "another file system")
-		s.failsToStart("another file system")
-		_ = s.Stop(s.within(patience))
+	link := t.TempDir() + "/link"
+	must(t, os.Symlink(dir, link))
+	for name, o := range map[string]options{
+		"disk":         {"device": disk(t), "directory": dir + "/", "fstype": "ext4"},
+		"missing disk": {"device": "/dev/san/inactive", "directory": dir, "fstype": "ext4"},
+		"link":         {"device": "/dev/san/inactive", "directory": link, "fstype": "ext4"},
+		"NFS":          {"device": "127.0.0.1:/home", "directory": dir, "fstype": "nfs"},
+		"bind":         {"device": t.TempDir(), "directory": dir, "fstype": "none", "options": "bind"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSubject(t, "Filesystem", o)
+			s.finds(service.Stopped, service.Invalid, "another file system")
+			s.failsToStart("another file system")
+			_ = s.Stop(s.within(patience))
+		})
+	}
+}
+
+func TestFilesystemFindsAStrayBindMount(t *testing.T) {
+	useRealAgents(t)
+	dir := t.TempDir()
+	shell(t, "mount "+disk(t)+" "+dir)
+	defer shell(t, "umount "+dir)
+	for _, source := range []string{dir, dir + "/lost+found"} {
+		s := newSubject(t, "Filesystem", options{"device": source, "directory": t.TempDir(), "fstype": "none", "options": "bind"})
+		s.starts()
+		s.reload()
+		s.finds(service.Stopped, service.Running, "")
+		s.stops()
 	}
 }
 

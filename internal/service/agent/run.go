@@ -30,14 +30,14 @@ func (it *item) run(ctx context.Context, do action) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	if !it.active {
-		if err := checkTarget(it.spec.Agent); err != nil {
-			return answer{}, err
-		}
-	}
 	// A hanging monitor does not delay a stop, which may be what frees it.
 	for _, earlier := range []action{start, stop, do} {
 		if err := it.awaitKilled(ctx, earlier); err != nil {
+			return answer{}, err
+		}
+	}
+	if !it.active {
+		if err := checkTarget(proc.For(ctx, it.subject(do)), it.spec.Agent); err != nil {
 			return answer{}, err
 		}
 	}
