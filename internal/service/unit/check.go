@@ -64,10 +64,18 @@ func (s status) obstacle(ctx context.Context) service.Finding {
 		return absence("it is masked", "run systemctl unmask "+s.id())
 	case !s.loaded():
 		return absence("systemd can't load it", "see systemctl status "+s.id())
-	case s.p["RefuseManualStart"] == "yes" || s.p["RefuseManualStop"] == "yes":
-		return refusal("it refuses to be started or stopped by systemctl", "list the unit that pulls it in")
 	case s.p["Type"] == "oneshot" && s.p["RemainAfterExit"] != "yes":
 		return refusal("it is a oneshot that never counts as running", "list its timer, or add RemainAfterExit=yes with systemctl edit "+s.id())
+	}
+	return s.offLimits(ctx)
+}
+
+// offLimits is why the unit must get no gate and is no stray, or zero. [Check] refuses such a unit,
+// but a daemon may be started without a check.
+func (s status) offLimits(ctx context.Context) service.Finding {
+	switch {
+	case s.p["RefuseManualStart"] == "yes" || s.p["RefuseManualStop"] == "yes":
+		return refusal("it refuses to be started or stopped by systemctl", "list the unit that pulls it in")
 	case strings.Contains(s.p["DropInPaths"], "/solevip.conf") && slices.Contains(s.p.List("After"), "solevip.service"):
 		return refusal("it is the server of a group's database, and must run on every member", "remove it from services")
 	case slices.Contains(slices.Concat(s.p.List("RequiredBy"), s.p.List("BoundBy"), s.p.List("ConsistsOf")), daemonUnit()):

@@ -60,6 +60,9 @@ func (d dropIn) path() string         { return filepath.Join(d.dir, d.unit+".d",
 func (d dropIn) has(line string) bool { return strings.Contains(d.text, "\n"+line+"\n") }
 func (d dropIn) uses(g gates) bool    { return d.has(g.condition(d.unit)) }
 
+// hasGate is false after somebody has taken the condition out, to start the unit by hand.
+func (d dropIn) hasGate() bool { return strings.Contains(d.text, "\nConditionPathExists=") }
+
 // write is durable, because the boot after a fence is the one that needs the file.
 func (d dropIn) write() (changed bool, err error) {
 	if old, _ := readDropIn(d.dir, d.unit); old == d {

@@ -123,6 +123,11 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 		return r, err
 	}
 	open := it.m.gates.isOpen(s.id())
+	if !open && !s.gated() && !it.stopped {
+		if f := s.offLimits(ctx); f.Refuses {
+			return service.Result{State: service.Invalid, Why: f.What}, nil
+		}
+	}
 	switch {
 	case s.active():
 		return service.Result{State: service.Running}, nil
@@ -156,7 +161,11 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 // withParts returns the unit, and then the services that do its work: those that it triggers, and
 // those that are PartOf it. A service that is an item itself is no part.
 func (it *item) withParts(ctx context.Context, s status) ([]status, error) {
-	names := slices.DeleteFunc(append(s.p.List("Triggers"), s.p.List("ConsistsOf")...), func(name string) bool {
+	names, err := s.triggered(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names = slices.DeleteFunc(append(names, s.p.List("ConsistsOf")...), func(name string) bool {
 		return !isService(name) || name == daemonUnit() || slices.Contains(it.m.o.Units, name)
 	})
 	parts, err := show(ctx, names...)

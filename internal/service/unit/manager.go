@@ -71,6 +71,9 @@ func (m *Manager) Sync(ctx context.Context) error {
 			continue
 		}
 		listed = append(listed, s.id())
+		if s.offLimits(ctx).Refuses {
+			continue
+		}
 		changed, err := m.install(s.id(), name)
 		m.unread = m.unread || changed || err == nil && s.loaded() && !s.gated()
 		errs = append(errs, err)
@@ -128,7 +131,7 @@ func (m *Manager) uninstall(ctx context.Context, d dropIn) (removed bool, err er
 // checkOwner refuses a unit that has the drop-in of another daemon.
 func (m *Manager) checkOwner(id string) error {
 	for _, dir := range unitDirs {
-		if d, found := readDropIn(dir, id); found && !d.uses(m.gates) {
+		if d, found := readDropIn(dir, id); found && d.hasGate() && !d.uses(m.gates) {
 			return fmt.Errorf("a daemon with another run directory controls it; if that daemon is gone, remove %s", d.path())
 		}
 	}

@@ -15,7 +15,7 @@ type status struct{ p systemctl.Properties }
 
 const properties = "LoadState,ActiveState,SubState,Job,Result,ExecMainStatus,UnitFileState,DropInPaths," +
 	"Type,RemainAfterExit,KillMode,RefuseManualStart,RefuseManualStop,ControlGroup,Slice," +
-	"Names,Before,After,Triggers,TriggeredBy,ConsistsOf,RequiredBy,BoundBy"
+	"Names,Before,After,Triggers,TriggeredBy,ConsistsOf,RequiredBy,BoundBy,Accept"
 
 func (s status) id() string    { return s.p["Id"] }
 func (s status) loaded() bool  { return s.p["LoadState"] == "loaded" }
@@ -76,6 +76,16 @@ func resolve(ctx context.Context, name string) (status, error) {
 		}
 	}
 	return s, err
+}
+
+// triggered names the units that this one starts. A daemon-reload takes the services of a socket's
+// connections out of Triggers, so those are found by their names, which begin with a counter.
+func (s status) triggered(ctx context.Context) (names []string, err error) {
+	if s.p["Accept"] != "yes" || strings.Contains(s.id(), "@") { // a template's sockets share the names
+		return s.p.List("Triggers"), nil
+	}
+	out, err := systemctl.Run(ctx, "show", "--property=Id", "--value", "--", strings.TrimSuffix(s.id(), ".socket")+"@[0-9]*.service")
+	return strings.Fields(out), err
 }
 
 // startCommands describes the commands of a start, with how each has ended, or is "".

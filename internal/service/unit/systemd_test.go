@@ -165,6 +165,55 @@ func TestAUnitThatIsMaskedWhileItRunsStopsCleanly(t *testing.T) {
 	r.sees(service.Stopped, service.Invalid, "masked")
 }
 
+func TestAUnitThatLosesItsFileStopsCleanly(t *testing.T) {
+	for name, script := range map[string]string{
+		"removed": "rm $F", "spoilt": "echo [Service] >$F", "purged": "systemctl stop purged; rm $F",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, name+".service", name+".service", "[Service]\nExecStart=sh -c 'sleep 4712 & wait'\nKillMode=process")
+			r.start()
+			r.await("pgrep -fx 'sleep 4712'")
+			r.sh("F=/lib/systemd/system/" + r.name + "; " + script + "; systemctl daemon-reload")
+			r.stop(patience)
+			r.sh("! pgrep -fx 'sleep 4712'")
+		})
+	}
+}
+
+func TestASocketsConnectionsStopWithIt(t *testing.T) {
+	r := newRig(t, "each.socket", "each.socket", "[Socket]\nListenStream=127.0.0.1:4713\nAccept=yes",
+		"each@.service", "[Service]\nExecStart=sleep 4713")
+	r.start()
+	r.sh(`bash -c 'echo >/dev/tcp/127.0.0.1/4713'`)
+	r.await("pgrep -fx 'sleep 4713'")
+	r.sh("systemctl daemon-reload")
+	r.stop(patience)
+	r.sh("! pgrep -fx 'sleep 4713'")
+}
+
+// A daemon that starts runs no Check.
+func TestWhatTheNodeNeedsIsNoStrayAndGetsNoGate(t *testing.T) {
+	r := newRig(t, "unlisted.service", "audit.service", sleeper+"[Unit]\nRefuseManualStop=yes", "replica.service", sleeper)
+	r.sh(`cd /etc/systemd/system; mkdir replica.service.d; printf '[Unit]\nAfter=solevip.service' >replica.service.d/solevip.conf
+		systemctl daemon-reload; systemctl start audit replica`)
+	defer r.sh("rm -r /etc/systemd/system/replica.service.d")
+	for name, why := range map[string]string{"audit.service": "refuses", "replica.service": "database"} {
+		r.name = name
+		r.must(r.reload(name))
+		r.sees(service.Stopped, service.Invalid, why)
+	}
+	r.sh("systemctl restart replica; systemctl is-active replica")
+}
+
+func TestAnEditedDropInFailsNoStop(t *testing.T) {
+	r := newRig(t, "edited.service", "edited.service", sleeper)
+	r.start()
+	r.sh("sed -i 's/^Condition/#&/' /etc/systemd/system/edited.service.d/*; systemctl daemon-reload")
+	r.stop(patience)
+	r.must(r.reload(r.name))
+	r.refusesStartByHand(r.name)
+}
+
 func TestCheck(t *testing.T) {
 	r := newRig(t, "plain.service", "plain.service", sleeper,
 		"once.service", "[Service]\nType=oneshot\nExecStart=true",
