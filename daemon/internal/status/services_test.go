@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/internal/findings"
+	"github.com/solevip/solevip/internal/lasterror"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/service"
 )
@@ -165,5 +166,19 @@ func TestAnItemOfAnotherFileKeepsItsPlace(t *testing.T) {
 	})
 	if got := s.status().Groups[0].Services[1]; got.Name != "smb" || got.On("db2").State != api.ServiceProbing || got.On("db1").State != api.ServiceUnreported {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestTheRestAfterAFailedStartIsNoSecondTask(t *testing.T) {
+	for why, want := range map[string]int{"nfs: killed": 1, "check link is bad": 2} {
+		s := newSite()
+		s.silence()
+		s.Group("db").Unfit = api.Problem{Code: problem.NodeUnfit, What: why}
+		s.Failures = map[string]map[string]lasterror.Last{"db1": {"db": {Start: problem.Failure{Step: problem.StepStart, Detail: "nfs: killed"}}}}
+		got := s.status()
+		tasks := slices.DeleteFunc(got.Problems, func(p api.Problem) bool { return p.Code != problem.NodeUnfit && p.Code != problem.PromoteFailed })
+		if len(tasks) != want || got.Groups[0].Verdict.State != api.StateNoFailover {
+			t.Errorf("%s: %s; the tasks are %q", why, got.Groups[0].Headline(), tasks)
+		}
 	}
 }

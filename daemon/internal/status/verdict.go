@@ -142,6 +142,10 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 	}
 	for _, name := range g.Config.Members {
 		m := verdict.Member{Name: name, Failure: j.snap.Failures[name][g.Name].First(), OtherFile: j.files[name].Withholds(g.Name, name)}
+		// A member rests after a failed start. That is one cause, and the failure has the remedy.
+		if unfit := j.cluster.Nodes[name].Unfit; m.Failure.Step == problem.StepStart && unfit[g.Name] == arbiter.Brief(m.Failure.Detail) {
+			delete(unfit, g.Name)
+		}
 		m.Contest = j.conflicts[nodeGroup{name, g.Name}]
 		j.addData(&m, g, s)
 		if p, is := j.lacks[nodeGroup{name, g.Name}]; is {
