@@ -72,8 +72,6 @@ func withoutConsequences(all []api.Problem, partnerless map[string]bool) []api.P
 			return also(problem.NodeSilent)
 		case problem.ServerDown:
 			return has[subject{problem.DiskFull, p.Group, p.Node}]
-		case problem.PromoteFailed: // the holder's item is down because it does not start
-			return has[subject{problem.ServiceDown, p.Group, p.Node}]
 		case problem.ServiceStray:
 			return has[subject{problem.ServiceStuck, p.Group, p.Node}]
 		case problem.NoPartner:

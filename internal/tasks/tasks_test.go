@@ -63,12 +63,6 @@ func TestComplete(t *testing.T) {
 			s.Quorum, s.Problems = false, []api.Problem{{Code: problem.LedgerNotFormed, What: "no ledger yet"}}
 			judge(s, 0, api.StateUnknown, api.Problem{Code: problem.NoQuorum, Node: "db2", What: "no quorum", Remedy: "see why"})
 		}, []string{`ledger-not-formed [] by "": no ledger yet`}},
-		"an item that is down is not also a failed start on that member": {func(s *api.Status) {
-			s.Problems = []api.Problem{
-				{Code: problem.ServiceDown, Group: "a", Node: "db1", What: "nfs is down"},
-				promoteFails("a", "db1", "fails on db1"), promoteFails("a", "db2", "fails on db2"),
-			}
-		}, []string{`service-down [a] by "": nfs is down`, `promote-failed [a] by "": fails on db2`}},
 		"without a quorum silence proves nothing": {func(s *api.Status) { s.Quorum, s.Nodes[0].Silent = false, true }, nil},
 		"a node that is being fenced is no task": {func(s *api.Status) {
 			s.Nodes[0].Silent, s.Fences = true, []api.Fence{{Target: "db1", By: "db2", State: "open"}}

@@ -223,7 +223,11 @@ func failureProblems(snap *snapshot.Snapshot, node string) []problem.Problem {
 	for i := range out {
 		out[i].ReportedBy = node
 	}
-	return out
+	// The problem of an item that is down on the holder has the error of its start already.
+	return slices.DeleteFunc(out, func(p problem.Problem) bool {
+		g := snap.Group(p.Group)
+		return p.Code == problem.PromoteFailed && g != nil && !servicesOf(snap, g, node).first(problem.ServiceDown).IsZero()
+	})
 }
 
 // stuckHooks warns of killed hooks that still exist.

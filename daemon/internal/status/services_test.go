@@ -182,3 +182,14 @@ func TestTheRestAfterAFailedStartIsNoSecondTask(t *testing.T) {
 		}
 	}
 }
+
+func TestAnItemThatIsDownIsNotAlsoAFailedStartOnTheHolder(t *testing.T) {
+	s := newSite()
+	s.die()
+	failed := map[string]lasterror.Last{"db": {Start: problem.Failure{Step: problem.StepStart, Detail: "nfs: killed"}}}
+	s.Failures = map[string]map[string]lasterror.Last{"db1": failed, "db2": failed}
+	starts := slices.DeleteFunc(s.status().Problems, func(p api.Problem) bool { return p.Code != problem.PromoteFailed })
+	if len(starts) != 1 || starts[0].Node != "db1" {
+		t.Errorf("the failed starts are %q", starts)
+	}
+}
