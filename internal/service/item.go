@@ -47,6 +47,8 @@ type Result struct {
 	State State
 	// Why explains the state. For Stopped it says how the item died, if that is known.
 	Why string
+	// NoDevice says of a stopped mount that its device does not exist. An item above may make it.
+	NoDevice bool
 }
 
 // Env is what an item gets from the daemon.

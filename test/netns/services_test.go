@@ -51,6 +51,16 @@ func TestServicesMoveFromInsideTheMount(t *testing.T) {
 	c.lostPower()
 }
 
+func TestServicesNeedTheDiskOnTheBackup(t *testing.T) {
+	t.Parallel()
+	c := newFileCluster(t)
+	c.types(c.second, `mv "$DISK" "$DISK.gone"`)
+	c.shows("no failover is possible", "can't run on "+c.second, "does not exist")
+	c.types(c.second, `mv "$DISK.gone" "$DISK"`)
+	c.moves(c.second)
+	c.lostPower()
+}
+
 func TestServicesThatDoNotStart(t *testing.T) {
 	t.Parallel()
 	c := newFileCluster(t)

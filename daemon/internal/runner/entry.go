@@ -81,7 +81,8 @@ func (e *entry) look(ctx context.Context, expected service.State) service.State 
 		result = service.Result{State: service.Unknown, Why: stuck.Processes + " was killed, but hangs in the kernel"}
 	}
 	now := e.o.Clock()
-	e.result, e.lookAt = service.Result{State: result.State, Why: arbiter.Brief(result.Why)}, now+e.spec.Timing.Interval
+	result.Why = arbiter.Brief(result.Why)
+	e.result, e.lookAt = result, now+e.spec.Timing.Interval
 	if result.State != service.Unknown && result.State != e.known {
 		e.known, e.since = result.State, now
 	}
@@ -113,11 +114,11 @@ func (e *entry) monitor(ctx context.Context) {
 		return false
 	}
 	if bad() && !e.dead && sleep(ctx, lookAgain) && bad() {
-		e.dead, e.lastError = true, e.describe()
+		e.dead, e.lastError = true, describe(e.result)
 		e.log.Error("service is not running", "reason", e.lastError)
 	}
 	if e.dead && e.lastError == "" { // a former process has found that
-		e.lastError = e.describe()
+		e.lastError = describe(e.result)
 	}
 }
 
@@ -147,7 +148,7 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 		state = e.settle(ctx, service.Stopped)
 	}
 	if state != service.Stopped && state != service.Running {
-		return errors.New(e.describe())
+		return errors.New(describe(e.result))
 	}
 	if err := permitted(); err != nil {
 		return err
@@ -158,7 +159,7 @@ func (e *entry) tryStart(ctx context.Context, permitted func() error) error {
 	if e.o.Stuck() == nil && e.settle(ctx, service.Running) == service.Running {
 		return nil
 	}
-	return cmp.Or(err, errors.New(e.describe()))
+	return cmp.Or(err, errors.New(describe(e.result)))
 }
 
 // stop stops the item for the group's sake. A failure leads to a fence, so an item that this node
@@ -195,7 +196,7 @@ func (e *entry) halt(ctx context.Context) error {
 		e.lookAt, e.dead = 0, e.started
 		return context.Cause(ctx)
 	}
-	err = cmp.Or(err, errors.New(e.describe()))
+	err = cmp.Or(err, errors.New(describe(e.result)))
 	e.stopFailed, e.lastError = true, arbiter.Brief(err.Error())
 	e.log.Error("service did not stop", "error", err)
 	return fmt.Errorf("%s: %w", e.spec.Name, err)
@@ -223,9 +224,9 @@ var stateWords = map[service.State]string{
 	service.Changing: "it is still starting or stopping", service.Invalid: "it can't run here",
 }
 
-// describe puts the newest look into words.
-func (e *entry) describe() string {
-	return cmp.Or(e.result.Why, stateWords[e.result.State], "its state is unknown")
+// describe puts a look into words.
+func describe(r service.Result) string {
+	return cmp.Or(r.Why, stateWords[r.State], "its state is unknown")
 }
 
 // recentRestarts counts the restarts within the window, and forgets the others.

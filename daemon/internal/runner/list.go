@@ -166,9 +166,13 @@ func needed(e *entry) bool { return e.item != nil && (e.pending == "" || e.pendi
 // state sums up the entries, and adds the file's items that wait for a stop.
 func (l list) state(p phase, file service.List, now time.Duration) State {
 	s := State{Started: p != idle}
-	for _, e := range l {
+	for i, e := range l {
+		result := l.judge(i)
+		if p == idle {
+			s.Unfit = cmp.Or(s.Unfit, whyUnfit(e.spec.Name, result))
+		}
 		s.Items = append(s.Items, service.ItemReport{
-			Kind: e.spec.Kind, Name: e.spec.Name, Result: e.result, Action: e.action, Stray: p == idle && e.present(),
+			Kind: e.spec.Kind, Name: e.spec.Name, Result: result, Action: e.action, Stray: p == idle && e.present(),
 			StopFailed: e.stopFailed, Restarts: e.recentRestarts(now), LastError: e.lastError, Note: e.note, Pending: e.pending,
 		})
 	}
@@ -185,9 +189,6 @@ func (l list) state(p phase, file service.List, now time.Duration) State {
 		} else if e.known == "" || e.started {
 			s.Probe = cmp.Or(s.Probe, arbiter.Probing)
 		}
-		if p == idle {
-			s.Unfit = cmp.Or(s.Unfit, whyUnfit(e))
-		}
 	}
 	for _, spec := range file {
 		if spec.Kind != service.KindAddresses && !slices.ContainsFunc(l, func(e *entry) bool { return e.spec.Name == spec.Name }) {
@@ -197,13 +198,22 @@ func (l list) state(p phase, file service.List, now time.Duration) State {
 	return s
 }
 
+// judge is an entry's newest look, in the light of the entries above it.
+func (l list) judge(i int) service.Result {
+	e := l[i]
+	if e.result.NoDevice && !slices.ContainsFunc(l[:i], func(above *entry) bool { return above.spec.Kind != service.KindMount }) {
+		return service.Result{State: service.Invalid, Why: arbiter.Brief(e.spec.Mount.Device + " does not exist")}
+	}
+	return service.Result{State: e.result.State, Why: e.result.Why}
+}
+
 // whyUnfit says why an item keeps a backup from taking the group, or "".
-func whyUnfit(e *entry) string {
-	switch e.result.State {
+func whyUnfit(name string, r service.Result) string {
+	switch r.State {
 	case "", service.Stopped:
 		return ""
 	case service.Running:
-		return e.spec.Name + " runs without the group"
+		return name + " runs without the group"
 	}
-	return e.spec.Name + ": " + e.describe()
+	return name + ": " + describe(r)
 }

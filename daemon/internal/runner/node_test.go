@@ -184,6 +184,7 @@ func (i item) Stop(ctx context.Context) error  { return i.call(ctx, "stop", serv
 
 func (i item) Look(context.Context, service.State) (r service.Result) {
 	i.with(func() { r.State = cmp.Or(i.items[i.name], service.Stopped) })
+	r.NoDevice = i.name == "/absent" && r.State == service.Stopped
 	return r
 }
 

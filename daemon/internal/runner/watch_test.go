@@ -63,6 +63,15 @@ func TestAMemberThatBecomesFitEndsThePause(t *testing.T) {
 	})
 }
 
+func TestABackupNeedsADeviceThatNoItemMayMake(t *testing.T) {
+	for list, unfit := range map[string]bool{"/absent |": true, "/disk /absent a |": true, "a /absent |": false, "| /absent": false} {
+		play(t, list, func(n *node) {
+			n.wait(time.Second)
+			n.want(list+": unfit", n.state().Unfit != "", unfit)
+		})
+	}
+}
+
 func TestAFailedStartBelowTheAddressesHandsOverAtOnce(t *testing.T) {
 	play(t, "| a", func(n *node) {
 		n.fail("start a", errExit)

@@ -87,7 +87,8 @@ func (it *item) Look(ctx context.Context, expected service.State) service.Result
 	if err != nil {
 		return service.Result{State: service.Unknown, Why: printable.Line(err.Error())}
 	}
-	return service.Result{State: r.State, Why: printable.Line(r.Why)}
+	r.Why = printable.Line(r.Why)
+	return r
 }
 
 func (it *item) start(ctx context.Context) error {

@@ -77,7 +77,8 @@ func (o *observer) look(ctx context.Context, expected service.State) (service.Re
 		return service.Result{State: service.Stopped, Why: "it is not mounted"}, nil
 	}
 	o.started, o.owesStop = false, false
-	return service.Result{State: service.Stopped}, nil
+	// A tag is not judged, because only a search of all disks would prove that none has it.
+	return service.Result{State: service.Stopped, NoDevice: !v.device.exists() && udevLink(o.spec.Mount.Device) == ""}, nil
 }
 
 // observe takes a view. Only with search does it read disks that are not mounted.
