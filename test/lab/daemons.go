@@ -59,6 +59,9 @@ var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
 metrics: {listen: "127.0.0.1:9420"}
 ledger:
   ttl: {{.Lab.TTL}}
+{{- if .Lab.NoFailsafe}}
+  failsafe: false
+{{- end}}
 {{- if .Lab.Etcd}}
   backend: etcd
   etcd: {endpoints: [{{range $i, $e := .Lab.Etcd}}{{if $i}}, {{end}}"{{$e}}"{{end}}]}
@@ -156,6 +159,9 @@ func (l *Lab) ConfigFile() string { return l.path("solevip.yaml") }
 func (l *Lab) RunDir(node string) string { return filepath.Join(cmp.Or(l.RunRoot, l.Dir), node, "run") }
 
 func (solevip) command(l *Lab, n Node) (argv, env []string) {
+	if l.runsEtcd(n) {
+		return l.etcdCommand(), nil
+	}
 	boot, _ := os.ReadFile(l.path(n.Name, "boot"))
 	return []string{l.Binary, "run", "-c", l.fileOf(n), "--node", n.Name,
 		"--state-dir", l.path(n.Name, "state"), "--run-dir", l.RunDir(n.Name)}, []string{"SOLEVIP_BOOT_ID=" + string(boot)}

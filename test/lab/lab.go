@@ -61,6 +61,10 @@ type Options struct {
 	OwnDirs    []string      `json:"own_dirs"`   // directories that each machine has for itself ([Lab.Own]); none unless given
 	Init       []string      `json:"init"`       // a program that a member's boot runs before the daemon, with its arguments; none unless given
 
+	OwnEtcd       bool `json:"own_etcd"`       // the daemon of arb is an etcd at [EtcdURL], which keeps the members' ledger
+	ThreeArbiters bool `json:"three_arbiters"` // arb2 and arb3 vote in the embedded Raft, so two members are no quorum
+	NoFailsafe    bool `json:"no_failsafe"`    // the file says failsafe: false
+
 	// Disk gives the machines a shared disk ([Options.DiskDevice]). Each also gets one mount namespace
 	// for all its processes, which lasts until its power is cut.
 	Disk bool `json:"disk"`
@@ -105,6 +109,12 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.Program == Solevip && (!filepath.IsAbs(o.Binary) || len(o.Switch) == 0) {
 		return o, errors.New("a lab of solevip needs the absolute path of its binary and a power switch")
+	}
+	if o.OwnEtcd {
+		o.Etcd = []string{EtcdURL}
+	}
+	if o.ThreeArbiters && len(o.Etcd) > 0 {
+		return o, errors.New("arbiters have no vote in an etcd: choose one")
 	}
 	if o.Remote && (len(o.Etcd) > 0 || o.Program != Solevip) {
 		return o, errors.New("remote arbiters are solevip's, and no etcd: choose one")

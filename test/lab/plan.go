@@ -56,7 +56,7 @@ var Nodes = []Node{
 // thirdMember is one more member, in a lab that asks for it.
 var thirdMember = Node{Name: "db3", Member: true, Addr: netip.MustParseAddr("10.77.0.16"), BMC: netip.MustParseAddr("10.77.1.16"), Priority: 50}
 
-// furtherArbiters are, with arb, the arbiters of a lab whose ledger is remote.
+// furtherArbiters are, with arb, the arbiters of a lab that has three.
 var furtherArbiters = []Node{
 	{Name: "arb2", Addr: netip.MustParseAddr("10.77.0.14")},
 	{Name: "arb3", Addr: netip.MustParseAddr("10.77.0.15")},
@@ -75,7 +75,7 @@ func (o Options) Machines() []Node {
 	if o.Third {
 		all = append(all, thirdMember)
 	}
-	if o.Remote {
+	if o.Remote || o.ThreeArbiters {
 		all = append(all, furtherArbiters...)
 	}
 	return all

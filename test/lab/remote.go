@@ -13,10 +13,10 @@ import (
 	"github.com/solevip/solevip/api"
 )
 
-// clusters are the nodes of the cluster with the VIP, and the remote arbiters that keep its ledger,
-// if any do.
+// clusters are the nodes of the cluster with the VIP, and the machines outside it that keep its
+// ledger, if any do.
 func (o Options) clusters() (nodes, arbiters []Node) {
-	if !o.Remote {
+	if !o.Remote && !o.OwnEtcd {
 		return o.Machines(), nil
 	}
 	for _, n := range o.Machines() {

@@ -149,6 +149,9 @@ func (l *Lab) AwaitWhole(ctx context.Context) error {
 		if !l.Powered(n.Name) {
 			return errors.New("machine " + n.Name + " is off")
 		}
+		if l.runsEtcd(n) {
+			continue
+		}
 		if _, err := l.AwaitStatus(ctx, n.Name, l.whole); err != nil {
 			return err
 		}

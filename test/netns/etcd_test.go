@@ -85,10 +85,8 @@ func (e etcds) healthy(i int) {
 // newClusterOnEtcd brings up a cluster that holds the VIP, and the servers of its ledger.
 func newClusterOnEtcd(t *testing.T) etcds {
 	t.Helper()
-	for _, tool := range []string{"etcd", "etcdctl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s (test/setup.sh unpacks it): %v", tool, err)
-		}
+	if err := lab.EtcdAvailable(); err != nil {
+		t.Skip(err)
 	}
 	var urls []string
 	for i := range etcdServers {
