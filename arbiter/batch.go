@@ -74,7 +74,7 @@ func (b *Batch) concerned(c Command) []string {
 		open, _ := b.record.OpenFence(c.Suspect.Node)
 		return []string{c.Group, open.Group}
 	case Clear:
-		if c.Evidence == Expired {
+		if c.Evidence == Expired || c.Evidence == NewBoot {
 			return []string{c.Group}
 		}
 	case Assign:

@@ -68,8 +68,7 @@ func (c Succeed) apply(r Record) (Record, error) {
 		if !c.Boot.Follows(g.Suspect) {
 			return r, refuse(Stale, "%v can't answer for %v, the suspect of %s", c.Boot, g.Suspect, name)
 		}
-		g.Suspect = c.Boot
-		next[name] = g
+		next[name] = g.withSuspect(c.Boot)
 	}
 	return r.withNode(c.Boot.Node, n).withGroups(next), nil
 }

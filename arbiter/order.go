@@ -55,6 +55,8 @@ func (c Order) apply(r Record) (Record, error) {
 		return r, refuse(FencedBoot, "%v was declared dead before", c.Target)
 	case !c.Force && n.Beat != c.Seen && len(r.HeldBy(c.Target)) > 0:
 		return r, refuse(Stale, "%v holds a group and beat after it was seen at %d (now %d): it is healthy", c.Target, c.Seen, n.Beat)
+	case !c.Force && n.Heirs.Exclude(c.Boot.Node) && len(r.HeldBy(c.Target)) > 0:
+		return r, refuse(Unacceptable, "%s may hold a group without the ledger, and be healthy: run this on %s, or add --force", c.Target.Node, n.Heirs.Names()[0])
 	case !c.Force && r.Origin.Seal != "" && r.Expects(c.Target.Node) && r.Involves(c.Target):
 		return r, refuse(Unacceptable, "%s may hold a group by the sealed ledger, and be healthy: restart its daemon on this ledger, or add --force", c.Target.Node)
 	}

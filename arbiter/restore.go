@@ -20,8 +20,9 @@ func Restored(r Record, groups ...string) Record {
 		nodes[name] = n
 	}
 	out := Record{Index: r.Index, Version: r.Version, Nodes: nodes, Groups: map[string]Group{}, Fences: append([]Fence{}, r.Fences...), Devices: r.Devices, History: r.History}
+	promise := r.restoredPromise()
 	for _, name := range groups {
-		out.Groups[name] = Group{Epoch: restoreLeap}
+		out.Groups[name] = Group{Epoch: restoreLeap, Promise: promise}
 	}
 	for name, g := range r.Groups {
 		if g.Idle() && g.Addresses == "" && len(groups) > 0 && !slices.Contains(groups, name) {
@@ -39,7 +40,7 @@ func Restored(r Record, groups ...string) Record {
 			g.Previous = g.Holder.Node
 		}
 		g.Holder, g.Next, g.Evidence, g.Protection, g.At = Boot{}, "", "", ProtectFence, 0
-		g.Unclean = Unclean{}
+		g.Unclean, g.Promise = Unclean{}, promise
 		g.Epoch += restoreLeap
 		g.Data = g.Data.restored()
 		out.Groups[name] = g

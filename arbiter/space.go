@@ -52,17 +52,17 @@ func (r Record) Buried(b Boot) bool {
 
 // ends reports whether a registration proves that a boot of the same node has nothing of a group up any more. A new boot ends the old
 // one of the same machine. Elsewhere the old one may run on, cut off from everybody. Then only a lease is known to be over, as the former
-// boot stood still for that long.
+// boot stood still for that long; and not even that, if it may renew by promises.
 func (r Record) ends(c Register, was Node, g Group, b Boot) bool {
 	switch {
 	case b.Node != c.Boot.Node || b.Kernel == c.Boot.Kernel:
 		return false
 	case !r.AtLeast(withMachines), g.Accept.Takes(NewBootAnywhere):
 		return g.Accept.Takes(NewBoot)
-	case g.Protection == ProtectLease:
+	case g.Protection == ProtectLease && g.superseded(was).Promise.Heirs == "":
 		return true
 	}
 	known := c.Machine != "" && c.Machine != UnknownMachine
 	same := was.Machine == c.Machine || was.Machine == "" // nobody asked the old boot yet, as in version 1
-	return g.Accept.Takes(NewBoot) && known && same && b.Kernel == was.Boot.Kernel
+	return (g.Accept.Takes(NewBoot) || g.Protection == ProtectLease) && known && same && b.Kernel == was.Boot.Kernel
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Watchdog is a device that resets a machine unless it is fed, as the boot that armed it told: it is
-// fed only while agreed beats cover it. The zero value is none.
+// fed only while its lease covers it. The zero value is none.
 type Watchdog struct {
 	Device    string `json:"device,omitempty"` // what its driver calls itself: for people
 	TimeoutMS int64  `json:"timeout_ms,omitempty"`
@@ -91,6 +91,8 @@ func (c Clear) assume(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "the last beat of %v reports no watchdog that counts as evidence", c.Suspect)
 	case !g.Accept.Takes(WatchdogAssumed):
 		return r, refuse(Unacceptable, "%s does not accept %s", c.Group, WatchdogAssumed)
+	case n.Heirs.Exclude(c.Boot.Node):
+		return r, noHeir(c.Boot.Node, n.Heirs)
 	}
 	f := Fence{
 		Target: c.Suspect, By: c.Boot, Group: c.Group, Epoch: c.Epoch, State: FenceOff, Method: "watchdog " + n.Watchdog.Device,
