@@ -9,12 +9,12 @@ import (
 
 // assumes reports whether the suspect's own watchdog can be evidence, and from when on: when its
 // beat has stood still for as long as a challenger watches, and then for the watchdog's time and a
-// margin.
+// margin. Promises feed it, too, so only an heir can tell, and counts from its last one.
 func (f *facts) assumes() (at time.Duration, may bool) {
 	p, known := f.pulses[f.group.Suspect.Node]
-	may = known && p.Node.Boot == f.group.Suspect && p.Node.Watchdog.Proves() && f.group.Accept.Takes(arbiter.WatchdogAssumed)
+	may = known && p.Node.Boot == f.group.Suspect && p.Node.Watchdog.Proves() && f.group.Accept.Takes(arbiter.WatchdogAssumed) && !p.Node.Heirs.Exclude(f.cfg.Self.Node)
 	timeout := p.Node.Watchdog.Timeout()
-	return p.SilentAt(f.cfg.TTL, f.cfg.Margin) + timeout + timeout*driftPercent/100 + f.cfg.Margin, may
+	return f.expiresAt(f.group.Suspect.Node) + timeout + timeout*driftPercent/100 + f.cfg.Margin, may
 }
 
 // assume proposes that the suspect's watchdog has reset it.

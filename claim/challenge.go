@@ -27,13 +27,15 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 		return nil, becausef(problem.ReasonClaimedElsewhere, "%s claims it and renews", g.Holder.Node)
 	case !g.Holder.IsZero() && now < m.silentAt():
 		return nil, because(problem.ReasonHeldElsewhere, g.Holder.Node+" holds it and renews")
+	case m.rec.HeirsOf(g).Exclude(m.cfg.Self.Node):
+		return nil, reasonOf(WhyNoHeir(m.rec, g, m.cfg.Self.Node))
 	case now < m.heldBack && m.shotNeeded():
 		return nil, because(problem.Maintenance, m.maintenance())
 	case g.Next != "" && g.Next != m.cfg.Self.Node && now < at:
 		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", which it was moved to")
 	case now < at && ahead > 0:
 		return nil, because(problem.ReasonOutranked, "free; a node with a higher priority comes first")
-	case now < at:
+	case now < at || now < m.keptUntil():
 		return nil, because(problem.ReasonLeaseRuns, "free; waiting until its former holder's lease is certainly over")
 	case m.underFire(now):
 		return nil, because(problem.ReasonBeingFenced, "this node is being fenced for a former boot of it")

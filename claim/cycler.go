@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -22,6 +23,7 @@ type Cycler struct {
 	// switch on again.
 	Reads, Cuts []string
 
+	firstSeen time.Duration   // when it got its first record
 	busy      bool            // an action is under way
 	announced *arbiter.Cycle  // proposed by this process, and not carried out yet
 	result    *powerResult    // what the ledger does not have yet
@@ -124,6 +126,7 @@ func (c *Cycler) Next(s Situation) Action {
 	if c.busy || !s.Record.KnowsCycles() || !s.Record.Current(c.Self) {
 		return nil
 	}
+	c.firstSeen = cmp.Or(c.firstSeen, s.Now)
 	a := c.decide(s)
 	c.busy = a != nil
 	return a
@@ -368,7 +371,7 @@ func (c *Cycler) mayCycle(s Situation, node string) bool {
 	}
 	quorum := len(s.Voters) == 0 || 2*alive > len(s.Voters) // without one the proof could not be agreed
 	return quorum && !s.Ending && !busy && !hunted && !r.Nodes[node].Cycle.Owed && WhyNoCycle(r, node) == "" &&
-		slices.Contains(c.Cuts, node) && !slices.Contains(s.Spare, node) && c.MayCut(s)
+		slices.Contains(c.Cuts, node) && !slices.Contains(s.Spare, node) && c.MayCut(s) && !c.awaitsPromise(s, node)
 }
 
 // MayCut reports whether this node's own beats are agreed, so that nobody takes its cycle for
@@ -427,7 +430,7 @@ func (c *Cycler) takeover(s Situation, node string) time.Duration {
 }
 
 func (c *Cycler) silentAt(s Situation, node string) time.Duration {
-	return max(s.Pulses.SilentAt(node, c.TTL, c.Margin), c.reconnectedBy(s, node))
+	return max(s.Pulses[node].ExpiresAt(c.TTL, c.Margin), c.reconnectedBy(s, node))
 }
 
 func (c *Cycler) reconnectedBy(s Situation, node string) time.Duration {

@@ -61,7 +61,7 @@ func (f *facts) spared(now time.Duration) reason {
 	if s.IsZero() || g.Protection == arbiter.ProtectLease && s.Node != f.cfg.Self.Node {
 		return reason{}
 	}
-	silent := f.still(s.Node, now)
+	silent := f.expired(s.Node, now)
 	is, patience := f.rec.Nodes[s.Node].Boot, f.cfg.Grace
 	if is.Space() != s.Space() {
 		patience += f.takeover(s.Node)

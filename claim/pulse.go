@@ -29,10 +29,12 @@ type Pulse struct {
 	Node  arbiter.Node
 	At    time.Duration // when its beat changed last
 	Began time.Duration // when its boot was seen first
+	// PromisedAt is when this node gave it a promise last, or 0.
+	PromisedAt time.Duration
 }
 
 // Observe takes the node as a newer record has it. Only a beat restarts the watch: nothing else
-// renews a lease, so nothing else is a sign of life.
+// in a record renews a lease, so nothing else is a sign of life.
 func (p *Pulse) Observe(now time.Duration, n arbiter.Node) {
 	if p.beats(n) {
 		p.At = now

@@ -24,7 +24,7 @@ func (f *facts) returnedAs(suspect arbiter.Boot) (arbiter.Boot, bool) {
 func (f *facts) sparesReturned(now time.Duration) reason {
 	suspect := f.group.Suspect
 	back, is := f.returnedAs(suspect)
-	if !is || f.group.Protection == arbiter.ProtectLease || f.still(back.Node, now) {
+	if !is || f.group.Protection == arbiter.ProtectLease || f.expired(back.Node, now) {
 		return reason{}
 	}
 	if name, holds := f.cfg.Shared.indexOf(f.rec).firstHeld[back]; holds {

@@ -49,6 +49,7 @@ type Session struct {
 	unfit      string          // what the ledger should know of groups that can't be taken here
 	servers    string          // what the ledger should know of the database servers here
 	probes     string          // what the ledger should know of services that were not seen stopped here
+	heirs      arbiter.Heirs   // those that the ledger should know
 	newsAt     time.Duration   // when a beat may be early, because others wait for what it says
 	burstAt    time.Duration   // the same for news of a database server; see newsBurst
 	end        problem.Problem // why this boot may do nothing more
@@ -250,16 +251,17 @@ func (s *Session) beat() arbiter.Beat {
 	if s.rec.AtLeast(2) {
 		b.Unfit, b.Servers, b.Probes = s.unfit, s.servers, s.probesFor(false)
 	}
+	b.Heirs = s.toldHeirs()
 	return b
 }
 
 // news reports whether others believe that a group is down which came up, or that one can't be taken
-// here which can be, or don't know the life of a database server or the result of a probe.
+// here which can be, or don't know the life of a database server, the result of a probe, or the heirs.
 // Other bad news can wait for the next beat: what went down is mostly given back before.
 func (s *Session) news() bool {
 	was := s.former()
 	better := len(s.down) < len(was.Down) || strings.Count(s.unfit, "\n") < strings.Count(was.Unfit, "\n")
-	return s.registered && was.Boot == s.self && (better || s.newLife() || was.Probes != s.probesFor(false))
+	return s.registered && was.Boot == s.self && (better || s.newLife() || was.Probes != s.probesFor(false) || was.Heirs != s.toldHeirs())
 }
 
 // mustArm reports whether the ledger knows something else of the watchdog than it should.

@@ -20,7 +20,7 @@ func (f *facts) mayBeFenced(now time.Duration) bool {
 // mayRelease reports whether the suspect beats, and may still release the group by itself.
 func (f *facts) mayRelease(now time.Duration) bool {
 	s := f.group.Suspect
-	return f.rec.Current(s) && f.alive(s.Node, now) && now < f.releasesUntil()
+	return f.rec.Current(s) && !f.rec.Nodes[s.Node].Barred && !f.expired(s.Node, now) && now < f.releasesUntil()
 }
 
 // releasesUntil is until when a suspect that beats has time to take the group down and say so: it

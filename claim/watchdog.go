@@ -8,7 +8,7 @@ import (
 )
 
 // Watchdog decides about the node's hardware watchdog, which resets the machine unless it is fed. It
-// is armed from a permit until nothing of any group is left up, and fed only while agreed beats cover
+// is armed from a permit until nothing of any group is left up, and fed only while the lease covers
 // it. Its machine is therefore reset by covered + W, W being its timeout, however badly the daemon or
 // the kernel hang:
 //
@@ -22,7 +22,7 @@ type Watchdog struct {
 	now     time.Duration
 
 	need    Need
-	covered time.Duration // the deadline of the newest agreed beat
+	covered time.Duration // the deadline of the lease, by beats or by promises
 
 	device  Device // useless while it is not open
 	open    bool
@@ -91,7 +91,8 @@ func NewWatchdog(ttl, timeout, covered time.Duration) *Watchdog {
 	return &Watchdog{ttl: ttl, timeout: timeout, covered: covered, need: Need{Untold: true}}
 }
 
-// Step takes a [Need], [Renewed], [Opened], [Fed], [Closed] or [Ticked] and returns what to do.
+// Step takes a [Need], [Renewed], [Promised], [Opened], [Fed], [Closed] or [Ticked] and returns what
+// to do.
 func (w *Watchdog) Step(now time.Duration, e Event) []Action {
 	w.now = now
 	switch e := e.(type) {
@@ -99,6 +100,8 @@ func (w *Watchdog) Step(now time.Duration, e Event) []Action {
 		w.need = e
 	case Renewed:
 		w.covered = max(w.covered, e.Sent+w.ttl)
+	case Promised:
+		w.covered = e.extend(now, w.covered, w.ttl, 0)
 	case Opened:
 		w.opened(e)
 	case Fed:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/fencer"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
@@ -27,6 +28,12 @@ func (d *Daemon) Watch(ctx context.Context, each func(api.Status) error) error {
 // since its start.
 func (d *Daemon) LedgerInForce(ctx context.Context) (int, error) {
 	return mailbox.Ask(ctx, d.mailbox, func(time.Duration) int { return d.ledger.Record().Version })
+}
+
+// Promise answers a holder that renews without the ledger. The caller has authenticated the node
+// that the request names.
+func (d *Daemon) Promise(ctx context.Context, req claim.PromiseRequest) (claim.Promise, error) {
+	return mailbox.Ask(ctx, d.mailbox, func(now time.Duration) claim.Promise { return d.failsafe.promise(now, req) })
 }
 
 // Refuse shows in the status why the configuration file was refused. An empty list clears that.

@@ -26,6 +26,7 @@ type Daemon struct {
 	watchers *watchers
 	loop     *eventLoop
 	reload   *reload
+	failsafe *failsafe
 	reporter *reporter
 	requests requests
 }
@@ -40,7 +41,7 @@ func New(o Options) (*Daemon, error) {
 		box.Post(func(now time.Duration) { groups.surveyed(now, moved, unreachable, log) })
 	}))
 	tracker := ledger.NewTracker(snapshot.Cluster{
-		Self: o.Node, Boot: o.Boot, Arbiter: o.Arbiter, Nodes: nodes, TTL: o.TTL, Margin: o.Margin,
+		Self: o.Node, Boot: o.Boot, Arbiter: o.Arbiter, Nodes: nodes, TTL: o.TTL, Margin: o.Margin, Heirs: heirsOf(&o),
 	})
 	watching, failures := newWatchers(), history.NewFailures(o.groupNames())
 	publisher := history.NewPublisher(o.PublishEvery, o.ShortHistory, failures)
@@ -68,6 +69,7 @@ func New(o Options) (*Daemon, error) {
 		session: session, groups: groups, failures: failures, publisher: publisher, notifier: notifier,
 		watchers: watching, proposer: pr,
 	}
+	fs := &failsafe{o: &o, log: log, mailbox: box, ledger: tracker, session: session, groups: groups, stepper: s}
 	ld := &loader{
 		o: &o, log: log, former: former, mailbox: box, workers: queues, client: pr.client, ledger: tracker,
 		session: session, groups: groups, stepper: s,
@@ -93,14 +95,14 @@ func New(o Options) (*Daemon, error) {
 		o: &o, log: log, nodes: nodes, former: former, mailbox: box, workers: queues, ledger: tracker,
 		fencer: fences, session: session, cycler: cycler, groups: groups, publisher: publisher,
 		notifier: notifier, watchers: watching, proposer: pr, stepper: s, loader: ld, listener: ls,
-		reload: rl, power: pc, reporter: rp,
+		reload: rl, power: pc, reporter: rp, failsafe: fs,
 	}
 
 	if err := ld.load(o.Clock()); err != nil {
 		return nil, err
 	}
 	return &Daemon{
-		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp,
+		mailbox: box, ledger: tracker, watchers: watching, loop: l, reload: rl, reporter: rp, failsafe: fs,
 		requests: newRequests(&o, groups, loopAccess{box, groups, s, rp}, pr.client, fences),
 	}, nil
 }

@@ -15,6 +15,7 @@
 //   - reload (reload.go) makes way for a new process.
 //   - listener (listen.go) turns adverts, health checks and links' changes into events.
 //   - loader (load.go) adds the groups, and drops leftovers.
+//   - failsafe (failsafe.go) asks for promises, and gives them.
 //   - stepper (step.go, perform.go) hands events to the machines, and performs their actions.
 //   - proposer (propose.go) sends commands to the ledger, and stores its records.
 //   - groupTable, group and router hold the machines.

@@ -374,6 +374,8 @@ func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) st
 			return g.o.Name + " is not in a stable state: " + g.services.state.Busy
 		case g.tasks.posts > 0:
 			return "the post hook of " + g.o.Name + " runs"
+		case is.Up && g.protected() && cl.Renewal.Asking: // a new process would not know its heirs
+			return g.o.Name + " is held without the ledger"
 		case is.Up && left < cl.TTL*3/4:
 			return fmt.Sprintf("the lease of %s has only %v left of %v", g.o.Name, left.Round(time.Millisecond), cl.TTL)
 		}

@@ -41,6 +41,7 @@ type eventLoop struct {
 	watchers  *watchers
 	proposer  *proposer
 	stepper   *stepper
+	failsafe  *failsafe
 	loader    *loader
 	listener  *listener
 	reload    *reload
@@ -129,6 +130,7 @@ func (l *eventLoop) turn(ctx context.Context) {
 			l.checkOncePerSecond(now)
 		}
 		l.tick(now)
+		l.failsafe.tend(now)
 		if l.groups.changed && l.session != nil {
 			l.groups.changed = false
 			if l.groups.updateSession(l.stepper.cluster(now), l.session) { // the next beat carries the news
@@ -152,7 +154,7 @@ func (l *eventLoop) turn(ctx context.Context) {
 
 // untilNext is how long the loop may sleep.
 func (l *eventLoop) untilNext(now time.Duration) time.Duration {
-	next := min(now+pollInterval, l.groups.timers.Next(), l.fencer.NextReadAhead(l.stepper.cluster(now)), l.stepper.watchdog.Wake())
+	next := min(now+pollInterval, l.groups.timers.Next(), l.fencer.NextReadAhead(l.stepper.cluster(now)), l.stepper.watchdog.Wake(), l.failsafe.wake(now))
 	if l.stepper.stopping {
 		next = min(next, l.stopBy)
 	}

@@ -144,13 +144,19 @@ func (s *stepper) renewed(now time.Duration, p claim.Proposed) {
 	if r, ok := p.Command.(arbiter.Register); ok {
 		s.log.Info("registered", "boot", r.Boot.String())
 	}
-	renewal := claim.Event(claim.Renewed{Sent: p.Sent, Record: p.Record})
+	renewal := claim.Renewed{Sent: p.Sent, Record: p.Record}
+	s.session.TellHeirs(s.ledger.Failsafe().Renewed(renewal))
+	s.extend(now, renewal)
+}
+
+// extend hands a renewal of the lease to the protected groups and the watchdog.
+func (s *stepper) extend(now time.Duration, renewal claim.Event) {
 	for _, g := range s.groups.all {
 		if g.protected() {
 			s.step(now, g, renewal)
 		}
 	}
-	s.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})
+	s.watchdog.Step(now, renewal)
 }
 
 // step hands events to a group's machine, and performs its actions. It reports only the state after

@@ -24,6 +24,7 @@ const (
 	ReasonAddressesUnknown    Code = "addresses-unknown"
 	ReasonOutranked           Code = "outranked"
 	ReasonMoving              Code = "moving"
+	ReasonNoHeir              Code = "no-heir"
 	ReasonLeaseRuns           Code = "lease-runs"
 	ReasonBackingOff          Code = "backing-off"
 	ReasonAsking              Code = "asking"

@@ -14,13 +14,25 @@ import (
 type Tracker struct {
 	state       snapshot.Cluster // its maps are replaced and never changed, so snapshots can share them
 	shared      *claim.Shared
+	failsafe    *claim.Failsafe
 	undelivered bool           // the machines have not seen the newest record
 	delivered   arbiter.Record // the last one that they saw or skipped
 }
 
 // NewTracker returns a tracker that has seen nothing. config has the configuration's fields set.
 func NewTracker(config snapshot.Cluster) *Tracker {
-	return &Tracker{state: config, shared: &claim.Shared{Pulses: claim.Pulses{}}}
+	shared := &claim.Shared{Pulses: claim.Pulses{}}
+	return &Tracker{state: config, shared: shared, failsafe: claim.NewFailsafe(config.Boot, config.Heirs, config.TTL, config.Margin, shared)}
+}
+
+// Failsafe is the machine that renews this node's lease without the ledger.
+func (t *Tracker) Failsafe() *claim.Failsafe { return t.failsafe }
+
+// Promise gives a holder this node's promise, or says why not.
+func (t *Tracker) Promise(now time.Duration, req claim.PromiseRequest) (refusal string) {
+	refusal = t.shared.Promise(now, t.state.Record, req, t.state.TTL, t.state.Margin)
+	t.state.Pulses = maps.Clone(t.shared.Pulses)
+	return refusal
 }
 
 // Shared is the state that all machines of the node share. The tracker keeps it up to date.
@@ -32,7 +44,7 @@ func (t *Tracker) Record() arbiter.Record { return t.state.Record }
 // Snapshot returns a copy of the state, without fence paths. It takes constant time.
 func (t *Tracker) Snapshot(now time.Duration) *snapshot.Cluster {
 	cl := t.state
-	cl.Now, cl.Outage = now, t.shared.Outage
+	cl.Now, cl.Outage, cl.Renewal = now, t.shared.Outage, t.failsafe.View(now)
 	return &cl
 }
 
@@ -67,6 +79,8 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	was := t.state.Health
 	t.state.Health = is
 	switch {
+	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
+		log.Warn("no quorum: no group is claimed, and held addresses stay up only while all members answer each other", "problem", is.WhyNoQuorum())
 	case was.Quorum && !is.Quorum:
 		log.Warn("no quorum: no group is claimed, and held addresses go down when the lease ends", "problem", is.WhyNoQuorum())
 	case is.Quorum && (!was.Quorum || was.Leader != is.Leader):

@@ -22,14 +22,16 @@ type Cluster struct {
 	Arbiter     bool // this node only votes
 	Nodes       []Node
 	TTL, Margin time.Duration
+	Heirs       arbiter.Heirs // of this node; "" if failsafe is off
 
-	Now    time.Duration
-	Known  bool           // a record has arrived since the start
-	Record arbiter.Record // the newest one
-	Pulses claim.Pulses
-	Outage claim.Outage
-	Health Health               // up to a second old
-	Paths  map[string]FencePath // by the node whose power they cut; absent before the first check
+	Now     time.Duration
+	Known   bool           // a record has arrived since the start
+	Record  arbiter.Record // the newest one
+	Pulses  claim.Pulses
+	Outage  claim.Outage
+	Renewal claim.FailsafeView   // of this node's own lease, while its beats get no answer
+	Health  Health               // up to a second old
+	Paths   map[string]FencePath // by the node whose power they cut; absent before the first check
 }
 
 // Node is a node's configuration.
@@ -68,6 +70,23 @@ func (cl *Cluster) SilentAt(node string) time.Duration {
 
 // Silent reports whether [Cluster.SilentAt] has passed.
 func (cl *Cluster) Silent(node string) bool { return cl.Now >= cl.SilentAt(node) }
+
+// Promised reports whether a promise of this node to another one still runs.
+func (cl *Cluster) Promised(node string) bool {
+	p := cl.Pulses[node]
+	return p.PromisedAt > 0 && cl.Now < p.PromisedAt+claim.TakeoverFrom(p.Node, cl.TTL, cl.Margin)
+}
+
+// Failsafe reports whether a node has outlived the lease of its last beat, by promises. That is
+// known of this node, and of one that keeps asking it.
+func (cl *Cluster) Failsafe(node string) bool {
+	if node == cl.Self {
+		return cl.Renewal.Holds
+	}
+	p := cl.Pulses[node]
+	ttl := max(cl.TTL, p.Node.TTL())
+	return cl.Now >= p.At+ttl-cl.Margin && cl.Now < p.PromisedAt+ttl/2
+}
 
 // ReconnectsFor is how much longer a silent node may need to reach the ledger after an outage.
 func (cl *Cluster) ReconnectsFor(node string) time.Duration {

@@ -1,0 +1,200 @@
+package claim
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+)
+
+// Failsafe renews a node's lease while its beats get no answer, by the promises of all its heirs.
+// A node has one. Call [Failsafe.Next] at [Failsafe.Wake]. The heirs' side is in heir.go, and the
+// argument in docs/safety.md. The zero value is useless; see [NewFailsafe].
+type Failsafe struct {
+	self        arbiter.Boot
+	ttl, margin time.Duration
+	shared      *Shared
+	names       arbiter.Heirs
+	heirs       []heir
+
+	rec     arbiter.Record // as of the newest beat that was agreed
+	beat    time.Duration  // when that was sent
+	until   time.Duration  // the lease's deadline, by that beat or by promises
+	offered bool           // the beats name the heirs
+}
+
+// heir is what a holder knows of one of them.
+type heir struct {
+	name     string
+	promised time.Duration // when the newest request was sent that it agreed to
+	askAt    time.Duration // when it may be asked again
+	trouble  string        // why the last answer was no promise
+}
+
+// AskHeir asks a node for its promise. The answer is for [Failsafe.Answered].
+type AskHeir struct {
+	Node    string
+	Request PromiseRequest
+	Sent    time.Duration // a promise counts from here
+}
+
+// Promised says that every heir has promised, after the clock read Sent.
+type Promised struct{ Sent time.Duration }
+
+func (Promised) event() {}
+
+// extend is a lease's deadline after the promises. One that has ended stays so: an heir may have
+// sent a take before it promised, and that may still be agreed.
+func (e Promised) extend(now, deadline, ttl, margin time.Duration) time.Duration {
+	if now >= deadline-margin {
+		return deadline
+	}
+	return max(deadline, e.Sent+ttl)
+}
+
+// NewFailsafe is for a node whose groups these heirs may take. Without any it never asks.
+func NewFailsafe(self arbiter.Boot, heirs arbiter.Heirs, ttl, margin time.Duration, shared *Shared) *Failsafe {
+	f := &Failsafe{self: self, ttl: ttl, margin: margin, shared: shared, names: heirs}
+	for _, name := range heirs.Names() {
+		f.heirs = append(f.heirs, heir{name: name})
+	}
+	return f
+}
+
+// Renewed takes a beat that was agreed, and returns the heirs for [Session.TellHeirs]. They change
+// only here, when every earlier beat is stale, so none that is under way can withdraw them.
+func (f *Failsafe) Renewed(e Renewed) arbiter.Heirs {
+	f.rec, f.beat, f.until = e.Record, e.Sent, max(f.until, e.Sent+f.ttl)
+	for i := range f.heirs {
+		f.heirs[i].trouble = ""
+	}
+	if f.offered = f.rec.KnowsHeirs() && !slices.ContainsFunc(f.heirs, f.gone); f.offered {
+		return f.names
+	}
+	return ""
+}
+
+// heirPatience is how long an heir may be silent in a working ledger, beyond its lease.
+const heirPatience = time.Minute
+
+// gone reports whether no promise can be expected of an heir. The list would then only keep other
+// nodes from taking over.
+func (f *Failsafe) gone(h heir) bool {
+	p := f.shared.Pulses[h.name]
+	return p.Node.Fenced || f.beat > max(p.SilentAt(f.ttl, f.margin), f.shared.Outage.endedAt)+heirPatience
+}
+
+// recorded reports whether the ledger lets only the heirs take over.
+func (f *Failsafe) recorded() bool {
+	return f.offered && f.names != "" && f.rec.Nodes[f.self.Node].Heirs == f.names
+}
+
+// overdueAt is when the beat after the last agreed one has had half its time.
+func (f *Failsafe) overdueAt() time.Duration { return f.beat + Beat(f.ttl)*3/2 }
+
+// dueAt is when an heir is asked next. One that has promised is not asked again before all have, so
+// a hold that fails delays the failover little.
+func (f *Failsafe) dueAt(h heir) (at time.Duration, due bool) {
+	renewed := f.until - f.ttl
+	return max(f.overdueAt(), renewed+Beat(f.ttl), h.askAt), h.promised <= renewed
+}
+
+// Wake is when [Failsafe.Next] may have a request. That can be in the past.
+func (f *Failsafe) Wake(now time.Duration) (time.Duration, bool) {
+	end := f.until - f.margin
+	next := end
+	for _, h := range f.heirs {
+		if at, due := f.dueAt(h); due {
+			next = min(next, at)
+		}
+	}
+	return next, max(now, next) < end && f.recorded()
+}
+
+// Next returns the requests to send now, for a node that has so many groups up. With none it asks
+// only to spare its machine a reset, since a watchdog can't be stopped without the ledger.
+func (f *Failsafe) Next(now time.Duration, up int) (out []AskHeir) {
+	if at, some := f.Wake(now); !some || now < at {
+		return nil
+	}
+	self := f.rec.Nodes[f.self.Node]
+	request := PromiseRequest{Boot: f.self, Era: f.rec.Era(), Beat: self.Beat, Up: up}
+	for i, h := range f.heirs {
+		if at, due := f.dueAt(h); !due || now < at {
+			continue
+		}
+		f.heirs[i].askAt = now + Beat(f.ttl)/3
+		if up > 0 || self.Watchdog.Armed() {
+			out = append(out, AskHeir{Node: h.name, Request: request, Sent: now})
+		}
+	}
+	return out
+}
+
+// Answered takes what came of a request. If that renews the lease, every machine and the watchdog
+// are to get the event.
+func (f *Failsafe) Answered(now time.Duration, a AskHeir, answer Promise, err error) (e Promised, renewed bool) {
+	h := &f.heirs[slices.IndexFunc(f.heirs, func(h heir) bool { return h.name == a.Node })]
+	switch known := f.rec.Nodes[a.Node].Boot; {
+	case a.Sent <= h.promised: // a later request has overtaken it
+	case err != nil:
+		h.trouble = err.Error()
+	case answer.Refusal != "":
+		h.trouble = answer.Refusal
+	case answer.Boot != known && !answer.Boot.Follows(known):
+		h.trouble = "it is another boot than the one in the ledger"
+	default:
+		h.promised, h.trouble = a.Sent, ""
+	}
+	e = Promised{Sent: f.promisedByAll()}
+	was := f.until
+	if f.recorded() {
+		f.until = e.extend(now, was, f.ttl, f.margin)
+	}
+	return e, f.until > was
+}
+
+// promisedByAll is the newest instant after which every heir has promised.
+func (f *Failsafe) promisedByAll() time.Duration {
+	return slices.MinFunc(f.heirs, func(a, b heir) int { return cmp.Compare(a.promised, b.promised) }).promised
+}
+
+// FailsafeView is what a [Failsafe] shows of itself.
+type FailsafeView struct {
+	Asking  bool   // a beat is overdue, the lease runs, and the heirs can renew it
+	Holds   bool   // the lease runs by promises alone
+	Missing string // the first heir that was asked in vain, and why; "" if there is none
+}
+
+// View shows the state at an instant.
+func (f *Failsafe) View(now time.Duration) (v FailsafeView) {
+	if now < f.overdueAt() || !f.recorded() {
+		return v
+	}
+	v.Asking = now < f.until-f.margin
+	v.Holds = v.Asking && now >= f.beat+f.ttl-f.margin
+	if i := slices.IndexFunc(f.heirs, func(h heir) bool { return h.trouble != "" }); i >= 0 {
+		v.Missing = f.heirs[i].name + ": " + f.heirs[i].trouble
+	}
+	return v
+}
+
+// TellHeirs says which heirs the next beats record; see [Failsafe.Renewed].
+func (s *Session) TellHeirs(heirs arbiter.Heirs) { s.heirs = heirs }
+
+// toldHeirs are those of the next beat. An import may have brought an older version of the ledger.
+func (s *Session) toldHeirs() arbiter.Heirs {
+	if !s.rec.KnowsHeirs() {
+		return ""
+	}
+	return s.heirs
+}
+
+// promised extends the lease of a group that has a permit. A node that still waits for a fence gets
+// no more time to shoot.
+func (m *Machine) promised(now time.Duration, e Promised) {
+	if m.mine() && m.clear() {
+		m.tenure.until = e.extend(now, m.tenure.until, m.cfg.TTL, m.cfg.Margin)
+	}
+}

@@ -1,0 +1,100 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/ledger"
+	"github.com/solevip/solevip/daemon/internal/mailbox"
+)
+
+// failsafe asks this node's heirs for their promises while its beats get no answer, and answers the
+// requests of other holders.
+type failsafe struct {
+	o       *Options
+	log     *slog.Logger
+	mailbox *mailbox.Mailbox
+	ledger  *ledger.Tracker
+	session *claim.Session // nil without a ledger
+	groups  *groupTable
+	stepper *stepper
+
+	// This is its own state.
+	logged claim.FailsafeView
+}
+
+// heirsOf names the other members of this node's protected groups, unless failsafe is off.
+func heirsOf(o *Options) arbiter.Heirs {
+	var names []string
+	for _, g := range o.Groups {
+		if o.AskHeir != nil && g.Member && g.Protection != arbiter.ProtectVRRP {
+			names = append(names, peers(g.Priority, o.Node)...)
+		}
+	}
+	return arbiter.HeirsNamed(names...)
+}
+
+// wake is when the next request may be due.
+func (fs *failsafe) wake(now time.Duration) time.Duration {
+	if at, some := fs.ledger.Failsafe().Wake(now); some && fs.session.Registered() {
+		return at
+	}
+	return never
+}
+
+// tend sends the requests that are due.
+func (fs *failsafe) tend(now time.Duration) {
+	fs.report(now)
+	if now < fs.wake(now) {
+		return
+	}
+	up := 0
+	for _, m := range fs.groups.protectedMachines {
+		if m.Serves(now) {
+			up++
+		}
+	}
+	for _, a := range fs.ledger.Failsafe().Next(now, up) {
+		fs.mailbox.Go(func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(ctx, fs.o.TTL)
+			defer cancel()
+			answer, err := fs.o.AskHeir(ctx, a.Node, a.Request)
+			fs.mailbox.Post(func(now time.Duration) {
+				if e, renewed := fs.ledger.Failsafe().Answered(now, a, answer, err); renewed {
+					fs.stepper.extend(now, e)
+				}
+			})
+		})
+	}
+}
+
+// report logs when a hold begins and ends.
+func (fs *failsafe) report(now time.Duration) {
+	is, was := fs.ledger.Failsafe().View(now), fs.logged
+	fs.logged = is
+	switch {
+	case is.Holds && !was.Holds:
+		fs.log.Warn("holding without the ledger, by the other members' promises; no failover is possible")
+	case !is.Asking && is.Missing != "" && (was.Asking || was.Missing == ""):
+		fs.log.Error("the lease has ended: the ledger is away, and a member gave no promise", "member", is.Missing)
+	case was.Holds && !is.Holds:
+		fs.log.Info("no longer holding without the ledger")
+	}
+}
+
+// promise answers another holder's request.
+func (fs *failsafe) promise(now time.Duration, req claim.PromiseRequest) claim.Promise {
+	answer := claim.Promise{Boot: fs.o.Boot}
+	switch {
+	case fs.o.AskHeir == nil || fs.session == nil:
+		answer.Refusal = "failsafe is off in its file"
+	case fs.session.End() != "": // another daemon may act in its name
+		answer.Refusal = fs.session.End()
+	default:
+		answer.Refusal = fs.ledger.Promise(now, req)
+	}
+	return answer
+}
