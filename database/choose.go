@@ -31,6 +31,9 @@ type Standing struct {
 	Heartbeat   arbiter.Heartbeat
 	// Sealed says that the ledger agrees to no new partner, and to no change of the trusted copies.
 	Sealed bool
+	// CutOff says that the ledger doesn't answer this node, so all of the above may be old. Failsafe
+	// says that this has outlasted the lease, and the node holds its groups by promises.
+	CutOff, Failsafe bool
 }
 
 // Member is one node that may hold the group.
@@ -43,6 +46,9 @@ type Member struct {
 	Fresh bool
 	// Unfit says why it would not take the group, whatever its data, or is "".
 	Unfit string
+	// Outdated says that Told may be from before an outage of the ledger, on its side or on this one.
+	// Promised says that it still asks this node for promises, so its daemon runs.
+	Outdated, Promised bool
 }
 
 // step is one thing to do, with what makes it safe; the order within each is in the [Keeper].
@@ -127,6 +133,8 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	s := r.State
 	m.takeOver.note(g)
 	switch {
+	case g.Data.Writer == "" && g.CutOff:
+		return nothing, "it stays as it is until the ledger answers"
 	case g.Data.Writer == "":
 		return nothing, "nobody said yet which node has the data: solevip db init " + o.Group
 	case g.Data.IsDetached():
@@ -137,6 +145,8 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 		return shut, "it accepts writes, and this node doesn't hold the group"
 	case s.Up && s.Writable && r.own.Lacks != "":
 		return shut, r.own.Lacks
+	case s.Up && s.Writable && r.breached && g.Failsafe:
+		return shut, g.Data.Partner + " may lack writes, and stays entitled to take over until the ledger answers"
 	case r.missed != "" && (serves || g.Data.Writer != g.Self) && !m.repeats(now, distrust):
 		return distrust, r.missed
 	case r.Stop.Ordered && !(s.Up && s.Writable): // a writer that hands over still needs its partner kept
@@ -147,7 +157,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 		return nothing, ""
 	case g.Aside && !(s.Up && serves):
 		return nothing, "maintenance is on, so it is left alone"
-	case !s.Up && !serves && g.undecided():
+	case !s.Up && (!serves || g.CutOff) && g.undecided():
 		return nothing, "it starts when it is known who writes next"
 	case !s.Up && s.Process == ProcessRuns && !(m.last == start && m.failed > 0):
 		return nothing, "it runs and doesn't answer, so solevip waits for it"
@@ -181,7 +191,7 @@ func (m *memory) chore(now time.Duration, g Standing, r Report, serves bool) (st
 	switch {
 	case now < m.chores || !r.Up || r.Stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached():
 		return nothing, ""
-	case g.unlisted(r, serves):
+	case g.unlisted(r, serves) && !g.CutOff:
 		return enrol, "the ledger lacks the id of this copy"
 	case mendable != "" && !g.Aside && g.Data.Trusts(g.Self, r.Copy):
 		return mend, mendable
@@ -212,6 +222,8 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 		unfit = g.whyNotPair(r.own, candidate)
 	}
 	switch {
+	case !r.Writable && g.CutOff:
+		return nothing, "it is closed, and opens when the ledger answers"
 	case !r.Writable:
 		return reopen, "it was closed, or restarted"
 	case g.Data.Writer != g.Self || g.Data.Epoch != g.Epoch:
@@ -220,6 +232,8 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 		return goAlone, verdict.Why
 	case paired && r.stuck:
 		return nothing, "no commit ends here, so " + g.Data.Partner + " stays the partner"
+	case verdict.Level == proof.Silent && g.CutOff: // a command could be agreed long after its reason has passed
+		return nothing, verdict.Why + ", and this node can't go on alone without the ledger"
 	case verdict.Level == proof.Silent && !o.Never && lonely >= o.AloneAfter:
 		return goAlone, fmt.Sprintf("%s has not answered for %v", g.Data.Partner, lonely.Round(100*time.Millisecond))
 	case verdict.Level == proof.Silent || m.pauses(now):
@@ -228,7 +242,7 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 		return rewait, "alone_after is never, and its commits don't wait"
 	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
 		return pair, candidate.Node + " is there"
-	case !paired && r.Waits && !o.Never:
+	case !paired && r.Waits && !o.Never && !g.CutOff:
 		return goAlone, "its commits wait for no partner"
 	case !paired:
 		return nothing, "alone: " + unfit
@@ -242,6 +256,9 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 func (g Standing) whyNotPair(own proof.Facts, m Member) string {
 	if g.Sealed {
 		return "the ledger is sealed"
+	}
+	if g.CutOff {
+		return "the ledger doesn't answer"
 	}
 	if m.Life == "" || !m.Alive {
 		return "waiting for word of the server on " + m.Node
@@ -275,10 +292,13 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 	writer, known := g.member(g.Data.Writer)
 	follows := s.Source.IsValid() && s.Source == writer.Address
 	lost := since(&m.lost, now, follows && !(s.Connected && s.Applying))
+	// A partner that has restarted can't take over, so it has nothing to lose, and commits wait for it.
+	restarted := g.Data.Partner == g.Self && s.Life != "" && s.Life != g.Data.Life
+	present := writer.Alive || writer.Promised && (restarted || follows && s.Connected && s.Acknowledges && g.Data.Partner == g.Self)
 	switch {
 	case !known:
 		return complain, g.Data.Writer + " wrote last, and isn't in this node's file"
-	case !g.Holds || !writer.Alive || g.side(writer.Node).Lacks != "":
+	case !g.Holds || !present || g.side(writer.Node).Lacks != "":
 		return nothing, "waiting for " + writer.Node + ", which wrote last"
 	case !follows:
 		return follow, "it doesn't follow " + writer.Node
@@ -288,6 +308,8 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 		return follow, "another node is the writer's partner now"
 	case lost >= patience && g.Data.Partner == g.Self && g.side(writer.Node).Ails():
 		return nothing, "it stays as it is, because " + writer.Node + " takes no writes and may hand over"
+	case lost >= patience && g.Data.Partner == g.Self && writer.Outdated && !restarted:
+		return nothing, "it stays as it is until " + writer.Node + " reports on its server"
 	case lost >= patience:
 		return follow, fmt.Sprintf("it has not received or applied anything for %v", lost.Round(time.Second))
 	}

@@ -122,7 +122,8 @@ func (g Standing) side(node string) proof.Side {
 // pair is this writer by its own facts, and a member by that one's report.
 func (g Standing) pair(own proof.Facts, node string) proof.Pair {
 	writer := proof.Side{Node: g.Self, Facts: own, Reports: true, Fresh: true, Trusted: true}
-	return proof.Pair{Writer: writer, Partner: g.side(node), Serial: g.Data.Serial, Life: g.Data.Life}
+	m, _ := g.member(node)
+	return proof.Pair{Writer: writer, Partner: g.side(node), Serial: g.Data.Serial, Life: g.Data.Life, Outdated: m.Outdated}
 }
 
 // gists changes when the writer must look again at what another member reports.

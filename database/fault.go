@@ -45,6 +45,17 @@ func (k *Keeper) Fault() string {
 	return gone.String()
 }
 
+// Ails reports whether this writer would leave the group to a partner that is ready. A node that is
+// cut off from the ledger can't know that of its partner, so [Keeper.Fault] stays empty there.
+func (k *Keeper) Ails() bool {
+	now := k.o.Clock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.noteAilment(now)
+	fails := k.report.Stop.Done || k.vitals.ailment == gone || k.vitals.stalled(now) >= k.tolerance()
+	return fails && k.standing.hasPartner() && !k.standing.Aside && !k.breached && k.missed == ""
+}
+
 // stopFault is the fault of a server that an operator has stopped. It is called with the lock.
 func (k *Keeper) stopFault(now time.Duration) string {
 	g, r := k.standing, k.report

@@ -72,6 +72,8 @@ type Report struct {
 	yields string        // likewise: why the group is left to the partner
 	owed   time.Duration // likewise: how long the partner has owed an answer
 	stuck  bool          // likewise: see [Keeper.keepsPartner]
+
+	breached bool // likewise: the partner may lack writes
 }
 
 // Keeper looks after the server behind one group: it opens and closes it when the group moves, and in
@@ -172,7 +174,7 @@ func (k *Keeper) Tell(g Standing) {
 	if k.prover != nil && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
 		k.prover.Expect(g.expected())
 	}
-	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || g.gists() != was.gists() {
+	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || g.gists() != was.gists() || g.Failsafe != was.Failsafe {
 		k.again()
 	}
 }
@@ -279,7 +281,7 @@ func (k *Keeper) next() (step, string) {
 	}
 	k.noteBreach(now)
 	k.weigh(now)
-	r.yields, r.stuck = k.yield.why, k.keepsPartner(now)
+	r.yields, r.stuck, r.breached = k.yield.why, k.keepsPartner(now), k.breached
 	r.owed = k.holder.owedFor()
 	what, why := k.memory.choose(now, &k.o, k.standing, r, serves)
 	if k.memory.lonely != 0 {

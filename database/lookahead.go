@@ -36,8 +36,11 @@ func (h *handover) lookAhead(ctx context.Context) error {
 	k.mu.Lock()
 	partner, paired := k.standing.member(k.standing.Data.Partner)
 	h.epoch, h.partner = k.serves, partner.Peer
-	writes := k.writes()
+	writes, cutOff := k.writes(), k.standing.CutOff
 	k.mu.Unlock()
+	if writes && cutOff && !h.forced() {
+		return errors.New("the ledger doesn't answer")
+	}
 	if writes && !paired && h.rests && !h.forced() {
 		return errors.New("it has no partner")
 	}

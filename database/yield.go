@@ -110,7 +110,7 @@ func (k *Keeper) mustYield(now time.Duration) bool {
 	}
 	long := k.vitals.stalled(now) >= limit<<min(k.yield.inVain, 10)
 	switch {
-	case !a.isOwn() || k.missed != "" || k.breached || g.Aside && a != gone:
+	case !a.isOwn() || k.missed != "" || k.breached || (g.Aside || g.CutOff) && a != gone:
 		return false
 	case a == gone && k.serves != 0 && !g.Aside && g.partnerIsReady():
 		return true

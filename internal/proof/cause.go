@@ -63,7 +63,7 @@ func (c Case) opening() bool {
 // starting reports whether a node's daemon has not looked at its server yet. One of an older
 // release never reports facts.
 func (c Case) starting(s Side) bool {
-	return !s.Reports && c.Record.Nodes[s.Node].Knows >= arbiter.Version
+	return !s.Reports && c.Record.Nodes[s.Node].Knows >= withFacts
 }
 
 // down is why the database takes no writes; zero if the holder reports that it does. The first

@@ -30,12 +30,12 @@ func serving() site {
 func (s site) seen() Case {
 	r := arbiter.Record{Version: arbiter.Version, Nodes: map[string]arbiter.Node{}, Groups: map[string]arbiter.Group{"db": s.group}}
 	for _, side := range []Side{s.Writer, s.Partner} {
-		told, knows := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}, arbiter.Version
+		told, knows := arbiter.Served{Life: side.Life, Copy: side.Node, Note: s.note}, withFacts
 		if !s.reloaded {
 			told.Committed = arbiter.Heartbeat{Data: "D", Epoch: s.group.Epoch}
 		}
 		if s.older {
-			knows--
+			knows = withFacts - 1
 		} else if side.Reports {
 			told.Facts = side.Facts.String()
 		}

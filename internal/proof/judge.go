@@ -48,6 +48,9 @@ type Pair struct {
 	Life   string
 	// Obstacle is why the partner would not take the group, whatever its data, as the ledger shows.
 	Obstacle string
+	// Outdated says that the two have not exchanged reports since an outage of the ledger. Their
+	// heartbeats can't be compared then.
+	Outdated bool
 }
 
 // Level is what follows from a verdict. The zero value is that nothing is proved.
@@ -183,7 +186,7 @@ func (p Pair) breach() Reason {
 		return because(problem.CommitsDontWait, w.Node, "the commits of %s don't wait for %s as solevip set it", w.Node, r.Node)
 	case w.Stranger != "":
 		return because(problem.Stranger, w.Node, "a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
-	case p.current(r) && r.Unsure == "" && w.Beating && w.Applied > r.Received+maxUnreceived:
+	case p.current(r) && !p.Outdated && r.Unsure == "" && w.Beating && w.Applied > r.Received+maxUnreceived:
 		return because(problem.NotReceiving, r.Node, "%s has not received %d heartbeats that were acknowledged", r.Node, w.Applied-r.Received)
 	}
 	return Reason{}

@@ -13,6 +13,8 @@ type Known struct {
 	Fresh, Alive func(node string) bool
 	// Obstacle says why a node would not take the group, whatever its data, or "".
 	Obstacle func(node string) string
+	// Newer are reports that the ledger has not agreed to, by node. They take the place of its own.
+	Newer map[string]arbiter.Served
 }
 
 // SideOf is a node's server by what its last beat told.
@@ -27,8 +29,11 @@ func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Sid
 
 // Side is a member's server.
 func (k Known) Side(node string) Side {
-	told, _ := k.Record.Nodes[node].Server(k.Group)
-	return SideOf(node, told, k.Record.Groups[k.Group].Data, k.Fresh(node))
+	told, newer := k.Newer[node]
+	if !newer {
+		told, _ = k.Record.Nodes[node].Server(k.Group)
+	}
+	return SideOf(node, told, k.Record.Groups[k.Group].Data, newer || k.Fresh(node))
 }
 
 // Verdict says whether a node may take the database. The ledger says who is entitled. While the

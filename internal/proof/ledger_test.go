@@ -25,7 +25,7 @@ func (c cluster) known() Known {
 			told.Facts = s.Facts.String()
 		}
 		if s.Node == c.Writer.Node {
-			told.Committed, knows = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}, arbiter.Version
+			told.Committed, knows = arbiter.Heartbeat{Data: "D", Epoch: 1, Number: 100, Last: c.stopped}, withFacts
 		}
 		r.Nodes[s.Node] = arbiter.Node{Knows: knows, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
 	}
@@ -74,7 +74,7 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			data := arbiter.Data{Writer: "db1", Epoch: 1, Partner: "db2", Life: "life", Serial: 7, Copies: "db1=db1 db2=db2"}
-			c := cluster{Pair: well(), knows: arbiter.Version, group: arbiter.Group{Epoch: 1, Holder: arbiter.Boot{Node: "db1"}, Data: data}}
+			c := cluster{Pair: well(), knows: withFacts, group: arbiter.Group{Epoch: 1, Holder: arbiter.Boot{Node: "db1"}, Data: data}}
 			row.change(&c)
 			if v := c.known().Verdict("db2"); v.Level != row.level || !strings.Contains(v.Why, row.why) {
 				t.Errorf("%v: %q, want %v: %q", v.Level, v.Why, row.level, row.why)

@@ -3,7 +3,6 @@ package proof
 import (
 	"cmp"
 
-	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -34,7 +33,7 @@ func (k Known) ending() bool {
 
 // unprovable reports whether no heartbeat can show how a node's server stands.
 func (k Known) unprovable(node string) bool {
-	older := func(node string) bool { return k.Record.Nodes[node].Knows < arbiter.Version }
+	older := func(node string) bool { return k.Record.Nodes[node].Knows < withFacts }
 	return older(node) || older(k.writer().Node) || k.ending()
 }
 

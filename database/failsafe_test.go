@@ -1,0 +1,149 @@
+package database
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// ledgerIsLate is the start of an outage, when the other member still seems alive.
+func ledgerIsLate(g *Standing) { g.CutOff, g.Members[1].Outdated = true, true }
+
+func ledgerIsAway(g *Standing) {
+	ledgerIsLate(g)
+	g.Failsafe, g.Members[1].Promised = g.Epoch != 0, g.Epoch == 0
+	g.Members[1].Alive, g.Members[1].Fresh = false, false
+}
+
+func ledgerReturns(g *Standing) { g.CutOff, g.Failsafe, g.Members[1].Alive = false, false, true }
+
+// withoutLedger plays a story of db1 after the ledger has gone.
+func withoutLedger(t *testing.T, s State, g Standing, play func(*testing.T, *proving)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, s, g)
+		b.after(1100 * time.Millisecond)
+		other := ready
+		other.Open = !s.Writable
+		b.partnerSays(other, ledgerIsAway)
+		want(t, b.after(time.Minute))
+		play(t, b)
+	})
+}
+
+func (b *proving) shows(change func(*State)) { b.prover.set(func() { change(&b.prover.state) }) }
+
+func TestWithoutLedgerCommitsWaitForThePartner(t *testing.T) {
+	for _, partnerFirst := range []bool{true, false} {
+		withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+			b.shows(func(s *State) { s.Answering = nil })
+			want(t, b.after(10*time.Minute))
+			if doing := b.Report().Doing; b.Fault() != "" || b.Ails() || !strings.Contains(doing, "without the ledger") {
+				t.Errorf("fault %q, ails %v, doing %q", b.Fault(), b.Ails(), doing)
+			}
+			steps := []string{"ledger: arbiter.Alone", "server: unpair"}
+			if partnerFirst {
+				b.shows(func(s *State) { s.Answering = open.Answering })
+				steps = nil
+			}
+			b.partnerSays(ready, ledgerReturns)
+			want(t, b.after(lookEvery), steps...)
+		})
+	}
+}
+
+func TestWithoutLedgerAPartnersOldReportEndsNoPartnership(t *testing.T) {
+	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+		old := ready
+		old.Received = old.Applied
+		b.partnerSays(old, ledgerReturns)
+		want(t, b.after(3*time.Second))
+		b.partnerSays(old, func(g *Standing) { g.Members[1].Outdated = false })
+		if did := b.after(lookEvery); !slices.Contains(did, "ledger: arbiter.Alone") {
+			t.Errorf("a current report of missing heartbeats led to %q", did)
+		}
+	})
+}
+
+func TestWithoutLedgerAWriterWhoseCommitsDontWaitIsClosed(t *testing.T) {
+	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+		b.shows(func(s *State) { s.Waits = false })
+		want(t, b.after(time.Minute), "server: close patient=false")
+		if b.Fault() != "" || b.Ails() {
+			t.Error("it leaves the group to a partner that may lack writes")
+		}
+		b.partnerSays(ready, ledgerReturns)
+		want(t, b.after(time.Nanosecond)[:3], "server: complete", "ledger: arbiter.Open", "server: open wait=false")
+	})
+}
+
+func TestWithoutLedgerAStalledWriterIsNotKilled(t *testing.T) {
+	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+		b.partnerSays(ready, func(g *Standing) { ledgerReturns(g); ledgerIsLate(g) })
+		b.stalls(on(OnStorage))
+		want(t, b.after(time.Minute))
+		if b.Fault() != "" || !b.Ails() {
+			t.Errorf("fault %q, ails %v", b.Fault(), b.Ails())
+		}
+	})
+}
+
+func TestWithoutLedgerACrashedWriterWaitsForItsRole(t *testing.T) {
+	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+		b.shows(func(s *State) { *s = State{Process: ProcessGone} })
+		want(t, b.after(time.Minute))
+		if !b.Ails() {
+			t.Error("a partner that reaches the ledger would never take over")
+		}
+	})
+}
+
+func TestWithoutLedgerNoPairingBegins(t *testing.T) {
+	s, g := open, serving
+	s.Waits, s.Answering, g.Data.Partner, g.Data.Life = false, nil, "", ""
+	withoutLedger(t, s, g, func(t *testing.T, b *proving) {
+		b.partnerSays(ready, func(g *Standing) { ledgerReturns(g); ledgerIsLate(g) })
+		b.shows(func(s *State) { s.Answering = open.Answering })
+		want(t, b.after(time.Minute))
+	})
+}
+
+func TestWithoutLedgerAWriterOnStandbyStaysOpen(t *testing.T) {
+	withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
+		if err := b.Rest(t.Context(), time.Second); !errors.Is(err, ErrKept) {
+			t.Errorf("the move ended with %v", err)
+		}
+		want(t, b.after(time.Second))
+	})
+}
+
+func TestWithoutLedgerARestartedPartnerFollowsAgain(t *testing.T) {
+	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
+		b.shows(func(s *State) { *s = State{Process: ProcessGone, Copy: s.Copy} })
+		want(t, b.after(time.Minute), "server: start as 2", "server: follow db2 partner=true")
+	})
+}
+
+// The writer's server may have died unreported, and a new receiver may forget acknowledged writes.
+func TestWithoutLedgerACompletePartnerIsLeftAlone(t *testing.T) {
+	withoutLedger(t, replica, follows, func(t *testing.T, b *proving) {
+		b.shows(func(s *State) { s.Connected = false })
+		want(t, b.after(time.Minute))
+		old := ready
+		old.Open = true
+		b.partnerSays(old, ledgerReturns)
+		want(t, b.after(3*time.Second))
+	})
+}
+
+func TestWithoutLedgerAndRecordAReplicaIsLeftAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, 5*time.Second, replica, Standing{CutOff: true})
+		want(t, b.after(time.Minute))
+		if doing := b.Report().Doing; b.Fault() != "" || strings.Contains(doing, "db init") {
+			t.Errorf("fault %q, doing %q", b.Fault(), doing)
+		}
+	})
+}
