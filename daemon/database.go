@@ -113,6 +113,21 @@ func (g *group) served(cl *snapshot.Cluster, is *snapshot.Group) arbiter.Served 
 	return s
 }
 
+// countAiling counts the groups that are up in front of a database server that fails their clients.
+// An heir that reaches the ledger can do better. Otherwise they stay, as the server may recover.
+func countAiling(now time.Duration, t *groupTable) (n int) {
+	for _, g := range t.all {
+		switch db := t.byName[g.o.Reads]; {
+		case !g.protected() || !g.machine.Serves(now):
+		case g.keeper != nil && g.keeper.Ails():
+			n++
+		case db != nil && db.keeper != nil && fitness.FailsReaders(db.keeper.Report(), g.o.MaxLag):
+			n++
+		}
+	}
+	return n
+}
+
 // departure is why a node gives a database up.
 type departure int
 
@@ -179,6 +194,7 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer)
 	in := cl.Record.Groups[g.LedgerName]
 	s := database.Standing{Self: cl.Self, Group: g.LedgerName, Data: in.Data, Aside: cl.Record.Maintenance.On, Sealed: cl.Record.Sealed()}
 	s.KnowsCopies, s.Heartbeat = cl.Record.KnowsCopies(), cl.Record.NewestHeartbeat(g.LedgerName)
+	s.CutOff, s.Failsafe = cl.CutOff(), cl.Failsafe(cl.Self)
 	if in.Holder == cl.Boot {
 		s.Epoch = in.Epoch
 	}
@@ -190,7 +206,7 @@ func keeperInput(cl *snapshot.Cluster, g *snapshot.Group, peers []database.Peer)
 		reported, _ := n.Server(g.LedgerName)
 		s.Members = append(s.Members, database.Member{
 			Peer: p, Life: reported.Life, Alive: !n.Fenced && !cl.Silent(p.Node), Told: reported, Fresh: cl.Fresh(p.Node),
-			Unfit: fitness.Obstacle(cl, g, p.Node),
+			Unfit: fitness.Obstacle(cl, g, p.Node), Outdated: cl.Outdated(p.Node), Promised: cl.Promised(p.Node),
 		})
 	}
 	return s

@@ -58,6 +58,7 @@ func (fs *failsafe) tend(now time.Duration) {
 		}
 	}
 	for _, a := range fs.ledger.Failsafe().Next(now, up) {
+		a.Request.Up -= countAiling(now, fs.groups)
 		fs.mailbox.Go(func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, fs.o.TTL)
 			defer cancel()

@@ -154,6 +154,11 @@ func (c Case) unheld() cause {
 
 // waiting is the problem of a writer whose commits get no answer.
 func (c Case) waiting(writer Side) problem.Problem {
+	if _, cutOff := c.Newer[writer.Node]; cutOff { // the partner's report is old
+		partner := c.group().Data.Partner
+		what := fmt.Sprintf("commits on %s wait for %s, which doesn't answer; %[1]s can't go on alone without the ledger", writer.Node, cmp.Or(partner, "a replica"))
+		return c.lookAt(problem.CommitsWait, cmp.Or(partner, writer.Node), what)
+	}
 	_, why := c.successor()
 	p := why.Problem
 	if p.IsZero() || p.Code == problem.CommitsWait {

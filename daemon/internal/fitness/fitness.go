@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
@@ -92,7 +93,8 @@ func Standby(r arbiter.Record, node string) string {
 // group db, or "". db is nil if this node does not know that group.
 //
 // Only one node is fit for such a group, so it moves like any other. That node is the writer's
-// partner. It is the writer while the partner is missing, on standby or too far behind.
+// partner. It is the writer while the partner is missing, on standby or too far behind. The
+// readers stay where they are while an outage of the ledger hides that.
 func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	data := cl.Record.Groups[g.Config.Reads].Data
 	lags := false
@@ -104,6 +106,11 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	if data.Partner != "" && !cl.Silent(data.Partner) && Standby(cl.Record, data.Partner) == "" && !lags {
 		reader = data.Partner
 	}
+	holder := cl.Record.Groups[g.LedgerName].Holder.Node
+	inPair := holder != "" && (holder == data.Writer || holder == data.Partner)
+	if inPair && Standby(cl.Record, holder) == "" && (cl.Outdated(data.Writer) || cl.Outdated(data.Partner)) {
+		reader = holder
+	}
 	switch {
 	case reader == cl.Self:
 		return ""
@@ -113,6 +120,12 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 		return fmt.Sprintf("its server is not ready, or more than %v behind (max_lag), so %s serves the readers of %s", g.Config.MaxLag, reader, g.Config.Reads)
 	}
 	return fmt.Sprintf("%s serves the readers of %s", reader, g.Config.Reads)
+}
+
+// FailsReaders reports whether a replica is no good for readers, by its own word. A node that is cut
+// off from the ledger has no other.
+func FailsReaders(r database.Report, maxLag time.Duration) bool {
+	return !r.Serves && (!r.Up || !r.Connected || maxLag > 0 && (!r.Applying || r.Lag > maxLag))
 }
 
 // Obstacle returns why any node would not take a group over, whatever its data, or "".

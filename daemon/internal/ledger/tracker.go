@@ -55,6 +55,7 @@ func (t *Tracker) Learn(now time.Duration, r arbiter.Record) (isNew bool) {
 		return false
 	}
 	t.state.Record, t.state.Known, t.undelivered = r, true, true
+	t.state.NoteReturns(now, r)
 	t.shared.Pulses.Observe(now, r)
 	t.state.Pulses = maps.Clone(t.shared.Pulses)
 	return true

@@ -32,6 +32,8 @@ type Cluster struct {
 	Renewal claim.FailsafeView   // of this node's own lease, while its beats get no answer
 	Health  Health               // up to a second old
 	Paths   map[string]FencePath // by the node whose power they cut; absent before the first check
+
+	Returned map[string]time.Duration // when a node last beat again after a silence, in the same boot
 }
 
 // Node is a node's configuration.

@@ -90,8 +90,9 @@ type Outage struct {
 // Server is this node's database server behind a group.
 type Server struct {
 	Report     database.Report
-	AloneSince time.Duration // since when the writer has no partner; far in the future if it has one
-	DownAt     time.Duration // from when on the server is logged as down; far in the future if it runs
+	Unsent     arbiter.Served // what the next beat would report; zero unless the node holds by promises
+	AloneSince time.Duration  // since when the writer has no partner; far in the future if it has one
+	DownAt     time.Duration  // from when on the server is logged as down; far in the future if it runs
 }
 
 // Router is one virtual router of a group.

@@ -18,10 +18,17 @@ import (
 
 // DatabaseCase is the input with which package proof explains the state of a group's database.
 func DatabaseCase(cl *snapshot.Cluster, g *snapshot.Group) proof.Case {
+	known := fitness.Proof(cl, g)
+	known.Alive = func(node string) bool { return !cl.Silent(node) || cl.Failsafe(node) }
+	if g.Server != nil && g.Server.Unsent.Facts != "" {
+		known.Newer = map[string]arbiter.Served{cl.Self: g.Server.Unsent}
+	}
 	return proof.Case{
-		Known: fitness.Proof(cl, g), Name: g.Name, Members: g.Config.Members, Unread: unread(cl, cl.Record.Groups[g.LedgerName].Data),
+		Known: known, Name: g.Name, Members: g.Config.Members, Unread: unread(cl, cl.Record.Groups[g.LedgerName].Data),
 		Services: len(g.Config.Services) > 0,
-		Heard:    func(node string) bool { return cl.Pulses[node].At > cl.Pulses[node].Began },
+		Heard: func(node string) bool {
+			return cl.Pulses[node].At > cl.Pulses[node].Began && (node == cl.Self || !cl.Failsafe(node))
+		},
 	}
 }
 
@@ -116,7 +123,7 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 	switch {
 	case cl.Record.Nodes[name].Fenced:
 		n.Off, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
-	case cl.Silent(name):
+	case !c.Alive(name):
 		n.Unknown, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
 	case !c.Heard(name):
 		n.Unknown, n.Up, n.Note = true, false, ""
@@ -196,6 +203,8 @@ func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []pr
 	partner, why := g.Proof.Successor(cl.Now, c)
 	switch {
 	case partner != "": // it was proved just now
+		return nil
+	case cl.Failsafe(cl.Self) || cl.Failsafe(why.Node) || cl.ReconnectsFor(why.Node) > 0: // the ledger is the cause
 		return nil
 	case why.Code == problem.Behind:
 		why.What = why.Node + "'s server stays too far behind to take over"

@@ -45,5 +45,6 @@ func Beat(cl *snapshot.Cluster, now time.Duration, nodes ...string) {
 		cl.Record.Nodes[name] = n
 	}
 	cl.Now = now
+	cl.NoteReturns(now, cl.Record)
 	cl.Pulses.Observe(now, cl.Record)
 }

@@ -1,0 +1,62 @@
+package fitness
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+func TestReadersStayThroughAnOutageOfTheLedger(t *testing.T) {
+	for _, self := range []string{"db1", "db2"} {
+		snap := snapshottest.New(arbiter.Group{Data: arbiter.Data{Writer: "db1", Partner: "db2", Life: "life"}})
+		cl, readers := snap.Cluster, snapshottest.Group("readers", arbiter.ProtectLease, "db1", "db2")
+		cl.Self, readers.Config.Reads, readers.Config.MaxLag = self, "db", 10*time.Second
+		cl.Record.Groups["readers"] = arbiter.Group{Holder: snapshottest.Boot("db2")}
+		reports := func(node string, applied uint64) {
+			n, facts := cl.Record.Nodes[node], proof.Facts{Up: true, Open: node == "db1", Applied: applied}
+			n.Servers = arbiter.Servers(map[string]arbiter.Served{"db": {Life: "life", Facts: facts.String()}})
+			cl.Record.Nodes[node] = n
+		}
+		during := func(when string, seconds int, want string, beating ...string) {
+			for range seconds {
+				snapshottest.Beat(cl, cl.Now+time.Second, beating...)
+				if p := cl.Pulses["db2"]; self == "db1" && p.At < cl.Now {
+					p.PromisedAt = cl.Now
+					cl.Pulses["db2"] = p
+				}
+				if why := ForReaders(cl, readers, snap.Group("db")); (why == "") != (self == want) {
+					t.Fatalf("%s, at %v on %s: %q", when, cl.Now, self, why)
+				}
+			}
+		}
+		reports("db1", 1)
+		reports("db2", 1)
+		during("before", 3, "db2", "db1", "db2")
+		during("without the ledger", 60, "db2")
+		reports("db1", 60)
+		during("the writer is back first", 9, "db2", "db1")
+		during("the partner's first beats are old", 5, "db2", "db1", "db2")
+		during("it really lags", 1, "db1", "db1", "db2")
+	}
+}
+
+func TestFailsReaders(t *testing.T) {
+	for name, row := range map[string]struct {
+		state         database.State
+		serves, fails bool
+	}{
+		"it follows":          {state: database.State{Up: true, Connected: true, Applying: true}},
+		"it is the writer":    {state: database.State{Up: true}, serves: true},
+		"it is down":          {fails: true},
+		"it receives nothing": {state: database.State{Up: true, Applying: true}, fails: true},
+		"it lags":             {state: database.State{Up: true, Connected: true, Applying: true, Lag: time.Hour}, fails: true},
+	} {
+		if got := FailsReaders(database.Report{State: row.state, Serves: row.serves}, time.Minute); got != row.fails {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
