@@ -54,8 +54,12 @@ func (g Group) Data() string {
 		return g.detached()
 	case d.node(d.Writer).Outdated:
 		return fmt.Sprintf("nobody writes; %s. Bring the newest data back, or: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
+	case !g.Held && g.Verdict.State == StateUnknown && g.Verdict.Cause.Code == problem.NoQuorum:
+		return fmt.Sprintf("%s wrote last, as far as this node knows without a quorum", d.Writer)
 	case !g.Held && !g.UpInPart() || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
+	case g.Failsafe && d.node(d.Writer).Unknown:
+		return fmt.Sprintf("%s is the writer; without the ledger, only %[1]s can report on its server", d.Writer)
 	case d.NoWrites.Code == problem.DatabaseUnreported || d.node(d.Writer).Unknown:
 		return d.Writer + " wrote last, and there is no fresh report from it"
 	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):

@@ -85,6 +85,9 @@ type Machine struct {
 	Silent    bool  `json:"silent,omitempty"` // it beat, and has not done so for longer than a lease lasts
 	Fenced    bool  `json:"fenced"`           // this boot was proved or attested dead
 	Barred    bool  `json:"barred,omitempty"` // it came back after a fence and waits to be unfenced
+	// Failsafe says that its beats don't reach the ledger, and that it keeps groups up by the other
+	// members' promises. It is not Silent then.
+	Failsafe bool `json:"failsafe,omitempty"`
 	// Returned says that it registered a new boot, and that a group still waits for a former one.
 	Returned bool `json:"returned,omitempty"`
 	// Standby says who took it out of service, and why; "" when nobody did.
@@ -164,6 +167,8 @@ type Group struct {
 	// All of its services must run, too.
 	Held   bool    `json:"held"`
 	Checks []Check `json:"checks,omitempty"` // of this node's fitness, in the order of the file
+	// Failsafe says that it is Held without the ledger: promises stand in for quorum and beats.
+	Failsafe bool `json:"failsafe,omitempty"`
 	// Unprotected says why this node could not take the group over from which peers.
 	Unprotected []string `json:"unprotected,omitempty"`
 	// Blocked says why nobody may take the group: its suspect could not be proved harmless.
@@ -246,7 +251,7 @@ const (
 
 // ExitCode is the exit code that a status stands for.
 func (s Status) ExitCode() int {
-	if s.Protected() && !s.Quorum {
+	if s.Protected() && !s.Quorum && !s.allFailsafe() {
 		return ExitCantTell
 	}
 	code := ExitHeld
@@ -260,6 +265,16 @@ func (s Status) ExitCode() int {
 		}
 	}
 	return code
+}
+
+// Failsafe reports whether some node is known to hold groups without the ledger.
+func (s Status) Failsafe() bool {
+	return slices.ContainsFunc(s.Nodes, func(n Machine) bool { return n.Failsafe })
+}
+
+// allFailsafe reports whether every protected group is held without the ledger.
+func (s Status) allFailsafe() bool {
+	return s.Failsafe() && !slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Protection != "vrrp" && !g.Failsafe })
 }
 
 // FailoverExitCode is the exit code of `solevip status --require-failover`. It is 0 only if every

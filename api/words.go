@@ -45,7 +45,7 @@ func (s Status) Dangers() []string {
 func (n Machine) State() string {
 	w, is := n.Watchdog, n.registration()
 	switch {
-	case w == nil || !w.Armed || n.Silent || n.Fenced: // its last word is not current
+	case w == nil || !w.Armed || n.Silent || n.Fenced || n.Failsafe: // its last word is not current
 		return is
 	case w.Evidence:
 		return fmt.Sprintf("%s, watchdog of %v armed", is, time.Duration(w.TimeoutMS)*time.Millisecond)
@@ -57,6 +57,8 @@ func (n Machine) registration() string {
 	switch {
 	case n.Self && n.Fenced:
 		return "running, but declared dead"
+	case n.Failsafe:
+		return "holding without the ledger"
 	case n.Self && (n.Silent || n.BeatAgeMS < 0):
 		return "running, but not renewing"
 	case n.Fenced:

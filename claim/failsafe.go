@@ -165,10 +165,15 @@ type FailsafeView struct {
 	Asking  bool   // a beat is overdue, the lease runs, and the heirs can renew it
 	Holds   bool   // the lease runs by promises alone
 	Missing string // the first heir that was asked in vain, and why; "" if there is none
+	// PromisedAt is when all heirs had promised last, or 0.
+	PromisedAt time.Duration
 }
 
 // View shows the state at an instant.
 func (f *Failsafe) View(now time.Duration) (v FailsafeView) {
+	if len(f.heirs) > 0 {
+		v.PromisedAt = f.promisedByAll()
+	}
 	if now < f.overdueAt() || !f.recorded() {
 		return v
 	}

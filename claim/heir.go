@@ -48,7 +48,7 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 	case held+suspected > req.Up && s.Outage.outlasts(now, p, ttl, margin):
 		return "a group of " + node + " is down, and can fail over"
 	}
-	p.PromisedAt = now
+	p.PromisedAt, p.PromisedUp = now, req.Up
 	s.Pulses[node] = p
 	return ""
 }

@@ -31,6 +31,7 @@ type Pulse struct {
 	Began time.Duration // when its boot was seen first
 	// PromisedAt is when this node gave it a promise last, or 0.
 	PromisedAt time.Duration
+	PromisedUp int // how many groups it had up then; only the status reads it
 }
 
 // Observe takes the node as a newer record has it. Only a beat restarts the watch: nothing else

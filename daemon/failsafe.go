@@ -96,6 +96,7 @@ func (fs *failsafe) promise(now time.Duration, req claim.PromiseRequest) claim.P
 		answer.Refusal = fs.session.End()
 	default:
 		answer.Refusal = fs.ledger.Promise(now, req)
+		fs.stepper.publisher.Hurry() // arbiters learn of the hold from the findings
 	}
 	return answer
 }

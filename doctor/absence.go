@@ -59,10 +59,10 @@ func Absent(s api.Status, node string) bool {
 
 func beats(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced }
 
-// inLedger is a node as the ledger has it now. Without a quorum, that is not known.
+// inLedger is a node as the ledger has it now. That is not known unless both nodes reach it.
 func inLedger(s api.Status, node string) (_ api.Machine, known bool) {
 	i := slices.IndexFunc(s.Nodes, func(n api.Machine) bool { return n.Name == node })
-	if i < 0 || !s.Quorum || !s.Protected() {
+	if i < 0 || !s.Quorum || !s.Protected() || s.Nodes[i].Failsafe {
 		return api.Machine{}, false
 	}
 	return s.Nodes[i], true

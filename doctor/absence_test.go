@@ -150,7 +150,7 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 		s := with(well, api.Verdict{State: api.StateUnknown, Cause: api.Problem{Code: problem.NoQuorum, Node: "db1"}}, "a")
 		s.Quorum, s.Problems = false, []api.Problem{own(lost, ""), own(ends, "")}
 		s.Certificates = []api.Certificate{{Section: ends.Device, Warning: ends.String(), Problem: ends}}
-		says(t, Daemon(s, "1", nil), "problem daemon: has no quorum: nothing is claimed, and a holder stops at its deadline; etcd doesn't answer; start it...")
+		says(t, Daemon(s, "1", nil), "problem daemon: has no quorum: nothing is claimed, and a holder needs the promises of all other members; etcd doesn't answer; start it...")
 		if got := Certificates(s.Certificates); got[0].Code != ends.Code || got[0].Remedy != ends.Remedy {
 			t.Errorf("got %+v", got)
 		}

@@ -29,7 +29,7 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 	case s.OtherLedger:
 		out[0] = fault(Problem, problem.OtherLedger, about, "takes no group and fences nobody: its file names another ledger than its own", "see the warning below")
 	case s.Protected() && !s.Quorum:
-		out[0] = fault(Problem, problem.NoQuorum, about, "has no quorum: nothing is claimed, and a holder stops at its deadline",
+		out[0] = fault(Problem, problem.NoQuorum, about, "has no quorum: nothing is claimed, and a holder needs the promises of all other members",
 			"a majority of the ledger's nodes must run and reach each other: see the lines about the peers")
 		if why := whyNoQuorum(s); why.Advice() != "" {
 			out[0].What, out[0].Remedy = out[0].What+"; "+why.What, why.Advice()+"; see the lines about the peers"

@@ -51,7 +51,8 @@ var (
 	groupCause    = desc("solevip_group_verdict_cause", "1 for the code of the cause and the node that it is about, while the verdict is not ready.", "group", "verdict", "code", "node")
 	groupRole     = desc("solevip_group_role", "1 for the role that this node has in the group.", "group", "role")
 	groupUp       = desc("solevip_group_up", "1 while the group's addresses are up on this node.", "group")
-	groupHeld     = desc("solevip_group_held", "1 when the group's holder has the addresses up, and this node can know it: a quorum, nobody suspected, a holder that beats. Not shown for protection vrrp on an arbiter.", "group")
+	groupHeld     = desc("solevip_group_held", "1 when the group's holder has the addresses up, and this node can know it: a quorum, nobody suspected, a holder that beats; or it is held without the ledger. Not shown for protection vrrp on an arbiter.", "group")
+	groupFailsafe = desc("solevip_group_failsafe", "1 while the group is up, held without the ledger; no failover is possible.", "group")
 	groupHolder   = desc("solevip_group_holder", "1 for the node that holds the group, as this node sees it.", "group", "holder")
 	groupEpoch    = desc("solevip_group_epoch", "The group's epoch: its fencing token.", "group")
 	groupDeadline = desc("solevip_group_deadline_seconds", "Time until this node's lease of the group ends; 0 when it has none.", "group")
@@ -208,6 +209,7 @@ func (g gauges) group(x api.Group) {
 	if !x.Unknown() {
 		g.truth(groupHeld, x.Held, x.Name)
 	}
+	g.truth(groupFailsafe, x.Failsafe, x.Name)
 	if x.Holder != "" {
 		g.value(groupHolder, 1, x.Name, x.Holder)
 	}

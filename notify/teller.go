@@ -193,7 +193,7 @@ func (t *Teller) Quorum(at time.Time, reached bool, problem string) []Event {
 	switch {
 	case was && !reached:
 		t.lost = true
-		text := t.node + " has no quorum: it claims nothing, and what it holds ends at its deadline"
+		text := t.node + " has no quorum: it claims nothing, and keeps a group only with the promises of all other members"
 		if problem != "" {
 			text += ": " + problem
 		}

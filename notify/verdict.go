@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // How long a verdict must last before it is an event.
@@ -126,6 +127,8 @@ func (w *watch) look(now time.Duration, g Judged, open Incident) bool {
 	}
 	w.news, w.state, w.looked, w.wasReady = news, v.State, now, w.wasReady || v.State == api.StateReady
 	switch {
+	case news && v.Cause.Code == problem.HeldWithoutLedger: // the outage has lasted for a lease already
+		return true
 	case !news, bad(v.State) && !w.wasReady && now < w.began+g.StartDelay+startLasts:
 		return false
 	case now >= w.newsSince+unsettledLasts+g.StartDelay:
@@ -158,7 +161,9 @@ func (t *Teller) verdictEvent(g Judged) Event {
 	}
 	c := v.Cause
 	e.Reason, e.Code, e.Remedy, e.Command, e.RunOn = c.What, c.Code, c.Remedy, c.Command, c.RunOn
-	e.witnesses = troubledLast(g.Witnesses, c.Node)
+	if e.witnesses = g.Witnesses; c.Code != problem.HeldWithoutLedger { // only the holder is sure to know of that
+		e.witnesses = troubledLast(g.Witnesses, c.Node)
+	}
 	t.incidents[g.Group] = Incident{State: v.State, Code: c.Code, Witnesses: e.witnesses}
 	return e
 }

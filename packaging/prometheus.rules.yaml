@@ -5,7 +5,7 @@
 groups:
   - name: solevip
     rules:
-      # Without a quorum no node has a verdict, and no group is held.
+      # Without a quorum a group is held only by promises. Otherwise no node has a verdict on it.
       - alert: SolevipGroupDown
         expr: max by (cluster, group) (solevip_group_verdict{verdict="down"}) == 1 or max by (cluster, group) (solevip_group_held) == 0
         for: 30s
@@ -25,6 +25,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is up, but no failover is possible"
           description: "It would not survive the failure of its holder. solevip status {{ $labels.group }} on any node says why, and what to type."
+      # If it lasts, it pages as SolevipNoFailover.
+      - alert: SolevipHeldWithoutLedger
+        expr: max by (cluster, group) (solevip_group_failsafe) == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} is up, held without the ledger; no failover is possible"
+          description: "Bring the ledger back, or the holder's way to it. Until then, stop or restart no member's daemon."
       - alert: SolevipGroupHeldTwice
         expr: sum by (cluster, group) (solevip_group_up and on (instance, group) solevip_group_info{protection!="vrrp"}) > 1
         for: 30s
@@ -59,9 +66,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
-          description: "It claims nothing, and what it holds ends at its deadline. Bring more nodes, or etcd, back."
+          description: "It claims nothing, and keeps a group only with the promises of all other members. Bring more nodes, or etcd, back."
       - alert: SolevipNodeSilent
-        expr: min by (cluster, node) (solevip_node_beat_age_seconds) > 30 unless max by (cluster, node) (solevip_node_standby) == 1
+        expr: >-
+          min by (cluster, node) (solevip_node_beat_age_seconds) > 30
+          unless max by (cluster, node) (solevip_node_standby) == 1
+          unless on (cluster) solevip_group_failsafe == 1
         for: 30s
         labels: {severity: ticket}
         annotations:
@@ -114,7 +124,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} loses beats"
-          description: "The network, the disk of the ledger or its leader is slow; three lost in a row cost a lease."
+          description: "The network, the disk of the ledger or its leader is slow; three lost in a row may cost a lease."
       - alert: SolevipMaintenance
         expr: max by (cluster, instance) (solevip_maintenance_remaining_seconds) > 0
         for: 2h
@@ -136,7 +146,7 @@ groups:
           summary: "a certificate of {{ $labels.instance }} ends within 3 days, or has ended ({{ $labels.section }})"
           description: "After that every connection that is lost stays lost, and then the quorum. solevip status there says what to run."
       - alert: SolevipDatabaseAlone
-        expr: min by (cluster, group) (solevip_database_alone) == 1
+        expr: min by (cluster, group) (solevip_database_alone) == 1 unless on (cluster, group) solevip_group_failsafe == 1
         for: 1m
         labels: {severity: ticket}
         annotations:

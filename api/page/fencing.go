@@ -65,6 +65,8 @@ func fencing(s api.Status) (answer, []target) {
 		return answer{mark: todo, Text: "Fencing is paused for another " + left, More: "Maintenance is on. If a holder crashes now, its groups stay down."}, all
 	case len(of[no]) > 0:
 		return answer{mark: no, Text: listed(of[no]) + " can't be fenced"}, all
+	case s.Failsafe():
+		return answer{mark: todo, Text: "A node that holds without the ledger is not fenced, and fences nobody"}, all
 	case len(of[none]) == len(all):
 		return answer{mark: todo, Text: "No member runs"}, all
 	case len(of[none]) == len(all)-1:

@@ -63,7 +63,7 @@ func lines(s api.Status, now time.Time) []line {
 			out = append(out, line{})
 		}
 		shown := group{Group: g}
-		if g.Protection == "vrrp" || s.Quorum {
+		if g.Protection == "vrrp" || s.Quorum || g.Failsafe {
 			shown.Since = newMoment(g.Since, now)
 		}
 		out[index[words]].Groups = append(out[index[words]].Groups, shown)

@@ -13,7 +13,7 @@ import (
 // is agreed, so silence proves nothing.
 func NodeState(s api.Status, n api.Machine) string {
 	switch {
-	case s.Quorum:
+	case s.Quorum || n.Failsafe:
 		return n.State()
 	case n.Name == s.Node:
 		return "running, without a quorum"
@@ -31,7 +31,7 @@ func quorum(s api.Status) answer {
 	case s.OtherLedger:
 		return answer{mark: no, Text: "The file names another ledger", More: fmt.Sprintf("%s doesn't belong to it. It takes no group, and fences nobody.", s.Node)}
 	case !s.Quorum:
-		return answer{mark: no, Text: "No quorum here", More: fmt.Sprintf("%s can't reach a majority. It takes no group, and drops its addresses when their lease ends.", s.Node)}
+		return answer{mark: no, Text: "No quorum here", More: fmt.Sprintf("%s can't reach a majority. It takes no group, and keeps one only while all other members promise not to take it.", s.Node)}
 	}
 	a := answer{mark: yes, Text: "There is a quorum", More: responding(s)}
 	switch spare, known := spareVote(s); {
@@ -46,7 +46,7 @@ func quorum(s api.Status) answer {
 func responding(s api.Status) string {
 	var silent []string
 	for _, n := range s.Nodes {
-		if !tasks.Running(n) {
+		if !tasks.Running(n) && !n.Failsafe {
 			silent = append(silent, n.Name)
 		}
 	}

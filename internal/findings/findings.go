@@ -59,10 +59,10 @@ func Encode(f api.Findings, failed *lasterror.Packed, services []byte, by arbite
 	return s.String()
 }
 
-// rank puts first what keeps a group down, then what keeps clients from it.
+// rank puts first what says whether a group is up, then what keeps clients from it.
 func rank(c problem.Code) int {
 	switch c {
-	case problem.PromoteFailed, problem.DemoteFailed:
+	case problem.PromoteFailed, problem.DemoteFailed, problem.HeldWithoutLedger:
 		return 0
 	case problem.HookStuck, problem.ServerDown, problem.NotSetUp, problem.AddressContested, problem.NoRouteToClients, problem.GatewayStale, problem.RivalRouter:
 		return 1

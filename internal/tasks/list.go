@@ -19,7 +19,8 @@ func identityOf(p api.Problem) identity {
 	case problem.NoQuorum, problem.LedgerSealed, problem.Maintenance:
 		return identity{code: p.Code}
 	case problem.NoSpareVote, problem.NodeSilent, problem.NodeFenced, problem.NodeBarred, problem.NodeOnStandby, problem.OtherFile,
-		problem.NoFenceDevice, problem.FencePathBroken, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded:
+		problem.NoFenceDevice, problem.FencePathBroken, problem.NotProvedOff, problem.NodeAwaited, problem.FormerDaemon, problem.WriterStranded,
+		problem.HeirAwaited:
 		return identity{code: p.Code, node: p.Node}
 	case problem.ServiceStray: // it is an alarm, too
 		return identity{code: p.Code, node: p.Node, device: p.Device}

@@ -11,7 +11,7 @@ import (
 )
 
 // Running reports whether a node beats, so that what it has published is current.
-func Running(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced }
+func Running(n api.Machine) bool { return n.BeatAgeMS >= 0 && !n.Silent && !n.Fenced && !n.Failsafe }
 
 // published are the problems that other nodes found. An older node publishes only sentences.
 func published(s api.Status) []api.Problem {
@@ -26,8 +26,9 @@ func published(s api.Status) []api.Problem {
 			found = problem.FromTexts(f.Warnings...)
 		}
 		for _, p := range found {
-			p.ReportedBy = n.Name
-			out = append(out, p)
+			if p.ReportedBy = n.Name; p.Code != problem.HeldWithoutLedger { // [absent] has it while it lasts
+				out = append(out, p)
+			}
 		}
 		if f.MoreWarnings > 0 {
 			out = append(out, api.Problem{
@@ -79,6 +80,8 @@ func absent(s api.Status) []api.Problem {
 	var out []api.Problem
 	for _, n := range s.Nodes {
 		switch {
+		case n.Failsafe:
+			out = append(out, verdict.HeldWithoutLedger(n.Name))
 		case n.Name == s.Node || Running(n):
 		case n.Fenced:
 			out = append(out, verdict.Fenced(n.Name, fencedFor(s, n.Name)))

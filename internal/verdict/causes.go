@@ -128,6 +128,8 @@ func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
 	absent := Silent(missing[0])
 	if n := c.Nodes[missing[0]]; n.Presence == IsFenced {
 		absent = Fenced(missing[0], n.FencedFor)
+	} else if n.Failsafe {
+		absent = noQuorum(missing[0]).Problem
 	}
 	absent.Code, absent.What = p.Code, absent.What+", so "+p.What
 	return Cause{Problem: absent}

@@ -32,9 +32,10 @@ const (
 	IsAlive
 )
 
-// Node is what the ledger has of a node. Only Presence and FencedFor count unless it is alive.
+// Node is what the ledger has of a node. Only Presence, Failsafe and FencedFor count unless it is alive.
 type Node struct {
 	Presence  Presence
+	Failsafe  bool   // it does not beat, but renews by promises
 	FencedFor string // the reason of its last fence, if one is known
 	Barred    bool
 	Standby   string            // who took it out of service, and why
@@ -80,6 +81,7 @@ type Services struct {
 type Member struct {
 	Name      string
 	OtherFile bool            // it was started with a file that does not give it the group
+	NoHeir    problem.Problem // the holder asks it for no promise, so it may not take over
 	Data      Cause           // why its copy of the data may not be opened
 	Doubt     Cause           // why a take-over would not serve all clients; the verdict's own causes come first
 	Service   Cause           // why one of its items makes it unfit

@@ -36,6 +36,8 @@ func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
 	switch unfit := n.Unfit[g.Name]; {
 	case n.Presence == IsFenced:
 		return obstacle{stage: stagePresence, Cause: Cause{Problem: Fenced(m.Name, n.FencedFor)}}
+	case n.Failsafe:
+		return obstacle{stage: stagePresence, Cause: noQuorum(m.Name)}
 	case n.Presence == IsSilent:
 		return obstacle{stage: stagePresence, Cause: Cause{Problem: Silent(m.Name)}}
 	case n.Presence == IsAwaited:
@@ -46,6 +48,8 @@ func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
 		return obstacle{stage: stageOperator, Cause: barred(m.Name)}
 	case m.OtherFile:
 		return obstacle{stage: stageOperator, Cause: otherFile(m.Name)}
+	case !m.NoHeir.IsZero():
+		return obstacle{stage: stageOperator, Cause: Cause{Problem: m.NoHeir}}
 	case !m.Data.IsZero():
 		return obstacle{stage: stageData, Cause: m.Data}
 	case !m.Service.IsZero():

@@ -28,6 +28,8 @@ func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 	switch holder := c.Nodes[g.Holder].Presence; {
 	case g.VRRP:
 		return c.ofVRRP(g)
+	case c.Nodes[g.Holder].Failsafe && (g.Held || !g.Services.Down.IsZero()):
+		return ofFailsafe(g)
 	case !c.Quorum:
 		return because(api.StateUnknown, "", noQuorum(c.Self))
 	case !c.Joined:

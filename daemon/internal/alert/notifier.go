@@ -30,6 +30,7 @@ type Notifier struct {
 	fences   []arbiter.Fence      // likewise
 	known    bool                 // a record has arrived
 	caughtUp bool                 // the machines have seen a record, so later changes in the ledger are news
+	holds    bool                 // without the ledger
 	ended    api.Problem
 	judgeAt  time.Duration // when the verdicts are due next
 }
@@ -128,7 +129,7 @@ func (n *Notifier) Maintenance(self string, m arbiter.Maintenance) {
 }
 
 // Poll notifies of changes that no single event causes: unprotected groups, the quorum, and the end
-// of this boot's session. found must have just been updated.
+// of a hold without the ledger or of this boot's session. found must have just been updated.
 func (n *Notifier) Poll(cl *snapshot.Cluster, groups iter.Seq[string], found *DangerLog, hasLedger bool, ended api.Problem) {
 	if n == nil {
 		return
@@ -139,6 +140,11 @@ func (n *Notifier) Poll(cl *snapshot.Cluster, groups iter.Seq[string], found *Da
 	if hasLedger {
 		n.send(n.events.Quorum(time.Now(), cl.Health.Quorum, cl.Health.WhyNoQuorum())...)
 	}
+	if n.holds && !cl.Renewal.Asking && !cl.Renews(cl.Self) {
+		why := cmp.Or(cl.Renewal.Missing, "no promise came in time")
+		n.Alarm("", cl.Self+" no longer holds without the ledger, and has its protected groups down: "+why)
+	}
+	n.holds = cl.Renewal.Holds && len(cl.Record.HeldBy(cl.Boot)) > 0
 	if ended != n.ended {
 		n.ended = ended
 		n.send(n.events.Alarm(time.Now(), "", cl.Self+" has stopped holding and claiming groups: "+ended.String()))
@@ -165,6 +171,9 @@ func (n *Notifier) Verdicts(snap *snapshot.Snapshot, files *rundir.Writer) {
 		one := notify.Judged{Group: s.Name, Epoch: s.Epoch, Verdict: s.Verdict, Witnesses: all, StartDelay: g.Config.StartDelay}
 		if g.Config.Protection == arbiter.ProtectVRRP { // each node judges it alone
 			one.Witnesses = self
+		}
+		if s.Failsafe { // without beats, each node would take itself for the only witness
+			one.Witnesses = slices.Concat([]notify.Witness{{Node: s.Holder, Boot: cl.Record.Nodes[s.Holder].Boot.Kernel}}, all)
 		}
 		judged = append(judged, one)
 	}

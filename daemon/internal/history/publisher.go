@@ -47,6 +47,12 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 	}
 	in := cl.Record.Groups[group]
 	is := sighting{now: cl.Now, group: in, pulse: cl.Pulses[in.Holder.Node], suspectRuns: cl.Record.Current(in.Suspect)}
+	// An outage begins at the holder's last renewal, and no record arrives with a promise.
+	if former := w.last.group.Holder.Node; former == cl.Self {
+		w.last.pulse.At = max(w.last.pulse.At, cl.Renewal.PromisedAt)
+	} else {
+		w.last.pulse.At = max(w.last.pulse.At, cl.Pulses[former].PromisedAt)
+	}
 	if former := w.last.group.Holder; former != in.Holder {
 		is.formerRuns = cl.Record.Current(former)
 	}

@@ -163,6 +163,9 @@ func planEntrust(cl *snapshot.Cluster, g *snapshot.Group, req api.EntrustRequest
 	case req.First && awaitsCopy(cl, g, req.To):
 		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%s has not reported its database server yet", req.To), Hint: "see solevip db status, and try again"}
 	}
+	if err := refuseIfPromised(cl, in.Data.Writer); err != nil {
+		return arbiter.Entrust{}, err
+	}
 	return arbiter.Entrust{Node: cl.Self, Group: name, Epoch: in.Epoch, To: req.To, Operator: req.Operator, Reason: req.Reason}, nil
 }
 

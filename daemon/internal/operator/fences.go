@@ -64,7 +64,9 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 	n, known := cl.Record.Nodes[req.Node]
 	well := !cl.Silent(req.Node)
 	held := cl.Record.HeldBy(n.Boot)
-	switch {
+	switch promised := refuseIfPromised(cl, req.Node); {
+	case !cl.Known:
+		return arbiter.Order{}, errUnread
 	case !known:
 		return arbiter.Order{}, &api.Error{What: fmt.Sprintf("the ledger knows no node %q", req.Node), Hint: "see the names in solevip status"}
 	case slices.Contains(underWay, n.Boot): // the ledger would merge both orders, and lose the first operator
@@ -79,6 +81,8 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 			What: fmt.Sprintf("%s holds %s and is well", req.Node, held[0]),
 			Hint: "move its groups away first: solevip switchover " + held[0] + "; or, to fence it anyway: solevip fence off " + req.Node + " --force",
 		}
+	case !req.Force && promised != nil:
+		return arbiter.Order{}, promised
 	case !req.Force && len(held) > 0 && cl.ReconnectsFor(req.Node) > 0:
 		return arbiter.Order{}, reconnecting(cl, req.Node)
 	}
@@ -126,6 +130,16 @@ func (q *Fences) Confirm(ctx context.Context, req api.ConfirmRequest) error {
 	if !q.Client.HasLedger() {
 		return &api.Error{What: "no group of this cluster has a ledger: there is nothing to confirm"}
 	}
+	snap, err := q.Loop.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	if !snap.Cluster.Known {
+		return errUnread
+	}
+	if err := refuseIfPromised(snap.Cluster, req.Node); err != nil {
+		return err
+	}
 	if req.Former {
 		return q.confirmFormer(ctx, req)
 	}
@@ -135,10 +149,6 @@ func (q *Fences) Confirm(ctx context.Context, req api.ConfirmRequest) error {
 	}
 	if len(ignored) > 0 {
 		req.Reason += " (ignoring adverts from " + strings.Join(ignored, ", ") + ")"
-	}
-	snap, err := q.Loop.Snapshot(ctx)
-	if err != nil {
-		return err
 	}
 	if _, back := snap.Cluster.FormerBoot(req.Node); req.Returned && !back {
 		return &api.Error{What: fmt.Sprintf("no group waits for a former boot of %s any more", req.Node), Hint: "see solevip status"}
@@ -422,7 +432,7 @@ func heldBack(snap *snapshot.Snapshot) api.Problem {
 	cl := snap.Cluster
 	for _, n := range cl.Nodes {
 		var names []string
-		late := n.Name != cl.Self && cl.Now > cl.Pulses[n.Name].At+cl.TTL/2
+		late := n.Name != cl.Self && cl.Now > cl.Pulses[n.Name].At+cl.TTL/2 && !cl.Failsafe(n.Name)
 		for _, g := range snap.Groups {
 			in := cl.Record.Groups[g.LedgerName]
 			if in.Protection == arbiter.ProtectFence && (in.Suspect.Node == n.Name || in.Holder.Node == n.Name && late) {

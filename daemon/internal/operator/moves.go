@@ -98,6 +98,12 @@ type move struct {
 
 // planMove checks a request, and chooses its target.
 func planMove(cl *snapshot.Cluster, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
+	if g.Config.Protection != arbiter.ProtectVRRP {
+		in := cl.Record.Groups[g.LedgerName]
+		if err := refuseIfCutOff(cl, in.Holder.Node, req.To); err != nil {
+			return move{from: in}, err
+		}
+	}
 	from, to, err := chooseTarget(cl, g, req.To)
 	unproved := err == nil && fitness.DataForMove(cl, g, to).Level == proof.Unproved
 	if why := fitness.ForMove(cl, g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
@@ -127,6 +133,8 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, to string) (arbiter.G
 	switch {
 	case g.Config.Protection == arbiter.ProtectVRRP:
 		return from, "", &api.Error{What: fmt.Sprintf("group %s has no ledger (protection: vrrp)", g.Name), Hint: "lower the active router's priority, or stop its daemon"}
+	case !cl.Known:
+		return from, "", errUnread
 	case from.Holder.IsZero() || !from.Suspect.IsZero():
 		return from, "", &api.Error{What: fmt.Sprintf("group %s is not held, so it can't be moved", g.Name), Hint: "see the reason in solevip status " + g.Name}
 	}
@@ -330,7 +338,7 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 	}
 	var served []status.ServedGroup
 	if snap, err := q.Loop.Snapshot(ctx); err == nil && req.On { // without it, nothing is waited for
-		if err := refuseBlindStop(snap, req.Node, snap.Groups...); err != nil {
+		if err := cmp.Or(refuseIfCutOff(snap.Cluster, req.Node), refuseBlindStop(snap, req.Node, snap.Groups...)); err != nil {
 			return err
 		}
 		served = status.ServedBy(snap, req.Node)

@@ -80,8 +80,11 @@ func watchdogCovers(cl *snapshot.Cluster, g *snapshot.Group, n snapshot.Node) bo
 }
 
 // Blocked says why no node may take a group: its suspect must not be fenced, or the last finished
-// fence has failed. It is zero otherwise.
+// fence has failed, or no heir runs that could free it. It is zero otherwise.
 func Blocked(cl *snapshot.Cluster, g arbiter.Group) api.Problem {
+	if cl.Record.AwaitsHeir(g) {
+		return heirAwaited(cl, g)
+	}
 	if g.Suspect.IsZero() || g.Protection != arbiter.ProtectFence {
 		return api.Problem{}
 	}

@@ -29,6 +29,9 @@ func Groups(snap *snapshot.Snapshot, quorum bool, drift map[string][]database.Pr
 			if g.Config.Protection == arbiter.ProtectVRRP && snap.Services[s.Holder][g.Name].Down != "" {
 				s.Held = false // its adverts go on
 			}
+			if j.cluster.Nodes[s.Holder].Failsafe && heldByPromises(snap.Cluster, g, s.Holder) {
+				s.Held, s.Failsafe = true, true
+			}
 			s.Database = databaseStatus(snap.Cluster, g, drift[g.Name])
 			s.Verdict = j.verdict(g, &s)
 			if !yield(g, s) {

@@ -38,7 +38,7 @@ func Findings(snap *snapshot.Snapshot, local *snapshot.Local) api.Findings {
 	cl := snap.Cluster
 	f := api.Findings{Version: local.Version, CanFence: canFence(cl), NoQuorumWithout: noQuorumWithout(cl)}
 	ownLedger := slices.DeleteFunc(slices.Clone(cl.Health.Problems), func(p api.Problem) bool { return p.Node != cl.Self })
-	f.Problems = slices.Concat(ownLedger, certificateProblems(cl.Self, local.Certificates),
+	f.Problems = slices.Concat(ownLedger, promisedHolders(snap), certificateProblems(cl.Self, local.Certificates),
 		groupProblems(snap, databaseProblems, conflictProblems, lackedAddresses),
 		unreleased(snap), local.Alarms, localProblems(snap, local), fileProblems(cl.Self, local),
 		unfenceableNodes(snap), unidentified(cl))

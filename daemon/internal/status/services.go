@@ -76,7 +76,7 @@ func serviceOn(snap *snapshot.Snapshot, g *snapshot.Group, node, name string, qu
 	switch presence := snap.Cluster.Presence(node); {
 	case other && quorum && presence == verdict.IsFenced:
 		return api.ServiceMember{Node: node, State: api.ServiceNodeFenced}
-	case other && quorum && presence == verdict.IsSilent:
+	case other && quorum && presence == verdict.IsSilent && !RenewsByPromises(snap.Cluster, node):
 		return api.ServiceMember{Node: node, State: api.ServiceNodeSilent}
 	case other && !quorum || item.Kind == "":
 		return api.ServiceMember{Node: node, State: api.ServiceUnreported}

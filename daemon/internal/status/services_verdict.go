@@ -125,7 +125,7 @@ func probeCause(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Ca
 		return verdict.Cause{}
 	case probe == arbiter.Probing:
 		return verdict.Probing(g.Name, node)
-	case cl.Presence(node) == verdict.IsSilent:
+	case cl.Presence(node) == verdict.IsSilent && !RenewsByPromises(cl, node):
 		p.Code, p.What = problem.ServiceStuck, node+" fell silent while a stray service was active there"
 		p.Remedy = "start its daemon, cut its power with solevip fence off, or, if it is certainly off"
 		p.Command = problem.Solevip("fence", "confirm", node)

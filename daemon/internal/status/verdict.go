@@ -53,6 +53,7 @@ func newJudge(snap *snapshot.Snapshot, quorum bool) *judge {
 func (j *judge) addNode(n snapshot.Node) {
 	in := j.cl.Record.Nodes[n.Name]
 	out := verdict.Node{Presence: j.cl.Presence(n.Name), Barred: in.Barred, Standby: in.Standby, Watchdog: n.Watchdog}
+	out.Failsafe = holdsByPromises(j.snap, n.Name)
 	switch f := findingsOf(j.snap, n.Name); {
 	case out.Presence == verdict.IsFenced:
 		out.FencedFor = fencedFor(j.cl, in.Boot)
@@ -146,7 +147,7 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 		if unfit := j.cluster.Nodes[name].Unfit; m.Failure.Step == problem.StepStart && unfit[g.Name] == arbiter.Brief(m.Failure.Detail) {
 			delete(unfit, g.Name)
 		}
-		m.Contest = j.conflicts[nodeGroup{name, g.Name}]
+		m.Contest, m.NoHeir = j.conflicts[nodeGroup{name, g.Name}], noHeir(j.cl, in, name)
 		j.addData(&m, g, s)
 		if p, is := j.lacks[nodeGroup{name, g.Name}]; is {
 			m.Doubt = verdict.Cause{Problem: p}

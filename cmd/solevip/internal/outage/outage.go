@@ -185,6 +185,8 @@ func (p planner) whyNot(g api.Group, node string) string {
 		return node + " is a member only by the new file, so it must be reloaded first"
 	case dead != "":
 		return dead
+	case n.Failsafe && g.Protection != vrrp:
+		return node + " doesn't reach the ledger"
 	case n.Standby != "":
 		return node + " is on standby"
 	case n.Barred && g.Protection != vrrp:
@@ -254,7 +256,7 @@ func (p planner) quorumAfter() (kept, unheard bool) {
 			continue
 		}
 		voters++
-		if n.Name == p.change.Node || p.whyDead(n.Name) != "" {
+		if n.Name == p.change.Node || n.Failsafe || p.whyDead(n.Name) != "" {
 			continue
 		}
 		if alive++; p.isHeard(n.Name) {
@@ -266,7 +268,8 @@ func (p planner) quorumAfter() (kept, unheard bool) {
 
 // isHeard reports whether a node has beaten since the question, as far as beats are seen at all.
 func (p planner) isHeard(node string) bool {
-	return !p.Quorum || node == p.Node || p.machine(node).BeatAgeMS <= p.waited.Milliseconds()
+	n := p.machine(node)
+	return !p.Quorum || node == p.Node || n.Failsafe || n.BeatAgeMS <= p.waited.Milliseconds()
 }
 
 func (p planner) machine(name string) api.Machine {

@@ -1,0 +1,42 @@
+package operator
+
+import (
+	"fmt"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+)
+
+// refuseIfPromised refuses to take a node's silence for its death while promises may renew its lease.
+func refuseIfPromised(cl *snapshot.Cluster, node string) error {
+	if !cl.Promised(node) && !status.RenewsByPromises(cl, node) {
+		return nil
+	}
+	return &api.Error{
+		What: node + " shows signs of life: it has just renewed its lease with the other members, without the ledger",
+		Hint: fmt.Sprintf("repair its way to the ledger; if it has died since, try again in %v", max(cl.TTL, cl.Record.Nodes[node].TTL())),
+	}
+}
+
+// refuseIfCutOff refuses a move that one of the nodes would not learn of. Without a quorum, any
+// node that renews by promises shows that the outage is no short one.
+func refuseIfCutOff(cl *snapshot.Cluster, nodes ...string) error {
+	if !cl.Health.Quorum {
+		for _, n := range cl.Nodes {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	for _, node := range nodes {
+		if status.RenewsByPromises(cl, node) {
+			return &api.Error{
+				What: node + " holds without the ledger, so no group can move from it or to it",
+				Hint: "nothing was changed; solevip doctor on " + node + " says why it doesn't reach the ledger",
+			}
+		}
+	}
+	return nil
+}
+
+// errUnread is for a request that would otherwise be judged by an empty record.
+var errUnread = &api.Error{What: "this node has not reached the ledger since it started", Hint: "nothing was changed; see solevip status"}

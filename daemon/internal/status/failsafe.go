@@ -1,0 +1,108 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/findings"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// RenewsByPromises reports whether a node is known to renew without the ledger. A node that is
+// asked for no promise, such as an arbiter, reads that in an heir's findings.
+func RenewsByPromises(cl *snapshot.Cluster, node string) bool {
+	n := cl.Record.Nodes[node]
+	switch {
+	case n.Fenced:
+		return false
+	case node == cl.Self || !n.Heirs.Exclude(cl.Self):
+		return cl.Failsafe(node)
+	case !cl.Health.Quorum || cl.Renews(node):
+		return false
+	}
+	about := func(p api.Problem) bool { return p.Code == problem.HeldWithoutLedger && p.Node == node }
+	return slices.ContainsFunc(n.Heirs.Names(), func(heir string) bool {
+		f := findings.Of(&cl.Record, heir)
+		return f != nil && cl.Presence(heir) == verdict.IsAlive && slices.ContainsFunc(f.Problems, about)
+	})
+}
+
+// holdsByPromises is [RenewsByPromises] for a node that has groups up. An heir learns only their
+// number, so it vouches for all of them or for none.
+func holdsByPromises(snap *snapshot.Snapshot, node string) bool {
+	cl := snap.Cluster
+	switch {
+	case !RenewsByPromises(cl, node):
+		return false
+	case node == cl.Self:
+		return slices.ContainsFunc(snap.Groups, func(g *snapshot.Group) bool { return g.Config.Protected() && g.Machine.Up })
+	case !cl.Failsafe(node): // an heir has counted them
+		return true
+	}
+	up := cl.Pulses[node].PromisedUp
+	return up > 0 && up == len(cl.Record.HeldBy(cl.Record.Nodes[node].Boot))
+}
+
+// heldByPromises is [held] for a group whose holder [holdsByPromises].
+func heldByPromises(cl *snapshot.Cluster, g *snapshot.Group, holder string) bool {
+	switch {
+	case g.Config.Protection == arbiter.ProtectVRRP:
+		return false
+	case holder == cl.Self:
+		return g.Serves
+	}
+	return cl.Record.Up(g.LedgerName)
+}
+
+// promisedHolders is what an heir publishes for [RenewsByPromises].
+func promisedHolders(snap *snapshot.Snapshot) (out []api.Problem) {
+	cl := snap.Cluster
+	for _, n := range cl.Nodes {
+		if cl.Health.Quorum && cl.Promised(n.Name) && holdsByPromises(snap, n.Name) {
+			out = append(out, verdict.HeldWithoutLedger(n.Name))
+		}
+	}
+	return out
+}
+
+// noHeir is why the ledger would refuse a member the take-over of a group, or zero.
+func noHeir(cl *snapshot.Cluster, in arbiter.Group, member string) api.Problem {
+	from := cmp.Or(in.Holder.Node, in.Suspect.Node)
+	if member == from {
+		return api.Problem{}
+	}
+	p := claim.WhyNoHeir(cl.Record, in, member)
+	if p.IsZero() || in.Holder.IsZero() {
+		return p
+	}
+	p.What = fmt.Sprintf("%s is no member by the file of %s, so it may not take over", member, from)
+	if !cl.Silent(from) {
+		p.Remedy, p.Command, p.RunOn = "give "+from+" the new file, then", problem.Solevip("reload"), from
+	}
+	return p
+}
+
+// heirAwaited blocks a lease group that only an heir can free, while none runs.
+func heirAwaited(cl *snapshot.Cluster, in arbiter.Group) api.Problem {
+	heirs, node := in.Promise.Heirs.Names(), in.Suspect.Node
+	mayRun := func(heir string) bool { return cl.Presence(heir) >= verdict.IsAwaited || cl.ReconnectsFor(heir) > 0 }
+	if !cl.Health.Quorum || slices.ContainsFunc(heirs, mayRun) {
+		return api.Problem{}
+	}
+	names := strings.Join(heirs, " or ")
+	p := api.Problem{
+		Code: problem.HeirAwaited, Node: node, Remedy: "start " + names,
+		What: fmt.Sprintf("a former boot of %s may still hold it without the ledger, and only %s can rule that out", node, names),
+	}
+	if in.Accept.Takes(arbiter.OperatorAttested) {
+		p.Remedy, p.Command = p.Remedy+", or, if no other copy of "+node+" runs", problem.Solevip("fence", "confirm", node)
+	}
+	return p
+}

@@ -1,0 +1,7 @@
+package problem
+
+// These are about a holder's heirs, whose promises keep its groups up without the ledger.
+const (
+	HeldWithoutLedger Code = "held-without-ledger"
+	HeirAwaited       Code = "heir-awaited"
+)

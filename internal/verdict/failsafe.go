@@ -1,0 +1,26 @@
+package verdict
+
+import (
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// ofFailsafe is the verdict on a group whose holder renews by promises.
+func ofFailsafe(g *Group) api.Verdict {
+	switch {
+	case !g.Held:
+		return because(api.StateDown, "", g.Services.Down)
+	case !g.Broken.IsZero() && !g.Broken.Passing:
+		return because(api.StateDown, "", g.Broken)
+	}
+	return because(api.StateNoFailover, g.Holder, Cause{Problem: HeldWithoutLedger(g.Holder)})
+}
+
+// HeldWithoutLedger is the problem of a holder that renews by promises.
+func HeldWithoutLedger(holder string) problem.Problem {
+	return problem.Problem{
+		Code: problem.HeldWithoutLedger, Node: holder, What: holder + " renews its lease with the other members",
+		Remedy:  "stop or restart no member's daemon until " + holder + " reaches the ledger again; to see what is missing",
+		Command: problem.Solevip("doctor"), RunOn: holder,
+	}
+}
