@@ -121,7 +121,7 @@ func countAiling(now time.Duration, t *groupTable) (n int) {
 		case !g.protected() || !g.machine.Serves(now):
 		case g.keeper != nil && g.keeper.Ails():
 			n++
-		case db != nil && db.keeper != nil && fitness.FailsReaders(db.keeper.Report(), g.o.MaxLag):
+		case db != nil && db.keeper != nil && fitness.FailsReaders(snapshot.Server{Report: db.keeper.Report()}, g.o.MaxLag):
 			n++
 		}
 	}

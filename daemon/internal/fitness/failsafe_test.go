@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/proof"
@@ -55,7 +56,7 @@ func TestFailsReaders(t *testing.T) {
 		"it receives nothing": {state: database.State{Up: true, Applying: true}, fails: true},
 		"it lags":             {state: database.State{Up: true, Connected: true, Applying: true, Lag: time.Hour}, fails: true},
 	} {
-		if got := FailsReaders(database.Report{State: row.state, Serves: row.serves}, time.Minute); got != row.fails {
+		if got := FailsReaders(snapshot.Server{Report: database.Report{State: row.state, Serves: row.serves}}, time.Minute); got != row.fails {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
-	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
@@ -124,7 +123,8 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 
 // FailsReaders reports whether a replica is no good for readers, by its own word. A node that is cut
 // off from the ledger has no other.
-func FailsReaders(r database.Report, maxLag time.Duration) bool {
+func FailsReaders(s snapshot.Server, maxLag time.Duration) bool {
+	r := s.Report
 	return !r.Serves && (!r.Up || !r.Connected || maxLag > 0 && (!r.Applying || r.Lag > maxLag))
 }
 
