@@ -61,7 +61,7 @@ func Admit(dir, cluster, node string) (Files, error) {
 	return f, writePair(f.Cert, der, f.Key, key)
 }
 
-// LoadGuest reads a guest's files, as Load does a node's. The result dials and doesn't serve.
+// LoadGuest reads a guest's files, as Load does a node's. The result has no Server.
 func LoadGuest(ca, certificate, key string) (*TLS, error) {
 	t, err := load(Files{CA: ca, Cert: certificate, Key: key}, true)
 	if err != nil {
@@ -95,18 +95,25 @@ func (t *TLS) Host(state tls.ConnectionState) (string, error) {
 }
 
 func (t *TLS) host(state tls.ConnectionState) (string, error) {
+	leaf, err := t.verify(state, x509.ExtKeyUsageServerAuth)
+	if err != nil {
+		return "", err
+	}
+	return nameOf(leaf)
+}
+
+// verify returns the other side's certificate, and an error unless the authority allows this use.
+func (t *TLS) verify(state tls.ConnectionState, use x509.ExtKeyUsage) (*x509.Certificate, error) {
 	if len(state.PeerCertificates) == 0 {
-		return "", errors.New("the peer proved no certificate")
+		return nil, errors.New("the peer proved no certificate")
 	}
 	between := x509.NewCertPool()
 	for _, c := range state.PeerCertificates[1:] {
 		between.AddCert(c)
 	}
 	leaf := state.PeerCertificates[0]
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: t.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
-		return "", err
-	}
-	return nameOf(leaf)
+	_, err := leaf.Verify(x509.VerifyOptions{Roots: t.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{use}})
+	return leaf, err
 }
 
 // GuestOf is the guest that the other side of a finished handshake proved to be.

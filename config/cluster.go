@@ -83,7 +83,7 @@ func validateCluster(rep *report.Report, c *Config) {
 		}
 	}
 	validateWatchdogs(rep, c)
-	ownRaft := protected && c.Ledger.Backend == backendRaft // Only then do the nodes connect.
+	ownRaft := protected && c.Ledger.Backend == backendRaft // Only then must the nodes connect.
 	validateArbitersOnly(rep, c)
 	validateNodeAddresses(rep, c, ownRaft)
 	validateTransport(rep, c, ownRaft)

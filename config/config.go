@@ -61,6 +61,7 @@ func validateConfig(rep *report.Report, c *Config, o Options) {
 	validateCluster(rep, c)
 	validateFencing(rep, c, o)
 	validateGroups(rep, c)
+	validateFailsafe(rep, c)
 	validateServiceLists(rep, c, o)
 	validateBalancing(rep, c)
 	validateNotify(rep, c)

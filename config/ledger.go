@@ -18,6 +18,8 @@ type Ledger struct {
 	TTL     time.Duration `mapstructure:"ttl" default:"3s" range:"600ms-60s"`
 	// Margin is how long before a lease's deadline its addresses are down.
 	Margin time.Duration `mapstructure:"margin" computed:"50ms + ttl/60" range:"25ms-10s"`
+	// Failsafe lets a holder go on without the ledger while all its heirs promise not to take over.
+	Failsafe bool `mapstructure:"failsafe" computed:"true where it can work"`
 	// Arbiters are the addresses of the nodes that keep the ledger with backend remote. Validation
 	// adds the default port.
 	Arbiters []string `mapstructure:"arbiters" hint:"list the address of every arbiter: arbiters: [10.0.9.1, 10.0.9.2, 10.0.9.3]"`
@@ -125,6 +127,10 @@ func resolveLedger(rs *resolver, c *Config) {
 	switch {
 	case c.Ledger.Etcd != nil:
 		resolveEtcd(rs, c.Ledger.Etcd)
+		// By default, unusable files cost only failsafe: older releases ran without reading them.
+		if c.Ledger.Failsafe && rs.rep.Has("ledger.failsafe") {
+			resolveTLS(rs, "cluster.tls", c.Cluster.TLS)
+		}
 	case c.Ledger.Backend == backendRemote:
 		resolveTLS(rs, "ledger.tls", c.Ledger.TLS)
 	case c.Protected():

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -24,6 +25,11 @@ type Peer struct {
 	Arbiter bool   // votes, never holds
 }
 
+// Protocols are served on the node's port beside the ledger's own, by their ALPN names, whatever the
+// state of Raft and its disk. A handler gets a connection with any certificate of the authority, and
+// must check whose it is. The node closes the connection when the handler returns.
+type Protocols map[string]func(context.Context, *tls.Conn)
+
 // Options are what a node needs to take part. Peers lists every node, this one included, and is
 // the same everywhere.
 type Options struct {
@@ -42,6 +48,7 @@ type Options struct {
 	// Heartbeat lengthens the time-outs that follow from TTL, see [Timing.Stretched].
 	Heartbeat time.Duration
 	Log       *slog.Logger
+	Protocols Protocols // they need TLS
 
 	// Listener and Dial replace the network, for clusters in one process. Nil means TCP.
 	Listener net.Listener

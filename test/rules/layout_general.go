@@ -18,6 +18,7 @@ var generalArea = area{
 		"internal/hold":      {why: "it is pure: when answers to clients are held back"},
 		"internal/batch":     {why: leaf},
 		"internal/input":     {why: leaf},
+		"internal/promise":   {may: []string{"arbiter/wire", "cert", "claim", "internal/limit", "internal/printable"}, why: "it carries promises, and decides none"},
 		"internal/limit":     {why: leaf},
 		"internal/printable": {why: leaf},
 		"internal/private":   {why: leaf},

@@ -13,7 +13,7 @@ cluster:
     db3: {address: "fd00::7", watchdog: {device: none}}
     ar1: {address: 10.0.0.8, role: arbiter}
     ar2: {address: 10.0.0.9, role: arbiter}
-ledger: {backend: raft, ttl: 12s, margin: 200ms}
+ledger: {backend: raft, ttl: 12s, margin: 200ms, failsafe: true}
 fencing:
   db1:
     timeout: 2m

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -33,6 +34,9 @@ import (
 // ends authenticate each other inside it, so the relay can't act for either.
 const kindRelay byte = 'T'
 
+// kindOther stands for a connection of one of [Options.Protocols], which has no greeting.
+const kindOther byte = 0
+
 // errProbe marks a connection that sent nothing, such as a port scan or a health check.
 var errProbe = errors.New("the connection closed before it said anything")
 
@@ -42,6 +46,8 @@ type Options struct {
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	TLS      *cert.TLS   // nil means that names are taken on trust
 	Book     *paths.Book // knows the nodes' former addresses
+	// Protocols serve the connections that select their ALPN name.
+	Protocols map[string]func(context.Context, *tls.Conn)
 
 	// Identity returns the ledger's id, and this node's server id or "" while its Raft isn't
 	// running. Record returns a cluster's newest record. The port calls both for each greeting.
@@ -62,6 +68,7 @@ type Port struct {
 	cfg      *nodeconf.Config
 	opt      Options
 	logLimit *logging.Limiter
+	tls      *tls.Config // for accepted connections
 
 	conns    wire.Conns
 	atFormer sync.Map // by node: the *wire.Conns to its former address
@@ -73,7 +80,12 @@ type Port struct {
 
 // NewPort returns a port that can dial at once. [Port.Accept] makes it accept connections.
 func NewPort(cfg *nodeconf.Config, o Options) *Port {
-	return &Port{cfg: cfg, opt: o, logLimit: logging.NewLimiter(time.Minute)}
+	p := &Port{cfg: cfg, opt: o, logLimit: logging.NewLimiter(time.Minute)}
+	if o.TLS != nil && o.TLS.Server != nil {
+		p.tls = o.TLS.Server.Clone()
+		p.tls.NextProtos = slices.Sorted(maps.Keys(o.Protocols))
+	}
+	return p
 }
 
 // Accept serves the port's listener until that is closed.
@@ -130,11 +142,14 @@ func (p *Port) serve(ctx context.Context, conn net.Conn, limits *handshakes, h H
 		return
 	}
 	defer c.Close()
-	if kind == kindRelay {
+	switch kind {
+	case kindRelay:
 		p.relay(ctx, c, to)
-		return
+	case kindOther:
+		p.opt.Protocols[to](ctx, c.(*wire.Conn).Conn.(*tls.Conn))
+	default:
+		h.Requests(ctx, who, c)
 	}
-	h.Requests(ctx, who, c)
 }
 
 // relay connects a stream to a node, and copies both ways until one side closes.
@@ -177,11 +192,14 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) (kind byte, to string,
 	var state tls.ConnectionState
 	in := tenant.NewReadBuffer(rawio.Wrap(raw))
 	if p.opt.TLS != nil {
-		tc := tls.Server(in, p.opt.TLS.Server)
+		tc := tls.Server(in, p.tls)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return 0, "", who, nil, fmt.Errorf("no proof of identity: %w", p.opt.TLS.Explain(err))
 		}
 		t.Conn, state = tc, tc.ConnectionState()
+	}
+	if state.NegotiatedProtocol != "" {
+		return kindOther, state.NegotiatedProtocol, who, t, raw.SetDeadline(time.Time{})
 	}
 	var first [1]byte
 	if _, err := t.Read(first[:]); err != nil {

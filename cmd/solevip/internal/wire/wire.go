@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/failsafe"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/ledgers"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/network"
@@ -31,7 +32,8 @@ import (
 	"github.com/solevip/solevip/metrics"
 )
 
-// Wiring builds one daemon. Call Options, create the daemon, then call FollowLedger and ServeMetrics.
+// Wiring builds one daemon. Call Options, create the daemon, then call ServePromises, FollowLedger
+// and ServeMetrics.
 type Wiring struct {
 	env      *startup.Env
 	agents   *fencing.Agents
@@ -40,6 +42,7 @@ type Wiring struct {
 	counters *metrics.Counters
 	listener net.Listener     // nil if no metrics are served
 	binding  *ledgers.Binding // nil without a ledger
+	failsafe *failsafe.Port   // nil if failsafe is off
 }
 
 // New returns a wiring that has started nothing.
@@ -68,7 +71,7 @@ func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.Ca
 	}
 	o.Item = services.Start(w.env)
 	if w.env.Conf.Protected() {
-		if w.binding, err = ledgers.Open(ctx, w.env, w.certs, &o, fail); err != nil {
+		if err := w.openLedger(ctx, &o, fail); err != nil {
 			return o, err
 		}
 	}
@@ -78,6 +81,19 @@ func (w *Wiring) Options(ctx context.Context, boot arbiter.Boot, fail context.Ca
 	o.Problems = append(o.Problems, w.env.Degraded()...)
 	return o, nil
 }
+
+// openLedger opens the cluster port and the ledger. A start waits a while for etcd, to fail on a
+// wrong password. A request for a promise ends that wait, because the holder's lease is running out.
+func (w *Wiring) openLedger(ctx context.Context, o *daemon.Options, fail context.CancelCauseFunc) (err error) {
+	ctx, hurry := context.WithCancel(ctx)
+	defer hurry()
+	w.failsafe = failsafe.Start(w.env, w.certs, o, hurry)
+	w.binding, err = ledgers.Open(ctx, w.env, w.certs, w.failsafe.Protocols(), o, fail)
+	return err
+}
+
+// ServePromises lets the daemon answer the other members' requests for a promise.
+func (w *Wiring) ServePromises(d *daemon.Daemon) { w.failsafe.Attach(d) }
 
 // nodeOptions returns the options that need no running adapter.
 func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {

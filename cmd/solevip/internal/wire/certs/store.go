@@ -16,10 +16,11 @@ import (
 type Store struct {
 	env     *startup.Env
 	watched []watchedCert
+	loaded  map[string]*cert.TLS // by section
 }
 
 // NewStore returns a store that has loaded nothing.
-func NewStore(env *startup.Env) *Store { return &Store{env: env} }
+func NewStore(env *startup.Env) *Store { return &Store{env: env, loaded: map[string]*cert.TLS{}} }
 
 // watchedCert is a certificate whose expiry the status shows.
 type watchedCert struct {
@@ -27,10 +28,14 @@ type watchedCert struct {
 	expiry  func() cert.End
 }
 
-// Load reads this node's certificate of a section, and adds it to the status.
+// Load reads this node's certificate of a section once, and adds it to the status.
 func (s *Store) Load(section string, t config.TLS) (*cert.TLS, error) {
+	if own := s.loaded[section]; own != nil {
+		return own, nil
+	}
 	own, err := Load(section, s.Files(section, t))
 	if err == nil {
+		s.loaded[section] = own
 		s.watched = append(s.watched, watchedCert{section, own.End})
 	}
 	return own, err

@@ -23,14 +23,15 @@ import (
 
 // backend translates the configuration for whichever backend it names.
 type backend struct {
-	env   *startup.Env
-	certs *certs.Store
+	env       *startup.Env
+	certs     *certs.Store
+	protocols raftnode.Protocols // share the port of the embedded Raft
 }
 
 // offlineBackend has a store of its own, so its certificates don't appear in a daemon's status.
 func offlineBackend(env *startup.Env) *backend {
 	env = env.Quiet()
-	return &backend{env, certs.NewStore(env)}
+	return &backend{env: env, certs: certs.NewStore(env)}
 }
 
 // open starts the configured backend. left is the id of an embedded ledger that this node has left.
@@ -71,7 +72,7 @@ func (b *backend) openRaft(ctx context.Context, left string, fail context.Cancel
 	if err != nil {
 		return nil, err
 	}
-	o.Log, o.Left = b.env.Log.With("component", "ledger"), left
+	o.Log, o.Left, o.Protocols = b.env.Log.With("component", "ledger"), left, b.protocols
 	n, err := raftnode.Start(ctx, o)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		self, _ := b.env.Conf.Node(b.env.Node)

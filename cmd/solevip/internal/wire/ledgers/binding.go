@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/raftnode"
 )
 
 const (
@@ -51,9 +52,9 @@ type Binding struct {
 
 // Open gives the daemon the configured ledger if the state directory belongs to it. Otherwise the
 // daemon gets a stand-in that refuses everything.
-func Open(ctx context.Context, env *startup.Env, store *certs.Store, o *daemon.Options, fail context.CancelCauseFunc) (*Binding, error) {
+func Open(ctx context.Context, env *startup.Env, store *certs.Store, protocols raftnode.Protocols, o *daemon.Options, fail context.CancelCauseFunc) (*Binding, error) {
 	b := &Binding{
-		env: env, backend: &backend{env, store}, log: env.Log.With("component", "ledger"),
+		env: env, backend: &backend{env, store, protocols}, log: env.Log.With("component", "ledger"),
 		place: lineage.PlaceOf(env.Conf), addresses: lineage.AddressesOf(env.Conf),
 		raftID: func() string { return "" }, hadState: lineage.HasTraces(env.Paths.StateDir),
 	}

@@ -1,0 +1,146 @@
+// Package failsafe connects a member to its heirs, as ledger.failsafe asks: it opens the port,
+// passes requests to the daemon, and probes the heirs. Package promise has the protocol.
+package failsafe
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter/wire"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/startup"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/daemon"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/promise"
+	"github.com/solevip/solevip/raftnode"
+)
+
+// listenAgain is the pause between attempts to open the port.
+const listenAgain = 250 * time.Millisecond
+
+// Port is a member's end of the requests for promises. A nil Port means that failsafe is off.
+type Port struct {
+	env    *startup.Env
+	log    *slog.Logger
+	client *promise.Client
+	server *promise.Server
+	closed atomic.Pointer[api.Problem] // set while the port can't be opened
+
+	asked    func()
+	attached chan struct{} // closed once daemon is set
+	daemon   *daemon.Daemon
+}
+
+// Start lets the daemon ask its heirs, and opens the port unless that is the embedded Raft's.
+// Requests wait for [Port.Attach], and each of them calls asked first.
+func Start(env *startup.Env, store *certs.Store, o *daemon.Options, asked func()) *Port {
+	conf := env.Conf
+	if !conf.Ledger.Failsafe || len(conf.Heirs(env.Node)) == 0 {
+		return nil
+	}
+	opt, err := options(conf, env.Node, store)
+	if err != nil {
+		if conf.Ledger.Etcd != nil { // the other ledgers need the same files, and report them
+			env.Degrade(problem.FailsafeNotServed, "failsafe is off on "+env.Node, err)
+		}
+		return nil
+	}
+	p := &Port{env: env, log: env.Log.With("component", "failsafe"), asked: asked, attached: make(chan struct{})}
+	p.client, p.server = promise.NewClient(opt), promise.NewServer(opt, p.answer)
+	env.OnStop("connections to the heirs", func() error { p.client.Close(); return nil })
+	o.AskHeir = p.client.Ask
+	startup.AddProblems(o, p.problems)
+	if OwnPort(conf) {
+		env.Go("cluster port", p.listen)
+	}
+	return p
+}
+
+// OwnPort reports whether the members open the cluster port only for failsafe.
+func OwnPort(conf config.Config) bool {
+	return conf.Ledger.Failsafe && (conf.Ledger.Etcd != nil || len(conf.Ledger.Arbiters) > 0)
+}
+
+func options(conf config.Config, node string, store *certs.Store) (o promise.Options, err error) {
+	o = promise.Options{Cluster: conf.Cluster.Name, Peers: map[string]netip.AddrPort{}}
+	for _, n := range conf.Cluster.Nodes {
+		if n.Name != node && n.Role != config.Arbiter && n.Address.IsValid() {
+			o.Peers[n.Name] = address(conf, n.Name)
+		}
+	}
+	if len(conf.Ledger.Arbiters) > 0 {
+		o.TLS, err = store.Load(certs.Ledger, conf.Ledger.TLS)
+	} else {
+		o.TLS, err = store.Load(certs.Cluster, conf.Cluster.TLS)
+	}
+	return o, err
+}
+
+func address(conf config.Config, node string) netip.AddrPort {
+	n, _ := conf.Node(node)
+	return netip.AddrPortFrom(n.Address, conf.Cluster.Port)
+}
+
+// Protocols returns what the embedded Raft must serve on its port.
+func (p *Port) Protocols() raftnode.Protocols {
+	if p == nil {
+		return nil
+	}
+	return raftnode.Protocols{promise.Protocol: p.server.ServeConn}
+}
+
+// Attach passes the requests to the daemon from now on.
+func (p *Port) Attach(d *daemon.Daemon) {
+	if p == nil {
+		return
+	}
+	p.daemon = d
+	close(p.attached)
+}
+
+func (p *Port) answer(ctx context.Context, r claim.PromiseRequest) (claim.Promise, error) {
+	p.asked()
+	select {
+	case <-p.attached:
+		return p.daemon.Promise(ctx, r)
+	case <-ctx.Done():
+		return claim.Promise{}, fmt.Errorf("the daemon of %s is still starting", p.env.Node)
+	}
+}
+
+// listen opens the port as soon as it can, and serves it until ctx ends.
+func (p *Port) listen(ctx context.Context) {
+	at := address(p.env.Conf, p.env.Node)
+	for ; ctx.Err() == nil; wire.Pause(ctx, nil, listenAgain) {
+		ln, err := net.Listen("tcp", at.String())
+		if err == nil {
+			p.closed.Store(nil)
+			p.log.Info("cluster port open", "listen", at)
+			p.server.Serve(ctx, ln)
+			return
+		}
+		closed := api.Problem{
+			Code:   problem.FailsafeNotServed,
+			What:   fmt.Sprintf("%s can't listen at %v (%s), so the other members' groups would stop with the ledger", p.env.Node, at, wire.Explain(err).What),
+			Remedy: "free the port, or correct cluster.port or the node's address; the daemon keeps trying",
+		}
+		if p.closed.Swap(&closed) == nil {
+			p.log.Warn(closed.String())
+		}
+	}
+}
+
+func (p *Port) problems() (all []api.Problem) {
+	if closed := p.closed.Load(); closed != nil {
+		all = append(all, *closed)
+	}
+	return all
+}

@@ -1,0 +1,56 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/solevip/solevip/config/internal/report"
+)
+
+// Heirs lists the other members of a node's protected groups, in the order of the file.
+func (c Config) Heirs(node string) []string {
+	return slices.DeleteFunc(c.members(), func(other string) bool {
+		return other == node || !slices.ContainsFunc(c.Groups, func(g Group) bool {
+			return g.Protection != ProtectVRRP && g.MayHold(node) && g.MayHold(other)
+		})
+	})
+}
+
+// FailsafeObstacle returns why the members can't ask each other for promises, and what to write
+// instead. Both are empty if they can.
+func (c Config) FailsafeObstacle() (why, remedy string) {
+	const makeTLS = "write cluster.tls: {ca: ..., cert: ..., key: ...} with the files of solevip cert init and solevip cert issue NODE"
+	remote := c.Ledger.Backend == backendRemote
+	switch {
+	case !c.Protected() || c.ArbitersOnly():
+		return "no group uses the ledger", "give a group the protection lease or fence"
+	case c.Cluster.Insecure && remote:
+		return "cluster.insecure is true", "remove that key"
+	case c.Cluster.Insecure:
+		return "cluster.insecure is true", "remove that key, and " + makeTLS
+	case !remote && c.Cluster.TLS == (TLS{}):
+		return "the members have no certificates for each other", makeTLS
+	}
+	for _, n := range c.Cluster.Nodes {
+		switch at := netip.AddrPortFrom(n.Address, c.Cluster.Port); {
+		case len(c.Heirs(n.Name)) == 0:
+		case !n.Address.IsValid():
+			return n.Name + " has no address", "write every member's address under cluster.nodes"
+		case slices.Contains(c.Ledger.Arbiters, at.String()): // The member must not take its port.
+			return fmt.Sprintf("an arbiter listens at %v, the cluster port of %s", at, n.Name), "write another cluster.port"
+		}
+	}
+	return "", ""
+}
+
+// validateFailsafe turns failsafe on where it can work, and refuses a written true where it can't.
+func validateFailsafe(rep *report.Report, c *Config) {
+	const p = "ledger.failsafe"
+	switch why, remedy := c.FailsafeObstacle(); {
+	case !rep.Has(p):
+		c.Ledger.Failsafe = why == ""
+	case c.Ledger.Failsafe && why != "" && !rep.HasError("cluster") && !rep.HasError("groups") && !rep.HasError("ledger"):
+		rep.Error(p, "can't work: "+why, remedy+"; or remove ledger.failsafe")
+	}
+}
