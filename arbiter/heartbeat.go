@@ -1,7 +1,9 @@
 package arbiter
 
 import (
+	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -22,11 +24,21 @@ func (h Heartbeat) text() string {
 	return fmt.Sprintf("%s %d %d %t", h.Data, h.Epoch, h.Number, h.Last)
 }
 
-func parseHeartbeat(text string) (h Heartbeat) {
-	if _, err := fmt.Sscanf(text, "%s %d %d %t", &h.Data, &h.Epoch, &h.Number, &h.Last); err != nil || !isLife(h.Data) {
+func parseHeartbeat(text string) Heartbeat {
+	if text == "" {
 		return Heartbeat{}
 	}
-	return h
+	var words [4]string
+	for i := range words {
+		words[i], text, _ = strings.Cut(text, " ")
+	}
+	epoch, noEpoch := strconv.ParseUint(words[1], 10, 64)
+	number, noNumber := strconv.ParseUint(words[2], 10, 64)
+	last, noLast := strconv.ParseBool(words[3])
+	if cmp.Or(noEpoch, noNumber, noLast) != nil || !isLife(words[0]) {
+		return Heartbeat{}
+	}
+	return Heartbeat{Data: words[0], Epoch: epoch, Number: number, Last: last}
 }
 
 // with returns the data with a heartbeat as the newest, unless that is older or was given up.

@@ -48,7 +48,13 @@ func (d Data) CopyOf(node string) string {
 	if d.Copies == "" {
 		return AnyCopy
 	}
-	return d.copies()[node]
+	var found string
+	for entry := range strings.FieldsSeq(d.Copies) {
+		if name, id, _ := strings.Cut(entry, "="); name == node {
+			found = id
+		}
+	}
+	return found
 }
 
 // Trusts reports whether a node's copy, by its id, may become the partner.

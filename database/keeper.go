@@ -98,15 +98,16 @@ type Keeper struct {
 	asking     gauge.Gauge // of a rebuild that doesn't have it yet
 	rebuilding sync.Mutex
 
-	mu       sync.Mutex
-	standing Standing
-	report   Report
-	reported uint64 // the look that it is from
-	memory   memory
-	serves   uint64             // the epoch for which the server is open; 0: it is closed
-	stop     context.CancelFunc // of the step under way
-	unopened bool               // a promotion has begun on a closed server, and did not get as far as opening it
-	opening  bool               // no heartbeat begins: the server is being completed
+	mu          sync.Mutex
+	standing    Standing
+	writerLacks bool // by standing, another node is the writer and lacks data
+	report      Report
+	reported    uint64 // the look that it is from
+	memory      memory
+	serves      uint64             // the epoch for which the server is open; 0: it is closed
+	stop        context.CancelFunc // of the step under way
+	unopened    bool               // a promotion has begun on a closed server, and did not get as far as opening it
+	opening     bool               // no heartbeat begins: the server is being completed
 
 	promoting bool // from the begin of a promotion until its end
 	swapping  bool // that part of it in which the former writer becomes the partner
@@ -167,6 +168,10 @@ func (k *Keeper) Tell(g Standing) {
 	defer k.mu.Unlock()
 	was := k.standing
 	k.standing = g
+	reported := g.Data.Writer != was.Data.Writer || !slices.Equal(g.Members, was.Members)
+	if reported {
+		k.writerLacks = g.Data.Writer != g.Self && g.side(g.Data.Writer).Lacks != ""
+	}
 	k.told.send()
 	if g.losesHistory() {
 		k.gap.note()
@@ -174,7 +179,7 @@ func (k *Keeper) Tell(g Standing) {
 	if k.prover != nil && (was.Self == "" || !reflect.DeepEqual(was.expected(), g.expected())) {
 		k.prover.Expect(g.expected())
 	}
-	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || g.gists() != was.gists() || g.Failsafe != was.Failsafe {
+	if g.Data.Serial != was.Data.Serial || g.Data.Copies != was.Data.Copies || reported && g.gists() != was.gists() || g.Failsafe != was.Failsafe {
 		k.again()
 	}
 }
@@ -201,7 +206,7 @@ func (k *Keeper) Report() Report {
 	r := k.report
 	r.Problems = append(slices.Clip(k.pointToQuotes(r.Problems)), k.vitalProblems(r.At)...)
 	r.Undecided = k.standing.undecided() && !k.starting && !k.opening && !k.standing.Aside
-	if g := k.standing; g.Data.Writer != g.Self && g.side(g.Data.Writer).Lacks != "" { // nothing may advise a new copy
+	if g := k.standing; k.writerLacks { // nothing may advise a new copy
 		r.Failed, r.Extra, r.Doing = "", nil, "keep these data: "+g.Data.Writer+" may lack writes that they have"
 		for i, p := range r.Problems {
 			if p.Breaks {

@@ -82,6 +82,9 @@ func (f Facts) String() string {
 
 // Parse reads what [Facts.String] wrote. It reports false for any other text.
 func Parse(text string) (Facts, bool) {
+	if text == "" {
+		return Facts{}, false
+	}
 	var f Facts
 	if err := json.Unmarshal([]byte(text), &f); err != nil {
 		return Facts{}, false

@@ -13,6 +13,8 @@ type Known struct {
 	Fresh, Alive func(node string) bool
 	// Obstacle says why a node would not take the group, whatever its data, or "".
 	Obstacle func(node string) string
+
+	sides *[]Side // those that were parsed so far, or nil; see [Known.Remembering]
 	// Newer are reports that the ledger has not agreed to, by node. They take the place of its own.
 	Newer map[string]arbiter.Served
 }
@@ -27,8 +29,28 @@ func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Sid
 	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: trusted}
 }
 
+// Remembering returns a Known that parses each report once. It is for one goroutine and one record.
+func (k Known) Remembering() Known {
+	k.sides = new([]Side)
+	return k
+}
+
 // Side is a member's server.
 func (k Known) Side(node string) Side {
+	if k.sides == nil {
+		return k.side(node)
+	}
+	for i := range *k.sides {
+		if s := &(*k.sides)[i]; s.Node == node {
+			return *s
+		}
+	}
+	s := k.side(node)
+	*k.sides = append(*k.sides, s)
+	return s
+}
+
+func (k Known) side(node string) Side {
 	told, newer := k.Newer[node]
 	if !newer {
 		told, _ = k.Record.Nodes[node].Server(k.Group)

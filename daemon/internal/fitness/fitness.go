@@ -186,5 +186,5 @@ func Proof(cl *snapshot.Cluster, g *snapshot.Group) proof.Known {
 		Record: cl.Record, Group: g.LedgerName, Fresh: cl.Fresh,
 		Alive:    func(node string) bool { return !cl.Silent(node) },
 		Obstacle: func(node string) string { return Obstacle(cl, g, node) },
-	}
+	}.Remembering()
 }
