@@ -32,19 +32,23 @@ func (l *linkStage) anew() *claim.Shared {
 	if l == nil {
 		return nil
 	}
-	l.shared = &claim.Shared{}
+	l.shared = &claim.Shared{Pulses: claim.Pulses{}}
 	return l.shared
 }
 
-// note reports the proposals that were agreed, as the daemon does.
+// note reports the records, and the proposals that were agreed, as the daemon does.
 func (l *linkStage) note(now time.Duration, e claim.Event) {
 	if l == nil {
 		return
 	}
 	switch e := e.(type) {
+	case claim.Seen:
+		l.shared.Pulses.Observe(now, e.Record)
 	case claim.Renewed:
+		l.shared.Pulses.Observe(now, e.Record)
 		l.shared.Outage.Agreed(now, e.Sent, ttl, l.Connection)
 	case claim.Proposed:
+		l.shared.Pulses.Observe(now, e.Record)
 		if e.Err == nil {
 			l.shared.Outage.Agreed(now, e.Sent, ttl, l.Connection)
 		}

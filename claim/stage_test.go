@@ -43,6 +43,7 @@ func (s *story) step(e claim.Event) {
 	for _, a := range actions {
 		s.answerAtOnce(a)
 	}
+	s.tendFailsafe(e)
 }
 
 // beside shows the node's session what its machine sees. In a story about a machine that is all it
@@ -190,7 +191,8 @@ func (s *story) wake() (time.Duration, bool) {
 		return s.session.Wake()
 	}
 	if s.machine != nil {
-		return s.machine.Wake()
+		at, some := s.machine.Wake()
+		return s.failsafe.earlier(s.now, at, some)
 	}
 	return 0, false
 }

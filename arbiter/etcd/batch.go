@@ -115,7 +115,7 @@ func batched(r arbiter.Record, c arbiter.Command) (group string, size int) {
 	case arbiter.Intent:
 		return c.Group, groupBytes
 	case arbiter.Clear:
-		if c.Evidence == arbiter.Expired {
+		if c.Evidence == arbiter.Expired || c.Evidence == arbiter.NewBoot {
 			return c.Group, groupBytes + len(r.Groups[c.Group].Addresses)
 		}
 	}
