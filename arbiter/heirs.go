@@ -33,7 +33,8 @@ func (h Heirs) Exclude(node string) bool { return h != "" && !slices.Contains(h.
 // Promise says that a boot which is no longer a group's holder may still renew by promises. Another
 // boot has registered in its name, or the ledger was restored. The zero value is none.
 type Promise struct {
-	// Heirs are those of the group's suspect. A restored ledger has none, as it may not know the holder.
+	// Heirs are those of the group's suspect. Without any, every node waits for one promise's time: a
+	// restored ledger may not know the holder, and [NewBootAnywhere] must not wait for a dead heir.
 	Heirs Heirs `json:"heirs,omitempty"`
 	// TTLMS is how long a promise to that boot lasts, in milliseconds.
 	TTLMS int64 `json:"ttl_ms,omitempty"`
@@ -50,12 +51,29 @@ func (r Record) HeirsOf(g Group) Heirs {
 	return g.Promise.Heirs
 }
 
-// superseded returns a group whose holder, or nobody, has just lost its name to another boot.
+// superseded returns a group with the promises of its holder, if that is the boot which a
+// registration replaces.
 func (g Group) superseded(was Node) Group {
 	if g.Holder == was.Boot && g.Suspect.IsZero() && was.Heirs != "" && !was.Fenced {
 		g.Promise = Promise{Heirs: was.Heirs, TTLMS: was.TTLMS}
 	}
 	return g
+}
+
+// trustedOver returns the groups that a registration freed only because they accept any new boot,
+// each with a wait for the former boot's promises.
+func (r Record) trustedOver(before Record, c Register) map[string]Group {
+	was, out := before.Nodes[c.Boot.Node], map[string]Group{}
+	if was.Heirs == "" || c.onMachineOf(was) {
+		return nil
+	}
+	for name, g := range r.Groups {
+		if p := before.Groups[name].superseded(was).Promise; g.Idle() && p.Heirs != "" {
+			g.Promise = Promise{TTLMS: p.TTLMS}
+			out[name] = g
+		}
+	}
+	return out
 }
 
 // withSuspect returns the group with another suspect, or none. The former one's heirs go with it.

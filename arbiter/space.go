@@ -62,7 +62,11 @@ func (r Record) ends(c Register, was Node, g Group, b Boot) bool {
 	case g.Protection == ProtectLease && g.superseded(was).Promise.Heirs == "":
 		return true
 	}
+	return (g.Accept.Takes(NewBoot) || g.Protection == ProtectLease) && c.onMachineOf(was) && b.Kernel == was.Boot.Kernel
+}
+
+// onMachineOf reports whether a registration comes from the hardware of the node's former boot.
+func (c Register) onMachineOf(was Node) bool {
 	known := c.Machine != "" && c.Machine != UnknownMachine
-	same := was.Machine == c.Machine || was.Machine == "" // nobody asked the old boot yet, as in version 1
-	return (g.Accept.Takes(NewBoot) || g.Protection == ProtectLease) && known && same && b.Kernel == was.Boot.Kernel
+	return known && (was.Machine == c.Machine || was.Machine == "") // nobody asked the old boot yet, as in version 1
 }

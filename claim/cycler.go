@@ -13,6 +13,7 @@ import (
 // Cycler brings evidence about the last writer of a database, when no node takes the group and so
 // no claim does. It reads the power of a silent writer. It power-cycles a writer that is back with
 // a new boot, once. And it switches on every machine whose power the ledger says is owed.
+// As an heir, it also frees the lease groups of a former boot.
 //
 // A node has one, and it does one thing at a time. Call [Cycler.Next] about once a second and after
 // each [Cycler.Done].
@@ -159,7 +160,7 @@ func (c *Cycler) decide(s Situation) Action {
 			return a
 		}
 	}
-	return nil
+	return c.lapse(s)
 }
 
 // tend decides about one other node. The order matters: a machine that is off is read before it is

@@ -119,7 +119,7 @@ func (f *Failsafe) Next(now time.Duration, up int) (out []AskHeir) {
 		return nil
 	}
 	self := f.rec.Nodes[f.self.Node]
-	request := PromiseRequest{Boot: f.self, Era: f.rec.Era(), Beat: self.Beat, Up: up}
+	request := PromiseRequest{Boot: f.self, Era: f.rec.Era(), Beat: f.shared.Pulses[f.self.Node].Node.Beat, Up: up}
 	for i, h := range f.heirs {
 		if at, due := f.dueAt(h); !due || now < at {
 			continue

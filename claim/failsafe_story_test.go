@@ -2,6 +2,7 @@ package claim_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,7 @@ type failsafeStage struct {
 	*claim.Failsafe
 	willing []string        // heirs that promise at once
 	open    []claim.AskHeir // requests without an answer, the oldest first
-	said    claim.FailsafeView
+	said    string
 }
 
 // aboutFailsafe are the verbs of stories about promises; they need "reconnect" first.
@@ -63,6 +64,9 @@ func (s *story) request(node, up string, former bool) error {
 	}
 	groups, err := strconv.Atoi(up)
 	req := claim.PromiseRequest{Boot: s.boot(node), Up: groups}
+	if s.cycler != nil {
+		s.link.shared.Pulses = s.cycler.pulses
+	}
 	if refusal := s.link.shared.Promise(s.now, s.ledger, req, ttl, margin); refusal != "" {
 		s.say("refused: %s", refusal)
 	} else {
@@ -102,9 +106,10 @@ func (s *story) tendFailsafe(e claim.Event) {
 			s.say("heirs: %q", heirs)
 		}
 	}
-	if v := f.View(s.now); v != f.said {
-		f.said = v
-		s.say("failsafe: %+v", v)
+	v := f.View(s.now)
+	if line := strings.TrimSpace(fmt.Sprintf("asking: %v, holds: %v %s", v.Asking, v.Holds, v.Missing)); line != f.said {
+		f.said = line
+		s.say("%s", line)
 	}
 	up := 0
 	if s.machine.Serves(s.now) {

@@ -43,8 +43,10 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 		return "the ledger has another boot of " + node + ", or has this one as dead"
 	case fenced:
 		return node + " is being fenced"
-	case held < req.Up && p.Node.Beat > req.Beat && s.Outage.outlasts(now, p, ttl, margin):
+	case held < req.Up && p.Node.Beat >= req.Beat: // our record has all its takes
 		return node + " has a group up that it no longer holds"
+	case s.Outage.outlasts(now, p, ttl, margin) && now >= p.ExpiresAt(ttl, margin): // a late request
+		return "the lease of " + node + " is over"
 	case held+suspected > req.Up && s.Outage.outlasts(now, p, ttl, margin):
 		return "a group of " + node + " is down, and can fail over"
 	}
@@ -77,20 +79,13 @@ func (p Pulse) ExpiresAt(ttl, margin time.Duration) time.Duration {
 	return max(p.At, p.PromisedAt) + TakeoverFrom(p.Node, ttl, margin)
 }
 
-// keptUntil is when every promise has run out that this node may have given to the boot behind a
-// group's [arbiter.Promise]. Up to its first record, this process or a former one may have given
-// any number that nobody remembers.
+// keptUntil is when this node's promises to a group's superseded suspect have run out. Up to its first
+// record, this process or a former one may have given some that nobody remembers.
 func (p Pulses) keptUntil(g *arbiter.Group, firstRecord, ttl, margin time.Duration) time.Duration {
-	if g.Promise == (arbiter.Promise{}) {
+	if g.Promise.Heirs == "" {
 		return 0
 	}
-	last := firstRecord
-	for name, pulse := range p {
-		if name == g.Suspect.Node || g.Promise.Heirs == "" {
-			last = max(last, pulse.PromisedAt)
-		}
-	}
-	return last + Takeover(max(ttl, g.Promise.TTL()), margin)
+	return max(firstRecord, p[g.Suspect.Node].PromisedAt) + Takeover(max(ttl, g.Promise.TTL()), margin)
 }
 
 // promises are the pulses that have this node's promises.
@@ -111,9 +106,18 @@ func (f *facts) expired(node string, now time.Duration) bool {
 	return f.still(node, now) && now >= f.expiresAt(node)
 }
 
-// keptUntil is [Pulses.keptUntil] of the group.
+// keptUntil is when no boot can renew the group by promises any more, although it is not the holder.
 func (f *facts) keptUntil() time.Duration {
-	return f.promises().keptUntil(&f.from, f.firstSeen, f.cfg.TTL, f.cfg.Margin)
+	switch g := &f.from; {
+	case g.Promise.Heirs != "":
+		return f.promises().keptUntil(g, f.firstSeen, f.cfg.TTL, f.cfg.Margin)
+	case g.Promise.TTLMS > 0: // heirs that have the ledger refuse within a beat
+		ttl := max(f.cfg.TTL, g.Promise.TTL())
+		return f.promiseSeen + Beat(ttl) + Takeover(ttl, f.cfg.Margin)
+	case g.Evidence == arbiter.OperatorAttested && f.rec.Nodes[g.Previous].Fenced && f.promises()[g.Previous].PromisedAt > 0:
+		return f.promises()[g.Previous].PromisedAt + f.takeover(g.Previous) // the operator asked a node that gave none
+	}
+	return 0
 }
 
 // WhyNoHeir says why a node may not take a group whose holder is silent. It is zero if it may.
@@ -134,13 +138,22 @@ func WhyNoHeir(r arbiter.Record, g arbiter.Group, node string) problem.Problem {
 }
 
 // lapse reports to the ledger that this heir's promises to a former boot have run out, or is nil.
-// It does so even if it doesn't want the group, or the new boot would wait for ever.
-func (f *facts) lapse(now time.Duration) Action {
-	g, self := &f.from, f.cfg.Self
-	if g.Promise.Heirs == "" || g.Promise.Heirs.Exclude(self.Node) || !f.rec.AwaitsHeir(*g) || !f.rec.Current(self) || f.rec.Sealed() || now < f.keptUntil() {
+// It does so even for a group that it can't take, or the new boot would wait for ever.
+func (c *Cycler) lapse(s Situation) Action {
+	var first string
+	for name, g := range s.Record.Groups {
+		if g.Promise.Heirs == "" || g.Promise.Heirs.Exclude(c.Self.Node) || first != "" && name > first {
+			continue
+		}
+		if s.Record.AwaitsHeir(g) && s.Now >= s.Pulses.keptUntil(&g, c.firstSeen, c.TTL, c.Margin) {
+			first = name
+		}
+	}
+	if first == "" {
 		return nil
 	}
-	return Propose{arbiter.Clear{Group: f.fromName, Boot: self, Epoch: g.Epoch, Suspect: g.Suspect, Evidence: arbiter.NewBoot}}
+	g := s.Record.Groups[first]
+	return Propose{arbiter.Clear{Group: first, Boot: c.Self, Epoch: g.Epoch, Suspect: g.Suspect, Evidence: arbiter.NewBoot}}
 }
 
 // awaitsPromise reports whether a former boot of a node may still renew by a promise of this one.

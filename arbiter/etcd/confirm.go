@@ -21,7 +21,8 @@ const maxReplaced = 32
 
 // Confirm is an operator's word that a ledger which went back may be acted on: that etcd was
 // restored or emptied, that it is the etcd to use from now on, and that no node which this one
-// doesn't know of has anything up. It waits until every holder's time is up.
+// doesn't know of has anything up. It waits until every lease from a beat is over. Those from
+// promises end afterwards: see [arbiter.Promise].
 //
 // It agrees on a new id for the ledger. Whoever held a group, or held it last, as the ledger or this
 // node's memory has it (the higher epoch counts), becomes its suspect ([arbiter.Restored]): it releases

@@ -202,7 +202,7 @@ func (f *Fencer) readAheadAt(cl *snapshot.Cluster, node string) time.Duration {
 	if p.Node.Fenced || f.readAhead[node] == p.Node.Beat {
 		return sysclock.Never
 	}
-	return max(cl.SilentAt(node)-plan.Lead(), p.At+cl.TTL/2)
+	return max(p.ExpiresAt(cl.TTL, cl.Margin)-plan.Lead(), max(p.At, p.PromisedAt)+cl.TTL/2)
 }
 
 // NextReadAhead is when [Fencer.ReadAhead] has work next.
