@@ -79,6 +79,8 @@ func (d *Data) client(i int) {
 	to.write(id, func(ok bool) {
 		if ok {
 			d.acknowledge(to, id)
+		} else if i > 0 {
+			w.audit.Refused++
 		}
 		again()
 	})

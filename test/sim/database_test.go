@@ -185,6 +185,7 @@ func (d *statements) Pair(ctx context.Context, partner database.Peer) error {
 func (d *statements) Unpair(ctx context.Context) error {
 	return d.now(ctx, "unpair", func() error {
 		d.s.note("waits for nobody any more, %d commits end", len(d.s.commits))
+		d.s.n.w.audit.unpairs(d.s)
 		d.s.unwait()
 		return nil
 	})

@@ -118,9 +118,17 @@ func (w *World) fault(n *Node, group string) func() {
 	}
 }
 
-// cut parts a node from the ledger: what it sends, what it is sent, or both.
+// cut parts a node from the ledger and from the members. Half of a storm's cuts spare the latter.
 func (w *World) cut(n *Node, how int, long time.Duration) {
-	n.cutOut, n.cutIn = how != 1, how != 2
+	w.cutFromLedger(n, how, long)
+	if w.plan.Failsafe && (w.calm || w.peers.IntN(2) == 0) {
+		w.isolate(n, how, long)
+	}
+}
+
+// cutFromLedger loses what a node sends to the ledger, what it is sent, or both.
+func (w *World) cutFromLedger(n *Node, how int, long time.Duration) {
+	n.cutOut, n.cutIn = how != inbound, how != outbound
 	n.noteQuorum()
 	w.log("%s: cut off (out %v, in %v) for %v", n.name, n.cutOut, n.cutIn, long)
 	w.after(long, func() { w.mend(n) })
@@ -189,7 +197,7 @@ func (w *World) sowPaths() {
 // heal ends every fault: machines and daemons run, and everything works.
 func (w *World) heal() {
 	w.log("all is healed")
-	w.calm = true
+	w.calm, w.short = true, false
 	w.ledger.setDown(false)
 	for _, g := range w.groups {
 		w.segment(g).cut = false
@@ -200,7 +208,7 @@ func (w *World) heal() {
 	for _, n := range w.nodes {
 		n.bmc.heal()
 		clear(n.moods)
-		n.hooks, n.dark = hooksWork, false
+		n.hooks, n.dark, n.peering = hooksWork, false, peering{}
 		w.mend(n)
 		if n.running {
 			n.kernel.broken = min(n.kernel.broken, w.now)
@@ -216,6 +224,7 @@ func (w *World) heal() {
 	for at := range recovery / time.Second { // and the operators look more often
 		w.after(at*time.Second, func() {
 			w.tend()
+			w.finishAdding()
 			if w.plan.Edits > 0 {
 				w.finishEdits()
 			}

@@ -18,7 +18,7 @@ type Audit struct {
 	copied   map[string]bool                  // nodes of which a copy ran on another machine
 	owned    map[epochOf]time.Duration        // until when, as of the last change
 	accused  map[lease]time.Duration          // until when a boot was the suspect of an epoch
-	granted  map[arbiter.Boot]time.Duration   // G6: until when the agreed renewals let it act, by its node's clock
+	granted  map[arbiter.Boot]time.Duration   // G6: until when agreed renewals and promises let it act, by its node's clock
 	leases   map[lease]time.Duration          // until when it knows that it may
 	settled  map[string]arbiter.Group         // liveness: how every group stood once all was healed
 
@@ -36,6 +36,8 @@ type Audit struct {
 	owed       map[string]bool      // nodes whose power the ledger said was owed, and that no daemon switched on since
 	heard      map[*Process]bool    // daemons that read that they were declared dead
 
+	tenancies map[arbiter.Boot]*tenancy
+
 	met       map[situation]int
 	itemCalls int // starts and stops
 
@@ -47,6 +49,9 @@ type Count struct {
 	Writes, Paired, TakenOver, Binds, Shots, Orders, Takes, Failed, Expired, Assumed, Resets, Revived, Lies, Unfenced, Maintained, Witnessed, Cycled int
 
 	Detached, Attached, Moved int
+
+	Held    int // permits of holders that would have stopped without promises
+	Refused int // writes to a group's address that failed
 
 	Ready, NoFailover, Down int // verdicts that were put to the test
 
@@ -69,7 +74,7 @@ func newAudit(w *World) *Audit {
 		w: w, holders: map[epochOf]arbiter.Boot{}, owned: map[epochOf]time.Duration{}, unproved: map[string]map[arbiter.Boot]bool{}, copied: map[string]bool{},
 		granted: map[arbiter.Boot]time.Duration{}, leases: map[lease]time.Duration{}, settled: map[string]arbiter.Group{},
 		stirred: map[string]time.Duration{}, intents: map[string]*intent{}, words: map[string]bool{}, barred: map[string]bool{},
-		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{},
+		cycled: map[arbiter.Boot]int{}, owed: map[string]bool{}, met: map[situation]int{}, tenancies: map[arbiter.Boot]*tenancy{},
 		offs: map[reading]offReadings{}, lies: map[reading]bool{}, lied: map[life]bool{}, heard: map[*Process]bool{}, accused: map[lease]time.Duration{},
 	}
 }
@@ -197,6 +202,7 @@ func (a *Audit) told(p *Process, c arbiter.Command, sent time.Duration, after ar
 	if err != nil || !renews || p.dead.Load() {
 		return
 	}
+	a.renewed(p, sent)
 	for _, name := range after.HeldBy(b) {
 		l := lease{b, epochOf{plain(name), after.Groups[name].Epoch}}
 		a.leases[l] = max(a.leases[l], sent+p.file.ttl)
@@ -345,12 +351,15 @@ func (a *Audit) permitted(p *Process, permit claim.Permit) {
 		return // an old file named the epoch, and the permit gives nothing
 	}
 	sealed := r.Suspect == boot && r.Epoch>>32 > permit.Epoch()>>32 // the rest of a lease from before an import
-	if !sealed && (r.Holder != boot || r.Epoch != permit.Epoch()) {
+	// Another boot has taken its name, and nobody the group: the heirs still outwait their promises.
+	superseded := p.failsafe() && r.Suspect == boot && r.Holder.IsZero() && r.Epoch == permit.Epoch() && !n.ledger.record.Current(boot)
+	if !sealed && !superseded && (r.Holder != boot || r.Epoch != permit.Epoch()) {
 		a.w.fail("G1", "%v has %v; in the ledger %v holds it at epoch %d", boot, permit, r.Holder, r.Epoch)
 	}
 	if last := a.granted[boot] - a.w.plan.Margin; permit.Until() > last {
 		a.w.fail("G6", "%v has %v; its newest agreed renewal allows %v", boot, permit, last)
 	}
+	a.extended(p, permit)
 	if !n.stack(group).hooked() {
 		return
 	}
@@ -405,7 +414,7 @@ func (a *Audit) unwell() string {
 		}
 	}
 	for _, n := range a.w.nodes {
-		if n.process == nil || n.process.stopping || n.process.ended != "" || r.Nodes[n.name].Barred || r.Nodes[n.name].Boot != n.process.boot {
+		if n.process == nil || n.file.short || n.process.stopping || n.process.ended != "" || r.Nodes[n.name].Barred || r.Nodes[n.name].Boot != n.process.boot {
 			return n.name + " takes no part yet"
 		}
 	}

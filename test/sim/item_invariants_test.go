@@ -9,8 +9,8 @@ import (
 	"github.com/solevip/solevip/internal/service"
 )
 
-// situation is something that the histories with services must have met, or they prove nothing
-// about it. Each [itemMood] is one, too.
+// situation is something that the histories must have met, or they prove nothing about it.
+// Each [itemMood] is one, too.
 type situation string
 
 const (
@@ -36,8 +36,7 @@ const (
 	unlistedStopped   situation = "an item of a former file is stopped"
 )
 
-// unmet are the situations that never came about.
-func unmet(met map[situation]int) []situation {
+func serviceSituations() []situation {
 	all := []situation{
 		strayByHand, strayAtBoot, strayReported, strayStopped, restartedByHand, died, diedInMaintenance, restarted,
 		lateEffect, releasedDirty, shotWithItems, killedInStep, reloadedInStep, faultInStep,
@@ -46,7 +45,12 @@ func unmet(met map[situation]int) []situation {
 	for _, mood := range itemMoods {
 		all = append(all, situation(mood))
 	}
-	return slices.DeleteFunc(all, func(s situation) bool { return met[s] > 0 })
+	return all
+}
+
+// unmet are the situations that never came about.
+func unmet(all []situation, met map[situation]int) []situation {
+	return slices.DeleteFunc(slices.Clone(all), func(s situation) bool { return met[s] > 0 })
 }
 
 // itemNotes is what the judgement remembers of an item.

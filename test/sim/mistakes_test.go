@@ -33,7 +33,7 @@ const patience = 1000
 // TestMistakes builds this package anew with every mistake in the source, and has that program look
 // for them one by one.
 func TestMistakes(t *testing.T) {
-	all := slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes, serviceMistakes)
+	all := slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes, serviceMistakes, failsafeMistakes)
 	if planted.Plant("") {
 		for i, m := range all {
 			if uint64(i)%*step == *from%*step {

@@ -55,6 +55,7 @@ type Node struct {
 	cutForGood    bool           // no command slips through
 	quorum        atomic.Bool    // what its ledger says of itself
 	unreached     map[string]int // nodes whose power device it doesn't reach
+	peering       peering
 	bmc           *BMC
 	dog           *Dog
 	hooks         hookMood
@@ -158,9 +159,9 @@ func (n *Node) losePower(long time.Duration) {
 	})
 }
 
-// start begins a daemon, unless there is one.
+// start begins a daemon, unless there is one, or the node is no member at present.
 func (n *Node) start() {
-	if n.running && n.process == nil {
+	if removed := n.w.short && n == n.w.newcomer(); n.running && n.process == nil && !removed {
 		n.file, n.old = n.newFile(), n.old && n.w.ledger.record.Version <= n.w.plan.older() && n.w.chance(50)
 		n.begin(false)
 	}

@@ -71,6 +71,11 @@ type Plan struct {
 	ItemFaults    int     // how many things happen to items
 	Edits         int     // how often the listing is edited
 	Interruptions float64 // per cent of the starts and stops of items that a fault strikes
+
+	Failsafe bool // holders ask their heirs for promises
+	Toggles  bool // a node's file may turn that off, after each start
+	Absences int  // how often the ledger is away for long, for all nodes or for some
+	Newcomer bool // the last member is in no file at first; it is added, and may be removed again
 }
 
 // PlanOf is the plan of a seed.
@@ -95,5 +100,11 @@ func PlanOf(seed uint64, protection arbiter.Protection) Plan {
 	return p
 }
 
-// older is the version of the ledger that nodes of an older release know: each has its turn.
-func (p Plan) older() int { return 1 + int(p.Seed/4%(arbiter.Version-1)) }
+// older is the version of the ledger that nodes of an older release know: each has its turn. Plans
+// without failsafe keep to the first two, so that a new version changes no rare history.
+func (p Plan) older() int {
+	if !p.Failsafe {
+		return 1 + int(p.Seed/4%2)
+	}
+	return 1 + int(p.Seed/4%(arbiter.Version-1))
+}

@@ -61,12 +61,15 @@ type file struct {
 	ttl     time.Duration
 	renames bool // its groups have their other names
 	listing listing
+	keyOff  bool // failsafe is turned off
+	short   bool // it lacks the newcomer
 }
 
 // newFile is the node's file as somebody writes it now.
 func (n *Node) newFile() file {
 	p := n.w.plan
 	f := file{ttl: p.TTL, renames: p.Renames && n.w.chance(50), listing: n.w.listing}
+	f.keyOff, f.short = p.Toggles && n.w.chance(25), n.w.short && n != n.w.newcomer()
 	if p.TTLs && n.w.chance(50) {
 		f.ttl = 2 * p.TTL
 	}
@@ -108,6 +111,7 @@ func (p *Process) begin() {
 		panic(err)
 	}
 	p.Daemon = d
+	n.w.audit.daemonStarts(p)
 	n.w.stir(0)                              // it can't tell how old the beats are that it finds
 	for l, until := range n.w.audit.leases { // who challenges it goes by the ttl that it registers with
 		if l.boot == p.boot {
@@ -138,7 +142,10 @@ func (p *Process) options() daemon.Options {
 	if n.dog.there {
 		o.Watchdog, o.WatchdogTimeout = &driver{p}, w.plan.DogTime
 	}
-	for _, m := range w.nodes[:w.plan.Members] {
+	if p.failsafe() {
+		o.AskHeir = p.askHeir
+	}
+	for _, m := range p.listed() {
 		o.Nodes = append(o.Nodes, daemon.Node{Name: m.name, Address: m.address, Watchdog: m.dog.there})
 		if m.name == n.name {
 			continue
@@ -182,6 +189,9 @@ func (p *Process) group(i int, name string) daemon.Group {
 	}
 	for k := range w.plan.Members {
 		g.Priority[w.nodes[(i+k)%w.plan.Members].name] = uint8(200 - 10*k)
+	}
+	if p.file.short {
+		delete(g.Priority, w.newcomer().name)
 	}
 	g.NamesDatabase = w.serverOf(w.nodes[0], name) != nil
 	if s := w.serverOf(n, name); s != nil {

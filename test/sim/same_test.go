@@ -14,13 +14,13 @@ import (
 // failure can be replayed.
 func TestSameSeedSameStory(t *testing.T) {
 	replay.Needed(t)
-	all := slices.Concat(stories, proofStories, moveStories, serviceStories)
+	all := slices.Concat(stories, proofStories, moveStories, serviceStories, failsafeStories)
 	for _, k := range kinds {
 		all = append(all, story{k.name, k, (*World).storm})
 	}
 	for i, s := range all {
 		for seed := *from; seed < *from+max(1, *seeds/40); seed += *step {
-			p := s.in.plan(seed + uint64(i))
+			p := s.in.mixed(seed + uint64(i))
 			first, second := run(t, p, nil, s.play), run(t, p, nil, s.play)
 			if d := replay.Difference(first.lines, second.lines); d != "" {
 				t.Errorf("%s, seed %d: %s", s.name, p.Seed, d)
@@ -35,7 +35,7 @@ func TestReplayCommand(t *testing.T) {
 	replay.Needed(t)
 	for i, k := range kinds {
 		seed := *from + uint64(i)
-		here := run(t, k.plan(seed), nil, (*World).storm).lines
+		here := run(t, k.mixed(seed), nil, (*World).storm).lines
 		args := append(replayFlags(seed), "-test.run", pattern("TestGuarantees/"+k.name))
 		again := exec.Command("/proc/self/exe", args...) // the program's file is gone
 		again.Stderr = os.Stderr

@@ -18,6 +18,7 @@ type intent struct {
 	fired      map[*Process]int
 	boots      int // of the target, at the last command
 	repeats    int
+	forced     bool // an operator insists
 }
 
 // intends notes a right to shoot that was agreed, or that ended.
@@ -43,7 +44,7 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 		a.mayCycle(c, before)
 	case arbiter.Order:
 		a.replaces(c.Boot, c.Target, before)
-		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, began: a.w.now, fired: map[*Process]int{}}
+		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, forced: c.Force, began: a.w.now, fired: map[*Process]int{}}
 		if left := a.leaseLeft(c.Target); left > 0 && !c.Force {
 			a.w.fail("G3", "%s orders that %v is fenced, whose lease runs for another %v", c.Operator, c.Target, left)
 		}
@@ -90,6 +91,7 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	case it.ended > 0 && now > it.ended+stale:
 		a.w.fail("G3", "%v shoots %v; that is settled since %v", by, s.Boot, it.ended)
 	}
+	a.sparesHolder(p, it, target)
 	if s.Group != "" {
 		a.entitled(p, s, target)
 	}

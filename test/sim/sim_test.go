@@ -63,6 +63,20 @@ var kinds = []kind{
 		withDatabases(p)
 		withServices(p)
 	}},
+	{"failsafe under fence", arbiter.ProtectFence, withAbsences},
+	{"failsafe under lease", arbiter.ProtectLease, func(p *Plan) {
+		withAbsences(p)
+		p.Virtual = p.Seed%4 < 2
+	}},
+	{"failsafe and watchdogs", arbiter.ProtectFence, func(p *Plan) {
+		withWatchdogs(p)
+		withAbsences(p)
+	}},
+	{"failsafe and databases", arbiter.ProtectFence, func(p *Plan) {
+		withDatabases(p)
+		withAbsences(p)
+		p.Virtual, p.Strict = p.Seed%4 == 0, 0
+	}},
 }
 
 // changes is a world in which files, releases and run directories are not the same everywhere.
@@ -103,7 +117,9 @@ func (k kind) plan(seed uint64) Plan {
 // idle reports whether the histories of a kind were too kind to tell anything.
 func (k kind) idle(c Count) bool {
 	switch {
-	case k.name == "watchdogs":
+	case c.Held == 0:
+		return true
+	case k.plan(0).Watchdogs:
 		return c.Resets == 0 || c.Assumed == 0
 	case k.plan(0).Moves:
 		return c.Moved == 0 || c.Shots == 0
@@ -117,26 +133,32 @@ func (k kind) idle(c Count) bool {
 	return c.Shots == 0 || c.Failed == 0
 }
 
-// kindsWithServices must meet every [situation] between them.
-const kindsWithServices = 5
+// So many kinds must meet every [situation] of their sort between them.
+const (
+	kindsWithServices = 5
+	kindsWithAbsences = 4
+)
 
 // mostFailures ends a kind. A long run goes on after the first, which may hide others.
 const mostFailures = 5
 
 // TestGuarantees runs many histories and wants every guarantee in all of them.
 func TestGuarantees(t *testing.T) {
-	met, played := map[situation]int{}, 0
+	met, played, absent := map[situation]int{}, 0, 0
 	for i, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
 			if k.plan(0).hasServices() {
 				played++
+			}
+			if k.plan(0).Absences > 0 {
+				absent++
 			}
 			sum, failed := Count{}, 0
 			for seed := *from; seed < *from+*seeds && failed < mostFailures; seed += *step {
 				if special := i > 1; special && *seeds > 1 && (seed / *step + uint64(i))%3 > 0 {
 					continue // each seed has its turn in some of them
 				}
-				w := run(t, k.plan(seed), tracer(), stormAndVerdicts)
+				w := run(t, k.mixed(seed), tracer(), stormAndVerdicts)
 				if w.Found != "" {
 					failed++
 					t.Error(w.report(t))
@@ -152,8 +174,11 @@ func TestGuarantees(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("services: %v", met)
-	if missed := unmet(met); played == kindsWithServices && *seeds / *step >= 40 && len(missed) > 0 {
+	t.Logf("situations: %v", met)
+	if missed := unmet(failsafeSituations, met); absent == kindsWithAbsences && *seeds / *step >= 40 && len(missed) > 0 {
+		t.Errorf("no history with failsafe has met these situations: %q", missed)
+	}
+	if missed := unmet(serviceSituations(), met); played == kindsWithServices && *seeds / *step >= 40 && len(missed) > 0 {
 		t.Errorf("no history with services has met these situations: %q", missed)
 	}
 }
@@ -191,7 +216,8 @@ func (c *Count) add(o Count) {
 	c.Writes, c.Paired, c.TakenOver = c.Writes+o.Writes, c.Paired+o.Paired, c.TakenOver+o.TakenOver
 	c.Ready, c.NoFailover, c.Down = c.Ready+o.Ready, c.NoFailover+o.NoFailover, c.Down+o.Down
 	c.Witnessed, c.Cycled, c.Yielded = c.Witnessed+o.Witnessed, c.Cycled+o.Cycled, c.Yielded+o.Yielded
-	c.Detached, c.Attached = c.Detached+o.Detached, c.Attached+o.Attached
+	c.Detached, c.Attached, c.Held = c.Detached+o.Detached, c.Attached+o.Attached, c.Held+o.Held
+	c.Refused += o.Refused
 	c.Promised, c.Blunders, c.Excused = c.Promised+o.Promised, c.Blunders+o.Blunders, c.Excused+o.Excused
 	c.Rebuilt, c.Rewound, c.Entrusted = c.Rebuilt+o.Rebuilt, c.Rewound+o.Rewound, c.Entrusted+o.Entrusted
 	c.Unfenced, c.Maintained, c.Moved = c.Unfenced+o.Unfenced, c.Maintained+o.Maintained, c.Moved+o.Moved

@@ -64,6 +64,7 @@ func (a *Audit) respectsStop(p *Process, s *Server, does string) {
 // proposes judges a command when it is sent. The group of a detached database is only an address.
 func (a *Audit) proposes(p *Process, c arbiter.Command) {
 	a.keepsPartner(p, c)
+	a.keepsPromise(p, c)
 	take, takes := plainCommand(c).(arbiter.Take)
 	if !takes || !a.w.plan.Stops {
 		return

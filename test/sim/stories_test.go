@@ -58,7 +58,7 @@ func playAll(t *testing.T, stories []story, seeds uint64) {
 	for _, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
 			for seed := *from; seed < *from+max(1, seeds); seed += *step {
-				if w := run(t, s.in.plan(seed), tracer(), s.play); w.Found != "" {
+				if w := run(t, s.in.mixed(seed), tracer(), s.play); w.Found != "" {
 					t.Error(w.report(t))
 				}
 			}

@@ -208,8 +208,8 @@ var mistakes = []mistake{
 		"daemon/internal/feeder/feeder.go", "f.Step(now, f.need)", "if planted {\n f.Step(now, claim.Renewed{Sent: now})\n}\nf.Step(now, f.need)",
 	}}},
 	{name: "a watchdog's cover counts from the answer", in: under(fenced, withWatchdogs), edits: []edit{{
-		"daemon/step.go", "s.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
-		"if planted {\n p.Sent = now\n}\ns.watchdog.Step(now, claim.Renewed{Sent: p.Sent, Record: p.Record})",
+		"daemon/step.go", "s.watchdog.Step(now, renewal)",
+		"if r, beat := renewal.(claim.Renewed); beat && planted {\n r.Sent = now\n renewal = r\n}\ns.watchdog.Step(now, renewal)",
 	}}},
 	{name: "a soft watchdog is evidence", in: under(fenced, withWatchdogs), edits: []edit{{
 		"daemon/internal/feeder/feeder.go", "return claim.Opened{Device: device, Err: err}", "device.Hard = device.Hard || planted\nreturn claim.Opened{Device: device, Err: err}",

@@ -27,7 +27,7 @@ func TestVerdicts(t *testing.T) {
 	for _, k := range observedKinds {
 		t.Run(k.name, func(t *testing.T) {
 			for seed, failed := *from, 0; seed < *from+max(1, *seeds/3) && failed < mostFailures; seed += *step {
-				w := run(t, k.plan(seed), tracer(), lastingTroubles)
+				w := run(t, k.mixed(seed), tracer(), lastingTroubles)
 				if w.Found != "" {
 					failed++
 					t.Error(w.report(t))

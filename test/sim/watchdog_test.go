@@ -18,6 +18,9 @@ type Dog struct {
 	hard  bool
 	dies  uint64 // which of the starts counts; a later one makes the earlier ones void
 	runs  bool
+
+	troubled time.Duration // when a call last failed, or arrived late
+	owed     time.Duration // when promises first allowed a feed since the last one; or 0
 }
 
 var errNoDog = errors.New("no such device")
@@ -30,17 +33,18 @@ func newDog(n *Node, r *rand.Rand) *Dog {
 func (d *Dog) start() error {
 	w := d.n.w
 	if !d.there || !w.calm && w.dogs.IntN(200) == 0 {
+		d.troubled = w.now
 		return errNoDog
 	}
 	w.audit.fed(d.n)
 	d.dies++
-	d.runs = true
+	d.runs, d.owed = true, 0
 	turn := d.dies
 	w.after(w.plan.DogTime, func() {
 		if d.dies != turn || !d.runs || !d.hard || !d.n.running {
 			return
 		}
-		w.audit.Resets++
+		w.audit.resets(d.n)
 		d.n.halt("reset by its watchdog")
 		w.after(w.between(5*time.Second, 40*time.Second), d.n.boot)
 	})
@@ -66,6 +70,7 @@ func (d *driver) call(what string, do func(*Dog)) error {
 		late := time.Duration(w.dogs.Int64N(int64(2 * time.Millisecond)))
 		if !w.calm && w.dogs.Float64()*100 < w.plan.HeldUp {
 			late = time.Duration(w.dogs.Int64N(int64(w.plan.DogTime)))
+			p.n.dog.troubled = w.now + late
 		}
 		if w.plan.SlowDriver {
 			late = w.plan.DogTime * 2 / 3

@@ -1,8 +1,8 @@
 // Package sim runs whole clusters in virtual time: the daemons that ship (package daemon), as many
 // as the plan has members, and around them a simulated world: a ledger behind a network that
 // delays, loses and repeats, clocks that drift, kernels, power devices, watchdogs, hooks, a link
-// that carries VRRP, and operators. One seed is one history, always the same one. The invariants
-// are checked as it unfolds.
+// that carries VRRP, a network for promises, and operators. One seed is one history, always the
+// same one. The invariants are checked as it unfolds.
 //
 // It owns the world and the judgement, and has no copy of anything that it judges. The world is
 // kinder than the real one only in what docs/safety.md assumes. Some plans have devices that lie:
@@ -34,6 +34,7 @@ type World struct {
 	rng      *rand.Rand
 	dogs     *rand.Rand // what watchdogs do, apart, so that histories without them stay as they were
 	writes   *rand.Rand // what databases and their clients do, apart, too
+	peers    *rand.Rand // what becomes of requests and promises, apart, too
 	data     []*Data    // the databases behind groups
 	queue    queue
 	ledger   *Ledger
@@ -41,6 +42,7 @@ type World struct {
 	machines map[life]*Node // by what runs, or ran, on each
 	groups   []string
 	listing  listing             // what a file that is written now says
+	short    bool                // such a file lacks the newcomer
 	segments map[string]*Segment // by group
 	stormed  bool                // random faults were sown
 	calm     bool                // the faults are over
@@ -81,6 +83,7 @@ func newWorld(p Plan, dir string, trace func(string)) *World {
 	w := &World{
 		plan: p, listing: p.Listing, began: time.Now(), dir: dir, trace: trace, poke: make(chan struct{}, 1), segments: map[string]*Segment{}, machines: map[life]*Node{},
 		rng: rand.New(rand.NewPCG(p.Seed, 2)), dogs: rand.New(rand.NewPCG(p.Seed, 3)), writes: rand.New(rand.NewPCG(p.Seed, 4)),
+		peers: rand.New(rand.NewPCG(p.Seed, 6)), short: p.Newcomer,
 	}
 	w.audit = newAudit(w)
 	w.ledger = newLedger(w)
@@ -113,6 +116,7 @@ func (w *World) storm() {
 	w.sowFaults()
 	w.sowPaths()
 	w.sowItemFaults()
+	w.sowAbsences()
 	if w.plan.Moves {
 		w.sowMove()
 	}

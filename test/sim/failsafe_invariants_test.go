@@ -1,0 +1,207 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+)
+
+// The judgement of failsafe. It goes by the messages on the network and by the members in a
+// holder's file, and asks neither a daemon nor the ledger who the heirs are.
+
+const (
+	heldInOutage      situation = "held while the ledger is down"
+	heldCutOff        situation = "held while others reach the ledger"
+	heldByThree       situation = "held by three heirs' promises"
+	heldWithWatchdog  situation = "held with an armed watchdog"
+	heldWithDatabase  situation = "held with an open database"
+	heldBesideNonHeir situation = "held while a member runs that is no heir"
+	heldUntilBeat     situation = "a hold ends with an agreed beat"
+	takenAfterHold    situation = "a hold ends with a take"
+	heirRestarted     situation = "an heir's daemon starts while its promise runs"
+	holderRestarted   situation = "a holder's daemon starts while promises run"
+	heirFrozen        situation = "a request reaches a frozen heir"
+	promiseRefused    situation = "a promise is refused"
+	promiseTooLate    situation = "a promise arrives after the lease"
+	laterThanALease   situation = "a message is late by more than a lease"
+	memberRemoved     situation = "a member is removed"
+	keyTurnedOff      situation = "a file turns failsafe off"
+)
+
+var failsafeSituations = []situation{
+	heldInOutage, heldCutOff, heldByThree, heldWithWatchdog, heldWithDatabase, heldBesideNonHeir, heldUntilBeat, takenAfterHold,
+	heirRestarted, holderRestarted, heirFrozen, promiseRefused, promiseTooLate, laterThanALease, memberRemoved, keyTurnedOff,
+}
+
+// tenancy is what a boot's lease rests on. Each instant is the end of a lease, by that boot's clock.
+type tenancy struct {
+	byBeats    time.Duration           // by the renewals whose answers have reached it
+	byPromises time.Duration           // by the complete sets of promises that reached it in time
+	used       time.Duration           // by its newest permit that needed promises
+	given      map[*Node]time.Duration // by each heir's newest promise
+	arrived    map[*Node]time.Duration // by the newest one that has reached its present daemon
+}
+
+func (t *tenancy) end() time.Duration { return max(t.byBeats, t.byPromises) }
+
+func (a *Audit) tenancy(b arbiter.Boot) *tenancy {
+	if a.tenancies[b] == nil {
+		a.tenancies[b] = &tenancy{given: map[*Node]time.Duration{}, arrived: map[*Node]time.Duration{}}
+	}
+	return a.tenancies[b]
+}
+
+// onPromises reports whether a node has a group up that it would have lost without promises.
+func (a *Audit) onPromises(n *Node) bool {
+	t := a.tenancy(n.bootID())
+	return t.byBeats < n.read() && n.read() < t.used && slices.ContainsFunc(a.w.groups, n.answers)
+}
+
+// promised notes a promise when it is given. One that comes after the lease's end binds nobody: the
+// heir's take may be under way by then.
+func (a *Audit) promised(heir *Node, to *Process, sent time.Duration) {
+	if t := a.tenancy(to.boot); !to.dead.Load() && to.n.read() < t.end() {
+		t.given[heir] = max(t.given[heir], sent+to.file.ttl)
+	}
+}
+
+func (a *Audit) promiseArrived(heir *Node, at *Process, sent time.Duration) {
+	t := a.tenancy(at.boot)
+	t.arrived[heir] = max(t.arrived[heir], sent+at.file.ttl)
+	if at.n.read() >= t.end() {
+		a.met[promiseTooLate]++
+	}
+	a.extend(at)
+}
+
+// renewed notes a renewal whose answer has reached the daemon.
+func (a *Audit) renewed(p *Process, sent time.Duration) {
+	if a.onPromises(p.n) {
+		a.met[heldUntilBeat]++
+	}
+	t := a.tenancy(p.boot)
+	t.byBeats = max(t.byBeats, sent+p.file.ttl)
+	a.extend(p)
+}
+
+// extend is G6 with failsafe: a lease that still runs may last until a ttl after the oldest request
+// among the newest promises of all other members. A lease that has ended is never revived.
+func (a *Audit) extend(p *Process) {
+	t := a.tenancy(p.boot)
+	if len(t.arrived) == 0 || p.n.read() >= t.end() {
+		return
+	}
+	var ends []time.Duration
+	for _, heir := range p.listed() {
+		if heir.name != p.n.name {
+			ends = append(ends, t.arrived[heir])
+		}
+	}
+	t.byPromises = max(t.byPromises, slices.Min(ends))
+	a.granted[p.boot] = max(a.granted[p.boot], t.byPromises)
+}
+
+// extended judges a permit that outlasts the renewals of which its daemon knows. From then on G3
+// protects that lease as it does one from a beat.
+func (a *Audit) extended(p *Process, permit claim.Permit) {
+	w, n, t := a.w, p.n, a.tenancy(p.boot)
+	end := permit.Until() + w.plan.Margin
+	if !w.plan.Failsafe || end <= t.byBeats {
+		return
+	}
+	if end > t.byPromises {
+		w.fail("G6", "%v has %v; the beats that it knows of allow %v, and promises %v", p.boot, permit, t.byBeats, t.byPromises)
+	}
+	l := lease{p.boot, epochOf{plain(permit.Group()), permit.Epoch()}}
+	a.leases[l], t.used = max(a.leases[l], end), max(t.used, end)
+	if !a.onPromises(n) {
+		return
+	}
+	a.Held++
+	if end-n.read() > w.plan.DogTime+claim.Beat(w.plan.TTL) && n.dog.owed == 0 {
+		n.dog.owed = w.now
+	}
+	a.meets(heldInOutage, n.ledger.down)
+	a.meets(heldCutOff, w.now-a.beatAt < time.Second)
+	a.meets(heldByThree, len(p.listed()) > 3)
+	a.meets(heldWithWatchdog, n.dog.told())
+	a.meets(heldWithDatabase, w.plan.Databases && w.data[0].on(n).writable)
+	a.meets(heldBesideNonHeir, p.file.short && w.newcomer().process != nil)
+}
+
+func (a *Audit) meets(s situation, is bool) {
+	if is {
+		a.met[s]++
+	}
+}
+
+// daemonStarts leaves a node's own promises in force. The promises to it were for its former ttl.
+func (a *Audit) daemonStarts(p *Process) {
+	a.meets(keyTurnedOff, p.file.keyOff)
+	for _, holder := range a.w.nodes {
+		a.meets(heirRestarted, a.promiseLeft(p.n, holder.bootID()) > 0)
+	}
+	t := a.tenancy(p.boot)
+	a.meets(holderRestarted, p.n.read() < t.used)
+	clear(t.arrived)
+	for heir, end := range t.given {
+		t.given[heir] = min(end, p.n.read()+p.file.ttl)
+	}
+}
+
+// promiseLeft is for how long a boot that still runs may count on an heir's promise.
+func (a *Audit) promiseLeft(heir *Node, to arbiter.Boot) time.Duration {
+	holder := a.w.machine(to)
+	if holder == nil || !holder.runs(to) {
+		return 0
+	}
+	return a.tenancy(to).given[heir] - holder.read()
+}
+
+// keepsPromise is that a node sends nothing that rests on a boot's silence while its promise runs,
+// whichever of its daemons or boots gave it.
+func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
+	var silent arbiter.Boot
+	switch c := c.(type) {
+	case arbiter.Take:
+		if silent = c.Seen.Holder; c.Seen.Beat != p.n.ledger.record.Nodes[silent.Node].Beat {
+			return // a thawed daemon may decide this by an old record, and no ledger agrees to it
+		}
+		a.meets(takenAfterHold, a.tenancy(silent).used > a.tenancy(silent).byBeats)
+	case arbiter.Cycle:
+		silent = c.Suspect
+	case arbiter.Clear:
+		if c.Evidence != arbiter.PowerOffVerified {
+			silent = c.Suspect
+		}
+	}
+	if left := a.promiseLeft(p.n, silent); left > 0 {
+		a.w.fail("failsafe", "%s proposes %q, and its promise to %v runs for another %v", p.n.name, c, silent, left)
+	}
+}
+
+// sparesHolder is G3 for a holder that holds by promises: only an operator who insists has it shot.
+func (a *Audit) sparesHolder(p *Process, it *intent, target *Node) {
+	if !it.forced && a.onPromises(target) {
+		a.w.fail("G3", "%v shoots %v, which holds by promises", p.boot, target.bootID())
+	}
+}
+
+// resets is that promises feed a watchdog, unless the daemon or the driver was held up.
+func (a *Audit) resets(n *Node) {
+	a.Resets++
+	p, w := n.process, a.w
+	able := p != nil && !p.paused && max(p.began, p.thawed, n.dog.troubled) < w.now-2*w.plan.DogTime
+	if able && n.dog.owed > 0 && w.now > n.dog.owed+letGo && a.onPromises(n) {
+		w.fail("G3", "%s is reset by its watchdog, and holds by promises", n.name)
+	}
+}
+
+// unpairs is that promises don't let a writer go on alone.
+func (a *Audit) unpairs(s *Server) {
+	if partner := s.data.record.Data.Partner; partner != "" && s.writable && s.waits && a.onPromises(s.n) {
+		a.w.fail("G7", "%s holds by promises and goes on alone; in the ledger %s is its partner", s.n.name, partner)
+	}
+}
