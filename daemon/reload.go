@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,9 @@ type leaving struct {
 
 // leave implements [Daemon.Leave]. It alone runs on the caller's goroutine.
 func (rl *reload) leave(ctx context.Context, keep []string) error {
+	if refusal, err := mailbox.Ask(ctx, rl.mailbox, rl.refusal); err != nil || refusal != nil {
+		return cmp.Or(err, refusal)
+	}
 	if rl.workers.files != nil { // before anything is done for the successor
 		h, err := mailbox.Ask(ctx, rl.mailbox, func(now time.Duration) rundir.ReloadState {
 			return rl.groups.reloadState(rl.stepper.cluster(now), rl.notifier)
@@ -98,6 +102,22 @@ func (rl *reload) leave(ctx context.Context, keep []string) error {
 		return unwritable(rl.o.RunDir, unprepared)
 	}
 	return &api.Error{What: why + "; a reload does not interrupt that", Hint: "ask again when it is over; see solevip status"}
+}
+
+// refusal is why a reload is not worth waiting for, or nil. An outage of the ledger may last for hours.
+func (rl *reload) refusal(now time.Duration) error {
+	if !rl.stepper.cluster(now).Renewal.Holds {
+		return nil
+	}
+	for _, g := range rl.groups.all {
+		if g.protected() && g.machine.View().Up {
+			return &api.Error{
+				What: g.o.Name + " is held without the ledger, and a reload or a restart would take it down",
+				Hint: "ask again when the ledger is back; see solevip status",
+			}
+		}
+	}
+	return nil
 }
 
 func unwritable(runDir string, err error) error {
