@@ -38,6 +38,9 @@ func (s *story) aboutFormer(w []string) error {
 		s.ledger = arbiter.Restored(s.ledger).Await(w[1:]...)
 		s.ledger.Index++
 		s.see()
+	case "emptied": // and confirmed
+		s.ledger = arbiter.Restored(arbiter.Record{Index: s.ledger.Index + 1, Version: s.ledger.Version}, "g")
+		s.see()
 	case "sealed":
 		return s.happens(arbiter.Seal{Node: "arb", ID: "s1", Operator: "ann"})
 	case "imported": // its own export

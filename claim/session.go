@@ -99,6 +99,9 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 		s.noteMove(now, s.former())
 	}
 	s.pulse.Observe(now, is)
+	if s.registered && is.Boot != s.self && r.Era() > s.rec.Era() { // the backup is older than this boot
+		s.registered = false
+	}
 	s.rec, s.seen = r, true
 	s.registered = s.registered && !r.Expects(s.self.Node) // an import has replaced the ledger
 	if !s.registered {

@@ -77,7 +77,7 @@ func (l *Ledger) grave(answered bool) []problem.Problem {
 	case l.wentBack != "":
 		p = problem.Problem{
 			Code: problem.LedgerRolledBack, What: "the ledger was rolled back or replaced: " + l.wentBack,
-			Remedy: "if etcd was restored or emptied, wait until no node has anything up, then run solevip ledger confirm with a --reason",
+			Remedy: "if etcd was restored or emptied, run solevip ledger confirm with a --reason; a group that is still up then goes down for a moment",
 		}
 	case unreadable:
 		p = problem.Of(l.trouble, problem.LedgerUnreadable)
