@@ -12,16 +12,50 @@ import (
 	"github.com/solevip/solevip/test/lab"
 )
 
-func TestGuestsWithWatchdogs(t *testing.T) {
+func upWithWatchdogs(t *testing.T, o lab.Options) cluster {
 	guesttest.Require(t)
-	c := newCluster(t, lab.Options{TTL: 10 * time.Second, Watchdog: true,
-		Group: []string{"accept: [released, power-off-verified, watchdog-assumed]"}})
+	o.TTL, o.Watchdog = 10*time.Second, true
+	o.Group = []string{"accept: [released, power-off-verified, watchdog-assumed]"}
+	c := newCluster(t, o)
 	c.must(c.Up())
+	return c
+}
+
+func TestGuestsWithWatchdogs(t *testing.T) {
+	c := upWithWatchdogs(t, lab.Options{NoFailsafe: true}) // promises would hide late beats
 	c.story("loss", func(c cluster) { c.survivesNetwork("delay 50ms 10ms loss 5%") })
 	c.story("delay", func(c cluster) { c.survivesNetwork("delay 200ms") })
 	c.story("busy host", cluster.survivesBusyHost)
 	c.story("hung kernel", func(c cluster) { c.isResetBeforeTakeover(c.Hang) })
 	c.story("frozen daemon", func(c cluster) { c.isResetBeforeTakeover(c.Freeze) })
+}
+
+// Promises feed the watchdog of a holder without a ledger, and its peer counts from the last one.
+func TestGuestsInFailsafe(t *testing.T) {
+	c := upWithWatchdogs(t, lab.Options{Remote: true})
+	c.story("ledger away", func(c cluster) {
+		c.keepsHolder(func(string) {
+			c.loseLedger()
+			c.must(c.Heal())
+		})
+	})
+	c.story("frozen daemon", func(c cluster) {
+		c.isResetBeforeTakeover(func(holder string) error {
+			c.loseLedger(holder)
+			return c.Freeze(holder)
+		})
+	})
+}
+
+// loseLedger cuts members off from the arbiters, and checks for three ttls that nobody is reset.
+func (c cluster) loseLedger(members ...string) {
+	boots := func() string { return c.Guest("db1").BootID() + " " + c.Guest("db2").BootID() }
+	holder, before := c.awaitHolder(""), boots()
+	c.must(c.Cut(c.FromLedger(members...)...))
+	c.must(c.observer.Watch(c.ctx(), 3*c.TTL))
+	if now := c.awaitHolder(""); now != holder || boots() != before {
+		c.t.Fatalf("%s answers after %s; the boots were %s, and are %s", now, holder, before, boots())
+	}
 }
 
 func (c cluster) awaitArmed(node string) api.Status {

@@ -182,16 +182,20 @@ func (c *cluster) play(f lab.Fault, atLeast time.Duration) lab.Result {
 	defer cancel()
 	r, err := c.Play(ctx, c.judge, f, atLeast)
 	c.must(err)
-	name := f.Name + ", " + c.Protection
-	if len(c.Etcd) > 0 {
-		name += ", on etcd"
-	}
-	if c.Remote {
-		name += ", remote ledger"
-	}
-	note(name, c.TTL, r.Report)
+	note(f.Name+", "+c.Protection+c.ledgerKind(), c.TTL, r.Report)
 	c.t.Logf("%s: outage %v, two holders %v, stall %v", f.Name, r.Outage.Length(), r.TwoHolders, r.Stall)
 	return r
+}
+
+// ledgerKind ends the name of a figure.
+func (c *cluster) ledgerKind() string {
+	switch {
+	case len(c.Etcd) > 0:
+		return ", on etcd"
+	case c.Remote:
+		return ", remote ledger"
+	}
+	return ""
 }
 
 // tookOver checks a take-over: one epoch later, by the other member, on this evidence.

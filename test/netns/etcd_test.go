@@ -83,7 +83,7 @@ func (e etcds) healthy(i int) {
 }
 
 // newClusterOnEtcd brings up a cluster that holds the VIP, and the servers of its ledger.
-func newClusterOnEtcd(t *testing.T) etcds {
+func newClusterOnEtcd(t *testing.T, change ...func(*lab.Options)) etcds {
 	t.Helper()
 	if err := lab.EtcdAvailable(); err != nil {
 		t.Skip(err)
@@ -92,7 +92,7 @@ func newClusterOnEtcd(t *testing.T) etcds {
 	for i := range etcdServers {
 		urls = append(urls, etcdURL(i))
 	}
-	c := newClusterOff(t, func(o *lab.Options) { o.Etcd = urls })
+	c := newClusterOff(t, append(change, func(o *lab.Options) { o.Etcd = urls })...)
 	e := etcds{cluster: c, dir: t.TempDir(), running: map[int]*exec.Cmd{}}
 	t.Cleanup(func() {
 		for i := range e.running {
@@ -113,7 +113,7 @@ func newClusterOnEtcd(t *testing.T) etcds {
 // them moves nothing.
 func TestLedgerOnEtcd(t *testing.T) {
 	t.Parallel()
-	e := newClusterOnEtcd(t)
+	e := newClusterOnEtcd(t, noFailsafe) // promises would hide a slow change of the server
 	c := e.cluster
 	// How brief it is depends on etcd's disks and elections, so it is a figure and not a limit.
 	before := c.epoch(c.holder())

@@ -95,7 +95,7 @@ func TestLosingTheQuorum(t *testing.T) {
 
 func TestLeaderKilled(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t)
+	c := newCluster(t, noFailsafe) // promises would hide a slow election
 	before, holder := c.epoch("db1"), c.holder()
 	// The leader is steered away from the holder: its crash should cost no election.
 	s := c.says(holder, func(s api.Status) bool { return s.Leader != "" && s.Leader != holder })
@@ -126,10 +126,6 @@ func TestNetworkDownAndBack(t *testing.T) {
 		c.must(c.Heal())
 		c.whole()
 		note("network down for "+time.Since(from).Round(time.Second).String(), c.TTL, c.judge.Report(from, time.Now()))
-		for _, node := range []string{"db1", "db2"} {
-			if b, err := c.BMC(node); err != nil || c.shots(b) > 0 {
-				t.Fatalf("%s was shot, or: %v", node, err)
-			}
-		}
+		c.nobodyShot()
 	}
 }

@@ -38,6 +38,9 @@ func (c *cluster) unmoved(what string, from time.Time, holder string, epoch uint
 	r := c.watch(from, c.TTL)
 	note(what, c.TTL, r)
 	c.nothingMoved(r, holder, epoch)
+	if c.Protection != "vrrp" {
+		c.whole() // the holder beats, and does not live on promises
+	}
 }
 
 func TestReload(t *testing.T) {

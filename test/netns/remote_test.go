@@ -38,7 +38,7 @@ func (c remotely) back(node string) {
 }
 
 // TestLedgerOnRemoteArbiters runs a pair whose ledger the arbiters of another cluster keep. Planned moves,
-// crashes and operators' orders go as with a ledger of its own; and who can't reach those arbiters stops.
+// crashes and operators' orders go as with a ledger of its own. A holder that is cut off stops.
 func TestLedgerOnRemoteArbiters(t *testing.T) {
 	t.Parallel()
 	c := remotely{newCluster(t, func(o *lab.Options) { o.Remote, o.Rejoin = true, "manual" })}
@@ -91,22 +91,16 @@ func (c remotely) heldBackByMaintenance() {
 	c.back(holder)
 }
 
-// The holder reaches its peer, its clients and the BMCs, and no arbiter.
+// The holder reaches its clients and the BMCs, but no arbiter, and no peer that could promise.
 func (c remotely) cutOffFromTheArbiters() {
 	c.t.Helper()
 	holder := c.holder()
 	before := c.epoch(holder)
-	var cuts []lab.Cut
-	for _, n := range c.Machines() {
-		if !n.Member {
-			cuts = append(cuts, lab.Between(holder, n.Name)...)
-		}
-	}
-	c.must(c.Cut(cuts...))
+	c.must(c.Cut(c.FromPeers(holder)...))
 	from := time.Now()
 	c.answers(lab.Other(holder))
 	r := c.watch(from, 0)
-	note("holder cut off from every remote arbiter", c.TTL, r)
+	note("holder cut off from remote arbiters and peer", c.TTL, r)
 	c.goneByDeadline(r, holder)
 	c.tookOver(lab.Result{Holder: holder}, before, "power-off-verified")
 	c.must(c.Heal())

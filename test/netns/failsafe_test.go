@@ -1,0 +1,135 @@
+//go:build linux
+
+package netns_test
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/test/lab"
+)
+
+// The ledger is away for ten ttls: first its ports refuse, and then its packets are lost.
+func TestFailsafeOutlivesTheLedger(t *testing.T) {
+	onOutsideLedgers(t, func(p *couple) {
+		p.reportsFailsafe(false, p.first, p.heir)
+		p.must(p.KillLedger())
+		p.stays(2)
+		p.reportsFailsafe(true, p.first, p.heir)
+		p.reloadAndRestart()
+		p.stays(5)
+		p.must(p.Cut(p.FromLedger()...))
+		p.must(p.StartLedger())
+		p.stays(6)
+		p.reloadAndRestart()
+		p.stays(10)
+		p.reportsFailsafe(true, p.first) // a daemon that has never seen the ledger knows no holder
+
+		p.must(p.Heal())
+		p.whole()
+		p.reportsFailsafe(false, p.first, p.heir)
+		note("ledger away for ten ttls"+p.ledgerKind(), p.TTL, p.watch(p.from, p.TTL))
+		p.stays(0)
+	})
+}
+
+// reloadAndRestart does what an operator may try during an outage of the ledger.
+func (p *couple) reloadAndRestart() {
+	p.t.Helper()
+	if err := p.reload(p.first); err == nil || !strings.Contains(err.Error(), "held without the ledger") {
+		p.t.Errorf("the holder's reload is not refused for the ledger: %v", err)
+	}
+	p.must(p.reload(p.heir))
+	p.watch(p.from, p.TTL/2)
+	p.stopDaemon(p.heir)
+	p.must(p.Start(p.heir))
+}
+
+// A holder that alone loses the ledger stays, but does not stand in the way of a failover.
+func TestFailsafeOfTheHolderAlone(t *testing.T) {
+	onOutsideLedgers(t, func(p *couple) {
+		p.must(p.Cut(p.FromLedger(p.first)...))
+		p.stays(3)
+		p.tookOver(p.play(lab.Crash, 0), p.before, "power-off-verified")
+
+		p.must(p.Heal())
+		p.must(p.PowerOn(p.first))
+		p.settle()
+		p.must(p.Cut(p.FromLedger(p.first)...))
+		p.reportsFailsafe(true, p.first)
+		p.must(os.WriteFile(p.file(p.first+".broken"), nil, 0o600))
+		p.answers(p.heir)
+		p.tookOver(lab.Result{Holder: p.first}, p.before, "power-off-verified")
+	})
+}
+
+func TestFailsafeEndsWithoutTheOtherMember(t *testing.T) {
+	onOutsideLedgers(t, func(p *couple) {
+		p.must(p.KillLedger())
+		p.stays(2)
+		p.must(p.Cut(lab.Between(p.first, p.heir)...))
+		p.stopsByDeadline()
+		p.reportsFailsafe(false, p.first, p.heir)
+
+		from := time.Now()
+		p.must(p.Heal())
+		if r := p.watch(from, p.TTL); lastAnswer(r, p.first).After(from) {
+			p.t.Error("promises revived a lease that had ended")
+		}
+		p.must(p.StartLedger())
+		p.whole()
+		p.nobodyShot()
+	})
+}
+
+// The holder stays until an operator accepts what etcd has now. The daemons then go on by themselves.
+func TestFailsafeWhenEtcdComesBackEmpty(t *testing.T) {
+	t.Parallel()
+	p := newCouple(t, ownEtcd)
+	p.must(p.KillLedger())
+	p.must(os.RemoveAll(p.EtcdDir()))
+	p.must(p.StartLedger())
+	p.says(p.heir, func(s api.Status) bool {
+		return slices.ContainsFunc(s.Problems, func(p api.Problem) bool { return p.Code == "ledger-rolled-back" })
+	})
+	p.stays(2)
+	_, err := p.Ask(t.Context(), p.heir, "", "ledger", "confirm", "--reason", "a new disk")
+	p.must(err)
+	p.says(p.first, func(s api.Status) bool { return lab.GroupOf(s).Held && lab.GroupOf(s).Epoch > p.before })
+	p.whole()
+	p.nobodyShot()
+}
+
+func TestFailsafeTurnedOff(t *testing.T) {
+	t.Parallel()
+	p := newCouple(t, ownEtcd, noFailsafe)
+	p.must(p.KillLedger())
+	p.stopsByDeadline()
+	p.must(p.StartLedger())
+	p.settle()
+	p.nobodyShot()
+
+	p.must(p.Cut(p.FromLedger(p.first)...))
+	from := time.Now()
+	p.answers(p.heir)
+	p.goneByDeadline(p.watch(from, 0), p.first)
+	p.tookOver(lab.Result{Holder: p.first}, p.before, "power-off-verified")
+}
+
+func TestFailsafeWithoutAQuorumOfTheEmbeddedLedger(t *testing.T) {
+	t.Parallel()
+	p := newCouple(t, func(o *lab.Options) { o.ThreeArbiters = true })
+	p.must(p.Cut(p.FromLedger()...))
+	p.stays(2)
+	p.reportsFailsafe(true, p.first, p.heir)
+	p.reloadAndRestart()
+	p.stays(4)
+	p.must(p.Heal())
+	p.whole()
+	p.watch(p.from, p.TTL)
+	p.stays(0)
+}
