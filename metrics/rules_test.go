@@ -161,3 +161,10 @@ func TestAVerdictPagesOnceForTheCluster(t *testing.T) {
 		t.Errorf("%v page for a verdict, want %v", pages, want)
 	}
 }
+
+func TestAGroupThatIsHeldWithoutTheLedgerMeetsItsAlert(t *testing.T) {
+	scrape := scraped(t, node{status: api.Status{Groups: []api.Group{{Name: "g", Held: true, Failsafe: true}}}}, counted())
+	if !slices.Contains(scrape, `solevip_group_failsafe{cluster="orders",group="g"} 1`) {
+		t.Error(scrape)
+	}
+}

@@ -178,8 +178,11 @@ func states() map[string]api.Status {
 		{Kind: "addresses", Name: "addresses", Members: []api.ServiceMember{{Node: "db1", State: api.ServiceRunning}, {Node: "db2", State: api.ServiceUnreported}}},
 	}
 	services.Groups[0].Verdict = alone("db1", api.Problem{Code: problem.ServiceStuck, What: "nfs.service does not stop on db2", Remedy: "stop it"})
+	failsafe := orders()
+	failsafe.Quorum, failsafe.Nodes[0].Failsafe, failsafe.Groups = false, true, failsafe.Groups[:1]
+	failsafe.Groups[0].Failsafe, failsafe.Groups[0].Verdict = true, alone("db1", verdict.HeldWithoutLedger("db1"))
 	return map[string]api.Status{
-		"services": completed(services),
+		"services": completed(services), "failsafe": completed(failsafe),
 		"whole":    completed(whole, problem.FromTexts("cluster.insecure is on")...), "healthy": completed(orders()), "failed-over": completed(failedOver()),
 		"claimed": completed(claimed), "blocked": completed(crashed()), "spared": completed(spared), "cut-off": cutOff, "busy": completed(day),
 		"many": completed(many), "voter": completed(voter), "arbiters": completed(arbiters), "older": older(orders()), "older-blocked": older(crashed()),

@@ -208,7 +208,7 @@ func checkLastVoter(ctx context.Context, members Members, req api.ClusterRequest
 	}
 	if i := slices.Index(voters, req.Node); i >= 0 && len(voters) == 2 {
 		return &api.Error{
-			What: fmt.Sprintf("%s would be the only voter: if it fails, all protected addresses go down, and no other disk has the ledger", voters[1-i]),
+			What: fmt.Sprintf("%s would be the only voter: if it fails, no failover is possible, protected addresses may go down, and no other disk has the ledger", voters[1-i]),
 			Hint: "add another voter first, or confirm with --yes-i-mean " + req.Node, Unconfirmed: true,
 		}
 	}

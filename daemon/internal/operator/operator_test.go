@@ -179,3 +179,26 @@ func TestAMoveFailsWithAnItemThatWaitsButNotWithAnOldError(t *testing.T) {
 		}
 	}
 }
+
+func TestNoLossIsAcceptedWhileAPromiseToTheWriterRuns(t *testing.T) {
+	snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2"), Data: arbiter.Data{Writer: "db2"}})
+	cl, g, p := snap.Cluster, snap.Group("db"), snap.Cluster.Pulses["db2"]
+	p.PromisedAt, g.Config.Database = time.Minute, true
+	cl.Pulses["db2"] = p
+	end := p.ExpiresAt(cl.TTL, cl.Margin)
+	for _, cl.Now = range []time.Duration{end - 1, end} {
+		if _, err := planEntrust(cl, g, api.EntrustRequest{Group: "db", To: "db1"}); (err == nil) != (cl.Now == end) {
+			t.Errorf("%v before its end: %v", end-cl.Now, err)
+		}
+	}
+}
+
+func TestNoRequestIsJudgedByAnUnreadLedger(t *testing.T) {
+	snap := snapshottest.New(arbiter.Group{})
+	snap.Cluster.Known, snap.Cluster.Record = false, arbiter.Record{}
+	_, moved := planMove(snap.Cluster, snap.Group("db"), api.SwitchoverRequest{Group: "db"})
+	_, ordered := planOrder(snap.Cluster, api.FenceOffRequest{Node: "db2"}, nil)
+	if !errors.Is(moved, errUnread) || !errors.Is(ordered, errUnread) {
+		t.Errorf("switchover: %v; fence off: %v", moved, ordered)
+	}
+}

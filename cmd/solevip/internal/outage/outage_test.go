@@ -157,3 +157,11 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatHoldsWithoutTheLedgerTakesNothing(t *testing.T) {
+	c := newCluster()
+	c.db2.Failsafe, c.db2.BeatAgeMS = true, 60_000
+	if m := Plan(*c.Status, c.change, 0)[0]; !m.Down || m.Unheard || m.Why != "db2 doesn't reach the ledger" {
+		t.Errorf("%+v", m)
+	}
+}

@@ -1,0 +1,87 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/snapshot/snapshottest"
+	"github.com/solevip/solevip/internal/findings"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// leased is a lease group in a working ledger. db2 has these heirs, and these nodes beat.
+func leased(in arbiter.Group, heirs arbiter.Heirs, beating ...string) *snapshot.Snapshot {
+	snap := snapshottest.New(in)
+	cl, g := snap.Cluster, snap.Group("db")
+	in.Protection, g.Config.Protection = arbiter.ProtectLease, arbiter.ProtectLease
+	cl.Record.Groups["db"], g.Machine.Group, cl.Health.Quorum = in, in, true
+	cl.Record.Nodes["db2"] = arbiter.Node{Boot: snapshottest.Boot("db2"), Beat: 1, Heirs: heirs}
+	snapshottest.Beat(cl, time.Minute, beating...)
+	return snap
+}
+
+var heldByDB2 = arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db2")}
+
+// promising is the view of db1, which has just promised to db2.
+func promising() *snapshot.Snapshot {
+	snap := leased(heldByDB2, "db1", "db1", "db3")
+	p := snap.Cluster.Pulses["db2"]
+	p.PromisedAt, p.PromisedUp = snap.Cluster.Now, 1
+	snap.Cluster.Pulses["db2"] = p
+	return snap
+}
+
+func shown(snap *snapshot.Snapshot) api.Group {
+	return Build(snap, &snapshot.Local{}, Details{Ledger: snap.Cluster.Health}).Groups[0]
+}
+
+func TestAnHeirVouchesOnlyForAHolderWithAllGroupsUp(t *testing.T) {
+	snap := promising()
+	snap.Cluster.Health.Quorum = false
+	if g := shown(snap); !g.Failsafe {
+		t.Error("one of one is up:", g.Headline())
+	}
+	snap.Cluster.Record.Groups["web"] = heldByDB2
+	if g := shown(snap); g.Held || g.Verdict.State != api.StateUnknown {
+		t.Error("one of two is up:", g.Headline())
+	}
+}
+
+func TestOtherNodesLearnOfAHoldFromALivingHeir(t *testing.T) {
+	snap := leased(heldByDB2, "db1", "db1", "db3")
+	cl := snap.Cluster
+	cl.Self, cl.Boot = "db3", snapshottest.Boot("db3")
+	cl.Record.Findings = map[string]string{"db1": findings.Encode(Findings(promising(), &snapshot.Local{}), nil, nil, snapshottest.Boot("db1"))}
+	if g := shown(snap); g.Verdict.Cause.Code != problem.HeldWithoutLedger {
+		t.Error(g.Headline())
+	}
+	snapshottest.Beat(cl, time.Hour, "db3")
+	if g := shown(snap); g.Held {
+		t.Error("the heir is silent:", g.Headline())
+	}
+}
+
+func TestTheVerdictCountsOnlyOnHeirs(t *testing.T) {
+	waits := arbiter.Group{Epoch: 1, Suspect: arbiter.Boot{Node: "db2", Kernel: "former"}, Promise: arbiter.Promise{Heirs: "db3", TTLMS: 3000}}
+	for name, tt := range map[string]struct {
+		snap    *snapshot.Snapshot
+		state   api.State
+		code    api.Code
+		command string
+	}{
+		"the heir runs":             {leased(heldByDB2, "db3", "db1", "db2", "db3"), api.StateReady, "", ""},
+		"only another member does":  {leased(heldByDB2, "db3", "db1", "db2"), api.StateNoFailover, problem.ReasonNoHeir, "solevip reload"},
+		"the holder is silent, too": {leased(heldByDB2, "db3", "db1"), api.StateDown, problem.ReasonNoHeir, "solevip fence confirm db2"},
+		"a new boot, and no heir":   {leased(waits, "", "db1", "db2"), api.StateDown, problem.HeirAwaited, "solevip fence confirm db2"},
+		"a new boot, and its heir":  {leased(waits, "", "db1", "db2", "db3"), api.StateDown, problem.UnderWay, "solevip status db"},
+	} {
+		g := shown(tt.snap)
+		v, blocked := g.Verdict, tt.code == problem.HeirAwaited
+		if v.State != tt.state || v.Cause.Code != tt.code || v.Cause.Command != tt.command || v.Successor == "db1" || blocked != (g.Blocked != "") {
+			t.Errorf("%s: %#v, blocked: %q", name, v, g.Blocked)
+		}
+	}
+}
