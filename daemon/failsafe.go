@@ -23,7 +23,8 @@ type failsafe struct {
 	stepper *stepper
 
 	// This is its own state.
-	logged claim.FailsafeView
+	logged      claim.FailsafeView
+	loggedBeats map[string]uint64 // by holder: the last beat before its newest hold
 }
 
 // heirsOf names the other members of this node's protected groups, unless failsafe is off.
@@ -86,6 +87,19 @@ func (fs *failsafe) report(now time.Duration) {
 	}
 }
 
+// reportPromise logs once in each hold that another node depends on this one.
+func (fs *failsafe) reportPromise(now time.Duration, req claim.PromiseRequest) {
+	cl, holder := fs.ledger.Snapshot(now), req.Boot.Node
+	if fs.loggedBeats[holder] == req.Beat || cl.Known && !cl.Failsafe(holder) {
+		return
+	}
+	if fs.loggedBeats == nil {
+		fs.loggedBeats = map[string]uint64{}
+	}
+	fs.loggedBeats[holder] = req.Beat
+	fs.log.Warn("a member has lost the ledger, and renews by this node's promises; leave this daemon running", "member", holder)
+}
+
 // promise answers another holder's request.
 func (fs *failsafe) promise(now time.Duration, req claim.PromiseRequest) claim.Promise {
 	answer := claim.Promise{Boot: fs.o.Boot}
@@ -97,6 +111,7 @@ func (fs *failsafe) promise(now time.Duration, req claim.PromiseRequest) claim.P
 	default:
 		answer.Refusal = fs.ledger.Promise(now, req)
 		fs.stepper.publisher.Hurry() // arbiters learn of the hold from the findings
+		fs.reportPromise(now, req)
 	}
 	return answer
 }

@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -71,6 +72,7 @@ func TestAHoldThatEndsIsAnAlarmAndOnlyThenAnOutage(t *testing.T) {
 		c.heldByPromises("db1", "db2").Store(nil)
 		time.Sleep(2 * ttl)
 		c.compare("the alarms", c.tape.ordered("db1 notifies alarm", "db2 notifies alarm"), []string{"db1 notifies alarm: db1 no longer holds without the ledger"})
+		c.want("the status says why", slices.ContainsFunc(c.status("db1").Problems, func(p api.Problem) bool { return p.Code == problem.PromiseMissed }), true)
 		for _, node := range []string{"db1", "db2"} {
 			c.want("the exit code", c.status(node).ExitCode(), api.ExitCantTell)
 			c.machine[node].running.replica.set(reachable)

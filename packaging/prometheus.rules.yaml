@@ -31,7 +31,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }} is up, held without the ledger; no failover is possible"
-          description: "Bring the ledger back, or the holder's way to it. Until then, stop or restart no member's daemon."
+          description: "Bring the ledger back, or the holder's way to it. Until then, leave every member's daemon running."
       - alert: SolevipGroupHeldTwice
         expr: sum by (cluster, group) (solevip_group_up and on (instance, group) solevip_group_info{protection!="vrrp"}) > 1
         for: 30s

@@ -34,7 +34,7 @@ func (o *Options) spaceWarning(s *clientv3.StatusResponse) problem.Problem {
 	if s.DbSizeQuota == 0 && o.Quota == 0 {
 		of += " (assumed; set ledger.etcd.quota_mib if it differs)"
 	}
-	const danger = "and all protected addresses go down when it is full"
+	const danger = "and when it is full no failover is possible, and protected addresses may go down"
 	remedy := "start etcd with --auto-compaction-retention=1h, or set ledger.etcd.dedicated: true if only solevip uses it"
 	if o.Dedicated {
 		remedy = "see what else writes to this etcd, or raise its --quota-backend-bytes"

@@ -1,6 +1,9 @@
 package tasks
 
-import "github.com/solevip/solevip/api"
+import (
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+)
 
 // severity orders problems, the worst first.
 type severity int
@@ -87,6 +90,9 @@ func (all causes) shared(p api.Problem) bool {
 // severity never calls a node's own report passing: the node would not have made it then.
 func (all causes) severity(p api.Problem) severity {
 	worst := all.of(p).worst
+	if worst == 0 && p.Code == problem.NoQuorum { // the groups are held without the ledger
+		return barsFailover
+	}
 	if worst == 0 || worst == passing && p.ReportedBy != "" {
 		return other
 	}

@@ -20,7 +20,7 @@ func ofFailsafe(g *Group) api.Verdict {
 func HeldWithoutLedger(holder string) problem.Problem {
 	return problem.Problem{
 		Code: problem.HeldWithoutLedger, Node: holder, What: holder + " renews its lease with the other members",
-		Remedy:  "stop or restart no member's daemon until " + holder + " reaches the ledger again; to see what is missing",
+		Remedy:  "leave every member's daemon running until " + holder + " reaches the ledger again; to see what is missing",
 		Command: problem.Solevip("doctor"), RunOn: holder,
 	}
 }

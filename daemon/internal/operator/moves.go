@@ -332,6 +332,9 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 	if !q.Client.HasLedger() {
 		return &api.Error{What: "no group of this cluster has a ledger, so a standby can't be recorded", Hint: "stop the daemon on " + req.Node}
 	}
+	if !q.Client.HasRecord() {
+		return errUnread
+	}
 	command := arbiter.Standby{Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
 	if err := q.Client.Newest().Readable(command); err != nil {
 		return &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}

@@ -106,3 +106,15 @@ func heirAwaited(cl *snapshot.Cluster, in arbiter.Group) api.Problem {
 	}
 	return p
 }
+
+// promiseMissed says why this node's lease has ended although it asked its heirs.
+func promiseMissed(cl *snapshot.Cluster) api.Problem {
+	if cl.Renewal.Asking || cl.Renewal.Missing == "" || len(cl.Record.HeldBy(cl.Boot)) == 0 {
+		return api.Problem{}
+	}
+	return api.Problem{
+		Code: problem.PromiseMissed, Node: cl.Self,
+		What:   fmt.Sprintf("the lease of %s has ended, because it lost the ledger and a member gave no promise (%s)", cl.Self, cl.Renewal.Missing),
+		Remedy: "it holds no protected group until it reaches the ledger again",
+	}
+}

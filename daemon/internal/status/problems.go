@@ -19,7 +19,7 @@ import (
 func ownProblems(snap *snapshot.Snapshot, local *snapshot.Local, d Details) []api.Problem {
 	cl := snap.Cluster
 	all := slices.Concat(
-		fileProblems(cl.Self, local), d.Ledger.Problems, ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
+		present(promiseMissed(cl)), fileProblems(cl.Self, local), d.Ledger.Problems, ledgerMoving(cl), serviceProblems(snap, cl.Self), local.Alarms,
 		present(local.Ended, maintenanceProblem(snap)),
 		groupProblems(snap, obstacles, databaseProblems, conflictProblems, silentStrays),
 		certificateProblems(cl.Self, local.Certificates),
