@@ -1,0 +1,26 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+func TestAnHeirDoesNotGuessWhetherTheHolderWrites(t *testing.T) {
+	g := api.Group{
+		Name: "orders", Holder: "db1", Held: true, Failsafe: true,
+		Verdict: api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: verdict.HeldWithoutLedger("db1")},
+		Database: &api.Database{
+			Writer: "db1", Partner: "db2", NoWrites: api.Problem{Code: problem.DatabaseUnreported}, Nodes: []api.DatabaseNode{{Node: "db1", Unknown: true}},
+		},
+	}
+	var out strings.Builder
+	printDatabase(&out, "db2", g)
+	got := out.String() + g.Data()
+	if !strings.HasPrefix(got, "! orders is up, held without the ledger; no failover is possible") || strings.Contains(got, "writes") || strings.Contains(got, "last") {
+		t.Error(got)
+	}
+}
