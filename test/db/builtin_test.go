@@ -77,10 +77,14 @@ func (b *bed) initFirst() error {
 
 // gathered waits until all nodes are in the ledger.
 func (b *bed) gathered(node string) error {
+	nodes := len(b.Machines())
+	if b.Remote || b.OwnEtcd {
+		nodes = len(b.servers)
+	}
 	return b.awaited("all nodes are in the ledger", func() bool {
 		s, err := b.Status(b.t.Context(), node)
 		unregistered := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool { return n.Boot == "" })
-		return err == nil && s.Quorum && len(s.Nodes) == len(b.Machines()) && !unregistered
+		return err == nil && s.Quorum && len(s.Nodes) == nodes && !unregistered
 	})
 }
 

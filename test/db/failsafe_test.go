@@ -1,0 +1,203 @@
+//go:build linux
+
+package db_test
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/test/lab"
+)
+
+var noFailsafe = flag.Bool("db.no-failsafe", false, "turn ledger.failsafe off in TestTheDatabaseOutlivesItsLedger, which then fails")
+
+const heldWithoutLedger = "up, held without the ledger; no failover is possible"
+
+// ledgerElsewhere keeps the ledger in etcd or on remote arbiters. Its file has no time-out that init
+// doesn't write.
+type ledgerElsewhere struct {
+	builtIn
+	etcd, readers bool
+}
+
+func (m ledgerElsewhere) options(lo *lab.Options, e engine, o options) {
+	m.builtIn.options(lo, e, o)
+	lo.OwnEtcd, lo.Remote, lo.NoFailsafe = m.etcd, !m.etcd, *noFailsafe
+}
+
+func (m ledgerElsewhere) prepare(b *bed) error {
+	file, err := os.ReadFile(b.ConfigFile())
+	if err != nil {
+		return err
+	}
+	if !m.etcd { // copies of the data need cluster.tls, which a lab leaves out beside ledger.tls
+		file = bytes.Replace(file, []byte("cluster:\n"), []byte("cluster:\n  tls: "+b.ownCertificates()+"\n"), 1)
+	}
+	tuned := regexp.MustCompile(`(,|\n) +(\w*timeout|alone_after|advert_interval): \w+`)
+	if err := os.WriteFile(b.ConfigFile(), tuned.ReplaceAll(file, nil), 0o600); err != nil || !m.readers {
+		return err
+	}
+	return withReaders{}.prepare(b)
+}
+
+// ownCertificates makes the cluster's own authority, as init does, and returns the value of cluster.tls.
+func (b *bed) ownCertificates() string {
+	dir := filepath.Join(b.Dir, "own-pki")
+	_, err := cert.Init(dir, "lab")
+	b.must(err)
+	for _, node := range b.servers {
+		_, err := cert.Issue(dir, node)
+		b.must(err)
+	}
+	return fmt.Sprintf(`{ca: %s/ca.crt, cert: "%[1]s/{node}.crt", key: "%[1]s/{node}.key"}`, dir)
+}
+
+// TestTheDatabaseOutlivesItsLedger plays each kind of server with one ledger in make test.
+func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
+	t.Parallel()
+	play := func(t *testing.T, name string, short kinds, etcd bool) {
+		playOn(t, onAll, short, ledgerElsewhere{etcd: etcd, readers: true},
+			scenario{name: name + " away, then the partner too", befall: inTurn(ledgerIsAway, partnerIsAwayToo)})
+		playOn(t, onAll, 0, ledgerElsewhere{etcd: etcd},
+			scenario{name: name + " away, and further faults", befall: inTurn(partnerRestartsMeanwhile, partnerStopsMeanwhile, onlyTheWriterIsCutOff)})
+	}
+	play(t, "remote arbiters", onMySQL, false)
+	t.Run("etcd", func(t *testing.T) {
+		t.Parallel()
+		if err := lab.EtcdAvailable(); err != nil {
+			t.Skip(err)
+		}
+		play(t, "etcd", onMariaDB|onPostgreSQL, true)
+	})
+}
+
+// undisturbed checks that a client on one connection notices nothing of a fault, and that the
+// daemons leave the pair as it is.
+func (b *bed) undisturbed(writer, partner string, fault func()) {
+	b.t.Helper()
+	epoch, from := b.epoch(writer), now()
+	ctx, stop := context.WithCancel(b.t.Context())
+	steady := &load{stop: stop, read: map[int64]time.Time{}, refused: map[string]int{}}
+	steady.last.Store(b.last.Add(1) - 1)
+	steady.start(ctx, b, client{dial: ttl, answer: b.answer}, lab.VIP.String())
+	defer steady.end()
+	b.await("the client writes", func() bool { return steady.since(from) > 0 })
+	fault()
+	steady.end()
+	if err := steady.errors(); err != nil {
+		b.t.Fatalf("the client on one connection saw errors:\n%v", err)
+	}
+	acks := steady.acked()
+	b.t.Logf("%d writes on one connection, at most %v apart", len(acks), outage(acks, acks[0].got, now()).Length())
+	b.sameEpoch(writer, epoch)
+	if d := b.standing(writer); d.Partner != partner {
+		b.t.Errorf("%s is no longer the partner: %+v", partner, d)
+	}
+	events, err := b.Timeline(b.judge.Report(from, now()))
+	b.must(err)
+	harm := regexp.MustCompile(`power off|standby lost|pairing|following the writer|ing the database server`)
+	for _, e := range events {
+		if e.At.After(from) && harm.MatchString(e.Text) {
+			b.t.Errorf("%s: %s", e.Who, e.Text)
+		}
+	}
+}
+
+// ledgerIsAway drops its packets, so that old beats may arrive when it is back.
+func ledgerIsAway(b *bed, writer, partner string) {
+	defer b.easeOff(0)() // on a busy machine a real lag would move the readers
+	readers := b.readersAreOn(partner)
+	var said string
+	b.undisturbed(writer, partner, func() {
+		b.must(b.Cut(b.FromLedger()...))
+		time.Sleep(10 * ttl)
+		said, _ = b.ask(writer, "status")
+		b.whole()
+		time.Sleep(2 * ttl) // until the reports count again
+	})
+	if b.t.Logf("the status without the ledger:\n%s", said); !strings.Contains(said, heldWithoutLedger) {
+		b.t.Errorf("the status lacks %q", heldWithoutLedger)
+	}
+	if after := b.readersAreOn(partner); after != readers {
+		b.t.Errorf("the readers' epoch is %d, before: %d", after, readers)
+	}
+}
+
+func partnerIsAwayToo(b *bed, writer, partner string) {
+	b.must(b.KillLedger())
+	b.tells(writer, heldWithoutLedger)
+	b.stays(writer, "without the ledger")
+	b.must(b.Cut(lab.Between(writer, partner)...))
+	cut := now()
+	time.Sleep(ttl)
+	b.still(ttl, "after the deadline")
+	var last time.Time
+	for _, s := range b.judge.Report(cut.Add(-ttl), now()).Holders {
+		if s.To.After(last) {
+			last = s.To
+		}
+	}
+	if b.t.Logf("the address answered until %v after the cut", last.Sub(cut)); last.IsZero() || last.After(cut.Add(ttl)) {
+		b.t.Errorf("the holder did not stop within %v", ttl)
+	}
+	b.await(writer+"'s server is closed", func() bool {
+		is, err := b.do(writer, b.engine.say(closed)...)
+		return is == "1" || err != nil && b.engine.refuses(err)
+	})
+	b.must(b.Heal())
+	b.must(b.StartLedger())
+	b.flows("with the ledger back")
+}
+
+func partnerRestartsMeanwhile(b *bed, writer, partner string) {
+	defer b.easeOff(0)()
+	epoch := b.epoch(writer)
+	b.must(b.KillLedger())
+	b.tells(writer, heldWithoutLedger)
+	b.signalServer(partner, syscall.SIGKILL)
+	time.Sleep(ttl)
+	b.stays(writer, "after the partner's server has restarted")
+	b.undisturbed(writer, partner, func() {
+		b.halt(partner)
+		b.must(b.Respawn(partner))
+		time.Sleep(3 * ttl)
+	})
+	b.must(b.StartLedger())
+	b.whole()
+	b.sameEpoch(writer, epoch)
+}
+
+func partnerStopsMeanwhile(b *bed, writer, partner string) {
+	defer b.easeOff(0)()
+	epoch := b.epoch(writer)
+	b.must(b.KillLedger())
+	b.tells(writer, heldWithoutLedger)
+	b.signalServer(partner, syscall.SIGSTOP)
+	b.still(5*ttl, "without partner and ledger")
+	b.tells(writer, writer+" can't go on alone without the ledger")
+	b.must(b.StartLedger())
+	b.stays(writer, "with the ledger back")
+	b.signalServer(partner, syscall.SIGCONT)
+	b.sameEpoch(writer, epoch)
+}
+
+// onlyTheWriterIsCutOff moves nothing until its server fails.
+func onlyTheWriterIsCutOff(b *bed, writer, partner string) {
+	defer b.easeOff(0)()
+	b.undisturbed(writer, partner, func() {
+		b.must(b.Cut(b.FromLedger(writer)...))
+		time.Sleep(5 * ttl)
+	})
+	b.signalServer(writer, syscall.SIGKILL)
+	b.takenBy(partner)
+}
