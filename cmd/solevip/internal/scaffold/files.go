@@ -55,10 +55,8 @@ cluster:
 	for _, n := range s.Arbiters {
 		fmt.Fprintf(&b, "    %s: {address: %s, role: arbiter}\n", yamlText(n.Name), yamlText(n.Address))
 	}
+	s.ledger.render(&b, file)
 	b.WriteString(`
-ledger:
-  ttl: 3s  # a holder that is silent for this long is replaced
-
 metrics:
   listen: 127.0.0.1:9420  # status page and Prometheus metrics
 `)
@@ -71,7 +69,9 @@ metrics:
       - - ipmi: {address: %s, username: %s, password_file: %s}
 `, yamlText(n.Name), yamlText(n.Address), yamlText(s.BMCUser), file(n.Name+".pass"))
 	}
-	s.renderGroup(&b)
+	if !s.ledger.arbitersOnly {
+		s.renderGroup(&b)
+	}
 	return b.Bytes()
 }
 
@@ -120,7 +120,7 @@ func (s *setup) write(dir string) (warnings []config.Problem, err error) {
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, os.RemoveAll(dir))
+			err = errors.Join(err, os.RemoveAll(dir), s.ledger.removeIssued())
 		}
 	}()
 	authority := filepath.Join(dir, authorityDir)
@@ -152,6 +152,9 @@ func (s *setup) writeNode(dir, authority, node string) error {
 		if files[filepath.Base(path)], err = os.ReadFile(path); err != nil {
 			return err
 		}
+	}
+	if err := s.ledger.addFiles(files, s.Cluster, node); err != nil {
+		return err
 	}
 	for target, password := range s.passwords {
 		if _, member := s.passwords[node]; member && target != node {

@@ -28,6 +28,7 @@ type setup struct {
 	Protection                config.Protection
 	BMCUser                   string
 
+	ledger       ledger
 	passwordFile string
 	passwords    map[string][]byte // of the BMCs, by member
 }
@@ -48,10 +49,14 @@ type question struct {
 
 func (s *setup) questions() []question {
 	fenced := func() bool { return s.Protection == config.ProtectFence }
+	cluster := question{flag: "cluster", text: "name of the cluster", parse: parseName(&s.Cluster)}
+	if s.ledger.arbitersOnly {
+		return []question{cluster, {flag: "arbiters", text: "three or five arbiters, as HOSTNAME=IP,HOSTNAME=IP", parse: parseHosts(&s.Arbiters)}}
+	}
 	return []question{
-		{flag: "cluster", text: "name of the cluster", parse: parseName(&s.Cluster)},
+		cluster,
 		{flag: "members", text: "nodes that may hold the address, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", parse: s.parseMembers},
-		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for a majority", parse: parseHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 }},
+		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for a majority", parse: parseHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 && !s.ledger.elsewhere() }},
 		{flag: "group", text: "name of the service behind the address, such as mysql", parse: parseName(&s.Group)},
 		{flag: "vip", text: "virtual IP, such as 10.0.0.100/24", parse: s.parseVIP},
 		{flag: "interface", text: "network interface on the members, such as eth0", parse: func(text string) error { s.Interface = text; return nil }},
@@ -68,6 +73,7 @@ func (s *setup) addFlags(c *cobra.Command) {
 	}
 	c.Flags().StringVar(&s.passwordFile, "ipmi-password-file", "", "file with the BMCs' password; {node} in its name stands for each member")
 	c.Flags().Uint8Var(&s.VRID, "vrid", 0, "VRRP router ID, unique on the network (default: the last byte of the virtual IP)")
+	s.ledger.addFlags(c)
 }
 
 // listFlag is a flag whose values add up to a list, so that a second one never replaces the first.
@@ -81,6 +87,9 @@ func (j *listFlag) Type() string { return "string" }
 
 // complete parses the flags, and asks for the settings that they leave open.
 func (s *setup) complete(c *cobra.Command) error {
+	if err := s.ledger.checkFlags(c); err != nil {
+		return cli.UsageError(err)
+	}
 	terminal := cli.IsTerminal(c.InOrStdin()) // before ask puts a buffer in front of it
 	if c.Flags().Changed("ipmi") {
 		s.Protection = config.ProtectFence

@@ -1,0 +1,177 @@
+package scaffold
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/config"
+)
+
+// These are a node's files for etcd or for shared arbiters.
+const (
+	ledgerCA       = "ledger-ca.crt"
+	ledgerCert     = "{node}-ledger.crt"
+	ledgerKey      = "{node}-ledger.key"
+	ledgerPassword = "ledger.password"
+)
+
+// ledger holds the flags that choose another ledger than the cluster's own.
+type ledger struct {
+	etcd                   []string
+	etcdTLS                config.TLS
+	etcdUser, etcdPassword string
+
+	shared    []string
+	authority string // of the shared arbiters
+
+	arbitersOnly bool
+
+	read   map[string][]byte // by path, because a file may be a pipe
+	issued []string          // the files that init added to the arbiters' authority
+}
+
+func (l *ledger) addFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringSliceVar(&l.etcd, "etcd", nil, "keep the ledger on etcd: the client URL of every member")
+	f.StringVar(&l.etcdTLS.CA, "etcd-ca", "", "file with the certificate of etcd's authority")
+	f.StringVar(&l.etcdTLS.Cert, "etcd-cert", "", "file with the client certificate for etcd; {node} stands for each member")
+	f.StringVar(&l.etcdTLS.Key, "etcd-key", "", "file with its key; {node} stands for each member")
+	f.StringVar(&l.etcdUser, "etcd-user", "", "user name on etcd")
+	f.StringVar(&l.etcdPassword, "etcd-password-file", "", "file with that user's password")
+	f.StringSliceVar(&l.shared, "shared-arbiters", nil, "keep the ledger on shared arbiters: the IP address of each")
+	f.StringVar(&l.authority, "shared-ca", "", "directory of their authority; without ca.key it must have ca.crt, and CLUSTER/NODE.crt and .key")
+	f.BoolVar(&l.arbitersOnly, "arbiters-only", false, "set up shared arbiters, from --cluster and --arbiters")
+}
+
+// checkFlags refuses flags that would have no effect, or lack another.
+func (l *ledger) checkFlags(c *cobra.Command) error {
+	given := func(name string) bool {
+		f := c.Flags().Lookup(name)
+		return f.Value.String() != f.DefValue
+	}
+	for _, pair := range [][2]string{
+		{"etcd-ca", "etcd"}, {"etcd-cert", "etcd-ca"}, {"etcd-cert", "etcd-key"}, {"etcd-key", "etcd-cert"},
+		{"etcd-user", "etcd"}, {"etcd-user", "etcd-password-file"}, {"etcd-password-file", "etcd-user"},
+		{"shared-arbiters", "shared-ca"}, {"shared-ca", "shared-arbiters"},
+	} {
+		if given(pair[0]) && !given(pair[1]) {
+			return fmt.Errorf("--%s needs --%s", pair[0], pair[1])
+		}
+	}
+	for _, flags := range [][]string{ // the first excludes the others
+		{"etcd", "arbiters", "shared-arbiters"},
+		{"shared-arbiters", "arbiters"},
+		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "ipmi", "ipmi-user", "ipmi-password-file"},
+	} {
+		if i := slices.IndexFunc(flags[1:], given); i >= 0 && given(flags[0]) {
+			return fmt.Errorf("--%s and --%s exclude each other", flags[0], flags[i+1])
+		}
+	}
+	if !given("etcd-ca") && slices.ContainsFunc(l.etcd, func(url string) bool { return strings.HasPrefix(url, "https:") }) {
+		return errors.New("--etcd with https needs --etcd-ca")
+	}
+	return nil
+}
+
+func (l *ledger) elsewhere() bool { return len(l.etcd) > 0 || len(l.shared) > 0 }
+
+func yamlList(texts []string) string {
+	var items []string
+	for _, text := range texts {
+		items = append(items, yamlText(strings.TrimSpace(text)))
+	}
+	return "[" + strings.Join(items, ", ") + "]"
+}
+
+// render writes the section ledger. The function file returns the path of a node's file.
+func (l *ledger) render(b *bytes.Buffer, file func(string) string) {
+	const ttl = "  ttl: %s  # a holder that is silent for this long is replaced\n"
+	tls := "ca: " + file(ledgerCA)
+	if len(l.shared) > 0 || l.etcdTLS.Cert != "" {
+		tls += ", cert: " + file(ledgerCert) + ", key: " + file(ledgerKey)
+	}
+	b.WriteString("\nledger:\n")
+	switch {
+	case l.arbitersOnly:
+		b.WriteString("  ttl: 1.5s  # at most the shortest ttl of the clusters that they serve\n")
+	case len(l.shared) > 0:
+		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: remote\n  arbiters: %s\n  tls: {%s}\n", "3s", yamlList(l.shared), tls)
+	case len(l.etcd) > 0: // with its defaults, etcd's elections take up to 2 s
+		fmt.Fprintf(b, ttl+"  failsafe: true\n  backend: etcd\n  etcd:\n    endpoints: %s\n", "4s", yamlList(l.etcd))
+		if l.etcdTLS.CA != "" {
+			fmt.Fprintf(b, "    tls: {%s}\n", tls)
+		}
+		if l.etcdUser != "" {
+			fmt.Fprintf(b, "    username: %s\n    password_file: %s\n", yamlText(l.etcdUser), file(ledgerPassword))
+		}
+	default:
+		fmt.Fprintf(b, ttl, "3s")
+	}
+}
+
+// addFiles adds a node's credentials for the ledger to its files.
+func (l *ledger) addFiles(files map[string][]byte, cluster, node string) (err error) {
+	from := l.etcdTLS.For(node)
+	if len(l.shared) > 0 {
+		if from, err = l.admit(cluster, node); err != nil {
+			return err
+		}
+	}
+	for _, f := range []struct{ name, path string }{{ledgerCA, from.CA}, {ledgerCert, from.Cert}, {ledgerKey, from.Key}, {ledgerPassword, l.etcdPassword}} {
+		if f.path == "" {
+			continue
+		}
+		if l.read[f.path] == nil {
+			if l.read[f.path], err = config.Read(f.path); err != nil {
+				return fmt.Errorf("credentials for the ledger: %w", cmp.Or(errors.Unwrap(err), err))
+			}
+		}
+		files[strings.ReplaceAll(f.name, "{node}", node)] = l.read[f.path]
+	}
+	return nil
+}
+
+// admit issues a tenant's certificate. Beside the authority's key it never reuses one, because that
+// may belong to another cluster of the same name.
+func (l *ledger) admit(cluster, node string) (config.TLS, error) {
+	if _, err := os.Stat(filepath.Join(l.authority, cert.AuthorityKey)); err != nil {
+		own := filepath.Join(l.authority, cluster, node)
+		return config.TLS{CA: filepath.Join(l.authority, cert.AuthorityCert), Cert: own + ".crt", Key: own + ".key"}, nil
+	}
+	f, err := cert.Admit(l.authority, cluster, node)
+	if err == nil {
+		l.issued = append(l.issued, f.Cert, f.Key)
+	}
+	return config.TLS(f), err
+}
+
+// removeIssued takes back the certificates of a failed init, so that it can be repeated.
+func (l *ledger) removeIssued() (err error) {
+	for _, path := range l.issued {
+		err = errors.Join(err, os.Remove(path))
+	}
+	return err
+}
+
+// needs says what the network and the ledger's servers must allow.
+func (l *ledger) needs() string {
+	const members = "The members must reach each other on TCP port 7420 (for failsafe) and with VRRP (IP protocol 112),\nand "
+	switch {
+	case l.arbitersOnly:
+		return "TCP port 7420 of each arbiter must be open to the others, and to the clusters that they serve."
+	case len(l.shared) > 0:
+		return members + "the arbiters on their TCP port."
+	case len(l.etcd) > 0:
+		return members + "etcd on its client port. etcd must be compacted: see docs/install.md."
+	}
+	return "The nodes must reach each other on TCP port 7420, and the members with VRRP (IP protocol 112)."
+}
