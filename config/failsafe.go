@@ -25,6 +25,8 @@ func (c Config) FailsafeObstacle() (why, remedy string) {
 	switch {
 	case !c.Protected() || c.ArbitersOnly():
 		return "no group uses the ledger", "give a group the protection lease or fence"
+	case !slices.ContainsFunc(c.members(), func(node string) bool { return len(c.Heirs(node)) > 0 }):
+		return "no protected group has a second member", "add one"
 	case c.Cluster.Insecure && remote:
 		return "cluster.insecure is true", "remove that key"
 	case c.Cluster.Insecure:

@@ -128,6 +128,7 @@ func (e *clusterExam) judgePaths(t *trials) (peers, ports, adverts []doctor.Find
 	for _, p := range t.ports {
 		ports = append(ports, p.Judge())
 	}
+	ports = append(ports, e.judgeHeirs(t)...)
 	for _, p := range t.adverts {
 		adverts = append(adverts, e.judgeAdverts(p)...)
 	}

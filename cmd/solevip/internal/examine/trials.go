@@ -34,6 +34,7 @@ type trials struct {
 	peers      []greeting
 	setupErr   error // why no peer was tried
 	ports      []doctor.Port
+	heirs      []heirTrial
 	adverts    []*advertPath
 	hostProbes map[string]doctor.Contact
 	ended      time.Time
@@ -66,6 +67,7 @@ func (e *clusterExam) tryPaths(ctx context.Context) *trials {
 	var all sync.WaitGroup
 	all.Go(func() { t.peers, t.setupErr = e.greetPeers(ctx) })
 	all.Go(func() { t.ports = e.tryDatabasePorts(ctx) })
+	all.Go(func() { t.heirs = e.tryHeirs(ctx) })
 	t.adverts = e.tryAdverts(ctx)
 	all.Wait()
 	t.ended = time.Now()
@@ -249,6 +251,9 @@ func (e *clusterExam) freshStatus(ctx context.Context, t *trials) api.Status {
 
 // contact returns the best answer that any trial got from a node.
 func (e *clusterExam) contact(t *trials, node string) doctor.Contact {
+	if slices.Contains(t.heirs, heirTrial{name: node}) {
+		return doctor.DaemonAnswers
+	}
 	best := t.hostProbes[node]
 	for _, p := range t.peers {
 		if p.node && p.Name == node {
@@ -313,9 +318,12 @@ func (e *clusterExam) probeHost(ctx context.Context, t *trials) map[string]docto
 	return out
 }
 
-// duplicateProblems lists the daemon's problems about ledger servers that also failed a trial, so
-// that each is shown once.
+// duplicateProblems lists the daemon's problems about servers and heirs that also failed a trial,
+// so that each is shown once.
 func (t *trials) duplicateProblems() (out []string) {
+	for _, h := range t.heirs {
+		out = append(out, h.failure.String())
+	}
 	for _, p := range t.status.Problems {
 		address := p.Device
 		if u, err := url.Parse(p.Device); err == nil && p.Code == problem.EtcdEndpointUnreachable {

@@ -28,11 +28,12 @@ const listenAgain = 250 * time.Millisecond
 
 // Port is a member's end of the requests for promises. A nil Port means that failsafe is off.
 type Port struct {
-	env    *startup.Env
-	log    *slog.Logger
-	client *promise.Client
-	server *promise.Server
-	closed atomic.Pointer[api.Problem] // set while the port can't be opened
+	env     *startup.Env
+	log     *slog.Logger
+	client  *promise.Client
+	server  *promise.Server
+	closed  atomic.Pointer[api.Problem] // set while the port can't be opened
+	probers []*prober
 
 	asked    func()
 	attached chan struct{} // closed once daemon is set
@@ -57,16 +58,16 @@ func Start(env *startup.Env, store *certs.Store, o *daemon.Options, asked func()
 	p.client, p.server = promise.NewClient(opt), promise.NewServer(opt, p.answer)
 	env.OnStop("connections to the heirs", func() error { p.client.Close(); return nil })
 	o.AskHeir = p.client.Ask
+	for _, heir := range conf.Heirs(env.Node) {
+		p.probers = append(p.probers, &prober{heir: heir, ttl: conf.Timing.TTL, log: p.log, probe: func(ctx context.Context) api.Problem {
+			return probe(ctx, p.client, conf, env.Node, heir)
+		}})
+	}
 	startup.AddProblems(o, p.problems)
-	if OwnPort(conf) {
+	if conf.Ledger.Etcd != nil || len(conf.Ledger.Arbiters) > 0 {
 		env.Go("cluster port", p.listen)
 	}
 	return p
-}
-
-// OwnPort reports whether the members open the cluster port only for failsafe.
-func OwnPort(conf config.Config) bool {
-	return conf.Ledger.Failsafe && (conf.Ledger.Etcd != nil || len(conf.Ledger.Arbiters) > 0)
 }
 
 func options(conf config.Config, node string, store *certs.Store) (o promise.Options, err error) {
@@ -80,6 +81,9 @@ func options(conf config.Config, node string, store *certs.Store) (o promise.Opt
 		o.TLS, err = store.Load(certs.Ledger, conf.Ledger.TLS)
 	} else {
 		o.TLS, err = store.Load(certs.Cluster, conf.Cluster.TLS)
+	}
+	if err == nil && o.TLS.Node() != node {
+		err = fmt.Errorf("the certificate is for node %q", o.TLS.Node())
 	}
 	return o, err
 }
@@ -97,13 +101,16 @@ func (p *Port) Protocols() raftnode.Protocols {
 	return raftnode.Protocols{promise.Protocol: p.server.ServeConn}
 }
 
-// Attach passes the requests to the daemon from now on.
+// Attach passes the requests to the daemon from now on, and begins to probe the heirs.
 func (p *Port) Attach(d *daemon.Daemon) {
 	if p == nil {
 		return
 	}
 	p.daemon = d
 	close(p.attached)
+	for _, pr := range p.probers {
+		p.env.Go("probe of "+pr.heir, func(ctx context.Context) { pr.run(ctx, d) })
+	}
 }
 
 func (p *Port) answer(ctx context.Context, r claim.PromiseRequest) (claim.Promise, error) {
@@ -141,6 +148,11 @@ func (p *Port) listen(ctx context.Context) {
 func (p *Port) problems() (all []api.Problem) {
 	if closed := p.closed.Load(); closed != nil {
 		all = append(all, *closed)
+	}
+	for _, pr := range p.probers {
+		if found := pr.found.Load(); found != nil {
+			all = append(all, *found)
+		}
 	}
 	return all
 }

@@ -1,0 +1,80 @@
+package examine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/certs"
+	"github.com/solevip/solevip/cmd/solevip/internal/wire/failsafe"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/doctor"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Failsafe says whether a file lets holders outlive the ledger, and if not, why.
+type Failsafe struct {
+	On     bool   `json:"on"`
+	Why    string `json:"why,omitempty"`
+	Remedy string `json:"remedy,omitempty"`
+	port   uint16
+}
+
+// FailsafeOf judges a file, and the certificate of a node if one is named.
+func FailsafeOf(conf config.Config, node string) Failsafe {
+	if why, remedy := conf.FailsafeObstacle(); why != "" {
+		return Failsafe{Why: why, Remedy: remedy}
+	}
+	if !conf.Ledger.Failsafe {
+		return Failsafe{Why: "ledger.failsafe is false", Remedy: "remove that key"}
+	}
+	if conf.Ledger.Etcd != nil && len(conf.Heirs(node)) > 0 { // package config has not read these files
+		if err := certs.Validator(node)(certs.Cluster, conf.Cluster.TLS.For(node)); err != nil {
+			p := problem.Of(err, problem.PathUnusable)
+			return Failsafe{Why: "cluster.tls can't be used: " + p.What, Remedy: p.Advice()}
+		}
+	}
+	return Failsafe{On: true, port: conf.Cluster.Port}
+}
+
+func (f Failsafe) String() string {
+	if f.On {
+		return fmt.Sprintf("failsafe is on: a holder outlives the ledger while all other members of its groups answer on TCP port %d", f.port)
+	}
+	return fmt.Sprintf("failsafe is off, so a holder stops with the ledger: %s; to turn it on, %s", f.Why, f.Remedy)
+}
+
+// heirTrial is the result of probing an heir.
+type heirTrial struct {
+	name    string
+	failure api.Problem
+	untried bool // the findings about certificates say why
+}
+
+func (e *clusterExam) tryHeirs(ctx context.Context) []heirTrial {
+	if !e.conf.Ledger.Failsafe {
+		return nil
+	}
+	all := inParallel(e.conf.Heirs(e.node), func(heir string) heirTrial {
+		failure, err := failsafe.Try(ctx, e.conf, e.node, heir)
+		return heirTrial{heir, failure, err != nil}
+	})
+	return slices.DeleteFunc(all, func(h heirTrial) bool { return h.untried })
+}
+
+// judgeHeirs warns only of an heir that is known to run this release, and whose port no other
+// finding covers.
+func (e *clusterExam) judgeHeirs(t *trials) (found []doctor.Finding) {
+	for _, h := range t.heirs {
+		covered := failsafe.Explained(e.status, h.name) || slices.ContainsFunc(t.peers, func(g greeting) bool { return g.node && g.Name == h.name && g.Err != nil })
+		older := e.status.Upgrade != nil && slices.Contains(e.status.Upgrade.WaitsFor, h.name)
+		switch about := "failsafe " + h.name; {
+		case h.failure.IsZero():
+			found = append(found, doctor.Finding{Level: doctor.OK, About: about, Node: h.name, What: "can be asked for a promise"})
+		case !covered && !older && doctor.Beats(e.status, h.name):
+			found = append(found, doctor.Of(doctor.Warning, about, h.failure))
+		}
+	}
+	return found
+}

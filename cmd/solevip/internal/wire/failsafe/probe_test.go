@@ -1,0 +1,72 @@
+package failsafe
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// scene is a cluster in which probes of db2 fail from the first minute until the second.
+type scene struct {
+	began                 time.Time
+	older, down, noQuorum bool
+	lasts                 time.Duration // instead of that minute
+	known                 api.Code
+	reported              bool
+}
+
+func (s scene) failing() (since time.Duration, is bool) {
+	since = time.Since(s.began) - time.Minute
+	return since, since >= 0 && since < time.Minute && (s.lasts == 0 || since < s.lasts)
+}
+
+func (s scene) LedgerInForce(context.Context) (int, error) {
+	if s.older {
+		return 3, nil
+	}
+	return arbiter.Version, nil
+}
+
+func (s scene) Status(context.Context) (api.Status, error) {
+	db2 := api.Machine{Name: "db2", BeatAgeMS: 100}
+	if since, is := s.failing(); is && s.down {
+		db2.BeatAgeMS = since.Milliseconds()
+	}
+	return api.Status{Quorum: !s.noQuorum, Nodes: []api.Machine{db2}, Problems: []api.Problem{{Code: s.known, Node: "db2"}}}, nil
+}
+
+func TestOnlyAnHeirThatKeepsBeatingIsReported(t *testing.T) {
+	for name, s := range map[string]scene{
+		"a closed port":      {reported: true},
+		"a short gap":        {lasts: 7 * time.Second},
+		"a stopped daemon":   {down: true},
+		"an older release":   {older: true},
+		"no quorum":          {noQuorum: true},
+		"the heir's own say": {known: problem.FailsafeNotServed},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s.began = time.Now()
+			p := &prober{heir: "db2", ttl: 3 * time.Second, log: slog.New(slog.DiscardHandler), probe: func(context.Context) (p api.Problem) {
+				if _, is := s.failing(); is {
+					p.Code = problem.HeirUnreachable
+				}
+				return p
+			}}
+			go p.run(t.Context(), s)
+			reported := false
+			for range 131 {
+				time.Sleep(time.Second)
+				reported = reported || p.found.Load() != nil
+			}
+			if reported != s.reported || p.found.Load() != nil {
+				t.Errorf("%s: reported %t, at the end %v", name, reported, p.found.Load())
+			}
+		})
+	}
+}
