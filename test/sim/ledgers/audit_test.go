@@ -101,7 +101,8 @@ const (
 	outages       = "outages"
 	failovers     = "timed failovers"
 	failedDisks   = "failed disks"
-	lapses        = "lapses" // of the lease of a member that was served throughout
+	promises      = "promises" // to a holder that has outlived its last beat's lease
+	lapses        = "lapses"   // of the lease of a member that was served throughout
 )
 
 func newAudit(w *world) audit {

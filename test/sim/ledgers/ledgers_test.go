@@ -61,7 +61,7 @@ func TestGuarantees(t *testing.T) {
 		t.Run(string(k), func(t *testing.T) {
 			sum, worst, failed := count{}, map[string]time.Duration{}, 0
 			for _, seed := range chosen() {
-				w := run(t, k.plan(seed), (*world).storm)
+				w := run(t, k.mixed(seed), (*world).storm)
 				if w.audit.rule != "" {
 					t.Error(w.report())
 					if failed++; failed == mostFailures {
@@ -86,7 +86,7 @@ func TestGuarantees(t *testing.T) {
 
 // idle names what never happened, though it should have.
 func (k kind) idle(c count) []string {
-	wanted := []string{beats, elections, moves, shots, outages, failovers, failedDisks}
+	wanted := []string{beats, elections, moves, shots, outages, failovers, failedDisks, promises}
 	if k == embedded {
 		wanted = append(wanted, handOvers, lateElections)
 	}
@@ -106,7 +106,7 @@ func TestSameSeedSameStory(t *testing.T) {
 	replay.Needed(t)
 	for _, k := range kinds {
 		for seed := *from; seed < *from+max(1, *seeds/40); seed += *step {
-			first, second := run(t, k.plan(seed), (*world).storm), run(t, k.plan(seed), (*world).storm)
+			first, second := run(t, k.mixed(seed), (*world).storm), run(t, k.mixed(seed), (*world).storm)
 			if d := replay.Difference(first.lines, second.lines); d != "" {
 				t.Errorf("%v: %s", first.plan, d)
 			}

@@ -31,6 +31,7 @@ type plan struct {
 	timing            config.Timing // of members and arbiters alike
 	members, arbiters int
 	groups            []string
+	failsafe          bool
 }
 
 func (k kind) plan(seed uint64) plan {
@@ -53,7 +54,7 @@ func (k kind) plan(seed uint64) plan {
 }
 
 func (p plan) String() string {
-	return fmt.Sprintf("%s, seed %d: %d members, %d arbiters, groups %v, %+v", p.kind, p.seed, p.members, p.arbiters, p.groups, p.timing)
+	return fmt.Sprintf("%s, seed %d: %d members, %d arbiters, groups %v, failsafe %v, %+v", p.kind, p.seed, p.members, p.arbiters, p.groups, p.failsafe, p.timing)
 }
 
 // defaults are the times of a file that names only the ttl.

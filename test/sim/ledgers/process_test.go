@@ -160,6 +160,9 @@ func (p *process) options() daemon.Options {
 	if !p.arbiter {
 		o.Kernel = kernel{p}
 	}
+	if w.plan.failsafe && !p.arbiter {
+		o.AskHeir = p.askHeir
+	}
 	if p.cluster == w.members[0].cluster {
 		for i, name := range w.plan.groups {
 			o.Groups = append(o.Groups, p.group(i, name))
