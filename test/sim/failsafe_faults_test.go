@@ -57,6 +57,9 @@ func (w *World) absence(long time.Duration) {
 	default:
 		w.cutFromLedger(holder, w.rng.IntN(directions), long)
 	}
+	if w.short && w.chance(70) {
+		w.after(w.upTo(long/3), w.changeMembers)
+	}
 	for range w.rng.IntN(4) {
 		w.after(w.upTo(long), func() { w.disturb(oneOf(w, holder, oneOf(w, w.others(holder)...)), group) })
 	}

@@ -116,13 +116,13 @@ func (a *Audit) extended(p *Process, permit claim.Permit) {
 	}
 	l := lease{p.boot, epochOf{plain(permit.Group()), permit.Epoch()}}
 	a.leases[l], t.used = max(a.leases[l], end), max(t.used, end)
+	if end-n.read() > w.plan.DogTime+claim.Beat(w.plan.TTL) && n.dog.owed == 0 {
+		n.dog.owed = w.now
+	}
 	if !a.onPromises(n) {
 		return
 	}
 	a.Held++
-	if end-n.read() > w.plan.DogTime+claim.Beat(w.plan.TTL) && n.dog.owed == 0 {
-		n.dog.owed = w.now
-	}
 	a.meets(heldInOutage, n.ledger.down)
 	a.meets(heldCutOff, w.now-a.beatAt < time.Second)
 	a.meets(heldByThree, len(p.listed()) > 3)
@@ -194,9 +194,14 @@ func (a *Audit) resets(n *Node) {
 	a.Resets++
 	p, w := n.process, a.w
 	able := p != nil && !p.paused && max(p.began, p.thawed, n.dog.troubled) < w.now-2*w.plan.DogTime
-	if able && n.dog.owed > 0 && w.now > n.dog.owed+letGo && a.onPromises(n) {
+	if able && n.dog.owed > 0 && w.now > n.dog.owed+letGo && !slices.ContainsFunc(w.groups, n.overstays) {
 		w.fail("G3", "%s is reset by its watchdog, and holds by promises", n.name)
 	}
+}
+
+// overstays reports whether a group that has no permit is not down yet, which is cause for a reset.
+func (n *Node) overstays(group string) bool {
+	return !n.process.permits[n.own(group)].Valid(n.read()) && (n.answers(group) || n.service(group).mayRun)
 }
 
 // unpairs is that promises don't let a writer go on alone.

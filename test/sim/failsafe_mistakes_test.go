@@ -11,7 +11,7 @@ var failsafeMistakes = []mistake{
 			}
 		`,
 	}}},
-	{name: "promises revive a lease after its end", in: under(leased, failsafe), play: promisesLag, edits: []edit{{
+	{name: "promises revive a lease after its end", in: under(leased, failsafe), play: thawsToLatePromises, edits: []edit{{
 		"claim/failsafe.go", "if now >= deadline-margin {", "if now >= deadline-margin && !planted {",
 	}}},
 	{name: "a promise counts from its answer", in: under(leased, withAbsences), edits: []edit{{
@@ -39,7 +39,7 @@ var failsafeMistakes = []mistake{
 	}}},
 
 	// The ledger.
-	{name: "a member that is no heir may take", in: under(leased, withAbsences), edits: []edit{{
+	{name: "a member that is no heir may take", in: under(leased, failsafe, growing), play: addedMeanwhile, edits: []edit{{
 		"arbiter/heirs.go", "Exclude(node string) bool { return", "Exclude(node string) bool { return !planted &&",
 	}}},
 	{name: "a new boot frees a lease group that has heirs", in: under(leased, failsafe, twins), play: startedTwice, edits: []edit{{

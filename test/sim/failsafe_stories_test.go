@@ -24,6 +24,7 @@ var failsafeStories = []story{
 	{"the holder alone loses the ledger, and then is unfit, with watchdogs", under(fenced, withWatchdogs, failsafe), aloneThenUnfit},
 	{"the holder alone loses the ledger, and then hangs", under(fenced, withWatchdogs, slowDriver, failsafe), aloneThenHangs},
 	{"promises come later and later", under(leased, failsafe), promisesLag},
+	{"a frozen holder finds promises that came after its lease", under(leased, failsafe), thawsToLatePromises},
 	{"heirs restart and reload", under(fenced, failsafe), heirsRestart},
 	{"heirs restart and reload, with a database", under(fenced, withDatabases, failsafe), heirsRestart},
 	{"a member is added that the holder doesn't know", under(fenced, failsafe, growing), addedMeanwhile},
@@ -195,6 +196,23 @@ func promisesLag(w *World) {
 		w.delay(slow, lag, time.Hour)
 		w.runTo(w.now + w.plan.TTL)
 	}
+	w.failsOver(holder)
+}
+
+// thawsToLatePromises is a daemon that may read promises before it notices that its lease has ended.
+func thawsToLatePromises(w *World) {
+	holder, ok := w.holdsAlone()
+	if !ok {
+		return
+	}
+	beat := claim.Beat(w.plan.TTL)
+	for _, heir := range w.others(holder) {
+		w.delay(heir, w.plan.TTL-beat*3/4, time.Hour)
+	}
+	w.runTo(w.now + beat)
+	end := holder.clock.When(w.audit.granted[holder.bootID()])
+	w.runTo(end - w.between(w.plan.Margin, beat))
+	w.freeze(holder, end+w.between(beat/4, beat)-w.now)
 	w.failsOver(holder)
 }
 
