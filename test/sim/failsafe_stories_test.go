@@ -249,7 +249,7 @@ func addedMeanwhile(w *World) {
 	w.changeMembers()
 	w.keeps(holder, 6*w.plan.TTL)
 	w.mend(holder)
-	w.finishAdding()
+	w.after(w.plan.TTL, w.finishAdding)
 	w.keeps(holder, 2*w.plan.TTL)
 	w.outage(time.Hour)
 	w.keeps(holder, 2*w.plan.TTL)
