@@ -24,8 +24,9 @@ type failsafeStage struct {
 //
 //   - For a holder: "failsafe HEIR..." begins it. "willing HEIR..." names those that promise at once.
 //     "answer HEIR [twin | REFUSAL]" answers the oldest open request. "frozen TIME" passes without a step.
-//   - For an heir: "heirs NODE HEIR..." is a beat that records them. "asked NODE UP [old]" is a request,
-//     perhaps of the node's former boot. "restored" builds the ledger anew on a backup.
+//   - For an heir: "heirs NODE HEIR..." is a beat that records them. "asked NODE UP [old | ahead]" is a request,
+//     perhaps of the node's former boot, or after a beat that the ledger lacks.
+//     "restored" builds the ledger anew on a backup.
 //   - For a watchdog: "promised AGO".
 func (s *story) aboutFailsafe(w []string) (err error) {
 	var d time.Duration
@@ -43,7 +44,7 @@ func (s *story) aboutFailsafe(w []string) (err error) {
 		s.heirs[w[1]] = arbiter.HeirsNamed(w[2:]...)
 		return s.happens(s.beatOf(w[1]))
 	case "asked":
-		return s.request(w[1], w[2], len(w) > 3)
+		return s.request(w[1], w[2], strings.Join(w[3:], ""))
 	case "restored":
 		s.ledger = arbiter.Restored(s.ledger)
 		s.ledger.Index++
@@ -57,13 +58,16 @@ func (s *story) aboutFailsafe(w []string) (err error) {
 	return err
 }
 
-func (s *story) request(node, up string, former bool) error {
-	if former {
+func (s *story) request(node, up, how string) error {
+	if how == "old" {
 		s.boots[node]--
 		defer func() { s.boots[node]++ }()
 	}
 	groups, err := strconv.Atoi(up)
 	req := claim.PromiseRequest{Boot: s.boot(node), Up: groups}
+	if how == "ahead" {
+		req.Beat = s.ledger.Nodes[node].Beat + 1
+	}
 	if s.cycler != nil {
 		s.link.shared.Pulses = s.cycler.pulses
 	}

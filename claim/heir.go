@@ -41,6 +41,8 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 		return "the ledger was restored or moved"
 	case !r.Current(req.Boot):
 		return "the ledger has another boot of " + node + ", or has this one as dead"
+	case p.At == p.Began && p.Node.Beat < req.Beat: // it never beat in this ledger, which may be a backup
+		return "the ledger here is older than that of " + node
 	case fenced:
 		return node + " is being fenced"
 	case held < req.Up && p.Node.Beat >= req.Beat: // our record has all its takes

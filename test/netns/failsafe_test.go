@@ -4,6 +4,7 @@ package netns_test
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -102,6 +103,30 @@ func TestFailsafeWhenEtcdComesBackEmpty(t *testing.T) {
 	p.says(p.first, func(s api.Status) bool { return lab.GroupOf(s).Held && lab.GroupOf(s).Epoch > p.before })
 	p.whole()
 	p.nobodyShot()
+}
+
+// A member without its state directory can't know that etcd went back to when it was the holder. It
+// takes the group, so it must have stopped promising.
+func TestFailsafeEndsAtAnUnnoticedRestore(t *testing.T) {
+	t.Parallel()
+	p := newCouple(t, ownEtcd)
+	snapshot := func(args ...string) {
+		_, err := p.RunOn(t.Context(), "arb", append([]string{"etcdctl", "--endpoints", lab.EtcdURL, "snapshot"}, args...)...)
+		p.must(err)
+	}
+	snapshot("save", p.file("backup"))
+	p.play(lab.SwitchedOver, 0)
+	p.settle()
+	p.must(p.KillLedger())
+	p.must(os.RemoveAll(p.EtcdDir()))
+	snapshot("restore", p.file("backup"), "--data-dir", p.EtcdDir())
+	p.stopDaemon(p.heir)
+	p.must(os.RemoveAll(filepath.Join(p.Dir, p.heir, "state")))
+	p.must(p.Start(p.heir))
+	p.stays(1)
+	p.must(p.StartLedger())
+	p.silent()
+	p.answers(p.heir)
 }
 
 func TestFailsafeTurnedOff(t *testing.T) {
