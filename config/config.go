@@ -129,6 +129,15 @@ func (c Config) members() []string {
 	return names
 }
 
+// Heirs lists the other members of a node's protected groups, in the order of the file.
+func (c Config) Heirs(node string) []string {
+	return slices.DeleteFunc(c.members(), func(other string) bool {
+		return other == node || !slices.ContainsFunc(c.Groups, func(g Group) bool {
+			return g.Protection != ProtectVRRP && g.MayHold(node) && g.MayHold(other)
+		})
+	})
+}
+
 func (c Config) hasWatchdog(node string) bool {
 	n, _ := c.Node(node)
 	return n.Watchdog != nil

@@ -8,18 +8,9 @@ import (
 	"github.com/solevip/solevip/config/internal/report"
 )
 
-// Heirs lists the other members of a node's protected groups, in the order of the file.
-func (c Config) Heirs(node string) []string {
-	return slices.DeleteFunc(c.members(), func(other string) bool {
-		return other == node || !slices.ContainsFunc(c.Groups, func(g Group) bool {
-			return g.Protection != ProtectVRRP && g.MayHold(node) && g.MayHold(other)
-		})
-	})
-}
-
 // FailsafeObstacle returns why the members can't ask each other for promises, and what to write
 // instead. Both are empty if they can.
-func (c Config) FailsafeObstacle() (why, remedy string) {
+func FailsafeObstacle(c Config) (why, remedy string) {
 	const makeTLS = "write cluster.tls: {ca: ..., cert: ..., key: ...} with the files of solevip cert init and solevip cert issue NODE"
 	remote := c.Ledger.Backend == backendRemote
 	switch {
@@ -49,7 +40,7 @@ func (c Config) FailsafeObstacle() (why, remedy string) {
 // validateFailsafe turns failsafe on where it can work, and refuses a written true where it can't.
 func validateFailsafe(rep *report.Report, c *Config) {
 	const p = "ledger.failsafe"
-	switch why, remedy := c.FailsafeObstacle(); {
+	switch why, remedy := FailsafeObstacle(*c); {
 	case !rep.Has(p):
 		c.Ledger.Failsafe = why == ""
 	case c.Ledger.Failsafe && why != "" && !rep.HasError("cluster") && !rep.HasError("groups") && !rep.HasError("ledger"):

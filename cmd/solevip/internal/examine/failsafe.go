@@ -23,7 +23,7 @@ type Failsafe struct {
 
 // FailsafeOf judges a file, and the certificate of a node if one is named.
 func FailsafeOf(conf config.Config, node string) Failsafe {
-	if why, remedy := conf.FailsafeObstacle(); why != "" {
+	if why, remedy := config.FailsafeObstacle(conf); why != "" {
 		return Failsafe{Why: why, Remedy: remedy}
 	}
 	if !conf.Ledger.Failsafe {
