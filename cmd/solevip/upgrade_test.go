@@ -13,12 +13,12 @@ import (
 // ahead is what a release of the next version of the ledger changes, beside this one: every beat brings a word,
 // which the ledger keeps.
 var ahead = []struct{ file, was, is string }{
-	{"arbiter/version.go", "const Version = 3", "const Version = 4"},
+	{"arbiter/version.go", "const Version = 4", "const Version = 5"},
 	{"arbiter/command.go", "type Beat struct {", "type Beat struct {\nWord string `json:\"word,omitempty\"`"},
 	{"arbiter/record.go", "type Node struct {", "type Node struct {\nWord string `json:\"word,omitempty\"`"},
-	{"arbiter/apply.go", "\tn.Beat++\n\treturn r.withNode(c.Boot.Node, n), nil", "\tn.Beat++\nif r.Version >= 4 { n.Word = c.Word }\nreturn r.withNode(c.Boot.Node, n), nil"},
+	{"arbiter/apply.go", "\tn.Beat++\n\treturn r.withNode(c.Boot.Node, n), nil", "\tn.Beat++\nif r.Version >= 5 { n.Word = c.Word }\nreturn r.withNode(c.Boot.Node, n), nil"},
 	{"claim/session.go", "arbiter.Beat{Boot: s.self", "arbiter.Beat{Word: s.word(), Boot: s.self"},
-	{"claim/session.go", "// Tell says", "func (s *Session) word() string {\nif s.rec.Version >= 4 { return \"hello\" }\nreturn \"\"\n}\n\n// Tell says"},
+	{"claim/session.go", "// Tell says", "func (s *Session) word() string {\nif s.rec.Version >= 5 { return \"hello\" }\nreturn \"\"\n}\n\n// Tell says"},
 }
 
 // next builds the command as the next release may have it, to run beside this one: next DIR
