@@ -173,7 +173,8 @@ func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
 	case arbiter.Cycle:
 		silent = c.Suspect
 	case arbiter.Clear:
-		if c.Evidence != arbiter.PowerOffVerified {
+		// An expiry is about a lease that ended before the take, which later promises don't revive.
+		if c.Evidence == arbiter.WatchdogAssumed || c.Evidence == arbiter.NewBoot {
 			silent = c.Suspect
 		}
 	}
