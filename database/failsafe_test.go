@@ -75,7 +75,8 @@ func TestWithoutLedgerAWriterWhoseCommitsDontWaitIsClosed(t *testing.T) {
 			t.Error("it leaves the group to a partner that may lack writes")
 		}
 		b.partnerSays(ready, ledgerReturns)
-		want(t, b.after(time.Nanosecond)[:3], "server: complete", "ledger: arbiter.Open", "server: open wait=false")
+		did := b.after(time.Nanosecond)
+		want(t, did[:min(3, len(did))], "server: complete", "ledger: arbiter.Open", "server: open wait=false")
 	})
 }
 
