@@ -117,7 +117,7 @@ func (k kind) plan(seed uint64) Plan {
 // idle reports whether the histories of a kind were too kind to tell anything.
 func (k kind) idle(c Count) bool {
 	switch {
-	case c.Held == 0:
+	case k.plan(0).Absences > 0 && c.Held == 0:
 		return true
 	case k.plan(0).Watchdogs:
 		return c.Resets == 0 || c.Assumed == 0
