@@ -67,6 +67,9 @@ var kinds = []kind{
 	{"failsafe under lease", arbiter.ProtectLease, func(p *Plan) {
 		withAbsences(p)
 		p.Virtual = p.Seed%4 < 2
+		if p.Seed%5 < 2 {
+			four(p)
+		}
 	}},
 	{"failsafe and watchdogs", arbiter.ProtectFence, func(p *Plan) {
 		withWatchdogs(p)
