@@ -245,7 +245,7 @@ func (r *roster) risk(absent []report) string {
 	case spare > 0:
 		return fmt.Sprintf("%d of %d members are left, so etcd can lose %d more", left, voters, spare)
 	case spare == 0:
-		return fmt.Sprintf("%d of %d members are left, so the next failure there takes all protected addresses down", left, voters)
+		return fmt.Sprintf("%d of %d members are left, so the next failure there stops the ledger", left, voters)
 	}
 	return fmt.Sprintf("only %d of %d members are reached, and etcd needs a majority", left, voters)
 }
