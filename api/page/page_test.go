@@ -183,7 +183,7 @@ func states() map[string]api.Status {
 	failsafe.Groups[0].Failsafe, failsafe.Groups[0].Verdict = true, alone("db1", verdict.HeldWithoutLedger("db1"))
 	return map[string]api.Status{
 		"services": completed(services), "failsafe": completed(failsafe),
-		"whole":    completed(whole, problem.FromTexts("cluster.insecure is on")...), "healthy": completed(orders()), "failed-over": completed(failedOver()),
+		"whole": completed(whole, problem.FromTexts("cluster.insecure is on")...), "healthy": completed(orders()), "failed-over": completed(failedOver()),
 		"claimed": completed(claimed), "blocked": completed(crashed()), "spared": completed(spared), "cut-off": cutOff, "busy": completed(day),
 		"many": completed(many), "voter": completed(voter), "arbiters": completed(arbiters), "older": older(orders()), "older-blocked": older(crashed()),
 	}
