@@ -26,6 +26,7 @@ import (
 type header struct {
 	Version string // of the server that sends
 	State   string // its gtid_binlog_state: what its data hold, by server
+	Before  string // its gtid_binlog_pos before the copy began; older releases send none
 	Bytes   uint64 // about how large the data are
 }
 
@@ -39,7 +40,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	row, err := c.Row(ctx, "SELECT @@version AS version, @@global.gtid_binlog_state AS state, @@datadir AS datadir")
+	row, err := c.Row(ctx, "SELECT @@version AS version, @@global.gtid_binlog_state AS state, @@global.gtid_binlog_pos AS at, @@datadir AS datadir")
 	c.Close()
 	if err != nil {
 		return err
@@ -47,7 +48,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	s.copied()
 	s.admitMembers(ctx)
 	out := &local.Framed{To: to}
-	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], mysqlbase.SizeOf(row["datadir"])}); err != nil {
+	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(row["datadir"])}); err != nil {
 		return err
 	}
 	owner, err := s.exchange().Runner() // it follows links among the data
@@ -129,7 +130,7 @@ func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(
 			return err
 		}
 		return swap.InFresh(func(dir *os.Root) error {
-			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State))
+			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before))
 		})
 	})
 }

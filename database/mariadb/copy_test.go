@@ -253,3 +253,22 @@ func TestANewCopyWaitsForABackup(t *testing.T) {
 		t.Errorf("the copy is at %q", at)
 	}
 }
+
+// db init changes a server_id of 1. Until the next write, mariadb-backup then reports no position.
+func TestCopyOfAnIdleServerWithANewID(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
+	must(t, a.Start(a.ctx(), database.Writer))
+	must(t, a.Open(a.ctx(), false))
+	a.do("INSERT INTO shop.orders VALUES (1, 'before')", "SET GLOBAL server_id = 11")
+	must(t, b.Start(b.ctx(), database.Replica))
+
+	must(t, a.copyTo(b, 0))
+	if got, want := b.get("SELECT @@gtid_slave_pos"), a.get("SELECT @@gtid_binlog_pos"); got != want {
+		t.Fatalf("the copy ends at %q, and its source at %q", got, want)
+	}
+	must(t, b.Follow(b.ctx(), a.peer, true))
+	must(t, a.Pair(a.ctx(), b.peer))
+	a.do("INSERT INTO shop.orders VALUES (2, 'after')")
+	b.await("it has both rows", func() bool { return b.get("SELECT COUNT(*) FROM shop.orders") == "2" })
+}

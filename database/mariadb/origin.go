@@ -26,17 +26,19 @@ type origin struct {
 const originFile = "solevip-origin.json"
 
 // noteOrigin writes the file into a copy. Of its source's state, the copy has what isn't beyond its end.
-func noteOrigin(dir *os.Root, source string) error {
-	at, err := backupPosition(dir)
-	if err != nil {
+//
+// That end is never before least. mariadb-backup reports gtid_current_pos, which leaves out what the
+// source wrote last if that was under another server_id.
+func noteOrigin(dir *os.Root, source, least string) error {
+	at, err1 := backupPosition(dir)
+	state, err2 := parsePosition(source)
+	before, err3 := parsePosition(least)
+	if err := cmp.Or(err1, err2, err3); err != nil {
 		return err
 	}
-	state, err := parsePosition(source)
-	if err != nil {
-		return err
-	}
+	at = append(at, before...).last()
 	state = slices.DeleteFunc(state, func(g gtid) bool { return !at.reaches(position{g}) })
-	text, err := json.Marshal(origin{append(state, at...).newest().String(), at.last().String()})
+	text, err := json.Marshal(origin{append(state, at...).newest().String(), at.String()})
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 					return err
 				}
 			}
-			return cmp.Or(backup.Remove(dir, "*master*.info", "relay-log*.info", "*.pid"), dropLinks(dir), noteOrigin(dir, o.Has))
+			return cmp.Or(backup.Remove(dir, "*master*.info", "relay-log*.info", "*.pid"), dropLinks(dir), noteOrigin(dir, o.Has, ""))
 		})
 	}
 	stop := func(ctx context.Context) error {
