@@ -24,7 +24,7 @@ func (l *Ledger) Import(ctx context.Context, r arbiter.Record) (arbiter.Record, 
 	// A slow answer is waited for: a large record takes longer than an attempt at a harmless request.
 	a, err := l.repeat(ctx, false, l.o.TTL, wire.AskPropose, wire.Proposal{Command: data})
 	switch {
-	case wire.Refused(err): // an arbiter can't read the command, or version 3 is not in force among them
+	case wire.Refused(err): // an arbiter can't read the command, or its version is not in force among them
 		return arbiter.Record{}, fmt.Errorf("%v: the arbiters accept no import: upgrade all arbiters to this release first: %w", cmd, err)
 	case err != nil:
 		return arbiter.Record{}, fmt.Errorf("%v: %w", cmd, err)

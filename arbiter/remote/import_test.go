@@ -51,13 +51,15 @@ func TestAnImportThatIsTooLargeIsNotSent(t *testing.T) {
 	})
 }
 
-// An arbiter of the former release would stop at a command that it can't read.
+// An arbiter of a former release would stop at a command that it can't read.
 func TestAnImportWaitsUntilAllArbitersAreUpgraded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := startQuorum(t, shortTTL, arbiter.Version-1)
-		_, err := imports(t, q.guest("shop", "a"), arbitertest.Export("s", 1))
-		if !errors.Is(err, arbiter.ErrNotProposed) || !strings.Contains(err.Error(), "upgrade all arbiters") {
-			t.Error(err)
-		}
-	})
+	for version := 2; version < arbiter.Version; version++ {
+		synctest.Test(t, func(t *testing.T) {
+			q := startQuorum(t, shortTTL, version)
+			_, err := imports(t, q.guest("shop", "a"), arbitertest.Export("s", 1))
+			if !errors.Is(err, arbiter.ErrNotProposed) || !strings.Contains(err.Error(), "upgrade all arbiters") {
+				t.Errorf("arbiters of version %d: %v", version, err)
+			}
+		})
+	}
 }
