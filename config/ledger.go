@@ -122,18 +122,21 @@ func isHostAddress(a netip.Addr) bool {
 	return !a.IsUnspecified() && !a.IsMulticast() && a != broadcast
 }
 
-// resolveLedger reads the credentials of the backend in use.
+// resolveLedger reads the credentials of the backend in use, and cluster.tls where the daemon needs it.
 func resolveLedger(rs *resolver, c *Config) {
+	var needed bool
 	switch {
 	case c.Ledger.Etcd != nil:
 		resolveEtcd(rs, c.Ledger.Etcd)
 		// By default, unusable files cost only failsafe: older releases ran without reading them.
-		if c.Ledger.Failsafe && rs.rep.Has("ledger.failsafe") {
-			resolveTLS(rs, "cluster.tls", c.Cluster.TLS)
-		}
+		needed = c.Ledger.Failsafe && rs.rep.Has("ledger.failsafe")
 	case c.Ledger.Backend == backendRemote:
 		resolveTLS(rs, "ledger.tls", c.Ledger.TLS)
-	case c.Protected():
+	default:
+		needed = c.Protected()
+	}
+	copies := func(g Group) bool { return g.Database != nil && g.MayHold(rs.o.Node) }
+	if needed || slices.ContainsFunc(c.Groups, copies) {
 		resolveTLS(rs, "cluster.tls", c.Cluster.TLS)
 	}
 }
