@@ -50,11 +50,17 @@ func TestFromTheREADMEToLeaving(t *testing.T) {
 	}
 }
 
-func (s *site) followREADME() {
+func (s *site) followREADME() { s.followREADMEWith() }
+
+// followREADMEWith replaces texts in the commands; changes are pairs of an old and a new one.
+func (s *site) followREADMEWith(changes ...string) {
 	steps := manual.Blocks(s.t, "README.md", "Protect an address", "sh", 3)
+	for i, step := range steps {
+		steps[i] = strings.NewReplacer(changes...).Replace(step)
+	}
 	s.run(nspawn.Client, `ln -s /mnt dist; dpkg-deb -x dist/solevip_*.deb built; ln -s built/usr/sbin bin`)
 	passwords := fmt.Sprintf(`printf '%%s\n' %s %[1]s | `, nspawn.BMCPassword)
-	s.run(nspawn.Client, passwords+strings.TrimPrefix(steps[0], "make build packages\n")) // they are built already
+	s.run(nspawn.Client, passwords+"{\n"+strings.TrimPrefix(steps[0], "make build packages\n")+"\n}") // they are built already
 	s.slowDown()
 	s.run(nspawn.Client, steps[1])
 	s.await("the address is up", func() error { return s.onAll(nodes, "solevip status") })

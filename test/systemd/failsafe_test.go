@@ -1,0 +1,56 @@
+//go:build linux
+
+package systemd
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/test/nspawn"
+)
+
+// TestSharedArbiterIsAway has a pair outlive its ledger with the files that init wrote.
+func TestSharedArbiterIsAway(t *testing.T) {
+	if err := nspawn.Available(nspawn.PostgreSQL); err != nil {
+		t.Skip(err)
+	}
+	t.Parallel()
+	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.PostgreSQL })])
+	for _, step := range []func(*site){(*site).installWithSharedArbiter, (*site).makePair, (*site).loseArbiter, (*site).cutWriter} {
+		s.play(t, step)
+	}
+}
+
+func (s *site) installWithSharedArbiter() {
+	s.followREADMEWith(
+		"make build packages\n", "bin/solevip init --cluster quorum --arbiters-only --arbiters arb=10.0.0.7\n",
+		"--arbiters arb=10.0.0.7", "--shared-arbiters 10.0.0.7 --shared-ca quorum/ca",
+		"scp orders/", "scp [oq]*/",
+		"root@arb solevip history", "root@db1 solevip history")
+}
+
+func (s *site) loseArbiter() {
+	const ttl = 3 * time.Second
+	before := s.awaitPair()
+	first, _, _ := s.client.progress()
+	s.must(s.lab.PowerOff("arb"))
+	s.await("both members report the hold", func() error {
+		return s.onAll(members, "solevip status | grep 'up, held without the ledger; no failover is possible'")
+	})
+	time.Sleep(10 * ttl)
+	s.awaitWrites()
+	s.t.Log(s.run(before.writer, "solevip status"))
+	s.must(s.lab.PowerOn("arb"))
+	s.await("a failover is possible", func() error { return s.onAll(members, "solevip status --require-failover") })
+
+	if after := s.awaitPair(); after != before {
+		s.t.Errorf("the pair went from %+v to %+v", before, after)
+	}
+	last, acknowledged, err := s.client.progress()
+	for row := first; row < last; row++ {
+		if !slices.Contains(acknowledged, row) {
+			s.t.Fatalf("row %d was not acknowledged: %v", row, err)
+		}
+	}
+}
