@@ -29,7 +29,7 @@ type entry struct {
 
 	result service.Result // of the newest look
 	known  service.State  // of the newest look that was not Unknown
-	since  time.Duration  // when known changed
+	since  time.Duration  // when known began
 	lookAt time.Duration
 
 	action      service.Action
@@ -82,8 +82,9 @@ func (e *entry) look(ctx context.Context, expected service.State) service.State 
 	}
 	now := e.o.Clock()
 	result.Why = arbiter.Brief(result.Why)
+	another := result.State == service.Changing && e.result.State == service.Unknown // it may have run unseen
 	e.result, e.lookAt = result, now+e.spec.Timing.Interval
-	if result.State != service.Unknown && result.State != e.known {
+	if another || result.State != service.Unknown && result.State != e.known {
 		e.known, e.since = result.State, now
 	}
 	return result.State

@@ -107,6 +107,19 @@ func TestWhatMayBeWellIsNotRestarted(t *testing.T) {
 	}
 }
 
+func TestTwoRestartsAroundFailedLooksAreNotOneThatHangs(t *testing.T) {
+	play(t, "a |", func(n *node) {
+		n.hold()
+		for _, state := range []service.State{service.Changing, service.Unknown, service.Changing} {
+			n.set("a", state)
+			n.wait(40 * time.Second)
+		}
+		n.did("")
+		n.wait(time.Hour)
+		n.did("stop a, start a")
+	})
+}
+
 func TestARestartWaitsForItsConditions(t *testing.T) {
 	for name, change := range map[string]func(n *node){
 		"a maintenance":        func(n *node) { n.cond.Passive = true },
