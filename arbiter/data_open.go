@@ -14,6 +14,20 @@ type Open struct {
 	// Position is the end of the server's log.
 	Position string `json:"position,omitempty"`
 	At       int64  `json:"at,omitempty"`
+	// Seen is [Data.Serial] when it was proposed, from version 4 on. One that was under way for long
+	// drops no partner of a later pairing.
+	Seen uint64 `json:"seen,omitempty"`
+}
+
+// withOpenSeen is the version that brought [Open.Seen].
+const withOpenSeen = 4
+
+// Quoting returns the command with the serial of a record, if all nodes can read that.
+func (c Open) Quoting(r Record) Open {
+	if r.AtLeast(withOpenSeen) {
+		c.Seen = r.Groups[c.Group].Data.Serial
+	}
+	return c
 }
 
 // Pair says that the partner has every write that was acknowledged, and that none is from now on which it doesn't
@@ -79,6 +93,8 @@ func (c Open) apply(r Record) (Record, error) {
 		return r, refuse(Unacceptable, "%v may still write to the database of %s", g.Suspect, c.Group)
 	case g.Protection != ProtectFence:
 		return r, refuse(Unacceptable, "%s is held under protection %s, and a database needs %s", c.Group, g.Protection, ProtectFence)
+	case c.Seen != 0 && d.Epoch == c.Epoch && d.Partner != "" && d.Serial > c.Seen+1: // one change may be a [Pair] whose answer was lost
+		return r, refuse(Stale, "%s became the partner of %s after this was proposed (%d, now %d)", d.Partner, c.Group, c.Seen, d.Serial)
 	}
 	if err := g.writable(c.Group, c.Boot, c.Life); err != nil {
 		return r, err

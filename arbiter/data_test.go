@@ -75,6 +75,18 @@ func TestNothingOfVersion3IsProposedBeforeAllKnowIt(t *testing.T) {
 	}
 }
 
+func TestAnOpenQuotesNoSerialBeforeVersion4(t *testing.T) {
+	open := Open{Group: "db", Boot: Boot{Node: "a"}}
+	groups := map[string]Group{"db": {Data: Data{Serial: 7}}}
+	older, newer := Record{Version: 3, Groups: groups}, Record{Version: 4, Groups: groups}
+	if err := errors.Join(older.Readable(open.Quoting(older)), newer.Readable(open.Quoting(newer))); err != nil {
+		t.Error(err)
+	}
+	if err := older.Readable(open.Quoting(newer)); !errors.Is(err, ErrNotProposed) {
+		t.Errorf("proposed to nodes that don't know it: %v", err)
+	}
+}
+
 // After the backup somebody else may have written, or the writer went on alone.
 func TestARestoredLedgerTrustsNobodysData(t *testing.T) {
 	a := Boot{Node: "a", Kernel: "k1", Incarnation: "i"}

@@ -61,10 +61,11 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 // server open.
 func agreeForKeeper(client *ledger.Client, detached rundir.Marker) func(context.Context, arbiter.Command) error {
 	return func(ctx context.Context, c arbiter.Command) error {
-		if _, opens := c.(arbiter.Open); opens {
+		if open, opens := c.(arbiter.Open); opens {
 			if err := detached.Remove(); err != nil {
 				return err
 			}
+			c = open.Quoting(client.Newest())
 		}
 		return client.Agree(ctx, c)
 	}
