@@ -79,7 +79,7 @@ func (k Known) Verdict(node string) Verdict {
 		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
 	case k.Record.Sealed(): // the writer may go on by another ledger
 		return Verdict{Unproved, Reason{problem.LedgerSealed, "", "the ledger is sealed, so no node takes over"}}
-	case !side.Fresh: // it is gone as well; or this node is cut off, and its record is old
+	case !k.Fresh(node): // it is gone as well; or this node is cut off, and its record is old
 		return Verdict{Unproved, side.stale()}
 	case side.Reports && !side.Up: // its life outlasts a few missed looks
 		return Verdict{Unproved, because(problem.ServerDown, node, "the database server of %s doesn't answer", node)}

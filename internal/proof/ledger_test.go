@@ -14,6 +14,7 @@ type cluster struct {
 	knows   int  // the partner's release
 	dead    bool // the writer
 	cutOff  bool // the judging node
+	unsent  bool // the partner judges, with a report that the ledger lacks
 	stopped bool // the writer's server, in order
 }
 
@@ -30,7 +31,12 @@ func (c cluster) known() Known {
 		r.Nodes[s.Node] = arbiter.Node{Knows: knows, Servers: arbiter.Servers(map[string]arbiter.Served{"db": told})}
 	}
 	alive := func(node string) bool { return !c.cutOff && (!c.dead || node != c.Writer.Node) }
-	return Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return c.Obstacle }}
+	k := Known{Record: r, Group: "db", Fresh: alive, Alive: alive, Obstacle: func(string) string { return c.Obstacle }}
+	if c.unsent {
+		own, _ := r.Nodes[c.Partner.Node].Server("db")
+		k.Newer = map[string]arbiter.Served{c.Partner.Node: own}
+	}
+	return k
 }
 
 func TestTheLedgerAndTheProofTogether(t *testing.T) {
@@ -59,6 +65,9 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		},
 		"or lacks a heartbeat":                   {func(c *cluster) { c.dead, c.Partner.Lacks = true, "it lacks 3 s" }, Broken, Broken, "lacks 3 s"},
 		"a node that is cut off entitles nobody": {func(c *cluster) { c.cutOff = true }, Unproved, Unproved, "no fresh report"},
+		"not even itself, though it sees its own server": {
+			func(c *cluster) { c.cutOff, c.unsent = true, true }, Unproved, Unproved, "no fresh report",
+		},
 		"a partner of an older release gets a planned move": {
 			func(c *cluster) { c.knows, c.Partner.Reports = 2, false }, Unproved, Complete, "older release",
 		},
