@@ -60,6 +60,27 @@ func (s *Server) observe() {
 	if s.whyUnable() == "" {
 		s.able = now
 	}
+	if s.runs() {
+		s.ran = now
+	}
+	if s.data.record.Data.Partner != s.n.name {
+		s.unnamed = now
+	}
+}
+
+// runs reports whether both the server and its daemon run.
+func (s *Server) runs() bool {
+	p := s.n.process
+	return p != nil && !p.paused && s.works()
+}
+
+// unableSince is when the server lost the ability to take over. The ledger may name a partner that
+// has just stopped: that one was never able, and its stop is the change that must show.
+func (s *Server) unableSince() time.Duration {
+	if s.ran < s.unnamed && s.data.record.Data.Partner == s.n.name {
+		return s.ran
+	}
+	return s.able
 }
 
 // blockedShows is how much later than other changes a lock on the applier may show. The server
@@ -73,8 +94,8 @@ func (s *Server) whyUnable() string {
 	if d.Partner != s.n.name {
 		return "the ledger doesn't name it"
 	}
-	switch p, writer := s.n.process, s.data.named(d.Writer); {
-	case p == nil || p.paused || !s.works():
+	switch writer := s.data.named(d.Writer); {
+	case !s.runs():
 		return "it doesn't run"
 	case d.Life != s.life():
 		return "its server has restarted"
@@ -109,8 +130,8 @@ func (s *Server) judgeStatus() {
 		}
 		w.audit.Promised++
 		if why := o.whyUnable(); why != "" {
-			if w.known(o.able) {
-				w.fail("promise", "%s says that %s may take over, and since %v %s", s.n.name, o.n.name, o.able, why)
+			if since := o.unableSince(); w.known(since) {
+				w.fail("promise", "%s says that %s may take over, and since %v %s", s.n.name, o.n.name, since, why)
 			}
 		} else if lacks := d.lacking(o.disk, o.received...); len(lacks) > 0 {
 			w.fail("promise", "%s says that %s may take over, which lacks the acknowledged write %d", s.n.name, o.n.name, lacks[0])

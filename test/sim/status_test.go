@@ -15,6 +15,8 @@ type sight struct {
 
 	unwatched time.Duration // when its daemon was last unable to see it, or to report that
 	able      time.Duration // when it was last able to take over
+	ran       time.Duration // when it and its daemon last ran
+	unnamed   time.Duration // when it was last not the ledger's partner
 	barred    bool          // the ledger lets its node take nothing
 	outdated  time.Duration // since when its status says that it lacks writes; or 0
 }

@@ -1,0 +1,19 @@
+package sim
+
+import "testing"
+
+// TestRareStatuses plays the histories in which a status was once judged untrue.
+func TestRareStatuses(t *testing.T) {
+	rare := map[string][]uint64{
+		"databases":              {2916, 3588},
+		"virtual databases":      {4136},
+		"databases and blunders": {3959},
+	}
+	for _, k := range kinds {
+		for _, seed := range rare[k.name] {
+			if w := run(t, k.mixed(seed), tracer(), stormAndVerdicts); w.Found != "" {
+				t.Errorf("%s, %s", k.name, w.report(t))
+			}
+		}
+	}
+}
