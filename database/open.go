@@ -36,6 +36,9 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 	}
 	k.mu.Lock()
 	k.unopened = false
+	if k.beating.fails() { // that was before this opening, and the next one may wait long for the partner
+		k.beating.failed = nil
+	}
 	mayRestore := g.hasPartner() && !k.breached && k.missed == ""
 	k.mu.Unlock()
 	if mayRestore {

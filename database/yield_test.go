@@ -370,3 +370,18 @@ func TestAloneAfterCountsFromTheFirstCommitThatWaits(t *testing.T) {
 		want(t, b.after(300*time.Millisecond), "ledger: alone", "server: unpair")
 	})
 }
+
+func TestAHeartbeatThatACrashEndedIsNoFaultOfTheRestartedServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, time.Minute, open, serving)
+		b.after(1100 * time.Millisecond)
+		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errors.New("connection lost") } })
+		b.after(proof.Every)
+		b.stalls(func(s *State) { s.Writable, s.Life = false, "another" })
+		b.after(3 * lookEvery)
+		b.partnerSays(ready, nil)
+		if did := b.after(2 * leastTolerance); !b.Report().Writable || b.Fault() != "" || b.warns(problem.WritesHang) {
+			t.Errorf("the fault is %q, and it reports %+v, after %q", b.Fault(), b.Report(), did)
+		}
+	})
+}
