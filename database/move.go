@@ -53,7 +53,11 @@ func (k *Keeper) Demote(ctx context.Context, limit time.Duration, planned bool) 
 	if planned {
 		return k.handOver(ctx, &handover{k: k, limit: limit})
 	}
-	return k.demote(ctx, limit, nil)
+	err := k.demote(ctx, limit, nil)
+	if k.Report().Stop.Ordered { // that is a fault from now on, so the node must not ask for the group again
+		k.o.Changed()
+	}
+	return err
 }
 
 // demote closes the server for a planned move, or with nil for any other reason.

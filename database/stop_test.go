@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -146,5 +147,21 @@ func TestACancelledCloseKillsNothing(t *testing.T) {
 			t.Error(err)
 		}
 		want(t, b.tape.take(), "server: complete", "ledger: open", "server: open wait=false")
+	})
+}
+
+func TestAStoppedWriterReportsItsFaultBeforeItsDemotionEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alone := serving
+		alone.Data.Partner, alone.Data.Life = "", ""
+		b := newBench(t, 5*time.Second, State{}, alone)
+		var unfit atomic.Bool
+		b.o.Changed = func() { unfit.Store(b.Fault() != "") }
+		b.Inherit(3)
+		b.server.becomes(State{}, stopped)
+		b.after(time.Minute)
+		if err := b.Demote(t.Context(), time.Second, false); err != nil || !unfit.Load() {
+			t.Errorf("its node would ask for the group again; error: %v", err)
+		}
 	})
 }
