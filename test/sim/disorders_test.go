@@ -71,6 +71,7 @@ func (s *Server) suffers(fault int, long time.Duration) {
 		s.unit()
 	case fault == 4: // the worst moment: what was acknowledged by a replica is on its way to the client, and to its disk
 		s.stuck, s.blocked = w.now+long, 0
+		w.settles = max(w.settles, w.now+long/2)
 		w.after(long/2, func() { s.die("crashes") })
 	}
 }
