@@ -261,8 +261,15 @@ func (d *statements) Reopen(ctx context.Context) error {
 	})
 }
 
+// Kill may take effect after its caller gave up. Then it spares a server that was started since: a
+// signal goes to one process.
 func (d *statements) Kill(ctx context.Context) error {
+	var lives int
+	d.p.tell("finds the process", func() { lives = d.s.lives })
 	return d.call(ctx, "kill", func(done func(error)) {
+		if ctx.Err() != nil && d.s.lives != lives {
+			return
+		}
 		d.s.n.w.audit.spares(d.s)
 		d.s.die("is killed")
 		d.s.starts++ // what is about to start is killed, too
