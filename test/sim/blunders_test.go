@@ -260,8 +260,11 @@ func (s *Server) putInPlace(k disk, reboots bool) {
 	if g := d.record.Data; g.Writer == s.n.name {
 		// Nothing tells files with the same id and the last reported heartbeat from those that count.
 		if same := g.Trusts(s.n.name, k.copy); g.Epoch == 0 || same && (d.reported == 0 || d.rows(k)[d.reported]) {
-			for _, id := range d.lacking(k) {
-				d.excused[id]++
+			has := d.rows(k)
+			for _, id := range d.acknowledged {
+				if !has[id] { // also one that another blunder excuses, because that excuse ends
+					d.excused[id]++
+				}
 			}
 		}
 	}
