@@ -154,7 +154,7 @@ func (a *Audit) agreed(from *Process, c arbiter.Command, sent time.Duration, bef
 		a.notFromRunning(c, before.Groups[c.Group])
 	case arbiter.Release:
 		if !c.Dirty {
-			a.released(c)
+			a.released(c, sent)
 		}
 	case arbiter.Clear:
 		a.declaredDead(c.Suspect, before)
@@ -258,7 +258,7 @@ func (a *Audit) notFromRunning(c arbiter.Take, before arbiter.Group) {
 }
 
 // released checks that who says it gave a group back did.
-func (a *Audit) released(c arbiter.Release) {
+func (a *Audit) released(c arbiter.Release, sent time.Duration) {
 	n := a.w.machine(c.Boot)
 	if n.runs(c.Boot) && n.answers(c.Group) {
 		a.w.fail("G2", "%v released %s, and answers for it", c.Boot, c.Group)
@@ -266,7 +266,9 @@ func (a *Audit) released(c arbiter.Release) {
 	if n.runs(c.Boot) && n.service(c.Group).mayRun {
 		a.w.fail("G2", "%v released %s, and its service was not demoted", c.Boot, c.Group)
 	}
-	if n.runs(c.Boot) && !n.stack(c.Group).stuckOnStray {
+	// A daemon can't know that its predecessor's release is still on its way, and demotes once more.
+	repeated := n.service(c.Group).demoteStuck > sent
+	if n.runs(c.Boot) && !n.stack(c.Group).stuckOnStray && !repeated {
 		a.hooksEnded(n, c.Group, "released")
 	}
 	delete(a.unproved[c.Group], c.Boot)
