@@ -80,7 +80,16 @@ func (s *Server) followAsIs(ctx context.Context, c *session, writer database.Pee
 	if err := c.beginAt(ctx, from); err != nil {
 		return err
 	}
-	if err := c.follow(ctx, writer, there.Login, partner, source["tls"] == "YES"); err != nil || from == nil {
+	follow := func() error { return c.follow(ctx, writer, there.Login, partner, source["tls"] == "YES") }
+	if !partner {
+		if err := c.refetch(ctx, source["state"], follow); err != nil {
+			return err
+		}
+	}
+	if err := follow(); err != nil {
+		return err
+	}
+	if err := s.forgetCrash(); err != nil || from == nil {
 		return err
 	}
 	if f, err = c.nextApplied(ctx, from.String()); err != nil || !s.mayStepOver(f) {
@@ -140,6 +149,9 @@ func (s *Server) compare(ctx context.Context, c *session, state string) (from po
 	last, err3 := parsePosition(own["last"])
 	applied, err4 := parsePosition(own["applied"])
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
+		return nil, err
+	}
+	if err := s.refuseReused(ctx, c, theirs, logged, applied); err != nil {
 		return nil, err
 	}
 	passed := s.passed(last)

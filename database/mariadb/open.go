@@ -13,6 +13,9 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		if err := f.mayOpen(); err != nil {
 			return err
 		}
+		if err := s.forgetCrash(); err != nil {
+			s.o.Log.Warn("the note of a crash stays; this server may need a new copy when it follows another one", "err", err)
+		}
 		s.admitMembers(ctx)
 		// Before the wait is on, because to enable an event is a write; and before clients write, so
 		// that none runs late.

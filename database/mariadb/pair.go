@@ -44,6 +44,9 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 	if err := c.near(ctx, there, partner); err != nil {
 		return err
 	}
+	if err := c.awaitOwn(ctx, there, partner); err != nil {
+		return err
+	}
 	if err := s.wait(ctx, true); err != nil {
 		return err
 	}

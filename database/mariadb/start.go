@@ -17,9 +17,9 @@ import (
 
 // options are those with which a server starts closed: read_only, without the events that could
 // write past that, and with what becomes of transactions that the engine hasn't committed
-// (MDEV-33465). Where another server is the writer, this one removes them: no client was told of
-// them. A server that stays the writer must keep them: to use their numbers again would break its
-// replicas.
+// (MDEV-33465). Where another server is the writer, this one removes them, and fetches those that
+// the writer has (refetch.go). A server that stays the writer must keep them: to use their numbers
+// again would break its replicas.
 func options(role database.Role) []string {
 	as := "MASTER"
 	if role == database.Replica {

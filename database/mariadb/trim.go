@@ -14,7 +14,7 @@ import (
 )
 
 // Trim implements [database.Trimmer]. A server that starts as a replica after a crash cuts its log
-// by itself, so Trim only saves what that may remove. The fork may be "".
+// by itself, so Trim only saves what that may remove, and notes the crash. The fork may be "".
 func (s *Server) Trim(_ context.Context, fork string) error {
 	if !s.host.Gone() {
 		return nil
@@ -49,6 +49,9 @@ func (s *Server) keepUncommitted(index string, fork position) error {
 		}
 		if !newest.InUse {
 			return nil
+		}
+		if err := s.noteCrash(newest); err != nil {
+			return err
 		}
 		if _, err := s.keep(log, cut.tails[0]); err != nil {
 			return err

@@ -56,6 +56,8 @@ type Log struct {
 	Path   string
 	Server uint32 // the server_id of the server that wrote the file
 	InUse  bool   // the server runs, or has crashed
+	// AtStart says that the server began it when it started.
+	AtStart bool
 	// Encrypted says that no transaction could be read.
 	Encrypted bool
 	// Checkpoint is the name of the oldest log that MariaDB's crash recovery reads.
@@ -92,6 +94,7 @@ func read(file io.Reader, log Log, each func(Log, Transaction)) (Log, error) {
 			return log, unlessEOF(err)
 		case e.kind() == formatEvent && at == int64(len(magic)):
 			log.Server, log.InUse = e.uint32(5), e[17]&inUse != 0
+			log.AtStart = e.uint32(headerSize+2+50) != 0 // a time, after the versions of the format and the server
 		case e.kind() == encryptionEvent:
 			log.Encrypted = true
 			return log, nil
