@@ -28,6 +28,8 @@ type header struct {
 	State   string // its gtid_binlog_state: what its data hold, by server
 	Before  string // its gtid_binlog_pos before the copy began; older releases send none
 	Bytes   uint64 // about how large the data are
+
+	Upgraded map[string]string // see upgradeNotes
 }
 
 // Send implements [database.Server].
@@ -48,7 +50,8 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	s.copied()
 	s.admitMembers(ctx)
 	out := &local.Framed{To: to}
-	if err := json.NewEncoder(out).Encode(header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(row["datadir"])}); err != nil {
+	h := header{row["version"], row["state"], row["at"], mysqlbase.SizeOf(row["datadir"]), readUpgradeNotes(row["datadir"])}
+	if err := json.NewEncoder(out).Encode(h); err != nil {
 		return err
 	}
 	owner, err := s.exchange().Runner() // it follows links among the data
@@ -130,7 +133,7 @@ func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(
 			return err
 		}
 		return swap.InFresh(func(dir *os.Root) error {
-			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before))
+			return cmp.Or(dropLinks(dir), noteOrigin(dir, h.State, h.Before), writeUpgradeNotes(dir, h.Upgraded))
 		})
 	})
 }

@@ -96,7 +96,11 @@ func TestCopy(t *testing.T) {
 		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}
 
+	must(t, os.WriteFile(a.dir+"/data/mysql_upgrade_info", []byte("10.6.1-MariaDB"), 0o644))
 	must(t, a.copyTo(b, 0))
+	if text, err := os.ReadFile(b.dir + "/data/mysql_upgrade_info"); string(text) != "10.6.1-MariaDB" {
+		t.Errorf("the version of its data: %q, %v", text, err)
+	}
 	if state := b.look(); !state.Up || state.Writable {
 		t.Errorf("%+v", state)
 	}
