@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -31,6 +32,14 @@ func (f *facts) awaitsProbe(now time.Duration) reason {
 		}
 	}
 	return reason{}
+}
+
+// servicesReported reports whether another member, silent or not, has not seen the services stopped.
+func (f *facts) servicesReported() bool {
+	return slices.ContainsFunc(f.cfg.Peers, func(name string) bool {
+		report := f.rec.Nodes[name].Probe(f.cfg.Group)
+		return report == arbiter.Stray || report == arbiter.Probing
+	})
 }
 
 // WhyNoStart says why another member keeps the holder from starting a service, or "".

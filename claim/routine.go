@@ -44,8 +44,8 @@ func (m *Machine) MaySkip(r arbiter.Record) bool {
 		return true
 	case g.Holder.IsZero() || !m.clear() || r.KnowsAddresses() && g.Addresses != m.cfg.Addresses:
 		return false
-	case m.mine():
-		return true
+	case m.mine(): // a beat makes a silent member's report count again
+		return !m.servicesReported()
 	default: // a backup wakes by itself when the holder may have fallen silent
 		return m.now < m.silentAt() && r.Nodes[g.Holder.Node].IsDown(m.cfg.Group) == m.rec.Nodes[g.Holder.Node].IsDown(m.cfg.Group)
 	}

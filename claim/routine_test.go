@@ -77,6 +77,30 @@ func TestWhichRecordsABackupSkips(t *testing.T) {
 	}
 }
 
+func TestAHolderSkipsNoBeatWhileAMemberReportsServices(t *testing.T) {
+	for probes, skips := range map[string]bool{
+		arbiter.Probes(map[string]arbiter.Probe{"db": arbiter.Stray}):   false,
+		arbiter.Probes(map[string]arbiter.Probe{"db": arbiter.Probing}): false,
+		arbiter.Probes(map[string]arbiter.Probe{"web": arbiter.Stray}):  true,
+	} {
+		_, c := backupOfA()
+		c.Peers = []string{"a"}
+		m, r := claim.New(c), heldByA(1)
+		a := r.Nodes["a"]
+		a.Probes = probes
+		r.Nodes["a"], r.Groups = a, nil
+		for _, action := range m.Step(time.Second, claim.Renewed{Sent: time.Second, Record: r}) {
+			take := action.(claim.Propose).Command
+			r, _ = arbiter.Apply(r, take)
+			r.Index++
+			m.Step(time.Second, claim.Proposed{Command: take, Sent: time.Second, Record: r})
+		}
+		if r.Groups["db"].Holder != c.Self || m.MaySkip(r) != skips {
+			t.Errorf("%q: skips is %v: %s", probes, m.MaySkip(r), m.View().Reason)
+		}
+	}
+}
+
 // The last look before a shot asks the machine, so it must see each beat of its suspect.
 func TestNoRecordIsSkippedWhileASuspectIsPursued(t *testing.T) {
 	r := heldByA(1)
