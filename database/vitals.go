@@ -84,6 +84,7 @@ type vitals struct {
 	advanced time.Duration // when a replica last received or applied something
 	ended    time.Duration // when a commit was last seen to end on the open server
 	fed      bool          // the partner receives commits from a server that answers no look
+	unseen   time.Duration // until when such a server may have committed without the partner reporting it
 	crammed  bool          // only heartbeats commit, on a disk without any room; those don't count
 
 	// These are about a writer that holds the group.
@@ -160,6 +161,9 @@ func (k *Keeper) noteAilment(now time.Duration) {
 	}
 	// The partner may see commits end on a server that is too busy for looks. Its word is that old.
 	m, _ := g.member(g.Data.Partner)
+	if !s.Up && !s.Hangs && k.serves != 0 && g.witnessFails(v.fed) {
+		v.unseen = now - lookEvery
+	}
 	if v.fed = !s.Up && !s.Hangs && m.Alive && g.side(m.Node).Fed; v.fed {
 		v.ended = max(v.ended, now-proof.Standstill-proof.Every/2)
 	}
@@ -168,6 +172,14 @@ func (k *Keeper) noteAilment(now time.Duration) {
 		s.Stall = Stall{}
 	}
 	v.note(now, ailmentOf(s, k.beating.underWay(now), k.beating.fails() || crammed))
+}
+
+// witnessFails reports whether the partner can't say that commits have stopped: it is away, or it
+// received them until its link broke.
+func (g Standing) witnessFails(wasFed bool) bool {
+	m, paired := g.member(g.Data.Partner)
+	p := g.side(m.Node)
+	return paired && (!m.Alive || p.Reports && !p.Up || wasFed && !p.Receiving)
 }
 
 // hindrance says for people what the open server's heartbeat waits for. It is called with the lock.

@@ -114,6 +114,8 @@ func (k *Keeper) mustYield(now time.Duration) bool {
 		return false
 	case a == gone && k.serves != 0 && !g.Aside && g.partnerIsReady():
 		return true
+	case a == silent && k.vitals.unseen != 0 && now-k.vitals.unseen < k.o.DownAfter:
+		return false
 	case a == gone || a == silent:
 		return long && g.partnerIsAble()
 	}

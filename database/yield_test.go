@@ -385,3 +385,32 @@ func TestAHeartbeatThatACrashEndedIsNoFaultOfTheRestartedServer(t *testing.T) {
 		}
 	})
 }
+
+func TestASilentWriterGetsItsPatienceAnewWhenItsWitnessWasInterrupted(t *testing.T) {
+	fed, cut := ready, ready
+	fed.Fed, cut.Receiving = true, false
+	for name, row := range map[string]struct {
+		alive bool
+		then  proof.Facts
+	}{
+		"the link breaks":              {true, cut},
+		"the partner's daemon returns": {false, ready},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newProving(t, 5*time.Second, open, serving)
+				b.after(1100 * time.Millisecond)
+				b.partnerSays(fed, func(g *Standing) { g.Members[1].Alive = row.alive })
+				b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+				b.after(time.Minute)
+				b.partnerSays(row.then, func(g *Standing) { g.Members[1].Alive = true })
+				if b.after(defaultDownAfter / 2); b.Fault() != "" {
+					t.Errorf("too early: %s", b.Fault())
+				}
+				if b.after(defaultDownAfter / 2); b.Fault() == "" {
+					t.Error("nothing comes, and it keeps the group")
+				}
+			})
+		})
+	}
+}
