@@ -175,6 +175,26 @@ func (n *Node) killItemCalls() {
 	}
 }
 
+// restTime is how long a member whose service has failed is refused as the target of a switchover.
+const restTime = time.Minute
+
+// finishEditsAfterRest goes on with an edit whose switchover waits for a member to end its rest.
+// A rest that began late in the storm outlasts the time for recovery.
+func (w *World) finishEditsAfterRest() {
+	waits := func(group string) bool {
+		holder := w.openOn(group)
+		unfit := func(n *Node) bool { return w.ledger.record.Nodes[n.name].WhyUnfit(group) != "" }
+		return holder != nil && !holder.stack(group).onlyGrew(w.listing) && slices.ContainsFunc(w.members(), unfit)
+	}
+	if w.plan.Edits == 0 || !slices.ContainsFunc(w.groups, waits) {
+		return
+	}
+	for end := w.plan.Storm + restTime + 20*time.Second; w.Found == "" && w.now < end; {
+		w.finishEdits()
+		w.runTo(w.now + time.Second)
+	}
+}
+
 // finishEdits is what the manual asks for after an edit: reload every node, and move a group whose
 // former list is still in force. People also stop what they started and no longer list.
 func (w *World) finishEdits() {

@@ -128,6 +128,7 @@ func (w *World) storm() {
 			well = -1
 		}
 	}
+	w.finishEditsAfterRest()
 	w.audit.recovered()
 	resets, calls := w.audit.Resets, w.audit.itemCalls
 	w.runTo(w.now + quiet)
