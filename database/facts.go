@@ -77,7 +77,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	f.Data, f.Applied, f.Received = r.applied.Data, r.applied.Number, r.received
 	f.Receiving, f.Acknowledges, f.Applying = s.Connected, s.Acknowledges, s.Applying
 	f.Loses = arbiter.Brief(s.problem(func(p Problem) bool { return p.LostByMove }))
-	f.Advancing = r.since != 0 && k.report.At-r.since < proof.Standstill-proof.Every/2 // looks come a second apart
+	f.Advancing = r.since != 0 && !r.mayStand() && k.report.At-r.since < proof.Standstill-proof.Every/2 // looks come a second apart
 	f.Fed = s.Connected && k.vitals.advanced != 0 && now-k.vitals.advanced < proof.Standstill
 	if r.failed != nil {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("its heartbeat can't be read: "+r.failed.Error()))

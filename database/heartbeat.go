@@ -49,8 +49,14 @@ func (b *beating) underWay(now time.Duration) time.Duration {
 type reading struct {
 	applied  Heartbeat
 	since    time.Duration // when that was first read
+	undated  bool          // the look before that read none, so it may have been applied long ago
 	received uint64
 	failed   error
+}
+
+// mayStand reports whether several heartbeats wait behind one of unknown age.
+func (r *reading) mayStand() bool {
+	return r.undated && r.received >= r.applied.Number+uint64(proof.Standstill/proof.Every)
 }
 
 // beat commits a heartbeat every second while this node is the writer, until ctx ends.
@@ -237,9 +243,9 @@ func (r *reading) update(now time.Duration, is reading) {
 		r.failed = is.failed
 		return
 	case is.applied == r.applied:
-		is.since = r.since
+		is.since, is.undated = r.since, r.undated
 	default:
-		is.since = now
+		is.since, is.undated = now, r.applied.Number == 0
 	}
 	if is.applied.Data == r.applied.Data && is.applied.Number >= r.applied.Number {
 		is.received = max(is.received, r.received) // the writer's newest may be on its way

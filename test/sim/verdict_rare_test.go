@@ -8,7 +8,7 @@ func TestRareStatuses(t *testing.T) {
 		"services and databases": {362},
 		"databases":              {2916, 3588},
 		"virtual databases":      {4136},
-		"databases and blunders": {3959},
+		"databases and blunders": {3442, 3959},
 	}
 	for _, k := range kinds {
 		for _, seed := range rare[k.name] {
