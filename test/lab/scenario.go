@@ -94,13 +94,25 @@ func (l *Lab) Play(ctx context.Context, o *Observer, f Fault, atLeast time.Durat
 		return r, fmt.Errorf("%s: %w", f.Name, err)
 	}
 	r.Report = o.Report(from, wall())
-	if now := o.Holders(); len(now) > 0 {
+	if now := o.nextHolders(ctx); len(now) > 0 {
 		r.Heir = now[0]
 		if slices.Contains(now, Other(holder)) && !f.Stays {
 			r.Heir = Other(holder)
 		}
 	}
 	return r, nil
+}
+
+// nextHolders are the machines that answer now, or within a moment: on a busy machine a single look
+// may find nobody although the address is up.
+func (o *Observer) nextHolders(ctx context.Context) (now []string) {
+	ctx, cancel := context.WithTimeout(ctx, watchAfter)
+	defer cancel()
+	_ = o.Await(ctx, func(holders []string) bool { // at its end, nobody answers
+		now = holders
+		return len(now) > 0
+	})
+	return now
 }
 
 // soleHolder waits until exactly one machine answers: a fault is inflicted on a healthy cluster.
