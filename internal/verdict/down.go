@@ -48,7 +48,7 @@ func (c *Cluster) candidates(g *Group) (able string, obstacles []obstacle) {
 	for _, m := range g.Members {
 		o := c.againstHolding(g, m)
 		if m.Name == g.Suspect && o.stage != stagePresence && o.stage != stageFailure {
-			o = obstacle{stage: stageFailure, Cause: unreleased(g)}
+			o = againstSuspect(g, m)
 		}
 		if o.IsZero() {
 			return m.Name, nil
@@ -56,6 +56,15 @@ func (c *Cluster) candidates(g *Group) (able string, obstacles []obstacle) {
 		obstacles = append(obstacles, o)
 	}
 	return "", obstacles
+}
+
+// againstSuspect is why a group's suspect can't hold it. One whose stop fails does not release it by
+// itself, whatever else is in its way.
+func againstSuspect(g *Group, m Member) obstacle {
+	if m.Failure.IsZero() || g.FormerBoot {
+		return obstacle{stage: stageFailure, Cause: unreleased(g)}
+	}
+	return failed(g, m)
 }
 
 // stuck is the cause where no member can hold a group. The database's own account is the better one,

@@ -57,9 +57,14 @@ func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
 	case unfit != "" && !m.FitOnceAlone:
 		return obstacle{stage: stageFitness, unfit: unfit, Cause: Cause{Problem: unfitFor(g.Name, unfit, m.Name)}}
 	case !m.Failure.IsZero():
-		return obstacle{stage: stageFailure, failure: m.Failure, Cause: Cause{Problem: m.Failure.On(g.Name, m.Name)}}
+		return failed(g, m)
 	}
 	return obstacle{}
+}
+
+// failed is the obstacle of a member whose last start or stop has failed.
+func failed(g *Group, m Member) obstacle {
+	return obstacle{stage: stageFailure, failure: m.Failure, Cause: Cause{Problem: m.Failure.On(g.Name, m.Name)}}
 }
 
 // againstTakeOver is why a member would not get a group if its holder crashed now.

@@ -47,6 +47,10 @@ func hookFails(member int) change {
 	}
 }
 
+func stopFails(w *world) {
+	w.Suspect, w.Members[0].Failure = "db1", problem.Failure{Step: problem.StepDemote, Detail: "exit status 1"}
+}
+
 func vrrpOn(self string) change {
 	return func(w *world) {
 		w.Cluster, w.VRRP, w.Fence = Cluster{Self: self, Nodes: map[string]Node{self: {Presence: IsAlive}}}, true, false
@@ -125,6 +129,7 @@ var verdicts = []struct {
 	{[]change{is("db1", IsSilent), maintenance}, problem.Maintenance, down + "db1 may still have it up, and is not fenced during the maintenance"},
 	{[]change{is("db1", IsSilent), sealed}, problem.LedgerSealed, down + "it is sealed"},
 	{[]change{free, is("db2", IsSilent), func(w *world) { w.Suspect, w.FormerBoot = "db1", true }}, problem.NotProvedOff, down + "a former boot of db1 may still have it up; db2 is silent"},
+	{[]change{free, is("db2", IsSilent), unfit("db1", "a check fails"), stopFails}, problem.DemoteFailed, down + "the demote hook fails on db1 (exit status 1); db2 is silent"},
 	{[]change{is("db1", IsSilent)}, problem.UnderWay, down + "its holder db1 is silent; db2 is about to take over"},
 	{[]change{is("db1", IsSilent), takenByDB2}, problem.UnderWay, down + "db1 may still have it up; db2 takes it once that is ruled out"},
 	{[]change{is("db1", IsSilent), takenByDB2, func(w *world) { w.Fencer = "db2" }}, problem.UnderWay, down + "db2 is fencing db1"},
