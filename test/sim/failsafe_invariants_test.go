@@ -42,13 +42,14 @@ type tenancy struct {
 	used       time.Duration           // by its newest permit that needed promises
 	given      map[*Node]time.Duration // by each heir's newest promise
 	arrived    map[*Node]time.Duration // by the newest one that has reached its present daemon
+	dirty      map[string]bool         // the groups that it gave up without a stop, and has not taken since
 }
 
 func (t *tenancy) end() time.Duration { return max(t.byBeats, t.byPromises) }
 
 func (a *Audit) tenancy(b arbiter.Boot) *tenancy {
 	if a.tenancies[b] == nil {
-		a.tenancies[b] = &tenancy{given: map[*Node]time.Duration{}, arrived: map[*Node]time.Duration{}}
+		a.tenancies[b] = &tenancy{given: map[*Node]time.Duration{}, arrived: map[*Node]time.Duration{}, dirty: map[string]bool{}}
 	}
 	return a.tenancies[b]
 }
@@ -183,9 +184,10 @@ func (a *Audit) keepsPromise(p *Process, c arbiter.Command) {
 	}
 }
 
-// sparesHolder is G3 for a holder that holds by promises: only an operator who insists has it shot.
-func (a *Audit) sparesHolder(p *Process, it *intent, target *Node) {
-	if !it.forced && a.onPromises(target) {
+// sparesHolder is G3 for a holder that holds by promises: like one that beats, it is shot only for an
+// operator who insists, or for another group that it failed to stop.
+func (a *Audit) sparesHolder(p *Process, it *intent, target *Node, group string) {
+	if !it.forced && !a.tenancy(target.bootID()).dirty[group] && a.onPromises(target) {
 		a.w.fail("G3", "%v shoots %v, which holds by promises", p.boot, target.bootID())
 	}
 }

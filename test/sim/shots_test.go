@@ -38,6 +38,10 @@ func (a *Audit) intends(c arbiter.Command, before, after arbiter.Record) {
 	case arbiter.Intent:
 		a.replaces(c.Boot, c.Suspect, before)
 		a.intents[c.Suspect.Node] = &intent{by: c.Boot, target: c.Suspect, began: a.w.now, fired: map[*Process]int{}}
+	case arbiter.Release:
+		a.tenancy(c.Boot).dirty[plain(c.Group)] = c.Dirty
+	case arbiter.Take:
+		delete(a.tenancy(c.Boot).dirty, plain(c.Group))
 	case arbiter.Cycle:
 		a.replaces(c.Boot, c.Target, before)
 		a.intents[c.Target.Node] = &intent{by: c.Boot, target: c.Target, former: c.Suspect, began: a.w.now, fired: map[*Process]int{}}
@@ -91,7 +95,7 @@ func (a *Audit) fires(p *Process, s fence.Shot, target *Node) {
 	case it.ended > 0 && now > it.ended+stale:
 		a.w.fail("G3", "%v shoots %v; that is settled since %v", by, s.Boot, it.ended)
 	}
-	a.sparesHolder(p, it, target)
+	a.sparesHolder(p, it, target, plain(s.Group))
 	if s.Group != "" {
 		a.entitled(p, s, target)
 	}
