@@ -79,9 +79,11 @@ func (s *Server) runs() bool {
 }
 
 // unableSince is when the server lost the ability to take over. The ledger may name a partner that
-// has just stopped: that one was never able, and its stop is the change that must show.
+// has just stopped: that one was never able, and its stop is the change that must show. So it is once the
+// writer is gone: a stuck applier no longer counts then.
 func (s *Server) unableSince() time.Duration {
-	if s.ran < s.unnamed && s.data.record.Data.Partner == s.n.name {
+	d := &s.data.record.Data
+	if d.Partner == s.n.name && (s.ran < s.unnamed || !s.runs() && !s.data.named(d.Writer).serves()) {
 		return s.ran
 	}
 	return s.able

@@ -5,7 +5,7 @@ import "testing"
 // TestRareStatuses plays the histories in which a status was once judged untrue.
 func TestRareStatuses(t *testing.T) {
 	rare := map[string][]uint64{
-		"services and databases": {362},
+		"services and databases": {362, 1635},
 		"databases":              {2916, 3588},
 		"virtual databases":      {4136},
 		"databases and blunders": {3442, 3959},

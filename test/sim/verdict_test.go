@@ -42,6 +42,16 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+// TestRareVerdicts replays histories with services that few seeds bring about.
+func TestRareVerdicts(t *testing.T) {
+	services := observedKinds[len(observedKinds)-1]
+	for _, seed := range []uint64{127, 226, 647, 1038, 1526, 1538} {
+		if w := run(t, services.mixed(seed), tracer(), lastingTroubles); w.Found != "" {
+			t.Error(w.report(t))
+		}
+	}
+}
+
 // stormAndVerdicts is a storm, after which the status must be true.
 func stormAndVerdicts(w *World) {
 	w.storm()
@@ -49,10 +59,17 @@ func stormAndVerdicts(w *World) {
 	w.judgeVerdicts()
 }
 
+// newsTime is how long nodes may differ, while one's findings are on their way to the others.
+const newsTime = 250 * time.Millisecond
+
 // judgeVerdicts checks what all nodes say of each group. Then the holder of one crashes, which shows
 // whether they were right.
 func (w *World) judgeVerdicts() {
 	said := w.statuses()
+	if w.plan.Observed && slices.ContainsFunc(w.groups, func(g string) bool { return len(slices.Compact(verdictsOn(g, said))) > 1 }) {
+		w.runTo(w.now + newsTime)
+		said = w.statuses()
+	}
 	for _, group := range w.groups {
 		w.judgeNow(group, said)
 	}
@@ -69,7 +86,7 @@ func (w *World) judgeVerdicts() {
 		}
 	case len(verdicts) > 0 && w.servedOn(group) != nil && w.rulesOutTakeOver(group, verdicts[0]):
 		w.audit.NoFailover++
-		if w.survivesCrash(group) {
+		if w.survivesCrash(group) && !onlyFailedToStart(w.openOn(group), verdicts[0], group, said) {
 			w.fail("verdict", "a status said %q, and %v took over", verdicts[0].Text(group, "is"), w.upOn(group))
 		}
 	}
@@ -80,6 +97,15 @@ func (w *World) judgeVerdicts() {
 func (w *World) rulesOutTakeOver(group string, v api.Verdict) bool {
 	unproved := v.Cause.Code == problem.PromoteFailed || v.Cause.Code == problem.DemoteFailed || w.serverOf(w.nodes[0], group) != nil
 	return w.plan.Observed && v.State == api.StateNoFailover && !unproved
+}
+
+// onlyFailedToStart reports whether a verdict's cause is about another member, and a failed start was
+// held against this one.
+func onlyFailedToStart(n *Node, v api.Verdict, group string, said []api.Status) bool {
+	failed := func(p api.Problem) bool {
+		return p.Code == problem.PromoteFailed && p.Node == n.name && plain(p.Group) == group
+	}
+	return v.Cause.Node != "" && v.Cause.Node != n.name && slices.ContainsFunc(said[0].Problems, failed)
 }
 
 // judgeNow compares the verdicts on a group with the world, and with each other.
