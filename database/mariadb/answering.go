@@ -258,7 +258,7 @@ func (s *Server) askMember(ctx context.Context, password string, m database.Peer
 	}
 	defer there.Close()
 	r, err1 := there.replica(ctx)
-	self, err2 := there.Row(ctx, `SELECT @@server_id AS id,
+	self, err2 := there.Row(ctx, `SELECT @@global.server_id AS id,
 		(SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Rpl_semi_sync_slave_status') AS answers`)
 	acknowledges := r["slave_io_running"] == "Yes" && r["master_server_id"] == source && self["answers"] == "ON"
 	return report{m, acknowledges, self["id"], r["master_user"], errors.Join(err1, err2)}

@@ -258,7 +258,7 @@ func TestANewCopyWaitsForABackup(t *testing.T) {
 	}
 }
 
-// db init changes a server_id of 1. Until the next write, mariadb-backup then reports no position.
+// After a change of server_id, mariadb-backup reports no position until the next write.
 func TestCopyOfAnIdleServerWithANewID(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2)

@@ -66,7 +66,7 @@ func (s *Server) followAsIs(ctx context.Context, c *session, writer database.Pee
 		return err
 	}
 	defer there.Close()
-	source, err := there.Row(ctx, "SELECT @@server_id AS id, @@global.gtid_binlog_state AS state, @@have_ssl AS tls")
+	source, err := there.Row(ctx, "SELECT @@global.server_id AS id, @@global.gtid_binlog_state AS state, @@have_ssl AS tls")
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func (s *Server) Expect(e database.Expected) {
 
 // CommitHeartbeat implements [database.Prover].
 func (s *Server) CommitHeartbeat(ctx context.Context, h database.Heartbeat) (string, error) {
-	c, err := s.wrap(s.host.Heartbeats(ctx))
+	c, err := s.forWriting(ctx, s.host.Heartbeats)
 	if err != nil {
 		return "", err
 	}

@@ -130,7 +130,7 @@ func (c *session) answersAlone(ctx context.Context, there *session, partner data
 	if err != nil {
 		return true, err
 	}
-	self, err := c.Row(ctx, `SELECT @@server_id AS id, (SELECT variable_value FROM information_schema.global_status
+	self, err := c.Row(ctx, `SELECT @@global.server_id AS id, (SELECT variable_value FROM information_schema.global_status
 		WHERE variable_name = 'Rpl_semi_sync_master_clients') AS clients`)
 	if err != nil {
 		return true, err
@@ -157,7 +157,7 @@ func (c *session) answersAlone(ctx context.Context, there *session, partner data
 // the write goes on waiting in the server: to end it there would keep it on this server alone.
 // Meanwhile it calls release every now and then.
 func (s *Server) mark(ctx context.Context, release func() error) (position, error) {
-	c, err := s.host.Lasting(ctx)
+	c, err := s.forWriting(ctx, s.host.Lasting)
 	if err != nil {
 		return nil, err
 	}

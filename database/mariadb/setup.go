@@ -120,7 +120,7 @@ func (s *Server) accountSteps(ctx context.Context, c *session, p Plan) ([]databa
 // wanted are the settings of this server. What was written once stays, or the file would change
 // each time. Names and addresses stay as the server has them: another file may have set them.
 func wanted(p Plan, f facts, file settingsText) []setting {
-	out := settings(mysqlbase.ServerID(p, f.set["server_id"]))
+	out := settings(serverID(p, f, file))
 	relay := slices.IndexFunc(out, func(set setting) bool { return set.name == "relay_log" })
 	out[relay].value = cmp.Or(f.set["relay_log"], out[relay].value)
 	if file.hasRelaySync() { // it stays in the place by which Mend knows it

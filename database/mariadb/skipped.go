@@ -106,7 +106,7 @@ func (s *Server) hasHole(ctx context.Context, from position) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	row, err := c.Row(ctx, "SELECT @@global.gtid_slave_pos AS at, @@log_bin_index AS logs, @@server_id AS id")
+	row, err := c.Row(ctx, "SELECT @@global.gtid_slave_pos AS at, @@log_bin_index AS logs, @@global.server_id AS id")
 	if c.Close(); err != nil {
 		return false, err
 	}

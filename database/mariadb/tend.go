@@ -143,12 +143,12 @@ func (s *Server) allowTending() {
 }
 
 func (s *Server) noteEvents(ctx context.Context) error {
-	c, err := s.host.Lasting(ctx) // the write may wait for the partner, and is left to that
+	c, err := s.forWriting(ctx, s.host.Lasting) // the write may wait for the partner, and is left to that
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return errors.Join((&session{c, s}).loadBars(ctx), c.NoteEvents(ctx))
+	return errors.Join(c.loadBars(ctx), c.NoteEvents(ctx))
 }
 
 // stuck reports whether a commit waits for long although a replica is there that acknowledges.
