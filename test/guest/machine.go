@@ -41,8 +41,12 @@ const (
 		"-device i6300esb -action watchdog=reset"
 	kernelOptions = "console=ttyS0 loglevel=4 no_timer_check tsc=reliable mitigations=off cryptomgr.notests " +
 		"norandmaps init_on_alloc=0 nowatchdog lsm=capability initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,ftrace_check_for_weak_functions"
-	systemdOptions = " net.ifnames=0 systemd.wants=lab-jobs.service systemd.show_status=error"
 )
+
+// systemdOptions put the reason of a unit's failure on the console. Nobody logs in, so logind is
+// masked: if it and another unit keep failing in turns, the boot never ends, and no command runs.
+const systemdOptions = " net.ifnames=0 systemd.wants=lab-jobs.service systemd.mask=systemd-logind.service " +
+	"systemd.show_status=error systemd.journald.forward_to_console=1 systemd.journald.max_level_console=notice"
 
 // Prepare returns the emulator's process. [Start] switches the power on, and killing it cuts
 // the power. With a tap from [OpenTap] the guest has a network card (module virtio_net).
@@ -102,10 +106,15 @@ func (m Machine) BootID() string {
 	return strings.TrimSpace(string(text))
 }
 
-// Console is the end of what the kernel, the boot script and the emulator have printed.
+// Console is what the kernel, the boot script, systemd and the emulator have printed. A long text
+// loses its middle, because the first failure is often the cause of the last.
 func (m Machine) Console() string {
+	const kept = 4000 // bytes at each end
 	text, _ := os.ReadFile(m.path("console"))
-	return string(text[max(0, len(text)-4000):])
+	if len(text) <= 2*kept {
+		return string(text)
+	}
+	return fmt.Sprintf("%s\n[%d bytes left out]\n%s", text[:kept], len(text)-2*kept, text[len(text)-kept:])
 }
 
 // ended reports whether the emulator was started and runs no more.
@@ -124,7 +133,7 @@ func (m Machine) await(ctx context.Context, done func() bool) error {
 	defer tick.Stop()
 	for !done() {
 		if m.ended() {
-			return fmt.Errorf("the guest is off; its console ends with: %s", m.Console())
+			return fmt.Errorf("the guest is off; its console has: %s", m.Console())
 		}
 		select {
 		case <-tick.C:
