@@ -43,6 +43,9 @@ func (m Machine) makeOwnDisk() error {
 	return err
 }
 
+// DiscardDisk gives a guest that is off a new disk of its own at its next boot.
+func (m Machine) DiscardDisk() error { return os.RemoveAll(m.ownDisk()) }
+
 // diskOptions attach the disks. Writes go to the host's page cache, where all guests see them. So a
 // power cut loses exactly what the guest's kernel had not written yet.
 func (m Machine) diskOptions() (options []string) {

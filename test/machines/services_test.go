@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/test/guest"
 	"github.com/solevip/solevip/test/lab"
 )
 
@@ -26,16 +25,13 @@ var (
 // This test is part of `make test`. It follows docs/services.md on Debian with systemd. Both members'
 // kernels have the same disks, and the arbiter is the client. The stories build on each other.
 func TestGuestsShareDisks(t *testing.T) {
-	system, err := guest.SystemDisk()
-	if err != nil {
-		t.Skip(err)
-	}
 	disks, err := emptyDisks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newCluster(t, lab.Options{System: system, SAN: disks})
+	c := newCluster(t, lab.Options{System: systemDisk(t), SAN: disks})
 	c.must(c.Up())
+	c.must(c.awaitSoundSystems(nodes...))
 	c.story("address", cluster.protectAddress)
 	c.story("NFS", cluster.exportFiles)
 	c.story("20 switchovers", cluster.moveFilesOften)
