@@ -51,7 +51,7 @@ test: setup ## run all tests (root, for those with real packets)
 	@rm -f bin/figures.txt; mkdir -p bin
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 3 ./test/db
-	$(GO) test -timeout 30m ./test/machines
+	$(GO) test -timeout 1h ./test/machines
 	$(GO) test -timeout 30m -count 1 -p 2 -parallel 2 ./test/systemd ./test/packages
 	@cat bin/figures.txt 2>/dev/null || true
 	[ ! -e $(NEWEST)/complete ] || SOLEVIP_POSTGRESQL=$(NEWEST)/bin $(GO) test -timeout 30m ./database/postgresql

@@ -122,7 +122,9 @@ func (c cluster) ctx() context.Context {
 func (c cluster) sh(node, script string) string {
 	c.t.Helper()
 	out, err := c.RunOn(c.ctx(), node, "sh", "-ec", script)
-	c.must(err)
+	if err != nil {
+		c.t.Fatalf("%v\n%s", err, out)
+	}
 	return strings.TrimSpace(out)
 }
 

@@ -78,11 +78,19 @@ func (c cluster) protectAddress() {
 
 // extendFile adds lines to the configuration, and reloads one node after the other.
 func (c cluster) extendFile(lines string) {
+	check, reload, _ := strings.Cut(c.recipes().reload, "\n")
 	for _, node := range nodes {
-		add := guest.Quote("echo", lines) + " >>/etc/solevip/solevip.yaml\n"
-		out, err := c.RunOn(c.ctx(), node, "sh", "-ec", "exec 2>&1\n"+add+c.recipes().reload)
-		if err != nil || strings.Contains(out, "warning") {
-			c.t.Fatalf("check and reload on %s: %v\n%s", node, err, out)
+		c.sh(node, guest.Quote("echo", lines)+" >>/etc/solevip/solevip.yaml")
+		var out string
+		c.eventually(func() error {
+			// On a busy host, systemd may answer later than check waits. A user is told to try again.
+			if out = c.sh(node, "exec 2>&1\n"+check); strings.Contains(out, "it was not checked") {
+				return fmt.Errorf("check on %s:\n%s", node, out)
+			}
+			return nil
+		})
+		if out += c.sh(node, "exec 2>&1\n"+reload); strings.Contains(out, "warning") {
+			c.t.Fatalf("check and reload on %s:\n%s", node, out)
 		}
 	}
 }
