@@ -15,46 +15,33 @@ import (
 
 const reference = "../docs/configuration.md"
 
-// TestTheReferenceIsTheSchema compares the tables of the reference with the tags: every key, its
-// kind and limits, and its default, in the same order, and no other.
+// TestTheReferenceIsTheSchema compares the tables of the reference with the tags: every key once,
+// with its kind, limits and default, and no other.
 func TestTheReferenceIsTheSchema(t *testing.T) {
 	b, err := os.ReadFile(reference)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var documented []Key
-	for line := range strings.Lines(string(b)) {
-		if !strings.HasPrefix(line, "| `") {
-			continue
-		}
-		cells := strings.Split(line, " | ")
-		if len(cells) < 4 {
-			t.Fatalf("a row with %d cells: %s", len(cells), line)
-		}
-		k := Key{Path: strings.Trim(cells[0], "| `"), Type: cells[1], Default: cells[2]}
-		if k.Default == "–" {
-			k.Default = ""
-		}
-		if like, ok := strings.CutPrefix(k.Type, "as "); ok { // a mapping that was described before
-			documented = append(documented, alike(documented, strings.Trim(like, "`*"), strings.Trim(k.Path, "*"))...)
-			continue
-		}
-		documented = append(documented, k)
+	want := Keys()
+	for i := range want {
+		want[i].Type = shortType(want[i].Type)
 	}
-	if diff := cmp.Diff(Keys(), documented); diff != "" {
+	got := documentedKeys(t, string(b))
+	for _, keys := range [][]Key{want, got} {
+		slices.SortFunc(keys, func(a, b Key) int { return strings.Compare(a.Path, b.Path) })
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("%s (-schema +documented):\n%s", reference, diff)
 	}
 }
 
-// alike are the keys below one path, as those of another.
-func alike(keys []Key, below, path string) (out []Key) {
-	for _, k := range keys {
-		if rest, ok := strings.CutPrefix(k.Path, below); ok {
-			k.Path = path + rest
-			out = append(out, k)
-		}
-	}
-	return out
+var mappingBy = regexp.MustCompile(`mapping by ([A-Z]+) of (.+)`)
+
+// shortType is a type as the reference writes it. A range needs no word for its kind, because only
+// a duration has a unit.
+func shortType(s string) string {
+	s = strings.NewReplacer("true or false", "boolean", "absolute path", "path", "number ", "", "duration ", "").Replace(s)
+	return mappingBy.ReplaceAllString(s, "$2 by $1")
 }
 
 func TestTheReferenceLeadsToTheExample(t *testing.T) {
