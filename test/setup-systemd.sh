@@ -8,7 +8,7 @@ umask 022
 . "$(dirname "$0")/setup-common.sh"
 
 folder=$cache/systemd-lab
-[ $# -gt 0 ] || set -- mariadb postgresql firewalls
+[ $# -gt 0 ] || set -- mariadb postgresql firewalls ansible
 
 without() {
 	echo "setup: tests with systemd are skipped: $*"
@@ -68,6 +68,7 @@ for kind; do
 	postgresql) make_layer postgresql postgresql ;;
 	storage) make_layer storage udev kmod nfs-kernel-server redis-server ;; # for setup-machines.sh
 	firewalls) (later="firewalld ufw iptables-persistent" && make_layer firewalls iptables python3-firewall) ;; # they exclude each other
-	*) fail "there are none, mariadb, postgresql, storage and firewalls, but no $kind" ;;
+	ansible) make_layer ansible ansible-core ;;
+	*) fail "there are none, mariadb, postgresql, storage, firewalls and ansible, but no $kind" ;;
 	esac
 done

@@ -51,7 +51,7 @@ func hostsFile() string {
 // settings are the shell variables that power.sh reads.
 func (l *Lab) settings(m Machine) string {
 	layer := l.Database
-	if !m.Member && m.Name != Client {
+	if !m.Member && m.Name != Client && layer != Ansible {
 		layer = None
 	}
 	var text strings.Builder

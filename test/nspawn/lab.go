@@ -33,6 +33,8 @@ const (
 	PostgreSQL Database = "postgresql"
 	// Firewalls is no database. The members can install firewalld, ufw or iptables-persistent.
 	Firewalls Database = "firewalls"
+	// Ansible is no database either. Every machine has ansible-core, and with it Python.
+	Ansible Database = "ansible"
 )
 
 // The account of each BMC.
@@ -58,7 +60,7 @@ type Lab struct {
 
 // Available says why machines with that database can't run here, or nil.
 func Available(database Database) error {
-	if !slices.Contains([]Database{None, MariaDB, PostgreSQL, Firewalls}, database) {
+	if !slices.Contains([]Database{None, MariaDB, PostgreSQL, Firewalls, Ansible}, database) {
 		return fmt.Errorf("database %q: there are mariadb and postgresql", database)
 	}
 	if os.Geteuid() != 0 {
