@@ -142,7 +142,7 @@ func TestAVerdictPagesOnceForTheCluster(t *testing.T) {
 	for _, r := range file.Groups[0].Rules {
 		for _, m := range regexp.MustCompile(`code[=!~]+"(.*?)"`).FindAllStringSubmatch(r.Expr, -1) {
 			for code := range strings.SplitSeq(m[1], "|") {
-				if !bytes.Contains(codes, []byte("\n| `"+code+"` |")) {
+				if !bytes.Contains(codes, []byte("\n- [`"+code+"`](")) {
 					t.Errorf("%s: %s is no code", r.Alert, code)
 				}
 			}

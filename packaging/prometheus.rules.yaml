@@ -1,4 +1,4 @@
-# Alerts for Prometheus on solevip's metrics; docs/monitoring.md says what to do about each.
+# Alerts for Prometheus on solevip's metrics; docs/monitoring.md lists them, and each runbook_url says what to do.
 # "page" wakes somebody: addresses are down, or would not move when they must. "ticket" can wait for the morning.
 # A group's verdict pages, once for the cluster. Its causes, such as a silent node, are tickets.
 # The times assume a scrape every 15 s or less. A state must last 30 s to page: a planned move, a reload or an election may show in one scrape.
@@ -13,7 +13,8 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is down"
           description: "Clients get no service. solevip status {{ $labels.group }} on any node says why, and what to type."
-      # What an operator chose does not page: a standby, a maintenance, a detached database, a single member.
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-down
+      # What an operator chose does not page: a node on standby, a maintenance, a detached database, a single member.
       - alert: SolevipNoFailover
         expr: >-
           max by (cluster, group) (
@@ -25,6 +26,7 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is up, but no failover is possible"
           description: "It would not survive the failure of its holder. solevip status {{ $labels.group }} on any node says why, and what to type."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#no-failover-is-possible
       # If it lasts, it pages as SolevipNoFailover.
       - alert: SolevipHeldWithoutLedger
         expr: max by (cluster, group) (solevip_group_failsafe) == 1
@@ -32,6 +34,7 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is up, held without the ledger; no failover is possible"
           description: "Bring the ledger back, or the holder's way to it. Until then, leave every member's daemon running."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#while-the-ledger-is-away
       - alert: SolevipGroupHeldTwice
         expr: sum by (cluster, group) (solevip_group_up and on (instance, group) solevip_group_info{protection!="vrrp"}) > 1
         for: 30s
@@ -39,6 +42,7 @@ groups:
         annotations:
           summary: "two nodes say that they have {{ $labels.group }} up"
           description: "It must never last: scrapes a moment apart may see a move on both sides. Compare solevip_group_epoch; the lower one is to be stopped."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#two-nodes-have-the-group-up
       # Deprecated: SolevipGroupDown pages for this. The name stays for routes and silences that use it.
       - alert: SolevipGroupNotHeld
         expr: max by (cluster, group) (solevip_group_held) == 0
@@ -47,12 +51,14 @@ groups:
         annotations:
           summary: "nobody has {{ $labels.group }} up"
           description: "Its addresses are down. solevip status {{ $labels.group }} on any node says why."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-down
       - alert: SolevipGroupBlocked
         expr: max by (cluster, group) (solevip_group_blocked) == 1
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }} is blocked: its former holder could not be proved off"
-          description: "Mend the fence device; or, if the machine is certainly off, solevip fence confirm NODE --reason."
+          description: "Repair the fence device; or, if the machine is certainly off, solevip fence confirm NODE --reason."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-blocked
       - alert: SolevipGroupUnprotected
         expr: max by (cluster, group, instance) (solevip_group_unprotected) == 1 unless on (cluster, group) solevip_group_verdict_cause{code="fence-path-broken"}
         for: 3m
@@ -60,6 +66,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not take {{ $labels.group }} over"
           description: "No fence path to a peer works. solevip fence status there shows which device, and why."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-fence-device-fails
       - alert: SolevipNoQuorum
         expr: solevip_ledger_quorum == 0
         for: 30s
@@ -67,6 +74,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
           description: "It claims nothing, and keeps a group only with the promises of all other members. Bring more nodes, or etcd, back."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#there-is-no-quorum
       - alert: SolevipNodeSilent
         expr: >-
           min by (cluster, node) (solevip_node_beat_age_seconds) > 30
@@ -77,6 +85,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} does not beat"
           description: "Nobody saw it renew for half a minute. What it held has moved or is blocked; the next failure may not be survived."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-node-is-silent-or-was-fenced
       - alert: SolevipDaemonHangs
         expr: solevip_daemon_answers == 0
         for: 30s
@@ -84,6 +93,7 @@ groups:
         annotations:
           summary: "the daemon on {{ $labels.instance }} does not answer"
           description: "What it holds ends at its deadline by itself. Restart it."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-daemon-doesnt-answer
       - alert: SolevipNotScraped
         expr: up{job="solevip"} == 0
         for: 1m
@@ -91,6 +101,7 @@ groups:
         annotations:
           summary: "no metrics from {{ $labels.instance }}"
           description: "The daemon or the machine is down, or the port is closed. Name the scrape job solevip, or adapt this rule."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-daemon-doesnt-answer
       - alert: SolevipNodeBarred
         expr: max by (cluster, node) (solevip_node_barred) == 1
         for: 10m
@@ -98,12 +109,14 @@ groups:
         annotations:
           summary: "{{ $labels.node }} waits to be unfenced"
           description: "It came back after a fence and holds nothing until: solevip fence unfence {{ $labels.node }}."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-node-is-silent-or-was-fenced
       - alert: SolevipHookFailed
         expr: increase(solevip_hooks_total{outcome="failed"}[10m]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "the {{ $labels.stage }} hook of {{ $labels.group }} failed on {{ $labels.instance }}"
           description: "The log has its last line. A failed demote leaves the node suspect."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/hooks.md#when-a-hook-fails
       # A service that stays down pages as SolevipGroupDown.
       - alert: SolevipServiceRestarted
         expr: max by (cluster, group, service, node) (solevip_service_recent_restarts) > 0
@@ -111,6 +124,7 @@ groups:
         annotations:
           summary: "{{ $labels.service }} of {{ $labels.group }} failed on {{ $labels.node }}, and was restarted"
           description: "More failures move the group. solevip status {{ $labels.group }} on any node shows the last error."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/services.md#when-something-fails
       - alert: SolevipServiceProblem
         expr: max by (cluster, code) (solevip_problems{code=~"service-stray|service-stray-stuck|service-invalid|service-unknown|service-not-started"}) > 0
         for: 2m
@@ -118,6 +132,7 @@ groups:
         annotations:
           summary: "a service in {{ $labels.cluster }} needs attention: {{ $labels.code }}"
           description: "It was active on a backup, can't run on a member, or can't be probed. solevip status on any node says which, and what to type."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/services.md#when-something-fails
       - alert: SolevipBeatsLost
         expr: rate(solevip_beats_total{outcome="lost"}[5m]) > 0.05
         for: 10m
@@ -125,6 +140,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} loses beats"
           description: "The network, the disk of the ledger or its leader is slow; three lost in a row may cost a lease."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-node-loses-beats
       - alert: SolevipMaintenance
         expr: max by (cluster, instance) (solevip_maintenance_remaining_seconds) > 0
         for: 2h
@@ -132,6 +148,7 @@ groups:
         annotations:
           summary: "a maintenance has been on for two hours"
           description: "Nobody is fenced meanwhile, so a crash is an outage. solevip maintenance off."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#day-by-day
       - alert: SolevipCertificateEnds
         expr: solevip_certificate_expiration_timestamp_seconds - time() < 30 * 86400
         for: 1h
@@ -139,12 +156,14 @@ groups:
         annotations:
           summary: "a certificate of {{ $labels.instance }} ends within 30 days ({{ $labels.section }})"
           description: "After that every connection that is lost stays lost. solevip status there says what to run."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#certificates
       - alert: SolevipCertificateEndsNow
         expr: solevip_certificate_expiration_timestamp_seconds - time() < 3 * 86400
         labels: {severity: page}
         annotations:
           summary: "a certificate of {{ $labels.instance }} ends within 3 days, or has ended ({{ $labels.section }})"
           description: "After that every connection that is lost stays lost, and then the quorum. solevip status there says what to run."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#certificates
       - alert: SolevipDatabaseAlone
         expr: min by (cluster, group) (solevip_database_alone) == 1 unless on (cluster, group) solevip_group_failsafe == 1
         for: 1m
@@ -152,20 +171,23 @@ groups:
         annotations:
           summary: "only one node has all writes of {{ $labels.group }}"
           description: "If it fails, the addresses stay down. solevip db status says what keeps the other node away."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-has-no-standby
       - alert: SolevipDatabaseWaits
         expr: solevip_database_oldest_wait_seconds > 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "commits of {{ $labels.group }} on {{ $labels.instance }} wait for the partner"
-          description: "Clients hang for a second or more. With alone_after: never that lasts until the partner is back."
+          summary: "commits of {{ $labels.group }} on {{ $labels.instance }} wait for the standby"
+          description: "Clients hang for a second or more. With alone_after: never that lasts until the standby is back."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-takes-no-writes
       - alert: SolevipDatabaseExtra
         expr: solevip_database_extra == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has transactions of {{ $labels.group }} that the writer lacks"
-          description: "It is no partner until that is settled: solevip db extra there shows them, solevip db rebuild gives them up."
+          summary: "{{ $labels.instance }} has transactions of {{ $labels.group }} that the primary lacks"
+          description: "It can't be the standby until that is settled: solevip db extra there shows them, solevip db rebuild gives them up."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/databases.md#when-something-is-wrong
       - alert: SolevipDatabaseProblem
         expr: solevip_database_problems{breaks="yes"} > 0
         for: 30s
@@ -173,3 +195,4 @@ groups:
         annotations:
           summary: "a crash could lose writes of {{ $labels.group }}: see {{ $labels.instance }}"
           description: "A setting of the server breaks the promise. solevip db status there says which, and the remedy."
+          runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-server-is-set-up-wrongly

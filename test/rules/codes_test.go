@@ -6,14 +6,16 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/manual"
 )
 
 var (
 	declaredCode   = regexp.MustCompile(`(?m)^(?:const |\t)(\w+) +Code = "(.*?)"`)
-	documentedCode = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| \\S")
+	documentedCode = regexp.MustCompile("^- \\[`([^`]+)`\\]\\(([^)]+)\\): \\S")
 	codeForm       = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
-	firstSection   = regexp.MustCompile(`(?s)\n## .*`)
 )
 
 // declaredCodes returns the constants' names, by code.
@@ -39,14 +41,23 @@ func declaredCodes(t *testing.T) map[string]string {
 	return names
 }
 
+// TestEveryCodeHasItsRowInTheDocs finds each code once in the index, with a meaning, and as a link to
+// a heading that exists.
 func TestEveryCodeHasItsRowInTheDocs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/problems.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	rows := map[string]int{}
-	for _, m := range documentedCode.FindAllSubmatch(firstSection.Find(text), -1) {
-		rows[string(m[1])]++
+	for line := range strings.Lines(manual.Text(t, "docs/problems.md")) {
+		if !strings.HasPrefix(line, "- ") {
+			continue
+		}
+		m := documentedCode.FindStringSubmatch(line)
+		if m == nil {
+			t.Errorf("docs/problems.md: this row is not a linked code with its meaning: %s", line)
+			continue
+		}
+		rows[m[1]]++
+		if !manual.HasHeading(t, "docs/"+m[2]) {
+			t.Errorf("%s links to %s, which is no heading", m[1], m[2])
+		}
 	}
 	declared := declaredCodes(t)
 	for _, code := range slices.Sorted(maps.Keys(declared)) {
