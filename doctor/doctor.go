@@ -19,6 +19,7 @@ type Node struct {
 	Virtual []Virtual  // that it may hold
 	Rules   bool       // rules move with them
 	Fenced  bool       // others may cut its power
+	Member  bool       // it is known to be no arbiter
 
 	Tracked   []string // links whose loss is a fault, also those that carry no address
 	Untracked []string // links of Virtual whose loss moves nothing

@@ -108,6 +108,16 @@ var unitRules = []unitRule{
 	{"LimitNOFILE", func(v string) bool { n, err := strconv.Atoi(v); return err == nil && n < 1024 }, "the daemon may open too few files", "LimitNOFILE=4096"},
 }
 
+// brokenRules warns of each rule that a unit's settings break.
+func brokenRules(unit map[string]string, rules []unitRule) (out []Finding) {
+	for _, r := range rules {
+		if value := unit[r.key]; value != "" && r.wrong(value) {
+			out = append(out, fault(Warning, problem.UnitSetting, "service", r.what+" ("+r.key+" is "+value+")", r.remedy()))
+		}
+	}
+	return out
+}
+
 // Unit judges the daemon's unit, as `systemctl show` prints it. A clean end may take as long as stop.
 func Unit(show string, n Node, stop time.Duration) []Finding {
 	const about = "service"
@@ -116,12 +126,10 @@ func Unit(show string, n Node, stop time.Duration) []Finding {
 	if unit["LoadState"] != "loaded" {
 		return []Finding{fault(Warning, problem.UnitSetting, about, "there is no unit solevip.service: nobody starts the daemon at boot, or again when it ends", "install packaging/solevip.service, unless something else does")}
 	}
-	var out []Finding
-	for _, r := range unitRules {
-		if value, set := unit[r.key]; set && value != "" && r.wrong(value) {
-			out = append(out, fault(Warning, problem.UnitSetting, about, r.what+" ("+r.key+" is "+value+")", r.remedy()))
-		}
+	if unit["Id"] == ArbiterUnit {
+		return arbiterUnit(unit, n)
 	}
+	out := brokenRules(unit, unitRules)
 	rights := "CapabilityBoundingSet"
 	if user := unit["User"]; user != "" && user != "root" {
 		rights = "AmbientCapabilities"

@@ -70,8 +70,10 @@ printf '%s\n' ` + nspawn.BMCPassword + ` ` + nspawn.BMCPassword + ` | unpacked/u
 for node in db1 db2 arb; do
 	ssh root@$node apt-get install -y /mnt/solevip.deb
 	scp orders/$node/* root@$node:/etc/solevip/
-	ssh root@$node systemctl enable --now solevip
 done
+ssh root@db1 systemctl enable --now solevip
+ssh root@db2 systemctl enable --now solevip
+ssh root@arb systemctl enable --now solevip-arbiter
 until ping -c 1 -W 1 ` + systemdVIP + ` >/dev/null; do sleep 0.2; done`
 
 const systemdVIP = "10.0.0.100"

@@ -27,6 +27,9 @@ func newReload() *cobra.Command {
 	yes := addYesFlag(c)
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if err := f.shareWithArbiter(c.Context()); err != nil {
+			return err
+		}
 		if err := f.confirmOutage(c, f.goingDownByReload(c.Context()), *yes); err != nil {
 			return err
 		}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
@@ -30,8 +32,13 @@ func newRun() *cobra.Command {
 	c := &cobra.Command{Use: "run", Short: "run the daemon of this node", Long: runUsage, Args: cli.Exactly()}
 	var f app.Paths
 	addRunFlags(c, &f)
+	onlyArbiter := c.Flags().Bool("only-arbiter", false, "exit with 3 unless this node is an arbiter; for solevip-arbiter.service")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return server.Run(c.Context(), f, server.LogTo(c.ErrOrStderr()))
+		err := server.Run(c.Context(), server.Options{Paths: f, OnlyArbiter: *onlyArbiter}, server.LogTo(c.ErrOrStderr()))
+		if errors.Is(err, server.ErrMember) {
+			return cli.UsageError(err)
+		}
+		return err
 	}
 	return c
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/app"
+	"github.com/solevip/solevip/cmd/solevip/internal/perm"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/daemon"
@@ -39,7 +40,7 @@ type hostExam struct {
 
 // requirements lists what the configuration needs from this host.
 func (e *hostExam) requirements() doctor.Node {
-	n := doctor.Node{Name: e.node}
+	n := doctor.Node{Name: e.node, Member: e.self.Role == config.Member}
 	if usesRaft(e.conf) {
 		n.Address, n.Port = e.self.Address, e.conf.Cluster.Port
 	}
@@ -174,7 +175,11 @@ func (e *hostExam) checkUnit(ctx context.Context) []doctor.Finding {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return nil // another service manager
 	}
-	show, err := commandOutput(ctx, "systemctl", "show", "solevip.service")
+	unit := "solevip.service"
+	if _, sandboxed := perm.ArbiterOwning(e.paths.RunDir); sandboxed { // it has the alias only if it is enabled
+		unit = doctor.ArbiterUnit
+	}
+	show, err := commandOutput(ctx, "systemctl", "show", unit)
 	if err != nil {
 		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "service", What: err.Error()}}
 	}

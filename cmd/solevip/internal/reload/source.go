@@ -147,6 +147,13 @@ func (s *Source) NodeName(flag string) (string, error) {
 		"rename the node that fits by mistake, or give this node's name with --node or SOLEVIP_NODE")
 }
 
+// IsMember reports whether the text is valid and makes a node a member. It reads no other file.
+func (s *Source) IsMember(node string) bool {
+	conf, err := config.Parse(s.file, s.text, config.Options{Node: node})
+	self, _ := conf.Node(node)
+	return err == nil && self.Role != config.Arbiter
+}
+
 // Configure parses and validates the text for a node. While groups may be up, the leases leave no
 // time for fence agents to validate their options again. Their metadata is still read, to build the
 // devices.
