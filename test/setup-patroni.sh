@@ -1,13 +1,13 @@
 #!/bin/sh
-# Gets this system's Patroni and vip-manager, which make bench measures beside solevip. They are only
-# unpacked: to install them would start services. Their libraries are installed.
+# Gets this system's Patroni and vip-manager, for make bench and test/recipes. They are only unpacked:
+# to install them would start services. Their libraries are installed.
 set -eu
 . "$(dirname "$0")/setup-common.sh"
 
 folder=/var/cache/solevip/patroni # the server's user must be able to read it
 [ ! -d "$folder" ] || exit 0
 if [ "$(id -u)" != 0 ] || [ "$(system)" != debian ]; then
-	echo "setup: no Patroni, so it is not measured: that needs root and Debian"
+	echo "setup: no Patroni, so it is not measured and its recipe is not tested: that needs root and Debian"
 	exit 0
 fi
 lock "$folder"

@@ -1,0 +1,43 @@
+#!/bin/sh
+# Health check that is good on the Redis master that most Sentinels name; see docs/recipes.md.
+# Redis's own word is not enough, and neither is that of the Sentinel beside it: after a cut or a
+# reboot, both still name the former master.
+#
+# Run as: sentinel.sh MASTER-NAME SENTINEL...
+#
+# List every Sentinel, as an IPv4 address or a host name, with :PORT if that isn't 26379. The
+# Sentinels must know Redis by an IP address of its machine. Redis's password, if it has one, is in
+# redis.pass beside this script. The Sentinels have the same password, or none.
+set -eu
+[ $# -ge 2 ] || { echo "usage: sentinel.sh MASTER-NAME SENTINEL..."; exit 2; }
+name=$1
+shift
+
+bad() {
+	echo "$*"
+	exit 1
+}
+
+command -v redis-cli >/dev/null || bad "redis-cli is not installed"
+password=$(dirname "$0")/redis.pass
+if [ -e "$password" ]; then
+	REDISCLI_AUTH=$(cat "$password")
+	export REDISCLI_AUTH
+fi
+
+# vote prints "ADDRESS PORT" of the master that one Sentinel names, or nothing.
+vote() {
+	case $1 in *:*) port=${1##*:} ;; *) port=26379 ;; esac
+	timeout 1 redis-cli -h "${1%:*}" -p "$port" sentinel get-master-addr-by-name "$name" 2>/dev/null |
+		paste -s -d ' ' | grep -Ex '[^ ]+ [0-9]+'
+}
+
+# All are asked at once, so that dead ones cost one second together.
+read -r votes address port <<END
+$({ for sentinel; do vote "$sentinel" & done; wait; } | sort | uniq -c | sort -rn)
+END
+[ $((2 * ${votes:-0})) -gt $# ] || bad "only ${votes:-0} of $# Sentinels agree on a master for $name"
+[ -n "$(ip -o address show to "$address")" ] || bad "the master is $address"
+
+role=$(timeout 1 redis-cli -h "$address" -p "$port" role 2>&1 | head -n 1)
+[ "$role" = master ] || bad "the Sentinels name this node, but Redis answers: ${role:-nothing}"
