@@ -16,12 +16,12 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 
 # What test/setup-NAME.sh gets for the tests, the slowest first.
-SETUPS := $(addprefix setup-,systemd mysql root postgresql machines clouds)
+SETUPS := $(addprefix setup-,systemd mysql root postgresql machines clouds release recipes)
 
 # Where test/setup-postgresql.sh puts the newest PostgreSQL.
 NEWEST := /var/cache/solevip/postgresql
 
-.PHONY: $(SETUPS) setup-patroni help build setup demo test test-db test-machines race sim fuzz bench lint install packages pictures clean
+.PHONY: $(SETUPS) setup-patroni help build setup demo test test-db test-machines race sim fuzz bench lint install packages release pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
@@ -40,7 +40,7 @@ demo: setup build ## show a failover with a fenced peer, beside keepalived (root
 	bin/solevip-lab demo --bin bin/solevip
 
 # The clusters of these packages live by short leases, so they don't run beside the other tests.
-LABS := netns db machines systemd packages
+LABS := netns db machines systemd packages recipes
 OTHERS = $$($(GO) list ./... | grep -v $(LABS:%=-e /test/%$$))
 
 # Most tests wait most of the time, so more of them run side by side than there are processors. The figures are those
@@ -52,7 +52,7 @@ test: setup ## run all tests (root, for those with real packets)
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
 	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 3 ./test/db
 	$(GO) test -timeout 1h ./test/machines
-	$(GO) test -timeout 30m -count 1 -p 2 -parallel 2 ./test/systemd ./test/packages
+	$(GO) test -timeout 45m -count 1 -p 2 -parallel 2 ./test/systemd ./test/packages ./test/recipes
 	@cat bin/figures.txt 2>/dev/null || true
 	[ ! -e $(NEWEST)/complete ] || SOLEVIP_POSTGRESQL=$(NEWEST)/bin $(GO) test -timeout 30m ./database/postgresql
 	$(GO) test -timeout 30m -p 4 $(OTHERS)
@@ -114,13 +114,18 @@ lint: ## gofmt, vet, staticcheck, and the Go API against the released one
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	GO="$(GO)" test/api/check.sh
 
-install: build ## install the binary and the systemd unit
+install: build ## install the binary and the systemd units
 	install -D -m 0755 bin/solevip $(DESTDIR)/usr/sbin/solevip
-	install -D -m 0644 packaging/solevip.service $(DESTDIR)/lib/systemd/system/solevip.service
+	install -D -m 0644 -t $(DESTDIR)/lib/systemd/system packaging/*.service
+	install -D -m 0644 packaging/solevip.sysusers $(DESTDIR)/usr/lib/sysusers.d/solevip.conf
 	install -d -m 0750 $(DESTDIR)/etc/solevip
+	[ -n "$(DESTDIR)" ] || ! command -v systemd-sysusers >/dev/null || systemd-sysusers solevip.conf
 
-packages: ## build a .deb, a .rpm and a tarball, in dist
+packages: ## build a .deb, a .rpm and a tarball of the work tree, in dist
 	packaging/packages.sh
+
+release: ## build them for amd64 and arm64 from the last commit, always with the same bytes, in dist
+	packaging/packages.sh --release
 
 pictures: setup build ## make the README's pictures from a failover in the lab (root)
 	test/pictures.sh

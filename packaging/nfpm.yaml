@@ -1,4 +1,4 @@
-# What "make packages" puts into the .deb and the .rpm. Make fills in the variables.
+# What goes into the .deb and the .rpm. packages.sh sets the variables and makes the folders.
 name: solevip
 arch: ${ARCH}
 platform: linux
@@ -8,24 +8,30 @@ section: net
 priority: optional
 maintainer: the solevip authors <solevip@users.noreply.github.com>
 description: |
-  a virtual-IP manager for services that must never run twice
+  virtual IP and database failover without split brain
   Before a node brings an address up it wins a lease that a majority agreed
   on, and proves the former holder harmless, if need be by cutting its power.
+  Failover of MariaDB, MySQL and PostgreSQL is built in.
 homepage: https://github.com/solevip/solevip
 license: Apache-2.0
-depends: [nftables]
 contents:
-  - src: ${ROOT}/
+  - src: root/
     dst: /
     type: tree
-    expand: true
     # These belong to the system. nfpm knows the other such directories by itself.
-    disown_subtree: [/lib/systemd, /lib/systemd/system, /usr/share/zsh/vendor-completions, /usr/share/zsh/site-functions]
+    disown_subtree: [/usr/lib/systemd, /usr/lib/systemd/system, /usr/lib/sysusers.d, /usr/share/zsh/vendor-completions, /usr/share/zsh/site-functions]
   - {dst: /etc/solevip, type: dir, file_info: {mode: 0750}}
+  - {packager: deb, src: deb/changelog.gz, dst: /usr/share/doc/solevip/changelog.gz, file_info: {mode: 0644}}
+  - {packager: deb, src: deb/copyright, dst: /usr/share/doc/solevip/copyright, file_info: {mode: 0644}}
+  - {packager: deb, src: deb/lintian-overrides, dst: /usr/share/lintian/overrides/solevip, file_info: {mode: 0644}}
 scripts:
-  postinstall: packaging/scripts/postinstall.sh
-  preremove: packaging/scripts/preremove.sh
-  postremove: packaging/scripts/postremove.sh
+  postinstall: scripts/postinstall.sh
+  preremove: scripts/preremove.sh
+  postremove: scripts/postremove.sh
+# Nothing is required or recommended. The daemon talks to the kernel by netlink, and to a BMC by
+# itself. Only doctor runs nft, to name a rule that stops packets.
+suggests: [nftables, fence-agents]
 overrides:
-  deb: {depends: [nftables, passwd], recommends: [iproute2], suggests: [fence-agents]} # the agents bring dozens of packages
-  rpm: {depends: [nftables, /usr/sbin/groupadd]}
+  rpm: {suggests: [nftables]}
+rpm:
+  buildhost: localhost # or the name of the machine would be in the package

@@ -23,4 +23,15 @@ END
 	exit 1
 fi
 [ -d /run/systemd/system ] || exit 0
-systemctl --quiet disable --now solevip.service
+# Debian's wrapper obeys the operator's policy-rc.d. A daemon must not outlive its package, so a
+# policy that forbids the stop also prevents the removal.
+invoke=$(command -v deb-systemd-invoke) || invoke=systemctl
+$invoke stop solevip-arbiter.service solevip.service
+if systemctl --quiet is-active solevip-arbiter.service solevip.service; then
+	echo "solevip: error: not removed, because the daemon still runs" >&2
+	echo "solevip: hint: run systemctl stop solevip solevip-arbiter, then remove the package" >&2
+	exit 1
+fi
+# The arbiter's comes first, because solevip.service may be its alias. Debian's deb-systemd-helper
+# would remove only links that it made itself, and the operator made these.
+for unit in solevip-arbiter solevip; do systemctl --quiet disable $unit.service; done

@@ -8,13 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 )
 
 // inside runs in a copy of this machine's root, which it may change: only there is the package installed. No systemd runs, so
-// its command only notes what it was asked; it says that the daemon runs once that was started.
+// its command only notes what it was asked, and which unit was started. It knows no aliases.
 const inside = `set -eu
 mount -t tmpfs tmpfs "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
@@ -28,19 +27,24 @@ mkdir -p /stub /run/systemd/system
 cat >/stub/systemctl <<"STUB"
 #!/bin/sh
 echo "systemctl $*" >>/asked
-case "$*" in *is-active*) test -e /started ;; *enable*--now*) : >/started ;; esac
+case "$*" in
+*is-active*) echo "$*" | grep -qsFf /started ;;
+"enable --now "* | "start "*) echo "$*.service" | sed "s/.* //" >/started ;;
+stop*) rm -f /started ;;
+esac
 STUB
 chmod +x /stub/systemctl
-rm -rf /etc/solevip /var/lib/solevip
-install_it() { dpkg --force-depends -i /solevip.deb >/log 2>&1 || { cat /log; exit 1; }; }
+rm -rf /etc/solevip /var/lib/solevip /usr/sbin/policy-rc.d
+install_it() { dpkg -i /solevip.deb >/log 2>&1 || { cat /log; exit 1; }; }
 say() { echo "== $*"; cat /asked 2>/dev/null || true; rm -f /asked; }
 
 install_it
 say installed
 /usr/sbin/solevip version >/dev/null
 grep -q ^solevip: /etc/group
+id -gn solevip-arbiter
 stat -c "%a %n" /etc/solevip
-grep -q ExecStart=/usr/sbin/solevip /lib/systemd/system/solevip.service
+grep -q ExecStart=/usr/sbin/solevip /usr/lib/systemd/system/solevip.service
 ls /usr/share/doc/solevip/prometheus.rules.yaml /usr/share/doc/solevip/grafana.dashboard.json >/dev/null
 zcat /usr/share/man/man8/solevip-switchover.8.gz | grep -q "move a group"
 ls /usr/share/doc/solevip/docs/databases.md /usr/share/doc/solevip/examples/postgresql.sh /usr/share/bash-completion/completions/solevip
@@ -67,11 +71,25 @@ test ! -e /etc/systemd/system/report.timer.d
 dpkg -P solevip >/dev/null 2>&1
 say purged
 ls -d /etc/solevip /var/lib/solevip 2>/dev/null || true
+
+install_it
+rm /asked
+systemctl start solevip-arbiter
+install_it
+say upgraded an arbiter that is not enabled
+printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d
+chmod +x /usr/sbin/policy-rc.d
+install_it
+if dpkg -r solevip >/log 2>&1; then echo "removed, and the daemon runs"; fi
+say forbidden by the policy
+grep -o "the daemon still runs" /log
 '`
 
 const want = `== installed
 systemctl daemon-reload
 systemctl --quiet is-active solevip.service
+systemctl --quiet is-active solevip-arbiter.service
+solevip-arbiter
 750 /etc/solevip
 /usr/share/bash-completion/completions/solevip
 /usr/share/doc/solevip/docs/databases.md
@@ -89,13 +107,28 @@ systemctl --quiet is-active solevip.service
 systemctl reload solevip.service
 solevip-gate.conf
 == removed
-systemctl --quiet disable --now solevip.service
+systemctl stop solevip-arbiter.service solevip.service
+systemctl --quiet is-active solevip-arbiter.service solevip.service
+systemctl --quiet disable solevip-arbiter.service
+systemctl --quiet disable solevip.service
 systemctl is-enabled report.timer
 systemctl daemon-reload
 mine
 ledger
 == purged
 systemctl daemon-reload
+== upgraded an arbiter that is not enabled
+systemctl start solevip-arbiter
+systemctl daemon-reload
+systemctl --quiet is-active solevip.service
+systemctl --quiet is-active solevip-arbiter.service
+systemctl reload solevip-arbiter.service
+== forbidden by the policy
+systemctl daemon-reload
+systemctl --quiet is-active solevip.service
+systemctl --quiet is-active solevip-arbiter.service
+systemctl --quiet is-active solevip-arbiter.service solevip.service
+the daemon still runs
 `
 
 // built is the directory with the packages, once a test has asked for them.
@@ -104,6 +137,7 @@ var built string
 func TestMain(m *testing.M) {
 	m.Run()
 	os.RemoveAll(built)
+	os.RemoveAll(released)
 }
 
 var build = sync.OnceValues(func() (out []byte, err error) {
@@ -138,9 +172,9 @@ func TestInstallUpgradeRemovePurge(t *testing.T) {
 	if len(deb) != 1 {
 		t.Fatal("no .deb was built")
 	}
-	// apt installs what is recommended, and the README's IPMI needs no agent.
-	if with, err := exec.Command("dpkg-deb", "--field", deb[0], "Depends", "Recommends").Output(); err != nil || strings.Contains(string(with), "fence-agents") {
-		t.Errorf("every node gets the fence agents: %v\n%s", err, with)
+	// apt also installs what is recommended, and the README's steps need no other package.
+	if with, err := exec.Command("dpkg-deb", "--field", deb[0], "Pre-Depends", "Depends", "Recommends").Output(); err != nil || len(with) > 0 {
+		t.Errorf("every node gets more packages: %v\n%s", err, with)
 	}
 	out, err := exec.Command("unshare", "--mount", "sh", "-c", inside, "sh", t.TempDir(), deb[0]).CombinedOutput()
 	if err != nil {
