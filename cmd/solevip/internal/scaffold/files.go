@@ -93,10 +93,15 @@ groups:
       - interface: %s
         vrid: %d
         addresses: [%s]
-    # To move the service with the address, add a database (docs/databases.md), or
+`, yamlText(s.Interface), s.VRID, addresses)
+	if s.Database.Name != "" {
+		fmt.Fprintf(b, "    database: %s  # see docs/databases.md\n", s.Database.Name)
+		return
+	}
+	b.WriteString(`    # To move the service with the address, add a database (docs/databases.md), or
     # list its parts in the order of their start (docs/services.md):
     # services:
-`, yamlText(s.Interface), s.VRID, addresses)
+`)
 	if config.Protection(s.Protection) == config.ProtectFence {
 		b.WriteString("    #   - mount: {device: /dev/disk/by-label/data, path: /srv/data}\n")
 	}

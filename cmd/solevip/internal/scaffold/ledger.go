@@ -70,7 +70,7 @@ func (l *ledger) checkFlags(c *cobra.Command) error {
 	for _, flags := range [][]string{ // the first excludes the others
 		{"etcd", "arbiters", "shared-arbiters"},
 		{"shared-arbiters", "arbiters"},
-		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "ipmi", "ipmi-user", "ipmi-password-file"},
+		{"arbiters-only", "etcd", "shared-arbiters", "members", "group", "vip", "vrid", "interface", "protection", "ipmi", "ipmi-user", "ipmi-password-file", "database"},
 	} {
 		if i := slices.IndexFunc(flags[1:], given); i >= 0 && given(flags[0]) {
 			return fmt.Errorf("--%s and --%s exclude each other", flags[0], flags[i+1])

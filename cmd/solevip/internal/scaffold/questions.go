@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/dbkind"
 )
 
 // setup holds the answers that describe a new cluster.
@@ -27,7 +28,9 @@ type setup struct {
 	VRID                      uint8
 	Protection                config.Protection
 	BMCUser                   string
+	Database                  dbkind.Kind // without a name if the group has none
 
+	guided       bool // a person at a terminal describes the group, so optional settings are asked, too
 	ledger       ledger
 	passwordFile string
 	passwords    map[string][]byte // of the BMCs, by member
@@ -63,6 +66,7 @@ func (s *setup) questions() []question {
 		{flag: "protection", text: "protection: fence (cuts a failed node's power by IPMI) or lease (needs no device, not for databases)", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
 		{flag: "ipmi", text: "each member's BMC, as HOSTNAME=IP,HOSTNAME=IP", parse: s.parseBMCs, needed: fenced},
 		{flag: "ipmi-user", text: "user name on the BMCs", parse: func(text string) error { s.BMCUser = text; return nil }, needed: fenced},
+		{flag: "database", text: "database behind the address: " + strings.Join(dbkind.Names(), ", ") + " or " + noDatabase, suggested: noDatabase, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
 	}
 }
 
@@ -91,6 +95,7 @@ func (s *setup) complete(c *cobra.Command) error {
 		return cli.UsageError(err)
 	}
 	terminal := cli.IsTerminal(c.InOrStdin()) // before ask puts a buffer in front of it
+	s.guided = terminal && !c.Flags().Changed("group")
 	if c.Flags().Changed("ipmi") {
 		s.Protection = config.ProtectFence
 	}
@@ -206,6 +211,23 @@ func (s *setup) parseProtection(text string) error {
 	if s.Protection != config.ProtectFence && s.Protection != config.ProtectLease {
 		return fmt.Errorf("write fence or lease, not %q", text)
 	}
+	return nil
+}
+
+const noDatabase = "none"
+
+func (s *setup) parseDatabase(text string) error {
+	if text = strings.ToLower(text); text == noDatabase {
+		return nil
+	}
+	kind, err := dbkind.Lookup(text)
+	if err != nil {
+		return err
+	}
+	if s.Protection != config.ProtectFence {
+		return errors.New("a database needs protection fence: give --ipmi, or add another fence device and the database to the file afterwards")
+	}
+	s.Database = kind
 	return nil
 }
 
