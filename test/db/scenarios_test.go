@@ -28,7 +28,6 @@ type scenario struct {
 // else is required, it checks. The writer and the partner are those of the beginning.
 type befall func(b *bed, writer, partner string)
 
-// The order is that of docs/databases.md.
 var scenarios = []scenario{
 	{name: "01 writer's power cut", short: true, befall: func(b *bed, writer, partner string) {
 		b.must(b.PowerOff(writer))

@@ -48,7 +48,7 @@ virtual_server 10.77.0.50 80 {
 ` + keepalivedWeb1 + keepalivedWeb2 + "}\n"
 )
 
-// TestGuestsBalanceLoad logs the table of docs/balancing.md. Of keepalived it requires only that new
+// TestGuestsBalanceLoad logs a table of both balancers. Of keepalived it requires only that new
 // connections reach the right servers.
 func TestGuestsBalanceLoad(t *testing.T) {
 	guesttest.Require(t)
