@@ -57,7 +57,7 @@ test: setup ## run all tests (root, for those with real packets)
 	[ ! -e $(NEWEST)/complete ] || SOLEVIP_POSTGRESQL=$(NEWEST)/bin $(GO) test -timeout 30m ./database/postgresql
 	$(GO) test -timeout 30m -p 4 $(OTHERS)
 
-# Each scenario is followed by one more crash. The table that docs/databases.md explains goes to bin/databases.md.
+# Each scenario is followed by one more crash. The table that test/README.md explains goes to bin/databases.md.
 # "make test-db DB=postgresql PROFILE=production SCENARIO='power cut'" plays a part of them.
 PROFILE   ?= plain production $(if $(SCENARIO),,large)
 MEGABYTES ?= 5000
@@ -127,7 +127,7 @@ packages: ## build a .deb, a .rpm and a tarball of the work tree, in dist
 release: ## build them for amd64 and arm64 from the last commit, always with the same bytes, in dist
 	packaging/packages.sh --release
 
-pictures: setup build ## make the README's pictures from a failover in the lab (root)
+pictures: setup build ## make the manual's pictures from a failover in the lab (root)
 	test/pictures.sh
 
 clean: ## remove what was built

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes the README's pictures in docs/pictures, from a real failover in solevip-lab. Run it as root,
+# Makes the manual's pictures in docs/pictures, from a real failover in solevip-lab. Run it as root,
 # by "make pictures". The browser runs in the lab's network, from where it reaches nothing else.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -5,13 +5,14 @@ package packages
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/manual"
 )
 
 // TestFromNothingToAProtectedAddress types the README's commands on three new machines. Then it
@@ -53,18 +54,18 @@ func TestFromNothingToAProtectedAddress(t *testing.T) {
 	s.run(on + "apt-get purge -y solevip; " + on + "test ! -e /etc/solevip -a ! -e /var/lib/solevip")
 }
 
-// followREADME runs its three blocks of shell commands.
+// followREADME runs its commands as it says for an address without a database. The administrator's
+// machine is the host, so the package is only unpacked there.
 func (s *site) followREADME(dist string) {
-	readme, err := os.ReadFile("../../README.md")
-	steps := regexp.MustCompile("(?ms)^```sh\n(.*?)\n```").FindAllStringSubmatch(string(readme), -1)
-	if err != nil || len(steps) != 3 {
-		s.t.Fatalf("%d steps in the README: %v", len(steps), err)
+	steps := manual.README(s.t, " --database mariadb", "")
+	_, write, found := strings.Cut(steps.Init, "\n/usr/sbin/")
+	if !found {
+		s.t.Fatalf("the first step runs no installed program:\n%s", steps.Init)
 	}
-	s.run(fmt.Sprintf(`ln -s '%s' dist; dpkg-deb -x dist/*.deb built; ln -s built/usr/sbin bin`, dist))
-	write := strings.TrimPrefix(steps[0][1], "make build packages\n") // they are built already
-	s.t.Log(s.run(`printf 'secret-db1\nsecret-db2\n' | ` + write))
-	s.run(steps[1][1])
-	for command := range strings.SplitSeq(steps[2][1], "\n") {
+	s.run(fmt.Sprintf(`cp '%s'/solevip_*_%s.deb .; dpkg-deb -x *.deb built`, dist, runtime.GOARCH))
+	s.t.Log(s.run(`printf 'secret-db1\nsecret-db2\n' | built/usr/sbin/` + write))
+	s.run(steps.Install)
+	for command := range strings.SplitSeq(steps.Try, "\n") {
 		s.eventually(command)
 	}
 }

@@ -24,7 +24,7 @@ func TestSharedArbiterIsAway(t *testing.T) {
 
 func (s *site) installWithSharedArbiter() {
 	s.followREADMEWith(
-		"make build packages\n", "bin/solevip init --cluster quorum --arbiters-only --arbiters arb=10.0.0.7\n",
+		"/usr/sbin/solevip init", "/usr/sbin/solevip init --cluster quorum --arbiters-only --arbiters arb=10.0.0.7\n/usr/sbin/solevip init",
 		"--arbiters arb=10.0.0.7", "--shared-arbiters 10.0.0.7 --shared-ca quorum/ca",
 		"scp orders/", "scp [oq]*/",
 		"root@arb solevip history", "root@db1 solevip history")

@@ -14,7 +14,7 @@ func (s *site) checkJournal(node string, since time.Time, paired bool) {
 	forbid := func(priorities, fault string, texts ...string) {
 		s.t.Helper()
 		lines := s.journal(node, fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000),
-			"--priority="+priorities, "--unit=solevip", "--unit="+s.engine.unit)
+			"--priority="+priorities, "--unit=solevip*", "--unit="+s.engine.unit)
 		for line := range strings.Lines(lines) {
 			for _, text := range texts {
 				if strings.Contains(line, text) {

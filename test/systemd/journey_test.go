@@ -7,6 +7,7 @@ package systemd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,8 +20,7 @@ var journey = []struct {
 	name string
 	do   func(*site)
 }{
-	{"README", (*site).followREADME},
-	{"db init", (*site).makePair},
+	{"README", (*site).protectDatabase},
 	{"switchover", (*site).switchOver},
 	{"kill of the writer's server", (*site).killWriter},
 	{"reboot of the writer", (*site).rebootWriter},
@@ -50,21 +50,17 @@ func TestFromTheREADMEToLeaving(t *testing.T) {
 	}
 }
 
-func (s *site) followREADME() { s.followREADMEWith() }
-
-// followREADMEWith replaces texts in the commands; changes are pairs of an old and a new one.
-func (s *site) followREADMEWith(changes ...string) {
-	steps := manual.Blocks(s.t, "README.md", "Protect an address", "sh", 3)
-	for i, step := range steps {
-		steps[i] = strings.NewReplacer(changes...).Replace(step)
+// TestADatabaseIsAddedLater follows docs/databases.md in a cluster that was set up without one.
+// TestSharedArbiterIsAway does the same with PostgreSQL.
+func TestADatabaseIsAddedLater(t *testing.T) {
+	if err := nspawn.Available(nspawn.MariaDB); err != nil {
+		t.Skip(err)
 	}
-	s.run(nspawn.Client, `ln -s /mnt dist; dpkg-deb -x dist/solevip_*.deb built; ln -s built/usr/sbin bin`)
-	passwords := fmt.Sprintf(`printf '%%s\n' %s %[1]s | `, nspawn.BMCPassword)
-	s.run(nspawn.Client, passwords+"{\n"+strings.TrimPrefix(steps[0], "make build packages\n")+"\n}") // they are built already
-	s.slowDown()
-	s.run(nspawn.Client, steps[1])
-	s.await("the address is up", func() error { return s.onAll(nodes, "solevip status") })
-	s.run(nspawn.Client, steps[2])
+	t.Parallel()
+	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.MariaDB })])
+	for _, step := range []func(*site){(*site).followREADME, (*site).makePair, (*site).switchOver} {
+		s.play(t, step)
+	}
 }
 
 // makePair follows the numbered steps up to the last. Only db1 knows the application until then.

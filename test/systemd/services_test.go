@@ -26,6 +26,8 @@ func TestServices(t *testing.T) {
 	}{
 		{"the item alone", (*site).testUnitPackage},
 		{"README", (*site).followREADME},
+		{"the sandboxes", (*site).checkSandboxes},
+		{"the arbiter's life", (*site).tendArbiter},
 		{"adoption by reload", (*site).adoptShop},
 		{"start by hand and upgrade on the backup", (*site).startShopOnBackup},
 		{"restart by hand and upgrade on the holder", (*site).restartShopOnHolder},

@@ -1,0 +1,24 @@
+package manual
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// Steps are the README's blocks of commands, from the downloaded package to a first switchover.
+type Steps struct{ Init, Install, Pair, Try string }
+
+// README returns the steps for this machine's processor. The changes are pairs of an old and a new
+// text. Each old text must be there, so that a change can't go stale unnoticed.
+func README(t *testing.T, changes ...string) Steps {
+	t.Helper()
+	blocks := Blocks(t, "README.md", "Protect a database", "sh", 4)
+	for i := 0; i < len(changes); i += 2 {
+		if !strings.Contains(strings.Join(blocks, "\n"), changes[i]) {
+			t.Fatalf("the README's steps don't have %q", changes[i])
+		}
+	}
+	change := strings.NewReplacer(append(changes, "amd64", runtime.GOARCH)...).Replace
+	return Steps{Init: change(blocks[0]), Install: change(blocks[1]), Pair: change(blocks[2]), Try: change(blocks[3])}
+}

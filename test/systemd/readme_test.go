@@ -1,0 +1,54 @@
+//go:build linux
+
+package systemd
+
+import (
+	"fmt"
+	"runtime"
+
+	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/nspawn"
+)
+
+const databaseFlag = " --database mariadb"
+
+// protectDatabase types all the README's steps, and nothing else. Only db1 knows the application
+// until then.
+func (s *site) protectDatabase() {
+	for _, machine := range append([]string{nspawn.Client}, nodes...) {
+		s.run(machine, "if command -v go; then exit 1; fi")
+	}
+	s.run("db1", s.engine.createShop)
+	steps := manual.README(s.t, databaseFlag, " --database "+string(s.engine.kind))
+	s.initAndInstall(steps)
+	s.confirm(nspawn.Client, steps.Pair)
+	s.client = startClient(s.lab, s.engine)
+	before := s.awaitPair()
+	if before.writer != "db1" {
+		s.t.Fatalf("%s writes, but db1 had the data", before.writer)
+	}
+	s.t.Log(s.run(nspawn.Client, steps.Try))
+	s.expectOneMove(before)
+}
+
+// followREADME does what it says for an address without a database.
+func (s *site) followREADME() { s.followREADMEWith() }
+
+// followREADMEWith replaces texts in the commands; changes are pairs of an old and a new one.
+func (s *site) followREADMEWith(changes ...string) {
+	steps := manual.README(s.t, append(changes, databaseFlag, "")...)
+	s.initAndInstall(steps)
+	s.await("the address is up", func() error { return s.onAll(nodes, "solevip status") })
+	s.run(nspawn.Client, steps.Try)
+}
+
+func (s *site) initAndInstall(steps manual.Steps) {
+	s.run(nspawn.Client, fmt.Sprintf("cp /mnt/solevip_test.deb solevip_test_%s.deb; sha256sum *.deb >SHA256SUMS", runtime.GOARCH)) // the download
+	// apt-get would swallow the passwords that a person types after it has ended.
+	s.run(nspawn.Client, fmt.Sprintf(`sudo() { command sudo "$@" </dev/null; }
+		printf '%%s\n' %s %[1]s | {
+%s
+}`, nspawn.BMCPassword, steps.Init))
+	s.slowDown()
+	s.run(nspawn.Client, steps.Install)
+}
