@@ -1,0 +1,411 @@
+# Installs solevip, upgrades it, and applies a changed configuration, with the addresses up.
+#
+#   ansible-playbook -i db1,db2,arb -u root -e solevip_files=orders solevip.yaml
+#
+# List the nodes of one cluster, by their names in solevip.yaml. Set these with -e, or in the inventory:
+#
+#   solevip_files      the folder that "solevip init" wrote. Each node gets the files in its own
+#                      subfolder, with their modes. No file is ever deleted from a node.
+#   solevip_packages   the folder with the .deb or .rpm of one version (default: the current one)
+#   solevip_wait       seconds to wait for a healthy cluster, before and after each node (default: 120)
+#   solevip_overwrite  true replaces files that were edited on a node. A replaced file is always
+#                      kept beside the new one.
+#   solevip_force      true starts stopped daemons, and works on a cluster that is not healthy.
+#                      That may cost the addresses. It still stops at a node that makes things worse.
+#
+# After a failure, correct the cause and run it again. Upgrade shared arbiters before the clusters
+# that they serve. The playbook does not downgrade, open firewalls, run "solevip db init", add or
+# remove nodes, or apply a change that needs a restart: see docs/operation.md.
+
+- name: Find out what each node needs
+  hosts: all
+  become: true
+  gather_subset: ["!all", "!min", pkg_mgr, platform]
+  any_errors_fatal: true
+  vars:
+    ansible_pipelining: true
+    here: "{{ lookup('env', 'PWD') }}"
+    folder: "{{ [here, solevip_files | expanduser, inventory_hostname] | path_join }}"
+    sources: "{{ query('fileglob', folder ~ '/*') | sort }}"
+    names: "{{ sources | map('basename') | list }}"
+    pattern: >-
+      {{ 'solevip_*_%s.deb' % {'x86_64': 'amd64', 'aarch64': 'arm64'}[ansible_facts.architecture]
+         if ansible_facts.pkg_mgr == 'apt' else 'solevip-*.%s.rpm' % ansible_facts.architecture }}
+    packages: "{{ query('fileglob', [here, solevip_packages | default('.') | expanduser, pattern] | path_join) }}"
+    view: "{{ (status.stdout | default('') or '{}') | from_json }}"
+    # These map a file's name to its checksum: in the folder, on the node, and after the last run.
+    wanted: "{{ dict(names | zip(query('file', *sources, rstrip=false) | map('hash', 'sha1'))) }}"
+    present: "{{ dict(found.files | map(attribute='path') | map('basename') | zip(found.files | map(attribute='checksum'))) }}"
+    recorded: "{{ record.content | default('') | b64decode | default('{}', true) | from_json }}"
+    differing: "{{ wanted.items() | reject('in', present.items()) | map('first') | list }}"
+    edited: "{{ present.items() | reject('in', recorded.items()) | map('first') | intersect(differing) }}"
+  tasks:
+    - name: Look for the node's files and its package
+      ansible.builtin.assert:
+        that:
+          - solevip_files is defined
+          - "'solevip.yaml' in names"
+          - "'ca.key' not in names"
+          - ansible_facts.pkg_mgr in ['apt', 'dnf', 'dnf5']
+          - packages | length == 1
+        fail_msg: >-
+          solevip_files must have a folder {{ inventory_hostname }}, with solevip.yaml and without the authority's ca.key.
+          solevip_packages must have exactly one {{ pattern }}, for apt or dnf.
+        quiet: true
+
+    - name: Ask the daemon
+      ansible.builtin.command: /usr/sbin/solevip status -o json
+      register: status
+      check_mode: false
+      changed_when: false
+      failed_when: false
+
+    - name: See whether a daemon has run here
+      ansible.builtin.stat:
+        path: /var/lib/solevip
+      register: state_directory
+      when: not view
+
+    - name: Read the checksums of the node's files
+      ansible.builtin.find:
+        paths: /etc/solevip
+        get_checksum: true
+      register: found
+      no_log: true # a checksum gives a weak password away
+
+    - name: Read the checksums of the last run
+      ansible.builtin.slurp:
+        src: /etc/solevip/.ansible.json
+      register: record
+      failed_when: false
+      no_log: true
+
+    # An interrupted run leaves such files.
+    - name: Look for files that are newer than the daemon
+      ansible.builtin.command:
+        argv: [find, /etc/solevip/, -maxdepth, "1", -newerct, "{{ view.configuration.since }}", -printf, '%f\n']
+      register: newer
+      check_mode: false
+      changed_when: false
+      when: view | length > 0
+
+    - name: Refuse another node's machine
+      ansible.builtin.assert:
+        that: not view or view.node == inventory_hostname
+        fail_msg: This machine runs as node {{ view.node | default('') }}. Correct the inventory.
+        quiet: true
+
+    - name: Refuse a daemon that was stopped
+      ansible.builtin.assert:
+        that: view | length > 0 or not state_directory.stat.exists or solevip_force | default(false) | bool
+        fail_msg: The daemon has run here, and does not answer now. Start it, or add -e solevip_force=true.
+        quiet: true
+
+    - name: Refuse to overwrite what was edited on the node
+      ansible.builtin.assert:
+        that: not edited or solevip_overwrite | default(false) | bool
+        fail_msg: >-
+          These files in /etc/solevip are not from this playbook, and differ from the folder's: {{ edited | join(', ') }}.
+          Copy them to {{ folder }}, or add -e solevip_overwrite=true.
+        quiet: true
+
+    - name: Make the node's plan
+      ansible.builtin.set_fact:
+        solevip_plan:
+          folder: "{{ folder }}"
+          files: "{{ differing }}"
+          checksums: "{{ wanted }}"
+          package: "{{ packages[0] }}"
+          version: "{{ version }}"
+          start: "{{ not view }}"
+          needed: >-
+            {{ not view or differing | length > 0 or view.version | regex_replace('[~+]', '.') != version
+               or 'refused' in view.configuration or newer.stdout_lines | intersect(names) | length > 0 }}
+          # Stopped daemons come first, since their votes are needed. Then arbiters, backups and holders.
+          turn: >-
+            {{ 0 if not view
+               else 3 if view.groups | selectattr('up') | list
+               else 1 if view.nodes | selectattr('name', 'eq', view.node) | selectattr('role', 'eq', 'arbiter') | list
+               else 2 }}
+      vars:
+        # A package's name has a dot for each ~ and + of the version.
+        version: "{{ packages[0] | basename | regex_replace('^solevip.(.+?)(-1)?[._](amd64|arm64|x86_64|aarch64)[.]...$', '\\1') | regex_replace('[~+]', '.') }}"
+      no_log: true
+
+    - name: Record the checksums of files that are in place already
+      ansible.builtin.copy: &record
+        content: "{{ solevip_plan.checksums | to_json(sort_keys=true) }}"
+        dest: /etc/solevip/.ansible.json
+        mode: "0600"
+      no_log: true
+      diff: false
+      when: not solevip_plan.files
+
+    - name: Put the nodes in order
+      ansible.builtin.add_host:
+        name: "{{ item }}"
+        groups: solevip_in_order
+      loop: "{{ ansible_play_hosts | map('extract', hostvars) | sort(attribute='solevip_plan.turn') | map(attribute='inventory_hostname') | list }}"
+      changed_when: false
+
+- name: Bring one node after the other up to date
+  hosts: solevip_in_order
+  serial: 1 # a failure ends the run, since the whole batch has failed
+  become: true
+  gather_facts: false
+  vars:
+    ansible_pipelining: true
+    plan: "{{ solevip_plan }}"
+    force: "{{ solevip_force | default(false) | bool }}"
+    tries: "{{ solevip_wait | default(120) | int // 2 }}"
+    stage: /var/cache/solevip-ansible # /tmp may forbid programs
+    package: "{{ stage }}/{{ plan.package | basename }}"
+    managers:
+      deb:
+        rehearse: apt-get install -y --no-remove --simulate
+        unpack: dpkg-deb --extract {{ package }} {{ stage }}/root
+        install: apt-get install -y --no-remove -o DPkg::Lock::Timeout=300
+      rpm:
+        rehearse: rpm --upgrade --test --nodeps --replacepkgs
+        unpack: rpm --install --nodeps --noscripts --root {{ stage }}/root {{ package }}
+        install: dnf install -y
+    manager: "{{ managers[package[-3:]] }}"
+    # A new ledger has no quorum until all its nodes have started.
+    others_to_start: >-
+      {{ ansible_play_hosts_all[ansible_play_hosts_all.index(inventory_hostname) + 1:]
+         | map('extract', hostvars, ['solevip_plan', 'start']) | select | list | length > 0 }}
+
+    view: "{{ (status.stdout | default('') or '{}') | from_json }}"
+    before: "{{ solevip_before | default({'faults': [], 'held': [], 'fenceable': []}) }}"
+    # These causes are the operator's choice, or last until every node has the new file.
+    harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
+    voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, arbiter-unreachable, etcd-member-unreachable]
+    # What the node's latest status has against the cluster. The first release gives no verdicts,
+    # and does not publish its checks of fence devices.
+    faults: "{{ fault_lines.splitlines() | map('trim') | select | unique | list }}"
+    fault_lines: |
+      {% if not view %}
+        the daemon does not answer
+      {% else %}
+        {% if not view.groups or view.groups | rejectattr('protection', 'eq', 'vrrp') | list %}
+          {{ '' if view.quorum else 'no quorum' }}
+          {% for node in view.nodes %}
+            {% if node.beat_age_ms < 0 or node.fenced or node.silent | default(false) %}
+              {{ node.name }} is away
+            {% endif %}
+            {% if node.name in before.fenceable and not node.fence_path_ok %}
+              the fence devices of {{ node.name }} do not answer
+            {% endif %}
+          {% endfor %}
+        {% endif %}
+        {% for problem in view.problems | default([]) if problem.code in voter_trouble %}
+          {{ problem.code }} {{ problem.node | default('') }} {{ problem.device | default('') }}
+        {% endfor %}
+        {% set unpublished = view.nodes | rejectattr('name', 'eq', view.node) | selectattr('findings', 'undefined') | list %}
+        {% for group in view.groups if [group.protection, group.role] != ['vrrp', 'arbiter'] %}
+          {% set state = group.verdict.state | default('ready') %}
+          {% set excused = group.verdict.cause.code | default('') in harmless + (['fence-path-unchecked'] if unpublished else []) %}
+          {% if not group.held and group.name in before.held or not excused and (not group.held or state == 'down') %}
+            {{ group.name }} is down
+            {{ group.name }} can't fail over
+          {% elif not excused and state != 'ready' %}
+            {{ group.name }} can't fail over
+          {% endif %}
+        {% endfor %}
+      {% endif %}
+    new_faults: >-
+      {{ (['the daemon is not the one that was expected'] if view and not expected | bool else [])
+         + (faults | intersect(['the daemon does not answer', 'no quorum']) if plan.start and force | bool
+            else faults | difference(before.faults)) }}
+    expected: >-
+      {{ view.version | regex_replace('[~+]', '.') == plan.version and view.configuration.in_force and 'refused' not in view.configuration
+         and (plan.start or view.configuration.since == (reload.stdout | from_json).since) }}
+    problems: "{{ view.problems | default([]) | map(attribute='what') | list }}"
+  tasks:
+    - name: Leave a node alone that is up to date
+      ansible.builtin.meta: end_host
+      when: not plan.needed
+
+    - name: See that the cluster can spare this node
+      when: not plan.start
+      block:
+        - name: Wait for a healthy cluster
+          ansible.builtin.command: /usr/sbin/solevip status -o json
+          register: status
+          until: not faults or force | bool or status.attempts | default(0) >= tries | int
+          retries: "{{ tries | int + 1 }}"
+          delay: 2
+          check_mode: false
+          changed_when: false
+          failed_when: false
+
+        - name: Refuse a cluster that is not healthy
+          ansible.builtin.assert:
+            that: not faults or force | bool
+            fail_msg: >-
+              This node was not changed: {{ faults | join('; ') }}.
+              Run solevip status here and repair that, or add -e solevip_force=true.
+            quiet: true
+
+        - name: Remember how the cluster is
+          ansible.builtin.set_fact:
+            solevip_before:
+              faults: "{{ faults }}"
+              held: "{{ view.groups | selectattr('held') | map(attribute='name') | list }}"
+              fenceable: "{{ view.nodes | selectattr('fence_path_ok') | map(attribute='name') | list }}"
+
+    - name: Show the plan
+      ansible.builtin.debug:
+        msg: "{{ 'start' if plan.start else 'reload' }} with version {{ plan.version }}; new files: {{ plan.files | join(', ') or 'none' }}"
+      changed_when: true
+
+    - name: End a dry run here
+      ansible.builtin.meta: end_host
+      when: ansible_check_mode
+
+    # Nothing may be installed before the check: the package reloads the daemon, and the daemon
+    # picks up new certificates by itself.
+    - name: Change the node
+      block:
+        - name: Copy /etc/solevip to a scratch directory
+          ansible.builtin.shell: |
+            set -e
+            rm -rf {{ stage }}
+            mkdir -m 0700 {{ stage }}
+            [ -d /etc/solevip ] || mkdir -m 0750 /etc/solevip
+            cp -a /etc/solevip/. {{ stage }}/etc
+
+        - name: Add the new files to it
+          ansible.builtin.copy:
+            src: "{{ plan.folder }}/{{ item }}"
+            dest: "{{ stage }}/etc/{{ item }}"
+            owner: root
+            group: root
+            mode: preserve
+          loop: "{{ plan.files }}"
+          no_log: true
+          diff: false
+
+        - name: Upload the package
+          ansible.builtin.copy:
+            src: "{{ plan.package }}"
+            dest: "{{ package }}"
+            mode: "0644"
+          diff: false
+
+        - name: See that it can be installed, and unpack it
+          ansible.builtin.shell: |
+            set -e
+            {{ manager.rehearse }} {{ package }} >&2
+            {{ manager.unpack }} >&2
+            {{ stage }}/root/usr/sbin/solevip version -o json
+          register: unpacked
+          failed_when: unpacked.rc != 0 or (unpacked.stdout | from_json).version | regex_replace('[~+]', '.') != plan.version
+
+        # Only this command sees the scratch directory as /etc/solevip.
+        - name: Check the new files with the new program
+          ansible.builtin.command: >-
+            unshare --mount sh -c 'mount --bind {{ stage }}/etc /etc/solevip &&
+            {{ stage }}/root/usr/sbin/solevip check -o json --node {{ inventory_hostname }} {{ "" if plan.start else "--run-dir /run/solevip" }}'
+          register: check
+          changed_when: false
+
+        - name: Put the new files in place
+          ansible.builtin.copy:
+            src: "{{ stage }}/etc/{{ item }}"
+            dest: /etc/solevip/{{ item }}
+            remote_src: true
+            owner: root
+            group: root
+            mode: preserve
+            backup: true
+          loop: "{{ plan.files }}"
+          register: placed
+          no_log: true
+          diff: false
+
+        - name: Install the package
+          ansible.builtin.command: "{{ manager.install }} {{ package }}"
+          environment:
+            DEBIAN_FRONTEND: noninteractive
+            NEEDRESTART_SUSPEND: "1" # it could restart the database
+
+        # The package's own reload may have been refused; it does not fail for that.
+        - name: Reload the daemon
+          ansible.builtin.command: /usr/sbin/solevip reload --yes -o json
+          register: reload
+          when: not plan.start
+
+      rescue:
+        # The daemon goes on with the former files. It needs them at its next start, too.
+        - name: Put the former files back
+          ansible.builtin.command:
+            argv: [mv, "{{ item.1 }}", "{{ item.0 }}"]
+          loop: "{{ replaced | map(attribute='dest') | zip(replaced | map(attribute='backup_file')) | list }}"
+          vars:
+            replaced: "{{ placed.results | default([]) | selectattr('backup_file', 'defined') | list }}"
+
+        - name: Stop at this node
+          ansible.builtin.fail:
+            msg: The task above failed. This node has its former files, but may have the new package. No further node was changed.
+
+      always:
+        - name: Remove the scratch directory
+          ansible.builtin.file:
+            path: "{{ stage }}"
+            state: absent
+          diff: false
+
+    - name: Record the checksums
+      ansible.builtin.copy: *record
+      no_log: true
+      diff: false
+
+    - name: Start the daemon
+      when: plan.start
+      block:
+        - name: See which unit is enabled
+          ansible.builtin.command: systemctl is-enabled solevip
+          register: enabled
+          changed_when: false
+          failed_when: false
+
+        # An arbiter that was set up with the members' unit keeps it.
+        - name: Enable and start the unit
+          ansible.builtin.systemd:
+            name: "{{ 'solevip-arbiter' if role == 'arbiter' and enabled.stdout != 'enabled' else 'solevip' }}"
+            enabled: true
+            state: started
+          vars:
+            role: "{{ (lookup('file', plan.folder ~ '/solevip.yaml') | from_yaml).cluster.nodes[inventory_hostname].role | default('member') }}"
+
+    - name: Go on to the daemons that are still to start
+      ansible.builtin.meta: end_host
+      when: others_to_start | bool
+
+    # A good verdict can outlive a fault by one ttl.
+    - name: Let one ttl pass
+      ansible.builtin.wait_for:
+        timeout: "{{ ((check.stdout | from_json).ttl_ms / 1000) | round(0, 'ceil') | int }}"
+
+    - name: Wait until the new daemon finds the cluster as healthy as before
+      ansible.builtin.command: /usr/sbin/solevip status -o json
+      register: status
+      until: not new_faults or status.attempts | default(0) >= tries | int
+      retries: "{{ tries | int + 1 }}"
+      delay: 2
+      changed_when: false
+      failed_when: false
+
+    - name: Stop if it does not
+      ansible.builtin.assert:
+        that: not new_faults
+        fail_msg: >-
+          This node was changed, and now: {{ new_faults | join('; ') }}.
+          No further node was changed. Run solevip status here.
+        quiet: true
+
+    - name: Show what is left for the operator
+      ansible.builtin.debug:
+        msg: "{{ problems }}"
+      when: problems | length > 0
