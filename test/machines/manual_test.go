@@ -58,22 +58,33 @@ func (c cluster) shAll(nodes []string, script string) {
 	}
 }
 
-// protectAddress installs the package's program and unit, and the files that solevip init writes.
+// protectAddress installs the package's program and units, and the files that solevip init writes.
 // With the longer ttl the host may stall for 15 s without a failover.
 func (c cluster) protectAddress() {
-	const supply = `cp ../../packaging/solevip.service "$0/solevip" "$0/writer" "$1"; cd "$1"; PATH=$0:$PATH
+	const supply = `cp ../../packaging/*.service ../../packaging/solevip.sysusers "$0/solevip" "$0/writer" "$1"; cd "$1"; PATH=$0:$PATH
 		cat bmc.pass bmc.pass | `
 	if out, err := exec.Command("sh", "-ec", supply+c.recipes().init, binaries, c.Dir).CombinedOutput(); err != nil {
 		c.t.Fatalf("%v\n%s", err, out)
 	}
 	c.shAll(nodes, fmt.Sprintf(`cd %s
 		cp solevip writer /usr/sbin
-		cp solevip.service /lib/systemd/system
+		cp solevip.service solevip-arbiter.service /lib/systemd/system
 		cp -r store/$(hostname) /etc/solevip
 		sed -i 's/ttl: 3s/ttl: 20s/' /etc/solevip/solevip.yaml
 		journalctl --follow --output=short-precise >>$(hostname)/log 2>&1 &
-		systemctl enable --now solevip`, guest.Quote(c.Dir)))
+		[ $(hostname) = arb ] || systemctl enable --now solevip`, guest.Quote(c.Dir)))
+	c.sh("arb", guest.Quote("systemd-sysusers", filepath.Join(c.Dir, "solevip.sysusers"))+"; systemctl enable --now solevip-arbiter")
 	c.awaitServing("files")
+	c.expectPriority()
+}
+
+// expectPriority checks what only a kernel of their own lets the units give: a container may not
+// raise its limits. The arbiter has no capability for any of it.
+func (c cluster) expectPriority() {
+	const daemon = "pid=$(systemctl show --property=MainPID --value solevip); "
+	c.shAll(nodes, daemon+"chrt --pid $pid | grep SCHED_RR; grep -x -- -900 /proc/$pid/oom_score_adj")
+	c.shAll(members, daemon+"grep '^VmLck:.*[1-9]' /proc/$pid/status")
+	c.sh("arb", daemon+"grep -x 'CapPrm:.0*' /proc/$pid/status; grep -x 0 /sys/fs/cgroup/system.slice/solevip-arbiter.service/memory.swap.max")
 }
 
 // extendFile adds lines to the configuration, and reloads one node after the other.
