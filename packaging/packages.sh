@@ -93,6 +93,11 @@ build_program() {
 	chmod 644 "$1/usr/share/doc/solevip/third-party-licenses.txt"
 }
 
+# plain NAME prints a file name that survives an upload to GitHub, which rewrites ~ and +.
+plain() {
+	echo "$1" | tr '~+' ..
+}
+
 # pack makes the three files for $ARCH of the folder root.
 pack() (
 	cd "$work"
@@ -101,10 +106,9 @@ pack() (
 
 	# The tarball is unpacked at /. It names none of the system's directories, or tar would reset
 	# their modes, and replace those that are symbolic links.
-	name=solevip-$PACKAGE_VERSION-linux-$ARCH
+	name=$(plain "solevip-$PACKAGE_VERSION-linux-$ARCH")
 	mkdir -p root/etc
 	mkdir -m 750 root/etc/solevip
-	chmod g-s root/etc/solevip
 	(cd root && find . ! -type d -o -path '*/solevip*') | sort >files
 	tar -C root --format=gnu --owner=root:0 --group=root:0 --mtime="@$SOURCE_DATE_EPOCH" --transform "s,^\.,$name," \
 		--no-recursion -cf "out/$name.tar" -T "$work/files"
@@ -116,11 +120,11 @@ pack() (
 	rm -r root
 )
 
-# name_files gives the files names that survive an upload to GitHub, which rewrites ~ and +.
-name_files() (
+# finish_files gives the files their final names, and writes their checksums.
+finish_files() (
 	cd "$work/out"
 	for file in *[~+]*; do
-		[ ! -e "$file" ] || mv "$file" "$(echo "$file" | tr '~+' ..)"
+		[ ! -e "$file" ] || mv "$file" "$(plain "$file")"
 	done
 	sha256sum solevip* >SHA256SUMS
 )
@@ -138,7 +142,7 @@ case "$*" in
 	[ -z "$changes" ] || fail "a release is built from a commit. Commit these changes, or try them with make packages:
 $changes"
 	architectures='amd64 arm64'
-	GOTOOLCHAIN=$RELEASE_GO
+	export GOTOOLCHAIN="$RELEASE_GO"
 	;;
 *) fail "the only argument is --release" ;;
 esac
@@ -148,6 +152,7 @@ export PACKAGE_VERSION SOURCE_DATE_EPOCH ARCH
 work=$(realpath "$(mktemp -d)")
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
+chmod g-s "$work" # or every directory in the packages would inherit it from TMPDIR
 mkdir "$work/source" "$work/out"
 top=$PWD
 # What claims to be a commit is built from an export of it, which has no untracked or ignored file.
@@ -165,7 +170,7 @@ for ARCH in $architectures; do
 	build_program "$work/root"
 	pack
 done
-name_files
+finish_files
 
 cd "$top"
 check_dist
