@@ -118,6 +118,7 @@
           package: "{{ packages[0] }}"
           version: "{{ version }}"
           start: "{{ not view }}"
+          gives_no_verdicts: "{{ view | length > 0 and 'problems' not in view }}"
           needed: >-
             {{ not view or differing | length > 0 or view.version | regex_replace('[~+]', '.') != version
                or 'refused' in view.configuration or newer.stdout_lines | intersect(names) | length > 0 }}
@@ -170,18 +171,17 @@
         unpack: rpm --install --nodeps --noscripts --root {{ stage }}/root {{ package }}
         install: dnf install -y
     manager: "{{ managers[package[-3:]] }}"
-    # A new ledger has no quorum until all its nodes have started.
-    others_to_start: >-
+    later_plans: >-
       {{ ansible_play_hosts_all[ansible_play_hosts_all.index(inventory_hostname) + 1:]
-         | map('extract', hostvars, ['solevip_plan', 'start']) | select | list | length > 0 }}
+         | map('extract', hostvars, 'solevip_plan') | list }}
 
     view: "{{ (status.stdout | default('') or '{}') | from_json }}"
     before: "{{ solevip_before | default({'faults': [], 'held': [], 'fenceable': []}) }}"
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
     voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, arbiter-unreachable, etcd-member-unreachable]
-    # What the node's latest status has against the cluster. The first release gives no verdicts,
-    # and does not publish its checks of fence devices.
+    # What the node's latest status has against the cluster. A release that gives no verdicts
+    # does not publish its checks of fence devices either.
     faults: "{{ fault_lines.splitlines() | map('trim') | select | unique | list }}"
     fault_lines: |
       {% if not view %}
@@ -201,10 +201,10 @@
         {% for problem in view.problems | default([]) if problem.code in voter_trouble %}
           {{ problem.code }} {{ problem.node | default('') }} {{ problem.device | default('') }}
         {% endfor %}
-        {% set unpublished = view.nodes | rejectattr('name', 'eq', view.node) | selectattr('findings', 'undefined') | list %}
+        {% set excuses = harmless + (['fence-path-unchecked'] if later_plans | selectattr('gives_no_verdicts') | list else []) %}
         {% for group in view.groups if [group.protection, group.role] != ['vrrp', 'arbiter'] %}
           {% set state = group.verdict.state | default('ready') %}
-          {% set excused = group.verdict.cause.code | default('') in harmless + (['fence-path-unchecked'] if unpublished else []) %}
+          {% set excused = group.verdict.cause.code | default('') in excuses %}
           {% if not group.held and group.name in before.held or not excused and (not group.held or state == 'down') %}
             {{ group.name }} is down
             {{ group.name }} can't fail over
@@ -379,9 +379,10 @@
           vars:
             role: "{{ (lookup('file', plan.folder ~ '/solevip.yaml') | from_yaml).cluster.nodes[inventory_hostname].role | default('member') }}"
 
+    # A new ledger has no quorum until all its nodes have started.
     - name: Go on to the daemons that are still to start
       ansible.builtin.meta: end_host
-      when: others_to_start | bool
+      when: later_plans | selectattr('start') | list | length > 0
 
     # A good verdict can outlive a fault by one ttl.
     - name: Let one ttl pass
