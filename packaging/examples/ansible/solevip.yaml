@@ -403,7 +403,7 @@
         that: not new_faults
         fail_msg: >-
           This node was changed, and now: {{ new_faults | join('; ') }}.
-          No further node was changed. Run solevip status here.
+          No further node was changed. Run solevip status here. Replaced files are kept in /etc/solevip.
         quiet: true
 
     - name: Show what is left for the operator
