@@ -19,7 +19,7 @@ func imports(f source) []string {
 		p, _ := strconv.Unquote(i.Path.Value)
 		own, isOwn := strings.CutPrefix(p, module+"/")
 		switch {
-		case isOwn && known && !f.test && !row.knows(own):
+		case isOwn && known && !f.test && !row.knows(own) && !checksPrerequisites(f.dir, own):
 			out = append(out, f.says(i.Pos(), "%s may not import %s: %s", f.dir, own, row.why))
 		case (p == "text/template" || p == "html/template") && !f.test && !strings.HasPrefix(f.dir, "test/"):
 			out = append(out, f.says(i.Pos(), "%s may not import %s: the linker would keep every unused method, which takes megabytes", f.dir, p))
@@ -34,6 +34,15 @@ func imports(f source) []string {
 
 // everyPart may import this package: all say what is wrong in the same way.
 const everyPart = "internal/problem"
+
+// checksPrerequisites allows any package that exists for tests to check what those tests need.
+func checksPrerequisites(dir, own string) bool {
+	return forTests(dir) && (own == "test/need" || own == "test/rights" || own == "test/tier")
+}
+
+func forTests(dir string) bool {
+	return strings.HasPrefix(dir, "test/") || strings.HasSuffix(dir, "test")
+}
 
 func (r row) knows(own string) bool {
 	if own == everyPart {

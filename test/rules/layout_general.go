@@ -93,6 +93,10 @@ var generalArea = area{
 		"test/manual":     {why: leaf},
 		"test/rules":      {why: leaf},
 
+		"test/tier":   {why: leaf},
+		"test/rights": {may: []string{"internal/thread"}, why: "it asks the kernel, and knows no test"},
+		"test/need":   {may: []string{"test/rights", "test/tier"}, why: "every test may import it, so it imports no feature"},
+
 		"test/guest":           {why: "a virtual machine knows nothing of what runs in it"},
 		"test/machines/writer": {why: "a client knows nothing of the cluster"},
 		"test/guest/guesttest": {may: []string{"test/guest"}, why: "a virtual machine knows nothing of what runs in it"},
