@@ -10,16 +10,14 @@ import (
 	"time"
 
 	"github.com/vishvananda/netns"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestInterfaceFollowsTheCable pulls and plugs a cable in a network namespace of its own.
 func TestInterfaceFollowsTheCable(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skipf("needs ip (Debian package iproute2): %v", err)
-	}
+	need.NetNamespaces(t)
+	need.Programs(t, "ip")
 	name := fmt.Sprintf("svcable%d", os.Getpid())
 	ip := func(args ...string) {
 		t.Helper()

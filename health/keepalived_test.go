@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestTrackFile reads numbers as keepalived does, by strtol in base 0.
@@ -81,7 +83,7 @@ func TestScriptWithoutAFirstLine(t *testing.T) {
 
 func TestAddress(t *testing.T) {
 	if _, err := net.InterfaceByName("lo"); err != nil {
-		t.Skip(err)
+		need.Available(t, err)
 	}
 	want(t, Address{"lo", netip.MustParseAddr("127.0.0.1")}, "")
 	want(t, Address{"lo", netip.MustParseAddr("192.0.2.1")}, "doesn't have 192.0.2.1")
@@ -90,7 +92,7 @@ func TestAddress(t *testing.T) {
 func TestPingThisMachine(t *testing.T) {
 	err := (Ping{Address: netip.MustParseAddr("127.0.0.1")}).Probe(t.Context())
 	if err != nil && strings.Contains(err.Error(), "not permitted") {
-		t.Skip(err)
+		need.Available(t, err)
 	}
 	if err != nil {
 		t.Error(err)

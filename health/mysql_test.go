@@ -10,18 +10,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/mariadbd"
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestMySQL asks a real MariaDB server, on a socket in a directory of its own.
 func TestMySQL(t *testing.T) {
-	for _, tool := range []string{"mariadbd", "mariadb-install-db"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s (Debian package mariadb-server-core): %v", tool, err)
-		}
-	}
-	if os.Getuid() != 0 {
-		t.Skip("mariadb-install-db --user=root needs root")
-	}
+	need.Programs(t, "mariadbd", "mariadb-install-db")
+	need.OtherUsers(t)
 	dir, err := os.MkdirTemp("", "svdb") // a socket's path must be a short one
 	if err != nil {
 		t.Fatal(err)

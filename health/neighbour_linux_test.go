@@ -12,16 +12,14 @@ import (
 	"time"
 
 	"github.com/vishvananda/netns"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestNeighbourAnswers asks a machine at the other end of a cable, by ping and by ARP, and one that isn't there.
 func TestNeighbourAnswers(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skipf("needs ip (Debian package iproute2): %v", err)
-	}
+	need.NetNamespaces(t)
+	need.Programs(t, "ip")
 	name, other := fmt.Sprintf("svping%d", os.Getpid()), fmt.Sprintf("svping%db", os.Getpid())
 	ip := func(args ...string) {
 		t.Helper()

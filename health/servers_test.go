@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // datagramServer answers the first datagram with several.
@@ -91,7 +93,7 @@ func TestProbesOfRealServers(t *testing.T) {
 func TestProbesConnectFromTheirSource(t *testing.T) {
 	from := Source{Address: netip.MustParseAddr("127.0.0.9")}
 	if runtime.GOOS != "linux" {
-		t.Skip("needs all of 127/8 on the loopback interface")
+		need.Missing(t, "needs all of 127/8 on the loopback interface")
 	}
 	database, err := NewMySQL(MySQLOptions{DSN: "user@unix(/nowhere)/"})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/config"
 	"github.com/solevip/solevip/test/golden"
+	"github.com/solevip/solevip/test/need"
 )
 
 // stories are what operators have, and what they get: testdata/NAME has the files, NAME.yaml what is written, NAME.txt the report.
@@ -87,7 +88,7 @@ func TestRaiseReallyRaises(t *testing.T) {
 func TestDebianSamples(t *testing.T) {
 	files, _ := filepath.Glob("/usr/share/doc/keepalived/samples/keepalived.conf.*")
 	if len(files) == 0 {
-		t.Skip("Debian's package keepalived is not installed")
+		need.Missing(t, "Debian's package keepalived is not installed")
 	}
 	imported := 0
 	for _, f := range files {

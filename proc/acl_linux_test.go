@@ -4,17 +4,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
-	"os"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestAnAccessListIsNoWayRoundTheMode(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root's files are looked at")
-	}
+	need.OtherUsers(t)
 	const readWrite, readOnly = 6, 4
 	for _, row := range []struct {
 		name    string
@@ -38,7 +37,7 @@ func TestAnAccessListIsNoWayRoundTheMode(t *testing.T) {
 				list = binary.LittleEndian.AppendUint32(list, e.id)
 			}
 			if err := unix.Setxattr(path, aclAttribute, list, 0); errors.Is(err, unix.ENOTSUP) {
-				t.Skip("no access lists on this file system")
+				need.Missing(t, "no access lists on this file system")
 			} else if err != nil {
 				t.Fatal(err)
 			}

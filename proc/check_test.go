@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 type checkRow struct {
@@ -42,9 +44,7 @@ var given = []checkRow{
 
 // TestCheckAs: who runs a program may own it, too, and nobody else.
 func TestCheckAs(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
-	}
+	need.OtherUsers(t)
 	dir := t.TempDir()
 	nobody, err := LookUpUser("nobody")
 	if err != nil {
@@ -121,11 +121,11 @@ func TestCheck(t *testing.T) {
 			return dir + "/open/l"
 		}, "everybody may replace files in"},
 	}
-	if os.Geteuid() == 0 { // only root gives files away
-		rows = append(rows, given...)
-	}
-	for _, row := range rows {
+	for i, row := range append(rows, given...) {
 		t.Run(row.name, func(t *testing.T) {
+			if i >= len(rows) {
+				need.OtherUsers(t)
+			}
 			err := Check(row.prepare(t, t.TempDir()))
 			switch {
 			case row.refused == "" && err != nil:

@@ -7,13 +7,13 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // Programs of another network namespace belong to another node, even if that has the same name.
 func TestRunsLooksInThisNetworkOnly(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root may make a network namespace")
-	}
+	need.NetNamespaces(t)
 	for elsewhere, want := range map[uintptr]bool{0: true, syscall.CLONE_NEWNET: false} {
 		p := exec.Command("sh", "-c", "echo; read never")
 		p.Env = []string{"SOLEVIP_TEST_RUNS=" + strconv.Itoa(os.Getpid())}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestMain plays a daemon that runs a program, when it is told to.
@@ -94,7 +96,7 @@ func TestLeftoversOfADeadDaemonAreEnded(t *testing.T) {
 func TestProgramsDoNotRunInRealTime(t *testing.T) {
 	runtime.LockOSThread() // never unlocked: the thread, and those that it starts, end with the test
 	if err := unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 1}, 0); err != nil {
-		t.Skipf("no right to real time: %v", err)
+		need.Missing(t, "no right to real time: %v", err)
 	}
 	err := ordinarily(func() error {
 		out, err := exec.Command("chrt", "-p", "0").CombinedOutput()
@@ -144,7 +146,7 @@ func TestThreadThatMayNotReturnToRealTimeEnds(t *testing.T) {
 	go lose()
 	thread, lost := <-began
 	if !lost {
-		t.Skip("needs the right to real time, and to lose it")
+		need.Missing(t, "needs the right to real time, and to lose it")
 	}
 	path := filepath.Join("/proc/self/task", strconv.Itoa(thread))
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
@@ -157,9 +159,7 @@ func TestThreadThatMayNotReturnToRealTimeEnds(t *testing.T) {
 
 // TestTimeLimitReachesThoseWhoLeftTheGroup: "su postgres -c" is how hooks promote a database, and makes a session of its own.
 func TestTimeLimitReachesThoseWhoLeftTheGroup(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may run a program as somebody else")
-	}
+	need.OtherUsers(t)
 	pids := filepath.Join(t.TempDir(), "pids")
 	path := program(t, `su -s /bin/sh nobody -c 'echo $$; exec sleep 1000' >>"$1"`)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // The folder of a Kubernetes volume has the mode 0777, and is mounted read-only.
@@ -39,9 +41,7 @@ func TestTheOwnerMayBeOutsideOfTheContainer(t *testing.T) {
 		fmt.Printf("refused: %q\n", refusal(path, Me()))
 		return
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
-	}
+	need.OtherUsers(t)
 	dir := t.TempDir()
 	path := write(t, dir+"/f", 0o644)
 	self, err := os.ReadFile("/proc/self/exe") // where it lies only root may go
@@ -67,7 +67,7 @@ func TestTheOwnerMayBeOutsideOfTheContainer(t *testing.T) {
 			c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids, Credential: &syscall.Credential{NoSetGroups: true}}
 			out, err := c.CombinedOutput()
 			if err != nil && len(out) == 0 {
-				t.Skipf("no user namespaces: %v", err)
+				need.Missing(t, "no user namespaces: %v", err)
 			}
 			if !strings.Contains(string(out), row.refused) {
 				t.Errorf("%v, want %s in:\n%s", err, row.refused, out)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // refusal is what is said about a file, or the way to it.
@@ -19,9 +21,7 @@ func refusal(path string, daemon User) string {
 }
 
 func TestWhoMayWriteToWhatADaemonReads(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
-	}
+	need.OtherUsers(t)
 	daemon := OwnerOf(chown(t, t.TempDir(), 4321, 0))
 	for _, row := range []struct {
 		name    string
@@ -86,9 +86,7 @@ func TestADirectoryLikeTmpIsClosedToOthers(t *testing.T) {
 	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o755 {
 		t.Errorf("%v, %v", info.Mode(), err)
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
-	}
+	need.OtherUsers(t)
 	chown(t, write(t, dir+"/left.json", 0o600), 1234, 0)
 	chmod(t, dir, 0o777|os.ModeSticky)
 	for range 2 {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // A program has the memory score of any other service, whatever the daemon has.
@@ -13,16 +15,16 @@ func TestProgramsAreOrdinary(t *testing.T) {
 		t.Helper()
 		score, err := os.ReadFile(ownScore)
 		if err != nil {
-			t.Skipf("the score can't be read: %v", err)
+			need.Missing(t, "the score can't be read: %v", err)
 		}
 		return strings.TrimSpace(string(score))
 	}
 	before := read()
 	if before != "0" {
-		t.Skipf("this test has the score %s itself", before)
+		need.Missing(t, "this test has the score %s itself", before)
 	}
 	if err := os.WriteFile(ownScore, []byte("300"), 0); err != nil {
-		t.Skipf("no score can be given: %v", err)
+		need.Missing(t, "no score can be given: %v", err)
 	}
 	t.Cleanup(func() { os.WriteFile(ownScore, []byte(before), 0) })
 	for _, keep := range []bool{false, true} {

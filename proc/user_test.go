@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestProgramRunsAsItsUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may run a program as somebody else")
-	}
+	need.OtherUsers(t)
 	rows := []struct{ user, uid, gid string }{
 		{"nobody", "65534", "65534"},
 		{"nobody:daemon", "65534", "1"},
@@ -37,9 +37,7 @@ func TestProgramRunsAsItsUser(t *testing.T) {
 }
 
 func TestProgramOfAnotherUserIsKilledInTime(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may run a program as somebody else")
-	}
+	need.OtherUsers(t)
 	u, err := LookUpUser("nobody")
 	if err != nil {
 		t.Fatal(err)
@@ -66,9 +64,7 @@ func TestOwnUserNeedsNoRight(t *testing.T) {
 }
 
 func TestAProgramThatItsUserCannotReachSaysSo(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may run a program as somebody else")
-	}
+	need.OtherUsers(t)
 	u, err := LookUpUser("nobody")
 	dir := t.TempDir()
 	if err := errors.Join(err, os.Chmod(dir, 0o750)); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestBoundAddressAnswersUntilUnbind(t *testing.T) {
@@ -141,7 +142,7 @@ func TestSecondDaemonOfAClusterIsRefused(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
 	if !k.guard.Owned() {
-		t.Skip("needs tables with an owner that persist: Linux 6.9")
+		tier.Skip(t, tier.Inapplicable, "needs tables with an owner that persist: Linux 6.9")
 	}
 	if other, err := s.tryKernel(); err == nil {
 		other.Close()

@@ -9,6 +9,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestABusyMachineLetsGoAtOnce: with many tracked connections the release of one group must neither take long nor hold up the renewal of
@@ -63,7 +65,7 @@ func (s *stage) track(many int, to net.IP) {
 	var err error
 	s.inside(s.nodeFile, func() { err = track(many, to) })
 	if err != nil {
-		s.t.Skipf("needs a kernel that lets connections be made up (nf_conntrack_netlink): %v", err)
+		need.Missing(s.t, "needs a kernel that lets connections be made up (nf_conntrack_netlink): %v", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/guard"
 )
 
@@ -204,7 +205,7 @@ func TestFrozenDaemonsGuardCannotBeFlushed(t *testing.T) {
 	s := newStage(t)
 	k := s.kernel()
 	if !k.guard.Owned() {
-		t.Skip("needs tables with an owner that persist: Linux 6.9")
+		tier.Skip(t, tier.Inapplicable, "needs tables with an owner that persist: Linux 6.9")
 	}
 	p := s.probe(vip4)
 	until := s.bind(k, "db", time.Second).Until()

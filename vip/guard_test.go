@@ -13,6 +13,8 @@ import (
 
 	"github.com/mdlayher/ndp"
 	"github.com/vishvananda/netlink"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // Every layer of the guard is enough alone: with all other chains emptied, an address without a permit that
@@ -181,7 +183,7 @@ func TestTrackedConnectionsAreForgotten(t *testing.T) {
 	s.onNode("nft", "add table inet fw; add chain inet fw in { type filter hook input priority 0; }; add rule inet fw in ct state established accept")
 	tracked := func() string { return s.onNode("sh", "-c", "cat /proc/net/nf_conntrack 2>/dev/null || echo none") }
 	if strings.TrimSpace(tracked()) == "none" {
-		t.Skip("needs /proc/net/nf_conntrack to look at")
+		need.Missing(t, "needs /proc/net/nf_conntrack to look at")
 	}
 	s.bind(k, "db", 10*time.Second)
 	s.talk(vip4)

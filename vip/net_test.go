@@ -23,6 +23,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/vip/internal/guard"
 )
 
@@ -54,14 +55,8 @@ type stage struct {
 
 func newStage(t testing.TB) *stage {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("needs root: network namespaces and nftables")
-	}
-	for _, tool := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s: %v", tool, err)
-		}
-	}
+	need.NetNamespaces(t)
+	need.Programs(t, "ip", "nft")
 	id := fmt.Sprintf("vip%d-%d", os.Getpid(), stages.Add(1))
 	s := &stage{t: t, node: id + "n", client: id + "c", start: time.Now()}
 	for _, ns := range []string{s.node, s.client} {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/guard"
 	"github.com/solevip/solevip/vip/internal/subject"
 )
@@ -48,7 +49,7 @@ func (s *stage) tryBindAll(k *Kernel, life time.Duration, groups ...string) (unt
 func (s *stage) pooled(k *Kernel, life time.Duration) (until time.Duration) {
 	s.t.Helper()
 	if !k.guard.Owned() {
-		s.t.Skip("a pool needs Linux 6.9")
+		tier.Skip(s.t, tier.Inapplicable, "a pool needs Linux 6.9")
 	}
 	for try := 1; ; try++ {
 		s.bindAll(k, time.Minute, "db", "a", "b")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/guard"
 )
 
@@ -120,7 +121,7 @@ func TestFirewallReload(t *testing.T) {
 		s := newStage(t)
 		k := s.kernel()
 		if !k.guard.Owned() {
-			t.Skip("needs tables with an owner that persist: Linux 6.9")
+			tier.Skip(t, tier.Inapplicable, "needs tables with an owner that persist: Linux 6.9")
 		}
 		s.bind(k, "db", 10*time.Second)
 		s.onNode("nft", "flush", "ruleset")

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // machine is one with a watchdog, as the kernel's own code for all drivers behaves.
@@ -285,7 +287,7 @@ func TestNoDevice(t *testing.T) {
 // The system calls, as far as a machine without a watchdog goes.
 func TestTheSystemRefusesWhatIsNoWatchdog(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("watchdogs need Linux")
+		tier.Skip(t, tier.Inapplicable, "watchdogs need Linux")
 	}
 	if _, err := New("/dev/null", time.Second).Open(); !errors.Is(err, syscall.ENOTTY) || !strings.Contains(err.Error(), "is no watchdog") {
 		t.Errorf("/dev/null: %v", err)

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/need"
 )
 
 // debianEtcd is the server that Debian 12 has, 3.4.
@@ -38,7 +39,7 @@ func debianEtcd(t *testing.T) string {
 			return path
 		}
 	}
-	t.Skip("no etcd on this machine: run test/setup.sh, or apt-get install etcd-server")
+	need.Missing(t, "no etcd on this machine: run test/setup.sh, or apt-get install etcd-server")
 	return ""
 }
 
@@ -49,7 +50,7 @@ func currentEtcd(t *testing.T) string {
 	t.Helper()
 	path, err := buildOnce()
 	if err != nil {
-		t.Skipf("a current etcd can't be built here (without its modules, or a way to get them): %v", err)
+		need.Missing(t, "a current etcd can't be built here (without its modules, or a way to get them): %v", err)
 	}
 	return path
 }

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // fullListener answers no more SYNs. It returns the connection that fills its queue.
@@ -27,9 +29,7 @@ func fullListener(t *testing.T) net.Conn {
 }
 
 func TestDisconnectConcernsOneProcessAndOneAddress(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may destroy sockets")
-	}
+	need.NetNamespaces(t)
 	elsewhere := fullListener(t)
 	to := fullListener(t).RemoteAddr().(*net.TCPAddr).AddrPort()
 	attempt := func(of int, limit time.Duration) error {

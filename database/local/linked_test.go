@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // withOtherDisk is an exchange that was adopted. Its certificate is a link, and attach puts its log
@@ -41,7 +43,7 @@ func TestMountedFolder(t *testing.T) {
 func mount(t *testing.T, disk, folder string) {
 	runtime.LockOSThread() // the thread ends with the test, and its mounts with it
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		t.Skipf("needs a mount namespace: %v", err)
+		need.Missing(t, "needs a mount namespace: %v", err)
 	}
 	must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 	must(t, os.Mkdir(folder, 0o700))

@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestDisksThatTakeNoWritesAreFound(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=4m"); err != nil {
-		t.Skip("it needs root to mount a disk:", err)
+		need.Missing(t, "it needs root to mount a disk: %v", err)
 	}
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
 	expect := func(when string, want error) {

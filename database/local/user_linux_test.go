@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestALinkReachesNoMoreThanTheServersUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	need.OtherUsers(t)
 	const nobody = 65534
 	top := t.TempDir()
 	at := func(name string) string { return filepath.Join(top, name) }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/need"
 )
 
 // copyTo has one server replaced by a copy of another, through a pipe that may be cut after so many
@@ -62,9 +63,7 @@ func (s pausedServer) Look(ctx context.Context) database.State {
 
 // TestCopy: under load, a server with other data gets a copy, and becomes the partner.
 func TestCopy(t *testing.T) {
-	if _, err := exec.LookPath("mariadb-backup"); err != nil {
-		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
-	}
+	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	logs := t.TempDir()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2, "--log-bin="+logs+"/bin")
@@ -152,9 +151,7 @@ func TestCopy(t *testing.T) {
 // TestCopyWithFilesElsewhere: the writer may have files outside its data directory. The receiver
 // must not, because its old ones would be taken for the copy's.
 func TestCopyWithFilesElsewhere(t *testing.T) {
-	if _, err := exec.LookPath("mariadb-backup"); err != nil {
-		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
-	}
+	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	disk := t.TempDir()
 	a, b := newNode(t, "a", 1, "--innodb-data-home-dir="+disk), newNode(t, "b", 2)
@@ -183,9 +180,7 @@ func TestCopyWithFilesElsewhere(t *testing.T) {
 
 // With alone_after: never, commits wait before there is a partner.
 func TestACopyDoesNotWaitForAHeartbeat(t *testing.T) {
-	if _, err := exec.LookPath("mariadb-backup"); err != nil {
-		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
-	}
+	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	a := newNode(t, "a", 1)
 	must(t, a.Start(a.ctx(), database.Writer))
@@ -216,9 +211,7 @@ func (n *node) unprivileged() {
 }
 
 func TestACopyHasNoFileOfRoots(t *testing.T) {
-	if _, err := exec.LookPath("mariadb-backup"); err != nil {
-		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
-	}
+	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
 	a.unprivileged()

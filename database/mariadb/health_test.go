@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/need"
 )
 
 // beating commits heartbeats, as the keeper does, until the function that it returns is called.
@@ -210,7 +211,7 @@ func TestASlowLoginAtThePartnerServesTheNextAttempt(t *testing.T) {
 func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
 	disk := t.TempDir()
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
-		t.Skip("needs the right to mount:", err)
+		need.Missing(t, "needs the right to mount: %v", err)
 	}
 	t.Cleanup(func() { syscall.Unmount(disk, syscall.MNT_DETACH) })
 	t.Parallel()

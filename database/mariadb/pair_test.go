@@ -26,6 +26,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
 	"github.com/solevip/solevip/test/mariadbd"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
 )
 
@@ -181,14 +182,8 @@ esac
 
 func newNode(t *testing.T, name string, id int, options ...string) *node {
 	t.Helper()
-	for _, tool := range []string{"mariadbd", "mariadb-install-db"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s: apt-get install mariadb-server-core", tool)
-		}
-	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, whom the server knows on its socket")
-	}
+	need.Programs(t, "mariadbd", "mariadb-install-db")
+	need.OtherUsers(t)
 	from, err := template()
 	if err != nil {
 		t.Fatal(err)

@@ -5,19 +5,17 @@ package mariadb
 import (
 	"bytes"
 	"errors"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestRenew: a third member applied commits that the next writer never got. They are kept, and the
 // rest of its old data is not.
 func TestRenew(t *testing.T) {
-	if _, err := exec.LookPath("mariadb-backup"); err != nil {
-		t.Skip("needs mariadb-backup: apt-get install mariadb-backup")
-	}
+	need.Programs(t, "mariadb-backup")
 	a, b := newServers(t)
 	third := newNode(t, "c", 3)
 	must(t, third.Start(third.ctx(), database.Replica))

@@ -10,14 +10,13 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/backuptest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/test/need"
 )
 
 // backUp returns the script that restores a backup of this moment.
 func (n *node) backUp(options ...string) string {
 	n.t.Helper()
-	if _, err := exec.LookPath("mariadb-backup"); err != nil {
-		n.t.Skip(err)
-	}
+	need.Programs(n.t, "mariadb-backup")
 	dir := n.t.TempDir()
 	out, err := exec.Command("mariadb-backup", append([]string{"--no-defaults", "--backup", "--user=root", "--socket=" + n.o.Socket, "--datadir=" + n.o.Data,
 		"--target-dir=" + dir}, options...)...).CombinedOutput()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestUnit: systemd starts the server in the role that the ledger says, and only then.
@@ -65,7 +66,7 @@ func TestAStartDoesNotWaitForAServerThatEnds(t *testing.T) {
 func TestAFullDiskIsNoReasonToKeepEverything(t *testing.T) {
 	disk := t.TempDir()
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
-		t.Skip("needs the right to mount:", err)
+		need.Missing(t, "needs the right to mount: %v", err)
 	}
 	t.Cleanup(func() { syscall.Unmount(disk, syscall.MNT_DETACH) })
 	t.Parallel()

@@ -23,6 +23,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/test/mysqld"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
 )
 
@@ -99,7 +100,7 @@ var makeTemplate sync.Once
 // template returns the data of a server that was installed, filled, and set up.
 func template(t *testing.T) string {
 	if _, err := mysqld.Root(); err != nil {
-		t.Skip(err)
+		need.Available(t, err)
 	}
 	makeTemplate.Do(func() {
 		must(t, mysqld.Install(workshop+"/bin"))

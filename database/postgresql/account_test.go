@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/access"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/test/need"
 )
 
 // The owner's function fails, so a row that is kept shows that it did not run.
@@ -52,9 +53,7 @@ func TestASchemaOfAnotherRoleIsRefused(t *testing.T) {
 
 func TestALinkAmongTheDataShowsNoFileOfRoots(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	need.OtherUsers(t)
 	n := newNode(t, "a")
 	roots := filepath.Join(n.dir, "roots")
 	must(t, errors.Join(os.WriteFile(roots, []byte("root's\n"), 0o600), os.Remove(n.data().Path(datadir.SettingsFile)), os.Symlink(roots, n.data().Path(datadir.SettingsFile))))

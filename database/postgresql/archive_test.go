@@ -14,6 +14,8 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/localwal"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // shelf is an archive that fails while its directory is away.
@@ -23,9 +25,7 @@ type shelf struct {
 }
 
 func newShelf(t *testing.T) shelf {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: the server runs as a user of its own")
-	}
+	need.OtherUsers(t)
 	dir, err := newDir()
 	must(t, err)
 	return shelf{t, dir + "/data"}
@@ -100,7 +100,7 @@ func TestTheNextWriterArchivesTheBacklog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newShelf(t)
 			if bin, _ := programs(); c.planned && (strings.Contains(bin, "13") || strings.Contains(bin, "14")) {
-				t.Skip("archive_library came with version 15")
+				tier.Skip(t, tier.Inapplicable, "archive_library came with version 15")
 			}
 			s.fail()
 			a, b := newPair(t, c.settings(s)...)

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/need"
 )
 
 func warnsOf(code problem.Code) func(database.State) bool {
@@ -159,7 +160,7 @@ func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
 	}()
 	defer close(held)
 	if err := <-held; err != nil {
-		t.Skip("needs ptrace: ", err)
+		need.Missing(t, "needs ptrace: %v", err)
 	}
 	a.await("it hangs", func() bool { s := a.Look(a.ctx()); return !s.Up && s.Hangs && s.Process == database.ProcessRuns })
 	held <- nil

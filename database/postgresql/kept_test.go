@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/test/need"
 )
 
 // leave ends a standby's replication.
@@ -149,9 +150,7 @@ func TestHeartbeatsAreNotMissed(t *testing.T) {
 
 // newArchivingPair is a pair with a common archive, which refuses files while it has one named "full".
 func newArchivingPair(t *testing.T) (a, b *node, archive string) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: the server runs as a user of its own")
-	}
+	need.OtherUsers(t)
 	dir, err := newDir()
 	must(t, err)
 	archive = dir + "/data"

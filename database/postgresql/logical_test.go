@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // logicalPair is a pair that can have logical slots. It reports whether its version copies them.
@@ -72,7 +73,7 @@ func TestASlotWithoutFailoverIsNamed(t *testing.T) {
 func TestAFailoverSlotSurvivesMoves(t *testing.T) {
 	writer, standby, copies := logicalPair(t)
 	if !copies {
-		t.Skip("needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
+		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
 	}
 	writer.do("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")
 	standby.await("the standby misses the slot", func() bool { return standby.slotProblem().LostByMove })
@@ -111,7 +112,7 @@ func TestAFailoverSlotSurvivesMoves(t *testing.T) {
 func TestAnOperatorsSettingsForSlotsStay(t *testing.T) {
 	a, b, copies := logicalPair(t, "hot_standby_feedback = off")
 	if !copies {
-		t.Skip("needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
+		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
 	}
 	a.do("SELECT pg_create_physical_replication_slot('far')", "ALTER SYSTEM SET synchronized_standby_slots = 'far'", "SELECT pg_reload_conf()",
 		"SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, false, true)")

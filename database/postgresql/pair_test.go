@@ -24,6 +24,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
 	"github.com/solevip/solevip/test/postgres"
 )
@@ -154,13 +155,9 @@ func writeProgram(path, text string) error {
 
 func newNode(t *testing.T, name string, more ...string) *node {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: the server runs as a user of its own")
-	}
+	need.OtherUsers(t)
 	bin, err := programs()
-	if err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, err)
 	from, err := template()
 	must(t, err)
 	dir, err := newDir()

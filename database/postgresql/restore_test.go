@@ -11,16 +11,16 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/backuptest"
 	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestRestore uses pgBackRest. The servers have no restore_command of their own.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	program, err := postgres.PgBackRest()
-	if err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, err)
 	store, err := newDir()
 	must(t, err)
 	tool := program + " --config=" + store + "/conf --stanza=shop "
@@ -31,7 +31,7 @@ func TestRestore(t *testing.T) {
 		t.Helper()
 		r, err := proc.Run(a.ctx(), proc.Command{Path: "/bin/sh", Args: []string{"-ec", script}, Env: proc.Env(), User: a.owner})
 		if strings.Contains(string(r.Output), "unexpected control version") {
-			t.Skip("this pgBackRest is older than this PostgreSQL")
+			tier.Skip(t, tier.Inapplicable, "this pgBackRest is older than this PostgreSQL")
 		} else if err != nil || r.Code != 0 {
 			t.Fatalf("%s: %v: %s", script, err, r.Output)
 		}

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +8,8 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/rights"
 )
 
 // TestMain runs the tests on a copy of this machine's files, and without a network: agents keep
@@ -29,8 +30,8 @@ func TestMain(m *testing.M) {
 }
 
 func runApart() (code int, err error) {
-	if os.Geteuid() != 0 {
-		return 0, errors.New("only root makes namespaces")
+	if err := rights.NetNamespaces(); err != nil {
+		return 0, err
 	}
 	dir, err := os.Getwd()
 	if err != nil {

@@ -13,7 +13,9 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/redfishbmc"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The tests of this file run the agents of Debian's package fence-agents.
@@ -21,7 +23,7 @@ import (
 func installed(t testing.TB) {
 	t.Helper()
 	if _, err := find("fence_ipmilan"); err != nil {
-		t.Skip(err)
+		need.Available(t, err)
 	}
 }
 
@@ -31,9 +33,7 @@ const password = "s3cret-of-bmc"
 func simulated(t testing.TB, values map[string]string) (*bmc.BMC, *Device) {
 	t.Helper()
 	installed(t)
-	if err := bmc.Available(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, bmc.Available())
 	b, err := bmc.Start(t.Context(), bmc.Options{Dir: t.TempDir(), Name: "db1", Password: password, Boot: "exec sleep 1000"})
 	if err != nil {
 		t.Fatal(err)
@@ -278,13 +278,11 @@ func TestRedfishAgent(t *testing.T) {
 
 // Which of the agents are taken, and why the others aren't.
 func TestEveryAgentOfThePackage(t *testing.T) {
+	tier.Long(t) // runs more than eighty Python programs
 	installed(t)
-	if testing.Short() {
-		t.Skip("runs more than eighty Python programs")
-	}
 	paths, err := filepath.Glob("/usr/sbin/fence_*")
 	if err != nil || len(paths) < 50 {
-		t.Skipf("%d agents are installed; this is about the whole package", len(paths))
+		need.Missing(t, "%d agents are installed; this is about the whole package", len(paths))
 	}
 	got := map[string]string{}
 	for _, path := range paths {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // failedRun is one run of an agent whose tools or device fail, as testdata/failing.py reports it.
@@ -25,10 +26,8 @@ var askNobody = map[string]bool{"fence_dummy": true, "fence_eps": true}
 // TestNoFailureIsProof runs every agent of Debian that is taken, with tools, shells and servers that fail in ten ways. No agent that
 // is believed may say off then, and to none that is doubted may it look as if it had switched off.
 func TestNoFailureIsProof(t *testing.T) {
+	tier.Long(t) // runs some sixty Python programs ten times
 	installed(t)
-	if testing.Short() {
-		t.Skip("runs some sixty Python programs ten times")
-	}
 	copies := map[string][]string{} // the names of each program: Debian has some of them several times
 	var programs []string
 	for name := range worths {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/need"
 )
 
 // The tests of this file run Debian's agents for clouds against servers that play the clouds' APIs.
@@ -33,7 +34,7 @@ const apart = "SOLEVIP_TEST_APART"
 func service(t *testing.T, host string, serve func(r *http.Request) (code int, answer string)) (ca string) {
 	t.Helper()
 	if os.Getenv(apart) == "" {
-		t.Skip("only root may play a cloud, in a network namespace")
+		need.Missing(t, "only root may play a cloud, in a network namespace")
 	}
 	dir := t.TempDir()
 	if _, err := cert.Init(dir, "clouds"); err != nil {
@@ -275,7 +276,7 @@ func TestCloudsStopAMachine(t *testing.T) {
 	} {
 		t.Run(row.agent, func(t *testing.T) {
 			if !exists("/usr/lib/python3/dist-packages/" + row.library) {
-				t.Skipf("the agent's library is missing: apt-get install --no-install-recommends %s", row.in)
+				need.Missing(t, "the agent's library is missing: apt-get install --no-install-recommends %s", row.in)
 			}
 			t.Parallel() // each cloud has an address of its own
 			m, g := described(t, row.agent), &guest{}

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/fence/ipmi/internal/verify"
 	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/need"
 )
 
 // Places in an IPMI answer (IPMI 2.0 §13.8).
@@ -169,9 +170,7 @@ func TestOffOfAnEarlierSessionDoesNotCount(t *testing.T) {
 // ipmitool reads the power through a relay.
 func ipmitool(t *testing.T, address string) string {
 	t.Helper()
-	if _, err := exec.LookPath("ipmitool"); err != nil {
-		t.Skip(err)
-	}
+	need.Programs(t, "ipmitool")
 	host, port, _ := net.SplitHostPort(address)
 	out, _ := exec.CommandContext(t.Context(), "ipmitool", "-I", "lanplus", "-C", "3", "-N", "5", "-R", "1",
 		"-H", host, "-p", port, "-U", "fence", "-P", password, "chassis", "power", "status").CombinedOutput()

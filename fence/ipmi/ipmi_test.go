@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/need"
 )
 
 var shot = fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}
@@ -31,9 +32,7 @@ func simulated(t *testing.T) *bmc.BMC { return simulate(t, bmc.Options{}) }
 
 func simulate(t *testing.T, o bmc.Options) *bmc.BMC {
 	t.Helper()
-	if err := bmc.Available(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, bmc.Available())
 	o.Dir, o.Name, o.Password, o.Boot = t.TempDir(), "db1", password, "trap '' TERM; sleep 1000 & exec sleep 1000"
 	b, err := bmc.Start(t.Context(), o)
 	if err != nil {

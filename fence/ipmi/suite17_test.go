@@ -13,6 +13,7 @@ import (
 	"github.com/bougou/go-ipmi/pkg/types"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/need"
 )
 
 // inProcess serves a BMC that knows the given suites only: ipmi_sim has no SHA-256.
@@ -38,7 +39,7 @@ func serve(t *testing.T, address string, options ...bmc.Option) (string, *mock.C
 	user.ChannelAccess[1] = bmc.UserChannelAccess{MaxPrivilege: bmc.PrivilegeLevelOperator, Enabled: true}
 	conn, err := udp.Listen(address)
 	if err != nil {
-		t.Skip("needs a loopback address: ", err)
+		need.Missing(t, "needs a loopback address: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	registry := handlers.NewRegistry()

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/notify"
 	"github.com/solevip/solevip/proc"
+	"github.com/solevip/solevip/test/need"
 )
 
 // program is a shell script; $OUT in its body is the file that read returns.
@@ -114,9 +115,7 @@ func TestScriptThatHangsIsKilledWithItsChildren(t *testing.T) {
 }
 
 func TestScriptRunsAsItsUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may run a program as somebody else")
-	}
+	need.OtherUsers(t)
 	nobody, err := proc.LookUpUser("nobody")
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/fence/script"
 	"github.com/solevip/solevip/test/bmc"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/redfishbmc"
 )
 
@@ -141,9 +142,7 @@ func offAndRead(d fence.Device, err error) func(context.Context) error {
 // simulated is a BMC whose host takes power off as a process takes SIGKILL.
 func simulated(b *testing.B) *bmc.BMC {
 	b.Helper()
-	if err := bmc.Available(); err != nil {
-		b.Skip(err)
-	}
+	need.Available(b, bmc.Available())
 	s, err := bmc.Start(b.Context(), bmc.Options{Dir: b.TempDir(), Name: "db1", Password: password, Boot: "exec sleep 1000"})
 	if err != nil {
 		b.Fatal(err)
@@ -184,7 +183,5 @@ esac
 
 func needs(b *testing.B, program string) {
 	b.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		b.Skip(err)
-	}
+	need.Programs(b, program)
 }

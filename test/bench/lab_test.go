@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // patience bounds each wait. Nothing should take a third of it.
@@ -67,9 +68,7 @@ func (c *cluster) startEtcd() (stop func()) {
 // runLab brings a cluster up, has it measured, and takes it away.
 func runLab(b *testing.B, o lab.Options, every time.Duration, measure func(c *cluster)) {
 	b.Helper()
-	if err := lab.Available(o.Program); err != nil {
-		b.Skip(err)
-	}
+	need.Available(b, lab.Available(o.Program))
 	o.Name, o.Dir = fmt.Sprintf("b%d", os.Getpid()), b.TempDir()+"/lab"
 	if o.Program == lab.Solevip {
 		o.Binary, o.Switch = solevip, []string{solevipLab}

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // ipmitool asks a controller with the implementation that operators use. It waits long, because the
@@ -25,9 +27,7 @@ func ipmitool(t *testing.T, netns, addr string, args ...string) (string, error) 
 // ipmitoolWithin waits so many seconds for each answer.
 func ipmitoolWithin(t *testing.T, seconds int, netns, addr string, args ...string) (string, error) {
 	t.Helper()
-	if _, err := exec.LookPath("ipmitool"); err != nil {
-		t.Skip("needs ipmitool: ", err)
-	}
+	need.Programs(t, "ipmitool")
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -44,9 +44,7 @@ func ipmitoolWithin(t *testing.T, seconds int, netns, addr string, args ...strin
 
 func start(t *testing.T, o Options) *BMC {
 	t.Helper()
-	if err := Available(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, Available())
 	if o.Dir == "" {
 		o.Dir = t.TempDir()
 	}
@@ -164,9 +162,7 @@ func TestProgramIsTheSwitch(t *testing.T) {
 func TestDetachedIsFoundAgain(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
-	if err := Available(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, Available())
 	first, err := Start(ctx, Options{Dir: dir, Name: "db1", Detach: true})
 	if err != nil {
 		t.Fatal(err)
@@ -185,9 +181,7 @@ func TestDetachedIsFoundAgain(t *testing.T) {
 }
 
 func TestCancelEndsTheController(t *testing.T) {
-	if err := Available(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, Available())
 	ctx, cancel := context.WithCancel(t.Context())
 	b, err := Start(ctx, Options{Dir: t.TempDir(), Name: "db1"})
 	if err != nil {
@@ -202,12 +196,10 @@ func TestCancelEndsTheController(t *testing.T) {
 }
 
 func TestControllerInANamespace(t *testing.T) {
-	if err := Available(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, Available())
 	netns := fmt.Sprintf("svbmc%d", os.Getpid())
 	if out, err := exec.Command("ip", "netns", "add", netns).CombinedOutput(); err != nil {
-		t.Skipf("needs the privilege to make a network namespace: %s", out)
+		need.Missing(t, "needs the privilege to make a network namespace: %s", out)
 	}
 	defer exec.Command("ip", "netns", "del", netns).Run()
 	if out, err := exec.Command("ip", "-n", netns, "link", "set", "lo", "up").CombinedOutput(); err != nil {

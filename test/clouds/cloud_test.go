@@ -27,6 +27,8 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netns"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 var (
@@ -87,9 +89,7 @@ type cloud struct {
 // newCloud moves the test's goroutine, and so the programs that it starts, to a new namespace.
 func newCloud(t *testing.T, p provider, ownCommand bool) *cloud {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	need.NetNamespaces(t)
 	c := &cloud{provider: p, ServeMux: http.NewServeMux(), t: t}
 	runtime.LockOSThread()
 	home, err := netns.Get()
@@ -159,7 +159,7 @@ func (c *cloud) install(ownCommand bool) {
 	}
 	for _, path := range needs {
 		if _, err := os.Stat(path); err != nil {
-			c.t.Skipf("needs %q for %s: see test/setup-clouds.sh and the package comment", path, c.command)
+			need.Missing(c.t, "needs %q for %s: see test/setup-clouds.sh and the package comment", path, c.command)
 		}
 	}
 	c.write("bin/"+c.command, "#!/bin/sh\nexec "+line+` "$@"`+"\n")

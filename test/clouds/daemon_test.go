@@ -18,6 +18,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // cluster is two members and an arbiter with real daemons. The cloud's namespace is their switch.
@@ -99,9 +100,7 @@ func (c *cluster) await(what string, done func() bool) {
 }
 
 func TestTheManualsExampleWithRealDaemons(t *testing.T) {
-	if err := lab.Available(lab.Solevip); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Solevip))
 	t.Parallel()
 	solevip, _, err := lab.Programs(t.TempDir())
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const (
@@ -151,12 +153,10 @@ func newBed(t testing.TB, by manager, o options) *bed {
 		Binary: solevip, Third: o.third, RealServers: true}
 	by.options(&lo, e, o)
 	if o.production && lo.Program != lab.Solevip {
-		t.Skip("the production profile is for solevip")
+		tier.Skip(t, tier.Inapplicable, "the production profile is for solevip")
 	}
 	for _, err := range []error{lab.Available(lo.Program), e.missing()} {
-		if err != nil {
-			t.Skip(err)
-		}
+		need.Available(t, err)
 	}
 	dir := tempRoom(t, o)
 	if o.measured {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // commits compares the pair with one that nobody manages.
@@ -51,9 +52,7 @@ func (c *column) idle(b *bed) {
 
 // idleWithoutDatabase measures a bed that has no servers.
 func (c *column) idleWithoutDatabase(t *testing.B) {
-	if err := lab.Available(lab.Solevip); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Solevip))
 	for t.Loop() {
 		b := &bed{t: t}
 		var err error

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/figures"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/test/trial"
 )
 
@@ -61,7 +62,7 @@ func (c *comparison) measurePatroni(b *testing.B) {
 		choose := func(list *[]func(), p patroni) func(*testing.B) {
 			return func(sub *testing.B) {
 				*list = append(*list, func() { c.play(b, p, part.fault, part.rounds) })
-				sub.SkipNow()
+				tier.Skip(sub, tier.Elsewhere, "measured afterwards, with the other chosen parts")
 			}
 		}
 		b.Run(part.name, func(sub *testing.B) {

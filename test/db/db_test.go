@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var (
@@ -25,7 +26,7 @@ var chosen atomic.Bool
 func skipUnlessChosen(t testing.TB, o options) {
 	t.Helper()
 	if *onlyKind != "" && *onlyKind != o.kind() || !strings.Contains(t.Name(), strings.ReplaceAll(*onlyName, " ", "_")) {
-		t.Skip("-db.kind or -db.scenario names others")
+		tier.Skip(t, tier.Elsewhere, "-db.kind or -db.scenario names others")
 	}
 	chosen.Store(true)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 var noFailsafe = flag.Bool("db.no-failsafe", false, "turn ledger.failsafe off in TestTheDatabaseOutlivesItsLedger, which then fails")
@@ -74,9 +75,7 @@ func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
 	play(t, "remote arbiters", onMySQL, false)
 	t.Run("etcd", func(t *testing.T) {
 		t.Parallel()
-		if err := lab.EtcdAvailable(); err != nil {
-			t.Skip(err)
-		}
+		need.Available(t, lab.EtcdAvailable())
 		play(t, "etcd", onMariaDB|onPostgreSQL, true)
 	})
 }

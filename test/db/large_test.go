@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var megabytes = flag.Int64("db.megabytes", 0, "play TestLarge with so much data, on the disk of /var/tmp; the benchmark has 100 unless given")
@@ -39,8 +40,8 @@ func roomOnDisk(size int64) (string, error) {
 	if fs.Type == unix.TMPFS_MAGIC {
 		return "", fmt.Errorf("%s is in memory: mount a disk there", dir)
 	}
-	if free, need := int64(fs.Bavail)*fs.Bsize, copies*size*6/5; free < need {
-		return "", fmt.Errorf("%s has %d MB free, and %d MB are needed: make room, or lower -db.megabytes", dir, free/megabyte, need/megabyte)
+	if free, want := int64(fs.Bavail)*fs.Bsize, copies*size*6/5; free < want {
+		return "", fmt.Errorf("%s has %d MB free, and %d MB are needed: make room, or lower -db.megabytes", dir, free/megabyte, want/megabyte)
 	}
 	return os.MkdirTemp(dir, "sdb")
 }
@@ -179,7 +180,7 @@ func (b *bed) hasStock(node, want string) {
 // TestLarge plays in the production profile, with one database after the other: they share the disk.
 func TestLarge(t *testing.T) {
 	if *megabytes == 0 {
-		t.Skip("make test-db plays it, with -db.megabytes")
+		tier.Skip(t, tier.Elsewhere, "make test-db plays it, with -db.megabytes")
 	}
 	for _, kind := range eachKind {
 		s := scenario{name: fmt.Sprintf("%d MB of data", *megabytes), o: options{production: true, size: *megabytes * megabyte}, befall: largeDatabaseMoves}.with(kind)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/mysqld"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // shortMySQL are the scenarios that make test plays with MySQL, which is slow to start: those in
@@ -40,7 +41,7 @@ func TestMySQL(t *testing.T) {
 // TestMySQLUnit runs the commands that the server's unit runs before a start and a stop.
 func TestMySQLUnit(t *testing.T) {
 	if !*all {
-		t.Skip("make test-db plays it")
+		tier.Skip(t, tier.Elsewhere, "make test-db plays it")
 	}
 	t.Parallel()
 	b := newBed(t, builtIn{}, options{mysql: true, alone: "20s"})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // byHand is a pair whose commits wait for the replica, set up once and left alone.
@@ -52,7 +53,7 @@ func (byHand) pair(b *bed) error {
 // Both are measured in turns, as this machine has other things to do, too.
 func TestPace(t *testing.T) {
 	if !*all {
-		t.Skip("a measurement, for make test-db")
+		tier.Skip(t, tier.Elsewhere, "a measurement, for make test-db")
 	}
 	with, without := newBed(t, builtIn{}, options{}), newBed(t, byHand{}, options{})
 	const rounds = 15

@@ -20,6 +20,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // pgBackRestSettings are the server's, in production.
@@ -100,7 +101,7 @@ func (r *pgBackRest) setUp(b *bed) {
 	b.must(exec.Command("install", "-d", "-o", postgres.Owner(), b.file(appHost, "run")).Run())
 	err = b.runTool(b.t.Context(), members[0], r.command(b, "server.conf", "--stanza=shop", "--no-online", "stanza-create")...)
 	if err != nil && strings.Contains(err.Error(), "unexpected control version") {
-		b.t.Skipf("this pgBackRest is older than this PostgreSQL: %v", err)
+		tier.Skip(b.t, tier.Inapplicable, "this pgBackRest is older than this PostgreSQL")
 	}
 	b.must(err)
 }

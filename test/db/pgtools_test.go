@@ -16,13 +16,14 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestPostgreSQLsTools moves a pair that has an archive, a pooler or a delay.
 func TestPostgreSQLsTools(t *testing.T) {
 	t.Parallel()
 	if *inProduction {
-		t.Skip("these scenarios bring their own archive and pooler")
+		tier.Skip(t, tier.Inapplicable, "these scenarios bring their own archive and pooler")
 	}
 	for _, s := range []scenario{
 		{name: "90 moves while pgBackRest fails", o: options{archive: true}, befall: movesWithBacklog("n")},

@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A server that is no member copies from the address, as docs/databases.md says, and so from whoever
 // writes. Nobody has to tell it when that changes.
 func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
 	if !*all || *inProduction {
-		t.Skip("make test-db plays it; in production every scenario has such a replica")
+		tier.Skip(t, tier.Elsewhere, "make test-db plays it; in production every scenario has such a replica")
 	}
 	t.Parallel()
 	b := newBed(t, builtIn{}, options{})

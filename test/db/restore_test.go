@@ -15,6 +15,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // fromBackups is solevip with a rebuild_command. The further member gets its first data by that.
@@ -57,7 +58,7 @@ func (m fromBackups) pair(b *bed) error {
 	b.must(b.startServers())
 	if _, is := b.engine.(postgreSQL); is {
 		if err := b.pgBackRest(members[0], "stanza-create"); err != nil && strings.Contains(err.Error(), "unexpected control version") {
-			b.t.Skipf("this pgBackRest is older than this PostgreSQL: %v", err)
+			tier.Skip(b.t, tier.Inapplicable, "this pgBackRest is older than this PostgreSQL")
 		}
 	}
 	if m.first != nil {
@@ -172,7 +173,7 @@ func TestANewDisk(t *testing.T) {
 // TestBackups rebuilds the partner from good backups and from bad ones.
 func TestBackups(t *testing.T) {
 	if !*all {
-		t.Skip("make test-db plays it")
+		tier.Skip(t, tier.Elsewhere, "make test-db plays it")
 	}
 	t.Parallel()
 	for _, o := range []options{{}, {mysql: true}, {postgresql: true}} {
@@ -181,7 +182,7 @@ func TestBackups(t *testing.T) {
 		} {
 			t.Run(o.kind()+", "+name, func(t *testing.T) {
 				if t.Parallel(); o.postgresql && name == "the log has a gap" || *inProduction {
-					t.Skip("PostgreSQL's log has no gaps, and the production profile has backups of its own")
+					tier.Skip(t, tier.Inapplicable, "PostgreSQL's log has no gaps, and the production profile has backups of its own")
 				}
 				b := newBed(t, fromBackups{}, o)
 				b.load.eased.Store(true)
@@ -329,7 +330,7 @@ func backupPredatesGap(b *bed, writer, partner string) {
 // TestTablespaces has the rows in a tablespace, the log behind a link, and a link to a certificate.
 func TestTablespaces(t *testing.T) {
 	if !*all || *inProduction {
-		t.Skip("make test-db plays it, in the plain profile")
+		tier.Skip(t, tier.Elsewhere, "make test-db plays it, in the plain profile")
 	}
 	t.Parallel()
 	b := newBed(t, fromBackups{first: initWithTablespace}, options{postgresql: true})

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // released is the commit that users run, as in test/api/check.sh.
@@ -87,7 +88,7 @@ func (b *bed) relaySyncIsSettled(node string) {
 // After the failover the former writer becomes the partner, without a new copy.
 func TestUpgrade(t *testing.T) {
 	if exec.Command("git", "cat-file", "-e", released+"^{commit}").Run() != nil {
-		t.Skipf("needs commit %s; run git fetch --unshallow", released)
+		need.Missing(t, "needs commit %s; run git fetch --unshallow", released)
 	}
 	t.Parallel()
 	playOn(t, onAll, onMariaDB, fromRelease{}, scenario{name: "upgrade by reload, the writer last", befall: func(b *bed, writer, partner string) {

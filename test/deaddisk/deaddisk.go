@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // New returns the directory of a frozen file system, which is thawed and removed when the test
@@ -21,7 +23,7 @@ func New(t testing.TB) (dir string, thaw func()) {
 	mount := exec.Command("sh", "-c", script)
 	mount.Dir, mount.Env = home, append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	if out, err := mount.CombinedOutput(); err != nil {
-		t.Skipf("needs root, and a loop device with ext4: %v: %s", err, out)
+		need.Missing(t, "needs root, and a loop device with ext4: %v: %s", err, out)
 	}
 	run := func(script string) error {
 		c := exec.Command("sh", "-c", script, dir)
@@ -36,7 +38,7 @@ func New(t testing.TB) (dir string, thaw func()) {
 		}
 	})
 	if err := run(`fsfreeze -f "$0"`); err != nil {
-		t.Skipf("needs fsfreeze: %v", err)
+		need.Missing(t, "needs fsfreeze: %v", err)
 	}
 	return dir, thaw
 }

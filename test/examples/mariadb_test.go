@@ -24,6 +24,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/test/mariadbd"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
 )
 
@@ -65,11 +66,7 @@ const patience = 60 * time.Second
 
 func newMariaDB(t *testing.T, options ...string) *pair {
 	t.Helper()
-	for _, tool := range []string{"mariadbd", "mariadb", "mariadb-install-db"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s: apt-get install mariadb-server-core mariadb-client-core", tool)
-		}
-	}
+	need.Programs(t, "mariadbd", "mariadb", "mariadb-install-db")
 	dir, err := os.MkdirTemp("/tmp", "db") // a socket's path must be short
 	if err != nil {
 		t.Fatal(err)

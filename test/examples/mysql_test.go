@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // newMySQL finds the server that test/setup-mysql.sh unpacks: few distributions have it beside MariaDB.
@@ -18,9 +20,10 @@ func newMySQL(t *testing.T, options ...string) *pair {
 		cache, _ := os.UserCacheDir()
 		root = filepath.Join(cache, "solevip/mysql")
 	}
-	if _, err := os.Stat(filepath.Join(root, "usr/sbin/mysqld")); err != nil || os.Getuid() != 0 {
-		t.Skipf("needs root, and MySQL in %s (SOLEVIP_MYSQL names another folder): run test/setup-mysql.sh", root)
+	if _, err := os.Stat(filepath.Join(root, "usr/sbin/mysqld")); err != nil {
+		need.Missing(t, "needs MySQL in %s (SOLEVIP_MYSQL names another folder): run test/setup-mysql.sh", root)
 	}
+	need.Mounts(t)
 	// Its first start takes longest, so what comes of that is kept.
 	seed := filepath.Join(root, "var/lib/solevip-seed")
 	if _, err := os.Stat(seed); err != nil {

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // postgres is two servers, each of which follows whoever has the address: the one whose socket is where a link points.
@@ -31,11 +33,9 @@ func newPostgres(t *testing.T) *postgres {
 	t.Helper()
 	installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	unpacked, _ := filepath.Glob("../../bin/tools/usr/lib/postgresql/*/bin/initdb") // as test/setup.sh does
-	switch {
-	case os.Getuid() != 0:
-		t.Skip("needs root: PostgreSQL runs as a user of its own")
-	case len(installed)+len(unpacked) == 0:
-		t.Skip("no PostgreSQL on this machine: run test/setup.sh, or apt-get install postgresql")
+	need.OtherUsers(t)
+	if len(installed)+len(unpacked) == 0 {
+		need.Missing(t, "no PostgreSQL on this machine: run test/setup.sh, or apt-get install postgresql")
 	}
 	t.Parallel()                           // they wait more than they work
 	dir, err := os.MkdirTemp("/tmp", "pg") // a socket's path must be short

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/solevip/solevip/test/rights"
 )
 
 // Kernel names the Debian release whose kernel a guest boots.
@@ -25,8 +27,8 @@ const qemu = "qemu-system-x86_64"
 
 // Available returns nil if guests can boot this kernel here, and otherwise says what to do.
 func (k Kernel) Available() error {
-	if os.Geteuid() != 0 {
-		return errors.New("virtual machines need root")
+	if err := rights.NetNamespaces(); err != nil {
+		return err
 	}
 	_, err := os.Stat(k.file())
 	for _, name := range []string{qemu, "busybox", "cpio", "modprobe", "mkfs.ext4"} {

@@ -10,14 +10,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // keepalivedLab is a pair under keepalived, observed, with db1 in charge.
 func keepalivedLab(t *testing.T) (*Lab, *Observer) {
 	t.Helper()
-	if err := Available(Keepalived); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, Available(Keepalived))
 	l, err := Create(t.Context(), Options{
 		Name: fmt.Sprintf("k%d", os.Getpid()), Dir: t.TempDir() + "/lab", Program: Keepalived, Advert: 100 * time.Millisecond,
 	})

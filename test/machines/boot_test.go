@@ -10,14 +10,13 @@ import (
 	"github.com/solevip/solevip/test/guest"
 	"github.com/solevip/solevip/test/guest/guesttest"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 func systemDisk(t *testing.T) string {
 	t.Helper()
 	system, err := guest.SystemDisk()
-	if err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, err)
 	return system
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/guest/guesttest"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // patience limits each wait. On a quiet host the longest takes half a minute.
@@ -59,9 +60,7 @@ func newCluster(t *testing.T, o lab.Options) cluster {
 	t.Helper()
 	o.Kernel = guesttest.Kernel()
 	for _, err := range []error{o.Kernel.Available(), lab.Available(o.Program)} {
-		if err != nil {
-			t.Skip(err)
-		}
+		need.Available(t, err)
 	}
 	c := cluster{t: t}
 	c.must(build())

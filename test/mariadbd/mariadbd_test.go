@@ -2,15 +2,15 @@ package mariadbd
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestInitializeLeavesOtherServersTablesAlone(t *testing.T) {
-	if _, err := exec.LookPath("mariadb-install-db"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root, and mariadb-install-db (Debian package mariadb-server-core)")
-	}
+	need.Programs(t, "mariadb-install-db")
+	need.OtherUsers(t)
 	shared := t.TempDir()
 	t.Setenv("TMPDIR", shared)
 	theirs := filepath.Join(shared, "#sql-temptable-1-1-1.MAI")

@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/solevip/solevip/test/rights"
 )
 
 // Small are lines for a server's file that make it start fast and need little memory.
@@ -32,10 +34,10 @@ performance_schema_events_statements_history_long_size = 10
 func Root() (string, error) {
 	cache, _ := os.UserCacheDir()
 	root := cmp.Or(os.Getenv("SOLEVIP_MYSQL"), filepath.Join(cache, "solevip/mysql"))
-	if os.Geteuid() != 0 || first(root+"/usr/sbin/mysqld")+first(root+"/bin/mysqld") == "" {
-		return "", fmt.Errorf("needs root, and MySQL in %s (SOLEVIP_MYSQL names another folder): run test/setup-mysql.sh", root)
+	if first(root+"/usr/sbin/mysqld")+first(root+"/bin/mysqld") == "" {
+		return "", fmt.Errorf("needs MySQL in %s (SOLEVIP_MYSQL names another folder): run test/setup-mysql.sh", root)
 	}
-	return root, nil
+	return root, rights.OtherUsers()
 }
 
 // Install makes mysqld and its client programs in a new directory, and puts that first in PATH.

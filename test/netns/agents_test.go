@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ocf"
 )
 
@@ -28,7 +29,7 @@ type webCluster struct {
 
 func newWebCluster(t *testing.T) webCluster {
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
-		t.Skip("needs loop devices: ", err)
+		need.Missing(t, "needs loop devices: %v", err)
 	}
 	root, nginx := ocf.Root(t), ocf.Nginx(t)
 	home := filepath.Dir(root)

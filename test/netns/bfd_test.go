@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // lb1 tracks a BFD session with its gateway lb2 by the example check. Both run BIRD.
@@ -19,7 +21,7 @@ func TestBFDByBIRD(t *testing.T) {
 		bird, _ = filepath.Abs("../../bin/tools/usr/sbin/bird")
 	}
 	if _, err := os.Stat(bird); err != nil {
-		t.Skip("needs BIRD: run test/setup.sh")
+		need.Missing(t, "needs BIRD: run test/setup.sh")
 	}
 	for node, neighbour := range map[string]string{"lb1": "192.0.2.2", "lb2": "192.0.2.1"} {
 		at := filepath.Join(r.dir, node)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 const (
@@ -50,9 +51,7 @@ func newCluster(t *testing.T, change ...func(*lab.Options)) *cluster {
 // newClusterOff is a cluster whose machines have no power yet.
 func newClusterOff(t *testing.T, change ...func(*lab.Options)) *cluster {
 	t.Helper()
-	if err := lab.Available(lab.Solevip); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Solevip))
 	o := lab.Options{Name: "t" + unique(), Dir: t.TempDir() + "/lab", Binary: solevip, Switch: []string{solevipLab}, TTL: ttl}
 	for _, f := range change {
 		f(&o)

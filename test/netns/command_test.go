@@ -16,13 +16,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // The commands, as `solevip-lab --help` has them.
 func TestLabByItsCommands(t *testing.T) {
-	if err := lab.Available(lab.Solevip); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Solevip))
 	name, dir := fmt.Sprintf("c%d", os.Getpid()), t.TempDir()+"/lab"
 	command := func(args ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -66,9 +65,7 @@ func TestLabByItsCommands(t *testing.T) {
 
 // An interrupted demo takes everything with it.
 func TestDemoInterrupted(t *testing.T) {
-	if err := lab.Available(lab.Solevip); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Solevip))
 	demo := exec.Command(solevipLab, "demo", "--bin", solevip, "--ttl", "1.5s")
 	out, err := demo.StdoutPipe()
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/mariadbd"
+	"github.com/solevip/solevip/test/need"
 )
 
 var members = []string{"db1", "db2"}
@@ -233,11 +234,7 @@ func (d database) watchWriters() (stop func(), both func() int) {
 // took writes.
 func TestDatabase(t *testing.T) {
 	t.Parallel()
-	for _, tool := range []string{"mariadbd", "mariadb", "mariadb-install-db"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s (Debian packages mariadb-server-core, mariadb-client-core): %v", tool, err)
-		}
-	}
+	need.Programs(t, "mariadbd", "mariadb", "mariadb-install-db")
 	dir, err := os.MkdirTemp("/tmp", "db") // a socket's path must be short
 	if err != nil {
 		t.Fatal(err)

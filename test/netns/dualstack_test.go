@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 const dualFile = `
@@ -128,9 +129,7 @@ vrrp_instance V6 {
 // import makes: both families, unicast and multicast. The two understand each other on the way.
 func TestKeepalivedIsReplaced(t *testing.T) {
 	t.Parallel()
-	if err := lab.Available(lab.Keepalived); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Keepalived))
 	r := newRouters(t, "192.0.2.10", "2001:db8::10", "2001:db8::11")
 	keepalived := map[string]func(){}
 	var files []string

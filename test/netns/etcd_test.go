@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // etcds are three etcd servers on the arbiter's machine: a ledger that is somebody else's.
@@ -85,9 +86,7 @@ func (e etcds) healthy(i int) {
 // newClusterOnEtcd brings up a cluster that holds the VIP, and the servers of its ledger.
 func newClusterOnEtcd(t *testing.T, change ...func(*lab.Options)) etcds {
 	t.Helper()
-	if err := lab.EtcdAvailable(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.EtcdAvailable())
 	var urls []string
 	for i := range etcdServers {
 		urls = append(urls, etcdURL(i))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 const heldWithoutLedger = "up, held without the ledger; no failover is possible"
@@ -52,7 +53,7 @@ func newCouple(t *testing.T, change ...func(*lab.Options)) *couple {
 	p := &couple{files: t.TempDir()}
 	p.cluster = newClusterOff(t, append(change, func(o *lab.Options) {
 		if err := lab.EtcdAvailable(); o.OwnEtcd && err != nil {
-			t.Skip(err)
+			need.Available(t, err)
 		}
 		o.TTL, o.Hook = 0, p.file("hook")
 		o.Group = []string{fmt.Sprintf("checks: [{name: server, script: {path: %s}}]", p.file("check"))}

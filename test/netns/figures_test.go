@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // Keepalived goes through the same faults in the same run, so that the figures can be compared. That it has
 // two holders under some is also why the judge's word on solevip counts.
 func TestKeepalivedBesideIt(t *testing.T) {
-	if err := lab.Available(lab.Keepalived); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Keepalived))
 	l, err := lab.Create(t.Context(), lab.Options{Name: fmt.Sprintf("r%d", os.Getpid()), Dir: t.TempDir() + "/lab", Program: lab.Keepalived})
 	if err != nil {
 		t.Fatal(err)

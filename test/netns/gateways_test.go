@@ -20,6 +20,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // The configuration of a NAT gateway. Its notify_master matters only with conntrackd's external cache.
@@ -55,9 +56,7 @@ func TestGatewaysKeepTheirConnections(t *testing.T) {
 	conntrackd := findConntrackd(t)
 	for _, tt := range []struct{ program, cache string }{{lab.Keepalived, "off"}, {lab.Solevip, "off"}, {lab.Solevip, "on"}} {
 		t.Run(tt.program+" with the external cache "+tt.cache, func(t *testing.T) {
-			if err := lab.Available(tt.program); err != nil {
-				t.Skip(err)
-			}
+			need.Available(t, lab.Available(tt.program))
 			t.Parallel()
 			p := newGateways(t, conntrackd, tt.cache == "on")
 			p.startGateway("a", tt.program)
@@ -89,7 +88,7 @@ func findConntrackd(t *testing.T) string {
 			return path
 		}
 	}
-	t.Skip("needs conntrackd: make setup")
+	need.Missing(t, "needs conntrackd: make setup")
 	return ""
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // The configuration of one router of a pair. HERE is its folder, and what differs between the two stands in capitals, too.
@@ -54,9 +55,7 @@ vrrp_instance VI_1 {
 func TestImportedPairDoesAsKeepalived(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{lab.Solevip, lab.Keepalived} {
-		if err := lab.Available(program); err != nil {
-			t.Skip(err)
-		}
+		need.Available(t, lab.Available(program))
 	}
 	for _, program := range []string{"keepalived", "solevip"} {
 		t.Run(program, func(t *testing.T) {

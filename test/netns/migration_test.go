@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // migration is a pair of routers as keepalived runs it. In the texts ME is 1 on a and 2 on b, and PEER is the other number.
@@ -86,9 +87,7 @@ func (m migration) pair(t *testing.T) *pair {
 func TestMigrationHasOneHolder(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{lab.Solevip, lab.Keepalived} {
-		if err := lab.Available(program); err != nil {
-			t.Skip(err)
-		}
+		need.Available(t, lab.Available(program))
 	}
 	for _, m := range migrations {
 		t.Run(m.name, func(t *testing.T) {

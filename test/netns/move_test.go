@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // elsewhere is the address of the client's machine, which keeps the ledgers that are not embedded.
@@ -74,9 +75,7 @@ func (c *cluster) stopDaemon(node string) {
 // TestTheLedgerMoves follows "Moving the ledger" of docs/operation.md through all three backends.
 func TestTheLedgerMoves(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("etcd"); err != nil {
-		t.Skipf("needs etcd (test/setup.sh unpacks it): %v", err)
-	}
+	need.Programs(t, "etcd")
 	c := newCluster(t, func(o *lab.Options) { o.TTL = 6 * time.Second }) // a sealed ledger gives no lost lease back
 	embedded, err := os.ReadFile(c.ConfigFile())
 	c.must(err)

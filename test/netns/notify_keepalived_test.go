@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // A router whose scripts and FIFO are told by keepalived, and then, with the file that import makes of its
@@ -72,9 +73,7 @@ vrrp_instance ALONE {
 func TestKeepalivedsScriptsAndReadersAreToldTheSame(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{lab.Solevip, lab.Keepalived} {
-		if err := lab.Available(program); err != nil {
-			t.Skip(err)
-		}
+		need.Available(t, lab.Available(program))
 	}
 	must := func(out []byte, err error) {
 		t.Helper()

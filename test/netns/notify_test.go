@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/smtpd"
 )
 
@@ -68,9 +69,7 @@ func brief(body []byte) string {
 func TestEverybodyIsNotified(t *testing.T) {
 	t.Parallel()
 	safe, err := os.MkdirTemp("/root", ".solevip-test-")
-	if err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, err)
 	t.Cleanup(func() { os.RemoveAll(safe) })
 	var hook, pipe told
 	var mail *smtpd.Server

@@ -18,6 +18,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // routers are lb1 and lb2, without protection: each a network namespace, on one cable. They have the addresses 1 and 2 of
@@ -32,9 +33,7 @@ type routers struct {
 
 func newRouters(t *testing.T, vips ...string) *routers {
 	t.Helper()
-	if err := lab.Available(lab.Solevip); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Solevip))
 	r := &routers{t: t, id: unique(), dir: t.TempDir(), vips: vips}
 	r.file = filepath.Join(r.dir, "solevip.yaml")
 	for _, n := range []string{"lb1", "lb2"} {

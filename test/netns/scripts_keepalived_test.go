@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 // loneRouter is node a of a pair, without b. Its interface outer is down, and leads to a client.
@@ -33,9 +34,7 @@ func withBothPrograms(t *testing.T, story func(*testing.T, loneRouter)) {
 
 func newLoneRouter(t *testing.T, program string) loneRouter {
 	t.Helper()
-	if err := lab.Available(program); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(program))
 	dir, err := os.MkdirTemp("/root", ".solevip-test-")
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 //go:embed testdata/agent.sh
@@ -42,7 +43,7 @@ type fileCluster struct {
 func newFileCluster(t *testing.T, change ...func(*lab.Options)) *fileCluster {
 	t.Helper()
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
-		t.Skip("needs loop devices: ", err)
+		need.Missing(t, "needs loop devices: %v", err)
 	}
 	c := &fileCluster{}
 	c.cluster = newClusterOff(t, append([]func(*lab.Options){func(o *lab.Options) {

@@ -18,6 +18,7 @@ import (
 	"syscall"
 
 	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/rights"
 )
 
 // DefaultRoot has the labs' directories. They hold the machines' disks, so it is not below /run.
@@ -63,8 +64,8 @@ func Available(database Database) error {
 	if !slices.Contains([]Database{None, MariaDB, PostgreSQL, Firewalls, Ansible}, database) {
 		return fmt.Errorf("database %q: there are mariadb and postgresql", database)
 	}
-	if os.Geteuid() != 0 {
-		return errors.New("machines with systemd need root")
+	if err := rights.NetNamespaces(); err != nil {
+		return err
 	}
 	if _, err := os.Stat(system(string(database))); err != nil {
 		return fmt.Errorf("the machines have no system yet: run test/setup-systemd.sh (%w)", err)

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // Root returns an OCF_ROOT that the test may change. It is a copy, also because solevip runs no agent
@@ -46,6 +48,6 @@ func unpacked(t testing.TB, name string) string {
 			return path
 		}
 	}
-	t.Skipf("needs bin/tools/%s: run make setup", name)
+	need.Missing(t, "needs bin/tools/%s: run make setup", name)
 	return ""
 }

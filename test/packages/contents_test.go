@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // An error or a warning needs a repair, or a reason in packaging/deb/lintian-overrides.
 func TestLintianFindsNothing(t *testing.T) {
-	need(t, "lintian")
+	need.Programs(t, "lintian")
 	shell(t, t.TempDir(), `nice lintian --no-cfg --allow-root --profile debian --fail-on error,warning "$1"`, packageFile(t, ".deb"))
 }
 
@@ -23,7 +25,7 @@ func TestOwnersAndModes(t *testing.T) {
 		".rpm":    `rpm --dbpath "$PWD" -qp --qf '[%{FILEMODES:perms} %{FILEUSERNAME}/%{FILEGROUPNAME} %{FILENAMES}\n]' "$1"`,
 	} {
 		t.Run(ending, func(t *testing.T) {
-			need(t, strings.Fields(list)[0])
+			need.Programs(t, strings.Fields(list)[0])
 			listed := shell(t, t.TempDir(), list, packageFile(t, ending))
 			for line := range strings.SplitSeq(listed, "\n") {
 				path := strings.TrimSuffix(strings.Fields(line)[2], "/")

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // inside runs in a copy of this machine's root, which it may change: only there is the package installed. No systemd runs, so
@@ -152,9 +154,8 @@ var build = sync.OnceValues(func() (out []byte, err error) {
 // packages builds them once for all tests, and returns their directory.
 func packages(t *testing.T) string {
 	t.Helper()
-	if _, err := exec.LookPath("dpkg"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root and dpkg")
-	}
+	need.Programs(t, "dpkg")
+	need.Mounts(t)
 	if out, err := build(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}

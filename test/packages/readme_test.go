@@ -13,14 +13,13 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/bmc"
 	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestFromNothingToAProtectedAddress types the README's commands on three new machines. Then it
 // upgrades the holder, pulls its cable, and removes the package.
 func TestFromNothingToAProtectedAddress(t *testing.T) {
-	if err := bmc.Available(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, bmc.Available())
 	dist := packages(t)
 	s := newSite(t)
 	s.boot("db1", "10.0.0.5", "10.1.0.5")

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // released is a repository with the work tree as its only commit, and the release of that in dist.
@@ -33,7 +35,7 @@ var buildRelease = sync.OnceValues(func() (out string, err error) {
 // release builds it once for all tests, and returns its directory.
 func release(t *testing.T) string {
 	t.Helper()
-	need(t, "git", "make", "dpkg-deb")
+	need.Programs(t, "git", "make", "dpkg-deb")
 	if out, err := buildRelease(); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
@@ -74,7 +76,7 @@ diff -r "$1/dist" dist`
 
 func TestTheSameCommitGivesTheSameBytes(t *testing.T) {
 	if out, err := tryShell(".", "unshare --user --map-root-user --uts unshare --map-user=1234 true"); err != nil {
-		t.Skipf("needs user namespaces: %s", out)
+		need.Missing(t, "needs user namespaces: %s", out)
 	}
 	shell(t, t.TempDir(), elsewhere, filepath.Dir(release(t)))
 }
@@ -84,7 +86,7 @@ func TestTheOtherArchitectureRunsUnderEmulation(t *testing.T) {
 	if runtime.GOARCH == arch {
 		arch, emulator = "amd64", "qemu-x86_64"
 	}
-	need(t, emulator)
+	need.Programs(t, emulator)
 	dir := t.TempDir()
 	version := shell(t, dir, `dpkg-deb -x "$1"/*_"$2".deb .; dpkg-deb --field "$1"/*_"$2".deb Version`, release(t), arch)
 	solevip := emulator + " usr/sbin/solevip "

@@ -10,16 +10,6 @@ import (
 	"testing"
 )
 
-// need skips the test unless the programs are installed.
-func need(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("needs %s; see test/setup-release.sh", program)
-		}
-	}
-}
-
 // tryShell runs commands in a directory until one fails. $TOP is this repository. git has an
 // author, and none of the user's settings.
 func tryShell(dir, commands string, args ...string) (string, error) {

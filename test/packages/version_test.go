@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // newRepository has the packaging scripts, and a changelog whose newest section is 0.3.0.
 func newRepository(t *testing.T) string {
-	need(t, "git")
+	need.Programs(t, "git")
 	dir := t.TempDir()
 	shell(t, dir, `mkdir packaging; cp "$TOP"/packaging/*.sh packaging; echo "$1" >CHANGELOG.md
 		git init -q; git add .; GIT_COMMITTER_DATE=2030-01-01T23:00:00-0200 git commit -qm first`,
@@ -19,7 +21,7 @@ func newRepository(t *testing.T) string {
 }
 
 func TestVersionsRise(t *testing.T) {
-	need(t, "dpkg", "rpm")
+	need.Programs(t, "dpkg", "rpm")
 	dir := newRepository(t)
 	const commit = "git commit --allow-empty -qam next"
 	before := "0~20261225210327.f0a0e30f" // the form of the builds before the first tag

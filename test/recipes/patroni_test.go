@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/postgres"
 )
 
@@ -102,9 +103,7 @@ func newPatroniSite(t *testing.T) (s *site, psql string) {
 	program(t, patroniUsr+"/bin/patroni")
 	etcd := program(t, "etcd")
 	programs, err := postgres.Programs()
-	if err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, err)
 	own, _ := initCommands(t)
 	s = newSite(t, own, lab.Options{})
 	s.write("arb", "services", fmt.Sprintf("%s --data-dir /srv/etcd --listen-client-urls %s --advertise-client-urls %[2]s &\n", etcd, lab.EtcdURL))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/need"
 )
 
 const (
@@ -52,9 +53,7 @@ var sites atomic.Int32
 // fails if two machines ever answer for the VIP at once.
 func newSite(t *testing.T, commands string, o lab.Options) *site {
 	t.Helper()
-	if err := lab.Available(lab.Custom); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, lab.Available(lab.Custom))
 	t.Parallel()
 	o.Name, o.Dir = fmt.Sprintf("r%d-%d", os.Getpid(), sites.Add(1)), t.TempDir()+"/lab"
 	o.Program, o.Binary, o.OwnDirs = lab.Custom, private+"/boot", []string{private}
@@ -232,6 +231,6 @@ func program(t *testing.T, name string) string {
 			return path
 		}
 	}
-	t.Skipf("needs %s: run test/setup.sh and test/setup-recipes.sh", name)
+	need.Missing(t, "needs %s: run test/setup.sh and test/setup-recipes.sh", name)
 	return ""
 }

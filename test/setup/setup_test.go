@@ -12,14 +12,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // shell is a script that has the shared functions. Its apt and dpkg know only the directory $ROOT.
 func shell(t *testing.T, root, script string) *exec.Cmd {
 	t.Helper()
-	if _, err := exec.LookPath("apt-get"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs root and apt")
-	}
+	need.Programs(t, "apt-get")
+	need.Mounts(t)
 	scripts, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +104,7 @@ ls precious/file`)
 
 func TestASetUpThatFailsOnDebianSaysSo(t *testing.T) {
 	if release, _ := os.ReadFile("/etc/os-release"); !strings.Contains(string(release), "\nID=debian\n") {
-		t.Skip("needs Debian")
+		need.Missing(t, "needs Debian")
 	}
 	for _, script := range []string{"setup-mysql.sh", "setup-root.sh"} { // apt has no sources
 		out, err := shell(t, t.TempDir(), `"$SCRIPTS/`+script+`"`).CombinedOutput()

@@ -19,6 +19,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 //go:embed smtpd.py
@@ -63,7 +65,7 @@ func Start(t testing.TB, encryption string) *Server {
 func StartAt(t testing.TB, encryption, address string, by ...string) *Server {
 	t.Helper()
 	if err := exec.Command(python, "-c", "import aiosmtpd").Run(); err != nil {
-		t.Skip("python3-aiosmtpd is not installed: run test/setup.sh")
+		need.Missing(t, "python3-aiosmtpd is not installed: run test/setup.sh")
 	}
 	dir := t.TempDir()
 	file := func(name string, content []byte) string {

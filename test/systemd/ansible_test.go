@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
@@ -29,9 +30,7 @@ const (
 // TestAnsible types the command of docs/install.md again and again. After the installation the
 // address must stay where it is, whether a run succeeds or fails.
 func TestAnsible(t *testing.T) {
-	if err := nspawn.Available(nspawn.Ansible); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, nspawn.Available(nspawn.Ansible))
 	t.Parallel()
 	s := newSite(t, engine{kind: nspawn.Ansible, unit: "ssh.service"})
 	for _, step := range []struct {

@@ -7,14 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
 // TestSharedArbiterIsAway has a pair outlive its ledger with the files that init wrote.
 func TestSharedArbiterIsAway(t *testing.T) {
-	if err := nspawn.Available(nspawn.PostgreSQL); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, nspawn.Available(nspawn.PostgreSQL))
 	t.Parallel()
 	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.PostgreSQL })])
 	for _, step := range []func(*site){(*site).installWithSharedArbiter, (*site).makePair, (*site).loseArbiter, (*site).cutWriter} {

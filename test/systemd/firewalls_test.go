@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/doctor"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
@@ -47,9 +48,7 @@ var (
 // TestFirewalls follows docs/install.md. Whatever a firewall does, the address stays and the
 // machine keeps its own rules.
 func TestFirewalls(t *testing.T) {
-	if err := nspawn.Available(nspawn.Firewalls); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, nspawn.Available(nspawn.Firewalls))
 	t.Parallel()
 	s := newSite(t, engine{kind: nspawn.Firewalls, unit: "nftables.service"})
 	for _, step := range []struct {

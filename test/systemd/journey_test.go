@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
@@ -36,9 +37,7 @@ var journey = []struct {
 func TestFromTheREADMEToLeaving(t *testing.T) {
 	for _, e := range engines {
 		t.Run(string(e.kind), func(t *testing.T) {
-			if err := nspawn.Available(e.kind); err != nil {
-				t.Skip(err)
-			}
+			need.Available(t, nspawn.Available(e.kind))
 			t.Parallel()
 			s := newSite(t, e)
 			for _, step := range journey {
@@ -53,9 +52,7 @@ func TestFromTheREADMEToLeaving(t *testing.T) {
 // TestADatabaseIsAddedLater follows docs/databases.md in a cluster that was set up without one.
 // TestSharedArbiterIsAway does the same with PostgreSQL.
 func TestADatabaseIsAddedLater(t *testing.T) {
-	if err := nspawn.Available(nspawn.MariaDB); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, nspawn.Available(nspawn.MariaDB))
 	t.Parallel()
 	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.MariaDB })])
 	for _, step := range []func(*site){(*site).followREADME, (*site).makePair, (*site).switchOver} {

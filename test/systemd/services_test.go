@@ -9,15 +9,14 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/deaddisk"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
 )
 
 // TestServices follows two units of a package from their adoption to the removal of solevip. The
 // store is above the addresses, and the front listens on the address.
 func TestServices(t *testing.T) {
-	if err := nspawn.Available(nspawn.None); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, nspawn.Available(nspawn.None))
 	t.Parallel()
 	s := newSite(t, engine{kind: nspawn.None, unit: store})
 	for _, step := range []struct {

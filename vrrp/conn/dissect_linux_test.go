@@ -12,13 +12,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
 
 // TestWiresharkAgrees has tcpdump catch what we send and tshark take it apart.
 func TestWiresharkAgrees(t *testing.T) {
-	need(t, "tcpdump", "tshark")
+	need.Programs(t, "tcpdump", "tshark")
 	l := newLink(t)
 	file := filepath.Join(t.TempDir(), "adverts.pcap")
 	caught := capture(t, l.b, "right", file, 5, "ip proto 112")

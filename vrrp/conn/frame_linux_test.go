@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -15,7 +16,7 @@ import (
 // TestAdvertsFromTheVirtualMAC has tcpdump catch what is sent with a virtual router's MAC address, tshark take it apart,
 // and another Conn hear it: but for the source it is like any other advert (RFC 9568 section 7.2).
 func TestAdvertsFromTheVirtualMAC(t *testing.T) {
-	need(t, "tcpdump", "tshark")
+	need.Programs(t, "tcpdump", "tshark")
 	l := newLink(t)
 	file := filepath.Join(t.TempDir(), "adverts.pcap")
 	caught := capture(t, l.b, "right", file, 4, "ip proto 112 or ip6 proto 112")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -89,7 +90,7 @@ func frrPrograms(t *testing.T) string {
 			return abs
 		}
 	}
-	t.Skip("needs vrrpd of FRR (test/setup.sh unpacks it)")
+	need.Missing(t, "needs vrrpd of FRR (test/setup.sh unpacks it)")
 	return ""
 }
 

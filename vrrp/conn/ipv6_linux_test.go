@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -242,7 +243,7 @@ func TestHopsCanBeAllowed(t *testing.T) {
 
 // TestWiresharkAgreesOverIPv6 has tcpdump catch what we send and tshark take it apart.
 func TestWiresharkAgreesOverIPv6(t *testing.T) {
-	need(t, "tcpdump", "tshark")
+	need.Programs(t, "tcpdump", "tshark")
 	l := newLink(t)
 	file := filepath.Join(t.TempDir(), "adverts.pcap")
 	caught := capture(t, l.b, "right", file, 3, "ip6 proto 112")

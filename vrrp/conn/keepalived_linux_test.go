@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -88,7 +89,7 @@ func (n neighbour) address() netip.Addr {
 // backup, and yields to a better one. It is the protocol and nothing else: every wish is granted.
 func TestKeepalived(t *testing.T) {
 	t.Parallel()
-	need(t, "keepalived")
+	need.Programs(t, "keepalived")
 	for _, r := range neighbours {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
@@ -133,7 +134,7 @@ func TestKeepalived(t *testing.T) {
 // TestReleasedHolderHandsOver: our priority 0 makes a keepalived in backup take over within its skew.
 func TestReleasedHolderHandsOver(t *testing.T) {
 	t.Parallel()
-	need(t, "keepalived")
+	need.Programs(t, "keepalived")
 	for _, r := range []neighbour{
 		{"IPv4", every(time.Second), conn.Options{}, "version 3\n advert_int 1"},
 		{"IPv6", every(time.Second), conn.Options{IPv6: true}, "version 3\n advert_int 1"},

@@ -20,6 +20,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/net/ipv4"
 
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -54,10 +55,8 @@ var (
 
 func newLink(t *testing.T) link {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces and raw sockets need root")
-	}
-	need(t, "ip")
+	need.NetNamespaces(t)
+	need.Programs(t, "ip")
 	n := links.Add(1)
 	l := link{fmt.Sprintf("svconn%d-%da", os.Getpid(), n), fmt.Sprintf("svconn%d-%db", os.Getpid(), n)}
 	for _, ns := range []string{l.a, l.b} {
@@ -114,15 +113,6 @@ func await(t *testing.T, what, answer string, words ...string) {
 		}
 		if time.Now().After(end) {
 			t.Fatalf("not so: %s: %v\n%s", what, err, out)
-		}
-	}
-}
-
-func need(t *testing.T, tools ...string) {
-	t.Helper()
-	for _, tool := range tools {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("%s is not installed", tool)
 		}
 	}
 }

@@ -14,6 +14,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // machine is a network namespace that the test's own thread is in, with the cable between "here" and "there".
@@ -23,12 +26,10 @@ type machine struct {
 }
 
 func newMachine(t *testing.T) machine {
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skipf("needs ip (Debian package iproute2): %v", err)
-	}
+	need.Programs(t, "ip")
 	runtime.LockOSThread() // never unlocked: the thread ends with the test, and the namespace with it
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		t.Skipf("network namespaces need root: %v", err)
+		need.Missing(t, "network namespaces need root: %v", err)
 	}
 	m := machine{&Follower{}, t}
 	t.Cleanup(func() {
@@ -153,7 +154,7 @@ func TestLinksAboveOthersLoseTheirCarrier(t *testing.T) {
 			t.Parallel()
 			m := newMachine(t)
 			if out, err := exec.Command("ip", strings.Fields(commands[0])...).CombinedOutput(); err != nil {
-				t.Skipf("this kernel makes no %s: %s", kind, out)
+				tier.Skip(t, tier.Inapplicable, "this kernel makes no "+kind+": "+string(out))
 			}
 			m.ip(commands[1:]...)
 			if l := m.becomes("top", "running"); l.Kind != kind {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ocf"
 )
 
@@ -35,7 +36,7 @@ type options = map[string]string
 func useRealAgents(t *testing.T) {
 	t.Helper()
 	if os.Getenv(isolated) == "" {
-		t.Skip("needs root, for namespaces")
+		need.Missing(t, "needs root, for namespaces")
 	}
 	t.Setenv("OCF_ROOT", ocf.Root(t))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ocf"
 )
 
@@ -32,7 +33,7 @@ func TestDummy(t *testing.T) {
 // disk returns a loop device with ext4.
 func disk(t *testing.T) string {
 	if !exists("/dev/loop-control") {
-		t.Skip("needs loop devices")
+		need.Missing(t, "needs loop devices")
 	}
 	device := shell(t, "cd "+t.TempDir()+"; truncate -s 8M image; mkfs.ext4 -q image >/dev/null; losetup -f --show image")
 	t.Cleanup(func() { shell(t, "losetup -d "+device) })

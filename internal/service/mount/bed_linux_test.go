@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const (
@@ -94,14 +96,12 @@ type bed struct {
 // Its directory is a shared mount, as under systemd.
 func newBed(t *testing.T, kind string) *bed {
 	if os.Getenv(isolated) == "" {
-		t.Skip("needs root, namespaces and loop devices")
+		need.Missing(t, "needs root, namespaces and loop devices")
 	}
 	b := &bed{T: t, dir: t.TempDir()}
-	if _, err := exec.LookPath("mkfs." + kind); err != nil {
-		t.Skip(err)
-	}
+	need.Programs(t, "mkfs."+kind)
 	if !strings.Contains(readText("/proc/filesystems"), kind) && exec.Command("modprobe", kind).Run() != nil {
-		t.Skip("the kernel has no " + kind)
+		tier.Skip(t, tier.Inapplicable, "the kernel has no "+kind)
 	}
 	b.sh(`mount -t tmpfs --make-shared bed "$PWD"`)
 	t.Cleanup(func() { unix.Unmount(b.dir, unix.MNT_DETACH) })

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // rig is one item on a real systemd. Its tests change the system, so they run only on a machine of
@@ -29,7 +30,7 @@ const (
 // newRig installs units, each given by its name and its text, and lists the unit called name.
 func newRig(t *testing.T, name string, units ...string) *rig {
 	if os.Getenv("SOLEVIP_DISPOSABLE_SYSTEMD") == "" {
-		t.Skip("test/systemd runs this on a machine of its lab")
+		tier.Skip(t, tier.Elsewhere, "test/systemd runs this on a machine of its lab")
 	}
 	r := &rig{T: t, name: name, runDir: filepath.Join(t.TempDir(), `100%n "odd" \x41 $dir`)}
 	for i := 0; i < len(units); i += 2 {

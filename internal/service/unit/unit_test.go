@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/internal/systemctl"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestNames(t *testing.T) {
@@ -54,7 +55,7 @@ func TestProcessesInEachLayoutOfCgroups(t *testing.T) {
 
 func TestWithoutSystemd(t *testing.T) {
 	if systemctl.Booted() {
-		t.Skip("systemd runs here")
+		tier.Skip(t, tier.Inapplicable, "systemd runs here")
 	}
 	m := NewManager(Options{RunDir: t.TempDir(), Units: []string{"a.service"}})
 	it, ctx := m.Item(service.Env{}, service.Spec{Name: "a.service"}), t.Context()

@@ -14,25 +14,21 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/guest"
+	"github.com/solevip/solevip/test/need"
 )
 
 const (
-	kernelVariable = "SOLEVIP_KERNEL"   // names the kernel, and so asks for tests in guests
+	kernelVariable = "SOLEVIP_KERNEL"   // names the kernel
 	insideVariable = "SOLEVIP_IN_GUEST" // is set for a test binary that runs in a guest
 )
 
 // Kernel is the kernel to test with: the one that SOLEVIP_KERNEL names, or Debian 12's.
 func Kernel() guest.Kernel { return cmp.Or(guest.Kernel(os.Getenv(kernelVariable)), guest.Debian12) }
 
-// Require skips the test unless tests in guests were asked for. If they were, guests must work.
+// Require ends the test unless guests can boot here.
 func Require(t *testing.T) {
 	t.Helper()
-	if os.Getenv(kernelVariable) == "" {
-		t.Skipf("needs virtual machines: run `make test-machines`, or set %s=%s", kernelVariable, guest.Debian12)
-	}
-	if err := Kernel().Available(); err != nil {
-		t.Fatal(err)
-	}
+	need.Available(t, Kernel().Available())
 }
 
 // Start boots a guest with the given programs and no network card. It runs until the test ends.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/nstest"
 	"github.com/solevip/solevip/vip/internal/subject"
 )
@@ -52,7 +53,7 @@ func TestRenewingPartOfThePoolDissolvesItAndAsksForNewEntries(t *testing.T) {
 	}
 	g, _ := start(t, true, members...)
 	if !g.Owned() {
-		t.Skip("a pool needs Linux 6.9")
+		tier.Skip(t, tier.Inapplicable, "a pool needs Linux 6.9")
 	}
 	nstest.Check(t, g.Arm(Entries(members, time.Hour, false)))
 	nstest.Check(t, g.Arm(Entries(members, time.Hour, true)))

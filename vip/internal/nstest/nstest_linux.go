@@ -2,7 +2,6 @@ package nstest
 
 import (
 	"io"
-	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // Enter moves the calling goroutine into a new network namespace until the test ends. Sockets and
@@ -19,14 +20,8 @@ import (
 // 10.99.0.1/24 and fd99::1/64. Enter skips the test without root, ip or nft.
 func Enter(t testing.TB) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("needs root: network namespaces")
-	}
-	for _, tool := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s: %v", tool, err)
-		}
-	}
+	need.NetNamespaces(t)
+	need.Programs(t, "ip", "nft")
 	runtime.LockOSThread() // never unlocked, so no other goroutine gets this thread
 	Check(t, unix.Unshare(unix.CLONE_NEWNET))
 	Run(t, `ip link set lo up; ip link add wire type veth peer name peer

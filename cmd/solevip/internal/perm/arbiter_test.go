@@ -8,15 +8,14 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/test/need"
 )
 
 var arbiter = Arbiter{uid: 4321, gid: 4322}
 
 // inFolder runs shell commands in a new working directory, with a mask that leaves files to root.
 func inFolder(t *testing.T, commands string) string {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to give files away")
-	}
+	need.OtherUsers(t)
 	dir := t.TempDir()
 	t.Chdir(dir)
 	if out, err := exec.Command("sh", "-ec", "umask 077\n"+commands).CombinedOutput(); err != nil {

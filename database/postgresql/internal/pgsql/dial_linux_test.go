@@ -9,15 +9,15 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // A member locks its memory. A thread that acts as another user has no right to, and the process
 // dies if its heap grows on that thread.
 func TestDialingAsAnotherUserSurvivesLockedMemory(t *testing.T) {
 	const inChild = "SOLEVIP_TEST_LOCKED"
-	if os.Geteuid() != 0 {
-		t.Skip("it needs root")
-	}
+	need.OtherUsers(t)
 	if os.Getenv(inChild) == "" {
 		child := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
 		child.Env = append(os.Environ(), inChild+"=1")
@@ -27,7 +27,7 @@ func TestDialingAsAnotherUserSurvivesLockedMemory(t *testing.T) {
 		return
 	}
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err != nil {
-		t.Skipf("this process may not lock its memory (CAP_IPC_LOCK): %v", err)
+		need.Missing(t, "this process may not lock its memory (CAP_IPC_LOCK): %v", err)
 	}
 	debug.SetGCPercent(-1) // so that the heap grows
 	path := t.TempDir() + "/none"
