@@ -14,7 +14,7 @@ import (
 	"github.com/solevip/solevip/test/need"
 )
 
-// released is the commit that users run, as in test/api/check.sh.
+// released is the commit of 0.2.0, the oldest version whose pairs must keep working.
 const released = "f0a0e30"
 
 // releasedProgram builds solevip of that commit.
