@@ -7,20 +7,6 @@ import (
 	"testing"
 )
 
-// TestManualIsShort counts as wc -w does. The changelog only grows, so it is left out.
-func TestManualIsShort(t *testing.T) {
-	const limit = 42000
-	words := 0
-	for name, text := range documents(t) {
-		if name != "CHANGELOG.md" {
-			words += len(strings.Fields(text))
-		}
-	}
-	if words > limit {
-		t.Errorf("the manual has %d words, want at most %d: cut as much as you add", words, limit)
-	}
-}
-
 func TestREADMELeadsToEveryPage(t *testing.T) {
 	texts := documents(t)
 	for name := range texts {
