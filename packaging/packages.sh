@@ -65,7 +65,7 @@ stage_common() {
 	"$work/teller" completion zsh >"$share/zsh/vendor-completions/_solevip"
 	"$work/teller" completion fish >"$share/fish/vendor_completions.d/solevip.fish"
 
-	cp -R README.md CHANGELOG.md LICENSE docs packaging/examples packaging/prometheus.rules.yaml packaging/grafana.dashboard.json "$doc/"
+	cp -R README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs packaging/examples packaging/prometheus.rules.yaml packaging/grafana.dashboard.json "$doc/"
 	sed -Ei 's,\]\((\.\./)?packaging/,](\1,g' "$doc"/*.md "$doc"/docs/*.md # the links follow those files
 
 	# A copy has the modes of the checkout.

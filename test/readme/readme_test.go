@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/test/need"
 )
 
 const root = "../.."
@@ -24,8 +25,11 @@ func documents(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, name := range []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"} {
+		paths = append(paths, filepath.Join(root, name))
+	}
 	out := map[string]string{}
-	for _, path := range append(paths, filepath.Join(root, "README.md"), filepath.Join(root, "CHANGELOG.md")) {
+	for _, path := range paths {
 		b, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -128,9 +132,10 @@ func words(line string) []string {
 }
 
 func TestMakeTargetsExist(t *testing.T) {
+	need.Programs(t, "make")
 	for name, text := range documents(t) {
 		for _, b := range blocks(text, "") {
-			for _, m := range regexp.MustCompile(`(?m)^make ([a-z]+)`).FindAllStringSubmatch(b, -1) {
+			for _, m := range regexp.MustCompile(`(?m)^make ([a-z-]+)`).FindAllStringSubmatch(b, -1) {
 				if out, err := exec.Command("make", "-n", "-C", root, m[1]).CombinedOutput(); err != nil {
 					t.Errorf("%s: make %s: %v\n%s", name, m[1], err, out)
 				}
