@@ -12,6 +12,11 @@ fail() {
 	exit 1
 }
 
+# need_root WHAT ends the script unless it may install that for the whole system.
+need_root() {
+	[ "$(id -u)" = 0 ] || fail "only root can set up $1"
+}
+
 # quietly shows what a command wrote only if it fails, and then ends the script.
 quietly() {
 	said=$("$@" 2>&1) && return
@@ -91,6 +96,23 @@ apt_install() {
 	finish_dpkg
 	apt_update
 	patiently apt-get install -y --no-install-recommends "$@"
+}
+
+# conda_install FOLDER PACKAGE... installs packages from conda-forge, once. Such a folder can't be
+# renamed, so a file in it says that it is complete.
+conda_install() {
+	prefix=$1
+	shift
+	[ ! -e "$prefix/complete" ] || return 0
+	conda=$(command -v micromamba || command -v mamba || command -v conda) ||
+		fail "install micromamba, mamba or conda, to get these from conda-forge: $*"
+	lock "$prefix"
+	[ ! -e "$prefix/complete" ] || return 0
+	discard "$prefix"
+	echo "setup: installing from conda-forge into $prefix: $*" >&2
+	quietly "$conda" create --yes --prefix "$prefix" --override-channels --channel conda-forge "$@"
+	chmod -R a+rX "$prefix"
+	touch "$prefix/complete"
 }
 
 # system prints the name of this distribution, such as debian or ubuntu.

@@ -2,20 +2,15 @@
 # Gets what the lab's virtual machines need: qemu, and the kernels of the Debian releases that are
 # named as arguments (default: bookworm). Kernels are unpacked into a cache folder, not installed.
 # It also makes a disk with Debian 12, systemd, an NFS server and Redis.
-# On a system that can't have them this says why, and the tests that need them are skipped.
 set -eu
 . "$(dirname "$0")/setup-common.sh"
 
 scripts=$(realpath "$(dirname "$0")")
 folder=${SOLEVIP_MACHINES:-$cache/machines}
-without() {
-	echo "setup: tests in virtual machines are skipped: $*"
-	exit 0
-}
 
-[ "$(uname -sm)" = "Linux x86_64" ] || without "they need Linux on x86-64"
-[ "$(id -u)" = 0 ] || without "they need root"
-command -v apt-get >/dev/null || without "they need Debian or Ubuntu"
+[ "$(uname -sm)" = "Linux x86_64" ] || fail "virtual machines need Linux on x86-64"
+need_root "virtual machines"
+command -v apt-get >/dev/null || fail "virtual machines need Debian or Ubuntu"
 mkdir -p "$folder"
 folder=$(realpath "$folder")
 lock "$folder"
@@ -65,7 +60,7 @@ for release in "${@:-bookworm}"; do
 	[ ! -d "$folder/$release" ] || continue
 	mirror=${SOLEVIP_DEBIAN_MIRROR:-}
 	if [ -z "$mirror" ]; then
-		[ "$(system)" = debian ] || without "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
+		[ "$(system)" = debian ] || fail "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
 		find_mirror
 	fi
 	echo "setup: unpacking the kernel of Debian $release into $folder/$release"

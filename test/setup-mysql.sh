@@ -1,17 +1,22 @@
 #!/bin/sh
-# Gets a real MySQL server for the tests. Debian has one in unstable only, so a small system of that is unpacked into a folder
-# of its own, once, and nothing of it is installed here. Without Debian or root this says so, and they are skipped.
+# Gets a real MySQL server for the tests, once, into a folder of its own. Debian's releases have none.
+#
+#   setup-mysql.sh            MySQL 8.4 from conda-forge, which the tests use by default
+#   setup-mysql.sh unstable   the newest one, in a small system of Debian unstable
 set -eu
 . "$(dirname "$0")/setup-common.sh"
 
-folder=${SOLEVIP_MYSQL:-$cache/mysql}
-without() {
-	echo "setup: no MySQL server, so its tests are skipped: $*"
-	exit 0
-}
-
-[ ! -x "$folder/usr/sbin/mysqld" ] || exit 0
-[ "$(id -u)" = 0 ] || without "it needs root"
-[ "$(system)" = debian ] || without "this system is not Debian; SOLEVIP_MYSQL can name a folder with one"
-bootstrap "$folder" sid mysql-server-core,mysql-client-core
-[ -x "$folder/usr/sbin/mysqld" ] || fail "$folder has no usr/sbin/mysqld; remove the folder, and try again"
+case "$*" in
+'')
+	[ -n "${SOLEVIP_MYSQL:-}" ] || conda_install "$cache/mysql-8.4" mysql-server=8.4 mysql-client=8.4
+	;;
+unstable)
+	folder=$cache/mysql
+	[ ! -x "$folder/usr/sbin/mysqld" ] || exit 0
+	need_root "the MySQL of Debian unstable"
+	[ "$(system)" = debian ] || fail "the MySQL of Debian unstable can be unpacked only on Debian"
+	bootstrap "$folder" sid mysql-server-core,mysql-client-core
+	[ -x "$folder/usr/sbin/mysqld" ] || fail "$folder has no usr/sbin/mysqld; remove the folder, and try again"
+	;;
+*) fail "the only argument is \"unstable\", not \"$*\"" ;;
+esac

@@ -5,10 +5,7 @@ set -eu
 
 # The package redis-server adds only a service, and another name for this program of redis-tools.
 if ! command -v redis-check-rdb >/dev/null; then
-	if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-		apt_install redis-tools
-	else
-		echo "setup: no Redis, so the recipe for Sentinel is not tested: that needs root and apt"
-	fi
+	need_root Redis
+	apt_install redis-tools
 fi
 exec "$(dirname "$0")/setup-patroni.sh"

@@ -2,7 +2,6 @@
 # Makes the disks of the lab with systemd, once: a Debian 12 in "base", and a layer on top of it for
 # each kind that is named as an argument (default: all). A folder gets its name only
 # when it is whole, so an interrupted run leaves nothing that the next one trusts.
-# On Debian, as root, a failure is an error. Elsewhere this says why the tests are skipped.
 set -eu
 umask 022
 . "$(dirname "$0")/setup-common.sh"
@@ -10,10 +9,6 @@ umask 022
 folder=$cache/systemd-lab
 [ $# -gt 0 ] || set -- mariadb postgresql firewalls ansible
 
-without() {
-	echo "setup: tests with systemd are skipped: $*"
-	exit 0
-}
 if [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ]; then
 	listed_mirror() { echo "$SOLEVIP_DEBIAN_MIRROR"; }
 fi
@@ -53,9 +48,9 @@ make_layer() {
 	discard "$layer.new"
 }
 
-[ "$(uname -s)" = Linux ] && [ "$(id -u)" = 0 ] || without "they need root on Linux"
+need_root "the lab with systemd"
 [ "$(system)" = debian ] || [ -n "${SOLEVIP_DEBIAN_MIRROR:-}" ] || [ -d "$folder/base" ] ||
-	without "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
+	fail "this system is not Debian; set SOLEVIP_DEBIAN_MIRROR to the URL of a Debian mirror"
 mkdir -p "$folder"
 exec 8>"$folder/lock"
 flock -w 3600 8 || fail "another run still has $folder/lock after an hour"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs what the demo and the tests use from Debian or Ubuntu, if it is missing, and says so.
-# Nothing of it is needed to run solevip itself.
+# Installs what "make test-lab" and "make test-all" use from Debian or Ubuntu, if it is missing,
+# and says so. Neither solevip itself nor "make test" needs any of it.
 set -eu
 . "$(dirname "$0")/setup-common.sh"
 cd "$(dirname "$0")/.."
@@ -42,10 +42,8 @@ if [ -z "$install$unpack" ]; then
 	echo "setup: nothing to install"
 	exit 0
 fi
-if [ "$(id -u)" != 0 ]; then
-	echo "setup: missing:$install$unpack; run as root" >&2
-	exit 1
-fi
+command -v apt-get >/dev/null || fail "this needs Debian or Ubuntu, to get:$install$unpack"
+need_root "the missing packages:$install$unpack"
 
 [ -z "$install" ] || apt_install $install
 if [ -n "$unpack" ]; then

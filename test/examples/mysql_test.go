@@ -12,7 +12,7 @@ import (
 	"github.com/solevip/solevip/test/need"
 )
 
-// newMySQL finds the server that test/setup-mysql.sh unpacks: few distributions have it beside MariaDB.
+// newMySQL finds the server that "test/setup-mysql.sh unstable" unpacks.
 func newMySQL(t *testing.T, options ...string) *pair {
 	t.Helper()
 	root := os.Getenv("SOLEVIP_MYSQL")
@@ -21,7 +21,7 @@ func newMySQL(t *testing.T, options ...string) *pair {
 		root = filepath.Join(cache, "solevip/mysql")
 	}
 	if _, err := os.Stat(filepath.Join(root, "usr/sbin/mysqld")); err != nil {
-		need.Missing(t, "needs MySQL in %s (SOLEVIP_MYSQL names another folder): run test/setup-mysql.sh", root)
+		need.Missing(t, "needs MySQL in %s (SOLEVIP_MYSQL names another folder): run test/setup-mysql.sh unstable", root)
 	}
 	need.Mounts(t)
 	// Its first start takes longest, so what comes of that is kept.

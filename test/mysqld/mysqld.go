@@ -1,4 +1,4 @@
-// Package mysqld gives tests a real MySQL server: the one that test/setup-mysql.sh unpacked, or the
+// Package mysqld gives tests a real MySQL server: the one that test/setup-mysql.sh installed, or the
 // installation that SOLEVIP_MYSQL names. It doesn't start or configure servers.
 package mysqld
 
@@ -33,7 +33,7 @@ performance_schema_events_statements_history_long_size = 10
 // bin/mysqld.
 func Root() (string, error) {
 	cache, _ := os.UserCacheDir()
-	root := cmp.Or(os.Getenv("SOLEVIP_MYSQL"), filepath.Join(cache, "solevip/mysql"))
+	root := cmp.Or(os.Getenv("SOLEVIP_MYSQL"), filepath.Join(cache, "solevip/mysql-8.4"))
 	if first(root+"/usr/sbin/mysqld")+first(root+"/bin/mysqld") == "" {
 		return "", fmt.Errorf("needs MySQL in %s (SOLEVIP_MYSQL names another folder): run test/setup-mysql.sh", root)
 	}

@@ -106,8 +106,8 @@ func TestASetUpThatFailsOnDebianSaysSo(t *testing.T) {
 	if release, _ := os.ReadFile("/etc/os-release"); !strings.Contains(string(release), "\nID=debian\n") {
 		need.Missing(t, "needs Debian")
 	}
-	for _, script := range []string{"setup-mysql.sh", "setup-root.sh"} { // apt has no sources
-		out, err := shell(t, t.TempDir(), `"$SCRIPTS/`+script+`"`).CombinedOutput()
+	for _, script := range []string{"setup-mysql.sh unstable", "setup-root.sh"} { // apt has no sources
+		out, err := shell(t, t.TempDir(), `"$SCRIPTS"/`+script).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "setup: error: ") {
 			t.Errorf("%s: %v:\n%s", script, err, out)
 		}
