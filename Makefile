@@ -15,13 +15,11 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 # What test/setup.sh unpacked, and where Debian keeps servers.
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 
-# What test/setup-NAME.sh gets for the tests, the slowest first.
-SETUPS := $(addprefix setup-,systemd mysql root postgresql machines clouds release recipes)
+# Runs suites of tests, and counts the results. "make test PACKAGES=./fence/..." runs a part of one.
+RUN = @$(GO) run ./test/run -packages '$(PACKAGES)' $(if $(STRICT),-strict)
 
-# Where test/setup-postgresql.sh puts the newest PostgreSQL.
-NEWEST := /var/cache/solevip/postgresql
-
-.PHONY: $(SETUPS) setup-patroni help build setup demo test test-db test-machines race sim fuzz bench lint install packages release pictures clean
+.PHONY: setup-lab test-lab test-all
+.PHONY: help build setup demo test test-db test-machines race sim fuzz bench lint install packages release pictures clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 16
@@ -30,32 +28,26 @@ build: ## build bin/solevip and bin/solevip-lab
 	$(BUILD) -o bin/solevip ./cmd/solevip
 	$(BUILD) -o bin/solevip-lab ./cmd/solevip-lab
 
-setup: ## install what the demo and the tests need, if it is missing
+setup: ## install the programs that the labs use, if they are missing (root)
 	@test/setup.sh
 
-$(SETUPS) setup-patroni:
+setup-lab: ## install all that test-lab needs, without running it (root)
+	$(RUN) -setup lab
+
+setup-%:
 	@test/$@.sh
 
 demo: setup build ## show a failover with a fenced peer, beside keepalived (root)
 	bin/solevip-lab demo --bin bin/solevip
 
-# The clusters of these packages live by short leases, so they don't run beside the other tests.
-LABS := netns db machines systemd packages recipes
-OTHERS = $$($(GO) list ./... | grep -v $(LABS:%=-e /test/%$$))
+test: ## run the quick tests; needs only Go
+	$(RUN) quick
 
-# Most tests wait most of the time, so more of them run side by side than there are processors. The figures are those
-# of the faults that this run inflicts on solevip and on keepalived.
-test: setup ## run all tests (root, for those with real packets)
-	@$(MAKE) --no-print-directory -j 3 $(SETUPS)
-	$(GO) vet ./...
-	@rm -f bin/figures.txt; mkdir -p bin
-	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 4 ./test/netns
-	SOLEVIP_FIGURES=$(CURDIR)/bin/figures.txt $(GO) test -timeout 30m -parallel 3 ./test/db
-	$(GO) test -timeout 1h ./test/machines
-	$(GO) test -timeout 45m -count 1 -p 2 -parallel 2 ./test/systemd ./test/packages ./test/recipes
-	@cat bin/figures.txt 2>/dev/null || true
-	[ ! -e $(NEWEST)/complete ] || SOLEVIP_POSTGRESQL=$(NEWEST)/bin $(GO) test -timeout 30m ./database/postgresql
-	$(GO) test -timeout 30m -p 4 $(OTHERS)
+test-lab: ## run the tests with real packets, etcd, databases and systemd (root)
+	$(RUN) lab
+
+test-all: ## run every test, which takes hours, or those of one PART (root)
+	$(RUN) $(or $(PART),all)
 
 # Each scenario is followed by one more crash. The table that test/README.md explains goes to bin/databases.md.
 # "make test-db DB=postgresql PROFILE=production SCENARIO='power cut'" plays a part of them.
@@ -71,17 +63,12 @@ test-db: setup ## play all scenarios of a database under load: plain, in product
 		$(or $(PLAY_$(profile)),$(error PROFILE is plain, production or large)) -db.kind="$(DB)" -db.scenario="$(SCENARIO)" || code=1;) \
 		cat bin/databases.md; exit $$code
 
-# Emulated processors are slow, so one package runs at a time. "make test-machines KERNELS=trixie" uses one kernel.
 KERNELS ?= bookworm trixie
-test-machines: setup ## run the tests in virtual machines, with the kernels of Debian 12 and 13 (root)
-	@test/setup-machines.sh $(KERNELS)
-	for kernel in $(KERNELS); do \
-		SOLEVIP_KERNEL=$$kernel $(GO) test -v -count 1 -p 1 -timeout 1h -run '^TestGuest' \
-			$$(grep -rl --include='*_test.go' 'test/guest/guesttest"' . | xargs -n1 dirname | sort -u) || exit 1; \
-	done
+test-machines: ## run the tests in virtual machines, with the KERNELS of Debian 12 and 13 (root)
+	$(RUN) $(KERNELS:%=kernel-%)
 
-race: ## run the tests without network namespaces under the race detector
-	CGO_ENABLED=1 $(GO) test -race -timeout 30m $(OTHERS)
+race: ## run the quick tests of daemon, database and raftnode under the race detector
+	$(RUN) race
 
 # One process for each processor: within one, seeds could not be replayed if goroutines ran at the same time.
 sim: ## simulate SEEDS clusters, from seed FROM

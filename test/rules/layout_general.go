@@ -93,6 +93,7 @@ var generalArea = area{
 		"test/manual":     {why: leaf},
 		"test/rules":      {why: leaf},
 
+		"test/run":    {may: []string{"internal/dbkind"}, why: "it knows the tests only by their source and their output"},
 		"test/tier":   {why: leaf},
 		"test/rights": {may: []string{"internal/thread"}, why: "it asks the kernel, and knows no test"},
 		"test/need":   {may: []string{"test/rights", "test/tier"}, why: "every test may import it, so it imports no feature"},

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/solevip/solevip/internal/dbkind"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// Most tests wait most of the time, so more run side by side than there are processors, and the
+// slowest packages start first. Clusters live by short leases, so only a few of those run at once.
+var (
+	everyPackage = []string{"raftnode", "cmd/solevip", "test/sim/...", "daemon", "vip", "..."}
+	drivers      = []string{"database/mariadb", "database/mysql", "database/postgresql", "test/examples"}
+	clusters     = []string{"test/netns", "test/db", "test/systemd"}
+)
+
+const guests = "^TestGuest"
+
+var quick = suite{
+	name: "quick", about: "the tests that need only Go; nothing is installed", level: tier.LevelQuick,
+	steps: []step{{packages: everyPackage, flags: "-p=6 -parallel=8"}},
+}
+
+var race = suite{
+	name: "race", about: "quick tests under the race detector, which needs a C compiler", level: tier.LevelQuick,
+	steps: []step{{packages: []string{"raftnode", "daemon", "database"}, flags: "-race -p=3 -parallel=8", env: []string{"CGO_ENABLED=1"}}},
+}
+
+var lab = suite{
+	name: "lab", about: "real packets, etcd, database servers and systemd", level: tier.LevelLab,
+	setup: []string{"setup.sh", "setup-mysql.sh", "setup-systemd.sh mariadb postgresql"},
+	steps: []step{
+		{packages: slices.Concat(drivers, everyPackage), except: clusters, flags: "-p=4 -parallel=8"},
+		{packages: []string{"test/netns"}, flags: "-parallel=6"},
+		{packages: []string{"test/db"}, flags: "-parallel=3"},
+		{packages: []string{"test/systemd"}, flags: "-parallel=2"},
+	},
+}
+
+// parts make up "make test-all".
+func parts() []suite {
+	cache, _ := os.UserCacheDir() // without one, the set-up fails first
+	newest := []string{"SOLEVIP_POSTGRESQL=/var/cache/solevip/postgresql/bin", "SOLEVIP_MYSQL=" + filepath.Join(cache, "solevip/mysql")}
+	sim, db, mysql := []string{"test/sim/...", "test/replay"}, []string{"test/db"}, []string{"setup-mysql.sh"}
+	ownPart := slices.Concat(sim, drivers, clusters, []string{"test/packages", "test/recipes", "test/clouds"})
+
+	all := []suite{
+		part("packages", "every package that has no part of its own", nil,
+			step{packages: everyPackage, except: ownPart, without: guests, flags: "-p=4 -parallel=4"}),
+		part("sim", "the simulation, with its planted mistakes", nil,
+			step{packages: sim}),
+		part("netns", "clusters on real packets", nil,
+			step{packages: []string{"test/netns"}, flags: "-parallel=4"}),
+		part("drivers", "the database drivers and example hooks, with real servers", []string{"setup-mysql.sh", "setup-mysql.sh unstable"},
+			step{packages: drivers}),
+		part("newest", "PostgreSQL 18, and the MySQL of Debian unstable", []string{"setup-postgresql.sh", "setup-mysql.sh unstable"},
+			step{packages: []string{"database/postgresql", "database/mysql"}, env: newest},
+			step{packages: db, flags: "-parallel=3 -db.kind=mysql", env: newest}),
+		part("systemd", "the manual's steps under systemd", []string{"setup-systemd.sh"},
+			step{packages: []string{"test/systemd"}, flags: "-parallel=2"}),
+		part("release", "the .deb, the .rpm and the tarball", []string{"setup-root.sh", "setup-release.sh"},
+			step{packages: []string{"test/packages"}, flags: "-parallel=2"}),
+		part("recipes", "Patroni, Redis Sentinel, BGP and the cloud script", []string{"setup-recipes.sh", "setup-clouds.sh"},
+			step{packages: []string{"test/recipes", "test/clouds"}, flags: "-parallel=2"}),
+	}
+	for _, kernel := range []string{"bookworm", "trixie"} {
+		all = append(all, part("kernel-"+kernel, "virtual machines with the kernel of Debian "+kernel, []string{"setup-machines.sh " + kernel},
+			step{packages: everyPackage, only: guests, flags: "-p=1", env: []string{"SOLEVIP_KERNEL=" + kernel}}))
+	}
+	for _, kind := range dbkind.Names() {
+		all = append(all, part("db-"+kind, "all failure scenarios with "+kind, mysql,
+			step{packages: db, flags: "-parallel=3 -db.all -db.kind=" + kind}))
+	}
+	return append(all,
+		part("db-production", "the scenarios beside backups, an archive, a full pool and a replica", mysql,
+			step{packages: db, flags: "-parallel=2 -db.all -db.production"}),
+		part("db-large", "a switchover, a crash and a rebuild with 5 GB", mysql,
+			step{packages: db, only: "^TestLarge$", flags: "-db.megabytes=5000"}))
+}
+
+func part(name, about string, setup []string, steps ...step) suite {
+	return suite{name: name, about: about, level: tier.LevelAll, setup: append([]string{"setup.sh"}, setup...), steps: steps}
+}

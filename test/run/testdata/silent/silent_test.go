@@ -1,0 +1,7 @@
+package silent
+
+import "testing"
+
+func TestMain(*testing.M) {}
+
+func TestNeverRuns(*testing.T) {}
