@@ -1,4 +1,4 @@
-# Publishes the packages of a tag, with that version's section of CHANGELOG.md.
+# Publishes the packages of a tag that passes the tests, with that version's section of CHANGELOG.md.
 name: release
 
 on:
@@ -8,6 +8,11 @@ on:
 permissions: {}
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+    permissions:
+      contents: read
+
   # This job runs code of other projects, so it can only read.
   build:
     runs-on: ubuntu-24.04
@@ -35,7 +40,7 @@ jobs:
           retention-days: 7
 
   publish:
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
