@@ -11,10 +11,12 @@ import (
 
 	"github.com/solevip/solevip/test/mariadbd"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestMySQL asks a real MariaDB server, on a socket in a directory of its own.
 func TestMySQL(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "mariadbd", "mariadb-install-db")
 	need.OtherUsers(t)
 	dir, err := os.MkdirTemp("", "svdb") // a socket's path must be a short one

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/remote"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // slowEntries delays long messages between arbiters, so that they agree slowly and keep their leader.
@@ -115,6 +116,7 @@ func TestACrowdKeepsItsLeases(t *testing.T) {
 // Arbiters that can agree a quarter of the beats keep all leases, at the cost of the nodes without one.
 // With less than that they lose some and not all, and everybody is served again afterwards.
 func TestStarvedArbitersKeepTheLeasesThatTheyCan(t *testing.T) {
+	tier.Long(t)
 	virtual(t, guestTTL, func(t *testing.T, q *quorum) {
 		const nodes, holders = 400, 200
 		ctx, stop := context.WithCancel(t.Context())

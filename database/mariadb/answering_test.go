@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // reload replaces the adapter, as a new daemon does.
@@ -43,6 +44,7 @@ func (n *node) awaitReaders(count int) (readers []reader) {
 // TestOnlyThePartnerAnswers: other replicas neither stand in for the partner nor drive it away. All of
 // them are on its machine, which the writer knows by name.
 func TestOnlyThePartnerAnswers(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b, c := newNode(t, "a", 1, "--skip-name-resolve=OFF"), newNode(t, "b", 2), newNode(t, "c", 3)
 	for _, n := range []*node{a, b, c} {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // link is a way to a server. Nothing comes back while its gate is locked, and nothing gets there
@@ -72,6 +73,7 @@ func (g gated) Write(b []byte) (int, error) {
 
 // TestPartnerThatIsBehind: nobody waits for it before it has nearly everything.
 func TestPartnerThatIsBehind(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	to := a.link()
 	must(t, b.Follow(b.ctx(), to.peer, true))

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestClose: whatever clients do, soon nobody writes any more; and it can be taken back.
 func TestClose(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.do("INSERT INTO shop.orders SELECT seq + 5000000, 'a' FROM (WITH RECURSIVE r AS (SELECT 1 AS seq UNION ALL SELECT seq + 1 FROM r WHERE seq < 200) SELECT seq FROM r) AS s")
 	for _, row := range []struct {
@@ -81,6 +83,7 @@ func TestClose(t *testing.T) {
 
 // TestPatientClose: a planned move waits for a long write, or ends with everything as it was.
 func TestPatientClose(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "--event-scheduler=ON")
 	a.do("SET GLOBAL event_scheduler = ON", "INSERT INTO shop.orders VALUES (1000000, 'a')")
 	client, ended := a.client("app"), make(chan error, 1)
@@ -136,6 +139,7 @@ func lonely(t *testing.T) (a, b *node, waiting *customers) {
 // TestCommitsThatWait: they are never acknowledged when the server is closed, and the server comes
 // back without them.
 func TestCommitsThatWait(t *testing.T) {
+	tier.Lab(t)
 	a, b, waiting := lonely(t)
 	ctx, cancel := context.WithTimeout(a.ctx(), 30*time.Second)
 	defer cancel()
@@ -162,6 +166,7 @@ func TestCommitsThatWait(t *testing.T) {
 // TestCommitsThatWaitedStay: a server that crashes and remains the writer keeps them, and its
 // partner gets them.
 func TestCommitsThatWaitedStay(t *testing.T) {
+	tier.Lab(t)
 	a, b, waiting := lonely(t)
 	must(t, a.Kill(a.ctx()))
 	waiting.stop()
@@ -188,6 +193,7 @@ func TestCommitsThatWaitedStay(t *testing.T) {
 // TestGoOnAlone: the commits that wait are acknowledged, and they stay after a crash of a server
 // that remains the writer.
 func TestGoOnAlone(t *testing.T) {
+	tier.Lab(t)
 	a, b, waiting := lonely(t)
 	must(t, a.Unpair(a.ctx()))
 	waiting.more(10)
@@ -212,6 +218,7 @@ func TestGoOnAlone(t *testing.T) {
 // TestChangedTableThatWaited: the server refuses to remove it when it starts as a replica. It
 // starts with everything, and that is extra.
 func TestChangedTableThatWaited(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	b.do("STOP SLAVE IO_THREAD")
 	before := a.get("SELECT @@gtid_binlog_pos")
@@ -237,6 +244,7 @@ func TestChangedTableThatWaited(t *testing.T) {
 
 // TestHangingServer: it is seen within a second, and can be ended.
 func TestHangingServer(t *testing.T) {
+	tier.Lab(t)
 	a, _ := newPair(t)
 	orders := a.shop(2)
 	orders.more(10)

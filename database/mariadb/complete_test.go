@@ -11,10 +11,12 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestOnlyTheRelayLogHasIt: the partner's applier was stopped while it acknowledged.
 func TestOnlyTheRelayLogHasIt(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	life := b.look().Life
 	b.do("STOP SLAVE SQL_THREAD")
@@ -35,6 +37,7 @@ func TestOnlyTheRelayLogHasIt(t *testing.T) {
 
 // TestLife: it lasts as long as the relay log.
 func TestLife(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	life := func() string { return b.look().Life }
 	for _, row := range []struct {
@@ -84,6 +87,7 @@ func TestLife(t *testing.T) {
 // TestApplierThatWorks: it has read everything and handed it to others, one of which waits for a
 // lock.
 func TestApplierThatWorks(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "--slave-parallel-threads=4", "--slave-parallel-mode=optimistic")
 	orders := a.shop(2)
 	orders.more(10)
@@ -120,6 +124,7 @@ func TestApplierThatWorks(t *testing.T) {
 
 // TestBrokenApplier fails at once, says why, and keeps what was received.
 func TestBrokenApplier(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	b.do("SET sql_log_bin = 0", "INSERT INTO shop.orders VALUES (1000000, 'b')")
 	a.do("INSERT INTO shop.orders VALUES (1000000, 'a')", "INSERT INTO shop.orders VALUES (1000001, 'a')")
@@ -154,6 +159,7 @@ func text(state database.State) string {
 // TestLookWhileReplicationStops: to stop the receiver takes a while when the source hangs.
 // Meanwhile the state is as it was.
 func TestLookWhileReplicationStops(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	before := b.look()
 	a.hang()

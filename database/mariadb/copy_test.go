@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // copyTo has one server replaced by a copy of another, through a pipe that may be cut after so many
@@ -63,6 +64,7 @@ func (s pausedServer) Look(ctx context.Context) database.State {
 
 // TestCopy: under load, a server with other data gets a copy, and becomes the partner.
 func TestCopy(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	logs := t.TempDir()
@@ -151,6 +153,7 @@ func TestCopy(t *testing.T) {
 // TestCopyWithFilesElsewhere: the writer may have files outside its data directory. The receiver
 // must not, because its old ones would be taken for the copy's.
 func TestCopyWithFilesElsewhere(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	disk := t.TempDir()
@@ -180,6 +183,7 @@ func TestCopyWithFilesElsewhere(t *testing.T) {
 
 // With alone_after: never, commits wait before there is a partner.
 func TestACopyDoesNotWaitForAHeartbeat(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	a := newNode(t, "a", 1)
@@ -211,6 +215,7 @@ func (n *node) unprivileged() {
 }
 
 func TestACopyHasNoFileOfRoots(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "mariadb-backup")
 	t.Parallel()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
@@ -233,6 +238,7 @@ func TestACopyHasNoFileOfRoots(t *testing.T) {
 
 // The first backup of a new copy may come before solevip has told the server what its data hold.
 func TestANewCopyWaitsForABackup(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", 1)
 	must(t, a.Start(a.ctx(), database.Replica))
@@ -253,6 +259,7 @@ func TestANewCopyWaitsForABackup(t *testing.T) {
 
 // After a change of server_id, mariadb-backup reports no position until the next write.
 func TestCopyOfAnIdleServerWithANewID(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
 	must(t, a.Start(a.ctx(), database.Writer))

@@ -9,9 +9,11 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestDetachedServersGoOnReplicating(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.detach(true)
 	b.detach(false)
@@ -25,6 +27,7 @@ func TestDetachedServersGoOnReplicating(t *testing.T) {
 }
 
 func TestADetachedServerStartsInItsRole(t *testing.T) {
+	tier.Lab(t)
 	const written = "# Written by solevip db init.\n[mariadbd]\nserver_id = 77\nrpl_semi_sync_master_timeout = 31536000000\nread_only = ON\n"
 	for name, row := range map[string]struct {
 		file   string
@@ -45,6 +48,7 @@ func TestADetachedServerStartsInItsRole(t *testing.T) {
 }
 
 func TestAPartnerIsNotDetachedWhileCommitsWaitForIt(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	steps, err := b.Detach(b.ctx(), false)
 	for ; err == nil && len(steps) > 0; steps = steps[1:] {

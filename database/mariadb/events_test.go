@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestScheduledEvents run on the writer alone, as the user who made them, whichever server that is.
 func TestScheduledEvents(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	a.do("SET GLOBAL event_scheduler = ON", "GRANT EVENT ON shop.* TO app@localhost", "CREATE TABLE shop.ticks (server INT, who VARCHAR(80)) ENGINE = InnoDB",
 		"CREATE DEFINER = app@localhost EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.ticks VALUES (@@server_id, CURRENT_USER())",

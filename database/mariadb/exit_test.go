@@ -12,10 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestAServerThatIsSlowToExit holds its threads at their exit, as the freeing of much memory does.
 func TestAServerThatIsSlowToExit(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	p := a.host.Find()
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.ID))

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // problem is the one that says something, in the next look.
@@ -32,6 +33,7 @@ func (n *node) awaitSound() {
 // TestWhatAReplicaLeavesOut: each way to leave out writes, or to apply none, shows in the next look.
 // What solevip mends keeps the relay log.
 func TestWhatAReplicaLeavesOut(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	const stop, start = "STOP SLAVE SQL_THREAD; ", "; START SLAVE SQL_THREAD"
 	gap, breaks := database.Problem{Breaks: true, Gap: true}, database.Problem{Breaks: true}
@@ -110,6 +112,7 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 
 // TestWhatALogLeavesOut: a filter, a reset, and a log that the server switches off are gaps.
 func TestWhatALogLeavesOut(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", 1, "--binlog-ignore-db=scratch")
 	must(t, a.Start(a.ctx(), database.Writer))

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestExtraTransactions: a former writer with a write of its own isn't joined, and the write is
 // shown.
 func TestExtraTransactions(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "--binlog-format=ROW")
 	orders := a.shop(1)
 	orders.more(5)
@@ -48,6 +50,7 @@ func TestExtraTransactions(t *testing.T) {
 
 // TestNewPartner: a replica that becomes the partner, or is it no more, keeps what it has received.
 func TestNewPartner(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	life := b.look().Life
 	for _, partner := range []bool{false, true, true} {
@@ -65,6 +68,7 @@ func TestNewPartner(t *testing.T) {
 // TestLogsThatAreGone: the writer can't send any more what a replica lacks. That is said at once,
 // and a copy helps.
 func TestLogsThatAreGone(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	must(t, b.Kill(b.ctx()))
 	orders := a.shop(1)
@@ -87,6 +91,7 @@ func TestLogsThatAreGone(t *testing.T) {
 
 // TestOneOfTwoReplicas: with a further replica, the one that acknowledges is still told apart.
 func TestOneOfTwoReplicas(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	c := newNode(t, "c", 3)
 	must(t, c.Start(c.ctx(), database.Replica))

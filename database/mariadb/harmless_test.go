@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestWhichEventsAreHarmless(t *testing.T) {
@@ -33,6 +34,7 @@ func TestWhichEventsAreHarmless(t *testing.T) {
 // TestHarmlessTransactions: maintenance on the partner and a heartbeat that nobody confirmed cost
 // neither a kill nor a new copy. A write of an administrator's isn't passed over.
 func TestHarmlessTransactions(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "--binlog-format=ROW")
 	stopsAt := func(n, writer *node, beat uint64, statements ...string) database.Problem {
 		t.Helper()

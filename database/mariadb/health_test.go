@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // beating commits heartbeats, as the keeper does, until the function that it returns is called.
@@ -48,6 +49,7 @@ func (n *node) awaitStall(on database.Obstacle, detail string) (s database.State
 }
 
 func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "--performance-schema", "--performance-schema-instrument=wait/lock/metadata/sql/mdl=ON")
 	a.beat(1)
 	a.beating()
@@ -95,6 +97,7 @@ func (n *node) awaitProblem(code problem.Code) (s database.State) {
 }
 
 func TestAFullServerIsUpAndIsDriven(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "--max-connections=15")
 	a.look()
 	a.fillConnections()
@@ -140,6 +143,7 @@ func TestAFullServerIsUpAndIsDriven(t *testing.T) {
 
 // Each place that comes free is taken at once, as by a pool whose clients queue.
 func TestAFullServerGivesACopy(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", 1, "--max-connections=15")
 	must(t, a.Start(a.ctx(), database.Writer))
@@ -166,6 +170,7 @@ func TestAFullServerGivesACopy(t *testing.T) {
 }
 
 func TestFullServersMakeRoomForEachOther(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a", 1, "--max-connections=15"), newNode(t, "b", 2, "--max-connections=15")
 	for n, other := range map[*node]*node{a: b, b: a} {
@@ -191,6 +196,7 @@ func TestFullServersMakeRoomForEachOther(t *testing.T) {
 }
 
 func TestASlowLoginAtThePartnerServesTheNextAttempt(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	b.do("SET GLOBAL init_connect = 'DO SLEEP(2)'")
 	a.await("they are paired", func() bool {
@@ -209,6 +215,7 @@ func TestASlowLoginAtThePartnerServesTheNextAttempt(t *testing.T) {
 }
 
 func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
+	tier.Lab(t)
 	disk := t.TempDir()
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
 		need.Missing(t, "needs the right to mount: %v", err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // beat commits a heartbeat, and returns its position.
@@ -28,6 +29,7 @@ func (n *node) awaitHeartbeat(number uint64) {
 
 // TestHeartbeat: a pair without the table gets one, and the row arrives in each format of the log.
 func TestHeartbeat(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "--transaction-isolation=READ-COMMITTED")
 	a.do("DROP TABLE solevip.heartbeat")
 	if h, err := a.LastHeartbeat(a.ctx()); err != nil || h != (database.Heartbeat{}) {

@@ -5,11 +5,14 @@ package mariadb
 import (
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestLostAnswers: the link is cut when the partner has received commits and its acknowledgements
 // are on their way. The server would wait for ever, with the partner connected.
 func TestLostAnswers(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	to := a.link()
 	must(t, b.Follow(b.ctx(), to.peer, true))
@@ -43,6 +46,7 @@ func TestLostAnswers(t *testing.T) {
 // TestWaitThatSomebodyEnds: KILL QUERY acknowledges a commit that only the writer has. Then the
 // state is unsure, so that the partner isn't taken for complete, until it has the commit.
 func TestWaitThatSomebodyEnds(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	b.do("STOP SLAVE IO_THREAD")
 	a.await("the partner is gone", func() bool { return len(a.look().Answering) == 0 })

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/test/unsynced"
 )
 
@@ -29,6 +30,7 @@ func (n *node) losePower(orders *customers, fate unsynced.Fate, file string) {
 // A replica doesn't sync its files with each event. After a power cut it is not counted on, and
 // fetches what it lacks once more.
 func TestPartnerWithTornFilesFollows(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	orders := a.shop(2)
 	for _, file := range []string{relayLogs, "relay-log.info", "master.info"} {
@@ -46,6 +48,7 @@ func TestPartnerWithTornFilesFollows(t *testing.T) {
 
 // The writer is gone for good as well, and a person accepts the loss.
 func TestPartnerWithTornFilesOpens(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, fate := range unsynced.Fates {
 		t.Run(fate.Name, func(t *testing.T) {
@@ -62,6 +65,7 @@ func TestPartnerWithTornFilesOpens(t *testing.T) {
 
 // After a reboot the server may get the same process id at the same clock tick.
 func TestLifeEndsAlthoughTheProcessLooksTheSame(t *testing.T) {
+	tier.Lab(t)
 	for _, option := range []string{"--skip-slave-start=0", "--skip-slave-start=1"} {
 		t.Run(option, func(t *testing.T) {
 			a, b := newPair(t, option)

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestProblems: each setting that somebody changes is noticed, with a remedy that works.
 func TestProblems(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	if found := text(a.look()) + text(b.look()); found != "" {
 		t.Fatalf("a sound pair has problems: %s", found)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // cutWriter returns a former writer that has cut order 2 after a crash, and its successor, which has it.
@@ -34,6 +35,7 @@ func cutWriter(t *testing.T) (a, b *node) {
 func (n *node) orders() string { return n.get("SELECT GROUP_CONCAT(id ORDER BY id) FROM shop.orders") }
 
 func TestAFormerWriterGetsBackWhatItCut(t *testing.T) {
+	tier.Lab(t)
 	for _, partner := range []bool{true, false} {
 		t.Run(fmt.Sprint("partner ", partner), func(t *testing.T) {
 			a, b := cutWriter(t)
@@ -59,6 +61,7 @@ func TestAFormerWriterGetsBackWhatItCut(t *testing.T) {
 }
 
 func TestAServerThatWentPastWhatItCutIsNoPartner(t *testing.T) {
+	tier.Lab(t)
 	a, b := cutWriter(t)
 	a.do("SET GLOBAL gtid_slave_pos = '" + b.get("SELECT @@gtid_binlog_pos") + "'")
 	must(t, a.Follow(a.ctx(), b.peer, true))
@@ -71,6 +74,7 @@ func TestAServerThatWentPastWhatItCutIsNoPartner(t *testing.T) {
 }
 
 func TestAGTIDThatIsUsedAgainHidesNoLoss(t *testing.T) {
+	tier.Lab(t)
 	a, b := cutWriter(t)
 	a.do("ANALYZE TABLE shop.orders")
 	if own, theirs := a.get("SELECT @@gtid_binlog_state"), b.get("SELECT @@gtid_binlog_state"); own != theirs {
@@ -90,6 +94,7 @@ func TestAGTIDThatIsUsedAgainHidesNoLoss(t *testing.T) {
 }
 
 func TestWritesOfAServerThatWasOpenedAfterItsCrashAreNotSuspected(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	must(t, a.Kill(a.ctx()))
 	must(t, a.Start(a.ctx(), database.Replica))

@@ -10,11 +10,13 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestRenew: a third member applied commits that the next writer never got. They are kept, and the
 // rest of its old data is not.
 func TestRenew(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "mariadb-backup")
 	a, b := newServers(t)
 	third := newNode(t, "c", 3)

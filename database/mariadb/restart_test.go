@@ -11,10 +11,12 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestSetupThatEndsHalfWay: until the last step, the server takes writes, also after a restart.
 func TestSetupThatEndsHalfWay(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newPlain(t, "a", "")
 	must(t, a.Start(a.ctx(), database.Writer))

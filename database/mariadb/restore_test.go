@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database/internal/backuptest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // backUp returns the script that restores a backup of this moment.
@@ -27,6 +28,7 @@ func (n *node) backUp(options ...string) string {
 }
 
 func TestRestore(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	p := backuptest.Pair{T: t, Ctx: b.ctx, Writer: a.Server, To: b.Server, At: a.peer}
 	p.Beat()

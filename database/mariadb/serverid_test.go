@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestWhoKeepsTheDefaultServerID(t *testing.T) {
@@ -31,6 +32,7 @@ func TestWhoKeepsTheDefaultServerID(t *testing.T) {
 }
 
 func TestConnectionsThatAreOlderThanTheServerID(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a", 1), newNode(t, "b", 2)
 	must(t, a.Start(a.ctx(), database.Writer))

@@ -10,9 +10,11 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestAdoptedSettingsOutlastARestart(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", 1)
 	n.o.Settings = n.dir + "/90-solevip.cnf"
@@ -54,6 +56,7 @@ func TestAdoptedSettingsOutlastARestart(t *testing.T) {
 }
 
 func TestWhatClientsWouldMissIsReported(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", 1)
 	must(t, n.Start(n.ctx(), database.Replica))
@@ -68,6 +71,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 }
 
 func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	const (
 		line  = "sync_relay_log = 1\n"

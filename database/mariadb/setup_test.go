@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // newPlain is a server as somebody installed it, which reads its settings from a directory.
@@ -43,6 +44,7 @@ esac
 
 // TestSetup: a plain server with data, and an empty one, become a pair.
 func TestSetup(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newPlain(t, "a", ""), newPlain(t, "b", "log_bin = /"+"DIR/data/own-bin\nexpire_logs_days = 10")
 	for i, n := range []*node{a, b} {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // handOver closes the writer, and opens its replica.
@@ -35,6 +36,7 @@ func (n *node) expectNoGap() {
 
 // A look has several statements, and Follow may come between them.
 func TestAFormerWritersOwnTurnIsNoSkip(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	b.applies(a, 1)
 	a.handOver(b)
@@ -54,6 +56,7 @@ func TestAFormerWritersOwnTurnIsNoSkip(t *testing.T) {
 }
 
 func TestAnotherWritersTurnIsNoSkip(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	c := newNode(t, "c", 3)
 	must(t, c.Start(c.ctx(), database.Replica))

@@ -13,10 +13,12 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestUnit: systemd starts the server in the role that the ledger says, and only then.
 func TestUnit(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", 1)
 	n.o.Control, n.o.Unit, n.o.RoleFile = "", filepath.Base(n.dir)+".service", n.dir+"/run/role"
@@ -51,6 +53,7 @@ func TestUnit(t *testing.T) {
 }
 
 func TestAStartDoesNotWaitForAServerThatEnds(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", 1)
 	must(t, n.Start(n.ctx(), database.Writer))
@@ -64,6 +67,7 @@ func TestAStartDoesNotWaitForAServerThatEnds(t *testing.T) {
 
 // A start with everything would commit what no client was told of, and cost a new copy.
 func TestAFullDiskIsNoReasonToKeepEverything(t *testing.T) {
+	tier.Lab(t)
 	disk := t.TempDir()
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=4m"); err != nil {
 		need.Missing(t, "needs the right to mount: %v", err)

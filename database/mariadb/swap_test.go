@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestRolesAreSwapped(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	const logFile = "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Binlog_snapshot_file'"
 	for _, long := range []bool{false, true} {
@@ -37,6 +39,7 @@ func TestRolesAreSwapped(t *testing.T) {
 
 // TestTheWatchedPartnerNeedsNoNewLogin, so the former writer follows it sooner.
 func TestTheWatchedPartnerNeedsNoNewLogin(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.barTending() // it would ask the partner, too
 	watch, err := a.WatchPartner(a.ctx(), b.peer)

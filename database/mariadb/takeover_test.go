@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestTakeOver: the writer dies under load, the partner opens with all that was acknowledged, and
 // the old writer comes back as its partner.
 func TestTakeOver(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	orders := a.shop(5)
 	orders.more(100)

@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestEncryptedReplication: where the servers have certificates, nothing between them goes in the
 // clear.
 func TestEncryptedReplication(t *testing.T) {
+	tier.Lab(t)
 	dir := t.TempDir()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)

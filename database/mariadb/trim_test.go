@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // takeKept decodes the binary logs that were kept, and deletes them.
@@ -35,6 +36,7 @@ func (n *node) takeKept() string {
 // TestWhatACrashCutsIsKept: the server removes commits that waited, also from two files of a log
 // outside its data.
 func TestWhatACrashCutsIsKept(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	logs := t.TempDir()
 	a := newNode(t, "a", 1, "--log-bin="+logs+"/bin", "--max-binlog-size=4096")

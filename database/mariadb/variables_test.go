@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestVariablesByName are those of the server's list, also after they have changed.
 func TestVariablesByName(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	compare := func(n *node) {
 		t.Helper()

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestDetachedServersAreOrdinary(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	a.detach(true)
 	b.detach(false)

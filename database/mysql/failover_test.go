@@ -18,10 +18,12 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 	"github.com/solevip/solevip/internal/private"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The writer dies while its partner is behind and a commit waits. It returns without a new copy.
 func TestFailover(t *testing.T) {
+	tier.Lab(t)
 	a, b, l := newPair(t, "log_bin = DIR/logs/bin")
 	life := b.look().Life
 	b.do("STOP REPLICA SQL_THREAD")
@@ -78,6 +80,7 @@ func TestFailover(t *testing.T) {
 
 // Somebody starts the former writer by hand, and writes. That commit has waited for nobody.
 func TestWhatWasWrittenAfterARestartIsNotCut(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	must(t, <-a.order(1))
 	must(t, a.Kill(a.ctx))
@@ -96,6 +99,7 @@ func TestWhatWasWrittenAfterARestartIsNotCut(t *testing.T) {
 
 // The writer dies while it sends a large transaction. The server would wait a minute for the rest.
 func TestHalfReceivedTransaction(t *testing.T) {
+	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	l.from.Store(1 << 20)
 	a.send("app", `INSERT INTO shop.orders WITH RECURSIVE n (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n WHERE id < 300)
@@ -111,6 +115,7 @@ func TestHalfReceivedTransaction(t *testing.T) {
 }
 
 func TestWaits(t *testing.T) {
+	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	if got := a.look().Answering; len(got) != 1 || !got[0].IsLoopback() {
 		t.Errorf("answering: %v", got)
@@ -171,6 +176,7 @@ func TestWaits(t *testing.T) {
 }
 
 func TestSwitchover(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	must(t, a.Close(a.ctx, true))
 	fails(t, <-a.send("root", "INSERT INTO shop.orders VALUES (1, '')"), "read-only")
@@ -214,6 +220,7 @@ func TestSwitchover(t *testing.T) {
 
 // Each setting that somebody changes is noticed, with a remedy that works as it is written.
 func TestProblems(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	found := func(n *node) []database.Problem {
 		return slices.DeleteFunc(n.look().Problems, func(p database.Problem) bool { return strings.Contains(p.Text, "nearly full") })
@@ -268,6 +275,7 @@ func TestProblems(t *testing.T) {
 // A replica on which an administrator wrote is refused, and gets a copy. Its binary logs are outside
 // of its data, and must not bring the extra GTID back.
 func TestRebuild(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "log_bin = DIR/logs/bin")
 	b.do("STOP REPLICA", "SET GLOBAL super_read_only = OFF", "INSERT INTO shop.orders VALUES (77, 'by hand')", "FLUSH BINARY LOGS")
 	err := b.Follow(b.ctx, a.peer, true)
@@ -307,6 +315,7 @@ func TestRebuild(t *testing.T) {
 
 // Only the partner may acknowledge. Other replicas do no harm.
 func TestThirdReplica(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	third := newServer(t, "")
 	must(t, third.Follow(third.ctx, a.peer, false))

@@ -12,6 +12,7 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // client is one connection that stays open.
@@ -36,6 +37,7 @@ func (n *node) awaitStall(on database.Obstacle, detail string) (s database.State
 }
 
 func TestALookSaysWhatTheHeartbeatWaitsFor(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "performance_schema_instrument = 'wait/lock/metadata/sql/mdl=ON'")
 	ctx, cancel := context.WithCancel(a.ctx)
 	var beats sync.WaitGroup

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/test/unsynced"
 )
 
@@ -35,6 +36,7 @@ func (n *node) losePower(writer *node, order int, fate unsynced.Fate) {
 // A replica doesn't sync its relay log with each event. After a power cut it is not counted on, and
 // fetches what it lacks once more.
 func TestPartnerWithTornRelayLogFollows(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	if b.get("SELECT @@sync_relay_log") == "1" {
 		t.Error("the partner syncs each event that it receives")
@@ -50,6 +52,7 @@ func TestPartnerWithTornRelayLogFollows(t *testing.T) {
 
 // The writer is gone for good as well, and a person accepts the loss.
 func TestPartnerWithTornRelayLogOpens(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, fate := range unsynced.Fates {
 		t.Run(fate.Name, func(t *testing.T) {

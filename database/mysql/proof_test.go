@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // expect tells the writer and its partner of each other.
@@ -64,6 +65,7 @@ func (n *node) hasAllOf(other *node) bool {
 
 // What an administrator does to a pair shows in the next look, with the harm that it can do.
 func TestFaultsShowAtOnce(t *testing.T) {
+	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
 	position, err := a.CommitHeartbeat(a.ctx, database.Heartbeat{Data: "shop", Number: 7})
@@ -188,6 +190,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 
 // A copy of the partner, with its UUID and its account, neither stands in for it nor keeps it away.
 func TestStrangers(t *testing.T) {
+	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
 	stranger := newServer(t, "")
@@ -245,6 +248,7 @@ func TestStrangers(t *testing.T) {
 
 // The partner is away, and only solevip's heartbeat waits for it.
 func TestIdleWriter(t *testing.T) {
+	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	a.expect(b, l)
 	must(t, <-a.beat())

@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A third member applied a commit that the next writer never got. That is kept, and the rest of its
 // old data is not.
 func TestRenew(t *testing.T) {
+	tier.Lab(t)
 	a, b, l := newPair(t, "")
 	third := newServer(t, "")
 	must(t, third.Follow(third.ctx, a.peer, false))

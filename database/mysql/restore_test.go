@@ -9,10 +9,12 @@ import (
 
 	"github.com/solevip/solevip/database/internal/backuptest"
 	"github.com/solevip/solevip/database/internal/mysqlbase"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestRestore has the binary log outside the data, where an exchange doesn't reach.
 func TestRestore(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newServer(t, "log_bin = DIR/logs/bin"), newServer(t, "log_bin = DIR/logs/bin")
 	must(t, a.Open(a.ctx, false))

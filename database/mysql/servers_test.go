@@ -25,6 +25,7 @@ import (
 	"github.com/solevip/solevip/test/mysqld"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // patience is for what must happen, on a busy machine too.
@@ -99,9 +100,8 @@ var makeTemplate sync.Once
 
 // template returns the data of a server that was installed, filled, and set up.
 func template(t *testing.T) string {
-	if _, err := mysqld.Root(); err != nil {
-		need.Available(t, err)
-	}
+	_, err := mysqld.Root()
+	need.Available(t, err)
 	makeTemplate.Do(func() {
 		must(t, mysqld.Install(workshop+"/bin"))
 		n := newNode(t, "skip_networking\ngtid_mode = OFF\nenforce_gtid_consistency = OFF\nsync_binlog = 0\nlog_bin = DIR/logs/bin")
@@ -311,6 +311,7 @@ func carry(to, from net.Conn, budget *atomic.Int64) {
 
 // TestStartingClosedIsTakenBack: it is the last step of a setup, and can be undone.
 func TestStartingClosedIsTakenBack(t *testing.T) {
+	tier.Lab(t)
 	a := newServer(t, "")
 	must(t, a.Open(a.ctx, false))
 	a.do("RESET PERSIST read_only", "RESET PERSIST super_read_only")

@@ -11,9 +11,11 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/relaysync"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestAdoptedSettingsOutlastARestart(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newServer(t, "")
 	settings := func() map[string]database.Setting {
@@ -62,6 +64,7 @@ func TestSettingsDirIsOneThatTheServerReads(t *testing.T) {
 }
 
 func TestRelaySyncOfAnEarlierInitIsRemoved(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	const persist = "SET PERSIST sync_relay_log = 1"
 	present := []string{"SET PERSIST replica_net_timeout = 10",

@@ -2,9 +2,14 @@
 
 package mysql
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/tier"
+)
 
 func TestRolesAreSwapped(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newPair(t, "")
 	ctx := t.Context()
 	a.do("CREATE TABLE shop.big (x LONGTEXT)", "INSERT INTO shop.big VALUES (REPEAT('x', 2000000))")

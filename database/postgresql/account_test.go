@@ -14,10 +14,12 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The owner's function fails, so a row that is kept shows that it did not run.
 func TestKeptRowsRunNoFunctionOfATablesOwner(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.do(`CREATE ROLE tenant; CREATE SCHEMA s AUTHORIZATION tenant; SET LOCAL ROLE tenant;
 		CREATE FUNCTION s.trap(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS
@@ -38,6 +40,7 @@ func TestKeptRowsRunNoFunctionOfATablesOwner(t *testing.T) {
 }
 
 func TestASchemaOfAnotherRoleIsRefused(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
 	n.open()
@@ -52,6 +55,7 @@ func TestASchemaOfAnotherRoleIsRefused(t *testing.T) {
 }
 
 func TestALinkAmongTheDataShowsNoFileOfRoots(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	need.OtherUsers(t)
 	n := newNode(t, "a")
@@ -64,6 +68,7 @@ func TestALinkAmongTheDataShowsNoFileOfRoots(t *testing.T) {
 
 // The password is in the table here, as on a standby of a writer that an earlier release has set up.
 func TestTheSetupAdmitsTheAccountUnlessARuleNamesIt(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
 	n.open()

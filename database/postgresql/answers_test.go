@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // backup makes a node of a pg_basebackup of this one. It isn't started.
@@ -91,6 +92,7 @@ func (n *node) streams() {
 
 // TestACopyOfThePartner: all run at one address, so only the partner's own word tells them apart.
 func TestACopyOfThePartner(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
 	life := b.data().Note().Life
@@ -168,6 +170,7 @@ func TestACopyOfThePartner(t *testing.T) {
 // TestABackupOfAnEarlierReleasesPartner has the password, the name and the slot. The partner gets
 // others without leaving the pair.
 func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	life, old := b.data().Note().Life, b.ownName()
 	password, err := a.password(a.ctx())

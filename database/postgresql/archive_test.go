@@ -85,6 +85,7 @@ func (n *node) beat() {
 
 // TestTheNextWriterArchivesTheBacklog, without the former one.
 func TestTheNextWriterArchivesTheBacklog(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	library := func(s shelf) []string {
 		return []string{"archive_mode = on", "archive_library = basic_archive", "basic_archive.archive_directory = '" + s.dir + "'"}
@@ -125,6 +126,7 @@ func TestTheNextWriterArchivesTheBacklog(t *testing.T) {
 
 // TestAFileThatIsInheritedInVain blocks no archiver: the former writer had archived it at the last moment.
 func TestAFileThatIsInheritedInVain(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ restores, hidden bool }{
 		"restore_command finds it":    {restores: true, hidden: true},
@@ -161,6 +163,7 @@ func TestAFileThatIsInheritedInVain(t *testing.T) {
 
 // TestWhatOnlyTheFormerWriterHas is reported by both, and archived when the archive works again.
 func TestWhatOnlyTheFormerWriterHas(t *testing.T) {
+	tier.Lab(t)
 	s := newShelf(t)
 	s.fail()
 	a, b := newPair(t, "archive_mode = on", s.command(), s.restore())

@@ -12,11 +12,13 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestClose: a closed server acknowledges nothing, and comes back as a standby with all that it
 // acknowledged, whoever starts it.
 func TestClose(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()
@@ -66,6 +68,7 @@ func TestClose(t *testing.T) {
 
 // TestPatientClose: a planned move waits for a long write, or ends with everything as it was.
 func TestPatientClose(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	c, err := a.client(a.ctx())
 	must(t, err)
@@ -104,6 +107,7 @@ func TestPatientClose(t *testing.T) {
 
 // TestKillEndsAll: a process that works on could acknowledge a commit after the first one died.
 func TestKillEndsAll(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()
@@ -127,6 +131,7 @@ func TestKillEndsAll(t *testing.T) {
 
 // TestAMoveWaitsForAllButThePostmaster: that one takes long to free a large shared memory.
 func TestAMoveWaitsForAllButThePostmaster(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", "logging_collector = on")
 	a.open()

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func warnsOf(code problem.Code) func(database.State) bool {
@@ -53,6 +54,7 @@ func (n *node) fill() {
 // TestAFullServerIsSteered: clients have every connection of the new writer, and both daemons have
 // restarted. The former writer is compared, rewound and paired all the same.
 func TestAFullServerIsSteered(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.do("CREATE TABLE public.large AS SELECT n, repeat('x', 500) FROM generate_series(1, 5000) AS n")
 	_, err := b.Complete(b.ctx())
@@ -87,6 +89,7 @@ func TestAFullServerIsSteered(t *testing.T) {
 
 // TestSlowLoginsAreNoDeath: no step needs a login, and no time-out costs a connection.
 func TestSlowLoginsAreNoDeath(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	if a.get("current_setting('server_version_num')::int >= 140000") == "true" {
 		a.change("ALTER SYSTEM SET idle_session_timeout = '1s'")
@@ -132,6 +135,7 @@ func TestSlowLoginsAreNoDeath(t *testing.T) {
 
 // TestALateLookKeepsTheServerUp: and a session that hangs alone is replaced.
 func TestALateLookKeepsTheServerUp(t *testing.T) {
+	tier.Lab(t)
 	a := lone(t)
 	a.await("the last answer stands in", func() bool {
 		a.change()
@@ -149,6 +153,7 @@ func TestALateLookKeepsTheServerUp(t *testing.T) {
 
 // TestAPostmasterThatAcceptsNobodyHangs: a debugger holds it, and sessions go on.
 func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
+	tier.Lab(t)
 	a := lone(t)
 	a.change()
 	id := a.postmaster().ID
@@ -169,6 +174,7 @@ func TestAPostmasterThatAcceptsNobodyHangs(t *testing.T) {
 
 // TestASmartShutdownWaitsForClientsOnly: neither solevip's sessions nor its partner's hold it up.
 func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	b.change()
 	a.change()
@@ -182,6 +188,7 @@ func TestASmartShutdownWaitsForClientsOnly(t *testing.T) {
 
 // TestABusyCheckpointer: it switches the waiting on and off, and reads no settings during a long sync.
 func TestABusyCheckpointer(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	a.tending.Wait() // for the checkpoint that follows the promotion
 	a.do("CHECKPOINT")

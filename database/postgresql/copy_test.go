@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // copyTo has one server replaced by a copy of another, through a pipe that may be cut after so many
@@ -46,6 +47,7 @@ func (c *cutting) Write(b []byte) (int, error) {
 
 // TestCopy: under load, a server with other data gets a copy, and becomes the partner.
 func TestCopy(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
 	a.open()

@@ -8,9 +8,11 @@ import (
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/tool"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestDetachedServersAreOrdinary(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.detach(true)
 	a.do("CREATE TABLE public.later ()") // no standby receives now
@@ -27,6 +29,7 @@ func TestDetachedServersAreOrdinary(t *testing.T) {
 }
 
 func TestADetachOpensAClosedWriter(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	must(t, a.Start(a.ctx(), database.Writer))
@@ -35,6 +38,7 @@ func TestADetachOpensAClosedWriter(t *testing.T) {
 }
 
 func TestAPartnerIsNotDetachedWhileCommitsWaitForIt(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	steps, err := b.Detach(b.ctx(), false)
 	for ; err == nil && len(steps) > 0; steps = steps[1:] {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // lonely is a writer whose partner is gone, with commits that wait for it.
@@ -32,6 +33,7 @@ func lonely(t *testing.T) (a, b *node, there int, waiting *customers) {
 
 // TestOldWriterReturns without what nobody was told of, and with its own settings.
 func TestOldWriterReturns(t *testing.T) {
+	tier.Lab(t)
 	for _, crash := range []bool{true, false} {
 		t.Run(map[bool]string{true: "after a crash", false: "after it was closed"}[crash], func(t *testing.T) {
 			a, b, there, waiting := lonely(t)
@@ -82,6 +84,7 @@ func TestOldWriterReturns(t *testing.T) {
 // TestExtra: what clients were told of is never removed. It is shown, and nothing changes until
 // there is a copy.
 func TestExtra(t *testing.T) {
+	tier.Lab(t)
 	for _, row := range []struct {
 		name string
 		do   func(a *node) // before the server dies
@@ -134,6 +137,7 @@ func TestExtra(t *testing.T) {
 // TestSameTimeline: two servers that didn't know of each other began the same one. Numbers don't
 // show that.
 func TestSameTimeline(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	b.do("ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()")
 	must(t, a.Kill(a.ctx()))
@@ -170,6 +174,7 @@ func (n *node) followAndNeverAskForACopy(writer database.Peer) {
 
 // TestRuined: a rewind that breaks off leaves data with which nothing may start. A copy mends them.
 func TestRuined(t *testing.T) {
+	tier.Lab(t)
 	a, b, _, waiting := lonely(t)
 	must(t, a.Kill(a.ctx()))
 	waiting.stop()

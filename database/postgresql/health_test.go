@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // lone is an open server without a partner.
@@ -45,6 +46,7 @@ func (n *node) isDown(want database.Process) {
 
 // TestGoneAsSoonAsThatIsCertain: a child that lingers hides no crash, and a hang is none.
 func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
+	tier.Lab(t)
 	a := lone(t)
 	_, lingers := a.visitor()
 	_, crashes := a.visitor()
@@ -80,6 +82,7 @@ func TestGoneAsSoonAsThatIsCertain(t *testing.T) {
 
 // TestCommitsAndStalls: only a committed write counts, and the heartbeat's obstacle is named.
 func TestCommitsAndStalls(t *testing.T) {
+	tier.Lab(t)
 	a := lone(t)
 	old, _ := a.visitor("BEGIN", "INSERT INTO public.orders VALUES (1)")
 	a.change()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func beat(number uint64) database.Heartbeat { return database.Heartbeat{Data: "shop1", Number: number} }
@@ -39,6 +40,7 @@ func (n *node) received(position string) bool {
 
 // TestHeartbeat: it goes a client's way, and is in nobody's way.
 func TestHeartbeat(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "log_statement = all")
 	a.do("DROP SEQUENCE solevip.heartbeat") // an earlier release made none
 	if h := a.lastBeat(); h != (database.Heartbeat{}) {

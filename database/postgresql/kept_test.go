@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/salvage"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // leave ends a standby's replication.
@@ -64,6 +65,7 @@ func (n *node) rejoin(writer *node) {
 // TestARewindKeepsWhatItRemoves: the former writer and a third member both have commits that the
 // partner lacks. One of them wrote its row long before the logs parted.
 func TestARewindKeepsWhatItRemoves(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	third := newNode(t, "c")
 	must(t, third.Start(third.ctx(), database.Replica))
@@ -125,6 +127,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 // proves anything about its tail, and no client has anything in it. The other server never heard of
 // its new timeline, and takes the same number.
 func TestHeartbeatsAreNotMissed(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.do("DROP SEQUENCE IF EXISTS "+heartbeatRow, "INSERT INTO public.orders VALUES (1, 'a')")
 	b.leave()
@@ -182,6 +185,7 @@ func (n *node) readsArchive() bool {
 
 // TestAFormerWriterIsComparedBeforeItReadsTheArchive, in which the new timeline is by then.
 func TestAFormerWriterIsComparedBeforeItReadsTheArchive(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for name, comeBack := range map[string]func(a, b *node){
 		"started by solevip": func(a, b *node) {
@@ -251,6 +255,7 @@ func (n *node) withoutNote(step func() error) error {
 // TestWhatOnlyTheArchiveHas: both servers have deleted files that the former writer's return needs.
 // And a file that the archive refuses is kept.
 func TestWhatOnlyTheArchiveHas(t *testing.T) {
+	tier.Lab(t)
 	a, b, archive := newArchivingPair(t)
 	a.do("CHECKPOINT")
 	withCheckpoint := a.switchLog()
@@ -288,6 +293,7 @@ func TestWhatOnlyTheArchiveHas(t *testing.T) {
 // With an archive a promotion renames the file in which it happens. A standby that is still on the
 // timeline before the last one needs that file.
 func TestAStandbyFollowsAfterTwoFailoversInARow(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := newArchivingPair(t)
 	third := newNode(t, "c")
 	must(t, third.Start(third.ctx(), database.Replica))

@@ -50,6 +50,7 @@ func (n *node) hasCopyOf(slot string) bool {
 }
 
 func TestASlotWithoutFailoverIsNamed(t *testing.T) {
+	tier.Lab(t)
 	a, b, _ := logicalPair(t)
 	if p := a.slotProblem(); p.Text != "" {
 		t.Fatalf("without a slot: %+v", p)
@@ -71,6 +72,7 @@ func TestASlotWithoutFailoverIsNamed(t *testing.T) {
 
 // The consumer reads nothing between the moves, so no copy can become ready by its progress.
 func TestAFailoverSlotSurvivesMoves(t *testing.T) {
+	tier.Lab(t)
 	writer, standby, copies := logicalPair(t)
 	if !copies {
 		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")
@@ -110,6 +112,7 @@ func TestAFailoverSlotSurvivesMoves(t *testing.T) {
 }
 
 func TestAnOperatorsSettingsForSlotsStay(t *testing.T) {
+	tier.Lab(t)
 	a, b, copies := logicalPair(t, "hot_standby_feedback = off")
 	if !copies {
 		tier.Skip(t, tier.Inapplicable, "needs PostgreSQL 17 or later, in SOLEVIP_POSTGRESQL")

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // change runs statements, and returns the very next look that is whole.
@@ -26,6 +27,7 @@ func (n *node) change(statements ...string) database.State {
 
 // TestTheNextLookShowsIt: each way in which commits stop waiting for the partner alone.
 func TestTheNextLookShowsIt(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	own := a.get("current_setting('synchronous_standby_names')")
 	for _, names := range []string{"", "*", "ANY 1 (" + own + ", other)", own + ", other", "other", pgsql.Ident(standbys.PartnerPrefix + "OTHER")} {
@@ -77,6 +79,7 @@ func TestTheNextLookShowsIt(t *testing.T) {
 
 // TestAStandbyThatDoesNotApply says so.
 func TestAStandbyThatDoesNotApply(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "max_standby_streaming_delay = -1")
 	stands := func(words string) {
 		t.Helper()
@@ -112,6 +115,7 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 
 // TestTheFirstLookAfterItsDeath finds the server gone, also while a child has no title yet.
 func TestTheFirstLookAfterItsDeath(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()

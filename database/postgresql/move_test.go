@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // begin opens a client's connection, and runs statements on it.
@@ -66,6 +67,7 @@ func (n *node) stalledReader(program string, args ...string) {
 
 // TestAStopWaitsForNoStranger: its data are clean all the same, and the partner has their last record.
 func TestAStopWaitsForNoStranger(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "wal_level = logical", "archive_mode = on", "archive_command = 'trap \"\" QUIT; sleep 60'")
 	a.do("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
 	a.stalledReader("pg_receivewal", "--directory="+a.dir+"/run")
@@ -87,6 +89,7 @@ func TestAStopWaitsForNoStranger(t *testing.T) {
 
 // TestAMoveWaitsForNoCheckpoint, and moves commits that didn't wait for the partner, too.
 func TestAMoveWaitsForNoCheckpoint(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "wal_writer_delay = 10s")
 	a.tending.Wait() // a checkpointer that is stopped at its work may hold a lock
 	must(t, a.Flush(a.ctx()))
@@ -107,6 +110,7 @@ func TestAMoveWaitsForNoCheckpoint(t *testing.T) {
 
 // TestADrain waits for what has written, however long that is idle, and for nothing else.
 func TestADrain(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	watch, err := a.WatchPartner(a.ctx(), b.peer)
 	must(t, err)
@@ -167,6 +171,7 @@ func TestADrain(t *testing.T) {
 // TestATakeOverEndsWhatBlocksIt: a query, and a restore_command that hangs. The new timeline is none
 // that the archive has.
 func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t, "max_standby_streaming_delay = -1")
 	taken := (wal.TimelineOf(a.switchLog()) + 1).HistoryFile()
 	const history = "1\t0/100000\tsomebody tried a restore\n"
@@ -210,6 +215,7 @@ func TestATakeOverEndsWhatBlocksIt(t *testing.T) {
 
 // TestADelayIsKept through a restart, a follow, and an opening.
 func TestADelayIsKept(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	b.change("ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
 	delayed := func(when string) {
@@ -243,6 +249,7 @@ func TestADelayIsKept(t *testing.T) {
 
 // TestACopyNeedsNoRestoreCommand: it comes with its log, and the command may hang.
 func TestACopyNeedsNoRestoreCommand(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b", "restore_command = 'sleep 120'")
 	a.open()
@@ -257,6 +264,7 @@ func TestACopyNeedsNoRestoreCommand(t *testing.T) {
 
 // TestASetupsRestartNeedsNoRestoreCommand, also where the unit makes each start one as a standby.
 func TestASetupsRestartNeedsNoRestoreCommand(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()

@@ -14,11 +14,13 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestOnlyItsLogHasIt: the partner acknowledged writes that it hasn't applied, and restarts before
 // it takes over. It has them, and its life goes on.
 func TestOnlyItsLogHasIt(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	life := b.look().Life
 	b.do("SELECT pg_wal_replay_pause()")
@@ -60,6 +62,7 @@ func (n *node) process(what string) local.Process {
 // TestPairIsInForce: one process tells all others to wait, and until it has read the setting they
 // don't. A pair isn't proved before.
 func TestPairIsInForce(t *testing.T) {
+	tier.Lab(t)
 	a, b := newServers(t)
 	checkpointer := a.process("checkpointer")
 	must(t, checkpointer.Signal(syscall.SIGSTOP))
@@ -81,6 +84,7 @@ func TestPairIsInForce(t *testing.T) {
 
 // TestFailedOpen: a promotion goes on when nobody waits for it any more, so the server is killed.
 func TestFailedOpen(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	must(t, a.Start(a.ctx(), database.Writer))
@@ -109,6 +113,7 @@ func TestFailedOpen(t *testing.T) {
 // TestOpenThatWaits: a server that must not go on alone acknowledges nothing before it has a
 // partner.
 func TestOpenThatWaits(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
 	must(t, a.Start(a.ctx(), database.Writer))
@@ -129,6 +134,7 @@ func TestOpenThatWaits(t *testing.T) {
 // TestALogThatEndsInsideARecord: the writer flushes whole pages of a long record, and dies before
 // the rest. The partner can never apply all that it has received, and opens all the same.
 func TestALogThatEndsInsideARecord(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	b.change("ALTER SYSTEM SET wal_retrieve_retry_interval = '1h'") // the take-over doesn't wait for that
 	orders := a.shop(1)

@@ -27,6 +27,7 @@ import (
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // patience is for what must happen, on a busy machine too.
@@ -340,6 +341,7 @@ func (n *node) has(s *customers) {
 // TestTakeOver: the writer is killed under load; the partner has all, and the old writer comes back
 // without what nobody acknowledged.
 func TestTakeOver(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	orders := a.shop(4)
 	for range 3 {

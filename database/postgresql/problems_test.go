@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // text is all that a state complains of.
@@ -24,6 +25,7 @@ func text(state database.State) string {
 
 // TestProblems: what breaks the promise is named, and gone once the remedy was typed.
 func TestProblems(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()
@@ -63,6 +65,7 @@ func TestProblems(t *testing.T) {
 
 // TestSetup: each step is shown before, and nothing is left to do after them.
 func TestSetup(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()

@@ -13,10 +13,12 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestAChangeIsInForceWhenItsStepEnds: clients see it, and so does the next step.
 func TestAChangeIsInForceWhenItsStepEnds(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	must(t, a.Start(a.ctx(), database.Writer))
@@ -52,6 +54,7 @@ func TestAChangeIsInForceWhenItsStepEnds(t *testing.T) {
 // TestAMistakeInAFileIsNamedFirst: a setup would stop a server that can't start again, and a detach
 // would leave one whose commits still wait.
 func TestAMistakeInAFileIsNamedFirst(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()
@@ -92,6 +95,7 @@ func (n *node) holdUp(d time.Duration) {
 
 // TestAWrittenSettingIsOnlyReloaded: a step may have ended between its statement and its reload.
 func TestAWrittenSettingIsOnlyReloaded(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()

@@ -10,11 +10,13 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestSetupRestart: the restart of an open server keeps its unlogged tables, and one that fails is
 // taken back.
 func TestSetupRestart(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a")
 	a.open()
@@ -58,6 +60,7 @@ func TestSetupRestart(t *testing.T) {
 
 // TestCopyKeepsLinkedLog: a log on a disk of its own stays there.
 func TestCopyKeepsLinkedLog(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
 	must(t, os.Rename(b.data().Path("pg_wal"), b.dir+"/disk"))

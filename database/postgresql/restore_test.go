@@ -18,6 +18,7 @@ import (
 
 // TestRestore uses pgBackRest. The servers have no restore_command of their own.
 func TestRestore(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	program, err := postgres.PgBackRest()
 	need.Available(t, err)

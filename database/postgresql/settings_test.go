@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/hba"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // setting is what the server reports under a name.
@@ -35,6 +36,7 @@ func (n *node) restartClosed() {
 }
 
 func TestTheWritersSettingsAreTakenOver(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a := newNode(t, "a", "max_connections = 120", "timezone = 'Asia/Tokyo'", "shared_preload_libraries = 'pg_stat_statements, auto_explain'")
 	b := newNode(t, "b")
@@ -75,6 +77,7 @@ func TestTheWritersSettingsAreTakenOver(t *testing.T) {
 }
 
 func TestWhatWouldBreakTheServerIsNotTakenOver(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
 	n.open()
@@ -93,6 +96,7 @@ func TestWhatWouldBreakTheServerIsNotTakenOver(t *testing.T) {
 }
 
 func TestALimitIsLoweredByASwitchover(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	for _, n := range []*node{a, b} {
 		n.do("ALTER SYSTEM SET max_connections = 50")
@@ -121,6 +125,7 @@ func TestALimitIsLoweredByASwitchover(t *testing.T) {
 }
 
 func TestAStartThatFailsForALimitNamesIt(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", "max_connections = 50")
 	control, err := os.ReadFile(n.o.Control)
@@ -132,6 +137,7 @@ func TestAStartThatFailsForALimitNamesIt(t *testing.T) {
 }
 
 func TestWhatClientsWouldMissIsReported(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a", "search_path = 'shop, public'", "ssl_ca_file = 'ca.crt'", "max_files_per_process = 100")
 	control, err := os.ReadFile(n.o.Control)
@@ -159,6 +165,7 @@ func TestWhatClientsWouldMissIsReported(t *testing.T) {
 }
 
 func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
 	const local = "local all,replication all peer\r\n"
@@ -188,6 +195,7 @@ func TestRulesKeepTheirLinkAndLetTheAccountIn(t *testing.T) {
 }
 
 func TestAValueThatStopsTheServerIsTakenBack(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	n := newNode(t, "a")
 	n.open()

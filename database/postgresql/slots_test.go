@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/autoconf"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // writeOn fills so many files of the log, and removes all that no slot keeps.
@@ -25,6 +26,7 @@ func (n *node) slots() string {
 }
 
 func TestASlotKeepsTheLogUpToItsLimit(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	a.do("ALTER SYSTEM SET max_slot_wal_keep_size = '12MB'", "SELECT pg_reload_conf()")
 	returnsAfter := func(files int) error {
@@ -48,6 +50,7 @@ func TestASlotKeepsTheLogUpToItsLimit(t *testing.T) {
 }
 
 func TestANewWriterKeepsTheLogForTheOldOne(t *testing.T) {
+	tier.Lab(t)
 	a, b := newPair(t)
 	must(t, a.Close(a.ctx(), false))
 	b.takeOver()
@@ -61,6 +64,7 @@ func TestANewWriterKeepsTheLogForTheOldOne(t *testing.T) {
 }
 
 func TestNoSlotWithoutALimit(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	a, b := newNode(t, "a"), newNode(t, "b")
 	must(t, a.autoconf().Configure(autoconf.Set("max_slot_wal_keep_size", "-1")))

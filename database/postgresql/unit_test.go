@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/datadir"
 	"github.com/solevip/solevip/database/postgresql/internal/install"
 	"github.com/solevip/solevip/database/postgresql/internal/limits"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestHowAUnitWithoutAServerIsStarted(t *testing.T) {
@@ -58,6 +59,7 @@ func TestAStartThatIsJoinedKeepsItsLimits(t *testing.T) {
 
 // TestAFormerWriterFollowsWhileItsUnitStarts: the unit's last command then comes during a step.
 func TestAFormerWriterFollowsWhileItsUnitStarts(t *testing.T) {
+	tier.Lab(t)
 	a := newNode(t, "a", "restore_command = 'false'")
 	a.open()
 	must(t, a.Close(a.ctx(), true))

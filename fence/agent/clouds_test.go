@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The tests of this file run Debian's agents for hypervisors against servers of ours that play their APIs.
@@ -132,6 +133,7 @@ func vsphere(t *testing.T, g *guest) Options {
 }
 
 func TestHypervisorsCutAGuest(t *testing.T) {
+	tier.Lab(t)
 	installed(t)
 	for name, play := range map[string]func(*testing.T, *guest) Options{"fence_pve": proxmox, "fence_vmware_rest": vsphere} {
 		t.Run(name, func(t *testing.T) {

@@ -67,6 +67,7 @@ func simulated(t testing.TB, values map[string]string) (*bmc.BMC, *Device) {
 }
 
 func TestIPMILanCutsThePower(t *testing.T) {
+	tier.Lab(t)
 	b, d := simulated(t, nil)
 	if err := d.Validate(t.Context()); err != nil {
 		t.Errorf("validate: %v", err)
@@ -92,6 +93,7 @@ func TestIPMILanCutsThePower(t *testing.T) {
 }
 
 func TestIPMILanOfAStuckBMCIsNotOff(t *testing.T) {
+	tier.Lab(t)
 	// The agent gives each run of ipmitool no more than this time, too, which a busy machine must keep.
 	b, d := simulated(t, map[string]string{"power_timeout": "5"})
 	if err := b.Stuck(true); err != nil {
@@ -103,6 +105,7 @@ func TestIPMILanOfAStuckBMCIsNotOff(t *testing.T) {
 }
 
 func TestIPMILanOfADeadBMCIsUnknown(t *testing.T) {
+	tier.Lab(t)
 	b, d := simulated(t, map[string]string{"power_timeout": "60"})
 	if err := b.Freeze(); err != nil {
 		t.Fatal(err)
@@ -118,6 +121,7 @@ func TestIPMILanOfADeadBMCIsUnknown(t *testing.T) {
 }
 
 func TestIPMILanWithAWrongPasswordIsUnknown(t *testing.T) {
+	tier.Lab(t)
 	_, d := simulated(t, nil)
 	d.options.Secrets["password"] = "wr0ng-password"
 	if power, err := d.Status(t.Context(), shot); power != fence.PowerUnknown || err == nil || strings.Contains(err.Error(), "wr0ng") {
@@ -127,6 +131,7 @@ func TestIPMILanWithAWrongPasswordIsUnknown(t *testing.T) {
 
 // The agent knows what its metadata doesn't say.
 func TestValidateFindsWhatMetadataHides(t *testing.T) {
+	tier.Lab(t)
 	installed(t)
 	d, err := New(described(t, "fence_ipmilan"), Options{Values: map[string]string{"username": "fence"}, Secrets: map[string]string{"password": "x"}})
 	if err != nil {
@@ -138,6 +143,7 @@ func TestValidateFindsWhatMetadataHides(t *testing.T) {
 }
 
 func TestDummy(t *testing.T) {
+	tier.Lab(t)
 	installed(t)
 	file := filepath.Join(t.TempDir(), "power")
 	if err := os.WriteFile(file, []byte("on"), 0o600); err != nil {
@@ -197,6 +203,7 @@ func strip(t *testing.T, state string) (d *Device, file string) {
 
 // To this agent an outlet in the state 4, which is unknown, is off.
 func TestStripThatDoesNotKnowIsNoProof(t *testing.T) {
+	tier.Lab(t)
 	d, _ := strip(t, "4")
 	if power, err := d.Status(t.Context(), shot); power != fence.PowerOff || err != nil {
 		t.Fatalf("the agent knows better now: %v (%v)", power, err)
@@ -208,6 +215,7 @@ func TestStripThatDoesNotKnowIsNoProof(t *testing.T) {
 
 // TestStripThatLosesSightBeforeItSwitches: the agent reads the outlet once more before it switches, and does nothing where that says off.
 func TestStripThatLosesSightBeforeItSwitches(t *testing.T) {
+	tier.Lab(t)
 	d, _ := strip(t, "4")
 	if err := d.Off(t.Context(), shot); !errors.Is(err, errIdle) {
 		t.Errorf("off: %v", err)
@@ -215,6 +223,7 @@ func TestStripThatLosesSightBeforeItSwitches(t *testing.T) {
 }
 
 func TestStripThatWasOnIsProof(t *testing.T) {
+	tier.Lab(t)
 	d, file := strip(t, "1")
 	if r := run(t, d); r.Outcome != fence.Off || !r.Commanded {
 		t.Errorf("got %+v", r)
@@ -226,6 +235,7 @@ func TestStripThatWasOnIsProof(t *testing.T) {
 
 // Options without which an agent fails, or tells its password to everybody, though its metadata doesn't want them.
 func TestOptionsThatHypervisorsNeed(t *testing.T) {
+	tier.Lab(t)
 	installed(t)
 	for _, row := range []struct{ agent, given, says string }{
 		{"fence_pve", "", "option pve_node_auto: is missing"},
@@ -252,6 +262,7 @@ func TestOptionsThatHypervisorsNeed(t *testing.T) {
 
 // fence_redfish and package redfish agree on what a BMC says.
 func TestRedfishAgent(t *testing.T) {
+	tier.Lab(t)
 	installed(t)
 	b := redfishbmc.New(t, map[string]*redfishbmc.Machine{
 		"1": {UUID: "4c4c4544-0042-3510-8052-b4c04f4e4d31", Power: "On"},

@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The tests of this file run Debian's agents for clouds against servers that play the clouds' APIs.
@@ -264,6 +265,7 @@ func azure(t *testing.T, g *guest) Options {
 }
 
 func TestCloudsStopAMachine(t *testing.T) {
+	tier.Long(t)
 	installed(t)
 	for _, row := range []struct {
 		agent, library, in string

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const scripts = `cd /etc/solevip
@@ -17,6 +19,7 @@ chmod 755 weigh note; echo 0 >/run/code; echo 0 >/run/load; modprobe ip_vs`
 
 // keepalived runs on lb2, and solevip with the imported file on lb1. Both watch the same servers.
 func TestGuestHasKeepalivedsTable(t *testing.T) {
+	tier.Long(t)
 	b, inside := inGuest(t, "keepalived")
 	if !inside {
 		return

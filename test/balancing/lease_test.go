@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const leased = `cluster: {name: lb, insecure: true, nodes: {lb1: {address: 10.1.0.1}}}
@@ -33,6 +35,7 @@ sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.con
 nft 'table inet marks { chain in { type filter hook input priority mangle; ip daddr 10.9.9.9 meta mark set 7; ip6 daddr fd09::9 meta mark set 7; }; }'`
 
 func TestGuestAnswersOnlyDuringTheLease(t *testing.T) {
+	tier.Long(t)
 	b, inside := inGuest(t)
 	if !inside {
 		return

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const (
@@ -29,6 +31,7 @@ ipvs: {sync: {interface: eth0, id: 50}, tcp_fin_timeout: 2s}
 )
 
 func TestGuestKeepsConnections(t *testing.T) {
+	tier.Long(t)
 	b, inside := inGuest(t)
 	if !inside {
 		return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The binaries that are measured, built once.
@@ -26,7 +27,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	if lab.Available(lab.Solevip) == nil {
+	if !tier.QuickOnly() && lab.Available(lab.Solevip) == nil {
 		if solevip, solevipLab, err = lab.Programs(dir, "-trimpath", "-tags", "grpcnotrace", "-ldflags", "-s -w"); err != nil {
 			fmt.Println(err)
 			return 1

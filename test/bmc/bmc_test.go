@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // ipmitool asks a controller with the implementation that operators use. It waits long, because the
@@ -79,6 +80,7 @@ func command(t *testing.T, b *BMC, word string) error {
 }
 
 func TestPowerOffKillsTheHost(t *testing.T) {
+	tier.Lab(t)
 	b := start(t, Options{Boot: "trap '' TERM; sleep 1000 & exec sleep 1000"})
 	power(t, b, "off")
 	if err := command(t, b, "on"); err != nil {
@@ -96,6 +98,7 @@ func TestPowerOffKillsTheHost(t *testing.T) {
 }
 
 func TestFaultsAreSeenFromOutside(t *testing.T) {
+	tier.Lab(t)
 	b := start(t, Options{Boot: "exec sleep 1000"})
 	if err := command(t, b, "on"); err != nil {
 		t.Fatal(err)
@@ -142,6 +145,7 @@ func TestFaultsAreSeenFromOutside(t *testing.T) {
 }
 
 func TestProgramIsTheSwitch(t *testing.T) {
+	tier.Lab(t)
 	dir := t.TempDir()
 	program := dir + "/switch"
 	script := "#!/bin/sh\necho \"$*\" >>" + dir + "/calls\n[ \"$3\" = get ] && echo power:1\nexit 0\n"
@@ -160,6 +164,7 @@ func TestProgramIsTheSwitch(t *testing.T) {
 }
 
 func TestDetachedIsFoundAgain(t *testing.T) {
+	tier.Lab(t)
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	need.Available(t, Available())
@@ -181,6 +186,7 @@ func TestDetachedIsFoundAgain(t *testing.T) {
 }
 
 func TestCancelEndsTheController(t *testing.T) {
+	tier.Lab(t)
 	need.Available(t, Available())
 	ctx, cancel := context.WithCancel(t.Context())
 	b, err := Start(ctx, Options{Dir: t.TempDir(), Name: "db1"})
@@ -196,6 +202,7 @@ func TestCancelEndsTheController(t *testing.T) {
 }
 
 func TestControllerInANamespace(t *testing.T) {
+	tier.Lab(t)
 	need.Available(t, Available())
 	netns := fmt.Sprintf("svbmc%d", os.Getpid())
 	if out, err := exec.Command("ip", "netns", "add", netns).CombinedOutput(); err != nil {
@@ -212,6 +219,7 @@ func TestControllerInANamespace(t *testing.T) {
 }
 
 func TestTwoOnOnePortIsAnError(t *testing.T) {
+	tier.Lab(t)
 	b := start(t, Options{})
 	_, err := Start(t.Context(), Options{Dir: t.TempDir(), Name: "db2", Addr: b.Addr()})
 	if err == nil || !strings.Contains(err.Error(), "another process has UDP port") {

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // cluster is two members and an arbiter with real daemons. The cloud's namespace is their switch.
@@ -100,6 +101,7 @@ func (c *cluster) await(what string, done func() bool) {
 }
 
 func TestTheManualsExampleWithRealDaemons(t *testing.T) {
+	tier.Long(t)
 	need.Available(t, lab.Available(lab.Solevip))
 	t.Parallel()
 	solevip, _, err := lab.Programs(t.TempDir())

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // at runs a story at some providers.
@@ -40,6 +42,7 @@ func (c *cloud) throttle(selects func(*http.Request) bool) {
 func always(r *http.Request) bool { return r.Method != http.MethodGet || r.URL.Path != "/" }
 
 func TestProvidersOwnCommands(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, p := range providers {
 		if p.command == "az" || p.command == "hcloud" {
@@ -60,6 +63,7 @@ func TestProvidersOwnCommands(t *testing.T) {
 }
 
 func TestTwoGroupsMoveTogether(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.succeed(c.promote("db2", a, b), c.promote("db2", x, y))
 		c.wantOn("db2", a, b, x, y)
@@ -73,6 +77,7 @@ func TestTwoGroupsMoveTogether(t *testing.T) {
 }
 
 func TestTwoGroupsMoveCrosswise(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.put("db2", x, y)
 		c.succeed(c.promote("db2", a, b), c.promote("db1", x, y))
@@ -83,6 +88,7 @@ func TestTwoGroupsMoveCrosswise(t *testing.T) {
 
 // Where a write replaces a whole list, the second hook starts between each two requests of the first.
 func TestCrosswiseInEveryOrder(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{azure, google}, func(c *cloud) {
 		for delay := readTime / 2; delay < 14*readTime; delay += readTime {
 			c.t.Log("the second hook starts after", delay)
@@ -97,6 +103,7 @@ func TestCrosswiseInEveryOrder(t *testing.T) {
 
 // db1 reads db2's list just before db2 adds its address, and writes it a few seconds later.
 func TestRemovalFromAnOlderList(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{azure, google}, func(c *cloud) {
 		c.put("db2", x, y)
 		late := c.promote("db1", x)
@@ -111,6 +118,7 @@ func TestRemovalFromAnOlderList(t *testing.T) {
 }
 
 func TestNewMachineMayNotBeChanged(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.machines["db2"].readOnly = true
 		c.ends(c.promote("db2", a, b), 1, forbidden.code)
@@ -119,6 +127,7 @@ func TestNewMachineMayNotBeChanged(t *testing.T) {
 }
 
 func TestNewMachineRefusesOneAddressWithoutWarning(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.refuses = func(address, machine string) bool { return address == b && machine == "db2" }
 		c.ends(c.promote("db2", a, b), 1, overQuota.code)
@@ -127,6 +136,7 @@ func TestNewMachineRefusesOneAddressWithoutWarning(t *testing.T) {
 }
 
 func TestNewMachineIsMisspelt(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.ends(&hook{node: "db2", args: "promote " + c.kind + " db1=" + c.target + "db1 db2=" + c.target + "bd2 " + a}, 1, "")
 		c.wantUntouched()
@@ -147,6 +157,7 @@ func (c *cloud) loseAdditions(n int) {
 }
 
 func TestReadBack(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.t.Log("a write that had no effect is repeated")
 		c.loseAdditions(1)
@@ -180,6 +191,7 @@ func TestReadBack(t *testing.T) {
 }
 
 func TestThrottledPromote(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.t.Log("each of the first two writes is refused")
 		n := 0
@@ -213,6 +225,7 @@ func TestThrottledPromote(t *testing.T) {
 }
 
 func TestCheck(t *testing.T) {
+	tier.Long(t)
 	at(t, providers, func(c *cloud) {
 		c.ends(c.ask("compare", "db1", a, b), 0, "")
 		c.ends(c.ask("check", "db1", a, b), 0, "")
@@ -238,6 +251,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestCheckOfACommandThatHangs(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsPrivate}, func(c *cloud) {
 		c.write("bin/aws", "#!/bin/sh\ntrap '' TERM\nexec /bin/sleep 3600\n")
 		h := c.ask("check", "db2", a)

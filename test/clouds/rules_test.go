@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The tests of this file are about the rules of single providers, and about the hook's arguments.
@@ -31,6 +33,7 @@ func (c *cloud) wantPlace(address string, want place) {
 }
 
 func TestMistakes(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsPrivate}, func(c *cloud) {
 		c.refusesAtOnce("amazon db2=x", "unknown kind amazon")
 		c.refusesAtOnce("aws db1=x db22=y", "add db2=TARGET")
@@ -47,6 +50,7 @@ func TestMistakes(t *testing.T) {
 }
 
 func TestSettingsAsNotepadSavesThem(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{hetzner}, func(c *cloud) {
 		c.write("db2/cloud.env", "\ufeff"+strings.ReplaceAll(settings[strings.Index(settings, "HCLOUD"):], "\n", "\r\n"))
 		c.succeed(c.promote("db2", a))
@@ -55,6 +59,7 @@ func TestSettingsAsNotepadSavesThem(t *testing.T) {
 }
 
 func TestArgumentsSelectAddresses(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsPrivate}, func(c *cloud) {
 		h := c.promote("db2", a, b)
 		h.args += " " + b
@@ -66,6 +71,7 @@ func TestArgumentsSelectAddresses(t *testing.T) {
 
 // Such an answer also comes from another account or region, so it is no reason to give a group up.
 func TestAddressThatTheCloudDoesNotKnow(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsElastic, awsRoute, openStack, hetzner}, func(c *cloud) {
 		for _, e := range c.entries(b) {
 			delete(c.at, e)
@@ -79,6 +85,7 @@ func TestAddressThatTheCloudDoesNotKnow(t *testing.T) {
 }
 
 func TestAddressThatNoMachineHas(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsPrivate, awsElastic, azure, google, openStack, hetzner}, func(c *cloud) {
 		c.at[entry{address: a}] = place{}
 		c.ends(c.ask("check", "db2", a), 1, "doesn't send "+a)
@@ -88,6 +95,7 @@ func TestAddressThatNoMachineHas(t *testing.T) {
 }
 
 func TestAWSWithoutPermissionToDescribeInterfaces(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsPrivate, awsElastic}, func(c *cloud) {
 		c.throttle(func(r *http.Request) bool { return r.FormValue("Action") == "DescribeNetworkInterfaces" })
 		c.succeed(onDB2("promote " + c.kind + " db2=eni-db2 " + a))
@@ -99,6 +107,7 @@ func TestAWSWithoutPermissionToDescribeInterfaces(t *testing.T) {
 }
 
 func TestAWSInterfaceIsFull(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsPrivate}, func(c *cloud) {
 		c.machines["db2"].room = 1
 		c.refusesAtOnce("aws db2=eni-db2 "+a+" "+b, "PrivateIpAddressLimitExceeded")
@@ -106,6 +115,7 @@ func TestAWSInterfaceIsFull(t *testing.T) {
 }
 
 func TestAWSPermitsOnlyTheFirstWrite(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsElastic, awsRoute}, func(c *cloud) {
 		c.intercept = func(w http.ResponseWriter, r *http.Request) bool {
 			denied := r.FormValue("AllocationId") == "eipalloc-"+b || r.FormValue("RouteTableId") == "rtb-2"
@@ -119,6 +129,7 @@ func TestAWSPermitsOnlyTheFirstWrite(t *testing.T) {
 }
 
 func TestAWSInterfaceWouldDropRoutedPackets(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsRoute}, func(c *cloud) {
 		c.machines["db2"].filters = true
 		c.refusesAtOnce(c.args()+" "+a, "source/destination check")
@@ -126,6 +137,7 @@ func TestAWSInterfaceWouldDropRoutedPackets(t *testing.T) {
 }
 
 func TestOneAddressForEachPrivateAddress(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{awsElastic, openStack}, func(c *cloud) {
 		db2, own := c.kind+" db2="+c.target+"db2", "192.0.2.200"
 		c.at[entry{address: own}] = place{"db2", "10.0.2.1"}
@@ -156,6 +168,7 @@ func TestOneAddressForEachPrivateAddress(t *testing.T) {
 }
 
 func TestOpenStackAddressesOfTwoNetworksShareAFixedAddress(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{openStack}, func(c *cloud) {
 		const other = "198.51.100.7"
 		c.at[entry{address: other}] = place{}
@@ -167,6 +180,7 @@ func TestOpenStackAddressesOfTwoNetworksShareAFixedAddress(t *testing.T) {
 }
 
 func TestHetznerServerByIdOrName(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{hetzner}, func(c *cloud) {
 		c.succeed(onDB2("promote hetzner db1=1 db2=2 " + a))
 		c.wantOn("db2", a)
@@ -176,6 +190,7 @@ func TestHetznerServerByIdOrName(t *testing.T) {
 }
 
 func TestWhatAzureAndGoogleWouldRefuse(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{azure, google}, func(c *cloud) {
 		c.refusesAtOnce(c.args()+" "+a+" 10.0.1.1", "primary address")
 
@@ -193,6 +208,7 @@ func TestWhatAzureAndGoogleWouldRefuse(t *testing.T) {
 }
 
 func TestDeletedMember(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{azure, google}, func(c *cloud) {
 		c.succeed(onDB2("promote " + c.kind + " db0=" + c.target + "deleted" + strings.TrimPrefix(c.args(), c.kind) + " " + a))
 		c.wantOn("db2", a)
@@ -200,6 +216,7 @@ func TestDeletedMember(t *testing.T) {
 }
 
 func TestGoogleKeepsRanges(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{google}, func(c *cloud) {
 		c.at[entry{address: "10.8.0.0/24"}] = place{"db2", "pods"}
 		c.at[entry{address: a}], c.at[entry{address: b}] = place{"db1", "old"}, place{}
@@ -212,6 +229,7 @@ func TestGoogleKeepsRanges(t *testing.T) {
 }
 
 func TestAzureWithoutSecurityGroupsAndAnOlderCommand(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{azure}, func(c *cloud) {
 		c.machines["db2"].groups = nil
 		c.succeed(c.promote("db2", a))
@@ -225,6 +243,7 @@ func TestAzureWithoutSecurityGroupsAndAnOlderCommand(t *testing.T) {
 }
 
 func TestAzureConfigurationWhoseCreationFailed(t *testing.T) {
+	tier.Long(t)
 	at(t, []provider{azure}, func(c *cloud) {
 		c.put("db2", a)
 		written := 0

@@ -22,6 +22,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // accountFile has a node's replication password.
@@ -246,6 +247,7 @@ func onlyWithTLS(b *bed, writer, partner string) {
 }
 
 func TestAccount(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	playOn(t, onAll, 0, logsEverything{}, scenario{name: "the account is the members' alone", befall: membersOnly})
 	playOn(t, onAll, 0, demandsTLS{}, scenario{name: "members verify each other's servers", befall: onlyWithTLS})

@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // adopting is solevip beside replication that somebody set up by hand, and that has drifted: the
@@ -61,6 +63,7 @@ func (b *bed) drift(writer, replica string) {
 // TestInitBesideReplication ends with a working pair either way. The drift shows whether a copy was
 // made.
 func TestInitBesideReplication(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name  string

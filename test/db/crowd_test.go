@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestCrowdedServers plays MariaDB and MySQL with connections that are used up, and with slow logins.
 func TestCrowdedServers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
 		{name: "80 administrators use up the connections", o: options{answer: patience}, befall: writerGoesAloneWhileFull},

@@ -33,6 +33,7 @@ func skipUnlessChosen(t testing.TB, o options) {
 
 // TestScenarios plays them.
 func TestScenarios(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, s := range scenarios {
 		if !s.short && !*all {
@@ -91,6 +92,7 @@ func (b *bed) play(s scenario) verdict {
 // TestKeepalived shows that the judge finds what is lost: the usual script promotes whatever it
 // finds, and a master that is isolated stays one.
 func TestKeepalived(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rivals := []scenario{
 		{name: "01 writer's power cut", befall: func(b *bed, writer, partner string) {

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var noFailsafe = flag.Bool("db.no-failsafe", false, "turn ledger.failsafe off in TestTheDatabaseOutlivesItsLedger, which then fails")
@@ -63,8 +64,9 @@ func (b *bed) ownCertificates() string {
 	return fmt.Sprintf(`{ca: %s/ca.crt, cert: "%[1]s/{node}.crt", key: "%[1]s/{node}.key"}`, dir)
 }
 
-// TestTheDatabaseOutlivesItsLedger plays each kind of server with one ledger in make test.
+// TestTheDatabaseOutlivesItsLedger plays each kind of server with one ledger without -db.all.
 func TestTheDatabaseOutlivesItsLedger(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	play := func(t *testing.T, name string, short kinds, etcd bool) {
 		playOn(t, onAll, short, ledgerElsewhere{etcd: etcd, readers: true},

@@ -16,11 +16,13 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestHandOver plays planned moves that must look before they close, and failovers to a partner
 // whose applier is blocked.
 func TestHandOver(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name        string

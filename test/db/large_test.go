@@ -179,6 +179,7 @@ func (b *bed) hasStock(node, want string) {
 
 // TestLarge plays in the production profile, with one database after the other: they share the disk.
 func TestLarge(t *testing.T) {
+	tier.Long(t)
 	if *megabytes == 0 {
 		tier.Skip(t, tier.Elsewhere, "make test-db plays it, with -db.megabytes")
 	}

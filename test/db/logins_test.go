@@ -12,10 +12,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestPostgreSQLLetsNobodyIn tells a server that is slow or full from one that hangs.
 func TestPostgreSQLLetsNobodyIn(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
 		{name: "logins are slow, and the partner dies", befall: loginsAreSlow},

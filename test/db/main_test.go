@@ -5,7 +5,7 @@
 // what they were told, machines in network namespaces whose power is really cut. The same load
 // against keepalived shows that the judge finds what is lost.
 //
-// The tests need root and a database server; they skip without them.
+// The tests need root and a database server.
 package db_test
 
 import (
@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var (
@@ -57,8 +58,7 @@ var beds atomic.Int32
 func TestMain(m *testing.M) { os.Exit(runAll(m)) }
 
 func runAll(m *testing.M) int {
-	if err := lab.Available(lab.Solevip); err != nil {
-		fmt.Println("real servers are left out:", err)
+	if tier.QuickOnly() || lab.Available(lab.Solevip) != nil {
 		return m.Run() // each test skips with the reason
 	}
 	dir, err := os.MkdirTemp("", "solevip-db-")

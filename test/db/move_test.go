@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // importOn imports an export into the embedded ledger on a node whose daemon is stopped, and returns what that prints.
@@ -30,6 +32,7 @@ func (b *bed) halt(node string) {
 
 // TestTheLedgerMoves has the writer go on by itself after a sealed export, and wait for a person after a backup.
 func TestTheLedgerMoves(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "sealed, then a backup", befall: func(b *bed, writer, partner string) {
 		export := b.mustAsk("arb", "ledger", "export", "--seal", "--yes-i-mean", "lab")

@@ -19,12 +19,13 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// shortMySQL are the scenarios that make test plays with MySQL, which is slow to start: those in
+// shortMySQL are the scenarios that make test-lab plays with MySQL, which is slow to start: those in
 // which it differs most.
 var shortMySQL = []string{"04", "13", "21", "25"}
 
 // TestMySQL plays the scenarios with it.
 func TestMySQL(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, s := range scenarios {
 		if !*all && !slices.Contains(shortMySQL, s.name[:2]) {
@@ -40,6 +41,7 @@ func TestMySQL(t *testing.T) {
 
 // TestMySQLUnit runs the commands that the server's unit runs before a start and a stop.
 func TestMySQLUnit(t *testing.T) {
+	tier.Long(t)
 	if !*all {
 		tier.Skip(t, tier.Elsewhere, "make test-db plays it")
 	}

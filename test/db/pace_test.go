@@ -52,6 +52,7 @@ func (byHand) pair(b *bed) error {
 // TestPace compares how many commits a second a pair manages with solevip beside it and without.
 // Both are measured in turns, as this machine has other things to do, too.
 func TestPace(t *testing.T) {
+	tier.Long(t)
 	if !*all {
 		tier.Skip(t, tier.Elsewhere, "a measurement, for make test-db")
 	}

@@ -21,6 +21,7 @@ import (
 
 // TestPostgreSQLsTools moves a pair that has an archive, a pooler or a delay.
 func TestPostgreSQLsTools(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	if *inProduction {
 		tier.Skip(t, tier.Inapplicable, "these scenarios bring their own archive and pooler")

@@ -21,10 +21,12 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestPostgreSQL plays the scenarios with it.
 func TestPostgreSQL(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, s := range scenarios {
 		if !s.short && !*all {

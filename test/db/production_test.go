@@ -17,6 +17,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var inProduction = flag.Bool("db.production", false, "play each scenario beside backups, an archive, a pool at its limit and a further replica")
@@ -406,6 +407,7 @@ func (b *bed) purge(writer string) {
 // TestProduction plays one scenario in production, whatever the flags. A planned move gives the further
 // replica no excuse.
 func TestProduction(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "a switchover and a crash in production", o: options{production: true}, befall: func(b *bed, writer, partner string) {
 		b.switchover(partner)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // kinds is a set of kinds of server.
@@ -49,8 +50,8 @@ func TestEveryKindPlaysTheScenarios(t *testing.T) {
 	}
 }
 
-// playOn plays a scenario with some kinds of server in make test-db, and with the short ones in make
-// test.
+// playOn plays a scenario with some kinds of server in make test-db, and with the short ones without
+// -db.all.
 func playOn(t *testing.T, long, short kinds, by manager, s scenario) {
 	played := short
 	if *all {
@@ -86,9 +87,10 @@ func inTurn(faults ...befall) befall {
 // patient is long enough for a scenario to cut the writer's power before that goes on alone.
 const patient = "20s"
 
-// TestProof plays the situations in which "may take over" needs fresh proof. To spare CI's time,
-// make test plays a few of them in turn on one bed for each kind of server.
+// TestProof plays the situations in which "may take over" needs fresh proof. Without -db.all,
+// it plays a few of them in turn on one bed for each kind of server.
 func TestProof(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	backup, answering := neverStandsIn((*bed).startBackup), neverStandsIn((*bed).startAnswering)
 	for _, tt := range []struct {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // usualSeed begins three rounds of which one must say yes, and one must say no. Choose it anew after
@@ -165,6 +166,7 @@ func (r round) play(b *bed) (yes bool) {
 // heartbeats after the last change says "may take over", the writer's power is cut, and the partner
 // must open with every acknowledged row.
 func TestMayTakeOver(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	count := *seedCount
 	if count == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // withReaders adds an address for readers to the file, as docs/databases.md shows it.
@@ -44,6 +45,7 @@ func (b *bed) readersAreOn(node string) (epoch uint64) {
 }
 
 func TestReadersLeaveAPartnerThatLags(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	playOn(t, onAll, 0, withReaders{}, scenario{name: "readers leave a partner that lags, and return", befall: func(b *bed, writer, partner string) {
 		b.readersAreOn(partner)

@@ -15,6 +15,7 @@ import (
 // A server that is no member copies from the address, as docs/databases.md says, and so from whoever
 // writes. Nobody has to tell it when that changes.
 func TestAFurtherReplicaFollowsTheAddress(t *testing.T) {
+	tier.Long(t)
 	if !*all || *inProduction {
 		tier.Skip(t, tier.Elsewhere, "make test-db plays it; in production every scenario has such a replica")
 	}

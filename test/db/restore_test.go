@@ -158,6 +158,7 @@ func (b *bed) rebuilds(node string, says string, flags ...string) {
 // TestANewDisk empties the partner's data directory, and restarts its machine. The settings stay, as
 // they do in /etc.
 func TestANewDisk(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "the partner gets a new, empty disk", befall: func(b *bed, writer, partner string) {
 		epoch := b.epoch(writer)
@@ -172,6 +173,7 @@ func TestANewDisk(t *testing.T) {
 
 // TestBackups rebuilds the partner from good backups and from bad ones.
 func TestBackups(t *testing.T) {
+	tier.Long(t)
 	if !*all {
 		tier.Skip(t, tier.Elsewhere, "make test-db plays it")
 	}
@@ -329,6 +331,7 @@ func backupPredatesGap(b *bed, writer, partner string) {
 
 // TestTablespaces has the rows in a tablespace, the log behind a link, and a link to a certificate.
 func TestTablespaces(t *testing.T) {
+	tier.Long(t)
 	if !*all || *inProduction {
 		tier.Skip(t, tier.Elsewhere, "make test-db plays it, in the plain profile")
 	}

@@ -17,7 +17,7 @@ import (
 type scenario struct {
 	name string
 	o    options
-	// short ones are in make test, the others in make test-db only.
+	// short ones are in make test-lab, the others in make test-db only.
 	short  bool
 	befall befall
 	// accepted says that a person accepted a loss.

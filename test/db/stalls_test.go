@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // tolerance is the longest that solevip waits for a server, with the default of down_after.
@@ -18,6 +20,7 @@ const tolerance = 10 * time.Second
 // TestStalls plays writers that are slow or stand still. Only a fault of their own moves the group,
 // and only to a partner.
 func TestStalls(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, s := range []scenario{
 		{name: "70 writer's disk is full", o: options{ownDisks: true}, befall: writersDiskFills},

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // queryTimeOut is that of the hasty clients.
@@ -22,6 +23,7 @@ const queryTimeOut = time.Second
 // TestClientTimeOuts has clients whose time-outs cut the wait for the partner short. The server
 // then reports success, and that must not reach them.
 func TestClientTimeOuts(t *testing.T) {
+	tier.Long(t)
 	kinds := map[string]options{"mariadb": {}, "postgresql": {postgresql: true}}
 	if *all {
 		kinds["mysql"] = options{mysql: true}

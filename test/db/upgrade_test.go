@@ -12,6 +12,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // released is the commit of 0.2.0, the oldest version whose pairs must keep working.
@@ -87,6 +88,7 @@ func (b *bed) relaySyncIsSettled(node string) {
 // TestUpgrade begins with a pair that the released program set up, and never runs db init again.
 // After the failover the former writer becomes the partner, without a new copy.
 func TestUpgrade(t *testing.T) {
+	tier.Long(t)
 	if exec.Command("git", "cat-file", "-e", released+"^{commit}").Run() != nil {
 		need.Missing(t, "needs commit %s; run git fetch --unshallow", released)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/solevip/solevip/test/mariadbd"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ports"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // pair is two servers that replicate from each other, each through a link that can be cut, and the
@@ -469,6 +470,7 @@ func (p *pair) lost(s *shoppers, name string) int {
 }
 
 func TestMariaDB(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	p := newMariaDB(t, "--rpl-semi-sync-master-enabled=ON", "--rpl-semi-sync-slave-enabled=ON", "--rpl-semi-sync-master-wait-point=AFTER_SYNC",
 		"--rpl-semi-sync-master-timeout=31536000000", "--slave-parallel-threads=4")

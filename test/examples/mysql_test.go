@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // newMySQL finds the server that "test/setup-mysql.sh unstable" unpacks.
@@ -61,6 +62,7 @@ func newMySQL(t *testing.T, options ...string) *pair {
 }
 
 func TestMySQL(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	p := newMySQL(t, "--loose-rpl-semi-sync-source-enabled=ON", "--loose-rpl-semi-sync-replica-enabled=ON", "--loose-rpl-semi-sync-source-timeout=31536000000")
 	p.story("SET GLOBAL rpl_semi_sync_replica_enabled = OFF", "SET GLOBAL rpl_semi_sync_source_enabled = OFF")

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/health"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The built-in health check, with a server that is a standby first, then promoted, then stopped.
 func TestPostgreSQLHealthCheck(t *testing.T) {
+	tier.Lab(t)
 	p := newPostgres(t)
 	type options = health.PostgreSQLOptions
 	ask := func(o options, want string) {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // has waits until a file exists, or its text does.
@@ -31,6 +33,7 @@ func (p *postgres) stops(node string) {
 
 // A server that was asked to open does so later, whoever waits for it: a demotion must stop it, though it is still a standby.
 func TestPostgreSQLPromotionThatTimedOutIsTakenBack(t *testing.T) {
+	tier.Lab(t)
 	for _, row := range []struct {
 		name string
 		lost []string // what must not be needed to notice it
@@ -79,6 +82,7 @@ func TestPostgreSQLPromotionThatTimedOutIsTakenBack(t *testing.T) {
 
 // One that hangs would go on as a primary, so it is killed.
 func TestPostgreSQLThatHangsIsKilled(t *testing.T) {
+	tier.Lab(t)
 	p := newPostgres(t)
 	p.run(filepath.Join(p.dir, "start-b"))
 	p.hook("b", "promote", time.Minute)
@@ -115,6 +119,7 @@ func (p *postgres) postmaster(node string) int {
 
 // PostgreSQL starts all its processes again when one crashes, and reads standby.signal then.
 func TestPostgreSQLPrimaryStaysWritableWhenAProcessCrashes(t *testing.T) {
+	tier.Lab(t)
 	p := newPostgres(t)
 	p.hook("a", "demote", 0) // it was never started
 	p.eventually("a", writable, "f")
@@ -149,6 +154,7 @@ func TestPostgreSQLPrimaryStaysWritableWhenAProcessCrashes(t *testing.T) {
 
 // A standby that lacks what the primary wrote must not be opened as if nothing had happened.
 func TestPostgreSQLIncompleteStandbyIsNotPromoted(t *testing.T) {
+	tier.Lab(t)
 	p := newPostgres(t)
 	p.pair()
 	p.hook("a", "check", 0)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // postgres is two servers, each of which follows whoever has the address: the one whose socket is where a link points.
@@ -235,6 +236,7 @@ func (p *postgres) do(node, query string) {
 const writable, count = "SELECT NOT pg_is_in_recovery()", "SELECT count(*) FROM orders"
 
 func TestPostgreSQL(t *testing.T) {
+	tier.Lab(t)
 	p := newPostgres(t)
 	p.pair()
 	for range 2 { // once is as good as twice

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // keepalivedLab is a pair under keepalived, observed, with db1 in charge.
@@ -101,6 +102,7 @@ func unique(names []string) []string {
 
 // The judge isn't blind: each of these faults gives keepalived two holders, and it says so.
 func TestObserverSeesTwoHolders(t *testing.T) {
+	tier.Lab(t)
 	faults := []struct {
 		name    string
 		inflict func(*Lab) error
@@ -140,6 +142,7 @@ func TestObserverSeesTwoHolders(t *testing.T) {
 // The backup is frozen until db1 has let go. Otherwise a slow db1 would really make two holders,
 // because keepalived says goodbye before it deletes the address.
 func TestObserverSeesOneHolder(t *testing.T) {
+	tier.Lab(t)
 	faults := []struct {
 		name    string
 		inflict func(*Lab) error
@@ -185,6 +188,7 @@ func TestObserverSeesOneHolder(t *testing.T) {
 }
 
 func TestPowerIsTheWholeMachine(t *testing.T) {
+	tier.Lab(t)
 	l, o := keepalivedLab(t)
 	if err := inside(l.Namespace("db1"), func() error { return run("table inet theirs {}", "nft", "-f", "-") }); err != nil {
 		t.Fatal(err)
@@ -212,6 +216,7 @@ func TestPowerIsTheWholeMachine(t *testing.T) {
 
 // A lab is found again by its directory, refuses to be made twice, and goes by its name alone.
 func TestLabOutlivesItsMaker(t *testing.T) {
+	tier.Lab(t)
 	l, o := keepalivedLab(t)
 	again, err := Open(l.Dir)
 	if err != nil {
@@ -240,6 +245,7 @@ func TestLabOutlivesItsMaker(t *testing.T) {
 
 // Cables that are cut stop just what they should, and heal.
 func TestCutsAreExact(t *testing.T) {
+	tier.Lab(t)
 	l, _ := keepalivedLab(t)
 	reaches := func(from, to string) bool {
 		n, _ := NodeNamed(to)

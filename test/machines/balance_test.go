@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/test/guest/guesttest"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The same virtual server for both programs. By their weights web1 alone is a quorum, and web2 isn't.
@@ -51,6 +52,7 @@ virtual_server 10.77.0.50 80 {
 // TestGuestsBalanceLoad logs a table of both balancers. Of keepalived it requires only that new
 // connections reach the right servers.
 func TestGuestsBalanceLoad(t *testing.T) {
+	tier.Long(t)
 	guesttest.Require(t)
 	for _, program := range []string{lab.Solevip, lab.Keepalived} {
 		t.Run(program, func(t *testing.T) {

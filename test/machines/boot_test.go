@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/test/guest/guesttest"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func systemDisk(t *testing.T) string {
@@ -50,6 +51,7 @@ func (c cluster) checkSystem(node string) error {
 }
 
 func TestGuestWithBrokenSystemIsReplaced(t *testing.T) {
+	tier.Long(t)
 	guesttest.Require(t)
 	c := newCluster(t, lab.Options{System: systemDisk(t)})
 	for _, node := range members {

@@ -4,7 +4,7 @@
 // hardware watchdog, delay, VLANs, bonds and IPVS. Their processors are emulated, so the tests check
 // what happens and in which order, never how fast. One cluster runs at a time.
 //
-// `make test` runs the power cut and the shared disks, and `make test-machines` everything.
+// `make test-machines` runs these tests, as a part of `make test-all`.
 package machines_test
 
 import (

@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/test/guest"
 	"github.com/solevip/solevip/test/guest/guesttest"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // stacked is an interface on top of eth0, with a group of its own in the network 10.78.ID.0/24.
@@ -30,6 +31,7 @@ var stackedLinks = []stacked{
 func (s stacked) address() string { return fmt.Sprintf("10.78.%d.50", s.id) }
 
 func TestGuestKernels(t *testing.T) {
+	tier.Long(t)
 	guesttest.Require(t)
 	c := newCluster(t, lab.Options{TTL: 10 * time.Second})
 	c.edit(c.ConfigFile(), func(text string) string {

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
-// This test is part of `make test`. With its ttl the host may stall for 15 s without a failover.
+// With its ttl the host may stall for 15 s without a failover.
 func TestGuestLosesPowerAndReturns(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t, lab.Options{TTL: 20 * time.Second})
 	c.must(c.Up())
 	first, second := c.roles()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const (
@@ -22,9 +23,10 @@ var (
 	nodes   = []string{"db1", "db2", "arb"}
 )
 
-// This test is part of `make test`. It follows docs/services.md on Debian with systemd. Both members'
+// It follows docs/services.md on Debian with systemd. Both members'
 // kernels have the same disks, and the arbiter is the client. The stories build on each other.
 func TestGuestsShareDisks(t *testing.T) {
+	tier.Long(t)
 	disks, err := emptyDisks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/guest/guesttest"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func upWithWatchdogs(t *testing.T, o lab.Options) cluster {
@@ -22,6 +23,7 @@ func upWithWatchdogs(t *testing.T, o lab.Options) cluster {
 }
 
 func TestGuestsWithWatchdogs(t *testing.T) {
+	tier.Long(t)
 	c := upWithWatchdogs(t, lab.Options{NoFailsafe: true}) // promises would hide late beats
 	c.story("loss", func(c cluster) { c.survivesNetwork("delay 50ms 10ms loss 5%") })
 	c.story("delay", func(c cluster) { c.survivesNetwork("delay 200ms") })
@@ -32,6 +34,7 @@ func TestGuestsWithWatchdogs(t *testing.T) {
 
 // Promises feed the watchdog of a holder without a ledger, and its peer counts from the last one.
 func TestGuestsInFailsafe(t *testing.T) {
+	tier.Long(t)
 	c := upWithWatchdogs(t, lab.Options{Remote: true})
 	c.story("ledger away", func(c cluster) {
 		c.keepsHolder(func(string) {

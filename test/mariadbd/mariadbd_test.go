@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestInitializeLeavesOtherServersTablesAlone(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "mariadb-install-db")
 	need.OtherUsers(t)
 	shared := t.TempDir()

@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ocf"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // webCluster runs the distribution's agents. nginx listens on the address, and has its configuration
@@ -95,6 +96,7 @@ func (c webCluster) awaitsNginx(node string, is func(api.ServiceMember) bool) {
 }
 
 func TestRealAgents(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newWebCluster(t)
 	first := c.holder()

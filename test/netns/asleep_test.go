@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const stayFile = `
@@ -26,6 +28,7 @@ groups:
 // TestWhoSleptDoesNotTakeBack stops an active router for a while, as a virtual machine that isn't scheduled, but for less than
 // its permit lasts. The other takes over, and keeps the address: nothing preempts here, whatever the priorities are.
 func TestWhoSleptDoesNotTakeBack(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10")
 	r.write(stayFile)

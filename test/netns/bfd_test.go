@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // lb1 tracks a BFD session with its gateway lb2 by the example check. Both run BIRD.
 func TestBFDByBIRD(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10")
 	bird, err := exec.LookPath("bird")

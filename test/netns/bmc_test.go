@@ -9,10 +9,12 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A BMC that says yes and does nothing proves nothing.
 func TestBMCStuck(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
@@ -38,6 +40,7 @@ func TestBMCStuck(t *testing.T) {
 }
 
 func TestBMCStuckAndASecondLevel(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, func(o *lab.Options) { o.PDU = true })
 	before, holder := c.epoch("db1"), c.holder()
@@ -57,6 +60,7 @@ func TestBMCStuckAndASecondLevel(t *testing.T) {
 
 // A BMC that is dead is left for the second level as soon as it hasn't answered for its connect_timeout.
 func TestBMCDeadAndASecondLevel(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, func(o *lab.Options) { o.PDU = true })
 	before := c.epoch("db1")
@@ -73,6 +77,7 @@ func TestBMCDeadAndASecondLevel(t *testing.T) {
 
 // The BMC burnt down together with its host: only an operator knows.
 func TestBMCUnreachableAndConfirmed(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()

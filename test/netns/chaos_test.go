@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // chaosTime is how long faults rain; SOLEVIP_CHAOS says how long instead, and SOLEVIP_SEED which faults.
@@ -21,6 +22,7 @@ const chaosTime = 15 * time.Second
 // Faults on top of faults, in an order that nobody thought of. There is never a second holder, and when all is
 // mended the VIP answers again without an operator.
 func TestFaultsOnTopOfFaults(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	long, seed := chaosTime, uint64(time.Now().UnixNano())
 	var err error

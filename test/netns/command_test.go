@@ -17,10 +17,12 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The commands, as `solevip-lab --help` has them.
 func TestLabByItsCommands(t *testing.T) {
+	tier.Lab(t)
 	need.Available(t, lab.Available(lab.Solevip))
 	name, dir := fmt.Sprintf("c%d", os.Getpid()), t.TempDir()+"/lab"
 	command := func(args ...string) (string, error) {
@@ -65,6 +67,7 @@ func TestLabByItsCommands(t *testing.T) {
 
 // An interrupted demo takes everything with it.
 func TestDemoInterrupted(t *testing.T) {
+	tier.Lab(t)
 	need.Available(t, lab.Available(lab.Solevip))
 	demo := exec.Command(solevipLab, "demo", "--bin", solevip, "--ttl", "1.5s")
 	out, err := demo.StdoutPipe()

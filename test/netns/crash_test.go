@@ -8,9 +8,11 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestMachinePoweredOff(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before := c.epoch("db1")
@@ -45,6 +47,7 @@ func TestMachinePoweredOff(t *testing.T) {
 
 // The BMC is dead at first, so that what silences the old holder is its own kernel, and no fence.
 func TestDaemonKilled(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
@@ -76,6 +79,7 @@ func TestDaemonKilled(t *testing.T) {
 }
 
 func TestDaemonKilledAndFenced(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before := c.epoch("db1")
@@ -86,6 +90,7 @@ func TestDaemonKilledAndFenced(t *testing.T) {
 
 // Killed and started again within its lease, a daemon keeps what it had.
 func TestDaemonRestarted(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
@@ -98,6 +103,7 @@ func TestDaemonRestarted(t *testing.T) {
 }
 
 func TestDaemonFrozenAndFenced(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before := c.epoch("db1")
@@ -108,6 +114,7 @@ func TestDaemonFrozenAndFenced(t *testing.T) {
 
 // Under protection lease nobody is shot, so the frozen daemon wakes up in a world that went on.
 func TestDaemonFrozenAndThawed(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, func(o *lab.Options) { o.Protection = "lease" })
 	before := c.epoch("db1")

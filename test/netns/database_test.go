@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/mariadbd"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var members = []string{"db1", "db2"}
@@ -233,6 +234,7 @@ func (d database) watchWriters() (stop func(), both func() int) {
 // it is moved. Every write that was acknowledged is there in the end, and at no time both servers
 // took writes.
 func TestDatabase(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	need.Programs(t, "mariadbd", "mariadb", "mariadb-install-db")
 	dir, err := os.MkdirTemp("/tmp", "db") // a socket's path must be short

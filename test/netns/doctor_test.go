@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // commandPrints repeats a command of solevip in a namespace until each pattern matches in its output.
@@ -48,6 +49,7 @@ func firewall(hook, rules string) string {
 // db2 drops adverts and rejects new connections from db1. The cluster goes on working, by the
 // connections that it has and through the arbiter.
 func TestDoctorTriesTheFirewall(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, func(o *lab.Options) { o.Protection, o.TTL = "lease", 3*time.Second })
 	doctor := func(node string, patterns ...string) {
@@ -74,6 +76,7 @@ func (c *cluster) saysOf(on, node, pattern string) {
 }
 
 func TestDoctorKnowsTheLedger(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for name, up := range map[string]func(*testing.T) *cluster{
 		"built in": func(t *testing.T) *cluster { return newCluster(t) },
@@ -112,6 +115,7 @@ groups:
 `
 
 func TestDoctorTriesEachPathOfAdverts(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10")
 	r.write(doctorsPair)
@@ -129,6 +133,7 @@ func TestDoctorTriesEachPathOfAdverts(t *testing.T) {
 // Before its first start, lb2 has a file with the VRID of another cluster, an address that is in
 // use, and one of another network.
 func TestDoctorLooksAtTheNetworkWithoutADaemon(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10")
 	r.write(doctorsPair)
@@ -148,6 +153,7 @@ groups:
 
 // lb2 is the gateway, and ignores announcements for two of the addresses.
 func TestGatewayThatDoesNotLearn(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t)
 	r.write(strings.Replace(doctorsPair, "unicast: true", "virtual_mac: true", 1))

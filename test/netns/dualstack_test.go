@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const dualFile = `
@@ -34,6 +35,7 @@ groups:
 // TestDualStackMovesTogether: a group with a virtual router of each family, under one number, is on one node as a whole,
 // also when only one family's adverts are lost. At lb2's start its link-local address is still to come, as it is when a machine boots.
 func TestDualStackMovesTogether(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10", "fe80::10", "2001:db8::10")
 	r.write(dualFile)
@@ -64,6 +66,7 @@ func TestDualStackMovesTogether(t *testing.T) {
 // TestProtectedDualStack: a lease is on the whole group. A planned move takes both families along, and a daemon
 // that hangs loses both, in the kernel.
 func TestProtectedDualStack(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, func(o *lab.Options) { o.Protection, o.IPv6 = "lease", true })
 	whole := []netip.Addr{lab.VIP, lab.VIPLocal, lab.VIP6}
@@ -128,6 +131,7 @@ vrrp_instance V6 {
 // TestKeepalivedIsReplaced takes a pair from keepalived to solevip, one router after the other, with the file that
 // import makes: both families, unicast and multicast. The two understand each other on the way.
 func TestKeepalivedIsReplaced(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	need.Available(t, lab.Available(lab.Keepalived))
 	r := newRouters(t, "192.0.2.10", "2001:db8::10", "2001:db8::11")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // etcds are three etcd servers on the arbiter's machine: a ledger that is somebody else's.
@@ -111,6 +112,7 @@ func newClusterOnEtcd(t *testing.T, change ...func(*lab.Options)) etcds {
 // crash go as with the embedded one; while a majority of the servers answers, whatever happens to
 // them moves nothing.
 func TestLedgerOnEtcd(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := newClusterOnEtcd(t, noFailsafe) // promises would hide a slow change of the server
 	c := e.cluster

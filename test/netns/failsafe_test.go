@@ -12,10 +12,12 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The ledger is away for ten ttls: first its ports refuse, and then its packets are lost.
 func TestFailsafeOutlivesTheLedger(t *testing.T) {
+	tier.Lab(t)
 	onOutsideLedgers(t, func(p *couple) {
 		p.reportsFailsafe(false, p.first, p.heir)
 		p.must(p.KillLedger())
@@ -52,6 +54,7 @@ func (p *couple) reloadAndRestart() {
 
 // A holder that alone loses the ledger stays, but does not stand in the way of a failover.
 func TestFailsafeOfTheHolderAlone(t *testing.T) {
+	tier.Lab(t)
 	onOutsideLedgers(t, func(p *couple) {
 		p.must(p.Cut(p.FromLedger(p.first)...))
 		p.stays(3)
@@ -69,6 +72,7 @@ func TestFailsafeOfTheHolderAlone(t *testing.T) {
 }
 
 func TestFailsafeEndsWithoutTheOtherMember(t *testing.T) {
+	tier.Lab(t)
 	onOutsideLedgers(t, func(p *couple) {
 		p.must(p.KillLedger())
 		p.stays(2)
@@ -89,6 +93,7 @@ func TestFailsafeEndsWithoutTheOtherMember(t *testing.T) {
 
 // The holder stays until an operator accepts what etcd has now. The daemons then go on by themselves.
 func TestFailsafeWhenEtcdComesBackEmpty(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	p := newCouple(t, ownEtcd)
 	p.must(p.KillLedger())
@@ -108,6 +113,7 @@ func TestFailsafeWhenEtcdComesBackEmpty(t *testing.T) {
 // A member without its state directory can't know that etcd went back to when it was the holder. It
 // takes the group, so it must have stopped promising.
 func TestFailsafeEndsAtAnUnnoticedRestore(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	p := newCouple(t, ownEtcd)
 	snapshot := func(args ...string) {
@@ -130,6 +136,7 @@ func TestFailsafeEndsAtAnUnnoticedRestore(t *testing.T) {
 }
 
 func TestFailsafeTurnedOff(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	p := newCouple(t, ownEtcd, noFailsafe)
 	p.must(p.KillLedger())
@@ -146,6 +153,7 @@ func TestFailsafeTurnedOff(t *testing.T) {
 }
 
 func TestFailsafeWithoutAQuorumOfTheEmbeddedLedger(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	p := newCouple(t, func(o *lab.Options) { o.ThreeArbiters = true })
 	p.must(p.Cut(p.FromLedger()...))

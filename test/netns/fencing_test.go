@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/bmc"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // shooting kills the daemon of the holder, whose BMC takes its time, and waits until its peer has
@@ -51,6 +52,7 @@ func (c *cluster) until(what string, is func() bool) {
 // The fencer dies, or hangs, right after the command: it finishes what it began, and the machine that
 // is off by then isn't shot again.
 func TestFencerKilledOrFrozenMidShot(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	for _, way := range []struct {
@@ -79,6 +81,7 @@ func TestFencerKilledOrFrozenMidShot(t *testing.T) {
 // The simulator hangs right after the command. The power goes, and nobody can know: nothing is
 // claimed until it can be read.
 func TestBMCFrozenMidShot(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
@@ -98,6 +101,7 @@ func TestBMCFrozenMidShot(t *testing.T) {
 // The BMC shares the power of its host, and dies with it. The block is told with its ways out, and ends by
 // itself when the power returns.
 func TestBMCDiesWithItsHost(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newClusterOff(t)
 	// The lab's machines can't be recognized, so a new boot is evidence only if the group accepts it.
@@ -131,6 +135,7 @@ func TestBMCDiesWithItsHost(t *testing.T) {
 // A BMC that says off of a machine that is on is believed. As soon as that machine can read the
 // ledger it drops everything, says so, and stays out until it is restarted.
 func TestBMCThatLies(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()

@@ -10,11 +10,13 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // Keepalived goes through the same faults in the same run, so that the figures can be compared. That it has
 // two holders under some is also why the judge's word on solevip counts.
 func TestKeepalivedBesideIt(t *testing.T) {
+	tier.Lab(t)
 	need.Available(t, lab.Available(lab.Keepalived))
 	l, err := lab.Create(t.Context(), lab.Options{Name: fmt.Sprintf("r%d", os.Getpid()), Dir: t.TempDir() + "/lab", Program: lab.Keepalived})
 	if err != nil {
@@ -52,6 +54,7 @@ func watchOf(f lab.Fault) time.Duration {
 
 // What it costs to run.
 func TestFootprint(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	memory, err := c.Memory(c.holder())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const (
@@ -27,6 +28,7 @@ const (
 // Somebody on the link sends hostile adverts to the holder: wrong ones of every kind, and forged ones that are right.
 // Nobody notices, and nothing moves; memory and log stay small.
 func TestHostileAdverts(t *testing.T) {
+	tier.Lab(t)
 	c := newCluster(t)
 	holder := c.holder()
 	epoch, lines := c.epoch(holder), c.lines(holder)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The configuration of a NAT gateway. Its notify_master matters only with conntrackd's external cache.
@@ -52,6 +53,7 @@ const gatewayRules = `table ip gateway {
 
 // Two gateways copy their tracked connections with conntrackd, as docs/install.md shows it.
 func TestGatewaysKeepTheirConnections(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	conntrackd := findConntrackd(t)
 	for _, tt := range []struct{ program, cache string }{{lab.Keepalived, "off"}, {lab.Solevip, "off"}, {lab.Solevip, "on"}} {

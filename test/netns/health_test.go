@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // proxies is two routers with a proxy's configuration, as most people have it: a VIP by VRRP alone, and a check that
@@ -64,6 +65,7 @@ func (p proxies) check(node string) api.Check {
 // TestProxyWhoseServerStops is what every proxy pair has: nginx is checked every 3 s, fall 2, rise 3, weight -150, and the
 // routers have 200 and 100. The VIP follows nginx, and comes back with it.
 func TestProxyWhoseServerStops(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	p := newProxies(t)
 	p.start("lb1")

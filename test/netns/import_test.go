@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The configuration of one router of a pair. HERE is its folder, and what differs between the two stands in capitals, too.
@@ -53,6 +54,7 @@ vrrp_instance VI_1 {
 // TestImportedPairDoesAsKeepalived has keepalived, and solevip with the file that import makes of the same configuration, go through the
 // same events. Each time the same node ends up with the address.
 func TestImportedPairDoesAsKeepalived(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, program := range []string{lab.Solevip, lab.Keepalived} {
 		need.Available(t, lab.Available(program))

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const lateFile = `
@@ -26,6 +28,7 @@ groups:
 // interfaces made anew, as a restart of the network does. Nobody reloads anything, and in the end one
 // router has the address.
 func TestInterfacesComeLateAndAnew(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t)
 	r.write(lateFile)

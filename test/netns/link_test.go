@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const linkFile = `
@@ -33,6 +35,7 @@ func (r *routers) hasFrontAddress(node string) bool {
 // TestTheCableOfTheHolderIsPulled has a switch between two routers, and pulls the cable of the active one there: it lets
 // the address go by itself, says why, and takes it back when the cable is in again.
 func TestTheCableOfTheHolderIsPulled(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t)
 	sw := "svswitch" + unique()
@@ -87,6 +90,7 @@ groups:
 // TestTheCableOfAnAddressIsPulled has the adverts on one interface and an address on another one, whose
 // cable is pulled. The other addresses are on interfaces that never have a carrier, and keep nobody from holding.
 func TestTheCableOfAnAddressIsPulled(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t)
 	for _, n := range []string{"lb1", "lb2"} {

@@ -5,7 +5,7 @@
 // asks every machine by its own MAC address. What a daemon says about itself is compared with what the judge saw, never
 // taken for it.
 //
-// The tests need root; they skip without it.
+// The tests need root.
 package netns_test
 
 import (
@@ -19,6 +19,7 @@ import (
 
 	"github.com/solevip/solevip/test/figures"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The binaries under test, built once.
@@ -44,8 +45,7 @@ var clusters atomic.Int32
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	if err := lab.Available(lab.Solevip); err != nil {
-		fmt.Println("real packets are left out:", err)
+	if tier.QuickOnly() || lab.Available(lab.Solevip) != nil {
 		return m.Run() // each test skips with the reason
 	}
 	dir, err := os.MkdirTemp("", "solevip-netns-")

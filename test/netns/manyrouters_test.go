@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const crossFile = `
@@ -31,6 +33,7 @@ groups:
 // TestTwoActiveRouters has each of two routers active for one address. When one stops the other has both, and it gets
 // its own back.
 func TestTwoActiveRouters(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10", "192.0.2.11")
 	r.write(crossFile)
@@ -53,6 +56,7 @@ func TestTwoActiveRouters(t *testing.T) {
 
 // TestEveryVirtualRouterOfALink has 255 virtual routers of each family on one link, which is as many as there can be.
 func TestEveryVirtualRouterOfALink(t *testing.T) {
+	tier.Lab(t)
 	var file strings.Builder
 	var vips []string
 	file.WriteString("cluster: {nodes: {lb1: {}, lb2: {}}}\ngroups:\n")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // migration is a pair of routers as keepalived runs it. In the texts ME is 1 on a and 2 on b, and PEER is the other number.
@@ -85,6 +86,7 @@ func (m migration) pair(t *testing.T) *pair {
 
 // TestMigrationHasOneHolder replaces keepalived by solevip, one router after the other. At each step the address is on one router.
 func TestMigrationHasOneHolder(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, program := range []string{lab.Solevip, lab.Keepalived} {
 		need.Available(t, lab.Available(program))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const modeFile = `
@@ -29,6 +30,7 @@ groups:
 // TestUnicastBesideMulticast has two routers that discard each other's adverts, because one was told to send unicast and the
 // other wasn't: each says what it is there, and what it is here.
 func TestUnicastBesideMulticast(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newRouters(t, "192.0.2.10")
 	r.write(strings.Replace(modeFile, "UNICAST", "true", 1))

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // elsewhere is the address of the client's machine, which keeps the ledgers that are not embedded.
@@ -74,6 +75,7 @@ func (c *cluster) stopDaemon(node string) {
 
 // TestTheLedgerMoves follows "Moving the ledger" of docs/operation.md through all three backends.
 func TestTheLedgerMoves(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	need.Programs(t, "etcd")
 	c := newCluster(t, func(o *lab.Options) { o.TTL = 6 * time.Second }) // a sealed ledger gives no lost lease back

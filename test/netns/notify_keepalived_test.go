@@ -18,6 +18,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A router whose scripts and FIFO are told by keepalived, and then, with the file that import makes of its
@@ -71,6 +72,7 @@ vrrp_instance ALONE {
 `
 
 func TestKeepalivedsScriptsAndReadersAreToldTheSame(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, program := range []string{lab.Solevip, lab.Keepalived} {
 		need.Available(t, lab.Available(program))

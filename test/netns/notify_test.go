@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/smtpd"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // told is what somebody was notified of.
@@ -67,6 +68,7 @@ func brief(body []byte) string {
 
 // A switchover, then a crash, as a script, keepalived's own scripts, a FIFO, mail and a webhook are told.
 func TestEverybodyIsNotified(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	safe, err := os.MkdirTemp("/root", ".solevip-test-")
 	need.Available(t, err)

@@ -9,9 +9,11 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestVRRPFirewalled(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, backup := c.epoch("db1"), lab.Other(c.holder())
@@ -24,6 +26,7 @@ func TestVRRPFirewalled(t *testing.T) {
 
 // Clients still reach the old holder, so only its own kernel keeps them from having two.
 func TestHolderCutOffFromPeers(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
@@ -37,6 +40,7 @@ func TestHolderCutOffFromPeers(t *testing.T) {
 }
 
 func TestOneDirectionCut(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, towards := range []string{"backup", "holder"} {
 		t.Run("towards the "+towards, func(t *testing.T) {
@@ -65,6 +69,7 @@ func TestOneDirectionCut(t *testing.T) {
 }
 
 func TestLosingTheQuorum(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	before, holder := c.epoch("db1"), c.holder()
@@ -94,6 +99,7 @@ func TestLosingTheQuorum(t *testing.T) {
 }
 
 func TestLeaderKilled(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, noFailsafe) // promises would hide a slow election
 	before, holder := c.epoch("db1"), c.holder()
@@ -112,6 +118,7 @@ func TestLeaderKilled(t *testing.T) {
 // The switch loses its power for longer than a lease lasts. Nobody is at fault, so nobody is shot when it is back:
 // the former holder has the time to say that it let go.
 func TestNetworkDownAndBack(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	var all []lab.Cut

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // brief moves the VIP as planned. Nobody waits for the former holder's silence then, which alone takes
@@ -23,12 +24,14 @@ func (c *cluster) brief(f lab.Fault) lab.Result {
 }
 
 func TestSwitchover(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	c.brief(lab.SwitchedOver)
 }
 
 func TestDaemonStopped(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t)
 	r := c.brief(lab.Stopped)

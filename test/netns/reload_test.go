@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // edit changes the file that all machines share.
@@ -44,6 +45,7 @@ func (c *cluster) unmoved(what string, from time.Time, holder string, epoch uint
 }
 
 func TestReload(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, protection := range []string{"fence", "lease"} {
 		t.Run(protection, func(t *testing.T) {
@@ -74,6 +76,7 @@ func TestReload(t *testing.T) {
 }
 
 func TestReloadWithoutALedger(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newClusterOff(t, func(o *lab.Options) { o.Protection = "vrrp" })
 	c.must(c.Up())
@@ -90,6 +93,7 @@ func TestReloadWithoutALedger(t *testing.T) {
 
 // What only shows when the new file is at work is taken back in time.
 func TestReloadOfAFileThatCutsTheNodeOff(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	// Half of the lease must be enough to start twice and to beat, also on a busy machine.
 	c := newCluster(t, func(o *lab.Options) { o.TTL = 4 * time.Second })
@@ -113,6 +117,7 @@ func TestReloadOfAFileThatCutsTheNodeOff(t *testing.T) {
 
 // The others are reloaded first, so for a while their file has an address at which nobody listens.
 func TestReloadWithAnotherAddressForTheHolder(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, func(o *lab.Options) { o.TTL = 4 * time.Second })
 	holder := c.holder()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // remotely is a pair whose ledger three arbiters keep that are a cluster of their own.
@@ -40,6 +41,7 @@ func (c remotely) back(node string) {
 // TestLedgerOnRemoteArbiters runs a pair whose ledger the arbiters of another cluster keep. Planned moves,
 // crashes and operators' orders go as with a ledger of its own. A holder that is cut off stops.
 func TestLedgerOnRemoteArbiters(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := remotely{newCluster(t, func(o *lab.Options) { o.Remote, o.Rejoin = true, "manual" })}
 	before := c.epoch(c.holder())

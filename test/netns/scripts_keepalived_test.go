@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // loneRouter is node a of a pair, without b. Its interface outer is down, and leads to a client.
@@ -145,6 +146,7 @@ func (r loneRouter) grows(what, name string) {
 const aService = `echo start >>$1.life; trap 'echo TERM >>$1.life; exit' TERM; while echo a line of the log; do echo >>$1; sleep 0.1; done`
 
 func TestANotifyScriptThatNeverEnds(t *testing.T) {
+	tier.Lab(t)
 	withBothPrograms(t, func(t *testing.T, r loneRouter) {
 		r.script("service", aService)
 		r.script("master", "nohup ./service behind &\nexec ./service before")
@@ -172,6 +174,7 @@ notify_stop "DIR/note stop"`)
 
 // The next daemon keeps the address and notifies nobody of that, so the service must stay.
 func TestANotifyScriptOfADaemonThatCrashed(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newLoneRouter(t, lab.Solevip)
 	r.script("service", aService)
@@ -195,6 +198,7 @@ func TestANotifyScriptOfADaemonThatCrashed(t *testing.T) {
 const trackedScript = "vrrp_script web {\nscript DIR/check\ninterval 1\ntimeout %d\n}"
 
 func TestATrackedScriptRestartsItsService(t *testing.T) {
+	tier.Lab(t)
 	withBothPrograms(t, func(t *testing.T, r loneRouter) {
 		r.script("service", aService)
 		r.script("check", "echo >>runs\nif mkdir started; then nohup ./service web & fi")
@@ -208,6 +212,7 @@ func TestATrackedScriptRestartsItsService(t *testing.T) {
 }
 
 func TestATrackedScriptCleansUpAtItsTimeout(t *testing.T) {
+	tier.Lab(t)
 	withBothPrograms(t, func(t *testing.T, r loneRouter) {
 		r.script("check", "trap 'echo >>cleaned; exit 1' TERM\nsleep 1000 & wait")
 		r.configure(fmt.Sprintf(trackedScript, 1), "track_script {\nweb\n}")
@@ -218,6 +223,7 @@ func TestATrackedScriptCleansUpAtItsTimeout(t *testing.T) {
 
 // A keepalived that is built with libmagic has the shell run such scripts. Debian's runs none of them.
 func TestScriptsWithoutAnInterpreterLine(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newLoneRouter(t, lab.Solevip)
 	for name, text := range map[string]string{"reader": "exec cat $1 >>DIR/read", "check": "echo >>DIR/runs", "master": "echo >>DIR/masters"} {
@@ -236,6 +242,7 @@ func TestScriptsWithoutAnInterpreterLine(t *testing.T) {
 }
 
 func TestCheckAndDoctorFindScriptsThatMoveNothing(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	r := newLoneRouter(t, lab.Solevip)
 	r.script("check", "pidof my-web-server || systemctl stop keepalived") // no daemon runs it here

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // These are entries of the agent's journal. Each says what the machine had at that moment.
@@ -22,6 +23,7 @@ const (
 )
 
 func TestServicesMoveDespiteABusyShell(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	shell := c.types(c.first, `cd files; trap '' TERM; sleep 1h >/dev/null 2>&1 & echo $!`)
@@ -40,6 +42,7 @@ func TestServicesMoveDespiteABusyShell(t *testing.T) {
 
 // The stop ends the operator's shell, whose end hangs up on the command.
 func TestServicesMoveFromInsideTheMount(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	switchover := c.Binary + " switchover " + lab.GroupOf(c.status(c.first)).Name + " --run-dir " + c.RunDir(c.first)
@@ -52,6 +55,7 @@ func TestServicesMoveFromInsideTheMount(t *testing.T) {
 }
 
 func TestServicesNeedTheDiskOnTheBackup(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	c.types(c.second, `mv "$DISK" "$DISK.gone"`)
@@ -62,6 +66,7 @@ func TestServicesNeedTheDiskOnTheBackup(t *testing.T) {
 }
 
 func TestServicesThatDoNotStart(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	c.types(c.second, "touch own/cache-start-hangs")
@@ -81,6 +86,7 @@ func TestServicesThatDoNotStart(t *testing.T) {
 }
 
 func TestServicesThatDie(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	maintenance := func(args ...string) {
@@ -122,6 +128,7 @@ func TestServicesThatDie(t *testing.T) {
 }
 
 func TestServicesThatDoNotStopAreFenced(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for _, f := range []struct{ name, script, why, begins string }{
 		{"agent", "touch own/cache-stop-fails", "the stop was spoiled", aStops + ", A stop cache+disk, "},
@@ -144,6 +151,7 @@ func TestServicesThatDoNotStopAreFenced(t *testing.T) {
 }
 
 func TestServicesWithoutALease(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	// The fence fails for now, so that the holder has the time to stop.
@@ -161,6 +169,7 @@ func TestServicesWithoutALease(t *testing.T) {
 }
 
 func TestServicesOfAKilledDaemon(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t, func(o *lab.Options) { o.TTL = 4 * time.Second })
 	from, epoch := time.Now(), c.epoch(c.first)
@@ -178,6 +187,7 @@ func TestServicesOfAKilledDaemon(t *testing.T) {
 }
 
 func TestServicesOnABackup(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	// With these options the backup writes nothing to the holder's disk.
@@ -209,6 +219,7 @@ func TestServicesOnABackup(t *testing.T) {
 }
 
 func TestServicesWithATypoCostNoPower(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t)
 	c.types(c.first, "mkdir flies; mount -t tmpfs other flies")
@@ -230,6 +241,7 @@ func TestServicesWithATypoCostNoPower(t *testing.T) {
 }
 
 func TestServicesAndHooksThatLeftTheFileAreStopped(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newFileCluster(t, func(o *lab.Options) { o.Hook = filepath.Dir(o.Dir) + "/hook" })
 	c.edit("    hooks:", "#   hooks:")

@@ -10,11 +10,13 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The old server still has the VIP when the cluster starts for the first time. Nobody claims it before
 // an operator says so. From then on the old server delays nothing, not even a take-over.
 func TestStranger(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newClusterOff(t)
 	c.must(c.judge.Stop()) // it would see two holders, and one of them is no node

@@ -10,11 +10,13 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A fenced machine gets its power back by its BMC, once the group is up elsewhere, and comes back as a
 // backup. Then an operator rehearses the same on it.
 func TestFencedMachineComesBackByItself(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newCluster(t, func(o *lab.Options) { o.ThenOn = true })
 	before := c.epoch("db1")

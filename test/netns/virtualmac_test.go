@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const virtualMAC = "00:00:5e:00:01:32" // of virtual router 50
@@ -75,6 +76,7 @@ var transmitted = regexp.MustCompile(`(\d+) packets transmitted, (\d+) received`
 
 // A client that pings all the while: a planned move costs it next to nothing, and its neighbour table stays as it is.
 func TestVirtualMACMoves(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newVirtualMACCluster(t)
 	holder := lab.GroupOf(c.status("arb")).Holder
@@ -112,6 +114,7 @@ func TestVirtualMACMoves(t *testing.T) {
 // The holder's daemon is killed while nobody can fence it: its kernel takes the virtual MAC off the wire with the VIP, and the
 // route from it, and only then can somebody else have them.
 func TestVirtualMACOfAKilledDaemon(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	c := newVirtualMACCluster(t)
 	holder := lab.GroupOf(c.status("arb")).Holder

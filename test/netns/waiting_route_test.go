@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // As on a Neutron router, the outer interface is down until the node is master.
@@ -23,6 +24,7 @@ virtual_routes {
 notify_master DIR/master`
 
 func TestUntrackedRoutesOnAnInterfaceThatIsDown(t *testing.T) {
+	tier.Lab(t)
 	withBothPrograms(t, func(t *testing.T, r loneRouter) {
 		answers := func(to, from string) func() bool {
 			return func() bool { return strings.Contains(r.output("ping", "-c1", "-W1", "-I", from, to), " 1 received") }
@@ -56,6 +58,7 @@ func TestUntrackedRoutesOnAnInterfaceThatIsDown(t *testing.T) {
 }
 
 func TestAGroupThatStaysDownNeedsAHuman(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	for name, row := range map[string]struct{ above, within, cause string }{
 		"a bad check":               {"vrrp_script web {\nscript /bin/false\n}", "track_script {\nweb\n}", "/bin/false"},

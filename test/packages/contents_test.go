@@ -10,15 +10,18 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // An error or a warning needs a repair, or a reason in packaging/deb/lintian-overrides.
 func TestLintianFindsNothing(t *testing.T) {
+	tier.Long(t)
 	need.Programs(t, "lintian")
 	shell(t, t.TempDir(), `nice lintian --no-cfg --allow-root --profile debian --fail-on error,warning "$1"`, packageFile(t, ".deb"))
 }
 
 func TestOwnersAndModes(t *testing.T) {
+	tier.Long(t)
 	for ending, list := range map[string]string{ // each prints the mode, the owner and the path
 		".deb":    `dpkg-deb --contents "$1" | awk '{ print $1, $2, substr($6, 2) }'`,
 		".tar.gz": `tar --numeric-owner -tvf "$1" | awk '{ sub("^0/0$", "root/root", $2); sub("^[^/]*", "", $6); print $1, $2, $6 }'`,
@@ -63,6 +66,7 @@ func expectedPaths(t *testing.T) []string {
 
 // On Fedora and Arch, /usr/sbin is a symbolic link, which tar would replace by a directory.
 func TestTheTarballLeavesTheSystemsDirectoriesAlone(t *testing.T) {
+	tier.Long(t)
 	got := shell(t, t.TempDir(), `mkdir usr; mkdir -m 555 usr/bin; ln -s bin usr/sbin; ln -s usr/lib lib
 		tar --strip-components=1 -xf "$1"
 		stat -c '%A %n' lib usr/sbin usr/bin usr/bin/solevip`, packageFile(t, ".tar.gz"))
@@ -72,6 +76,7 @@ func TestTheTarballLeavesTheSystemsDirectoriesAlone(t *testing.T) {
 }
 
 func TestEveryLinkedModuleHasItsLicence(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	shell(t, dir, `dpkg-deb -x "$1" .`, packageFile(t, ".deb"))
 	licences, err := os.ReadFile(filepath.Join(dir, "usr/share/doc/solevip/third-party-licenses.txt"))

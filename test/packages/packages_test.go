@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // inside runs in a copy of this machine's root, which it may change: only there is the package installed. No systemd runs, so
@@ -163,6 +164,7 @@ func packages(t *testing.T) string {
 }
 
 func TestInstallUpgradeRemovePurge(t *testing.T) {
+	tier.Long(t)
 	dist := packages(t)
 	for _, kind := range []string{"*.deb", "*.rpm", "*.tar.gz"} {
 		if found, _ := filepath.Glob(filepath.Join(dist, kind)); len(found) != 1 {

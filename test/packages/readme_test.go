@@ -14,11 +14,13 @@ import (
 	"github.com/solevip/solevip/test/bmc"
 	"github.com/solevip/solevip/test/manual"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestFromNothingToAProtectedAddress types the README's commands on three new machines. Then it
 // upgrades the holder, pulls its cable, and removes the package.
 func TestFromNothingToAProtectedAddress(t *testing.T) {
+	tier.Long(t)
 	need.Available(t, bmc.Available())
 	dist := packages(t)
 	s := newSite(t)

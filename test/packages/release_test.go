@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // released is a repository with the work tree as its only commit, and the release of that in dist.
@@ -43,6 +44,7 @@ func release(t *testing.T) string {
 }
 
 func TestAReleaseHasSixFilesAndTheirChecksums(t *testing.T) {
+	tier.Long(t)
 	const want = `solevip-V-1.aarch64.rpm: OK
 solevip-V-1.x86_64.rpm: OK
 solevip-V-linux-amd64.tar.gz: OK
@@ -75,6 +77,7 @@ rmdir "$TMPDIR"
 diff -r "$1/dist" dist`
 
 func TestTheSameCommitGivesTheSameBytes(t *testing.T) {
+	tier.Long(t)
 	if out, err := tryShell(".", "unshare --user --map-root-user --uts unshare --map-user=1234 true"); err != nil {
 		need.Missing(t, "needs user namespaces: %s", out)
 	}
@@ -82,6 +85,7 @@ func TestTheSameCommitGivesTheSameBytes(t *testing.T) {
 }
 
 func TestTheOtherArchitectureRunsUnderEmulation(t *testing.T) {
+	tier.Long(t)
 	arch, emulator := "arm64", "qemu-aarch64"
 	if runtime.GOARCH == arch {
 		arch, emulator = "amd64", "qemu-x86_64"

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // packageFile is the one package whose name has this ending.
@@ -33,6 +35,7 @@ func filesOfRPM(t *testing.T) map[string]uint16 {
 }
 
 func TestZshCompletionIsWhereEachSystemLooks(t *testing.T) {
+	tier.Long(t)
 	deb, err := exec.Command("dpkg-deb", "--contents", packageFile(t, ".deb")).Output()
 	if err != nil {
 		t.Fatal(err)
@@ -50,6 +53,7 @@ func TestZshCompletionIsWhereEachSystemLooks(t *testing.T) {
 
 // rpm refuses a package that has another package's directory with another mode.
 func TestTheRPMOwnsOnlyItsOwnDirectories(t *testing.T) {
+	tier.Long(t)
 	modes := filesOfRPM(t)
 	if modes["/usr/sbin/solevip"] != 0o100755 {
 		t.Errorf("the program has mode %o", modes["/usr/sbin/solevip"])

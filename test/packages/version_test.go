@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // newRepository has the packaging scripts, and a changelog whose newest section is 0.3.0.
@@ -21,6 +22,7 @@ func newRepository(t *testing.T) string {
 }
 
 func TestVersionsRise(t *testing.T) {
+	tier.Long(t)
 	need.Programs(t, "dpkg", "rpm")
 	dir := newRepository(t)
 	const commit = "git commit --allow-empty -qam next"
@@ -53,6 +55,7 @@ func TestVersionsRise(t *testing.T) {
 }
 
 func TestAWrongReleaseIsRefused(t *testing.T) {
+	tier.Long(t)
 	for _, row := range []struct{ name, commands, reason string }{
 		{"a tag without a section", "git tag v0.4.0", `not "## 0.4.0"`},
 		{"a tag of an older section", "git tag v0.2.0", `not "## 0.2.0"`},
@@ -68,6 +71,7 @@ func TestAWrongReleaseIsRefused(t *testing.T) {
 }
 
 func TestAMistypedDirectoryLosesNothing(t *testing.T) {
+	tier.Long(t)
 	dir := newRepository(t)
 	for _, file := range []string{"thesis.txt", ".profile", "SHA256SUMS", "solevip_0.1.0_amd64.deb"} {
 		mine := t.TempDir()
@@ -77,6 +81,7 @@ func TestAMistypedDirectoryLosesNothing(t *testing.T) {
 }
 
 func TestReleaseNotesAreOneSection(t *testing.T) {
+	tier.Long(t)
 	dir := newRepository(t)
 	const want = "### Added\n\n- [A](https://example.com/a/b/blob/TAG/docs/a.md#b), [C](https://example.org/c)."
 	for _, tag := range []string{"v0.3.0-rc1", "v0.3.0"} {

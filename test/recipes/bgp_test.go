@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // The router is on the members' switch. The client has a cable to the router, and no other.
@@ -35,6 +36,7 @@ ip route add 10.77.0.100 dev eth0
 `
 
 func TestBGPWithBIRDAndBFD(t *testing.T) {
+	tier.Long(t)
 	s := newBGPSite(t)
 	s.must(s.Up())
 	first := s.awaitReady()

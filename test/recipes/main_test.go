@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // solevip is the binary under test.
@@ -21,7 +22,7 @@ var solevip string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	if lab.Available(lab.Custom) != nil {
+	if tier.QuickOnly() || lab.Available(lab.Custom) != nil {
 		return m.Run() // each test skips with the reason
 	}
 	dir, err := os.MkdirTemp("", "solevip-recipes-")

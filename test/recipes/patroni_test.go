@@ -11,6 +11,7 @@ import (
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/postgres"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // patroniUsr is where test/setup-patroni.sh unpacks the package.
@@ -55,6 +56,7 @@ patroni /srv/patroni.yml &
 `
 
 func TestFollowPatronisPrimary(t *testing.T) {
+	tier.Long(t)
 	check := shown(t, "Follow Patroni's primary", "yaml", 1)[0]
 	s, psql := newPatroniSite(t)
 	s.paste(func(file string) string { return file + check })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const redisPassword = "s3cret"
@@ -47,6 +48,7 @@ const (
 )
 
 func TestFollowSentinelsPrimary(t *testing.T) {
+	tier.Long(t)
 	s := newSentinelSite(t)
 	s.must(s.Up())
 	s.redisWritesTo("db1")

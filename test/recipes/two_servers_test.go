@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // onlyClusterPort is an arbiter's firewall that passes nothing but the port that the recipe names.
@@ -16,6 +17,7 @@ table inet recipe {
 END`
 
 func TestTwoServersAndAnArbiter(t *testing.T) {
+	tier.Long(t)
 	own, _ := initCommands(t)
 	s := newSite(t, own, lab.Options{})
 	s.do("arb", onlyClusterPort)
@@ -25,6 +27,7 @@ func TestTwoServersAndAnArbiter(t *testing.T) {
 }
 
 func TestTwoServersAndASharedQuorum(t *testing.T) {
+	tier.Long(t)
 	_, shared := initCommands(t)
 	s := newSite(t, shared, lab.Options{ThreeArbiters: true})
 	s.must(s.Up())

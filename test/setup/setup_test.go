@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // shell is a script that has the shared functions. Its apt and dpkg know only the directory $ROOT.
@@ -44,6 +45,7 @@ func run(t *testing.T, root, script string) {
 }
 
 func TestALockIsWaitedFor(t *testing.T) {
+	tier.Lab(t)
 	posix := func(fd uintptr) error {
 		return syscall.FcntlFlock(fd, syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK})
 	}
@@ -85,6 +87,7 @@ func TestALockIsWaitedFor(t *testing.T) {
 }
 
 func TestAnInterruptedInstallationIsFinished(t *testing.T) {
+	tier.Lab(t)
 	run(t, t.TempDir(), `mkdir -p -m 755 half half/DEBIAN
 printf 'Package: half\nVersion: 1\nArchitecture: all\nMaintainer: nobody\nDescription: a test\n' >half/DEBIAN/control
 dpkg-deb -b half
@@ -94,6 +97,7 @@ dpkg-query -s half | grep -x 'Status: install ok installed'`)
 }
 
 func TestWhatIsMountedInAHalfMadeFolderSurvives(t *testing.T) {
+	tier.Lab(t)
 	run(t, t.TempDir(), `mkdir -p precious 'half made/dev'
 touch precious/file
 mount --bind precious 'half made/dev'
@@ -103,6 +107,7 @@ ls precious/file`)
 }
 
 func TestASetUpThatFailsOnDebianSaysSo(t *testing.T) {
+	tier.Lab(t)
 	if release, _ := os.ReadFile("/etc/os-release"); !strings.Contains(string(release), "\nID=debian\n") {
 		need.Missing(t, "needs Debian")
 	}

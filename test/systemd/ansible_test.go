@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/test/manual"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const (
@@ -30,6 +31,7 @@ const (
 // TestAnsible types the command of docs/install.md again and again. After the installation the
 // address must stay where it is, whether a run succeeds or fails.
 func TestAnsible(t *testing.T) {
+	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.Ansible))
 	t.Parallel()
 	s := newSite(t, engine{kind: nspawn.Ansible, unit: "ssh.service"})

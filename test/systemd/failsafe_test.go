@@ -9,10 +9,12 @@ import (
 
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestSharedArbiterIsAway has a pair outlive its ledger with the files that init wrote.
 func TestSharedArbiterIsAway(t *testing.T) {
+	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.PostgreSQL))
 	t.Parallel()
 	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.PostgreSQL })])

@@ -15,6 +15,7 @@ import (
 	"github.com/solevip/solevip/test/manual"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // firewall is one way to keep a machine's rules. Each lets ssh in, and keeps port 8080 closed.
@@ -48,6 +49,7 @@ var (
 // TestFirewalls follows docs/install.md. Whatever a firewall does, the address stays and the
 // machine keeps its own rules.
 func TestFirewalls(t *testing.T) {
+	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.Firewalls))
 	t.Parallel()
 	s := newSite(t, engine{kind: nspawn.Firewalls, unit: "nftables.service"})

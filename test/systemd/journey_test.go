@@ -14,6 +14,7 @@ import (
 	"github.com/solevip/solevip/test/manual"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // journey is the life of a pair, in order. Each step begins where the one before it ended.
@@ -35,6 +36,7 @@ var journey = []struct {
 }
 
 func TestFromTheREADMEToLeaving(t *testing.T) {
+	tier.Lab(t)
 	for _, e := range engines {
 		t.Run(string(e.kind), func(t *testing.T) {
 			need.Available(t, nspawn.Available(e.kind))
@@ -52,6 +54,7 @@ func TestFromTheREADMEToLeaving(t *testing.T) {
 // TestADatabaseIsAddedLater follows docs/databases.md in a cluster that was set up without one.
 // TestSharedArbiterIsAway does the same with PostgreSQL.
 func TestADatabaseIsAddedLater(t *testing.T) {
+	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.MariaDB))
 	t.Parallel()
 	s := newSite(t, engines[slices.IndexFunc(engines, func(e engine) bool { return e.kind == nspawn.MariaDB })])

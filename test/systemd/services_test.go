@@ -11,11 +11,13 @@ import (
 	"github.com/solevip/solevip/test/deaddisk"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestServices follows two units of a package from their adoption to the removal of solevip. The
 // store is above the addresses, and the front listens on the address.
 func TestServices(t *testing.T) {
+	tier.Long(t)
 	need.Available(t, nspawn.Available(nspawn.None))
 	t.Parallel()
 	s := newSite(t, engine{kind: nspawn.None, unit: store})

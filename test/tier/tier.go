@@ -47,12 +47,22 @@ func Exhaustive() bool { return requested() == LevelAll }
 // Strict reports whether a tier was requested by name, so that all its tests must run.
 func Strict() bool { return os.Getenv(Variable) != "" }
 
+// QuickOnly reports that no marked test and no benchmark will run, so that a TestMain need not
+// prepare for them.
+func QuickOnly() bool {
+	flag.Parse()
+	return !runs(LevelLab) && flag.Lookup("test.bench").Value.String() == ""
+}
+
 func mark(t testing.TB, l Level) {
 	t.Helper()
-	named := !Strict() && flag.Lookup("test.run").Value.String() != ""
-	if l > requested() && !named {
+	if !runs(l) {
 		Skip(t, Elsewhere, "run by make test-"+l.String())
 	}
+}
+
+func runs(l Level) bool {
+	return l <= requested() || !Strict() && flag.Lookup("test.run").Value.String() != ""
 }
 
 func requested() Level {

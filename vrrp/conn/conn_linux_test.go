@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -21,6 +22,7 @@ import (
 var compareAddrs = cmpopts.EquateComparable(netip.Addr{})
 
 func TestMulticastServesManyRouters(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	a := listen(t, l.a, conn.Options{Interface: "left"})
 	b := listen(t, l.b, conn.Options{Interface: "right"})
@@ -58,6 +60,7 @@ func TestMulticastServesManyRouters(t *testing.T) {
 }
 
 func TestUnicast(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	a := listen(t, l.a, conn.Options{Interface: "left", Peers: []netip.Addr{right, right2}})
 	b := listen(t, l.b, conn.Options{Interface: "right", Source: right2, Peers: []netip.Addr{left}})
@@ -113,6 +116,7 @@ func sentinel(t *testing.T, l link, unicast, group *listener) {
 }
 
 func TestDrops(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	// Without these the kernel drops packets from our own addresses before we can.
 	for _, s := range []string{"all.accept_local=1", "right.accept_local=1", "all.rp_filter=0", "right.rp_filter=0"} {
@@ -173,6 +177,7 @@ func TestDrops(t *testing.T) {
 }
 
 func TestOtherGroupsAreNotHeard(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	other := netip.MustParseAddr("224.0.0.19")
 	a := listen(t, l.a, conn.Options{Interface: "left", Group: other})
@@ -197,6 +202,7 @@ func TestOtherGroupsAreNotHeard(t *testing.T) {
 }
 
 func TestListenRefuses(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	command(t, "ip", "-n", l.b, "link", "add", "bare", "type", "veth", "peer", "name", "bare2")
 	addr := netip.MustParseAddr
@@ -236,6 +242,7 @@ func TestListenRefuses(t *testing.T) {
 }
 
 func TestRunEnds(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	within(t, l.a, func() error {
 		c, err := conn.Listen(conn.Options{Interface: "left"})
@@ -262,6 +269,7 @@ func TestRunEnds(t *testing.T) {
 }
 
 func TestSendReportsWhatItCouldNotSend(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	a := listen(t, l.a, conn.Options{Interface: "left"})
 	b := listen(t, l.b, conn.Options{Interface: "right"})

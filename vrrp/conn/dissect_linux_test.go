@@ -13,12 +13,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
 
 // TestWiresharkAgrees has tcpdump catch what we send and tshark take it apart.
 func TestWiresharkAgrees(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "tcpdump", "tshark")
 	l := newLink(t)
 	file := filepath.Join(t.TempDir(), "adverts.pcap")

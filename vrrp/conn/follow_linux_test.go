@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -93,6 +94,7 @@ func (f *follower) hears(t *testing.T, from *listener, vrid uint8) {
 
 // A Follower goes on when its interface was made anew, and when that has another address.
 func TestFollowerOutlivesItsInterface(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	l := newLink(t)
 	peer := listen(t, l.b, conn.Options{Interface: "right"})

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -16,6 +17,7 @@ import (
 // TestAdvertsFromTheVirtualMAC has tcpdump catch what is sent with a virtual router's MAC address, tshark take it apart,
 // and another Conn hear it: but for the source it is like any other advert (RFC 9568 section 7.2).
 func TestAdvertsFromTheVirtualMAC(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "tcpdump", "tshark")
 	l := newLink(t)
 	file := filepath.Join(t.TempDir(), "adverts.pcap")
@@ -53,6 +55,7 @@ func TestAdvertsFromTheVirtualMAC(t *testing.T) {
 
 // TestVirtualMACNeedsFrames refuses what can't be done.
 func TestVirtualMACNeedsFrames(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	for name, o := range map[string]conn.Options{
 		"not asked for": {Interface: "left"},
@@ -66,6 +69,7 @@ func TestVirtualMACNeedsFrames(t *testing.T) {
 
 // TestLongAdvertsAreStillSent: the kernel sends in fragments what is too long for a frame.
 func TestLongAdvertsAreStillSent(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	a := listen(t, l.a, conn.Options{Interface: "left", IPv6: true, Frames: true})
 	b := listen(t, l.b, conn.Options{Interface: "right", IPv6: true})

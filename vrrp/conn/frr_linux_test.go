@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -20,6 +21,7 @@ import (
 // a better one, as TestKeepalived does. FRR speaks multicast alone, and of version 3 over IPv4 the checksum
 // with a pseudo-header (release 8.4, which Debian 12 has).
 func TestFRR(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	programs := frrPrograms(t)
 	for _, r := range []neighbour{

@@ -17,11 +17,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
 
 func TestMulticastOverIPv6(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	a := listen(t, l.a, conn.Options{Interface: "left", IPv6: true})
 	b := listen(t, l.b, conn.Options{Interface: "right", IPv6: true})
@@ -64,6 +66,7 @@ func TestMulticastOverIPv6(t *testing.T) {
 
 // TestNeighbourWithALinkLocalAddressOfAnotherLink is no loop: containers' bridges commonly have fe80::1, and so have routers.
 func TestNeighbourWithALinkLocalAddressOfAnotherLink(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	command(t, "ip", "-n", l.b, "link", "add", "inner", "type", "veth", "peer", "name", "outer")
 	command(t, "ip", "-n", l.b, "link", "set", "inner", "up")
@@ -81,6 +84,7 @@ func TestNeighbourWithALinkLocalAddressOfAnotherLink(t *testing.T) {
 // TestGroupIsJoined: switches learn by MLD who wants the group, so the kernel must be in it, also after the cable
 // was away for a while.
 func TestGroupIsJoined(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	a := listen(t, l.a, conn.Options{Interface: "left", IPv6: true})
 	b := listen(t, l.b, conn.Options{Interface: "right", IPv6: true})
@@ -114,6 +118,7 @@ func TestGroupIsJoined(t *testing.T) {
 }
 
 func TestUnicastOverIPv6(t *testing.T) {
+	tier.Lab(t)
 	rows := []struct {
 		name     string
 		from, to netip.Addr
@@ -146,6 +151,7 @@ func TestUnicastOverIPv6(t *testing.T) {
 // TestSourceIsNoVirtualAddress: a virtual address that is up already, as after a restart, is newer than the node's
 // own, and the kernel lists it first.
 func TestSourceIsNoVirtualAddress(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	addAddress(t, l.b, "right", "fe80::50/128")
 	addAddress(t, l.b, "right", "fe80::1:0/128")
@@ -165,6 +171,7 @@ func TestSourceIsNoVirtualAddress(t *testing.T) {
 }
 
 func TestDropsOverIPv6(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	unicast := listen(t, l.b, conn.Options{Interface: "right", IPv6: true, Source: global2, Peers: []netip.Addr{global1}})
 	group := listen(t, l.b, conn.Options{Interface: "right", IPv6: true})
@@ -209,6 +216,7 @@ func TestDropsOverIPv6(t *testing.T) {
 
 // TestHopsCanBeAllowed: peers behind a router arrive with less than 255, and how much less is taken is each peer's.
 func TestHopsCanBeAllowed(t *testing.T) {
+	tier.Lab(t)
 	for _, six := range []bool{false, true} {
 		l := newLink(t)
 		from, to, a := left, right, advert(50)
@@ -243,6 +251,7 @@ func TestHopsCanBeAllowed(t *testing.T) {
 
 // TestWiresharkAgreesOverIPv6 has tcpdump catch what we send and tshark take it apart.
 func TestWiresharkAgreesOverIPv6(t *testing.T) {
+	tier.Lab(t)
 	need.Programs(t, "tcpdump", "tshark")
 	l := newLink(t)
 	file := filepath.Join(t.TempDir(), "adverts.pcap")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp"
 	"github.com/solevip/solevip/vrrp/conn"
 )
@@ -88,6 +89,7 @@ func (n neighbour) address() netip.Addr {
 // TestKeepalived backs up a keepalived, takes over when it gives up, keeps a lesser one in
 // backup, and yields to a better one. It is the protocol and nothing else: every wish is granted.
 func TestKeepalived(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	need.Programs(t, "keepalived")
 	for _, r := range neighbours {
@@ -133,6 +135,7 @@ func TestKeepalived(t *testing.T) {
 
 // TestReleasedHolderHandsOver: our priority 0 makes a keepalived in backup take over within its skew.
 func TestReleasedHolderHandsOver(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	need.Programs(t, "keepalived")
 	for _, r := range []neighbour{

@@ -5,10 +5,12 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vrrp/conn"
 )
 
 func TestSourceOfAnotherInterface(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	for _, x := range []struct {
 		source, peer netip.Addr
@@ -35,6 +37,7 @@ func TestSourceOfAnotherInterface(t *testing.T) {
 }
 
 func TestSourcesThatNoOtherInterfaceProvides(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	addAddress(t, l.a, "lo", "fe80::9/64")
 	addAddress(t, l.a, "lo", "198.51.100.1/32")
@@ -59,6 +62,7 @@ func TestSourcesThatNoOtherInterfaceProvides(t *testing.T) {
 }
 
 func TestSharedPeers(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	all := []netip.Addr{left, right2}
 	a := listen(t, l.a, conn.Options{Interface: "left", Peers: all, SharedPeers: true})
@@ -76,6 +80,7 @@ func TestSharedPeers(t *testing.T) {
 
 // The peer would drop adverts from the interface's own address, which isn't listed.
 func TestSharedPeersWithAnAddressOnLo(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	routed := netip.MustParseAddr("198.51.100.1")
 	addAddress(t, l.a, "lo", "198.51.100.1/32")
@@ -96,6 +101,7 @@ func TestSharedPeersWithAnAddressOnLo(t *testing.T) {
 
 // TestAnySource sends the same packets to a Conn that checks sources and to one that doesn't.
 func TestAnySource(t *testing.T) {
+	tier.Lab(t)
 	l := newLink(t)
 	o := conn.Options{Interface: "right", Peers: []netip.Addr{left}, MinTTL: map[netip.Addr]uint8{left: 64}}
 	strict := listen(t, l.b, o)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func lines(findings []service.Finding) (text string) {
@@ -19,6 +20,7 @@ func lines(findings []service.Finding) (text string) {
 }
 
 func TestCheck(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	write(t, pathOf("own"), "#!/bin/sh\n# crm_mon\necho '"+sample+"'")
 	write(t, pathOf("crashes"), "#!/bin/sh\necho No module named boto >&2; exit 1")
@@ -75,6 +77,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestEveryAgentAcceptsItsOwnDefaults(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	paths, _ := filepath.Glob(pathOf("[^.]*"))
 	read := 0

@@ -12,6 +12,7 @@ import (
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/proc"
 	"github.com/solevip/solevip/test/deaddisk"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // scripted is an agent for what real ones can't be made to do. Its actions are files in its state
@@ -86,6 +87,7 @@ func TestOnlyTheThirdTimeOutInARowIsAFailure(t *testing.T) {
 }
 
 func TestAHangingMonitorIsNotRunBesideItself(t *testing.T) {
+	tier.Lab(t)
 	s := scripted(t, nil)
 	disk, thaw := deaddisk.New(t)
 	ctx, hang := deaddisk.Hang(t, disk)
@@ -103,6 +105,7 @@ func TestAHangingMonitorIsNotRunBesideItself(t *testing.T) {
 }
 
 func TestAHangingStartIsNotStopped(t *testing.T) {
+	tier.Lab(t)
 	s := scripted(t, nil)
 	disk, thaw := deaddisk.New(t)
 	ctx, hang := deaddisk.Hang(t, disk)

@@ -12,9 +12,11 @@ import (
 	"github.com/solevip/solevip/internal/service"
 	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/ocf"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestDummy(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	s := newSubject(t, "Dummy", nil)
 	s.finds(service.Stopped, service.Stopped, "")
@@ -46,6 +48,7 @@ type lenient struct{ context.Context }
 func (lenient) Deadline() (time.Time, bool) { return time.Now().Add(5 * time.Second), true }
 
 func TestFilesystemEvictsAShellThatIgnoresTERM(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	dir := t.TempDir()
 	s := newSubject(t, "Filesystem", options{"device": disk(t), "directory": dir, "fstype": "ext4"})
@@ -67,6 +70,7 @@ func TestFilesystemEvictsAShellThatIgnoresTERM(t *testing.T) {
 }
 
 func TestFilesystemLeavesAnotherDiskAlone(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	dir := t.TempDir()
 	shell(t, "mount "+disk(t)+" "+dir)
@@ -90,6 +94,7 @@ func TestFilesystemLeavesAnotherDiskAlone(t *testing.T) {
 }
 
 func TestFilesystemFindsAStrayBindMount(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	dir := t.TempDir()
 	shell(t, "mount "+disk(t)+" "+dir)
@@ -104,6 +109,7 @@ func TestFilesystemFindsAStrayBindMount(t *testing.T) {
 }
 
 func TestNginx(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	dir := t.TempDir()
 	conf, good := dir+"/nginx.conf", ocf.NginxConf("127.0.0.1:80", dir, dir)
@@ -141,6 +147,7 @@ func TestNginx(t *testing.T) {
 }
 
 func TestAnythingIsCleanedUpAfterItsDeath(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	s := newSubject(t, "anything", options{"binfile": "/bin/sleep", "cmdline_options": "600"})
 	s.starts()
@@ -151,6 +158,7 @@ func TestAnythingIsCleanedUpAfterItsDeath(t *testing.T) {
 
 // A mistake must not look like a stray, and a start with it must end in a proved stop.
 func TestAMistakeCostsNoPower(t *testing.T) {
+	tier.Lab(t)
 	useRealAgents(t)
 	dir, device := t.TempDir(), disk(t)
 	write(t, dir+"/nginx.conf", ocf.NginxConf("127.0.0.1:port", dir, dir))

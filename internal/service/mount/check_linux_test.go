@@ -9,6 +9,7 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // finds wants one finding, or none if what is "".
@@ -25,6 +26,7 @@ func (b *bed) finds(refuses bool, what string) {
 
 // The kernel may have no device mapper, so the test plays its claim and its entry in sysfs.
 func TestAPartOfAnotherDeviceIsInvalid(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	holders := "/sys/class/block/${DEV##*/}/holders"
 	b.user(`mkdir -p h/dm-0/dm; echo mpatha >h/dm-0/dm/name; mount --bind h ` + holders + `; play fsck`)
@@ -34,6 +36,7 @@ func TestAPartOfAnotherDeviceIsInvalid(t *testing.T) {
 }
 
 func TestCheck(t *testing.T) {
+	tier.Lab(t)
 	for _, c := range []struct {
 		name, script, device, path, kind, options string
 		refuses                                   bool

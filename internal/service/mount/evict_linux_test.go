@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestStopEndsTheUsers(t *testing.T) {
+	tier.Lab(t)
 	for name, script := range map[string]string{
 		"directory":            `cd "$MNT"; idle`,
 		"removed file":         `exec 3>"$MNT/f"; rm "$MNT/f"; idle`,
@@ -37,6 +39,7 @@ func TestStopEndsTheUsers(t *testing.T) {
 }
 
 func TestStopKillsWhatIgnoresTerm(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.start()
 	user := b.user(`mkfifo fifo; exec 3<>fifo 4>log; trap 'echo term >&4' TERM; cd "$MNT"; echo; while :; do read x <&3 || :; done`)
@@ -49,6 +52,7 @@ func TestStopKillsWhatIgnoresTerm(t *testing.T) {
 
 // The masters don't use the disk themselves, like those of Samba or PHP.
 func TestStopOutrunsUsersThatAreReplaced(t *testing.T) {
+	tier.Lab(t)
 	const pool = `sh -c 'for i in 1 2 3; do
 		while (cd "$MNT/lost+found" && echo && exec sleep 1h); [ $? -gt 128 ]; do :; done 2>/dev/null &
 	done; exec sleep 1h'`
@@ -64,6 +68,7 @@ func TestStopOutrunsUsersThatAreReplaced(t *testing.T) {
 }
 
 func TestStopEndsNoProcessWithoutNeed(t *testing.T) {
+	tier.Lab(t)
 	for _, c := range []struct{ name, script, note, after string }{
 		{"a service's copy", `exec unshare -m --propagation slave sh -c "$IDLE"`, "", ""},
 		{"a private copy", `exec unshare -m sh -c "$IDLE"`, "in the mount namespace of", ""},
@@ -92,6 +97,7 @@ func TestStopEndsNoProcessWithoutNeed(t *testing.T) {
 }
 
 func TestStopNamesWhatItMayNotEnd(t *testing.T) {
+	tier.Lab(t)
 	moveInit := func(b *bed, dir string) {
 		b.sh(`ln -s ` + dir + ` /dev/cwd; kill -USR1 1; while [ -L /dev/cwd ]; do sleep 0.01; done`)
 	}
@@ -120,6 +126,7 @@ func TestStopNamesWhatItMayNotEnd(t *testing.T) {
 }
 
 func TestStopNeverEndsFsck(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.start()
 	fsck := b.user(`umount "$MNT"; play fsck`)
@@ -129,6 +136,7 @@ func TestStopNeverEndsFsck(t *testing.T) {
 }
 
 func TestWhatIsNotItsOwnIsLeftAlone(t *testing.T) {
+	tier.Lab(t)
 	for _, c := range []struct {
 		name, script string
 		state        service.State
@@ -166,6 +174,7 @@ func TestWhatIsNotItsOwnIsLeftAlone(t *testing.T) {
 }
 
 func TestAStopEndsTheRightToUnmount(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.start()
 	b.sh(`umount "$MNT"`)
@@ -177,6 +186,7 @@ func TestAStopEndsTheRightToUnmount(t *testing.T) {
 }
 
 func TestABackupSparesAHolderOnTheSameLoopDevice(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.dev = b.attach("shared")
 	b.spec.Mount.Device = b.dev

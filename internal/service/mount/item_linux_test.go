@@ -12,9 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestStartsAdoptsAndStops(t *testing.T) {
+	tier.Lab(t)
 	for _, kind := range []string{"ext4", "xfs", "btrfs"} {
 		t.Run(kind, func(t *testing.T) {
 			b := newBed(t, kind)
@@ -36,6 +38,7 @@ func TestStartsAdoptsAndStops(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
+	tier.Lab(t)
 	for name, script := range map[string]string{
 		"a link to the device":          `ln -s $DEV link; echo "$PWD/link"`,
 		"a UUID that udev doesn't know": `echo UUID=$(blkid -p -o value -s UUID $DEV)`,
@@ -58,6 +61,7 @@ func TestNames(t *testing.T) {
 }
 
 func TestALabelOnTwoDisksMountsNeither(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.sh("mkfs.ext4 -q -L 'my disk' " + b.attach("snapshot"))
 	b.spec.Mount.Device = "LABEL=my disk"
@@ -67,6 +71,7 @@ func TestALabelOnTwoDisksMountsNeither(t *testing.T) {
 }
 
 func TestASnapshotWithTheSameLabelIsNotTakenForTheDisk(t *testing.T) {
+	tier.Lab(t)
 	for name, script := range map[string]string{
 		"mounted":          `mkdir copy; mount $COPY copy`,
 		"with udev's link": `mkdir -p /dev/disk/by-label; ln -s $COPY '/dev/disk/by-label/my\x20disk'`,
@@ -86,6 +91,7 @@ func TestASnapshotWithTheSameLabelIsNotTakenForTheDisk(t *testing.T) {
 }
 
 func TestAStopLeavesAMountedSnapshotAlone(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.spec.Mount.Device = "LABEL=my disk"
 	b.restart()
@@ -97,6 +103,7 @@ func TestAStopLeavesAMountedSnapshotAlone(t *testing.T) {
 }
 
 func TestBtrfsOnTwoDevices(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "btrfs")
 	b.sh("mkfs.btrfs -qf -L both " + b.attach("first") + " $DEV")
 	b.start()
@@ -107,6 +114,7 @@ func TestBtrfsOnTwoDevices(t *testing.T) {
 }
 
 func TestADeviceThatComesLate(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.spec.Mount.Device = b.dir + "/late"
 	b.restart()
@@ -120,6 +128,7 @@ func TestADeviceThatComesLate(t *testing.T) {
 }
 
 func TestADeviceThatTurnsOutWrongFailsNoStop(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.spec.Mount.Device = b.dir + "/late"
 	b.restart()
@@ -131,6 +140,7 @@ func TestADeviceThatTurnsOutWrongFailsNoStop(t *testing.T) {
 }
 
 func TestAFailedStartSaysWhyAndStops(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.spec.Mount.Options = "notime"
 	b.restart()
@@ -139,6 +149,7 @@ func TestAFailedStartSaysWhyAndStops(t *testing.T) {
 }
 
 func TestASandboxedDaemonMountsNothing(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	const daemon = `env SYSTEMD_EXEC_PID=$$ ` + userRole + `=daemon "$0"`
 	b.contains(b.sh("exec "+daemon), "stopped")
@@ -146,6 +157,7 @@ func TestASandboxedDaemonMountsNothing(t *testing.T) {
 }
 
 func TestFaults(t *testing.T) {
+	tier.Lab(t)
 	for _, c := range []struct{ name, kind, script, why string }{
 		{"remounted", "ext4", `mount -o remount,ro "$MNT"`, "read-only"},
 		{"an error", "ext4", `mount -o remount,errors=remount-ro "$MNT"; echo test >/sys/fs/ext4/${DEV##*/}/trigger_fs_error`, "see dmesg"},
@@ -167,6 +179,7 @@ func TestFaults(t *testing.T) {
 }
 
 func TestReadOnlyOnPurpose(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.spec.Mount.Options = "noatime,ro"
 	b.restart()
@@ -175,6 +188,7 @@ func TestReadOnlyOnPurpose(t *testing.T) {
 
 // No loop device can be removed while it is mounted, so the test hides it.
 func TestAVanishedDeviceIsUnmounted(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "ext4")
 	b.spec.Mount.Device = b.sh(`ln -s $DEV link; echo "$PWD/link"`)
 	b.restart()
@@ -189,6 +203,7 @@ func TestAVanishedDeviceIsUnmounted(t *testing.T) {
 }
 
 func TestStartReadsWhatAnotherNodeWrote(t *testing.T) {
+	tier.Lab(t)
 	b := newBed(t, "xfs")
 	here, there := b.attach("san"), b.attach("san")
 	b.sh("mkswap " + here + "; head -c 8M " + here + " >/dev/null; mkfs.xfs -qf " + there)
@@ -217,6 +232,7 @@ func TestADeadDiskCostsOneGoroutine(t *testing.T) {
 }
 
 func TestAnUnmountThatHangsIsNotStopped(t *testing.T) {
+	tier.Lab(t)
 	san := newBed(t, "ext4")
 	san.start()
 	b := &bed{T: t, dir: san.dir, dev: san.attach(`srv/my\ files/lun`)}

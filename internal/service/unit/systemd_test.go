@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/internal/service"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestTheGateIsOpenFromStartToStop(t *testing.T) {
+	tier.Long(t)
 	const byHand = `'a-gate@b\x2dc'`
 	r := newRig(t, `a-gate@b\x2dc.service`, "a-gate@.service", sleeper+"Restart=always\n")
 	r.refusesStartByHand(byHand)
@@ -32,6 +34,7 @@ func TestTheGateIsOpenFromStartToStop(t *testing.T) {
 }
 
 func TestAFailedStartSaysWhy(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct{ text, why string }{
 		"dies":      {"[Service]\nExecStart=sh -c 'sleep 0.2; exit 2'", "exit status 2; see journalctl -u dies.service"},
 		"pre":       {sleeper + "ExecStartPre=-false\nExecStartPre=sh -c 'exit 3'", "exit status 3"},
@@ -54,6 +57,7 @@ func TestAFailedStartSaysWhy(t *testing.T) {
 }
 
 func TestTheStartLimitDoesNotApply(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "limit.service", "limit.service",
 		"[Unit]\nStartLimitBurst=1\nStartLimitIntervalSec=1h\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=true")
 	r.sh("systemd-run --remain-after-exit -p After=limit.service true") // keeps its counter in memory
@@ -64,6 +68,7 @@ func TestTheStartLimitDoesNotApply(t *testing.T) {
 }
 
 func TestAStopUndoesACancelledStart(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "slow.service", "slow.service", sleeper+"Type=notify")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -77,6 +82,7 @@ func TestAStopUndoesACancelledStart(t *testing.T) {
 }
 
 func TestAWaitingJobCountsOnlyWithAnOpenGate(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "second.service", "first.service", sleeper+"Type=notify",
 		"second.service", sleeper+"[Unit]\nWants=first.service\nAfter=first.service")
 	r.sh("systemctl start --no-block second")
@@ -88,6 +94,7 @@ func TestAWaitingJobCountsOnlyWithAnOpenGate(t *testing.T) {
 }
 
 func TestLeftoversAreEndedAndNamed(t *testing.T) {
+	tier.Long(t)
 	for _, mode := range []string{"process", "none"} {
 		r := newRig(t, mode+".service", mode+".service", "[Service]\nExecStart=sh -c 'sleep 4711 & wait'\nKillMode="+mode)
 		r.start()
@@ -101,6 +108,7 @@ func TestLeftoversAreEndedAndNamed(t *testing.T) {
 }
 
 func TestAStopThatOverrunsEndsInAKill(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "deaf.service", "deaf.service", sleeper+"ExecStop=sleep infinity\nTimeoutStopSec=infinity\nSendSIGKILL=no",
 		"user.service", sleeper+"ExecStop=sleep infinity\n[Unit]\nRequires=deaf.service\nAfter=deaf.service")
 	r.start()
@@ -110,6 +118,7 @@ func TestAStopThatOverrunsEndsInAKill(t *testing.T) {
 }
 
 func TestWhatAUnitTriggersStopsWithIt(t *testing.T) {
+	tier.Long(t)
 	for kind, text := range map[string]string{
 		"timer":  "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms",
 		"path":   "[Path]\nPathExists=/etc",
@@ -129,6 +138,7 @@ func TestWhatAUnitTriggersStopsWithIt(t *testing.T) {
 }
 
 func TestNoOtherUnitPullsItIn(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "pulled.service", "pulled.service", sleeper, "pulled.socket", "[Socket]\nListenFIFO=/run/pulled\nTriggerLimitIntervalSec=1h",
 		"puller.service", sleeper+"[Unit]\nRequires=pulled.service\nAfter=pulled.service")
 	r.sh("systemctl start puller pulled.socket")
@@ -142,6 +152,7 @@ func TestNoOtherUnitPullsItIn(t *testing.T) {
 }
 
 func TestAnAliasThatComesAndGoes(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "alias.service", "real.service", sleeper+"[Install]\nAlias=alias.service")
 	r.sees(service.Stopped, service.Invalid, "not installed")
 	r.sh("systemctl enable real")
@@ -157,6 +168,7 @@ func TestAnAliasThatComesAndGoes(t *testing.T) {
 }
 
 func TestAUnitThatIsMaskedWhileItRunsStopsCleanly(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "masked.service", "masked.service", sleeper)
 	r.start()
 	r.sh("systemctl mask masked")
@@ -166,6 +178,7 @@ func TestAUnitThatIsMaskedWhileItRunsStopsCleanly(t *testing.T) {
 }
 
 func TestAUnitThatLosesItsFileStopsCleanly(t *testing.T) {
+	tier.Long(t)
 	for name, script := range map[string]string{
 		"removed": "rm $F", "spoilt": "echo [Service] >$F", "purged": "systemctl stop purged; rm $F",
 	} {
@@ -181,6 +194,7 @@ func TestAUnitThatLosesItsFileStopsCleanly(t *testing.T) {
 }
 
 func TestASocketsConnectionsStopWithIt(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "each.socket", "each.socket", "[Socket]\nListenStream=127.0.0.1:4713\nAccept=yes",
 		"each@.service", "[Service]\nExecStart=sleep 4713")
 	r.start()
@@ -193,6 +207,7 @@ func TestASocketsConnectionsStopWithIt(t *testing.T) {
 
 // A daemon that starts runs no Check.
 func TestWhatTheNodeNeedsIsNoStrayAndGetsNoGate(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "unlisted.service", "audit.service", sleeper+"[Unit]\nRefuseManualStop=yes", "replica.service", sleeper)
 	r.sh(`cd /etc/systemd/system; mkdir replica.service.d; printf '[Unit]\nAfter=solevip.service' >replica.service.d/solevip.conf
 		systemctl daemon-reload; systemctl start audit replica`)
@@ -206,6 +221,7 @@ func TestWhatTheNodeNeedsIsNoStrayAndGetsNoGate(t *testing.T) {
 }
 
 func TestAnEditedDropInFailsNoStop(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "edited.service", "edited.service", sleeper)
 	r.start()
 	r.sh("sed -i 's/^Condition/#&/' /etc/systemd/system/edited.service.d/*; systemctl daemon-reload")
@@ -215,6 +231,7 @@ func TestAnEditedDropInFailsNoStop(t *testing.T) {
 }
 
 func TestCheck(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "plain.service", "plain.service", sleeper,
 		"once.service", "[Service]\nType=oneshot\nExecStart=true",
 		"broken.service", "[Service]",
@@ -230,6 +247,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestASilentSystemdProvesNothing(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "steady.service", "steady.service", sleeper)
 	r.start()
 	r.sh("systemd-run --unit reexec sh -c 'for i in 1 2 3; do systemctl daemon-reexec; done; touch /run/reexec'")
@@ -243,6 +261,7 @@ func TestASilentSystemdProvesNothing(t *testing.T) {
 }
 
 func TestOnlyItsOwnDaemonRemovesADropIn(t *testing.T) {
+	tier.Long(t)
 	const dir = "/etc/systemd/system/owned.service.d"
 	r := newRig(t, "owned.service", "owned.service", sleeper)
 	r.start()
@@ -262,6 +281,7 @@ func TestOnlyItsOwnDaemonRemovesADropIn(t *testing.T) {
 }
 
 func TestAReadOnlyEtc(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "early.service", "frozen.service", sleeper)
 	r.must(r.reload())
 	r.sh("mount --bind -o ro /etc/systemd/system /etc/systemd/system")
@@ -277,6 +297,7 @@ func TestAReadOnlyEtc(t *testing.T) {
 
 // The tests run as solevip.service.
 func TestTheShutdownOrderWaitsForNothingAndMakesNoCycle(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t, "kept.service", "kept.service", sleeper, "drbd.service", sleeper+"Type=notify",
 		"between.service", sleeper+"[Unit]\nAfter=solevip.service", "cycle.service", sleeper+"[Unit]\nAfter=between.service")
 	r.sh("systemctl start --no-block drbd between")

@@ -9,9 +9,11 @@ import (
 
 	"github.com/solevip/solevip/test/guest"
 	"github.com/solevip/solevip/test/guest/guesttest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestGuestRunsCommands(t *testing.T) {
+	tier.Long(t)
 	m := guesttest.Start(t)
 	const word = `it's "$one" word`
 	out, err := m.RunWithInput(t.Context(), "cat; "+guest.Quote("echo", word)+"; echo no >&2; exit 3", "input ")
@@ -25,6 +27,7 @@ func TestGuestRunsCommands(t *testing.T) {
 }
 
 func TestGuestLoadsModulesOnDemand(t *testing.T) {
+	tier.Long(t)
 	if !guesttest.Inside(t, "ipvsadm", "tc") {
 		return
 	}
