@@ -50,8 +50,7 @@ func TestEveryKindPlaysTheScenarios(t *testing.T) {
 	}
 }
 
-// playOn plays a scenario with some kinds of server in make test-db, and with the short ones without
-// -db.all.
+// playOn plays a scenario on the short kinds of server, and with -db.all also on the long ones.
 func playOn(t *testing.T, long, short kinds, by manager, s scenario) {
 	played := short
 	if *all {

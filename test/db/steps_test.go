@@ -292,7 +292,7 @@ func (b *bed) catchesUp(writer, partner string) {
 	}
 }
 
-// often is how often something is done, without -db.all and in make test-db.
+// often is how often something is done, without -db.all and with it.
 func (b *bed) often(short, long int) int {
 	if *all {
 		return long

@@ -147,7 +147,10 @@ func TestMakeTargetsExist(t *testing.T) {
 // TestLinksLeadSomewhere looks for the file that each link names, and for the heading in it.
 func TestLinksLeadSomewhere(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]*)#?([^)]*)\)`)
-	texts := documents(t)
+	texts, anchors := documents(t), map[string][]string{}
+	for name, text := range texts {
+		anchors[name] = headings(text)
+	}
 	for name, text := range texts {
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(m[1], "://") {
@@ -159,7 +162,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			}
 			if _, err := os.Stat(filepath.Join(root, to)); err != nil {
 				t.Errorf("%s: link to %s: %v", name, m[1], err)
-			} else if m[2] != "" && !slices.Contains(headings(texts[to]), m[2]) {
+			} else if m[2] != "" && !slices.Contains(anchors[to], m[2]) {
 				t.Errorf("%s: %s has no heading #%s", name, to, m[2])
 			}
 		}
