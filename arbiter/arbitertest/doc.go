@@ -9,6 +9,7 @@ package arbitertest
 
 import (
 	"context"
+	"reflect"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -38,5 +39,8 @@ func Boot(node string) arbiter.Boot {
 // Diff compares two records but for their index, which is each backend's own.
 func Diff(want, got arbiter.Record) string {
 	want.Index, got.Index = 0, 0
+	if reflect.DeepEqual(want, got) { // far cheaper than cmp
+		return ""
+	}
 	return cmp.Diff(want, got, cmpopts.EquateEmpty())
 }

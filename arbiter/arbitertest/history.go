@@ -65,6 +65,9 @@ func Concurrent(t *testing.T, ledgers map[string]Ledger, load Load, disturb func
 		wg.Go(func() { h.writer(ctx, load.Plain) })
 	}
 	disturb()
+	for end := time.Now().Add(patience); !h.varied() && time.Now().Before(end); {
+		sleep(ctx, commandEvery) // a busy machine has completed too few operations so far
+	}
 	cancel()
 	wg.Wait()
 	h.check(t)
@@ -277,9 +280,15 @@ func (h *history) explain() string {
 	return b.String()
 }
 
-func (h *history) check(t *testing.T) {
-	t.Helper()
-	unknown, refused, reads := 0, 0, 0
+// varied reports whether the history has both reads and refusals.
+func (h *history) varied() bool {
+	_, refused, reads := h.count()
+	return refused > 0 && reads > 0
+}
+
+func (h *history) count() (unknown, refused, reads int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	for _, op := range h.ops {
 		switch o := op.Output.(output); {
 		case o.unknown:
@@ -290,10 +299,16 @@ func (h *history) check(t *testing.T) {
 			reads++
 		}
 	}
+	return unknown, refused, reads
+}
+
+func (h *history) check(t *testing.T) {
+	t.Helper()
+	unknown, refused, reads := h.count()
 	began := time.Now()
 	result := h.judge()
 	t.Logf("%d operations, %d of them reads, %d refused, %d of unknown outcome; judged in %v: %s", len(h.ops), reads, refused, unknown, time.Since(began).Round(time.Millisecond), result)
-	if reads == 0 || refused == 0 {
+	if !h.varied() {
 		t.Errorf("the history says too little")
 	}
 	switch result {

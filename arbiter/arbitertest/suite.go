@@ -69,7 +69,7 @@ func (w *twin) propose(c arbiter.Command) error {
 	if d := Diff(want, got); d != "" {
 		w.t.Fatalf("%v (%v): the record differs (-Apply +backend):\n%s", c, err, d)
 	}
-	if Diff(w.record, got) != "" && got.Index <= w.record.Index {
+	if got.Index <= w.record.Index && Diff(w.record, got) != "" {
 		w.t.Fatalf("%v: index %d after %d", c, got.Index, w.record.Index)
 	}
 	if got.Index < w.record.Index {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // someBatch has commands of one node, which may build on each other.
@@ -29,6 +30,7 @@ func someBatch(cs *arbitertest.Commands, r arbiter.Record) (cmds []arbiter.Comma
 }
 
 func TestABatchDependsOnNothingButItsNeeds(t *testing.T) {
+	t.Parallel()
 	outcome := func(v *view, cmds []arbiter.Command) (d difference, codes []arbiter.Code) {
 		next, refusals := applyAll(v.record, cmds)
 		for _, err := range refusals {
@@ -159,6 +161,8 @@ func TestBatchesGrowWhereTheyAreQuick(t *testing.T) {
 }
 
 func TestABatchThatIsTooLargeGoesInParts(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--max-request-bytes=100000")
 	l := newCluster(t, e, longTTL, "a")["a"]
 	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})

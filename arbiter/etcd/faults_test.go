@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // faults are inflicted one after the other, while three nodes beat, read and propose. As long as a
@@ -22,7 +23,7 @@ func faults(t *testing.T, e *members) {
 	say := func(format string, args ...any) {
 		t.Logf("%v: "+format, append([]any{time.Since(began).Round(time.Millisecond)}, args...)...)
 	}
-	arbitertest.Concurrent(t, asBackends(ledgers), arbitertest.Load{Seed: 3, TTL: longTTL, Plain: e.plain(), NotProposed: arbiter.ErrNotProposed}, func() {
+	arbitertest.Concurrent(t, asBackends(ledgers), arbitertest.Load{Seed: 3, TTL: tier.Limit(longTTL), Plain: e.plain(), NotProposed: arbiter.ErrNotProposed}, func() {
 		wait(300 * time.Millisecond)
 		e.t = t
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // clusters numbers the ledgers of the tests, so that each test has its own on shared servers.
@@ -104,23 +105,24 @@ func must(t *testing.T, l *Ledger, c arbiter.Command) arbiter.Record {
 	return r
 }
 
-// eachServer runs a test on three servers of either version.
-func eachServer(t *testing.T, test func(t *testing.T, e *members)) {
-	for name, binary := range map[string]func(*testing.T) string{"Debian's etcd": debianEtcd, "current etcd": currentEtcd} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, startEtcd(t, binary(t)))
-		})
-	}
+func TestEtcd(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	conforms(t, startEtcd(t, debianEtcd(t)))
 }
 
-func TestEtcd(t *testing.T) {
-	eachServer(t, func(t *testing.T, e *members) {
-		arbitertest.Run(t, arbitertest.Real, func(t *testing.T, nodes ...string) map[string]arbitertest.Ledger {
-			return asBackends(newCluster(t, e, longTTL, nodes...))
-		})
-		t.Run("spans", func(t *testing.T) { spansOnEtcd(t, e) })
-		t.Run("imports", func(t *testing.T) { importsOnEtcd(t, e) })
-		t.Run("faults", func(t *testing.T) { faults(t, e) })
+func TestCurrentEtcd(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	conforms(t, startEtcd(t, currentEtcd(t)))
+}
+
+// conforms runs the tests that every version of etcd must pass.
+func conforms(t *testing.T, e *members) {
+	arbitertest.Run(t, arbitertest.Real, func(t *testing.T, nodes ...string) map[string]arbitertest.Ledger {
+		return asBackends(newCluster(t, e, longTTL, nodes...))
 	})
+	t.Run("spans", func(t *testing.T) { spansOnEtcd(t, e) })
+	t.Run("imports", func(t *testing.T) { importsOnEtcd(t, e) })
+	t.Run("faults", func(t *testing.T) { faults(t, e) })
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // preferred is the member that a ledger asks first.
@@ -27,6 +28,7 @@ const hops = 4
 // A take whose answer is lost is carried out all the same, and the next attempt, at another member,
 // must find that out instead of being refused by its own success.
 func TestALostAnswerIsFoundOut(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	ls := newCluster(t, e, slowTTL, "a", "b") // half of it must be enough for what is asked twice, however busy the machine is
@@ -51,7 +53,7 @@ func TestALostAnswerIsFoundOut(t *testing.T) {
 		})
 		if took < ls["a"].timing.attempt {
 			t.Errorf("%v: answered after %v: nothing was lost", c, took)
-		} else if took > ls["a"].opt.TTL/2+hops*lag {
+		} else if took > tier.Limit(ls["a"].opt.TTL/2+hops*lag) {
 			t.Errorf("%v: answered after %v, and etcd took %v: that is too late for a ttl of %v", c, took, lag, ls["a"].opt.TTL)
 		}
 		m.clients.Heal()
@@ -68,6 +70,7 @@ func TestALostAnswerIsFoundOut(t *testing.T) {
 // A beat whose answer is lost for so long that the node's others have pushed it out of what the ledger remembers counts once, whatever is
 // known of it in the end.
 func TestALostBeatThatWasOverwrittenCountsOnce(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	other := newCluster(t, e, slowTTL, "a")["a"]
@@ -110,6 +113,7 @@ func TestALostBeatThatWasOverwrittenCountsOnce(t *testing.T) {
 // A node whose connections carried nothing while the others went on, and while the revisions that it
 // would go on from were compacted, must see the newest when they do again, and nothing older.
 func TestAWatchSurvivesCompaction(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	ls := newCluster(t, e, longTTL, "a")
@@ -161,6 +165,7 @@ func TestAWatchSurvivesCompaction(t *testing.T) {
 
 // A member that hangs keeps its connections; only time tells.
 func TestAMemberThatHangsIsLeft(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	ls := newCluster(t, e, longTTL, "a")
@@ -190,7 +195,7 @@ func TestAMemberThatHangsIsLeft(t *testing.T) {
 			must(t, l, arbiter.Beat{Boot: arbitertest.Boot("a")})
 			took = time.Since(began)
 		})
-		if took > l.opt.TTL/4+hops*lag {
+		if took > tier.Limit(l.opt.TTL/4+hops*lag) {
 			t.Errorf("a beat took %v past a member that hangs, and etcd %v; the next is due after %v", took, lag, l.opt.TTL/4)
 		}
 		if e.preferred(l) == m {
@@ -201,6 +206,7 @@ func TestAMemberThatHangsIsLeft(t *testing.T) {
 }
 
 func TestWithoutAMajorityNothingIsAgreed(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	ls := newCluster(t, e, longTTL, "a")

@@ -20,6 +20,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const quickSurveys = 100 * time.Millisecond
@@ -37,6 +38,7 @@ func hasWarning(l *Ledger, parts ...string) bool {
 }
 
 func TestAnAbsentMemberIsAWarning(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	m := e.members[(slices.Index(e.members, e.leader())+1)%3]
@@ -217,6 +219,7 @@ func relay(receive, send func(any) error) error {
 }
 
 func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--bcrypt-cost", "4", "--quota-backend-bytes", "2097152")
 	enableAuth(t, e.client())

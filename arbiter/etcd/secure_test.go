@@ -11,10 +11,12 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A user that may do nothing but read and write its ledger's prefix, over mutual TLS.
 func TestTLSAndAUserOfItsOwn(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if _, err := cert.Init(dir, "orders"); err != nil {

@@ -181,6 +181,7 @@ func (e *members) start(m *member) {
 		"--listen-peer-urls", "http://" + arbitertest.Local(m.peer), "--initial-advertise-peer-urls", "http://" + m.peers.Address(),
 		"--initial-cluster", strings.Join(peers, ","), "--initial-cluster-token", "test",
 		"--heartbeat-interval", "50", "--election-timeout", "500", "--snapshot-count", "1000",
+		"--unsafe-no-fsync", // the tests kill processes, which loses no written data
 	}, e.extra...)...)
 	m.process.Stdout, m.process.Stderr = log, log
 	m.process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // withThousands is a ledger in which a holds 5,000 groups with long names.
@@ -38,6 +39,8 @@ func askSize(ctx context.Context, l *Ledger) requestLimit {
 }
 
 func TestALedgerThatOutgrowsEtcdsRequestsWarns(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	l := withThousands(t, e)
 	e.until("a warning", func(ctx context.Context) bool {
@@ -46,17 +49,24 @@ func TestALedgerThatOutgrowsEtcdsRequestsWarns(t *testing.T) {
 }
 
 func TestOneCommandChangesThousandsOfGroups(t *testing.T) {
-	for name, binary := range map[string]func(*testing.T) string{"Debian's etcd": debianEtcd, "current etcd": currentEtcd} {
-		t.Run(name, func(t *testing.T) {
-			e := startEtcdAt(t, "http", nil, binary(t), "--max-request-bytes=8000000")
-			l := withThousands(t, e)
-			e.until("a large request accepted", func(ctx context.Context) bool { return askSize(ctx, l).accepted > 2<<20 })
-			was, is := arbitertest.Boot("a"), arbitertest.Boot("a")
-			is.Kernel = "rebooted"
-			r := must(t, l, arbiter.Register{Boot: is, Seen: l.known().record.Nodes["a"].Beat})
-			if len(r.Groups) != 5000 || r.Involves(was) {
-				t.Errorf("the former boot holds %d of %d groups", len(r.HeldBy(was)), len(r.Groups))
-			}
-		})
+	tier.Lab(t)
+	t.Parallel()
+	changeThousands(t, debianEtcd(t))
+}
+
+func TestOneCommandChangesThousandsOfGroupsOnCurrentEtcd(t *testing.T) {
+	tier.Long(t)
+	changeThousands(t, currentEtcd(t))
+}
+
+func changeThousands(t *testing.T, binary string) {
+	e := startEtcdAt(t, "http", nil, binary, "--max-request-bytes=8000000")
+	l := withThousands(t, e)
+	e.until("a large request accepted", func(ctx context.Context) bool { return askSize(ctx, l).accepted > 2<<20 })
+	was, is := arbitertest.Boot("a"), arbitertest.Boot("a")
+	is.Kernel = "rebooted"
+	r := must(t, l, arbiter.Register{Boot: is, Seen: l.known().record.Nodes["a"].Beat})
+	if len(r.Groups) != 5000 || r.Involves(was) {
+		t.Errorf("the former boot holds %d of %d groups", len(r.HeldBy(was)), len(r.Groups))
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestSpaceWarning(t *testing.T) {
@@ -36,6 +37,7 @@ func TestSpaceWarning(t *testing.T) {
 }
 
 func TestAnEtcdThatFillsUp(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcdAt(t, "http", nil, debianEtcd(t), "--quota-backend-bytes", "8388608")
 	c := e.client()

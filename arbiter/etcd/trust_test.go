@@ -13,6 +13,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/arbitertest"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // backup copies the data of every member while none runs; restore puts it back.
@@ -91,6 +92,7 @@ func confirm(t *testing.T, e *members, l *Ledger, reason string) {
 }
 
 func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	ls := newCluster(t, e, shortTTL, "a", "b")
@@ -152,6 +154,7 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 }
 
 func TestAnEmptiedEtcdIsNoNewLedger(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	ls := newCluster(t, e, shortTTL, "a")
@@ -192,6 +195,7 @@ func TestAnEmptiedEtcdIsNoNewLedger(t *testing.T) {
 // A node without a memory meets a ledger that was brought to an etcd that it was not made on, and what
 // an operator then confirms goes by the ledger alone.
 func TestALedgerOnAnotherEtcdIsRefusedToo(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	o := testOptions(t, e, shortTTL, "moved", "a")
@@ -216,6 +220,7 @@ func TestALedgerOnAnotherEtcdIsRefusedToo(t *testing.T) {
 }
 
 func TestHandWrittenKeysAreRefusedByName(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	for name, c := range map[string]struct{ key, value, want string }{
@@ -236,6 +241,7 @@ func TestHandWrittenKeysAreRefusedByName(t *testing.T) {
 }
 
 func TestLeftoversAreCleanedButWhatMatters(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
 	ls := newCluster(t, e, slowTTL, "a", "b", "c") // the clean-up makes one attempt
