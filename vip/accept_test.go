@@ -7,18 +7,22 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A deaf address is found by its neighbours, takes no packets, and is a router nevertheless: Accept_Mode false (RFC 9568 section 6.1).
 func TestDeafAddress(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(func(o *Options) {
 		db := o.Addresses["db"]
 		o.Addresses = map[string][]Address{"db": {db[0], db[1]}, "web": o.Addresses["web"]}
 		o.Addresses["db"][0].Deaf, o.Addresses["db"][1].Deaf = true, true
 	})
-	s.bind(k, "db", 20*time.Second)
-	s.bind(k, "web", 20*time.Second)
+	s.bind(k, "db", time.Minute)
+	s.bind(k, "web", time.Minute)
 	if !s.serves(s.client, spare4) {
 		t.Fatal("an address that isn't deaf doesn't answer")
 	}

@@ -14,16 +14,20 @@ import (
 
 	"github.com/mdlayher/arp"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A client whose neighbour table has the former holder learns the new one from the announcement alone.
 func TestAnnouncementMovesTheClient(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		s.run("ip", "-n", s.client, "neigh", "replace", addr.String(), "lladdr", "02:00:00:00:00:99", "dev", "wire", "nud", "stale")
 	}
-	s.bind(k, "db", 10*time.Second)
+	s.bind(k, "db", time.Minute)
 	if err := k.Announce(t.Context(), "db"); err != nil {
 		t.Fatal(err)
 	}
@@ -36,12 +40,14 @@ func TestAnnouncementMovesTheClient(t *testing.T) {
 
 // The burst has a request and a reply, both naming the address as sender and as target.
 func TestAnnouncementIsRequestAndReply(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	fd := 0
 	s.inside(s.clientFile, func() { fd = packetSocket(t) })
 	defer unix.Close(fd)
-	s.bind(k, "db", 10*time.Second)
+	s.bind(k, "db", time.Minute)
 	if err := k.Announce(t.Context(), "db"); err != nil {
 		t.Fatal(err)
 	}
@@ -65,6 +71,8 @@ func TestAnnouncementIsRequestAndReply(t *testing.T) {
 }
 
 func TestAnnouncementNeedsAPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	if err := k.Announce(t.Context(), "db"); !errors.Is(err, ErrNoPermit) {
@@ -85,6 +93,8 @@ func TestAnnouncementNeedsAPermit(t *testing.T) {
 
 // A burst that a freeze interrupted is not finished after the permit's end: it would lead clients astray.
 func TestThawedAnnouncementIsCutOff(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	clock := &frozenClock{s: s, left: -1}
 	k := s.kernel(func(o *Options) { o.Clock = clock.now })
@@ -105,11 +115,13 @@ func TestThawedAnnouncementIsCutOff(t *testing.T) {
 
 // One group's permit that ends in a burst for many is no reason to leave the others unannounced.
 func TestAnnouncementOfOthersGoesOn(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	clock := &frozenClock{s: s, left: -1}
 	k := s.kernel(func(o *Options) { o.Clock = clock.now })
 	s.run("ip", "-n", s.client, "neigh", "replace", spare4.String(), "lladdr", "02:00:00:00:00:99", "dev", "wire", "nud", "stale")
-	s.bind(k, "web", 10*time.Second)
+	s.bind(k, "web", time.Minute)
 	clock.until = s.bind(k, "db", 400*time.Millisecond).Until()
 	clock.left = 2
 	err := k.Announce(t.Context(), "db", "web")
@@ -123,6 +135,8 @@ func TestAnnouncementOfOthersGoesOn(t *testing.T) {
 
 // Nothing is said of an address that was given up meanwhile: its next holder may have announced it by then.
 func TestUnbindEndsAnAnnouncement(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	var k *Kernel
 	left := -1
@@ -136,7 +150,7 @@ func TestUnbindEndsAnAnnouncement(t *testing.T) {
 			return s.now()
 		}
 	})
-	s.bind(k, "db", 10*time.Second)
+	s.bind(k, "db", time.Minute)
 	left = 2 // to check the permit, and before the first frame
 	if err := k.Announce(t.Context(), "db"); !errors.Is(err, ErrNoPermit) {
 		t.Errorf("got %v, want ErrNoPermit", err)

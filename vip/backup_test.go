@@ -7,11 +7,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A backup has the link of its virtual router, too, with the same MAC address as the active router's. Adverts from
 // that address must reach the backup all the same, or it takes the active router for dead.
 func TestABackupHearsItsOwnVirtualMAC(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.kernel(virtual)
 	s.onClient("ip", "link", "add", "link", "wire", "name", "active", "address", virtualMAC, "type", "macvlan", "mode", "private")
@@ -40,9 +44,11 @@ func TestABackupHearsItsOwnVirtualMAC(t *testing.T) {
 
 // A daemon of an earlier release left the link in a mode that swallows those adverts. It is changed with the addresses up.
 func TestALinkInTheFormerModeIsChangedInPlace(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(virtual)
-	s.bind(k, "db", 10*time.Second)
+	s.bind(k, "db", time.Minute)
 	index := must(s.index("vrrp.50"))
 	s.onNode("ip", "link", "set", "vrrp.50", "type", "macvlan", "mode", "private")
 	if err := k.ensureVirtualMACs(k.groups.byName["db"]); err != nil {

@@ -7,10 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // test/balancing shows the same with IPVS, which this kernel may lack.
 func TestMarkedPacketsPassOnlyWithAPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	with, own := netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("127.0.0.7")
 	group := func(o *Options) {

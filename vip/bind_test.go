@@ -15,8 +15,11 @@ import (
 )
 
 func TestBoundAddressAnswersUntilUnbind(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		t.Run(addr.String(), func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel()
 			p := s.probe(addr)
@@ -25,7 +28,7 @@ func TestBoundAddressAnswersUntilUnbind(t *testing.T) {
 				t.Fatalf("answered before Bind: %d resolved, %d echoed", r, e)
 			}
 
-			s.bind(k, "db", 10*time.Second)
+			s.bind(k, "db", time.Minute)
 			within(t, patience, "resolved and echoed", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
 			if !s.serves(s.node, addr) {
 				t.Error("the holder itself can't reach the address")
@@ -72,6 +75,8 @@ func (s *stage) group(k *Kernel, name string) GroupStatus {
 }
 
 func TestAddressesAreBoundAsHostsUnlessKept(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(func(o *Options) {
 		o.Addresses = map[string][]Address{
@@ -92,6 +97,8 @@ func TestAddressesAreBoundAsHostsUnlessKept(t *testing.T) {
 }
 
 func TestBindRefuses(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	over := s.permit("db", 30*time.Millisecond)
@@ -125,6 +132,8 @@ func TestBindRefuses(t *testing.T) {
 }
 
 func TestMissingInterfaceIsNamed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(func(o *Options) {
 		o.Addresses = map[string][]Address{"db": {{Prefix: netip.PrefixFrom(vip4, 32), Interface: "gone0"}}}
@@ -139,6 +148,8 @@ func TestMissingInterfaceIsNamed(t *testing.T) {
 }
 
 func TestSecondDaemonOfAClusterIsRefused(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	if !k.guard.Owned() {
@@ -158,6 +169,8 @@ func TestSecondDaemonOfAClusterIsRefused(t *testing.T) {
 }
 
 func TestCloseLeavesNothingUnlessUp(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	s.bind(k, "db", time.Minute)
@@ -181,6 +194,8 @@ func TestCloseLeavesNothingUnlessUp(t *testing.T) {
 
 // A node that doesn't hold an address is still a client of it: it reaches the holder, and learns from announcements.
 func TestBystanderReachesTheHolder(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.kernel()
 	s.run("ip", "-n", s.client, "addr", "add", vip4.String()+"/32", "dev", "wire")
@@ -206,6 +221,7 @@ func TestBystanderReachesTheHolder(t *testing.T) {
 func (s *stage) kernelIn(ns namespace, name string) (k *Kernel) {
 	s.t.Helper()
 	var err error
+	awaitClosed()
 	s.inside(ns, func() { k, err = Open(Options{Name: name, Addresses: addrs, Clock: s.now}) })
 	if err != nil {
 		s.t.Fatal(err)

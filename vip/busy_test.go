@@ -11,11 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestABusyMachineLetsGoAtOnce: with many tracked connections the release of one group must neither take long nor hold up the renewal of
 // another.
 func TestABusyMachineLetsGoAtOnce(t *testing.T) {
+	tier.Long(t)
 	s := newStage(t)
 	k := s.kernel()
 	s.bind(k, "db", time.Minute)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/neighbour"
 )
 
@@ -61,7 +62,7 @@ func (g *reports) but(mac net.HardwareAddr) []claim.Stranger {
 func (s *stage) asksUntil(k *Kernel, what string, holds func() bool) {
 	s.t.Helper()
 	var asked time.Time
-	within(s.t, 30*time.Second, what, func() bool {
+	within(s.t, patience, what, func() bool {
 		if time.Since(asked) > 300*time.Millisecond {
 			asked = time.Now()
 			if err := k.Ask("db"); err != nil {
@@ -86,8 +87,11 @@ func (s *stage) clientTakes(addrs ...netip.Addr) {
 // Somebody else has the addresses. The node hears of it before it holds them, through its own
 // guard, and while it does.
 func TestConflictIsReported(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, held := range []bool{false, true} {
 		t.Run(map[bool]string{false: "before the claim", true: "while holding"}[held], func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel()
 			heard := s.conflicts(k)
@@ -103,6 +107,8 @@ func TestConflictIsReported(t *testing.T) {
 // The questions are those of somebody who has no address, so that no neighbour learns anything from
 // them.
 func TestQuestionsTeachNobody(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(func(o *Options) {
 		o.Links = map[string][]Link{"db": {{Name: "virtual", Parent: "wire", MAC: VirtualMAC(7, false)}}}
@@ -132,6 +138,8 @@ func TestQuestionsTeachNobody(t *testing.T) {
 // What is no other holder: another interface of the node in the same segment, for which its kernel
 // answers; and another node that asks at the same time.
 func TestNoFalseConflicts(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	// A switch on the client's side, into which the node has a second cable.
 	s.run("ip", "-n", s.client, "link", "add", "switch", "address", s.clientMAC.String(), "type", "bridge")
@@ -176,6 +184,8 @@ func TestNoFalseConflicts(t *testing.T) {
 
 // Two routers are active from one virtual MAC address. VRRP tells them apart, the link hardly does.
 func TestConflictWithTheSameVirtualMAC(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	virtual := VirtualMAC(7, false)
 	k := s.kernel(func(o *Options) {
@@ -200,6 +210,8 @@ func TestConflictWithTheSameVirtualMAC(t *testing.T) {
 
 // A copy of the node runs, which has the node's own address as well as the VIP. It is no proxy.
 func TestCopyOfTheNode(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	heard := s.conflicts(k)
@@ -209,6 +221,8 @@ func TestCopyOfTheNode(t *testing.T) {
 
 // A router with proxy ARP answers for every address. That says nothing.
 func TestProxyARP(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	heard := s.conflicts(k)

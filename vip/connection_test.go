@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // talk is an established connection from the client to a server on the node's address.
@@ -27,7 +29,7 @@ func (s *stage) talk(addr netip.Addr) (client, server net.Conn) {
 			accepted <- c
 		}
 	}()
-	s.inside(s.clientFile, func() { client, err = net.DialTimeout("tcp", at, 5*time.Second) })
+	s.inside(s.clientFile, func() { client, err = net.DialTimeout("tcp", at, patience) })
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -38,6 +40,8 @@ func (s *stage) talk(addr netip.Addr) (client, server net.Conn) {
 
 // A connection doesn't survive the loss of its address: it must not resume when the address comes back.
 func TestConnectionsDieWithTheAddress(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, lose := range map[string]func(*stage, *Kernel){
 		"by Unbind": func(s *stage, k *Kernel) {
 			if err := k.Unbind("db"); err != nil {
@@ -56,6 +60,7 @@ func TestConnectionsDieWithTheAddress(t *testing.T) {
 	} {
 		for _, addr := range []netip.Addr{vip4, vip6} {
 			t.Run(name+", "+addr.String(), func(t *testing.T) {
+				t.Parallel()
 				s := newStage(t)
 				k := s.kernel()
 				s.bind(k, "db", time.Minute)
@@ -68,7 +73,7 @@ func TestConnectionsDieWithTheAddress(t *testing.T) {
 				}
 
 				lose(s, k)
-				s.bind(k, "db", 10*time.Second)
+				s.bind(k, "db", time.Minute)
 				client.SetDeadline(time.Now().Add(500 * time.Millisecond))
 				server.SetDeadline(time.Now().Add(500 * time.Millisecond))
 				if _, err := server.Write([]byte("y")); err == nil {
@@ -84,6 +89,8 @@ func TestConnectionsDieWithTheAddress(t *testing.T) {
 
 // Extending a permit, and restoring what others broke, leave connections alone.
 func TestConnectionsSurviveWhileThePermitLasts(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(shared)
 	s.bind(k, "db", time.Minute)

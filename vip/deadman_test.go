@@ -25,12 +25,15 @@ func interfaceIndex(t testing.TB) int {
 // The kernel ends a permit when nobody is left to do it: the daemon does nothing more, or is gone with its sockets, as
 // SIGKILL leaves it.
 func TestPermitEndsByItself(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, leave := range map[string]func(*Kernel){
 		"daemon hangs": func(*Kernel) {},
 		"daemon dies":  func(k *Kernel) { k.disconnect() },
 	} {
 		for _, addr := range []netip.Addr{vip4, vip6} {
 			t.Run(name+", "+addr.String(), func(t *testing.T) {
+				t.Parallel()
 				inTime(t, 1500*time.Millisecond, func(life time.Duration) error {
 					s := newStage(t)
 					k := s.kernel()
@@ -42,7 +45,7 @@ func TestPermitEndsByItself(t *testing.T) {
 					left := s.now()
 
 					lingered := false
-					within(t, life+3500*time.Millisecond, "the address is off the link", func() bool {
+					within(t, tier.Limit(life+3500*time.Millisecond), "the address is off the link", func() bool {
 						over, on := s.now() > until, s.has(addr)
 						lingered = lingered || on && over
 						return !on
@@ -71,8 +74,11 @@ func TestPermitEndsByItself(t *testing.T) {
 
 // A permit that is renewed in time costs no client a packet.
 func TestExtensionLosesNothing(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		t.Run(addr.String(), func(t *testing.T) {
+			t.Parallel()
 			inTime(t, time.Second, func(life time.Duration) error {
 				s := newStage(t)
 				k := s.kernel()
@@ -128,9 +134,12 @@ func (c *frozenClock) now() time.Duration {
 
 // A daemon that was frozen anywhere in Bind and thaws after its permit's end brings nothing up and reopens nothing.
 func TestThawedBindOpensNothing(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, up := range []bool{false, true} {
 		name := map[bool]string{false: "first bind", true: "extension"}[up]
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			clock := &frozenClock{s: s, left: -1}
 			k := s.kernel(func(o *Options) { o.Clock = clock.now })
@@ -176,8 +185,11 @@ func TestThawedBindOpensNothing(t *testing.T) {
 // A daemon that is frozen, or dead, doesn't see that somebody takes the guard away. Where a table has no owner (before Linux 6.9)
 // what ends the permit then is the addresses' own lifetime: late, as docs/safety.md says, but it does.
 func TestLifetimeIsWhatAFlushedGuardLeaves(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, addr := range []netip.Addr{vip4, vip6} {
 		t.Run(addr.String(), func(t *testing.T) {
+			t.Parallel()
 			inTime(t, 1300*time.Millisecond, func(life time.Duration) error {
 				s := newStage(t)
 				k := s.kernel(shared)
@@ -188,7 +200,7 @@ func TestLifetimeIsWhatAFlushedGuardLeaves(t *testing.T) {
 				p.halt()
 				late := p.last() - until
 				t.Logf("answered until %v after the permit's end", late)
-				if late > 2*time.Second {
+				if late > tier.Limit(2*time.Second) {
 					t.Error("want up to 2 s")
 				}
 				if late <= 0 {
@@ -202,6 +214,8 @@ func TestLifetimeIsWhatAFlushedGuardLeaves(t *testing.T) {
 
 // Where it has one, nobody can.
 func TestFrozenDaemonsGuardCannotBeFlushed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	if !k.guard.Owned() {
@@ -210,7 +224,7 @@ func TestFrozenDaemonsGuardCannotBeFlushed(t *testing.T) {
 	p := s.probe(vip4)
 	until := s.bind(k, "db", time.Second).Until()
 	s.onNode("sh", "-c", "nft flush ruleset; true")
-	within(t, 10*time.Second, "the address is off the link", func() bool { return !s.has(vip4) })
+	within(t, patience, "the address is off the link", func() bool { return !s.has(vip4) })
 	p.halt()
 	if late := p.last() - until; late > 0 {
 		t.Errorf("answered %v after the permit's end", late)

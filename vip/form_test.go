@@ -7,11 +7,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // An address is on its link in the form that was asked for, also after its permit was extended, and on the link that
 // is its own.
 func TestAddressHasItsForm(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.onNode("ip", "link", "add", "side", "type", "veth", "peer", "name", "other")
 	s.onNode("ip", "link", "set", "side", "up")
@@ -67,6 +71,8 @@ func hasLine(text, without string, parts ...string) bool {
 
 // A group whose addresses hooks move has nothing on a link, and its permit and routes all the same.
 func TestGroupWithoutAnAddress(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(func(o *Options) {
 		o.Addresses = map[string][]Address{"db": {}, "web": addrs["web"]}
@@ -97,7 +103,7 @@ func TestGroupWithoutAnAddress(t *testing.T) {
 		t.Errorf("nothing differs, but Reconcile did %v", changes)
 	}
 	s.bind(k, "db", 500*time.Millisecond)
-	within(t, 3*time.Second, "the permit's end takes the route away", func() bool { s.reconcile(k); return !has() })
+	within(t, tier.Limit(3*time.Second), "the permit's end takes the route away", func() bool { s.reconcile(k); return !has() })
 	if up() {
 		t.Error("up after its permit")
 	}

@@ -15,11 +15,14 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // Every layer of the guard is enough alone: with all other chains emptied, an address without a permit that
 // something else put on the link stays silent.
 func TestEachLayerOfTheGuardIsEnough(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	chains := []string{"inet prerouting", "inet input", "inet output", "arp input", "arp output"}
 	for _, tt := range []struct {
 		layer    string
@@ -40,6 +43,7 @@ func TestEachLayerOfTheGuardIsEnough(t *testing.T) {
 		{"inet output", vipLocal, true, true},
 	} {
 		t.Run(fmt.Sprintf("%s, %v", tt.layer, tt.addr), func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			s.kernel(shared, dual)
 			for _, chain := range chains {
@@ -72,6 +76,8 @@ func TestEachLayerOfTheGuardIsEnough(t *testing.T) {
 
 // Whoever lists the machine's rules sees ours among them: nft gives up on a rule that it has no words for.
 func TestGuardCanBeListed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.firewall()
 	k := s.kernel(virtual, func(o *Options) {
@@ -94,6 +100,8 @@ func TestGuardCanBeListed(t *testing.T) {
 
 // What the kernel and other programs say of their own accord is stopped as well.
 func TestGuardStopsUnaskedClaims(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.kernel()
 	four, six := s.probe(vip4), s.probe(vip6)
@@ -129,11 +137,14 @@ func TestGuardStopsUnaskedClaims(t *testing.T) {
 // The guard is about what ends or begins on this node: traffic that it routes to the holder passes,
 // also if it says that it comes from the node.
 func TestRoutedTrafficPasses(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, rules := range map[string]string{
 		"as it is":    "add table ip nat",
 		"masqueraded": "add table ip nat; add chain ip nat after { type nat hook postrouting priority 100; }; add rule ip nat after oifname wire masquerade",
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			s.container()
 			s.onNode("nft", rules)
@@ -151,6 +162,8 @@ func TestRoutedTrafficPasses(t *testing.T) {
 
 // Gateways copy tracked connections to each other. With plain VRRP no start, take-over or move deletes them.
 func TestLenientAddressKeepsItsTrackedConnections(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.firewall()
 	s.onNode("sysctl", "-qw", "net.netfilter.nf_conntrack_icmp_timeout=600")
@@ -178,6 +191,8 @@ func TestLenientAddressKeepsItsTrackedConnections(t *testing.T) {
 
 // Connections that the firewall tracks are forgotten with the address.
 func TestTrackedConnectionsAreForgotten(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	s.onNode("nft", "add table inet fw; add chain inet fw in { type filter hook input priority 0; }; add rule inet fw in ct state established accept")
@@ -185,7 +200,7 @@ func TestTrackedConnectionsAreForgotten(t *testing.T) {
 	if strings.TrimSpace(tracked()) == "none" {
 		need.Missing(t, "needs /proc/net/nf_conntrack to look at")
 	}
-	s.bind(k, "db", 10*time.Second)
+	s.bind(k, "db", time.Minute)
 	s.talk(vip4)
 	other, _ := s.talk(netip.MustParseAddr("10.99.0.1"))
 	if !strings.Contains(tracked(), "dst="+vip4.String()) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 const heldPort = 5432
@@ -29,11 +31,12 @@ func (s *stage) connect(from namespace, addr netip.Addr, port uint16) (p pair) {
 	s.t.Helper()
 	var err error
 	var listener *net.TCPListener
+	awaitClosed()
 	s.inside(s.nodeFile, func() { listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: int(port)}) })
 	s.must(err)
 	defer listener.Close()
 	s.inside(from, func() {
-		p.client, err = net.DialTimeout("tcp", netip.AddrPortFrom(addr, port).String(), 10*time.Second)
+		p.client, err = net.DialTimeout("tcp", netip.AddrPortFrom(addr, port).String(), patience)
 	})
 	s.must(err)
 	p.server, err = listener.Accept()
@@ -91,6 +94,8 @@ func (s *stage) arrives(limit time.Duration, all ...pair) {
 }
 
 func TestAHoldConcernsOnePortOfOneGroup(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	// TCP's own next attempt comes too late for this test, as it does after a long hold.
 	s.onNode("ip", "route", "replace", "10.99.0.0/24", "dev", "wire", "rto_min", "60s")
@@ -106,20 +111,22 @@ func TestAHoldConcernsOnePortOfOneGroup(t *testing.T) {
 		s.connect(s.clientFile, netip.MustParseAddr("10.99.0.1"), heldPort),
 	}
 	s.answer(append(others, held...)...)
-	s.arrives(10*time.Second, others...)
+	s.arrives(patience, others...)
 	s.nothingArrives(held...)
 	if changes := s.reconcile(k); len(changes) > 0 || !k.Holds("db") || k.Holds("web") {
 		t.Errorf("changes %v; holds db: %v, web: %v", changes, k.Holds("db"), k.Holds("web"))
 	}
 
 	s.must(k.Release("db"))
-	s.arrives(10*time.Second, held...)
+	s.arrives(patience, held...)
 	if changes := s.reconcile(k); len(changes) > 0 || strings.Contains(s.onNode("nft", "list", "ruleset"), "hold_") {
 		t.Errorf("the hold left something behind; changes: %v", changes)
 	}
 }
 
 func TestHeldAnswersNeverLeak(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	successor := func(s *stage, k *Kernel, keep []string, change ...func(*Options)) *Kernel {
 		s.must(k.disconnect())
 		k = s.kernel(change...)
@@ -141,6 +148,7 @@ func TestHeldAnswersNeverLeak(t *testing.T) {
 		"a successor holds nothing back":     func(s *stage, k *Kernel) *Kernel { return successor(s, k, []string{"db"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel(withPort)
 			s.bind(k, "db", time.Minute)
@@ -157,7 +165,7 @@ func TestHeldAnswersNeverLeak(t *testing.T) {
 			}
 			for _, p := range append(living, dead...) {
 				p.client.Write([]byte("?")) // a socket that survived would send its answer now
-				if err := p.read(10 * time.Second); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+				if err := p.read(patience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Errorf("%s was not reset: %v", p.name, err)
 				}
 			}
@@ -166,6 +174,8 @@ func TestHeldAnswersNeverLeak(t *testing.T) {
 }
 
 func TestAHoldStaysWhereConnectionsCannotBeDestroyed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(withPort)
 	s.bind(k, "db", time.Minute)
@@ -180,6 +190,8 @@ func TestAHoldStaysWhereConnectionsCannotBeDestroyed(t *testing.T) {
 }
 
 func TestAHoldOutlastsItsProcessAndAFirewallReload(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(withPort, shared)
 	s.bind(k, "db", time.Minute)
@@ -202,10 +214,10 @@ func TestAHoldOutlastsItsProcessAndAFirewallReload(t *testing.T) {
 	}
 	s.nothingArrives(held...)
 	s.must(k.Release("db"))
-	s.arrives(10*time.Second, held...)
+	s.arrives(patience, held...)
 
 	s.onNode("nft", "-f", saved) // that brings back a hold that has ended
 	s.reconcile(k)
 	s.answer(held...)
-	s.arrives(10*time.Second, held...)
+	s.arrives(patience, held...)
 }

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"net/netip"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/mdlayher/ndp"
 	"golang.org/x/sys/unix"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/header"
 )
 
@@ -31,18 +31,21 @@ func dual(o *Options) {
 // The announcement is an unsolicited neighbour advertisement that overrides (RFC 4861 §7.2.6), and it says that the
 // node is a router where it is one.
 func TestAnnouncementOverIPv6(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, r := range []struct {
 		name, forwarding string
 		router           bool
 	}{{"host", "0", false}, {"router", "1", true}} {
 		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			s.onNode("sysctl", "-qw", "net.ipv6.conf.wire.forwarding="+r.forwarding)
 			k := s.kernel(dual)
 			fd := 0
 			s.inside(s.clientFile, func() { fd = packetSocket(t) })
 			defer unix.Close(fd)
-			s.bind(k, "db", 10*time.Second)
+			s.bind(k, "db", time.Minute)
 			if err := k.Announce(t.Context(), "db"); err != nil {
 				t.Fatal(err)
 			}
@@ -93,6 +96,8 @@ func (s *stage) advertised(frame []byte, router bool) bool {
 // A link-local address, as every IPv6 virtual router has one, is held and kept off like the others, and is used at once:
 // nobody waits for duplicate address detection.
 func TestLinkLocalAddress(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(dual)
 	pings := s.asksFor(s.client)
@@ -129,7 +134,7 @@ func (s *stage) second() (asks func() bool) {
 	s.t.Helper()
 	inner := s.node + "i"
 	s.run("ip", "netns", "add", inner)
-	s.t.Cleanup(func() { runQuietly("ip", "netns", "del", inner) })
+	s.t.Cleanup(func() { execute("ip", "netns", "del", inner) })
 	s.run("ip", "-n", s.node, "link", "add", "side", "type", "veth", "peer", "name", "wire", "netns", inner)
 	s.run("ip", "-n", s.node, "link", "set", "side", "up")
 	s.run("ip", "-n", inner, "link", "set", "wire", "up")
@@ -141,7 +146,7 @@ func (s *stage) second() (asks func() bool) {
 func (s *stage) asksFor(ns string) func() bool {
 	return func() bool {
 		s.run("ip", "-n", ns, "neigh", "flush", "dev", "wire")
-		return exec.Command("ip", "netns", "exec", ns, "ping", "-n", "-c1", "-W0.3", vipLocal.String()+"%wire").Run() == nil
+		return succeeds("ip", "netns", "exec", ns, "ping", "-n", "-c1", "-W0.3", vipLocal.String()+"%wire")
 	}
 }
 
@@ -151,6 +156,8 @@ func (s *stage) on(link string) bool {
 
 // Bridges for containers and virtual machines commonly have fe80::1, too: what isn't on the configured link is none of ours.
 func TestLinkLocalAddressOfOtherLinksIsLeftAlone(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	asks := s.second()
 	s.run("ip", "-n", s.node, "addr", "add", vipLocal.String()+"/64", "dev", "side", "nodad")
@@ -162,7 +169,7 @@ func TestLinkLocalAddressOfOtherLinksIsLeftAlone(t *testing.T) {
 	}{
 		{"swept", func() error { return k.Sweep(nil) }},
 		{"reconciled", func() error { _, err := k.Reconcile(); return err }},
-		{"bound", func() error { return k.Bind(s.permit("db", 10*time.Second)) }},
+		{"bound", func() error { return k.Bind(s.permit("db", time.Minute)) }},
 		{"unbound", func() error { return k.Unbind("db") }},
 	} {
 		if err := step.does(); err != nil || !s.on("side") {
@@ -173,6 +180,8 @@ func TestLinkLocalAddressOfOtherLinksIsLeftAlone(t *testing.T) {
 }
 
 func TestOneLinkLocalAddressOnTwoLinks(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	side, wire := s.second(), s.asksFor(s.client)
 	k := s.kernel(func(o *Options) {
@@ -181,7 +190,7 @@ func TestOneLinkLocalAddressOnTwoLinks(t *testing.T) {
 			o.Addresses[group] = []Address{{Prefix: netip.PrefixFrom(vipLocal, 64), Interface: link}}
 		}
 	})
-	s.bind(k, "db", 20*time.Second)
+	s.bind(k, "db", time.Minute)
 	s.run("ip", "-n", s.node, "addr", "add", vipLocal.String()+"/128", "dev", "side", "nodad") // somebody else does
 	within(t, patience, "the one that is up answers", wire)
 	for range 3 {
@@ -192,7 +201,7 @@ func TestOneLinkLocalAddressOnTwoLinks(t *testing.T) {
 	if changes := s.reconcile(k); len(changes) != 1 || changes[0].Group != "web" || s.on("side") {
 		t.Errorf("changes %v; still there: %v", changes, s.on("side"))
 	}
-	s.bind(k, "web", 20*time.Second)
+	s.bind(k, "web", time.Minute)
 	within(t, patience, "both answer", func() bool { return side() && wire() })
 	if changes := s.reconcile(k); len(changes) > 0 {
 		t.Errorf("changes %v with all as it should be", changes)

@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/mdlayher/arp"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // virtual has the group db on a link with the MAC address of virtual router 50.
@@ -28,7 +29,7 @@ const virtualMAC = "00:00:5e:00:01:32"
 func (s *stage) macOf(addr fmt.Stringer) string {
 	s.t.Helper()
 	s.run("ip", "-n", s.client, "neigh", "flush", "all")
-	exec.Command("ip", "netns", "exec", s.client, "ping", "-n", "-c1", "-W0.3", addr.String()).Run()
+	execute("ip", "netns", "exec", s.client, "ping", "-n", "-c1", "-W0.3", addr.String())
 	for _, field := range strings.Fields(s.onClient("ip", "neigh", "show", addr.String())) {
 		if strings.Count(field, ":") == 5 {
 			return field
@@ -49,7 +50,7 @@ func (s *stage) ask(addr netip.Addr) []string {
 	s.inside(s.clientFile, func() { c = must(arp.Dial(must(net.InterfaceByName("wire")))) })
 	defer c.Close()
 	var answers []string
-	for end := time.Now().Add(5 * time.Second); len(answers) == 0 && time.Now().Before(end); {
+	for end := time.Now().Add(patience); len(answers) == 0 && time.Now().Before(end); {
 		if err := errors.Join(c.SetReadDeadline(time.Now().Add(200*time.Millisecond)), c.Request(addr)); err != nil {
 			s.t.Fatal(err)
 		}
@@ -69,6 +70,8 @@ func (s *stage) ask(addr netip.Addr) []string {
 // The group's addresses answer with the virtual router's MAC address and with no other, and with the permit all that
 // has it is gone from the wire.
 func TestVirtualMACMovesWithTheGroup(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(virtual)
 	s.bind(k, "db", time.Minute)
@@ -112,6 +115,8 @@ func TestVirtualMACMovesWithTheGroup(t *testing.T) {
 
 // Announcements come from the virtual MAC: switches learn from them where it is.
 func TestVirtualMACIsAnnounced(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(virtual)
 	s.bind(k, "db", time.Minute)
@@ -126,6 +131,8 @@ func TestVirtualMACIsAnnounced(t *testing.T) {
 
 // The daemon dies with its permit: no packet passes the link any more, whoever has the address.
 func TestDeadDaemonsVirtualMACIsSilent(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(virtual)
 	s.nodeMAC = VirtualMAC(50, false) // for the prober, who sends to it
@@ -134,7 +141,7 @@ func TestDeadDaemonsVirtualMACIsSilent(t *testing.T) {
 	within(t, patience, "the address answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
 	until := s.bind(k, "db", 1500*time.Millisecond).Until()
 	k.disconnect()
-	within(t, 5*time.Second, "the address is off the link", func() bool { return !s.has(vip4) })
+	within(t, tier.Limit(5*time.Second), "the address is off the link", func() bool { return !s.has(vip4) })
 	p.outlast(until)
 	p.halt()
 	if late := p.last() - until; late > 0 {
@@ -149,7 +156,7 @@ func TestDeadDaemonsVirtualMACIsSilent(t *testing.T) {
 	s.onClient("ip", "route", "add", "fd77::1/128", "via", vip6.String(), "dev", "wire", "onlink")
 	s.onClient("ip", "neigh", "replace", vip6.String(), "lladdr", virtualMAC, "dev", "wire")
 	through := func() bool {
-		return exec.Command("ip", "netns", "exec", s.client, "ping", "-n", "-c2", "-W0.3", "fd77::1").Run() == nil
+		return succeeds("ip", "netns", "exec", s.client, "ping", "-n", "-c2", "-W0.3", "fd77::1")
 	}
 	if through() {
 		t.Error("the dead router still routes")
@@ -167,6 +174,8 @@ func TestDeadDaemonsVirtualMACIsSilent(t *testing.T) {
 
 // A backup's link is up, and nothing of it is on the wire, whatever somebody tries.
 func TestBackupsVirtualMACIsSilent(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(virtual)
 	sent := func() string {
@@ -186,6 +195,8 @@ func TestBackupsVirtualMACIsSilent(t *testing.T) {
 // A route of the group's may lead through the link, and outlives the daemon. What the machine passes on for others must
 // not leave by it then: switches would learn from the frames that the virtual MAC is here.
 func TestDeadDaemonsVirtualMACPassesNothingOn(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(virtual)
 	s.bind(k, "db", time.Minute)
@@ -198,7 +209,7 @@ func TestDeadDaemonsVirtualMACPassesNothingOn(t *testing.T) {
 	}
 	passes := func() bool {
 		before := sent()
-		exec.Command("ip", "netns", "exec", s.client, "ping", "-n", "-c1", "-W0.2", "fd55::1").Run()
+		execute("ip", "netns", "exec", s.client, "ping", "-n", "-c1", "-W0.2", "fd55::1")
 		return sent() != before
 	}
 	within(t, patience, "the live router passes it on", passes)
@@ -212,6 +223,8 @@ func TestDeadDaemonsVirtualMACPassesNothingOn(t *testing.T) {
 
 // A daemon that restarts within its permit's time adopts the link with the address; nobody notices.
 func TestVirtualMACIsAdopted(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(virtual)
 	s.bind(k, "db", time.Minute)
@@ -229,6 +242,8 @@ func TestVirtualMACIsAdopted(t *testing.T) {
 }
 
 func TestReconcileMendsTheLink(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, tt := range []struct {
 		name  string
 		spoil []string
@@ -238,9 +253,10 @@ func TestReconcileMendsTheLink(t *testing.T) {
 		{"removed", []string{"ip", "link", "del", "vrrp.50"}, "restored"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel(virtual)
-			s.bind(k, "db", 10*time.Second)
+			s.bind(k, "db", time.Minute)
 			s.onNode(tt.spoil...)
 			changes := s.reconcile(k)
 			if !strings.Contains(fmt.Sprint(changes), tt.want) {
@@ -265,6 +281,8 @@ func TestReconcileMendsTheLink(t *testing.T) {
 
 // Links of others are left alone, and our own of an earlier configuration are swept.
 func TestOnlyOwnLinksAreTouched(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.onNode("ip", "link", "add", "link", "wire", "name", "vrrp.50", "type", "macvlan", "mode", "bridge")
 	if _, err := s.tryKernel(virtual); err == nil || !strings.Contains(err.Error(), "vrrp.50 that isn't solevip's") {
@@ -303,8 +321,11 @@ func TestLinkOptionsTellEveryMistake(t *testing.T) {
 // What a virtual MAC alters on the machine's own interface is restored by whoever ends in order, or has no use for it any more, also
 // after a daemon that was killed.
 func TestParentsSettingsOutliveADaemon(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, next := range map[string]func(*Options){"the next one ends in order": virtual, "the next one has no virtual MAC": func(*Options) {}} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			s.onNode("sysctl", "-qw", "net.ipv4.conf.wire.arp_announce=1")
 			settings := func() string {

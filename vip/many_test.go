@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // crowd is more addresses than are renewed with each permit, all of the group "db".
@@ -33,6 +34,8 @@ func (s *stage) lifetimes() (list []string) {
 
 // TestManyAddressesAreSilentAfterTheirPermit: they stay on their link for a little longer, and nobody hears of them.
 func TestManyAddressesAreSilentAfterTheirPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(crowd)
 	for _, addr := range []netip.Addr{vip4, vip6} {
@@ -57,6 +60,8 @@ func TestManyAddressesAreSilentAfterTheirPermit(t *testing.T) {
 }
 
 func TestManyAddressesAreRenewedInTime(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(crowd)
 	s.bind(k, "db", 10*time.Second)
@@ -93,6 +98,8 @@ func TestManyAddressesAreRenewedInTime(t *testing.T) {
 
 // Where others may change the guard, the lives are all that is certain, and follow the permit.
 func TestNothingIsSparedWithoutAGuardOfOurOwn(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(crowd, shared)
 	s.bindAndCheckLifetimes(k, "db")
@@ -100,6 +107,7 @@ func TestNothingIsSparedWithoutAGuardOfOurOwn(t *testing.T) {
 
 // A transaction is one packet for all addresses, however many there are.
 func TestThousandsComeUpAtOnce(t *testing.T) {
+	tier.Lab(t)
 	s := newStage(t)
 	k := s.kernel(func(o *Options) {
 		o.Addresses = map[string][]Address{}

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"regexp"
 	"runtime"
 	"strconv"
@@ -51,6 +50,7 @@ type stage struct {
 	start                time.Time
 	nodeFile, clientFile namespace
 	nft                  *nftables.Conn // see elements
+	opened               bool           // the node has had a Kernel
 }
 
 func newStage(t testing.TB) *stage {
@@ -61,10 +61,11 @@ func newStage(t testing.TB) *stage {
 	s := &stage{t: t, node: id + "n", client: id + "c", start: time.Now()}
 	for _, ns := range []string{s.node, s.client} {
 		s.run("ip", "netns", "add", ns)
-		t.Cleanup(func() { exec.Command("ip", "netns", "del", ns).Run() })
+		t.Cleanup(func() { execute("ip", "netns", "del", ns) })
 		s.run("ip", "-n", ns, "link", "set", "lo", "up")
 	}
-	s.run("ip", "-n", s.node, "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", s.client)
+	// If both ends had the same index, the kernel would report their carrier up to a second late.
+	s.run("ip", "-n", s.node, "link", "add", "wire", "index", "100", "type", "veth", "peer", "name", "wire", "index", "101", "netns", s.client)
 	for ns, host := range map[string]string{s.node: "1", s.client: "2"} {
 		s.run("ip", "-n", ns, "link", "set", "wire", "up")
 		s.run("ip", "-n", ns, "addr", "add", "10.99.0."+host+"/24", "dev", "wire")
@@ -114,11 +115,11 @@ func (s *stage) inside(ns namespace, f func()) {
 
 func (s *stage) run(command ...string) string {
 	s.t.Helper()
-	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
+	out, err := execute(command...)
 	if err != nil {
 		s.t.Fatalf("%s: %v\n%s", strings.Join(command, " "), err, out)
 	}
-	return string(out)
+	return out
 }
 
 func (s *stage) onNode(command ...string) string {
@@ -155,6 +156,10 @@ func (s *stage) tryKernel(change ...func(*Options)) (k *Kernel, err error) {
 	for _, c := range change {
 		c(&o)
 	}
+	if s.opened {
+		awaitClosed()
+	}
+	s.opened = true
 	s.inside(s.nodeFile, func() { k, err = Open(o) })
 	return k, err
 }
@@ -246,7 +251,7 @@ func (s *stage) has(addr netip.Addr) bool {
 func (s *stage) pings(ns string, to netip.Addr) bool {
 	s.t.Helper()
 	s.run("ip", "-n", ns, "neigh", "flush", "dev", "wire")
-	return exec.Command("ip", "netns", "exec", ns, "ping", "-n", "-c1", "-W0.3", to.String()).Run() == nil
+	return succeeds("ip", "netns", "exec", ns, "ping", "-n", "-c1", "-W0.3", to.String())
 }
 
 // serves reports whether pings from the namespace are answered, if not the first then a later one: a
@@ -293,5 +298,5 @@ func within(t testing.TB, limit time.Duration, what string, holds func() bool) {
 // try runs a command on the client and reports whether it succeeded.
 func (s *stage) try(command ...string) bool {
 	s.t.Helper()
-	return exec.Command("ip", append([]string{"netns", "exec", s.client}, command...)...).Run() == nil
+	return succeeds(append([]string{"ip", "netns", "exec", s.client}, command...)...)
 }

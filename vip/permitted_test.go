@@ -8,6 +8,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // permitFor is a permit for some addresses of a group.
@@ -28,12 +29,14 @@ func (s *stage) permitFor(group, addresses string, life time.Duration) claim.Per
 // The ledger gives another group an address that this one has up, and later gives it back. The
 // other address of the group stays up meanwhile, without a lost packet.
 func TestOnlyPermittedAddressesAreUp(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	one, both := vip4.String(), arbiter.Addresses(vip4.String(), vip6.String())
 	bind := func(addresses string) {
 		t.Helper()
-		if err := k.Bind(s.permitFor("db", addresses, 10*time.Second)); err != nil {
+		if err := k.Bind(s.permitFor("db", addresses, time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 	}

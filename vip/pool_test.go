@@ -147,6 +147,8 @@ func (s *stage) live(table *nftables.Table, kinds ...string) timeouts {
 
 // A member answers until its own permit ends, and no longer, whatever happens to the others.
 func TestAMemberEndsWithItsOwnPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, then := range map[string]func(*stage, *Kernel){
 		"daemon dies":            func(_ *stage, k *Kernel) { k.disconnect() },
 		"successor hangs":        func(s *stage, k *Kernel) { k.disconnect(); s.kernel(twoCrowds) },
@@ -158,12 +160,13 @@ func TestAMemberEndsWithItsOwnPermit(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel(twoCrowds)
 			s.pooled(k, time.Minute)
 			probes := []*prober{s.probe(vip4), s.probe(vip6)}
 			for _, p := range probes {
-				within(t, 30*time.Second, "a member answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
+				within(t, patience, "a member answers", func() bool { r, e := p.answers(); return r > 0 && e > 0 })
 			}
 			until := s.pooled(k, 1500*time.Millisecond)
 			then(s, k)
@@ -181,6 +184,8 @@ func TestAMemberEndsWithItsOwnPermit(t *testing.T) {
 
 // Whatever is renewed, given up or restarted in whatever order, each group is open for its own permit.
 func TestPoolFollowsEveryPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(twoCrowds)
 	end := s.pooled(k, time.Hour)
@@ -226,6 +231,8 @@ func TestPoolFollowsEveryPermit(t *testing.T) {
 
 // A process that is held up while it dissolves the pool gives no member more time.
 func TestASlowDissolutionAddsNoTime(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	clock := &watchedClock{s: s}
 	k := s.kernel(twoCrowds, func(o *Options) { o.Clock = clock.now })
@@ -245,6 +252,8 @@ func TestASlowDissolutionAddsNoTime(t *testing.T) {
 
 // nft can list the pool's rules, and a release that knows no pool can take over after Close.
 func TestPoolCanBeListedAndEndsWithClose(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.firewall()
 	k := s.kernel(virtual, func(o *Options) {
@@ -267,6 +276,8 @@ func TestPoolCanBeListedAndEndsWithClose(t *testing.T) {
 
 // A renewal that dissolves the pool counts its time from afterwards: the process may die before it reads back.
 func TestTheTimeOfADissolutionIsNotGranted(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(twoCrowds)
 	until := s.pooled(k, time.Minute)
@@ -280,10 +291,13 @@ func TestTheTimeOfADissolutionIsNotGranted(t *testing.T) {
 
 // A release that knows no pool took over after a crash, and serves beside what is left of it.
 func TestAStalePoolShutsNothingThatIsLive(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(twoCrowds)
 	s.pooled(k, time.Minute)
 	k.disconnect()
+	awaitClosed()
 	for _, table := range []string{"inet solevip_test", "arp solevip_test"} {
 		s.onNode("nft", "flush set "+table+" timer; add element "+table+" live4 { "+vip4.String()+" timeout 1m }")
 	}
@@ -295,6 +309,8 @@ func TestAStalePoolShutsNothingThatIsLive(t *testing.T) {
 // A process is held up between the look at its clock and the renewal, and the timer ends meanwhile.
 // Another node may have the addresses by then, so the renewal must fail, and open nothing.
 func TestALateRenewalDoesNotOpenThePoolAgain(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(twoCrowds)
 	s.pooled(k, 1500*time.Millisecond)

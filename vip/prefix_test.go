@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // withLength is a group whose address brings its network along.
@@ -18,6 +20,7 @@ func withLength(o *Options) {
 // What the machine sends comes from its own address, and that stays when the virtual one goes, also
 // when the network was restarted under it and where the kernel drops secondary addresses.
 func TestMachinesOwnAddressIsLeftAlone(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	s := newStage(t)
 	s.onNode("sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.wire.promote_secondaries=0")
@@ -49,6 +52,7 @@ func TestMachinesOwnAddressIsLeftAlone(t *testing.T) {
 // Alone in its network the address brings the route along, and gives way to the machine's own that
 // comes later.
 func TestOwnAddressComesLate(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	s := newStage(t)
 	s.onNode("sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.wire.promote_secondaries=0")
@@ -83,6 +87,7 @@ func TestOwnAddressComesLate(t *testing.T) {
 // An interface is made anew under an address: that is guarded before it is there again, the
 // neighbours are to hear of it, and it is told where no route leads to its clients.
 func TestInterfaceIsMadeAnew(t *testing.T) {
+	tier.Lab(t)
 	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(func(o *Options) {
@@ -107,7 +112,7 @@ func TestInterfaceIsMadeAnew(t *testing.T) {
 	s.onNode("ip", "-4", "addr", "flush", "dev", "wire")
 	plug("10.99.0.3/24")
 	s.bind(k, "db", time.Minute)
-	within(t, 10*time.Second, "the address is up and nothing is wrong", func() bool {
+	within(t, patience, "the address is up and nothing is wrong", func() bool {
 		found := survey()
 		return len(found.Moved) == 0 && len(found.Unreachable) == 0
 	})
@@ -127,7 +132,7 @@ func TestInterfaceIsMadeAnew(t *testing.T) {
 	}
 	var moved []string
 	var unreachable string
-	within(t, 10*time.Second, "the group has moved", func() bool {
+	within(t, patience, "the group has moved", func() bool {
 		found := survey()
 		moved, unreachable = append(moved, found.Moved...), strings.Join(found.Unreachable["db"], "\n")
 		return len(moved) > 0

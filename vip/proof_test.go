@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/guard"
 )
 
@@ -30,6 +31,8 @@ func (c *watchedClock) now() time.Duration {
 // The kernel or this process may take its time anywhere in Bind. If the guard would close too late for that, it is noticed,
 // and the guard is armed anew.
 func TestGuardThatWasArmedTooLateIsArmedAnew(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	const pause = mostSlack + 100*time.Millisecond
 	s := newStage(t)
 	clock := &watchedClock{s: s}
@@ -39,7 +42,7 @@ func TestGuardThatWasArmedTooLateIsArmedAnew(t *testing.T) {
 			t.Fatal(err)
 		}
 		k.timing.slack = leastSlack
-		permit := s.permit("db", 3*time.Second)
+		permit := s.permit("db", time.Minute)
 		clock.read, clock.look = 0, func(read int) {
 			if read == reading {
 				<-time.After(pause)
@@ -61,6 +64,8 @@ func TestGuardThatWasArmedTooLateIsArmedAnew(t *testing.T) {
 
 // Something takes away what opened the guard, before it is read back. Then no address may have come to its link, not even for a moment.
 func TestNoAddressIsThereBeforeItsGuardIsReadBack(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	clock := &watchedClock{s: s}
 	k := s.kernel(shared, func(o *Options) { o.Clock = clock.now })
@@ -70,7 +75,7 @@ func TestNoAddressIsThereBeforeItsGuardIsReadBack(t *testing.T) {
 		}
 		s.onNode("nft", "flush set inet solevip_test live4; flush set inet solevip_test live6; flush set arp solevip_test live4")
 	}
-	err := k.Bind(s.permit("db", 30*time.Second))
+	err := k.Bind(s.permit("db", time.Minute))
 	clock.look = nil
 	if err == nil {
 		t.Error("Bind says that all is well")
@@ -78,7 +83,7 @@ func TestNoAddressIsThereBeforeItsGuardIsReadBack(t *testing.T) {
 	if s.has(vip4) || s.has(vip6) {
 		t.Error("an address is on its link")
 	}
-	s.bind(k, "db", 30*time.Second)
+	s.bind(k, "db", time.Minute)
 	if !s.has(vip4) || !s.has(vip6) {
 		t.Error("an address is missing when nothing is in the way any more")
 	}
@@ -86,6 +91,8 @@ func TestNoAddressIsThereBeforeItsGuardIsReadBack(t *testing.T) {
 
 // A daemon that is started with a shorter ttl than the one before has the kernel go by it at once.
 func TestAdoptedGroupIsHeldToAShorterPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	earlier := s.kernel()
 	s.bind(earlier, "db", time.Minute)
@@ -94,15 +101,15 @@ func TestAdoptedGroupIsHeldToAShorterPermit(t *testing.T) {
 	if err := k.Sweep([]string{"db"}); err != nil {
 		t.Fatal(err)
 	}
-	s.bind(k, "db", 5*time.Second)
+	s.bind(k, "db", 30*time.Second)
 	for _, a := range s.group(k, "db").Addresses {
-		if !a.Present || a.Open == 0 || a.Open > 5*time.Second {
+		if !a.Present || a.Open == 0 || a.Open > 30*time.Second {
 			t.Errorf("%v: on its link %v, let through for %v", a.Address.IP(), a.Present, a.Open)
 		}
 	}
 	lifetimes := regexp.MustCompile(`valid_lft (\d+)sec`).FindAllStringSubmatch(s.run("ip", "-n", s.node, "addr", "show", "dev", "wire"), -1)
 	for _, l := range lifetimes {
-		if seconds, _ := strconv.Atoi(l[1]); seconds > 6 {
+		if seconds, _ := strconv.Atoi(l[1]); seconds > 31 {
 			t.Errorf("an address has %d s to live", seconds)
 		}
 	}

@@ -17,6 +17,8 @@ import (
 )
 
 func TestReconcileUndoesWhatOthersDid(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, tt := range []struct {
 		name string
 		does [][]string // ip's arguments on the node
@@ -55,9 +57,10 @@ func TestReconcileUndoesWhatOthersDid(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel()
-			s.bind(k, "db", 20*time.Second)
+			s.bind(k, "db", time.Minute)
 			for _, args := range tt.does {
 				s.run(append([]string{"ip", "-n", s.node}, args...)...)
 			}
@@ -83,6 +86,8 @@ func TestReconcileUndoesWhatOthersDid(t *testing.T) {
 
 // Between being added by something else and being found by Reconcile, an address without a permit is silent.
 func TestForeignAddressIsSilent(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, open := range []func(*Options){func(*Options) {}, shared} {
 		s := newStage(t)
 		k := s.kernel(open)
@@ -113,17 +118,20 @@ func TestForeignAddressIsSilent(t *testing.T) {
 
 // spoof pings the client with the address as source; nobody expects an answer.
 func (s *stage) spoof(ns string, from netip.Addr) {
-	runQuietly("ip", "netns", "exec", ns, "ping", "-n", "-c3", "-i0.01", "-W1", "-I", from.String(), client4.String())
+	execute("ip", "netns", "exec", ns, "ping", "-n", "-c3", "-i0.01", "-W1", "-I", from.String(), client4.String())
 }
 
 func TestFirewallReload(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	t.Run("owned tables outlast a flush", func(t *testing.T) {
+		t.Parallel()
 		s := newStage(t)
 		k := s.kernel()
 		if !k.guard.Owned() {
 			tier.Skip(t, tier.Inapplicable, "needs tables with an owner that persist: Linux 6.9")
 		}
-		s.bind(k, "db", 10*time.Second)
+		s.bind(k, "db", time.Minute)
 		s.onNode("nft", "flush", "ruleset")
 		if changes := s.reconcile(k); len(changes) > 0 {
 			t.Errorf("changes %v, want none", changes)
@@ -142,15 +150,16 @@ func TestFirewallReload(t *testing.T) {
 		"live set flushed":        {"flush", "set", "arp", "solevip_test", "live4"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel(shared)
 			changed := k.Watch(t.Context())
 			<-changed // the first report says: look now
-			s.bind(k, "db", 10*time.Second)
+			s.bind(k, "db", time.Minute)
 			s.onNode(append([]string{"nft"}, damage...)...)
 			select {
 			case <-changed:
-			case <-time.After(5 * time.Second):
+			case <-time.After(patience):
 				t.Error("nobody noticed")
 			}
 			want := GuardReinstall
@@ -173,6 +182,8 @@ func TestFirewallReload(t *testing.T) {
 
 // A guard entry that somebody else opened is closed again.
 func TestForeignGuardEntryIsClosed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(shared)
 	s.onNode("nft", "add", "element", "inet", "solevip_test", "live4", "{", "10.99.0.101", "timeout", "1h", "}")
@@ -188,6 +199,8 @@ func TestForeignGuardEntryIsClosed(t *testing.T) {
 
 // A guard entry that somebody made outlast its permit is cut back to it.
 func TestForeignGuardLifetimeIsCutBack(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(shared)
 	until := s.bind(k, "web", time.Minute).Until()
@@ -206,6 +219,8 @@ func TestForeignGuardLifetimeIsCutBack(t *testing.T) {
 
 // Whoever altered the guard may have opened it: installing it anew closes all but what is bound after that.
 func TestAlteredGuardIsReinstalledClosed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(shared)
 	s.onNode("nft", "flush", "chain", "inet", "solevip_test", "input")
@@ -213,7 +228,7 @@ func TestAlteredGuardIsReinstalledClosed(t *testing.T) {
 		s.onNode("nft", "add", "element", family, "solevip_test", "live4", "{", "10.99.0.101", "timeout", "1h", "}")
 	}
 	s.run("ip", "-n", s.node, "addr", "add", "10.99.0.101/24", "dev", "wire")
-	s.bind(k, "db", 10*time.Second)
+	s.bind(k, "db", time.Minute)
 	if s.pings(s.client, spare4) {
 		t.Error("an address without permit answers")
 	}
@@ -224,6 +239,8 @@ func TestAlteredGuardIsReinstalledClosed(t *testing.T) {
 
 // After the permit's end Reconcile removes what the kernel hasn't yet.
 func TestReconcileEndsALapsedPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	until := s.bind(k, "db", 300*time.Millisecond).Until()
@@ -240,6 +257,8 @@ func TestReconcileEndsALapsedPermit(t *testing.T) {
 }
 
 func TestWatchReportsOthersOnly(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(shared)
 	within(t, time.Minute, "the kernel has finished its own link-local address", func() bool {
@@ -247,8 +266,8 @@ func TestWatchReportsOthersOnly(t *testing.T) {
 	})
 	changed := k.Watch(t.Context())
 	untilQuiet(changed, 1200*time.Millisecond) // the kernel reports a new cable's carrier up to a second late
-	s.bind(k, "db", 10*time.Second)
-	s.bind(k, "db", 10*time.Second)
+	s.bind(k, "db", time.Minute)
+	s.bind(k, "db", time.Minute)
 	select {
 	case <-changed:
 		t.Error("our own changes were reported")
@@ -262,7 +281,7 @@ func TestWatchReportsOthersOnly(t *testing.T) {
 		s.onNode(does...)
 		select {
 		case <-changed:
-		case <-time.After(5 * time.Second):
+		case <-time.After(patience):
 			t.Errorf("%v was not reported", does)
 		}
 		untilQuiet(changed, 50*time.Millisecond) // one command may make several reports
@@ -280,6 +299,8 @@ func untilQuiet(changed <-chan struct{}, still time.Duration) {
 }
 
 func TestWatchEnds(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	for name, end := range map[string]func(context.CancelFunc, *Kernel){
 		"with its context": func(cancel context.CancelFunc, _ *Kernel) { cancel() },

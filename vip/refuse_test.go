@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 func (s *stage) refuse(k *Kernel) {
@@ -22,6 +24,7 @@ func (s *stage) refuse(k *Kernel) {
 func (s *stage) attempt(addr netip.Addr, port uint16, limit time.Duration) (err error) {
 	s.t.Helper()
 	var listener *net.TCPListener
+	awaitClosed()
 	s.inside(s.nodeFile, func() { listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: int(port)}) })
 	s.must(err)
 	defer listener.Close()
@@ -44,6 +47,8 @@ func (s *stage) isRefused(when string) {
 }
 
 func TestRefusedClientsWaitForNoTimer(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	for range 2 { // the group comes back
@@ -54,7 +59,7 @@ func TestRefusedClientsWaitForNoTimer(t *testing.T) {
 		s.must(k.Unbind("db"))
 		s.isRefused("when they are down")
 		for _, p := range clients {
-			if err := p.read(10 * time.Second); !errors.Is(err, syscall.ECONNRESET) {
+			if err := p.read(patience); !errors.Is(err, syscall.ECONNRESET) {
 				t.Errorf("%s waits for an answer, and gets %v", p.name, err)
 			}
 		}
@@ -65,6 +70,8 @@ func TestRefusedClientsWaitForNoTimer(t *testing.T) {
 }
 
 func TestARefusalConcernsOnePortOfOneGroup(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	s.bind(k, "db", time.Minute)
@@ -81,10 +88,12 @@ func TestARefusalConcernsOnePortOfOneGroup(t *testing.T) {
 	s.isRefused("after a renewal")
 	all = append(all, others()...)
 	s.answer(all...)
-	s.arrives(10*time.Second, all...)
+	s.arrives(patience, all...)
 }
 
 func TestClientsOfTheNextHolderAreNotRefused(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	s.onClient("ip", "neigh", "replace", vip4.String(), "lladdr", "02:00:00:00:00:77", "dev", "wire")
@@ -97,11 +106,13 @@ func TestClientsOfTheNextHolderAreNotRefused(t *testing.T) {
 }
 
 func TestARefusalEndsWithItsDaemon(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel()
 	s.bind(k, "db", time.Minute)
 	s.refuse(k)
 	s.must(k.Close())
 	s.must(s.kernel().Sweep([]string{"db"}))
-	s.must(s.attempt(vip4, heldPort, 10*time.Second))
+	s.must(s.attempt(vip4, heldPort, patience))
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 var (
@@ -67,13 +69,15 @@ func (s *stage) ways() string {
 const allWays, noWays = "[0 1 2 3 4 5 6 7 8]", "[]"
 
 func TestWaysMoveWithTheGroup(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(directed)
 	if got := s.ways(); got != noWays {
 		t.Errorf("before the first permit: %s", got)
 	}
 	for range 2 { // the second time it is an extension
-		s.bind(k, "db", 10*time.Second)
+		s.bind(k, "db", time.Minute)
 		if got := s.ways(); got != allWays {
 			t.Errorf("bound: %s", got)
 		}
@@ -95,11 +99,14 @@ func TestWaysMoveWithTheGroup(t *testing.T) {
 
 // When the daemon dies, what has an IPv4 address of the group as its source goes with the address; the rest waits for the next start.
 func TestWaysAfterACrash(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(directed)
 	until := s.bind(k, "db", time.Second).Until()
 	k.disconnect()
-	within(t, 5*time.Second, "the addresses are off the link", func() bool { return !s.has(vip4) && !s.has(vip6) && s.now() > until })
+	awaitClosed()
+	within(t, tier.Limit(5*time.Second), "the addresses are off the link", func() bool { return !s.has(vip4) && !s.has(vip6) && s.now() > until })
 	for _, family := range []string{"-4", "-6"} {
 		if got := s.onNode("ip", family, "route", "show", "table", "all"); strings.Contains(got, "src "+vip4.String()) || strings.Contains(got, "src "+vip6.String()) {
 			t.Errorf("a lost address is still a source:\n%s", got)
@@ -130,6 +137,8 @@ func TestWaysAfterACrash(t *testing.T) {
 
 // The permit runs out under a daemon that lives: it takes the ways away itself.
 func TestWaysLapse(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(directed)
 	until := s.bind(k, "db", 300*time.Millisecond).Until()
@@ -142,6 +151,8 @@ func TestWaysLapse(t *testing.T) {
 
 // A daemon that restarts in time leaves the ways where they are.
 func TestWaysAreAdopted(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	k := s.kernel(directed)
 	s.bind(k, "db", time.Minute)
@@ -160,6 +171,8 @@ func TestWaysAreAdopted(t *testing.T) {
 }
 
 func TestReconcileMendsWays(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, tt := range []struct {
 		name  string
 		bound bool
@@ -173,11 +186,12 @@ func TestReconcileMendsWays(t *testing.T) {
 		{"rule without a permit", false, "rule add from 10.99.0.100 table 1000 pref 100 protocol 112", "removed db rule 100: from 10.99.0.100/32 table 1000"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			k := s.kernel(directed)
 			want := noWays
 			if tt.bound {
-				s.bind(k, "db", 20*time.Second)
+				s.bind(k, "db", time.Minute)
 				want = allWays
 			}
 			s.onNode(append([]string{"ip"}, strings.Fields(tt.spoil)...)...)
@@ -193,6 +207,8 @@ func TestReconcileMendsWays(t *testing.T) {
 
 // Others' routes are neither replaced nor taken away, nor those of another cluster in the same namespace.
 func TestOthersWaysStay(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.onNode("ip", "route", "add", "198.18.0.0/15", "via", "10.99.0.3", "dev", "wire")
 	s.onNode("ip", "route", "add", "192.0.2.0/24", "via", "10.99.0.3", "dev", "wire", "proto", "112")
@@ -243,6 +259,8 @@ func TestWayOptionsTellEveryMistake(t *testing.T) {
 
 // TestRouteWithSeveralNextHops comes and goes as one, and isn't taken for another.
 func TestRouteWithSeveralNextHops(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	second4, second6 := client4.Next(), client6.Next()
 	k := s.kernel(func(o *Options) {
@@ -252,7 +270,7 @@ func TestRouteWithSeveralNextHops(t *testing.T) {
 		}}
 	})
 	for range 2 { // the second time nothing is to be done
-		s.bind(k, "db", 10*time.Second)
+		s.bind(k, "db", time.Minute)
 	}
 	for family, hop := range map[string]string{"-4": second4.String() + " dev wire weight 3", "-6": "via " + second6.String()} {
 		if shown := s.onNode("ip", family, "route"); strings.Count(shown, "nexthop") != 2 || !strings.Contains(shown, hop) {

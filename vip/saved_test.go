@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // everything uses each kind of rule and set that the guard has.
@@ -43,8 +45,11 @@ func listed(ruleset string) []string {
 func nfts() []string { return append([]string{"nft"}, filepath.SplitList(os.Getenv("SOLEVIP_NFT"))...) }
 
 func TestASavedRulesetLoads(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, change := range map[string]func(*Options){"with a pool": func(*Options) {}, "without an owner": shared} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			s.firewall()
 			k := s.kernel(everything, change)
@@ -82,6 +87,8 @@ func savedWhileUp(t *testing.T, change ...func(*Options)) string {
 }
 
 func TestALoadedCopyOpensNothing(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	file := savedWhileUp(t, dual)
 	s := newStage(t)
 	s.onNode("nft", "-f", file)
@@ -106,6 +113,8 @@ func TestALoadedCopyOpensNothing(t *testing.T) {
 
 // The copy may be years old, and its address the machine's own by now.
 func TestALoadedCopyTakesNoAddressAway(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	file := savedWhileUp(t)
 	s := newStage(t)
 	s.onNode("nft", "-f", file)
@@ -119,6 +128,8 @@ func TestALoadedCopyTakesNoAddressAway(t *testing.T) {
 
 // Before Linux 6.9 a firewall's reload can put the copy in place of the running daemon's tables.
 func TestACopyIsReplacedWhileTheDaemonRuns(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	file := savedWhileUp(t)
 	s := newStage(t)
 	k := s.kernel(shared)
@@ -145,8 +156,11 @@ func TestACopyIsReplacedWhileTheDaemonRuns(t *testing.T) {
 
 // An older release has no sets of targets. Its addresses stay up, and are found by neighbours.
 func TestTablesWithoutTargetsAreAdopted(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, change := range map[string]func(*Options){"few addresses": dual, "a pool": twoCrowds} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			older := s.kernel(change)
 			var until time.Duration
@@ -156,6 +170,7 @@ func TestTablesWithoutTargetsAreAdopted(t *testing.T) {
 				until = s.bind(older, "db", time.Minute).Until()
 			}
 			older.disconnect()
+			awaitClosed()
 			commands := "flush chain inet solevip_test input; flush chain inet solevip_test output"
 			for _, set := range regexp.MustCompile(`set \w+target\w*`).FindAllString(s.onNode("nft", "list", "ruleset"), -1) {
 				commands += "; delete set inet solevip_test " + strings.TrimPrefix(set, "set ")

@@ -4,10 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/guard"
 )
 
 func TestGuardIsArmedShorterWhileTimeIsSlewed(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	var slew float64
 	k := s.kernel(func(o *Options) { o.Slew = func() (float64, error) { return slew, nil } })

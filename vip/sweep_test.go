@@ -5,20 +5,20 @@ package vip
 import (
 	"errors"
 	"net/netip"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/solevip/solevip/test/tier"
 	"github.com/solevip/solevip/vip/internal/guard"
 )
 
-func runQuietly(command ...string) { exec.Command(command[0], command[1:]...).Run() }
-
 func TestSweepClearsWhatAnEarlierLifeLeft(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	earlier := s.kernel()
-	s.bind(earlier, "db", 30*time.Second)
+	s.bind(earlier, "db", time.Minute)
 	earlier.disconnect()
 
 	s.run("ip", "-n", s.node, "addr", "add", "10.99.0.101/32", "dev", "lo") // left by something else
@@ -43,9 +43,12 @@ func TestSweepClearsWhatAnEarlierLifeLeft(t *testing.T) {
 
 // A daemon that is restarted within its lease, by a crash or an upgrade, costs no client a packet.
 func TestSweepKeepsWhatIsAdopted(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for name, end := range map[string]func(*Kernel){"killed": func(k *Kernel) { k.disconnect() }, "closed": func(k *Kernel) { k.Close() }} {
 		for open, options := range map[string]func(*Options){"owned": func(*Options) {}, "shared": shared} {
 			t.Run(name+", "+open, func(t *testing.T) {
+				t.Parallel()
 				s := newStage(t)
 				earlier := s.kernel(options)
 				until := s.bind(earlier, "db", time.Minute).Until()
@@ -77,6 +80,8 @@ func TestSweepKeepsWhatIsAdopted(t *testing.T) {
 
 // The configuration was changed while the group was up: what stays costs no client a packet.
 func TestAddressesAreAddedAndTakenAwayWhileTheGroupIsUp(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	earlier := s.kernel()
 	s.bind(earlier, "db", time.Minute)
@@ -103,6 +108,8 @@ func TestAddressesAreAddedAndTakenAwayWhileTheGroupIsUp(t *testing.T) {
 // The kernel or this process may take its time anywhere in Sweep. The group is adopted all the
 // same, and for no longer than its permit.
 func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	for reading := 1; ; reading++ {
 		earlier := s.kernel(func(o *Options) { o.Addresses = map[string][]Address{"db": addrs["db"][:1]} })
@@ -136,6 +143,8 @@ func TestSlowSweepKeepsTheGroupAndAddsNoTime(t *testing.T) {
 
 // An adopted group that nobody binds ends when the earlier life's permit would have.
 func TestAdoptedGroupEndsOnTime(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	inTime(t, 400*time.Millisecond, func(life time.Duration) error {
 		s := newStage(t)
 		earlier := s.kernel()
@@ -166,9 +175,11 @@ func TestAdoptedGroupEndsOnTime(t *testing.T) {
 
 // An address that was taken out of the configuration while it was up is still cleared.
 func TestSweepClearsAddressesOfAnOlderConfiguration(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	earlier := s.kernel()
-	s.bind(earlier, "web", 30*time.Second)
+	s.bind(earlier, "web", time.Minute)
 	earlier.disconnect()
 	k := s.kernel(func(o *Options) { o.Addresses = map[string][]Address{"db": addrs["db"]} })
 	if err := k.Sweep(nil); err != nil {

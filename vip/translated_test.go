@@ -14,6 +14,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // A container is a machine behind the node, which NAT rules of the node lead to.
@@ -32,7 +34,7 @@ func (s *stage) container() namespace {
 	s.t.Helper()
 	name := s.node + "i"
 	s.run("ip", "netns", "add", name)
-	s.t.Cleanup(func() { runQuietly("ip", "netns", "del", name) })
+	s.t.Cleanup(func() { execute("ip", "netns", "del", name) })
 	s.run("ip", "-n", s.node, "link", "add", "inner", "type", "veth", "peer", "name", "wire", "netns", name)
 	for _, args := range []string{
 		s.node + " link set inner up", s.node + " addr add 10.97.0.1/24 dev inner", s.node + " addr add fd97::1/64 dev inner nodad",
@@ -140,6 +142,8 @@ func echoes(c net.Conn, b byte, limit time.Duration) bool {
 // that may arrive once the permit is over, neither while the address is still on its link nor
 // afterwards.
 func TestNothingIsTranslatedWithoutAPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, tt := range translations {
 		for _, virtual := range []netip.Addr{vip4, vip6} {
 			t.Run(fmt.Sprintf("%s, %v", tt.name, virtual), func(t *testing.T) {
@@ -149,7 +153,7 @@ func TestNothingIsTranslatedWithoutAPermit(t *testing.T) {
 				s.translate(tt, virtual)
 				k := s.kernel()
 				served := s.sink(at[tt.to])
-				s.bind(k, "db", 20*time.Second)
+				s.bind(k, "db", time.Minute)
 				to := netip.AddrPortFrom(virtual, published)
 				if tt.outward {
 					to = netip.AddrPortFrom(map[bool]netip.Addr{true: client4, false: client6}[virtual.Is4()], inside)
@@ -159,7 +163,7 @@ func TestNothingIsTranslatedWithoutAPermit(t *testing.T) {
 					return c, err
 				}
 				var c net.Conn
-				within(t, 10*time.Second, "the service answers", func() bool {
+				within(t, patience, "the service answers", func() bool {
 					var err error
 					c, err = dial(time.Second)
 					return err == nil
@@ -183,7 +187,7 @@ func TestNothingIsTranslatedWithoutAPermit(t *testing.T) {
 						fresh.Close()
 						t.Errorf("%s a new connection is accepted", when)
 					}
-					within(t, 10*time.Second, "the address is off its link", func() bool { return !s.has(virtual) })
+					within(t, patience, "the address is off its link", func() bool { return !s.has(virtual) })
 				}
 				if n := served.connections.Load(); n > connections {
 					t.Errorf("%d new connections reached the service", n-connections)
@@ -219,8 +223,11 @@ func (s *stage) firewall() {
 // With plain VRRP every node may lead its own clients to the service, as kube-proxy does for the
 // external addresses of services.
 func TestLenientAddressIsTranslatedWithoutAPermit(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	for _, lenient := range []bool{true, false} {
 		t.Run(fmt.Sprint(lenient), func(t *testing.T) {
+			t.Parallel()
 			s := newStage(t)
 			served := s.sink(s.container())
 			s.translate(translation{rules: "chain out { type nat hook output priority -100; IP daddr VIP tcp dport 3306 dnat to CONTAINER:5432; }"}, vip4)
@@ -238,7 +245,7 @@ func TestLenientAddressIsTranslatedWithoutAPermit(t *testing.T) {
 				return ok
 			}
 			if lenient {
-				within(t, 10*time.Second, "the service answers", reaches)
+				within(t, patience, "the service answers", reaches)
 			} else if reaches() || served.connections.Load() > 0 {
 				t.Error("the service answers")
 			}
@@ -248,13 +255,15 @@ func TestLenientAddressIsTranslatedWithoutAPermit(t *testing.T) {
 
 // What NAT rules lead elsewhere is forgotten with the address, too.
 func TestTranslatedConnectionsAreForgotten(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
 	s := newStage(t)
 	s.sink(s.container())
 	s.translate(translations[0], vip4)
 	k := s.kernel()
-	s.bind(k, "db", 20*time.Second)
+	s.bind(k, "db", time.Minute)
 	var c net.Conn
-	within(t, 10*time.Second, "the service answers", func() bool {
+	within(t, patience, "the service answers", func() bool {
 		var err error
 		s.inside(s.clientFile, func() { c, err = net.DialTimeout("tcp", netip.AddrPortFrom(vip4, published).String(), time.Second) })
 		return err == nil

@@ -2,9 +2,14 @@
 
 package vip
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/solevip/solevip/test/tier"
+)
 
 func TestTryingTheGuardChangesNothing(t *testing.T) {
+	tier.Lab(t)
 	s := newStage(t) // what it needs, Try does
 	before := s.run("nft", "list", "ruleset")
 	owned, err := Try()
