@@ -35,11 +35,13 @@ func TestWhoSleptDoesNotTakeBack(t *testing.T) {
 	r.start("lb1")
 	r.await("lb1", "lb2", 10*time.Second)
 	r.start("lb2")
-	time.Sleep(time.Second) // several adverts
+	r.prints("lb2", "status", "is active at priority 200")
 	r.signal("lb1", "STOP")
 	time.Sleep(1500 * time.Millisecond)
-	if !r.has("lb2") {
-		t.Error("lb2 did not take over")
+	for end := time.Now().Add(tier.Limit(0)); !r.has("lb2"); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("lb2 did not take over")
+		}
 	}
 	r.signal("lb1", "CONT")
 	r.await("lb2", "lb1", 2*time.Second)

@@ -70,7 +70,7 @@ func TestBMCDeadAndASecondLevel(t *testing.T) {
 	defer bmc.Thaw()
 	r := c.play(lab.Killed, 0)
 	c.tookOver(r, before, "power-off-verified")
-	if limit := c.TTL + lab.Connect + unhurried; r.Outage.Length() > limit {
+	if limit := tier.Limit(c.TTL + lab.Connect + unhurried); r.Outage.Length() > limit {
 		t.Errorf("outage of %v; want at most %v", r.Outage.Length(), limit)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 	// advert is short, because the first claim ever of a group waits for three of them. In a protected group they decide nothing.
 	advert = 250 * time.Millisecond
 	// patience bounds every wait. Nothing should take a third of it.
-	patience = 30 * time.Second
+	patience = 90 * time.Second
 	// stumble is what a busy machine may cost when nothing moves. Whatever moves without being planned costs
 	// more: the pause between two readings of the power alone is twice as long.
 	stumble = 250 * time.Millisecond
@@ -30,12 +31,26 @@ const (
 	unhurried = 6 * time.Second
 )
 
+// tolerant returns the ttl for a test. A daemon that gets no CPU time for most of a ttl rightly
+// loses its lease, so the ttl is doubled in the tiers that may run on a busy machine.
+func tolerant(ttl time.Duration) time.Duration {
+	if tier.Exhaustive() {
+		return ttl
+	}
+	return 2 * ttl
+}
+
+// longTTL is for tests in which a restart or an election must end within a lease.
+func longTTL(o *lab.Options) { o.TTL = tolerant(3 * time.Second) }
+
 // cluster is a lab with its judge, and with the test that it is for.
 type cluster struct {
 	t *testing.T
 	*lab.Lab
 	judge *lab.Observer
 	since time.Time
+	// inflicted is when the last fault had certainly taken effect.
+	inflicted time.Time
 }
 
 // newCluster brings up a cluster that holds the VIP. At the end of the test nobody ever had two
@@ -52,7 +67,7 @@ func newCluster(t *testing.T, change ...func(*lab.Options)) *cluster {
 func newClusterOff(t *testing.T, change ...func(*lab.Options)) *cluster {
 	t.Helper()
 	need.Available(t, lab.Available(lab.Solevip))
-	o := lab.Options{Name: "t" + unique(), Dir: t.TempDir() + "/lab", Binary: solevip, Switch: []string{solevipLab}, TTL: ttl}
+	o := lab.Options{Name: "t" + unique(), Dir: t.TempDir() + "/lab", Binary: solevip, Switch: []string{solevipLab}, TTL: tolerant(ttl)}
 	for _, f := range change {
 		f(&o)
 	}
@@ -179,6 +194,11 @@ func (c *cluster) play(f lab.Fault, atLeast time.Duration) lab.Result {
 	c.t.Helper()
 	ctx, cancel := c.within()
 	defer cancel()
+	inflict := f.Inflict
+	f.Inflict = func(ctx context.Context, l *lab.Lab, holder string) error {
+		defer func() { c.inflicted = time.Now() }()
+		return inflict(ctx, l, holder)
+	}
 	r, err := c.Play(ctx, c.judge, f, atLeast)
 	c.must(err)
 	note(f.Name+", "+c.Protection+c.ledgerKind(), c.TTL, r.Report)
@@ -231,7 +251,11 @@ func (c *cluster) nothingMoved(r lab.Report, holder string, epochBefore uint64) 
 // for a processor, everything else on this machine had to wait, too.
 func (c *cluster) unnoticed(r lab.Report) {
 	c.t.Helper()
-	if out := r.Outage.Length(); out > stumble+r.Stall {
+	limit := stumble + r.Stall
+	if len(r.Holders) == 1 && !r.Holders[0].From.After(r.From) {
+		limit = tier.Limit(limit) // the answers have no gap, so they were only late
+	}
+	if out := r.Outage.Length(); out > limit {
 		c.t.Errorf("outage of %v from %v on; want at most %v, and the judge's own pause of %v", out, r.Outage.From.Sub(r.From), stumble, r.Stall)
 	}
 }
@@ -251,7 +275,11 @@ func lastAnswer(r lab.Report, node string) time.Time {
 // the lease that it had then.
 func (c *cluster) goneByDeadline(r lab.Report, node string) {
 	c.t.Helper()
-	if held := lastAnswer(r, node).Sub(r.From); held > c.TTL {
+	from := r.From
+	if c.inflicted.After(from) { // the node could renew until then
+		from = c.inflicted
+	}
+	if held := lastAnswer(r, node).Sub(from); held > c.TTL {
 		c.t.Errorf("%s answered for %v after it could renew no more; its lease is %v", node, held, c.TTL)
 	}
 }

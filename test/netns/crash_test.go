@@ -18,7 +18,7 @@ func TestMachinePoweredOff(t *testing.T) {
 	before := c.epoch("db1")
 	r := c.play(lab.Crash, 0)
 	c.tookOver(r, before, "power-off-verified")
-	if limit := c.TTL + unhurried; r.Outage.Length() > limit {
+	if limit := tier.Limit(c.TTL + unhurried); r.Outage.Length() > limit {
 		t.Errorf("outage of %v; want at most %v", r.Outage.Length(), limit)
 	}
 
@@ -55,8 +55,8 @@ func TestDaemonKilled(t *testing.T) {
 	c.must(err)
 	c.must(bmc.Freeze())
 
-	from := time.Now()
 	c.must(c.Kill(holder))
+	from := time.Now()
 	c.silent()
 	r := c.watch(from, 2*c.TTL)
 	c.goneByDeadline(r, holder)

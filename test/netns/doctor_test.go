@@ -20,7 +20,7 @@ func commandPrints(t *testing.T, namespace string, args []string, patterns ...st
 	t.Helper()
 	var out []byte
 	missing := func(pattern string) bool { return !regexp.MustCompile("(?m)" + pattern).Match(out) }
-	for end := time.Now().Add(2 * patience); time.Now().Before(end); time.Sleep(300 * time.Millisecond) {
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(300 * time.Millisecond) {
 		out, _ = exec.Command("ip", append([]string{"netns", "exec", namespace, solevip}, args...)...).CombinedOutput()
 		if !slices.ContainsFunc(patterns, missing) {
 			return
@@ -64,11 +64,16 @@ func TestDoctorTriesTheFirewall(t *testing.T) {
 	doctor("db1", `^problem +adverts db2 +db2 runs, but`, `^problem +peer db2 +its daemon runs, but`, `^unknown +firewall`)
 }
 
-// saysOf runs doctor once, and wants a single line about another node, and none about a firewall.
+// saysOf runs doctor, and wants a single line about another node, and none about a firewall. The
+// first run that can read the ledger counts: an election or a stall suspends the quorum briefly.
 func (c *cluster) saysOf(on, node, pattern string) {
 	c.t.Helper()
-	out, _ := exec.Command("ip", "netns", "exec", c.Namespace(on), solevip,
-		"doctor", "-c", c.ConfigFile(), "--node", on, "--run-dir", c.RunDir(on), "--state-dir", c.t.TempDir()).CombinedOutput()
+	var out []byte
+	c.until("doctor finds a quorum", func() bool {
+		out, _ = exec.Command("ip", "netns", "exec", c.Namespace(on), solevip,
+			"doctor", "-c", c.ConfigFile(), "--node", on, "--run-dir", c.RunDir(on), "--state-dir", c.t.TempDir()).CombinedOutput()
+		return !strings.Contains(string(out), "has no quorum")
+	})
 	lines := regexp.MustCompile(`(?m)^\w+ +(\w+ `+node+`|firewall) .*`).FindAllString(string(out), -1)
 	if len(lines) != 1 || !regexp.MustCompile(pattern).MatchString(lines[0]) {
 		c.t.Errorf("doctor on %s has not one line of %s, like %q:\n%s", on, node, pattern, out)
@@ -79,9 +84,9 @@ func TestDoctorKnowsTheLedger(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	for name, up := range map[string]func(*testing.T) *cluster{
-		"built in": func(t *testing.T) *cluster { return newCluster(t) },
-		"arbiters": func(t *testing.T) *cluster { return newCluster(t, func(o *lab.Options) { o.Remote = true }) },
-		"etcd":     func(t *testing.T) *cluster { return newClusterOnEtcd(t).cluster },
+		"built in": func(t *testing.T) *cluster { return newCluster(t, longTTL) },
+		"arbiters": func(t *testing.T) *cluster { return newCluster(t, longTTL, remoteArbiters) },
+		"etcd":     func(t *testing.T) *cluster { return newClusterOnEtcd(t, longTTL).cluster },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,7 @@ func ownEtcd(o *lab.Options)        { o.OwnEtcd = true }
 func remoteArbiters(o *lab.Options) { o.Remote = true }
 func noFailsafe(o *lab.Options)     { o.NoFailsafe = true }
 
-// couple is two members with the default ttl, a hook that logs its calls, and a check.
+// couple is two members with at least the default ttl, a hook that logs its calls, and a check.
 type couple struct {
 	*cluster
 	files string
@@ -38,12 +39,12 @@ type couple struct {
 }
 
 // onOutsideLedgers runs a test with etcd and with remote arbiters.
-func onOutsideLedgers(t *testing.T, test func(*couple)) {
+func onOutsideLedgers(t *testing.T, test func(*couple), change ...func(*lab.Options)) {
 	t.Parallel()
 	for name, ledger := range map[string]func(*lab.Options){"etcd": ownEtcd, "arbiters": remoteArbiters} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(newCouple(t, ledger))
+			test(newCouple(t, append(slices.Clip(change), ledger)...))
 		})
 	}
 }
@@ -55,7 +56,7 @@ func newCouple(t *testing.T, change ...func(*lab.Options)) *couple {
 		if err := lab.EtcdAvailable(); o.OwnEtcd && err != nil {
 			need.Available(t, err)
 		}
-		o.TTL, o.Hook = 0, p.file("hook")
+		o.TTL, o.Hook = max(o.TTL, 3*time.Second), p.file("hook")
 		o.Group = []string{fmt.Sprintf("checks: [{name: server, script: {path: %s}}]", p.file("check"))}
 	})...)
 	p.must(os.WriteFile(p.file("hook"), []byte("#!/bin/sh\necho $SOLEVIP_NODE $1 >>$0.log\n"), 0o700))

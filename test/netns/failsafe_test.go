@@ -37,7 +37,7 @@ func TestFailsafeOutlivesTheLedger(t *testing.T) {
 		p.reportsFailsafe(false, p.first, p.heir)
 		note("ledger away for ten ttls"+p.ledgerKind(), p.TTL, p.watch(p.from, p.TTL))
 		p.stays(0)
-	})
+	}, longTTL)
 }
 
 // reloadAndRestart does what an operator may try during an outage of the ledger.
@@ -115,7 +115,7 @@ func TestFailsafeWhenEtcdComesBackEmpty(t *testing.T) {
 func TestFailsafeEndsAtAnUnnoticedRestore(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	p := newCouple(t, ownEtcd)
+	p := newCouple(t, ownEtcd, longTTL)
 	snapshot := func(args ...string) {
 		_, err := p.RunOn(t.Context(), "arb", append([]string{"etcdctl", "--endpoints", lab.EtcdURL, "snapshot"}, args...)...)
 		p.must(err)
@@ -155,7 +155,7 @@ func TestFailsafeTurnedOff(t *testing.T) {
 func TestFailsafeWithoutAQuorumOfTheEmbeddedLedger(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	p := newCouple(t, func(o *lab.Options) { o.ThreeArbiters = true })
+	p := newCouple(t, longTTL, func(o *lab.Options) { o.ThreeArbiters = true })
 	p.must(p.Cut(p.FromLedger()...))
 	p.stays(2)
 	p.reportsFailsafe(true, p.first, p.heir)

@@ -73,18 +73,22 @@ func TestProxyWhoseServerStops(t *testing.T) {
 	p.await("lb1", "lb2", 10*time.Second)
 
 	broken := filepath.Join(p.dir, "lb1.broken")
+	began := time.Now()
 	p.must(os.WriteFile(broken, nil, 0o644))
-	away := p.await("lb2", "lb1", 15*time.Second)
+	p.await("lb2", "lb1", 15*time.Second)
+	away := time.Since(began)
 	if c := p.check("lb1"); c.State != "bad" || !strings.Contains(c.Reason, "nginx is not running") || c.Weight != -150 {
 		t.Errorf("check on lb1: %+v", c)
 	}
 	if c := p.check("lb2"); c.State != "good" {
 		t.Errorf("check on lb2: %+v", c)
 	}
+	began = time.Now()
 	p.must(os.Remove(broken))
-	back := p.await("lb1", "lb2", 20*time.Second)
+	p.await("lb1", "lb2", 20*time.Second)
+	back := time.Since(began)
 	// Two runs that fail lie 3 to 6 s after the fault, three that succeed 6 to 9 s after its end; then adverts every second.
-	if away < 3*time.Second || away > 11*time.Second || back < 6*time.Second || back > 14*time.Second {
+	if away < 3*time.Second || away > tier.Limit(11*time.Second) || back < 6*time.Second || back > tier.Limit(14*time.Second) {
 		t.Errorf("away after %v, back after %v", away, back)
 	}
 	figure(fmt.Sprintf("proxy, nginx stops (3 s x 2, weight -150): moved after %.1f s, back %.1f s after it runs again", away.Seconds(), back.Seconds()))

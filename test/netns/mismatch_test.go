@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/tier"
@@ -48,7 +47,7 @@ func TestUnicastBesideMulticast(t *testing.T) {
 
 // warnings are what a router's daemon warns of.
 func (r *routers) warnings(node string) []string {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	out, _ := exec.CommandContext(ctx, solevip, "status", "-o", "json", "--run-dir", filepath.Join(r.dir, node, "run")).Output()
 	var s api.Status

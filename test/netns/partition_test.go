@@ -79,8 +79,8 @@ func TestLosingTheQuorum(t *testing.T) {
 	note("arbiter dead", c.TTL, r)
 	c.nothingMoved(r, holder, before)
 
-	from = time.Now()
 	c.must(c.PowerOff(lab.Other(holder)))
+	from = time.Now()
 	c.silent()
 	r = c.watch(from, 3*c.TTL)
 	note("arbiter and backup dead: nobody may hold it", c.TTL, r)

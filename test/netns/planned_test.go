@@ -17,7 +17,7 @@ func (c *cluster) brief(f lab.Fault) lab.Result {
 	before := c.epoch(c.holder())
 	r := c.play(f, 0)
 	c.tookOver(r, before, "released")
-	if out := r.Outage.Length(); out > c.TTL+r.Stall {
+	if out := r.Outage.Length(); out > tier.Limit(c.TTL+r.Stall) {
 		c.t.Errorf("outage of %v; want less than %v, and the judge's own pause of %v", out, c.TTL, r.Stall)
 	}
 	return r

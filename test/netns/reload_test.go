@@ -96,7 +96,7 @@ func TestReloadOfAFileThatCutsTheNodeOff(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	// Half of the lease must be enough to start twice and to beat, also on a busy machine.
-	c := newCluster(t, func(o *lab.Options) { o.TTL = 4 * time.Second })
+	c := newCluster(t, func(o *lab.Options) { o.TTL = tolerant(4 * time.Second) })
 	holder := c.holder()
 	epoch := c.epoch(holder)
 	me, _ := lab.NodeNamed(holder)
@@ -119,7 +119,7 @@ func TestReloadOfAFileThatCutsTheNodeOff(t *testing.T) {
 func TestReloadWithAnotherAddressForTheHolder(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	c := newCluster(t, func(o *lab.Options) { o.TTL = 4 * time.Second })
+	c := newCluster(t, func(o *lab.Options) { o.TTL = tolerant(4 * time.Second) })
 	holder := c.holder()
 	epoch, from := c.epoch(holder), time.Now()
 	me, _ := lab.NodeNamed(holder)

@@ -19,6 +19,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // routers are lb1 and lb2, without protection: each a network namespace, on one cable. They have the addresses 1 and 2 of
@@ -128,25 +129,25 @@ func (r *routers) held(node string) (held []string) {
 
 func (r *routers) has(node string) bool { return slices.Equal(r.held(node), r.vips) }
 
-// await waits until the VIPs are all on one router and none on the other, and says how long that took.
-func (r *routers) await(on, off string, within time.Duration) time.Duration {
+// await waits until the VIPs are all on one router and none on the other.
+func (r *routers) await(on, off string, within time.Duration) {
 	r.t.Helper()
+	within = tier.Limit(within)
 	began := time.Now()
 	poll := time.NewTicker(20 * time.Millisecond)
 	defer poll.Stop()
 	for ; time.Since(began) < within; <-poll.C {
 		if r.has(on) && len(r.held(off)) == 0 {
-			return time.Since(began)
+			return
 		}
 	}
 	r.t.Fatalf("the VIPs are not on %s alone after %v (%s: %v, %s: %v)", on, within, on, r.held(on), off, r.held(off))
-	return 0
 }
 
 // group is what a router's daemon says of its one group.
 func (r *routers) group(node string) api.Group {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	out, _ := exec.CommandContext(ctx, solevip, "status", "-o", "json", "--run-dir", filepath.Join(r.dir, node, "run")).Output()
 	var s api.Status

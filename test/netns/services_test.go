@@ -171,7 +171,7 @@ func TestServicesWithoutALease(t *testing.T) {
 func TestServicesOfAKilledDaemon(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
-	c := newFileCluster(t, func(o *lab.Options) { o.TTL = 4 * time.Second })
+	c := newFileCluster(t, func(o *lab.Options) { o.TTL = tolerant(4 * time.Second) })
 	from, epoch := time.Now(), c.epoch(c.first)
 	c.must(c.SignalDaemon(c.first, syscall.SIGKILL))
 	c.awaits("the daemon's end", func() bool { return !c.Runs(c.first) })

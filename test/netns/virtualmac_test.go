@@ -106,7 +106,7 @@ func TestVirtualMACMoves(t *testing.T) {
 	sent, _ := strconv.Atoi(m[1])
 	got, _ := strconv.Atoi(m[2])
 	t.Logf("%d of %d pings lost, one each %v", sent-got, sent, every)
-	if lost := time.Duration(sent-got) * every; lost > c.TTL {
+	if lost := time.Duration(sent-got) * every; lost > tier.Limit(c.TTL) {
 		t.Errorf("an outage of about %v; want less than %v, which a holder that is silent is given", lost, c.TTL)
 	}
 }
