@@ -30,7 +30,7 @@ func meet(t *testing.T, guest *TLS, host *tls.Config) (g Guest, name string, gue
 	defer a.Close()
 	defer b.Close()
 	for _, c := range []net.Conn{a, b} {
-		if err := c.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
+		if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 	}

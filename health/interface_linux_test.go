@@ -39,7 +39,7 @@ func TestInterfaceFollowsTheCable(t *testing.T) {
 			if err == nil {
 				err = netns.Set(there)
 			}
-			for began := time.Now(); err == nil && time.Since(began) < 5*time.Second; runtime.Gosched() {
+			for began := time.Now(); err == nil && time.Since(began) < time.Minute; time.Sleep(5 * time.Millisecond) {
 				answer := "good"
 				if bad := (Interface{"here"}).Probe(t.Context()); bad != nil {
 					answer = bad.Error()
@@ -49,7 +49,7 @@ func TestInterfaceFollowsTheCable(t *testing.T) {
 					return
 				}
 			}
-			got <- fmt.Sprint("something else for 5 s; ", err)
+			got <- fmt.Sprint("something else for a minute; ", err)
 		}()
 		if g := <-got; g != text {
 			t.Errorf("%s, want %q", g, text)

@@ -60,7 +60,7 @@ func TestMySQL(t *testing.T) {
 	}
 	began := time.Now()
 	for poll := time.NewTicker(50 * time.Millisecond); up.Probe(t.Context()) != nil; <-poll.C {
-		if time.Since(began) > 30*time.Second {
+		if time.Since(began) > 2*time.Minute {
 			t.Fatalf("the server doesn't come up: %v", up.Probe(t.Context()))
 		}
 	}

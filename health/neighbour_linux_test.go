@@ -60,7 +60,7 @@ func TestNeighbourAnswers(t *testing.T) {
 					err = netns.Set(there)
 				}
 				if err == nil {
-					limit := 10 * time.Second
+					limit := time.Minute
 					if strings.HasSuffix(r.name, "nobody") { // only these use up their time
 						limit = 500 * time.Millisecond
 					}

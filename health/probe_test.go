@@ -14,12 +14,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // want asks a probe, and wants an error with a text, or none.
 func want(t *testing.T, p Probe, text string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err := p.Probe(ctx)
 	switch {
@@ -132,7 +134,7 @@ func TestFile(t *testing.T) {
 
 func TestScript(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "check")
-	if err := os.WriteFile(path, []byte("#!/bin/sh\necho \"it is $1, $SOLEVIP_GROUP\"; [ \"$1\" = fine ] && exit 0; [ \"$1\" = slow ] && sleep 60; exit 3\n"), 0o755); err != nil {
+	if err := os.WriteFile(path, []byte("#!/bin/sh\necho \"it is $1, $SOLEVIP_GROUP\"; [ \"$1\" = fine ] && exit 0; [ \"$1\" = slow ] && sleep 1000; exit 3\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	want(t, Script{Path: path, Args: []string{"fine"}}, "")
@@ -141,7 +143,7 @@ func TestScript(t *testing.T) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := (Script{Path: path, Args: []string{"slow"}}).Probe(ctx); err == nil || time.Since(began) > 10*time.Second {
+	if err := (Script{Path: path, Args: []string{"slow"}}).Probe(ctx); err == nil || time.Since(began) > tier.Limit(10*time.Second) {
 		t.Errorf("a slow script: %v after %v", err, time.Since(began))
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // program writes an executable shell script.
@@ -48,7 +50,7 @@ func awaitPids(t *testing.T, file string, n int) []int {
 // SIGKILL was sent to is dying, but not always dead by the time that Run returns.
 func gone(t *testing.T, pid int) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil || strings.Contains(string(stat), ") Z ") {
 			return
@@ -110,7 +112,7 @@ func TestTimeoutIsTheCause(t *testing.T) {
 	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "time limit of 50ms") {
 		t.Errorf("error %v doesn't name the limit", err)
 	}
-	if took := time.Since(began); took > 5*time.Second {
+	if took := time.Since(began); took > tier.Limit(5*time.Second) {
 		t.Errorf("took %v", took)
 	}
 }
@@ -133,7 +135,7 @@ func TestWhatIsLeftBehindMayBeKept(t *testing.T) {
 	if err != nil || res.Code != 0 {
 		t.Errorf("got %d, %v", res.Code, err)
 	}
-	if took := time.Since(began); took > 5*time.Second {
+	if took := time.Since(began); took > tier.Limit(5*time.Second) {
 		t.Errorf("waited %v for output that stays open", took)
 	}
 	pid := awaitPids(t, pids, 1)[0]

@@ -43,7 +43,7 @@ func live(life string) {
 	if _, err := EndLeftovers(dir); err != nil {
 		panic(err)
 	}
-	for deadline := time.Now().Add(10 * time.Second); len(children()) > 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(time.Minute); len(children()) > 0 && time.Now().Before(deadline); {
 		time.Sleep(time.Millisecond)
 	}
 	res, err := Run(context.Background(), Command{Path: os.Getenv("SOLEVIP_TEST_PROGRAM"), Env: Env()})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestProgramRunsAsItsUser(t *testing.T) {
@@ -43,8 +44,8 @@ func TestProgramOfAnotherUserIsKilledInTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	_, err = Run(t.Context(), Command{Path: "/bin/sleep", Args: []string{"60"}, User: u, Env: Env(), Timeout: 100 * time.Millisecond})
-	if err == nil || !strings.Contains(err.Error(), context.DeadlineExceeded.Error()) || time.Since(began) > 10*time.Second {
+	_, err = Run(t.Context(), Command{Path: "/bin/sleep", Args: []string{"1000"}, User: u, Env: Env(), Timeout: 100 * time.Millisecond})
+	if err == nil || !strings.Contains(err.Error(), context.DeadlineExceeded.Error()) || time.Since(began) > tier.Limit(10*time.Second) {
 		t.Errorf("after %v: %v", time.Since(began), err)
 	}
 }

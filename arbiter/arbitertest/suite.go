@@ -11,7 +11,7 @@ import (
 )
 
 // patience is how long one step of the suite may take where no fault is inflicted.
-const patience = 15 * time.Second
+const patience = time.Minute
 
 // World is where a test runs: [Real], or synctest.Test for a backend that needs nothing outside of the process. There
 // a busy machine makes no difference.

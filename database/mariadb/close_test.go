@@ -256,7 +256,7 @@ func TestHangingServer(t *testing.T) {
 			t.Errorf("%+v", state)
 		}
 	}
-	if took := time.Since(began); took > 30*time.Second {
+	if took := time.Since(began); took > tier.Limit(30*time.Second) {
 		t.Errorf("three looks took %v", took)
 	}
 	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)

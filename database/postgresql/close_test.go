@@ -75,7 +75,11 @@ func TestPatientClose(t *testing.T) {
 	_, err = c.Exec(a.ctx(), "BEGIN; INSERT INTO orders VALUES (1000000, 'long')").ReadAll()
 	must(t, err)
 	ended := make(chan error, 1)
-	go func() { _, err := c.Exec(a.ctx(), "SELECT pg_sleep(6); COMMIT").ReadAll(); ended <- err }()
+	// The write lasts until the first attempt has failed and other clients write again.
+	const long = `DO $$ BEGIN
+		WHILE (SELECT count(*) FROM orders) < 10 LOOP PERFORM pg_sleep(0.1); END LOOP;
+	END $$; SELECT pg_sleep(3); COMMIT`
+	go func() { _, err := c.Exec(a.ctx(), long).ReadAll(); ended <- err }()
 	a.await("a write has begun", func() bool {
 		return a.get("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1"
 	})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/fence"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var shot = fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}
@@ -210,7 +211,7 @@ func TestAgentThatHangsIsKilledWithItsChildren(t *testing.T) {
 		d.options.Timeout = limit
 		began := time.Now()
 		err := d.Off(t.Context(), shot)
-		if err == nil || !strings.Contains(err.Error(), "time limit of "+limit.String()) || time.Since(began) > limit+4500*time.Millisecond {
+		if err == nil || !strings.Contains(err.Error(), "time limit of "+limit.String()) || time.Since(began) > tier.Limit(limit+4500*time.Millisecond) {
 			t.Errorf("got %v after %v", err, time.Since(began))
 		}
 		text, _ = os.ReadFile(pid)

@@ -116,6 +116,7 @@ func TestAuthenticOffOfTheRelayCounts(t *testing.T) {
 }
 
 func TestSoundAnswerCountsBehindAFalseOff(t *testing.T) {
+	t.Parallel()
 	other, _ := inProcess(t, "127.0.0.1:0", types.CipherSuiteID17)
 	for suite, address := range map[string]string{"suite 3": simulated(t).Addr(), "suite 17": other} {
 		for _, row := range falseOffs {
@@ -197,6 +198,7 @@ func TestBMCWithWrongCodesIsRefusedAsByIpmitool(t *testing.T) {
 }
 
 func TestQuirksThatIpmitoolToleratesAreTolerated(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	for name, quirk := range map[string]func(*bmc.Packet){
 		"wrong checksums":                     func(p *bmc.Packet) { p.Message[checksumAt]++; p.Message[len(p.Message)-1]++ },

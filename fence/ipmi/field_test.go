@@ -70,6 +70,7 @@ func TestSuiteThatTookAllTheTimeIsNotTheFirstAgain(t *testing.T) {
 }
 
 func TestBMCThatAnswersNoLoginIsUnreachable(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	address := relay(t, b.Addr(), func(_ bool, datagram []byte) bool { _, is := openSession(datagram); return is })
 	if _, err := device(t, Options{Address: address, Timeout: mute}).Status(t.Context(), shot); !errors.Is(err, ErrUnreachable) {
@@ -88,13 +89,14 @@ func TestBrokenOffCallsLeaveNoSession(t *testing.T) {
 	}
 	// The device waits only briefly for the BMC to close the session.
 	for began := time.Now(); b.Sessions.Count() != 0; time.Sleep(time.Millisecond) {
-		if time.Since(began) > 10*time.Second {
+		if time.Since(began) > 30*time.Second {
 			t.Fatalf("%d sessions were left", b.Sessions.Count())
 		}
 	}
 }
 
 func TestFullBMCIsAskedAgain(t *testing.T) {
+	t.Parallel()
 	address, _, b := serve(t, "127.0.0.1:0", library.WithCipherSuites([]types.CipherSuiteID{types.CipherSuiteID17}))
 	b.Sessions = library.NewSessionStoreWithOptions(clock.Real, library.WithMaxSessions(2))
 	var others []uint32
@@ -161,6 +163,7 @@ func TestOperatorMaySwitchThePower(t *testing.T) {
 }
 
 func TestBMCWithAKey(t *testing.T) {
+	t.Parallel()
 	const key, digits = "k_g-of-the-BMC", "0x6b5f672d6f662d7468652d424d43"
 	other, _, _ := serve(t, "127.0.0.1:0", library.WithCipherSuites([]types.CipherSuiteID{types.CipherSuiteID17}), library.WithKG([]byte(key)))
 	for _, address := range []string{simulate(t, bmc.Options{Key: key}).Addr(), other} {

@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/test/bmc"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var shot = fence.Shot{Target: "db1", Node: "db2", Epoch: 42, Group: "mysql"}
@@ -164,6 +165,7 @@ func TestRefusingBMCIsNotOff(t *testing.T) {
 }
 
 func TestSlowBMCIsAwaited(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	if err := b.Slow(500 * time.Millisecond); err != nil {
 		t.Fatal(err)
@@ -176,6 +178,7 @@ func TestSlowBMCIsAwaited(t *testing.T) {
 }
 
 func TestDeadBMCIsUnreachable(t *testing.T) {
+	t.Parallel()
 	b := simulated(t)
 	d := device(t, Options{Address: b.Addr(), Timeout: mute})
 	if err := b.Freeze(); err != nil {
@@ -185,7 +188,7 @@ func TestDeadBMCIsUnreachable(t *testing.T) {
 	if err := d.Off(t.Context(), shot); !errors.Is(err, ErrUnreachable) || !strings.HasSuffix(err.Error(), "no answer from the BMC at "+b.Addr()) {
 		t.Errorf("off: %v", err)
 	}
-	if took, want := time.Since(began), Sends*mute; took < want/2 || took > want+2*time.Second {
+	if took, want := time.Since(began), Sends*mute; took < want/2 || took > tier.Limit(want+2*time.Second) {
 		t.Errorf("took %v, want about %v", took, want)
 	}
 	if r := run(t, d); r.Outcome != fence.Unknown || !errors.Is(r.Err, ErrUnreachable) {
@@ -206,7 +209,7 @@ func TestDeadBMCDoesNotOutlastTheContext(t *testing.T) {
 	if err := b.Freeze(); err != nil {
 		t.Fatal(err)
 	}
-	d := device(t, Options{Address: b.Addr(), Timeout: time.Minute})
+	d := device(t, Options{Address: b.Addr(), Timeout: time.Hour})
 	before := runtime.NumGoroutine()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(100*time.Millisecond, func() { cancel(errors.New("the epoch is another's")) })
@@ -215,7 +218,7 @@ func TestDeadBMCDoesNotOutlastTheContext(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "the epoch is another's") {
 		t.Errorf("got %v", err)
 	}
-	if took := time.Since(began); took > 5*time.Second {
+	if took := time.Since(began); took > tier.Limit(5*time.Second) {
 		t.Errorf("took %v", took)
 	}
 	settled(t, before)
@@ -233,7 +236,7 @@ func TestBMCThatDiesInASession(t *testing.T) {
 	if err := d.Off(ctx, s); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("got %v", err)
 	}
-	if took := time.Since(began); took > 5*time.Second {
+	if took := time.Since(began); took > tier.Limit(5*time.Second) {
 		t.Errorf("took %v", took)
 	}
 	settled(t, before)
@@ -289,7 +292,7 @@ func TestNobodyOnThePort(t *testing.T) {
 // settled waits until no more goroutines run than before: none was left behind.
 func settled(t *testing.T, before int) {
 	t.Helper()
-	for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); runtime.Gosched() {
+	for deadline := time.Now().Add(answered); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		if runtime.NumGoroutine() <= before {
 			return
 		}

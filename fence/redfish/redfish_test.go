@@ -16,6 +16,7 @@ import (
 
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/test/redfishbmc"
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestOffCutsThePower(t *testing.T) {
@@ -398,10 +399,10 @@ func TestSlowBMCDoesNotOutlastItsLimits(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(50*time.Millisecond, func() { cancel(errors.New("the epoch is another's")) })
-	if _, err := device(t, m, Options{}).Status(ctx, shot); err == nil || !strings.Contains(err.Error(), "the epoch is another's") {
+	if _, err := device(t, m, Options{Timeout: time.Hour}).Status(ctx, shot); err == nil || !strings.Contains(err.Error(), "the epoch is another's") {
 		t.Errorf("cancelled: %v", err)
 	}
-	if took := time.Since(began); took > 5*time.Second {
+	if took := time.Since(began); took > tier.Limit(5*time.Second) {
 		t.Errorf("took %v", took)
 	}
 }

@@ -45,6 +45,9 @@ func device(t testing.TB, m *redfishbmc.BMC, o Options) *Device {
 	if o.CA == nil && o.Fingerprint == "" {
 		o.CA = m.CA()
 	}
+	if o.Timeout == 0 {
+		o.Timeout, o.Connect = time.Minute, time.Minute // guards against a hang
+	}
 	d, err := New(o)
 	if err != nil {
 		t.Fatal(err)

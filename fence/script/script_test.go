@@ -17,13 +17,19 @@ import (
 
 var shot = fence.Shot{Target: "db1", Boot: "db1/aaaa.bbbb", Node: "db2", Epoch: 42, Group: "mysql"}
 
+// budgets make a chain poll quickly. Its limits only guard against a hang.
+var budgets = fence.Budgets{
+	Total: time.Hour, Proof: time.Minute, Call: time.Minute,
+	Confirm: 10 * time.Millisecond, Poll: time.Millisecond,
+}
+
 func device(t *testing.T, body string, args ...string) *Device {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "fence.sh")
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	d, err := New(Options{Path: path, Args: args, Timeout: 5 * time.Second})
+	d, err := New(Options{Path: path, Args: args, Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +132,7 @@ func TestBothOutletsAreOffBeforeEitherIsOn(t *testing.T) {
 			case $3 in off) rm -f "$2" ;; on) : >"$2" ;; status) [ -e "$2" ] || exit 2 ;; esac`, dir, name)
 		return d
 	}
-	plan, err := fence.NewPlan([]fence.Level{{outlet("left"), outlet("right")}}, fence.Budgets{Confirm: 10 * time.Millisecond, Poll: time.Millisecond})
+	plan, err := fence.NewPlan([]fence.Level{{outlet("left"), outlet("right")}}, budgets)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +162,7 @@ func TestChainOverAScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := device(t, `case $2 in off) rm -f "$1" ;; status) [ -e "$1" ] || exit 2 ;; esac`, machine)
-	plan, err := fence.NewPlan([]fence.Level{{d}}, fence.Budgets{Confirm: 10 * time.Millisecond, Poll: time.Millisecond})
+	plan, err := fence.NewPlan([]fence.Level{{d}}, budgets)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -90,6 +90,9 @@ func (s *strip) options() Options {
 
 func device(t *testing.T, o Options) *Device {
 	t.Helper()
+	if o.Timeout == 0 {
+		o.Timeout, o.Connect = time.Minute, time.Minute // guards against a hang
+	}
 	d, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +103,7 @@ func device(t *testing.T, o Options) *Device {
 func TestChainOverAStrip(t *testing.T) {
 	s := newStrip(t)
 	d := device(t, s.options())
-	p, err := fence.NewPlan([]fence.Level{{d}}, fence.Budgets{Confirm: 10 * time.Millisecond})
+	p, err := fence.NewPlan([]fence.Level{{d}}, fence.Budgets{Call: time.Minute, Proof: time.Minute, Total: time.Hour, Confirm: 10 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 // deaf is the address of a server whose queue of connections is full: to who connects, a host that lost
@@ -48,7 +50,7 @@ func TestWhoDoesNotAcceptIsNotAwaited(t *testing.T) {
 	c := Client(nil, 100*time.Millisecond, Always)
 	began := time.Now()
 	_, err := c.Get("http://" + deaf(t))
-	if took := time.Since(began); err == nil || took > 5*time.Second {
+	if took := time.Since(began); err == nil || took > tier.Limit(5*time.Second) {
 		t.Errorf("%v after %v", err, took)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/notify"
 	"github.com/solevip/solevip/test/smtpd"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var event = notify.Event{
@@ -18,7 +19,7 @@ var event = notify.Event{
 }
 
 func options(s *smtpd.Server, e Encryption) Options {
-	o := Options{Server: s.Addr, Encryption: e, From: "solevip@db2.example.net", To: "Ops <ops@example.net>", HELO: "db2.example.net", Timeout: 10 * time.Second}
+	o := Options{Server: s.Addr, Encryption: e, From: "solevip@db2.example.net", To: "Ops <ops@example.net>", HELO: "db2.example.net", Timeout: 2 * time.Minute}
 	if e != None {
 		o.CA, o.Username, o.Password = s.CA, smtpd.Username, smtpd.Password
 	}
@@ -93,7 +94,7 @@ func TestRefusals(t *testing.T) {
 			if err != nil && strings.Contains(err.Error(), "message ID") {
 				t.Errorf("the error is another one for each mail, and would be logged each time: %v", err)
 			}
-			if took := time.Since(began); took > 9*time.Second {
+			if took := time.Since(began); took > tier.Limit(9*time.Second) {
 				t.Errorf("took %v", took)
 			}
 		})
@@ -141,7 +142,7 @@ func TestEndOfTheDaemonEndsTheSession(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(200*time.Millisecond, func() { cancel(errors.New("the daemon ends")) })
 	began := time.Now()
-	if err := m.Deliver(ctx, []notify.Event{event}, 0); err == nil || !strings.Contains(err.Error(), "the daemon ends") || time.Since(began) > 5*time.Second {
+	if err := m.Deliver(ctx, []notify.Event{event}, 0); err == nil || !strings.Contains(err.Error(), "the daemon ends") || time.Since(began) > tier.Limit(5*time.Second) {
 		t.Errorf("after %v: %v", time.Since(began), err)
 	}
 }

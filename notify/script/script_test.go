@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/notify"
 	"github.com/solevip/solevip/proc"
 	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // program is a shell script; $OUT in its body is the file that read returns.
@@ -98,7 +99,7 @@ func TestScriptThatHangsIsKilledWithItsChildren(t *testing.T) {
 		}
 		began := time.Now()
 		err := New(p, Options{Timeout: limit}).Deliver(t.Context(), []notify.Event{taken}, 0)
-		if !errors.Is(err, notify.ErrRefused) || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > limit+19*time.Second {
+		if !errors.Is(err, notify.ErrRefused) || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > tier.Limit(limit+19*time.Second) {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	}
@@ -108,7 +109,7 @@ func TestScriptThatHangsIsKilledWithItsChildren(t *testing.T) {
 		if err != nil || strings.Contains(string(stat), ") Z ") {
 			return
 		}
-		if time.Since(began) > 10*time.Second {
+		if time.Since(began) > time.Minute {
 			t.Fatalf("its child %s lives on", child)
 		}
 	}

@@ -36,7 +36,7 @@ import (
 )
 
 // startTimeout bounds the wait for the controller's socket.
-const startTimeout = 10 * time.Second
+const startTimeout = time.Minute
 
 // Options say what to simulate.
 type Options struct {

@@ -23,7 +23,7 @@ class Handler:
         if name == "later":
             return "451 4.7.1 greylisted, come again"
         if name == "slow":
-            await asyncio.sleep(60)
+            await asyncio.sleep(3600)
         envelope.rcpt_tos.append(address)
         return "250 2.1.5 ok"
 

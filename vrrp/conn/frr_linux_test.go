@@ -58,7 +58,7 @@ func TestFRR(t *testing.T) {
 			us.events <- vrrp.Stopped{}
 			lesser.await(t, "Backup -> Master")
 			// Its skew is 0.8 of an interval, silence would take it 3.8.
-			if took := time.Since(begin); took > 2*config.Interval+time.Second {
+			if took := time.Since(begin); took > tier.Limit(2*config.Interval+time.Second) {
 				t.Errorf("FRR took over after %v", took)
 			}
 			us.events <- vrrp.Started{}

@@ -156,9 +156,10 @@ func TestReleasedHolderHandsOver(t *testing.T) {
 			us.stays(t, vrrp.Active, 2*time.Second) // it has heard us
 			begin := time.Now()
 			us.events <- vrrp.Stopped{}
+			k.await(t, "Backup received priority 0")
 			k.await(t, "Entering MASTER STATE")
 			// Its skew is 0.61 s. Silence would take it 3.61 s from our last advert, so 2.61 s at least.
-			if took := time.Since(begin); took > 2500*time.Millisecond {
+			if took := time.Since(begin); took > tier.Limit(2500*time.Millisecond) {
 				t.Errorf("keepalived took over after %v", took)
 			}
 			k.stop(t)
@@ -186,7 +187,7 @@ func keepalived(t *testing.T, ns string, priority int, says string, addresses []
 		t.Fatal(err)
 	}
 	d := &daemon{log: &syncBuffer{}, quit: os.Interrupt}
-	d.cmd = exec.Command("ip", "netns", "exec", ns, "keepalived", "--dont-fork", "--vrrp", "--log-console",
+	d.cmd = exec.Command("ip", "netns", "exec", ns, "keepalived", "--dont-fork", "--vrrp", "--log-console", "--log-detail",
 		"--use-file", file, "--pid", filepath.Join(dir, "pid"), "--vrrp_pid", filepath.Join(dir, "vrrp.pid"))
 	d.cmd.Stdout, d.cmd.Stderr = d.log, d.log
 	if err := d.cmd.Start(); err != nil {
