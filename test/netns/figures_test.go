@@ -16,7 +16,7 @@ import (
 // Keepalived goes through the same faults in the same run, so that the figures can be compared. That it has
 // two holders under some is also why the judge's word on solevip counts.
 func TestKeepalivedBesideIt(t *testing.T) {
-	tier.Lab(t)
+	tier.Long(t) // the measurement needs an idle machine
 	need.Available(t, lab.Available(lab.Keepalived))
 	l, err := lab.Create(t.Context(), lab.Options{Name: fmt.Sprintf("r%d", os.Getpid()), Dir: t.TempDir() + "/lab", Program: lab.Keepalived})
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 // Somebody on the link sends hostile adverts to the holder: wrong ones of every kind, and forged ones that are right.
 // Nobody notices, and nothing moves; memory and log stay small.
 func TestHostileAdverts(t *testing.T) {
-	tier.Lab(t)
+	tier.Long(t) // the measurement needs an idle machine
 	c := newCluster(t)
 	holder := c.holder()
 	epoch, lines := c.epoch(holder), c.lines(holder)
