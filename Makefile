@@ -37,8 +37,23 @@ setup-lab: ## install all that test-lab needs, without running it (root)
 setup-%:
 	@test/$@.sh
 
-demo: setup build ## show a failover with a fenced peer, beside keepalived (root)
-	bin/solevip-lab demo --bin bin/solevip
+# "make demo DEMO=--trace" passes flags. The build shows its output only if it fails, so that the
+# demo's first line comes first.
+.PHONY: demo-db demo-build
+demo demo-db: PATH := $(PATH):$(CURDIR)/bin/demo-tools/usr/bin:$(CURDIR)/bin/demo-tools/usr/sbin
+demo: demo-build ## show failovers with a fenced peer, beside keepalived; needs only Go
+	@test/setup-demo.sh
+	@bin/solevip-lab demo $(DEMO)
+
+demo-db: demo-build ## crash a MariaDB primary while a client writes, and count the rows
+	@test/setup-demo.sh db
+	@bin/solevip-lab demo-db $(DEMO)
+
+demo-build:
+	@[ ! -t 2 ] || printf 'building; the first time takes a few minutes' >&2; \
+	output=$$($(BUILD) -buildvcs=false -o bin/ ./cmd/solevip ./cmd/solevip-lab ./cmd/solevip/internal/solevip-simnet 2>&1); code=$$?; \
+	[ ! -t 2 ] || printf '\r\033[K' >&2; \
+	[ $$code = 0 ] || { echo "$$output" >&2; exit $$code; }
 
 test: ## run the quick tests; needs only Go
 	$(RUN) quick

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/solevip/solevip/test/lab"
 )
@@ -33,6 +32,9 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		{"nothing to remove", []string{"down", "--name", "nobody-has-this"}, "there is none"},
 		{"a name that can't be one", []string{"down", "--name", "Not/this"}, "use up to 20 of"},
 		{"half of a demo that there isn't", []string{"demo", "--only", "pacemaker"}, "solevip and keepalived"},
+		{"an unknown fault", []string{"demo", "--faults", "flood"}, "use power, switchover"},
+		{"an unknown network", []string{"demo", "--network", "wifi"}, "auto, namespaces or simulated"},
+		{"keepalived on a simulated network", []string{"demo", "--network", "simulated", "--only", "keepalived"}, "keepalived needs namespaces"},
 		{"a database without systemd", []string{"up", "--database", "mariadb"}, "need --systemd"},
 		{"a database that Debian lacks", []string{"up", "--systemd", "--database", "mysql"}, "mariadb and postgresql"},
 		{"a name that is the directory of all labs", []string{"up", "--systemd", "--name", ""}, "use up to 20 of"},
@@ -88,24 +90,6 @@ func TestWhatToCut(t *testing.T) {
 			cuts, err := tt.k.cuts(lab.Options{}, tt.args)
 			if (err != nil) != (tt.want == "") || err == nil && lab.Describe(cuts) != tt.want {
 				t.Errorf("got %q, %v; want %q", lab.Describe(cuts), err, tt.want)
-			}
-		})
-	}
-}
-
-func TestStoryIsForNewcomers(t *testing.T) {
-	tests := []struct{ name, text, want string }{
-		{"a decision", `decided  group=db action="propose take db by db2/2b2b2bb9.5fd081d4 (fence) from db1/eb80a756.d88ff071 at epoch 1 beat 1" epoch=1`,
-			"propose take db by db2 (fence) from db1 at epoch 1 beat 1"},
-		{"a permit", `decided  group=db action="bind: permit db epoch 2 until 46m10.367179324s" epoch=2`, "bind: permit db epoch 2"},
-		{"what the judge saw", "db2 answers for 10.77.0.50", "db2 answers for 10.77.0.50"},
-		{"a step on the way", `claiming  group=db epoch=2 reason=promoting`, ""},
-		{"Raft's own", `heartbeat timeout reached, starting election  from=raft last-leader-id=x`, ""},
-	}
-	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			if got := plain(lab.Event{At: time.Now(), Text: tt.text}); got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})
 	}

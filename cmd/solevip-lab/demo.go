@@ -3,210 +3,131 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"time"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/solevip/solevip/test/bmc"
+	"github.com/solevip/solevip/test/demo"
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/sandbox"
 )
 
-// Names of the demo's labs. A demo that was killed leaves some; the next one removes them.
-const (
-	demoName    = "demo"
-	demoRivalID = "demo-ka"
-)
+// demoFlags are those of demo and demo-db.
+type demoFlags struct {
+	flags
+	trace bool
+}
 
-// faults are the chapters of the story.
-var faults = []lab.Fault{lab.Crash, lab.SwitchedOver, lab.Stopped, lab.Killed, lab.Frozen, lab.Firewalled}
+func (f *demoFlags) register(c *cobra.Command) {
+	f.flags.register(c)
+	c.Flags().BoolVar(&f.trace, "trace", false, "print every event of each fault, with its time")
+}
 
-// patience bounds one fault with its mending; none should need a tenth of it.
-const patience = 90 * time.Second
+func (f *demoFlags) demoOptions(c *cobra.Command, program string) (demo.Options, error) {
+	o, err := f.options(&place{name: "demo"}, program)
+	o.Webhook = bmc.Available() != nil
+	return demo.Options{Lab: o, Out: c.OutOrStdout(), Trace: f.trace}, err
+}
 
-// watch is how long each fault lasts at least: long enough for keepalived to react to all of them.
-const watch = 6 * time.Second
+type vipDemo struct {
+	demoFlags
+	only, network string
+	faults        []string
+}
 
 func demoCommand() *cobra.Command {
-	var f flags
-	var only string
+	var d vipDemo
 	c := &cobra.Command{
 		Use: "demo", Short: "break a cluster in six ways, then do the same to keepalived", Args: cobra.NoArgs,
-		Long: "Break a cluster in six ways, then do the same to keepalived, and compare. It takes two minutes and\n" +
-			"leaves nothing behind, also when it is interrupted.",
-		Example: "  solevip-lab demo\n  solevip-lab demo --ttl 1.5s --only solevip",
-		RunE: func(c *cobra.Command, _ []string) error {
-			d := &demo{out: c.OutOrStdout(), flags: f}
-			return d.run(c.Context(), only)
-		},
+		Long: "Break a cluster in six ways, then do the same to keepalived if it is installed. It takes up to two\n" +
+			"minutes, needs no root, and leaves nothing behind, also when it is interrupted.",
+		Example: "  solevip-lab demo\n  solevip-lab demo --only solevip --faults kill --trace",
+		RunE:    interruptible(d.run),
 	}
-	f.register(c)
-	c.Flags().StringVar(&only, "only", "", "one half of it: solevip or keepalived")
+	d.register(c)
+	c.Flags().StringVar(&d.only, "only", "", "one half of it: solevip or keepalived")
+	c.Flags().StringVar(&d.network, "network", "auto", "namespaces, simulated, or auto for the first that works")
+	c.Flags().StringSliceVar(&d.faults, "faults", nil, "only these: "+strings.Join(demo.FaultNames(), ","))
 	return c
 }
 
-type demo struct {
-	out    io.Writer
-	flags  flags
-	ours   []lab.Result
-	theirs []lab.Result
-	sizes  sizes
+func (d *vipDemo) run(c *cobra.Command) error {
+	faults, err := demo.Faults(d.faults)
+	switch {
+	case err != nil:
+		return err
+	case !slices.Contains([]string{"", lab.Solevip, lab.Keepalived}, d.only):
+		return fmt.Errorf("--only %s: there are solevip and keepalived", d.only)
+	case !slices.Contains([]string{"auto", "namespaces", "simulated"}, d.network):
+		return fmt.Errorf("--network %s: use auto, namespaces or simulated", d.network)
+	case d.only == lab.Keepalived && d.network == "simulated":
+		return errors.New("keepalived needs namespaces: leave out --network or --only")
+	}
+	o, err := d.demoOptions(c, cmp.Or(d.only, lab.Solevip))
+	switch {
+	case err != nil:
+		return err
+	case sandbox.Inside():
+		return demo.VIP(c.Context(), o, faults, d.only)
+	case d.network == "simulated":
+		return d.simulate(c, o, faults, "--network simulated")
+	}
+	box, err := findSandbox(c.Context())
+	switch {
+	case err == nil:
+		return rerunIn(box, c)
+	case d.network == "namespaces" || d.only == lab.Keepalived || c.Context().Err() != nil:
+		return fmt.Errorf("%w\n%s", err, namespacesHint)
+	}
+	return d.simulate(c, o, faults, err.Error())
 }
 
-// sizes are what the daemon costs.
-type sizes struct{ binary, memory int64 } // bytes
-
-func (d *demo) run(ctx context.Context, only string) error {
-	switch only {
-	case "", lab.Solevip, lab.Keepalived:
-	default:
-		return fmt.Errorf("--only %s: there are solevip and keepalived", only)
+func (d *vipDemo) simulate(c *cobra.Command, o demo.Options, faults []demo.Fault, reason string) (err error) {
+	if o.Lab.Simnet, err = exec.LookPath(filepath.Join(filepath.Dir(o.Lab.Binary), "solevip-simnet")); err != nil {
+		return fmt.Errorf("the simulated network needs solevip-simnet, which `make demo` builds: %w", err)
 	}
-	if only != lab.Keepalived {
-		ours, err := d.flags.options(&place{name: demoName}, lab.Solevip)
-		if err != nil {
+	dir, err := os.MkdirTemp("/dev/shm", "solevip-demo") // in memory, as a lab's files in /run are
+	if err != nil {
+		if dir, err = os.MkdirTemp("", "solevip-demo"); err != nil {
 			return err
 		}
-		d.intro()
-		if err := d.play(ctx, ours, d.solevip); err != nil {
-			return err
-		}
 	}
-	if only != lab.Solevip {
-		if err := d.comparison(ctx); err != nil {
-			return err
-		}
-	}
-	d.table()
-	return nil
+	defer os.RemoveAll(dir)
+	o.Lab.Dir = filepath.Join(dir, "lab")
+	fmt.Fprintf(o.Out, "The network interface is SIMULATED; the daemons, Raft and the fence are real.\nReason: %s.\n\n", reason)
+	return demo.VIP(c.Context(), o, faults, d.only)
 }
 
-func (d *demo) comparison(ctx context.Context) error {
-	if err := lab.Available(lab.Keepalived); err != nil {
-		fmt.Fprintf(d.out, "\nThe comparison is left out: %v\n", err)
-		return nil
+func demoDBCommand() *cobra.Command {
+	var f demoFlags
+	c := &cobra.Command{
+		Use: "demo-db", Short: "crash a MariaDB primary while a client writes, and count the rows", Args: cobra.NoArgs,
+		RunE: interruptible(func(c *cobra.Command) error {
+			o, err := f.demoOptions(c, lab.Solevip)
+			if err != nil {
+				return err
+			}
+			if sandbox.Inside() {
+				return demo.Database(c.Context(), o)
+			}
+			box, err := findSandbox(c.Context())
+			if err != nil {
+				return fmt.Errorf("%w\n%s", err, namespacesHint)
+			}
+			if err := demo.MariaDBAvailable(); err != nil {
+				return err
+			}
+			return rerunIn(box, c)
+		}),
 	}
-	theirs, err := d.flags.options(&place{name: demoRivalID}, lab.Keepalived)
-	if err != nil {
-		return err
-	}
-	return d.play(ctx, theirs, d.keepalived)
-}
-
-// play gives a scene its lab and its judge, and takes them away again whatever happens.
-func (d *demo) play(ctx context.Context, o lab.Options, scene func(context.Context, *lab.Lab, *lab.Observer) error) (err error) {
-	lab.Remove(o) // of a demo that was killed; an error is that there is none
-	l, err := lab.Create(ctx, o)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil && ctx.Err() == nil {
-			d.lastWords(l)
-		}
-		if clean := l.Destroy(); clean != nil {
-			err = errors.Join(err, fmt.Errorf("clean up: %w", clean))
-		}
-	}()
-	watcher, err := l.Observe(ctx, 0)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, watcher.Stop()) }()
-	if err := l.Up(); err != nil {
-		return err
-	}
-	if err := d.settled(ctx, l, watcher); err != nil {
-		return err
-	}
-	return scene(ctx, l, watcher)
-}
-
-func (d *demo) settled(ctx context.Context, l *lab.Lab, o *lab.Observer) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, settle, fmt.Errorf("nobody answers for %s after %v", lab.VIP, settle))
-	defer cancel()
-	want := ""
-	if l.Program == lab.Keepalived {
-		want = lab.Nodes[0].Name // the higher priority takes over whoever was first
-	}
-	if _, err := o.AwaitHolder(ctx, want); err != nil {
-		return err
-	}
-	if l.Program == lab.Keepalived {
-		return nil
-	}
-	return l.AwaitWhole(ctx)
-}
-
-// fault inflicts one, and mends it.
-func (d *demo) fault(ctx context.Context, l *lab.Lab, o *lab.Observer, f lab.Fault, told func(lab.Result)) (lab.Result, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("it took more than %v", patience))
-	defer cancel()
-	least := watch
-	if f.Planned || f.Name == lab.Crash.Name {
-		least = 0
-	}
-	r, err := l.Play(ctx, o, f, least)
-	if err != nil {
-		return r, err
-	}
-	told(r)
-	return r, l.Mend(ctx, o, r)
-}
-
-func (d *demo) solevip(ctx context.Context, l *lab.Lab, o *lab.Observer) error {
-	if err := d.started(ctx, l); err != nil {
-		return err
-	}
-	for i, f := range faults {
-		d.chapter(i+2, f)
-		r, err := d.fault(ctx, l, o, f, func(r lab.Result) { d.story(ctx, l, r) })
-		if err != nil {
-			return err
-		}
-		d.ours = append(d.ours, r)
-	}
-	return nil
-}
-
-func (d *demo) keepalived(ctx context.Context, l *lab.Lab, o *lab.Observer) error {
-	fmt.Fprintf(d.out, "\nNow keepalived on db1 and db2, advertisements every %v, the same faults\n\n", l.Advert)
-	for _, f := range faults {
-		if f.Name == lab.SwitchedOver.Name {
-			continue // it has no such verb
-		}
-		r, err := d.fault(ctx, l, o, f, func(r lab.Result) {
-			fmt.Fprintf(d.out, "   %-26s no answer for %s, two holders for %s of %s\n", f.Name+":",
-				lab.Milliseconds(r.Outage.Length()), lab.Milliseconds(r.TwoHolders), lab.Milliseconds(r.To.Sub(r.From)))
-		})
-		if err != nil {
-			return err
-		}
-		d.theirs = append(d.theirs, r)
-	}
-	return nil
-}
-
-// started introduces the cluster that came up.
-func (d *demo) started(ctx context.Context, l *lab.Lab) error {
-	s, err := l.Status(ctx, lab.Nodes[0].Name)
-	if err != nil {
-		return err
-	}
-	g := lab.GroupOf(s)
-	fmt.Fprintf(d.out, "1. It starts\n\n   %s holds %s at epoch %d (protection %s, lease %v); %s leads the ledger\n",
-		g.Holder, lab.VIP, g.Epoch, g.Protection, l.TTL, s.Leader)
-	d.sizes.memory, err = l.Memory(g.Holder)
-	if err != nil {
-		return err
-	}
-	st, err := os.Stat(l.Binary)
-	if err != nil {
-		return err
-	}
-	d.sizes.binary = st.Size()
-	return nil
+	f.register(c)
+	return c
 }

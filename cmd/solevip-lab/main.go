@@ -16,11 +16,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/sandbox"
 )
 
 const about = `A cluster in network namespaces on this machine: members db1 and db2, the arbiter arb, a client,
-and a simulated BMC for each member that really cuts its power. It needs root, ipmi_sim (Debian
-package openipmi) and nft (package nftables); nothing outside the namespaces is touched.
+and a simulated BMC for each member that really cuts its power. It needs root and ipmi_sim (Debian
+package openipmi), but the demos need neither; nothing outside the namespaces is touched.
 
   solevip-lab up                   start it: db1 and db2 share 10.77.0.50
   solevip-lab up --machines        the same in virtual machines (needs test/setup-machines.sh)
@@ -30,7 +31,10 @@ package openipmi) and nft (package nftables); nothing outside the namespaces is 
   solevip-lab logs                 what happened, all in one story
   solevip-lab down                 remove everything
 
-  solevip-lab demo                 all of it in two minutes, with keepalived beside it`
+  solevip-lab demo                 all of it in two minutes, with keepalived beside it
+  solevip-lab demo-db              a MariaDB failover while a client writes`
+
+const errorPrefix = "solevip-lab: error: "
 
 // exitCode is an error that has been told already.
 type exitCode int
@@ -38,17 +42,28 @@ type exitCode int
 func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := command().ExecuteContext(ctx)
-	stop()
+	err := run()
 	var code exitCode
 	switch {
 	case errors.As(err, &code):
 		os.Exit(int(code))
 	case err != nil:
-		fmt.Fprintln(os.Stderr, "solevip-lab: error:", err)
+		fmt.Fprintln(os.Stderr, errorPrefix+err.Error())
 		os.Exit(1)
 	}
+}
+
+func run() error {
+	if sandbox.IsInit() {
+		code, err := sandbox.Init()
+		if err != nil {
+			return err
+		}
+		return exitCode(code)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	return command().ExecuteContext(ctx)
 }
 
 // place says which lab is meant; there may be several.
@@ -78,6 +93,6 @@ func command() *cobra.Command {
 	for _, c := range root.Commands() {
 		routeToSystemd(&p, c)
 	}
-	root.AddCommand(demoCommand(), loadCommand(), chassisCommand(&p), pduCommand(&p))
+	root.AddCommand(demoCommand(), demoDBCommand(), tryNamespacesCommand(), loadCommand(), chassisCommand(&p), pduCommand(&p))
 	return root
 }

@@ -21,7 +21,7 @@ func (o *Observer) follow(ctx context.Context, l *Lab, node string) error {
 	defer ns.Close()
 	updates := make(chan netlink.AddrUpdate, 1024)
 	err = netlink.AddrSubscribeWithOptions(updates, ctx.Done(), netlink.AddrSubscribeOptions{
-		Namespace: &ns, ListExisting: true, ReceiveBufferSize: receiveBuffer, ReceiveBufferForceSize: true,
+		Namespace: &ns, ListExisting: true, ReceiveBufferSize: receiveBuffer, ReceiveBufferForceSize: mayForceBuffers(),
 		ErrorCallback: func(err error) {
 			if ctx.Err() == nil {
 				o.fail(fmt.Errorf("addresses of %s: %w", node, err))

@@ -71,7 +71,7 @@ func (l *Lab) statusInterval() time.Duration {
 	if l.Virtual() {
 		return 2 * time.Second
 	}
-	return pollInterval
+	return max(l.StatusInterval, pollInterval)
 }
 
 // GroupOf is the lab's one group in a status.

@@ -53,7 +53,7 @@ func (l *Lab) daemonProcesses(node string) ([]int, error) {
 
 // Memory is the resident memory of all processes on a machine, in bytes.
 func (l *Lab) Memory(node string) (int64, error) {
-	pids, err := processes(l.Namespace(node))
+	pids, err := l.platform().processes(node)
 	return resident(pids), err
 }
 

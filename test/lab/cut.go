@@ -135,9 +135,8 @@ func (l *Lab) changeCuts(verb string, cuts []Cut, change func([]Cut) []Cut) erro
 		}
 		l.tell("", strings.TrimSpace(verb+" "+Describe(cuts)))
 		now := change(old)
-		err = inside(l.Namespace("sw"), func() error { return run(ruleset(now), "nft", "-f", "-") })
-		if err != nil {
-			return fmt.Errorf("cut cables: %w (the kernel needs nf_tables for bridges: module nf_tables_bridge)", err)
+		if err := l.platform().setCuts(now); err != nil {
+			return fmt.Errorf("cut cables: %w", err)
 		}
 		return l.write("cuts.json", now)
 	})
@@ -159,24 +158,4 @@ func Describe(cuts []Cut) string {
 		}
 	}
 	return strings.Join(words, ", ")
-}
-
-// ruleset is the switch's whole table, for `nft -f`, which replaces it at one stroke.
-func ruleset(cuts []Cut) string {
-	var s strings.Builder
-	s.WriteString("table bridge lab {}\ndelete table bridge lab\ntable bridge lab {\n")
-	s.WriteString("\tchain cuts {\n\t\ttype filter hook forward priority 0; policy accept;\n")
-	for _, c := range cuts {
-		if c.VRRP {
-			s.WriteString("\t\tip protocol 112 drop\n\t\tip6 nexthdr 112 drop\n")
-			continue
-		}
-		chance := ""
-		if c.Loss > 0 {
-			chance = fmt.Sprintf("numgen random mod 100 < %d ", c.Loss)
-		}
-		fmt.Fprintf(&s, "\t\tiifname %q oifname %q %sdrop\n", c.From, c.To, chance)
-	}
-	s.WriteString("\t}\n}\n")
-	return s.String()
 }

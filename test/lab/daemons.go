@@ -43,6 +43,9 @@ const Connect = time.Second
 
 var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
   name: {{.Cluster}}
+{{- with .Port}}
+  port: {{.}}
+{{- end}}
 {{- if not .Lab.Remote}}
   tls: {{.TLS}}
 {{- end}}
@@ -56,7 +59,9 @@ var solevipFile = template.Must(template.New("solevip.yaml").Parse(`cluster:
 {{- range .Nodes}}
     {{.Name}}: {address: {{.Addr}}{{if not .Member}}, role: arbiter{{end}}}
 {{- end}}
+{{- if not .Lab.Simulated}}
 metrics: {listen: "127.0.0.1:9420"}
+{{- end}}
 ledger:
   ttl: {{.Lab.TTL}}
 {{- if .Lab.NoFailsafe}}
@@ -82,7 +87,11 @@ fencing:
     then: on
 {{- end}}
     levels:
+{{- with index $.Webhooks .Name}}
+      - - webhook: {url: "http://{{.Addr}}/power/{action}", status: {url: "http://{{.Addr}}/power", "off": "~ ^off$"}}
+{{- else}}
       - - ipmi: {address: {{.BMC}}, username: {{$.User}}, password_file: {{$.Lab.Dir}}/bmc.pass{{if not $.Lab.Virtual}}, timeout: 2s, connect_timeout: {{$.Connect}}{{end}}}
+{{- end}}
 {{- if $.Lab.PDU}}
       - - script: {path: {{index $.Lab.Switch 0}}, args: [{{$.PDU}}, {{.Name}}], timeout: 2s}
 {{- end}}{{end}}{{end}}
@@ -121,16 +130,20 @@ func (solevip) configure(l *Lab) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.Create(l.ConfigFile())
+	f, err := os.OpenFile(l.ConfigFile(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	pdu := append(l.Switch[1:len(l.Switch):len(l.Switch)], "pdu", "--dir", l.Dir)
+	link := nodeLink
+	if l.Simulated() {
+		link = "lo" // it must exist, but is not changed
+	}
 	return solevipFile.Execute(f, map[string]any{
 		"Cluster": clusterName, "Nodes": nodes, "Arbiters": arbiters, "TLS": l.tls(certificates), "Lab": l, "User": bmcUser, "PDU": strings.Join(pdu, ", "),
-		"Connect": Connect, "Group": groupName, "Extras": l.extras(), "Link": nodeLink, "VRID": vrid, "VIP": VIP,
-		"Local": VIPLocal, "VIP6": VIP6,
+		"Connect": Connect, "Group": groupName, "Extras": l.extras(), "Link": link, "VRID": vrid, "VIP": VIP,
+		"Local": VIPLocal, "VIP6": VIP6, "Port": l.port, "Webhooks": l.webhooks,
 	})
 }
 
@@ -163,8 +176,12 @@ func (solevip) command(l *Lab, n Node) (argv, env []string) {
 		return l.etcdCommand(), nil
 	}
 	boot, _ := os.ReadFile(l.path(n.Name, "boot"))
-	return []string{l.Binary, "run", "-c", l.fileOf(n), "--node", n.Name,
-		"--state-dir", l.path(n.Name, "state"), "--run-dir", l.RunDir(n.Name)}, []string{"SOLEVIP_BOOT_ID=" + string(boot)}
+	argv = []string{l.Binary, "run"}
+	if l.Simulated() {
+		argv = []string{l.Simnet, "--network", l.Dir, "--address", loopbackOf(n.Name).String()}
+	}
+	return append(argv, "-c", l.fileOf(n), "--node", n.Name,
+		"--state-dir", l.path(n.Name, "state"), "--run-dir", l.RunDir(n.Name)), []string{"SOLEVIP_BOOT_ID=" + string(boot)}
 }
 
 type keepalived struct{}

@@ -13,5 +13,6 @@
 //
 // A lab's state is in files, so that each command of cmd/solevip-lab, a BMC's power switch and a test see
 // the same one. It does not know how solevip decides anything; it runs its binary, or keepalived's, by the
-// command line that users have. It runs on Linux, as root.
+// command line that users have. It runs on Linux, as root or in package sandbox.
+// With [Options.Simnet] it needs no rights.
 package lab

@@ -118,7 +118,7 @@ func (l *Lab) FollowVIPs(ctx context.Context, node string) (*Comings, error) {
 	c := &Comings{first: map[netip.Addr]time.Time{}}
 	updates := make(chan netlink.AddrUpdate, 4096)
 	err = netlink.AddrSubscribeWithOptions(updates, ctx.Done(), netlink.AddrSubscribeOptions{
-		Namespace: &ns, ReceiveBufferSize: 16 << 20, ReceiveBufferForceSize: true,
+		Namespace: &ns, ReceiveBufferSize: 16 << 20, ReceiveBufferForceSize: mayForceBuffers(),
 		ErrorCallback: func(err error) {
 			if ctx.Err() == nil {
 				c.mu.Lock()

@@ -8,12 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -69,6 +68,16 @@ type Options struct {
 	// for all its processes, which lasts until its power is cut.
 	Disk bool `json:"disk"`
 
+	// Webhook replaces the BMCs with HTTP power switches, which end with the creating process.
+	Webhook bool `json:"webhook"`
+
+	// Simnet is the path of solevip-simnet. If it is set, the lab has no namespaces: the daemons
+	// use the loopback interface and package simnet. This implies Webhook.
+	Simnet string `json:"simnet"`
+
+	// StatusInterval is the time between runs of solevip status while waiting; 5 ms unless given.
+	StatusInterval time.Duration `json:"status_interval"`
+
 	// RunRoot has the run directories, for a lab whose other files are on a disk; Dir unless given.
 	RunRoot string `json:"run_root"`
 
@@ -110,6 +119,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Program == Solevip && (!filepath.IsAbs(o.Binary) || len(o.Switch) == 0) {
 		return o, errors.New("a lab of solevip needs the absolute path of its binary and a power switch")
 	}
+	o.Webhook = o.Webhook || o.Simulated()
 	if o.OwnEtcd {
 		o.Etcd = []string{EtcdURL}
 	}
@@ -124,29 +134,13 @@ func (o Options) withDefaults() (Options, error) {
 	return o, err
 }
 
-// Available says why labs can't run here, or nil: tests skip with it.
-func Available(program string) error {
-	if os.Geteuid() != 0 {
-		return errors.New("needs root, to make network namespaces")
-	}
-	packages := map[string]string{"nft": "nftables"}
-	if program == Keepalived {
-		packages["keepalived"] = "keepalived"
-	} else if err := bmc.Available(); err != nil {
-		return err
-	}
-	for tool, pkg := range packages {
-		if _, err := exec.LookPath(tool); err != nil {
-			return fmt.Errorf("needs %s (Debian package %s): %w", tool, pkg, err)
-		}
-	}
-	return nil
-}
-
 // Lab is one cluster in namespaces.
 type Lab struct {
 	Options
 	children sync.WaitGroup // daemons that this process started and has yet to reap
+
+	webhooks map[string]*http.Server // by member
+	port     uint16                  // the cluster port; 0 is the default
 }
 
 // ErrExists is returned by [Create] when there is such a lab already.
@@ -159,7 +153,7 @@ func Create(ctx context.Context, o Options) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := Available(o.Program); err != nil {
+	if err := o.available(); err != nil {
 		return nil, err
 	}
 	if err := o.checkGuests(); err != nil {
@@ -178,7 +172,7 @@ func Create(ctx context.Context, o Options) (*Lab, error) {
 func exists(o Options) bool {
 	parts, err := namespacesOf(o.Name)
 	_, statErr := os.Stat(o.Dir)
-	return err == nil && len(parts) > 0 || statErr == nil
+	return err == nil && len(parts) > 0 && !o.Simulated() || statErr == nil
 }
 
 func (l *Lab) create(ctx context.Context) error {
@@ -201,13 +195,16 @@ func (l *Lab) create(ctx context.Context) error {
 	if err := l.write("lab.json", l.Options); err != nil {
 		return err
 	}
-	if err := l.wire(); err != nil {
+	if err := l.platform().create(); err != nil {
+		return err
+	}
+	if err := l.startWebhooks(); err != nil {
 		return err
 	}
 	if err := l.daemon().configure(l); err != nil {
 		return err
 	}
-	if l.Program != Solevip {
+	if l.Program != Solevip || l.Webhook {
 		return nil // nobody would ask a BMC
 	}
 	return l.startBMCs(ctx)
@@ -243,44 +240,13 @@ func Remove(o Options) error {
 
 // Destroy ends every process of the lab and removes its namespaces and files.
 func (l *Lab) Destroy() error {
-	parts, err := namespacesOf(l.Name)
-	if err != nil {
-		return fmt.Errorf("lab %s: %w", l.Name, err)
-	}
-	// BMCs first: a power switch that is being thrown starts daemons.
-	slices.SortFunc(parts, func(a, b string) int {
-		return boolFirst(strings.HasSuffix(a, bmcSuffix), strings.HasSuffix(b, bmcSuffix))
-	})
-	var errs []error
-	for _, part := range parts {
-		errs = append(errs, killAll(namespace(l.Name, part)))
-	}
-	for _, part := range parts {
-		errs = append(errs, removeNamespace(namespace(l.Name, part)))
-	}
+	errs := []error{l.stopWebhooks(), l.platform().destroy()}
 	l.children.Wait()
-	errs = append(errs, l.removeIPC(), os.RemoveAll(l.Dir))
+	errs = append(errs, os.RemoveAll(l.Dir))
 	if filepath.Dir(l.Dir) == DefaultRoot {
 		syscall.Rmdir(DefaultRoot) // stays while there is another lab
 	}
 	return errors.Join(errs...)
-}
-
-func boolFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
-}
-
-// removeNamespace takes the cables out first: the kernel cleans up a namespace in its own time,
-// and an interface that still exists then would answer.
-func removeNamespace(ns string) error {
-	err := inside(ns, func() error { linkDown(nodeLink); return nil })
-	return errors.Join(err, deleteNamed(ns))
 }
 
 // Namespace is the name of a part's namespace, for `ip netns exec`.

@@ -49,16 +49,7 @@ func (l *Lab) powerOff(node, told string) error {
 			return nil
 		}
 		l.tell(node, told)
-		err := inside(l.Namespace("sw"), func() error { return linkDown(node) })
-		if err == nil {
-			err = killAll(l.Namespace(node))
-		}
-		if err == nil {
-			err = l.detachDisk(node)
-		}
-		if err == nil {
-			err = inside(l.Namespace(node), wipe)
-		}
+		err := l.platform().powerOff(node)
 		if err == nil {
 			err = os.RemoveAll(l.RunDir(node))
 		}
@@ -135,6 +126,9 @@ func (l *Lab) bootMachine(n Node, start func(Node) error) error {
 	}
 	if err := os.WriteFile(l.path(n.Name, "boot"), []byte(newBootID()), 0o600); err != nil {
 		return err
+	}
+	if l.Simulated() {
+		return l.startDaemon(n)
 	}
 	p := port{addr: n.Addr, far: bmcNet}
 	if err := inside(l.Namespace(n.Name), func() error { return configure(p) }); err != nil {
@@ -218,10 +212,11 @@ func (l *Lab) signal(node, verb string, sig syscall.Signal) error {
 		return l.inGuest(node, event, fmt.Sprintf("kill -%d -%s", sig, guestPID))
 	}
 	l.tell(node, event)
+	list := func() ([]int, error) { return l.platform().processes(node) }
 	if sig == syscall.SIGKILL {
-		return killAll(l.Namespace(node))
+		return killListed(node, list)
 	}
-	return signalAll(l.Namespace(node), sig)
+	return signalListed(node, list, sig)
 }
 
 // Start starts the daemon of a machine whose daemon was killed or stopped, on the same boot.
@@ -233,7 +228,7 @@ func (l *Lab) Start(node string) error {
 	if l.Virtual() {
 		return l.inGuest(node, "start the daemon on "+node, guestMustIdle+l.guestStart(n))
 	}
-	if pids, err := processes(l.Namespace(node)); err != nil || len(pids) > 0 {
+	if pids, err := l.platform().processes(node); err != nil || len(pids) > 0 {
 		return errors.Join(err, fmt.Errorf("start the daemon on %s: processes %v still run there", node, pids))
 	}
 	l.tell(node, "start the daemon on "+node)
@@ -264,7 +259,7 @@ func (l *Lab) Stop(ctx context.Context, node string) error {
 		if _, err := os.Stat(fmt.Sprintf("/proc/%d/ns/net", pid)); err == nil {
 			return false // without a look at all processes, which would slow the daemon down
 		}
-		pids, err := processes(l.Namespace(node))
+		pids, err := l.platform().processes(node)
 		return err == nil && len(pids) == 0
 	})
 }
@@ -291,10 +286,9 @@ func (l *Lab) startDaemon(n Node) error {
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := inside(l.Namespace(n.Name), func() error { return startFirst(cmd) }); err != nil {
+	if err := l.platform().start(n.Name, cmd); err != nil {
 		return fmt.Errorf("start %s: %w", strings.Join(argv, " "), err)
 	}
-	l.children.Go(func() { cmd.Wait() })
 	return os.WriteFile(l.path(n.Name, "pid"), []byte(strconv.Itoa(cmd.Process.Pid)), 0o600)
 }
 

@@ -180,8 +180,13 @@ func processes(ns string) ([]int, error) {
 // killAll kills every process in a namespace, and those that they started meanwhile, and
 // returns when none is left.
 func killAll(ns string) error {
+	return killListed("network namespace "+ns, func() ([]int, error) { return processes(ns) })
+}
+
+// killListed kills processes until list returns none.
+func killListed(where string, list func() ([]int, error)) error {
 	for deadline := time.Now().Add(10 * time.Second); ; {
-		pids, err := processes(ns)
+		pids, err := list()
 		if errors.Is(err, fs.ErrNotExist) || err == nil && len(pids) == 0 {
 			return nil
 		}
@@ -189,7 +194,7 @@ func killAll(ns string) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("network namespace %s: processes %v won't die", ns, pids)
+			return fmt.Errorf("%s: processes %v won't die", where, pids)
 		}
 		// All stand still before any dies: keepalived's worker is told when its parent does, and would say goodbye.
 		for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
@@ -203,12 +208,17 @@ func killAll(ns string) error {
 
 // signalAll sends a signal to every process in a namespace.
 func signalAll(ns string, sig syscall.Signal) error {
-	pids, err := processes(ns)
+	return signalListed("network namespace "+ns, func() ([]int, error) { return processes(ns) }, sig)
+}
+
+// signalListed sends a signal to every process that list returns.
+func signalListed(where string, list func() ([]int, error), sig syscall.Signal) error {
+	pids, err := list()
 	if err != nil {
 		return err
 	}
 	if len(pids) == 0 {
-		return fmt.Errorf("network namespace %s: no process to send %v to", ns, sig)
+		return fmt.Errorf("%s: no process to send %v to", where, sig)
 	}
 	var errs []error
 	for _, pid := range pids {

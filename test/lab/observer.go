@@ -61,6 +61,10 @@ func (l *Lab) Observe(ctx context.Context, every time.Duration) (*Observer, erro
 }
 
 func (o *Observer) start(ctx context.Context, l *Lab) error {
+	if l.Simulated() {
+		o.done.Go(func() { simulated{l}.observe(ctx, o) })
+		return nil
+	}
 	p := &prober{o: o, nodes: l.Machines(), every: o.interval}
 	err := inside(l.Namespace(clientPort), func() error { return p.open() })
 	o.close = append(o.close, p.closeAll)
@@ -198,6 +202,12 @@ func (o *Observer) answered(a Answer) {
 	o.changed = make(chan struct{})
 }
 
+func (o *Observer) reachedClient(at time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.arrivals = append(o.arrivals, at)
+}
+
 func (o *Observer) answeredByStranger(mac net.HardwareAddr) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -328,9 +338,7 @@ func (p *prober) heard(frame []byte, at time.Time) {
 	p.mu.Unlock()
 	switch i := int(id) - toNode; {
 	case id == asClient:
-		p.o.mu.Lock()
-		p.o.arrivals = append(p.o.arrivals, at)
-		p.o.mu.Unlock()
+		p.o.reachedClient(at)
 	case i >= 0 && i < len(p.nodes):
 		p.o.answered(Answer{Node: p.nodes[i].Name, Sent: sent, Got: at})
 	}

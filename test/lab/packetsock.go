@@ -23,6 +23,16 @@ type packetSocket struct {
 // receiveBuffer holds what arrives while the reader waits for a processor.
 const receiveBuffer = 8 << 20
 
+// mayForceBuffers reports whether a buffer may exceed rmem_max. In a user namespace it may not.
+func mayForceBuffers() bool {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) == nil
+}
+
 // openPacketSocket runs in the namespace of the interface. Protocol 0 makes a socket that only sends.
 func openPacketSocket(link string, protocol uint16) (*packetSocket, error) {
 	ifi, err := net.InterfaceByName(link)
@@ -35,9 +45,13 @@ func openPacketSocket(link string, protocol uint16) (*packetSocket, error) {
 	}
 	s := &packetSocket{fd: fd, to: unix.SockaddrLinklayer{Ifindex: ifi.Index, Protocol: htons(protocol)}}
 	tick := unix.NsecToTimeval((50 * time.Millisecond).Nanoseconds()) // how often receive looks up
+	bufferOption := unix.SO_RCVBUF
+	if mayForceBuffers() {
+		bufferOption = unix.SO_RCVBUFFORCE
+	}
 	err = errors.Join(
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1),
-		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer),
+		unix.SetsockoptInt(fd, unix.SOL_SOCKET, bufferOption, receiveBuffer),
 		unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tick),
 		unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1),
 		unix.Bind(fd, &s.to),

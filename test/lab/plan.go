@@ -78,6 +78,11 @@ func (o Options) Machines() []Node {
 	if o.Remote || o.ThreeArbiters {
 		all = append(all, furtherArbiters...)
 	}
+	if o.Simulated() {
+		for i, n := range all {
+			all[i].Addr = loopbackOf(n.Name)
+		}
+	}
 	return all
 }
 

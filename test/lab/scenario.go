@@ -172,7 +172,10 @@ func (l *Lab) AwaitWhole(ctx context.Context) error {
 }
 
 func (l *Lab) whole(s api.Status) bool {
-	if !s.Quorum && l.Protection != "vrrp" {
+	if l.Protection == "vrrp" && s.Cluster != hostName {
+		return true // there is no ledger to wait for
+	}
+	if !s.Quorum {
 		return false
 	}
 	for _, n := range s.Nodes {

@@ -62,6 +62,17 @@ func (l *Lab) RunOn(ctx context.Context, node string, argv ...string) (string, e
 	return string(out), err
 }
 
+// RunInside is [Lab.RunOn] without the program ip. The command sees the host's /sys.
+func (l *Lab) RunInside(ctx context.Context, node string, argv ...string) error {
+	full := l.furnished(node, argv)
+	return inside(l.Namespace(node), func() error {
+		if out, err := exec.CommandContext(ctx, full[0], full[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s on %s: %w: %s", strings.Join(argv, " "), node, err, out)
+		}
+		return nil
+	})
+}
+
 // runInit runs what a member's boot does before it starts the daemon. The program leaves in the
 // background what is to go on.
 func (l *Lab) runInit(n Node) error {
@@ -135,7 +146,7 @@ func (l *Lab) daemonPID(node string) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("the daemon's process on %s: %w", node, err)
 	}
-	alive, err := processes(l.Namespace(node))
+	alive, err := l.platform().processes(node)
 	if err == nil && !slices.Contains(alive, pid) {
 		err = fmt.Errorf("the daemon on %s doesn't run", node)
 	}

@@ -153,7 +153,7 @@ func wipe() error {
 			}
 		}
 	}
-	return run("", "nft", "flush", "ruleset")
+	return flushRuleset()
 }
 
 func wipeLink(link netlink.Link) error {

@@ -3,17 +3,13 @@
 package netns_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/solevip/solevip/test/lab"
 	"github.com/solevip/solevip/test/need"
@@ -63,44 +59,6 @@ func TestLabByItsCommands(t *testing.T) {
 			t.Fatalf("solevip-lab %s: %v; want %q in:\n%s", strings.Join(s.args, " "), err, s.says, out)
 		}
 	}
-}
-
-// An interrupted demo takes everything with it.
-func TestDemoInterrupted(t *testing.T) {
-	tier.Lab(t)
-	need.Available(t, lab.Available(lab.Solevip))
-	demo := exec.Command(solevipLab, "demo", "--bin", solevip, "--ttl", "1.5s")
-	out, err := demo.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := demo.Start(); err != nil {
-		t.Fatal(err)
-	}
-	said := readUntil(out, "2. Machine powered off") // in the middle of things
-	if err := demo.Process.Signal(syscall.SIGINT); err != nil {
-		t.Fatal(err)
-	}
-	stuck := time.AfterFunc(patience, func() { demo.Process.Kill() })
-	defer stuck.Stop()
-	io.Copy(io.Discard, out)
-	if err := demo.Wait(); err == nil || !strings.Contains(said, "1. It starts") {
-		t.Errorf("exit: %v, after:\n%s", err, said)
-	}
-	nothingLeft(t, "demo")
-}
-
-func readUntil(r io.Reader, mark string) string {
-	var said bytes.Buffer
-	buf := make([]byte, 4096)
-	for !strings.Contains(said.String(), mark) {
-		n, err := r.Read(buf)
-		said.Write(buf[:n])
-		if err != nil {
-			break
-		}
-	}
-	return said.String()
 }
 
 // nothingLeft checks that a lab's namespaces, and with them its processes, and its files are gone.

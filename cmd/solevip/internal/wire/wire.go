@@ -131,7 +131,11 @@ func (w *Wiring) nodeOptions(boot arbiter.Boot) daemon.Options {
 // addGroups opens the kernel on a member, and builds each group's sockets, checks and database.
 func (w *Wiring) addGroups(ctx context.Context, o *daemon.Options) (err error) {
 	var kernel network.Kernel
-	if !o.Arbiter {
+	switch {
+	case o.Arbiter:
+	case w.env.Interface != nil:
+		o.Kernel = w.env.Interface
+	default:
 		if err := daemon.LockMemory(); err != nil {
 			w.env.Log.Warn("this process may be swapped out, and then lose its leases", "error", err)
 		}

@@ -33,6 +33,10 @@ func NewSockets(env *startup.Env) *Sockets {
 
 // Instance opens the socket of one virtual router, or shares one that is open.
 func (s *Sockets) Instance(g config.Group, in config.Instance) (daemon.Instance, error) {
+	if s.env.Interface != nil {
+		self, _ := s.env.Conf.Node(s.env.Node)
+		return daemon.Instance{Name: in.Name, Link: s.env.Interface, Router: s.router(g, in, self.Address)}, nil
+	}
 	o := s.Options(g, in)
 	l, err := s.open(o)
 	if err != nil {
@@ -44,6 +48,19 @@ func (s *Sockets) Instance(g config.Group, in config.Instance) (daemon.Instance,
 			source = netip.IPv6Unspecified()
 		}
 	}
+	r := s.router(g, in, source)
+	if err := r.Check(); err != nil {
+		return daemon.Instance{}, fmt.Errorf("instance %d on %s: %w", in.VRID, o.Interface, err)
+	}
+	out := daemon.Instance{Name: in.Name, Link: l, Router: r}
+	if o.Frames {
+		mac := virtualMAC(in)
+		out.SendAs = func(a vrrp.Advert) error { return l.SendAs(mac, a) }
+	}
+	return out, nil
+}
+
+func (s *Sockets) router(g config.Group, in config.Instance, source netip.Addr) vrrp.Config {
 	r := vrrp.Config{
 		VRID: in.VRID, Priority: g.Priority[s.env.Node], Interval: in.AdvertInterval, Version: vrrp.Version(in.Version),
 		Address: source, AnyFirst: !in.LinkLocalFirst, Protected: g.Protection != config.ProtectVRRP, Preempt: g.Preempt, PreemptDelay: g.PreemptDelay,
@@ -58,15 +75,7 @@ func (s *Sockets) Instance(g config.Group, in config.Instance) (daemon.Instance,
 	for _, a := range in.Addresses {
 		r.Addresses = append(r.Addresses, a.Prefix.Addr())
 	}
-	if err := r.Check(); err != nil {
-		return daemon.Instance{}, fmt.Errorf("instance %d on %s: %w", in.VRID, o.Interface, err)
-	}
-	out := daemon.Instance{Name: in.Name, Link: l, Router: r}
-	if o.Frames {
-		mac := virtualMAC(in)
-		out.SendAs = func(a vrrp.Advert) error { return l.SendAs(mac, a) }
-	}
-	return out, nil
+	return r
 }
 
 func virtualMAC(in config.Instance) net.HardwareAddr { return vip.VirtualMAC(in.VRID, in.IPv6()) }

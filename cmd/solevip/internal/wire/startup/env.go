@@ -25,11 +25,19 @@ type Env struct {
 	Paths app.Paths
 	Log   *slog.Logger
 
+	Interface Interface // nil for the host's network
+
 	source   *reload.Source // nil outside the daemon
 	cleanup  *app.Cleanup   // nil outside the daemon
 	detached *proc.Detached
 	degraded []api.Problem
 	stopped  bool
+}
+
+// Interface replaces the host's addresses and VRRP sockets. Only solevip-simnet has one.
+type Interface interface {
+	daemon.Kernel
+	daemon.Link
 }
 
 // ForDaemon returns an environment in which parts may start. They register their stop with cleanup.

@@ -1,13 +1,29 @@
 //go:build linux
 
-package main
+package demo
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/solevip/solevip/test/lab"
 )
+
+// trace prints every event of a fault, in order.
+func (c *cluster) trace(r lab.Result) {
+	events, err := c.Timeline(r.Report)
+	if err != nil {
+		c.out.detail("No trace: %v", err)
+	}
+	fmt.Fprintln(c.out)
+	for _, e := range events {
+		if text := plain(e); text != "" {
+			c.out.wrap(fmt.Sprintf("   %+8.3f s  %-6s ", e.At.Sub(r.From).Seconds(), e.Who), text)
+		}
+	}
+	fmt.Fprintln(c.out)
+}
 
 // left out of the demo's story: how Raft finds its leader, and states on the way that the decisions
 // beside them tell already. `solevip-lab logs` has everything.
