@@ -11,6 +11,7 @@ package replay
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"runtime"
@@ -33,19 +34,24 @@ const (
 // Unseeded says why this program's histories may differ from run to run. It is nil if they don't.
 var Unseeded error
 
-// Main is the TestMain of a package with histories. It builds the package again on the seeded
-// runtime, and runs that program instead. Where it can't, it says so and runs the tests as they are.
+// Main is the TestMain of a package with histories. With -run, with a -sim flag and in "make
+// test-all", it builds the package again on the seeded runtime, and runs that program instead.
+// Otherwise, or if that fails, it runs the tests as they are, and sets [Unseeded].
 func Main(m *testing.M) {
+	flag.Parse()
 	runtime.GOMAXPROCS(1)
 	_ = os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",tracebacklabels=1") // a panic names its test and seed
-	if seeded {
+	debug.SetGCPercent(400)                                             // a history is short, and leaves little behind
+	switch {
+	case seeded:
 		removeProgram()
 		debug.SetGCPercent(-1)
 		debug.SetMemoryLimit(memoryLimit)
-	} else {
+	case requested(flag.CommandLine):
 		Unseeded = restartSeeded()
 		fmt.Fprintf(os.Stderr, "a seed may not replay in this run: %v\n", Unseeded)
-		debug.SetGCPercent(400) // a history is short, and leaves little behind
+	default:
+		Unseeded = ErrNotRequested
 	}
 	os.Exit(m.Run())
 }

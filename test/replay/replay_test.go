@@ -4,6 +4,7 @@ import (
 	"context"
 	crypto "crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand"
 	randv2 "math/rand/v2"
@@ -15,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/tier"
 )
 
 func TestMain(m *testing.M) { Main(m) }
@@ -66,6 +69,7 @@ func play(t *testing.T, seed uint64, history func(note func(any))) (trace []stri
 }
 
 func TestChoicesComeFromTheSeed(t *testing.T) {
+	tier.Long(t)
 	Needed(t)
 	for name, choose := range choices {
 		if d := Difference(play(t, 1, choose), play(t, 1, choose)); d != "" {
@@ -78,6 +82,7 @@ func TestChoicesComeFromTheSeed(t *testing.T) {
 }
 
 func TestRealTimeChangesNoOrder(t *testing.T) {
+	tier.Long(t)
 	Needed(t)
 	trace := play(t, 1, func(note func(any)) {
 		var all sync.WaitGroup
@@ -96,6 +101,7 @@ func TestRealTimeChangesNoOrder(t *testing.T) {
 }
 
 func TestAddressesChangeNoOrderOfCancelling(t *testing.T) {
+	tier.Long(t)
 	Needed(t)
 	history := func(note func(any)) {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -112,6 +118,7 @@ func TestAddressesChangeNoOrderOfCancelling(t *testing.T) {
 
 // TestAddressesChangeNoOrderOfTimers: a select goes through its channels by their addresses.
 func TestAddressesChangeNoOrderOfTimers(t *testing.T) {
+	tier.Long(t)
 	Needed(t)
 	history := func(swapped bool) func(func(any)) {
 		return func(note func(any)) {
@@ -139,6 +146,7 @@ func TestAddressesChangeNoOrderOfTimers(t *testing.T) {
 
 // TestPlainProgramIsReplaced keeps the tests above from being skipped for good.
 func TestPlainProgramIsReplaced(t *testing.T) {
+	tier.Long(t)
 	if errors.Is(Unseeded, ErrOtherGo) {
 		Needed(t)
 	}
@@ -156,6 +164,7 @@ func TestPlainProgramIsReplaced(t *testing.T) {
 
 // TestChangedProgramIsNotReplaced plants a failure by an overlay, as somebody does who tests a test.
 func TestChangedProgramIsNotReplaced(t *testing.T) {
+	tier.Long(t)
 	added, err := filepath.Abs("added_test.go")
 	if err != nil {
 		t.Fatal(err)
@@ -171,6 +180,7 @@ func TestChangedProgramIsNotReplaced(t *testing.T) {
 }
 
 func TestPanicNamesItsSeed(t *testing.T) {
+	tier.Long(t)
 	if os.Getenv("PANIC") != "" {
 		Run(t, 4711, func(*testing.T) {
 			go panic("planted")
@@ -195,5 +205,29 @@ func TestTraceIsKept(t *testing.T) {
 	}
 	if text, _ := os.ReadFile(files[0]); string(text) != "one\ntwo\n" {
 		t.Errorf("kept %q", text)
+	}
+}
+
+func TestSeededRuntimeIsBuiltOnRequestOnly(t *testing.T) {
+	for _, row := range []struct {
+		tier, flag string
+		want       bool
+	}{
+		{"", "-test.run=", false},
+		{"", "-test.run=TestStories", true},
+		{"", "-sim.from=7", true},
+		{"lab", "-test.run=TestStories", false},
+		{"all", "-test.run=", true},
+	} {
+		t.Setenv(tier.Variable, row.tier)
+		flags := flag.NewFlagSet("test", flag.ContinueOnError)
+		flags.String("test.run", "", "")
+		flags.Int("sim.from", 1, "")
+		if err := flags.Parse([]string{row.flag}); err != nil {
+			t.Fatal(err)
+		}
+		if got := requested(flags); got != row.want {
+			t.Errorf("tier %q with %s: %v, want %v", row.tier, row.flag, got, row.want)
+		}
 	}
 }

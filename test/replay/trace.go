@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // patchedGo is the release that the patches are kept up to date with: that of go.mod.
@@ -19,7 +21,7 @@ func Needed(t *testing.T) {
 	switch {
 	case Unseeded == nil:
 	case errors.Is(Unseeded, ErrOtherProgram), errors.Is(Unseeded, ErrOtherGo) && !strings.HasPrefix(runtime.Version(), patchedGo):
-		t.Skip(Unseeded)
+		need.Available(t, Unseeded)
 	default:
 		t.Fatal(Unseeded)
 	}
@@ -35,7 +37,12 @@ func Keep(trace []string) string {
 	if err != nil {
 		return fmt.Sprintf("the trace was not kept: %v", err)
 	}
-	return "the whole trace: " + f.Name()
+	where := "the whole trace: " + f.Name()
+	if Unseeded != nil {
+		where += "\nThe runtime was not seeded, so a replay may order simultaneous events differently." +
+			"\nIf the replay passes, keep this trace, and search with -sim.seeds=1000 and without -sim.trace."
+	}
+	return where
 }
 
 // Difference describes where two traces part. It is empty if they are the same.

@@ -88,6 +88,7 @@ var generalArea = area{
 		"test/ocf":        {why: leaf},
 		"test/ports":      {why: leaf},
 		"test/postgres":   {why: leaf},
+		"test/memdir":     {why: leaf},
 		"test/planted":    {why: leaf},
 		"test/replay":     {why: leaf},
 		"test/figures":    {why: leaf},

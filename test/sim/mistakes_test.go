@@ -11,8 +11,10 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/need"
 	"github.com/solevip/solevip/test/planted"
 	"github.com/solevip/solevip/test/replay"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // mistake is one that somebody could make, and where it shows. A suite that lets one live is too
@@ -30,10 +32,25 @@ type mistake struct {
 // twenty, and each by one of the first hundred; which one changes whenever the daemon does.
 const patience = 1000
 
+func simulatedMistakes() []mistake {
+	return slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes, serviceMistakes, failsafeMistakes)
+}
+
+// TestPlacesOfMistakes fails when a change of the source leaves a mistake without its place. It
+// compiles nothing, so the quick tier can run it.
+func TestPlacesOfMistakes(t *testing.T) {
+	all := simulatedMistakes()
+	for _, m := range adapterMistakes {
+		all = append(all, m.mistake)
+	}
+	sources(t, "../..", all)
+}
+
 // TestMistakes builds this package anew with every mistake in the source, and has that program look
 // for them one by one.
 func TestMistakes(t *testing.T) {
-	all := slices.Concat(mistakes, databaseMistakes, proofMistakes, ailmentMistakes, moveMistakes, handOverMistakes, speedMistakes, verdictMistakes, serviceMistakes, failsafeMistakes)
+	tier.Long(t)
+	all := simulatedMistakes()
 	if planted.Plant("") {
 		for i, m := range all {
 			if uint64(i)%*step == *from%*step {
@@ -73,9 +90,8 @@ func TestMistakes(t *testing.T) {
 // TestMistakesInTheKernelsAdapter plants those that a simulated kernel can't show, for the tests of
 // package vip.
 func TestMistakesInTheKernelsAdapter(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("the tests of package vip need root")
-	}
+	tier.Long(t)
+	need.NetNamespaces(t)
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -94,7 +110,7 @@ func TestMistakesInTheKernelsAdapter(t *testing.T) {
 			look.Dir, look.Env = root, append(os.Environ(), "SOLEVIP_MISTAKE="+m.name)
 			out, _ := look.CombinedOutput()
 			if strings.Contains(string(out), "a pool needs Linux 6.9") {
-				t.Skip("the mistake is in the pool, which needs Linux 6.9")
+				tier.Skip(t, tier.Inapplicable, "the mistake is in the pool, which needs Linux 6.9")
 			}
 			if !strings.Contains(string(out), "--- FAIL: "+m.test) {
 				t.Errorf("%s does not fail with it:\n%s", m.test, out)

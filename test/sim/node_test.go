@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
@@ -327,16 +326,4 @@ func (c *check) Run(ctx context.Context, tell func(health.Standing)) {
 			return
 		}
 	}
-}
-
-// runDirs is where run directories are: in memory, where that can be had, since daemons write
-// often.
-func runDirs(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("/dev/shm", "solevip-sim-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/solevip/solevip/test/replay"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // TestSameSeedSameStory plays every kind and every story twice, with the daemons' own logs, so that a
 // failure can be replayed.
 func TestSameSeedSameStory(t *testing.T) {
+	tier.Long(t)
 	replay.Needed(t)
 	all := slices.Concat(stories, proofStories, moveStories, serviceStories, failsafeStories)
 	for _, k := range kinds {
@@ -32,6 +34,7 @@ func TestSameSeedSameStory(t *testing.T) {
 // TestReplayCommand plays a seed in a new process, as the command in a failure does: what was played
 // before it must make no difference.
 func TestReplayCommand(t *testing.T) {
+	tier.Long(t)
 	replay.Needed(t)
 	for i, k := range kinds {
 		seed := *from + uint64(i)

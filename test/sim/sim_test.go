@@ -7,10 +7,11 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/test/replay"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var (
-	seeds      = flag.Uint64("sim.seeds", 40, "how many histories to run of each kind")
+	seeds      = flag.Uint64("sim.seeds", tier.Size[uint64](9, 40), "how many histories to run of each kind")
 	from       = flag.Uint64("sim.from", 1, "the first seed")
 	step       = flag.Uint64("sim.step", 1, "play every so many-th seed only: the others are for other processes")
 	trace      = flag.Bool("sim.trace", false, "print the whole history of each seed")

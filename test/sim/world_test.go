@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/memdir"
 	"github.com/solevip/solevip/test/replay"
 )
 
@@ -69,7 +70,7 @@ type ask struct {
 
 // run plays a history to its end, in virtual time, and returns the world as it is then.
 func run(t *testing.T, p Plan, trace func(string), play func(*World)) *World {
-	dir := runDirs(t)
+	dir := memdir.New(t)
 	var w *World
 	replay.Run(t, p.Seed, func(t *testing.T) {
 		w = newWorld(p, dir, trace)

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/test/replay"
+	"github.com/solevip/solevip/test/tier"
 )
 
 var (
-	seeds = flag.Uint64("sim.seeds", 40, "how many seeds to cover of each kind; see -sim.share")
+	seeds = flag.Uint64("sim.seeds", tier.Size[uint64](4, 40), "how many seeds to cover of each kind; see -sim.share")
 	from  = flag.Uint64("sim.from", 1, "the first seed")
 	step  = flag.Uint64("sim.step", 1, "play every so many-th seed only: the others are for other processes")
 	share = flag.Uint64("sim.share", 10, "after the first few seeds, play one in so many: a history takes half a second")
@@ -103,6 +104,7 @@ func (w *world) report() string {
 // TestSameSeedSameStory plays seeds twice, with the logs of daemons and Raft, so that a failure can
 // be replayed.
 func TestSameSeedSameStory(t *testing.T) {
+	tier.Long(t)
 	replay.Needed(t)
 	for _, k := range kinds {
 		for seed := *from; seed < *from+max(1, *seeds/40); seed += *step {

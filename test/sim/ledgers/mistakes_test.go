@@ -7,6 +7,7 @@ import (
 
 	"github.com/solevip/solevip/test/planted"
 	"github.com/solevip/solevip/test/replay"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // mistake is one that the program once had, or that somebody could make, and where it shows.
@@ -56,15 +57,8 @@ var mistakes = []mistake{
 // or so; which one changes whenever the program does.
 const patience = 100
 
-// TestMistakes builds this package anew with every mistake in the source, and has that program look
-// for them one by one.
-func TestMistakes(t *testing.T) {
-	if planted.Plant("") {
-		for _, m := range mistakes {
-			t.Run(m.name, m.mustBeCaught)
-		}
-		return
-	}
+// sources are the texts of an overlay that has all mistakes.
+func sources(t *testing.T) map[string]string {
 	var edits []planted.Edit
 	for _, m := range mistakes {
 		for _, e := range m.edits {
@@ -75,8 +69,24 @@ func TestMistakes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return planted.Sources(t, root, edits)
+}
+
+// TestPlacesOfMistakes fails when a change of the source leaves a mistake without its place.
+func TestPlacesOfMistakes(t *testing.T) { sources(t) }
+
+// TestMistakes builds this package anew with every mistake in the source, and has that program look
+// for them one by one.
+func TestMistakes(t *testing.T) {
+	tier.Long(t)
+	if planted.Plant("") {
+		for _, m := range mistakes {
+			t.Run(m.name, m.mustBeCaught)
+		}
+		return
+	}
 	program := filepath.Join(t.TempDir(), "mistakes.test")
-	if err := replay.Build(program, planted.Sources(t, root, edits)); err != nil {
+	if err := replay.Build(program, sources(t)); err != nil {
 		t.Fatalf("build with mistakes: %v", err)
 	}
 	out, err := exec.Command(program, "-test.v", "-test.run", "^TestMistakes$").CombinedOutput()

@@ -17,6 +17,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/solevip/solevip/test/memdir"
 )
 
 // world is one history.
@@ -62,11 +64,7 @@ func (w *world) play(t *testing.T, story func(*world)) {
 
 // newWorld has its files in memory where that is possible: Raft syncs each entry.
 func newWorld(t *testing.T, p plan) *world {
-	dir, err := os.MkdirTemp("/dev/shm", "solevip-ledgers-")
-	if err != nil {
-		dir = t.TempDir()
-	}
-	return &world{plan: p, dir: dir}
+	return &world{plan: p, dir: memdir.New(t)}
 }
 
 func (w *world) remove() {
