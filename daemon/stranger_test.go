@@ -21,7 +21,7 @@ import (
 type street struct {
 	mu       sync.Mutex
 	stranger bool
-	stuck    bool // a link takes no question
+	stuck    chan struct{} // if not nil, a question blocks until this is closed
 	asked    int
 }
 
@@ -37,8 +37,8 @@ func (k onStreet) Ask(groups ...string) error {
 	stranger, stuck := k.stranger, k.stuck
 	k.asked += len(groups)
 	k.street.mu.Unlock()
-	if stuck {
-		time.Sleep(time.Hour)
+	if stuck != nil {
+		<-stuck
 	}
 	for _, g := range groups {
 		if stranger && k.call("ask", g) == nil {
@@ -167,7 +167,11 @@ func TestStrangerDelaysNoFailover(t *testing.T) {
 				link, _ := neighbourhood(c)
 				c.held()
 				link.mu.Lock()
-				link.stranger, link.stuck = !stuck, stuck
+				link.stranger = !stuck
+				if stuck {
+					link.stuck = make(chan struct{})
+					defer close(link.stuck)
+				}
 				link.mu.Unlock()
 				c.kill("db1")
 				died := c.now()
@@ -177,10 +181,6 @@ func TestStrangerDelaysNoFailover(t *testing.T) {
 				time.Sleep(time.Minute)
 				c.want("up a minute later", c.upOn("db2"), true)
 				c.want("times that it came up", len(c.machine["db2"].kernel.history()), 1)
-				link.mu.Lock()
-				link.stuck = false
-				link.mu.Unlock()
-				time.Sleep(time.Hour) // until the question that is under way has ended
 			})
 		})
 	}

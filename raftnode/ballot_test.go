@@ -21,6 +21,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/arbiter/wire"
 	"github.com/solevip/solevip/raftnode/internal/election"
+	"github.com/solevip/solevip/test/memdir"
 )
 
 // copyDisk stops a node, copies its disk and starts it again. The function that it returns puts the
@@ -30,7 +31,7 @@ func (c *cluster) copyDisk(name string) (putBack func()) {
 	// The others may have agreed without it so far, and an empty log would not know the voters.
 	c.until(name+" votes", 10*time.Second, func() bool { return c.nodes[name].Status().Admitted })
 	c.stop(name)
-	at, kept := filepath.Join(c.dir, name), filepath.Join(c.t.TempDir(), name)
+	at, kept := filepath.Join(c.dir, name), filepath.Join(memdir.New(c.t), name)
 	if err := os.CopyFS(kept, os.DirFS(at)); err != nil {
 		c.t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/arbiter/arbitertest"
 	"github.com/solevip/solevip/cert"
 	"github.com/solevip/solevip/raftnode/internal/proposal"
+	"github.com/solevip/solevip/test/memdir"
 )
 
 // cluster is a set of nodes on a fabric, with their disks.
@@ -28,6 +29,7 @@ type cluster struct {
 	tls    map[string]*cert.TLS // nil for an insecure cluster
 	log    *slog.Logger
 	nodes  map[string]*Node
+	grace  time.Duration  // is added to the test's limits in real time, where the machine may be busy
 	tuneup func(*Options) // last change before a start
 
 	forgets atomic.Bool // disks are put back on purpose
@@ -62,7 +64,7 @@ func (a alarm) Handle(ctx context.Context, r slog.Record) error {
 
 // newCluster makes a cluster of which nothing runs yet. Names that begin with "arb" are arbiters.
 func newCluster(t testing.TB, names ...string) *cluster {
-	c := &cluster{t: t, net: arbitertest.NewFabric(), dir: t.TempDir(), ttl: 1500 * time.Millisecond, nodes: map[string]*Node{}, log: slog.New(slog.DiscardHandler)}
+	c := &cluster{t: t, net: arbitertest.NewFabric(), dir: memdir.New(t), ttl: 1500 * time.Millisecond, nodes: map[string]*Node{}, log: slog.New(slog.DiscardHandler)}
 	if testing.Verbose() {
 		c.log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo}))
 	}
@@ -152,7 +154,7 @@ func (c *cluster) until(what string, limit time.Duration, cond func() bool) time
 	c.t.Helper()
 	began := time.Now()
 	for !cond() {
-		if time.Since(began) > limit {
+		if time.Since(began) > limit+c.grace {
 			for name, n := range c.nodes {
 				c.t.Logf("%s: %+v", name, n.Status())
 			}
@@ -208,7 +210,7 @@ func (c *cluster) propose(cmd arbiter.Command) arbiter.Record {
 }
 
 func (c *cluster) try(cmd arbiter.Command, limit time.Duration) (arbiter.Record, error) {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), limit, fmt.Errorf("the test's limit of %v", limit))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), limit+c.grace, fmt.Errorf("the test's limit of %v", limit))
 	defer cancel()
 	return c.nodes[cmd.Actor()].Propose(ctx, cmd)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // lease is what a holder's daemon knows of its renewals.
@@ -45,7 +46,7 @@ func (l *lease) renew(ctx context.Context, n *Node) {
 // A script reloads the next daemon as soon as the last one answers. That one may not follow a leader
 // yet, and a leader may be about to hand over.
 func TestRollingReloadsCostNoLease(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range tier.Size[uint64](6, 30) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { reloadAtRandom(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

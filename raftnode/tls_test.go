@@ -39,10 +39,14 @@ func issue(t testing.TB, nodes ...string) map[string]*cert.TLS {
 	return out
 }
 
+// patience guards a test in real time against a hang.
+const patience = 2 * time.Minute
+
 // onLoopback is a cluster over TCP on 127.0.0.1, with certificates unless insecure.
 func onLoopback(t testing.TB, secure bool, names ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, names...)
+	c.dir, c.grace = t.TempDir(), patience // a real disk
 	listeners := map[string]net.Listener{}
 	for i, n := range names {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -87,7 +91,7 @@ func greet(t *testing.T, address string, conf *tls.Config, kind byte, g wire.Gre
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	if err := raw.SetDeadline(time.Now().Add(5 * time.Second)); err != nil {
+	if err := raw.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
 	conn := raw
@@ -246,22 +250,24 @@ func (l *lines) String() string {
 
 // The server must not wait for ever for a client that says nothing.
 func TestASilentConnectionIsDropped(t *testing.T) {
-	c := onLoopback(t, true, "a", "b", "c")
-	c.start("a")
-	conn, err := net.Dial("tcp", c.peers[0].Address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := conn.Write([]byte{22, 3, 1}); err != nil { // the beginning of a ClientHello
-		t.Fatal(err)
-	}
-	if err := conn.SetReadDeadline(time.Now().Add(3 * wire.GreetLimit)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := io.ReadAll(conn); err != nil {
-		t.Errorf("after %v: %v", 3*wire.GreetLimit, err)
-	}
+	virtual(t, func(t *testing.T, c *cluster) {
+		c.tls = issue(t, "a", "b", "c")
+		c.start("a")
+		conn, err := c.net.Dialer("b")(t.Context(), c.peers[0].Address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := conn.Write([]byte{22, 3, 1}); err != nil { // the beginning of a ClientHello
+			t.Fatal(err)
+		}
+		if err := conn.SetReadDeadline(time.Now().Add(3 * wire.GreetLimit)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadAll(conn); err != nil {
+			t.Errorf("after %v: %v", 3*wire.GreetLimit, err)
+		}
+	})
 }
 
 // The address of b leads to c: nothing of b's must reach it.
@@ -276,7 +282,7 @@ func TestAnAddressThatLeadsToAnotherNodeIsNoticed(t *testing.T) {
 	c.tuneup = listen
 	c.start("c")
 	n := c.nodes["a"]
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	conn, err := n.port.Dial(ctx, wire.KindRequest, "b")
 	if err == nil {

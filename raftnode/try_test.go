@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 func TestGreetSaysWhatKeepsNodesApart(t *testing.T) {
@@ -45,7 +47,7 @@ func TestTryingADiskLeavesNothing(t *testing.T) {
 	}
 	d, err := TryDisk(dir)
 	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err) // the file system has no files without a name
+		need.Missing(t, "needs a file system with O_TMPFILE")
 	}
 	if err != nil || d.Free == 0 || len(d.Commits) != 10 {
 		t.Errorf("%+v, %v", d, err)

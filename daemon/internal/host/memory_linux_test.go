@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // kilobytes reads a line of a status file in /proc.
@@ -22,9 +24,7 @@ func kilobytes(t *testing.T, status []byte, name string) (n int) {
 }
 
 func TestLockedMemoryIsGivenBackAndNotInherited(t *testing.T) {
-	if err := LockMemory(); err != nil {
-		t.Skip(err)
-	}
+	need.Available(t, LockMemory())
 	defer unix.Munlockall()
 	now := func() []byte {
 		status, err := os.ReadFile("/proc/self/status")

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // TestEveryThreadIsInRealTime, those that exist and those that Go starts later. It is tried in a
@@ -23,6 +24,7 @@ func TestEveryThreadIsInRealTime(t *testing.T) {
 		takesRealTime(t)
 		return
 	}
+	need.Programs(t, "chrt")
 	for _, row := range []struct{ name, given, want string }{
 		{"as a service is started", "--other 0", "RR 10"},
 		{"by a unit that has it in real time", "--rr 12", "RR 12"},
@@ -33,8 +35,8 @@ func TestEveryThreadIsInRealTime(t *testing.T) {
 			c.Env = append(os.Environ(), startsThreads+"=yes")
 			out, err := c.CombinedOutput()
 			switch {
-			case errors.Is(err, exec.ErrNotFound), strings.Contains(string(out), "not permitted"):
-				t.Skipf("needs chrt (Debian package util-linux), and the right to real time: %v: %s", err, out)
+			case strings.Contains(string(out), "not permitted"):
+				need.Missing(t, "needs the right to use real-time scheduling")
 			case err != nil, !strings.Contains(string(out), "\nall are "+row.want+"\n"):
 				t.Errorf("want %s: %v\n%s", row.want, err, out)
 			}

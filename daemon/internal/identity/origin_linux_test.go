@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/solevip/solevip/test/need"
 )
 
 // A container keeps its state directory when it is made anew, and gets another network namespace.
@@ -30,7 +32,7 @@ func TestAStateDirectoryInAnotherNamespace(t *testing.T) {
 	}()
 	switch err := <-failed; {
 	case errors.Is(err, unix.EPERM):
-		t.Skip("only root makes network namespaces")
+		need.Missing(t, "needs the right to create network namespaces: %v", err)
 	case err != nil:
 		t.Fatal(err)
 	}

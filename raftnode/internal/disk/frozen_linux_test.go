@@ -16,6 +16,9 @@ import (
 // frozen says that this test runs as the process that is stopped.
 const frozen = "SOLEVIP_TEST_FROZEN"
 
+// frozenLimit is the limit for a write. It leaves seconds to spare on a busy machine.
+const frozenLimit = 4 * time.Second
+
 // A daemon that was frozen for longer than a write may take must not leave the quorum. Its disk
 // worked, and finished the write meanwhile.
 func TestAProcessThatStoodStillDoesNotBlameItsDisk(t *testing.T) {
@@ -41,7 +44,7 @@ func TestAProcessThatStoodStillDoesNotBlameItsDisk(t *testing.T) {
 	if err := p.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(1500 * time.Millisecond)
+	time.Sleep(frozenLimit + 500*time.Millisecond)
 	if err := p.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +61,7 @@ func TestAProcessThatStoodStillDoesNotBlameItsDisk(t *testing.T) {
 func writeWhileFrozen() {
 	var all sync.WaitGroup
 	for range 20 {
-		w := NewStallMonitor(nil, MonitorOptions{Limit: time.Second, Fail: func(err error) { fmt.Println(err) }})
+		w := NewStallMonitor(nil, MonitorOptions{Limit: frozenLimit, Fail: func(err error) { fmt.Println(err) }})
 		all.Go(func() {
 			_ = w.Write("append", func() error { time.Sleep(200 * time.Millisecond); return nil })
 		})
