@@ -14,6 +14,8 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/wire"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/fencing"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
 )
 
 // clouds are the nodes of packaging/examples/fence-agents.yaml, each with the agent that its device needs.
@@ -24,6 +26,7 @@ var clouds = map[string]string{
 
 // TestExampleForEachCloud has check look at the examples, as a user who pasted them. No agent speaks to its cloud then.
 func TestExampleForEachCloud(t *testing.T) {
+	tier.Lab(t)
 	example, err := os.ReadFile("../../packaging/examples/fence-agents.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +46,7 @@ func TestExampleForEachCloud(t *testing.T) {
 	n := 0
 	for node, agent := range clouds {
 		if _, err := os.Stat(filepath.Join("/usr/sbin", agent)); err != nil {
-			t.Skip("fence-agents isn't installed: ", err)
+			need.Missing(t, "needs the package fence-agents")
 		}
 		n++
 		text += fmt.Sprintf("    %s: {address: 10.0.0.%d}\n", node, n)

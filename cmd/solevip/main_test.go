@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"syscall"
 	"testing"
@@ -29,31 +28,6 @@ func grow() {
 	days, err := strconv.Atoi(os.Args[3])
 	must(err)
 	must(aged.Certificate(os.Args[1], os.Args[2], time.Now().Add(time.Duration(days)*24*time.Hour+time.Hour)))
-}
-
-// TestCommand runs the command as operators do: each script says what they type and what they see.
-func TestCommand(t *testing.T) {
-	testscript.Run(t, testscript.Params{
-		Dir:       "testdata",
-		Condition: condition,
-		Setup: func(e *testscript.Env) error { // the control socket's path must be a short one
-			dir, err := os.MkdirTemp("", "sv")
-			if err != nil {
-				return err
-			}
-			e.Defer(func() { os.RemoveAll(dir) })
-			e.Setenv("RUN", dir)
-			e.Values[daemonsKey{}] = newDaemons()
-			e.Setenv("USER", "ann")
-			e.Setenv("SUDO_USER", "")
-			e.Setenv("SOLEVIP_NODE", "")
-			packaging, err := filepath.Abs("../../packaging")
-			e.Setenv("PACKAGING", packaging)
-			return err
-		},
-		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"code": wantCode, "waitsocket": waitSocket, "awaitfile": awaitFile, "waitout": waitOut, "on": onHost,
-			"isolated": isolated, "begin": begin, "halt": halt, "crash": crash, "in": inside, "small": small, "roomy": roomy, "fill": fill, "ends": ends, "eventually": eventually, "next": next},
-	})
 }
 
 // wantCode runs the command and wants one of its exit codes: code N ARGS...
@@ -118,7 +92,7 @@ func must(err error) {
 
 // waitSocket waits until the control socket of $RUN is there.
 func waitSocket(ts *testscript.TestScript, _ bool, _ []string) {
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); runtime.Gosched() {
+	for range attempts {
 		if _, err := os.Stat(api.Socket(ts.Getenv("RUN"))); err == nil {
 			return
 		}

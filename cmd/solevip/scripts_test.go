@@ -1,0 +1,89 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/solevip/solevip/cmd/solevip/internal/app"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// TestCommand runs the command as operators do: each script says what they type and what they see.
+func TestCommand(t *testing.T) { runScripts(t, "testdata") }
+
+// TestCommandInTheLab runs the scripts that wait long for daemons, or need more rights or a server.
+func TestCommandInTheLab(t *testing.T) {
+	tier.Lab(t)
+	runScripts(t, "testdata/lab")
+}
+
+// TestCommandAcrossReleases runs the scripts that compile a second release.
+func TestCommandAcrossReleases(t *testing.T) {
+	tier.Long(t)
+	runScripts(t, "testdata/releases")
+}
+
+func runScripts(t *testing.T, dir string) {
+	t.Parallel()
+	testscript.Run(t, testscript.Params{
+		Dir: dir, Condition: condition, Setup: setUpScript,
+		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
+			"needs": needs, "isolated": isolated, "next": next,
+			"code": wantCode, "in": inside, "on": onHost,
+			"begin": begin, "halt": halt, "crash": crash, "ends": ends,
+			"small": small, "roomy": roomy, "fill": fill,
+			"eventually": eventually, "waitout": waitOut, "awaitfile": awaitFile, "waitsocket": waitSocket,
+		},
+	})
+}
+
+type testKey struct{}
+
+func setUpScript(e *testscript.Env) error {
+	dir, err := os.MkdirTemp("", "sv") // the control socket's path must be short
+	if err != nil {
+		return err
+	}
+	e.Defer(func() { os.RemoveAll(dir) })
+	e.Values[daemonsKey{}], e.Values[testKey{}] = newDaemons(), e.T()
+	e.Setenv("RUN", dir)
+	e.Setenv("USER", "ann")
+	e.Setenv("SUDO_USER", "")
+	e.Setenv("SOLEVIP_NODE", "")
+	packaging, err := filepath.Abs("../../packaging")
+	e.Setenv("PACKAGING", packaging)
+	return err
+}
+
+// condition provides [systemd], which is true if systemd manages this machine.
+func condition(cond string) (bool, error) {
+	if cond != "systemd" {
+		return false, fmt.Errorf("unknown condition %q", cond)
+	}
+	return app.SystemdRuns(), nil
+}
+
+// needs checks the prerequisites of the rest of a script: needs linux|netns|other-users|PROGRAM...
+func needs(ts *testscript.TestScript, _ bool, args []string) {
+	t := ts.Value(testKey{}).(testing.TB)
+	for _, what := range args {
+		switch what {
+		case "linux":
+			if runtime.GOOS != "linux" {
+				need.Missing(t, "needs Linux")
+			}
+		case "netns":
+			need.NetNamespaces(t)
+		case "other-users":
+			need.OtherUsers(t)
+		default:
+			need.Programs(t, what)
+		}
+	}
+}
