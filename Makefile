@@ -12,13 +12,24 @@ BUILD   := $(GO) build -tags grpcnotrace -ldflags "-s -w -X main.release=$(VERSI
 export CGO_ENABLED := 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
+# A user without a writable home, as in many containers, gets Go's caches below bin.
+unwritable = $(shell dir=$$($(GO) env $(1)); case $$dir in (/*) mkdir -p "$$dir" 2>/dev/null && exit;; esac; echo yes)
+ifneq ($(call unwritable,GOCACHE),)
+export GOCACHE := $(CURDIR)/bin/.cache/build
+endif
+ifneq ($(call unwritable,GOMODCACHE),)
+export GOPATH := $(CURDIR)/bin/.cache/go
+export GOMODCACHE := $(GOPATH)/pkg/mod
+GOFLAGS += -modcacherw
+endif
+
 # What test/setup.sh unpacked, and where Debian keeps servers.
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/bin/tools/usr/bin
 
 # Runs suites of tests, and counts the results. "make test PACKAGES=./fence/..." runs a part of one.
 RUN = @$(GO) run ./test/run -packages '$(PACKAGES)' $(if $(STRICT),-strict)
 
-.PHONY: setup-lab test-lab test-all
+.PHONY: demo-db demo-build setup-lab test-lab test-all
 .PHONY: help build setup demo test test-db test-machines race sim fuzz bench lint install packages release pictures clean
 
 help: ## list the targets
@@ -39,7 +50,6 @@ setup-%:
 
 # "make demo DEMO=--trace" passes flags. The build shows its output only if it fails, so that the
 # demo's first line comes first.
-.PHONY: demo-db demo-build
 demo demo-db: PATH := $(PATH):$(CURDIR)/bin/demo-tools/usr/bin:$(CURDIR)/bin/demo-tools/usr/sbin
 demo: demo-build ## show failovers with a fenced peer, beside keepalived; needs only Go
 	@test/setup-demo.sh
@@ -110,8 +120,9 @@ bench: setup build $(if $(filter .,$(BENCH))$(findstring Databases,$(BENCH)),set
 	@rm -f bin/bench.md
 	code=0; $(MEASURE) -exec 'nice -n -15' ./test/db $(DBFLAGS) || code=1; $(MEASURE) ./test/bench || code=1; exit $$code
 
+SOURCES = $(filter-out bin/,$(wildcard */))
 lint: ## gofmt, vet, staticcheck, and the Go API against the released one
-	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
+	@test -z "$$(gofmt -l $(SOURCES))" || { gofmt -l $(SOURCES); exit 1; }
 	$(GO) vet ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	GO="$(GO)" test/api/check.sh
