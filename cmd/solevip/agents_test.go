@@ -43,16 +43,21 @@ func TestExampleForEachCloud(t *testing.T) {
 		}
 	}
 	text += "cluster:\n  name: orders\n  insecure: true\n  nodes:\n    arb: {address: 10.0.0.99, role: arbiter}\n"
-	n := 0
+	n, agents := 0, fencing.NewAgents()
 	for node, agent := range clouds {
 		if _, err := os.Stat(filepath.Join("/usr/sbin", agent)); err != nil {
 			need.Missing(t, "needs the package fence-agents")
+		}
+		for range attempts { // on a busy machine, loading a cloud's library may time out
+			if agent == "" || agents.OffTime(t.Context())(config.Agent{Name: agent}) > 0 {
+				break
+			}
 		}
 		n++
 		text += fmt.Sprintf("    %s: {address: 10.0.0.%d}\n", node, n)
 	}
 	text += "groups:\n  mysql: {instances: [{interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}]}\n"
-	o := wire.ConfigOptions(t.Context(), "", fencing.NewAgents())
+	o := wire.ConfigOptions(t.Context(), "", agents)
 	o.Machine = config.Machine{}
 	c, err := config.Parse("solevip.yaml", []byte(text), o)
 	if err != nil {
