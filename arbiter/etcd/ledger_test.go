@@ -17,11 +17,9 @@ import (
 // clusters numbers the ledgers of the tests, so that each test has its own on shared servers.
 var clusters atomic.Uint64
 
-// shortTTL is for tests that wait for it, longTTL for those that inflict faults: servers that share a
-// processor with everything else take their time to elect a leader.
 const (
-	shortTTL = time.Second
-	longTTL  = 4 * time.Second
+	// longTTL leaves servers on a busy machine the time to answer, and to elect a leader.
+	longTTL = 4 * time.Second
 	// slowTTL gives each attempt the longest time, for requests that must outlast a stall.
 	slowTTL = 12 * time.Second
 	// patience is for what must come about, on a machine that may be busy with everything else.

@@ -44,7 +44,7 @@ func TestAnAbsentMemberIsAWarning(t *testing.T) {
 	m := e.members[(slices.Index(e.members, e.leader())+1)%3]
 	url := "http://" + m.clients.Address()
 	open := func(node string, endpoints []string) *Ledger {
-		o := testOptions(t, e, shortTTL, "absent", node)
+		o := testOptions(t, e, longTTL, "absent", node)
 		o.Endpoints, o.surveyEvery = endpoints, quickSurveys
 		return opened(t, o)
 	}

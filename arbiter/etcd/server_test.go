@@ -184,7 +184,8 @@ func (e *members) start(m *member) {
 		"--unsafe-no-fsync", // the tests kill processes, which loses no written data
 	}, e.extra...)...)
 	m.process.Stdout, m.process.Stderr = log, log
-	m.process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	// Linux shares CPU time by session, so the servers of parallel tests each get their own.
+	m.process.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := m.process.Start(); err != nil {
 		e.t.Fatalf("start etcd %s: %v", m.name, err)
 	}

@@ -95,7 +95,7 @@ func TestARestoredLedgerIsRefusedUntilConfirmed(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
-	ls := newCluster(t, e, shortTTL, "a", "b")
+	ls := newCluster(t, e, longTTL, "a", "b")
 	a, b := arbitertest.Boot("a"), arbitertest.Boot("b")
 	must(t, ls["a"], arbiter.Register{Boot: a})
 	must(t, ls["b"], arbiter.Register{Boot: b})
@@ -157,7 +157,7 @@ func TestAnEmptiedEtcdIsNoNewLedger(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
-	ls := newCluster(t, e, shortTTL, "a")
+	ls := newCluster(t, e, longTTL, "a")
 	a := arbitertest.Boot("a")
 	must(t, ls["a"], arbiter.Register{Boot: a})
 	must(t, ls["a"], arbiter.Take{Group: "mysql", Boot: a, Protection: arbiter.ProtectFence})
@@ -175,16 +175,17 @@ func TestAnEmptiedEtcdIsNoNewLedger(t *testing.T) {
 	if err := b.Close(); err != nil { // a restart doesn't shorten it
 		t.Fatal(err)
 	}
+	const moment = 250 * time.Millisecond
 	began := time.Now()
 	if b, err = Open(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	if _, err := try(b, arbiter.Take{Group: "mysql", Boot: arbitertest.Boot("b"), Protection: arbiter.ProtectFence}, shortTTL/4); !errors.Is(err, arbiter.ErrNotProposed) {
+	if _, err := try(b, arbiter.Take{Group: "mysql", Boot: arbitertest.Boot("b"), Protection: arbiter.ProtectFence}, moment); !errors.Is(err, arbiter.ErrNotProposed) {
 		t.Errorf("taken at once: %v", err)
 	}
 	must(t, b, arbiter.Take{Group: "mysql", Boot: arbitertest.Boot("b"), Protection: arbiter.ProtectFence})
-	if waited := time.Since(began); waited < b.timing.wait-shortTTL/4 {
+	if waited := time.Since(began); waited < b.timing.wait-moment {
 		t.Errorf("taken after %v, want %v", waited, b.timing.wait)
 	}
 	if !ls["a"].Status().WentBack {
@@ -198,7 +199,7 @@ func TestALedgerOnAnotherEtcdIsRefusedToo(t *testing.T) {
 	tier.Lab(t)
 	t.Parallel()
 	e := startEtcd(t, debianEtcd(t))
-	o := testOptions(t, e, shortTTL, "moved", "a")
+	o := testOptions(t, e, longTTL, "moved", "a")
 	boot := arbitertest.Boot("b")
 	for key, value := range map[string]any{
 		metaKey:           meta{Schema: schema, Cluster: o.Cluster, ID: "old", Etcd: "1234", Op: "o"},
@@ -232,7 +233,7 @@ func TestHandWrittenKeysAreRefusedByName(t *testing.T) {
 		"a fence out of order": {"fence/7", `{"target":{},"by":{},"state":"off","ops":["o"]}`, "key fence/7"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := testOptions(t, e, shortTTL, "hand-"+strings.ReplaceAll(name, " ", "-"), "a")
+			o := testOptions(t, e, longTTL, "hand-"+strings.ReplaceAll(name, " ", "-"), "a")
 			o.Prefix = "/elsewhere"
 			e.put(o.keyPrefix()+c.key, c.value)
 			e.refusal(o, c.want)
