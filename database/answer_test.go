@@ -64,7 +64,7 @@ func TestAWriterThatMissesALookDuringAStepKeepsTheGroup(t *testing.T) {
 		s.Writable = false
 		b := newBench(t, 5*time.Second, s, serving)
 		b.Inherit(3)
-		b.server.fails["complete"] = errHangs
+		b.server.fail("complete", errHangs)
 		want(t, b.after(time.Second/2), "server: complete")
 		b.server.missesLooks(time.Hour)
 		b.after(defaultDownAfter - lookEvery)
@@ -92,7 +92,8 @@ func TestAPlannedMoveDoesNotKillABusyWriter(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, time.Minute, open, serving)
-				b.prover.fails["close"], b.prover.fails["start"] = errHangs, errHangs
+				b.prover.fail("close", errHangs)
+				b.prover.fail("start", errHangs)
 				b.after(1100 * time.Millisecond)
 				b.Keeper.mu.Lock()
 				b.o.DownAfter = row.downAfter

@@ -65,6 +65,13 @@ func (s *server) do(ctx context.Context, what string, change func(*State)) error
 	return nil
 }
 
+// fail makes every later step with this verb return err.
+func (s *server) fail(verb string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fails[verb] = err
+}
+
 var errHangs = errors.New("hangs")
 
 func (s *server) Look(context.Context) State {
@@ -166,11 +173,11 @@ func newBench(t *testing.T, alone time.Duration, s State, g Standing) *bench {
 // agree is a ledger that says what it was asked for.
 func (b *bench) agree(_ context.Context, c arbiter.Command) error {
 	b.tape.add("ledger: %s", strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", c), "arbiter.")))
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if b.refuse != nil {
 		return b.refuse
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	switch c := c.(type) {
 	case arbiter.Open:
 		b.standing.Data = arbiter.Data{Writer: "db1", Epoch: c.Epoch}
@@ -180,6 +187,13 @@ func (b *bench) agree(_ context.Context, c arbiter.Command) error {
 		b.standing.Data.Partner, b.standing.Data.Life = c.Partner, c.Life
 	}
 	return nil
+}
+
+// refuseWith makes the ledger refuse every command with err. Nil makes it accept them again.
+func (b *bench) refuseWith(err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.refuse = err
 }
 
 // after is what was done within a time.
@@ -212,13 +226,13 @@ func TestTheLedgerComesFirstWhenTheWriterGoesOnAlone(t *testing.T) {
 		b.server.state.Answering = nil
 		b.server.mu.Unlock()
 		want(t, b.after(4*time.Second))
-		b.refuse = errors.New("no quorum")
+		b.refuseWith(errors.New("no quorum"))
 		for _, line := range b.after(20 * time.Second) {
 			if line != "ledger: alone" {
 				t.Errorf("without the ledger's word: %s", line)
 			}
 		}
-		b.refuse = nil
+		b.refuseWith(nil)
 		want(t, b.after(30*time.Second), "ledger: alone", "server: unpair")
 	})
 }
@@ -242,7 +256,7 @@ func TestAPairThatFailsLeavesNobodyWaiting(t *testing.T) {
 		s := open
 		s.Waits = false
 		b := newBench(t, 5*time.Second, s, g)
-		b.server.fails["pair"] = errHangs
+		b.server.fail("pair", errHangs)
 		b.Inherit(3)
 		want(t, b.after(pairWithin+500*time.Millisecond), "server: pair with db2", "ledger: alone", "server: unpair")
 	})
@@ -253,7 +267,7 @@ func TestAWaitThatIsNotInForceYetStaysSetWhileThePartnerAnswers(t *testing.T) {
 		g := serving
 		g.Data.Partner, g.Data.Life = "", ""
 		b := newBench(t, 5*time.Second, open, g)
-		b.server.fails["pair"] = ErrNotInForce
+		b.server.fail("pair", ErrNotInForce)
 		b.Inherit(3)
 		if got := slices.Compact(b.after(time.Minute)); !slices.Equal(got, []string{"server: pair with db2"}) {
 			t.Fatalf("during the checkpoint: %q", got)
@@ -270,7 +284,7 @@ func TestWithNeverAloneAPairThatFailsEndsNoPartnership(t *testing.T) {
 		g := serving
 		g.Data.Partner, g.Data.Life = "", ""
 		b := newBench(t, 0, open, g)
-		b.server.fails["pair"] = errHangs
+		b.server.fail("pair", errHangs)
 		b.Inherit(3)
 		want(t, b.after(pairWithin+500*time.Millisecond), "server: pair with db2")
 	})
@@ -307,12 +321,12 @@ func TestPromoteCompletesThenAsksThenOpens(t *testing.T) {
 		g.Epoch, g.Holds = 4, false
 		b := newBench(t, 5*time.Second, replica, g)
 		want(t, b.after(10*time.Second))
-		b.refuse = errors.New("refused")
+		b.refuseWith(errors.New("refused"))
 		if err := b.Promote(t.Context(), 4); err == nil {
 			t.Error("it opened without the ledger's word")
 		}
 		want(t, b.after(time.Second), "server: complete", "ledger: open")
-		b.refuse = nil
+		b.refuseWith(nil)
 		if err := b.Promote(t.Context(), 4); err != nil {
 			t.Error(err)
 		}
@@ -324,7 +338,7 @@ func TestAPlannedMoveThatTakesTooLongLeavesEverythingAsItWas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, open, serving)
 		b.Inherit(3)
-		b.server.fails["close"] = errHangs
+		b.server.fail("close", errHangs)
 		if err := b.Demote(t.Context(), 2*time.Second, true); !errors.Is(err, ErrKept) {
 			t.Errorf("it ended with %v", err)
 		}

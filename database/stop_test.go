@@ -81,7 +81,7 @@ func TestALongWriteDoesNotKeepTheGroupOnAServerThatIsBeingStopped(t *testing.T) 
 		b := newBench(t, 5*time.Second, open, serving)
 		b.Inherit(3)
 		b.server.becomes(open, stopping)
-		b.server.fails["close"] = errHangs
+		b.server.fail("close", errHangs)
 		time.AfterFunc(time.Second, func() { // the write ends only when it is cut off
 			b.server.mu.Lock()
 			defer b.server.mu.Unlock()
@@ -106,7 +106,7 @@ func TestAPartnerThatGetsTheGroupWhileItEndsIsNotKilled(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, 5*time.Second, replica, follows)
 				b.server.becomes(row.state, stopping)
-				b.server.fails["open"] = context.Canceled
+				b.server.fail("open", context.Canceled)
 				if err := b.Promote(t.Context(), 4); err == nil {
 					t.Error("it was promoted")
 				}
@@ -141,7 +141,7 @@ func TestAServerThatTookAnothersPlaceIsClosedUntilItHasTheGroup(t *testing.T) {
 func TestACancelledCloseKillsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, 5*time.Second, State{Up: true, Writable: true}, Standing{Epoch: 3, Data: arbiter.Data{Writer: "db1", Epoch: 3}})
-		b.server.fails["close"] = errHangs
+		b.server.fail("close", errHangs)
 		want(t, b.after(time.Second), "server: close patient=false")
 		if err := b.Promote(context.Background(), 3); err != nil {
 			t.Error(err)

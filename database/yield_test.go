@@ -63,7 +63,7 @@ func TestOnlyItsOwnFaultsMakeAWriterHandOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newProving(t, 5*time.Second, open, serving)
-				b.prover.fails["start"] = errHangs
+				b.prover.fail("start", errHangs)
 				b.partnerSays(ready, nil)
 				b.after(1100 * time.Millisecond)
 				b.stalls(row.state)
@@ -222,7 +222,7 @@ func TestAServerThatRecoversIsNotKilledWhenItsPromotionEnds(t *testing.T) {
 		g := serving
 		g.Epoch, g.Data.Partner, g.Data.Life = 4, "", ""
 		b := newBench(t, 5*time.Second, State{Process: ProcessRuns}, g)
-		b.server.fails["start"] = errHangs
+		b.server.fail("start", errHangs)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		time.AfterFunc(time.Minute/2, func() {
