@@ -106,7 +106,7 @@ func (s *Server) cloneTo(ctx context.Context, c session, dir string) error {
 // exchange keeps the persisted settings, with server_id and super_read_only. It doesn't keep
 // auto.cnf: with a new UUID, the GTIDs of discarded transactions are never used again.
 func (s *Server) exchange() local.Exchange {
-	return local.Exchange{Data: s.o.Data, Vital: "mysql.ibd", OnTrial: s.host.OnTrial(), Index: s.index(), Own: []string{"mysqld-auto.cnf", indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
+	return local.Exchange{Data: s.o.Data, Vital: "mysql.ibd", OnTrial: s.host.OnTrial(), Index: s.index(), Own: []string{persistedFile, indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
 // Replace implements [database.Server].
@@ -129,7 +129,7 @@ func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(
 			if err := unpack(gauge.Reader(ctx, from, local.Receiving, h.Bytes), dir); err != nil {
 				return fmt.Errorf("receive the copy: %w", cmp.Or(context.Cause(ctx), err))
 			}
-			return dir.WriteFile(freshMark, nil, 0o600)
+			return s.prepareFirstStart(dir)
 		})
 	})
 }

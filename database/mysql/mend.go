@@ -64,7 +64,7 @@ func (f facts) applierPauses() bool {
 }
 
 func (s *Server) storesRelaySync() bool {
-	file, _ := local.OwnerOf(s.o.Data).ReadFile(filepath.Join(s.o.Data, "mysqld-auto.cnf"))
+	file, _ := local.OwnerOf(s.o.Data).ReadFile(filepath.Join(s.o.Data, persistedFile))
 	return relaysync.PersistedByInit(file, startClosed)
 }
 

@@ -44,7 +44,7 @@ func (s *Server) Restore(ctx context.Context, b database.Backup) error {
 			if fields := strings.Fields(string(text)); len(fields) > 2 {
 				holds = strings.Join(fields[2:], "")
 			}
-			return cmp.Or(backup.Remove(dir, "auto.cnf", "mysqld-auto.cnf", "*.pid", freshMark), dir.WriteFile(freshMark, nil, 0o600))
+			return cmp.Or(backup.Remove(dir, "auto.cnf", persistedFile, "*.pid", freshMark), s.prepareFirstStart(dir))
 		})
 	}
 	compare := func(ctx context.Context, o mysqlbase.Origin) error {

@@ -1,0 +1,36 @@
+//go:build linux
+
+package mysql
+
+import (
+	"bytes"
+	"os"
+	"testing"
+
+	"github.com/solevip/solevip/test/tier"
+)
+
+func TestACopyOnANewDiskStartsReadOnlyAndReplicates(t *testing.T) {
+	tier.Lab(t)
+	t.Parallel()
+	primary, standby := newServer(t, ""), newNode(t, "gtid_mode = OFF\nenforce_gtid_consistency = OFF")
+	must(t, primary.Open(primary.ctx, false))
+	must(t, os.Mkdir(standby.o.Data, 0o700))
+	var data bytes.Buffer
+	must(t, primary.Send(primary.ctx, &data))
+	must(t, standby.Replace(standby.ctx, &data))
+
+	check := func(when string) {
+		t.Helper()
+		got := standby.get("SELECT CONCAT_WS(' ', @@read_only, @@super_read_only, @@skip_replica_start, @@gtid_mode)")
+		if want := "1 1 1 ON"; got != want {
+			t.Fatalf("%s the settings are %q, want %q", when, got, want)
+		}
+	}
+	check("at the first start")
+	standby.do("SET PERSIST wait_timeout = 600") // the server rewrites the file in its own format
+	must(t, standby.Kill(standby.ctx))
+	standby.start()
+	check("after a restart")
+	primary.pairWith(standby)
+}
