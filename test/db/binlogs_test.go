@@ -222,6 +222,14 @@ func (m mySQL) backupTools() backupTools {
 	return &mySQLBackup{binlogArchive{reader: m.programs() + "/mysqlbinlog", client: m.programs() + "/mysql", options: []string{"--port=" + m.port(), "--connection-server-id=999"}}, m}
 }
 
+// start first purges the logs from before db init enabled GTIDs. The reader begins with the oldest
+// log, and the server refuses to send transactions without a GTID.
+func (m *mySQLBackup) start(b *bed) {
+	primary := b.writer()
+	b.insist(primary, []string{"PURGE BINARY LOGS TO '" + b.newestBinaryLog(primary) + "'"})
+	m.binlogArchive.start(b)
+}
+
 func (m *mySQLBackup) backUp(ctx context.Context, b *bed, node string, _, base bool) error {
 	login := []string{"--no-defaults", "--user=root", "--socket=" + private + "/mysqld.sock"}
 	if !base {
