@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -67,7 +68,7 @@ func TestTheOwnerMayBeOutsideOfTheContainer(t *testing.T) {
 			c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids, Credential: &syscall.Credential{NoSetGroups: true}}
 			out, err := c.CombinedOutput()
 			if err != nil && len(out) == 0 {
-				need.Missing(t, "no user namespaces: %v", err)
+				need.Missing(t, "needs user namespaces: %v", errors.Unwrap(err))
 			}
 			if !strings.Contains(string(out), row.refused) {
 				t.Errorf("%v, want %s in:\n%s", err, row.refused, out)

@@ -43,7 +43,7 @@ func TestMountedFolder(t *testing.T) {
 func mount(t *testing.T, disk, folder string) {
 	runtime.LockOSThread() // the thread ends with the test, and its mounts with it
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		need.Missing(t, "needs a mount namespace: %v", err)
+		need.Missing(t, "needs the right to mount file systems: %v", err)
 	}
 	must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
 	must(t, os.Mkdir(folder, 0o700))

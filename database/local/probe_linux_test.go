@@ -13,7 +13,7 @@ import (
 func TestDisksThatTakeNoWritesAreFound(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=4m"); err != nil {
-		need.Missing(t, "it needs root to mount a disk: %v", err)
+		need.Missing(t, "needs the right to mount file systems: %v", err)
 	}
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
 	expect := func(when string, want error) {

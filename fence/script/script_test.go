@@ -13,6 +13,7 @@ import (
 	"github.com/solevip/solevip/fence"
 	"github.com/solevip/solevip/proc"
 	"github.com/solevip/solevip/test/deaddisk"
+	"github.com/solevip/solevip/test/need"
 )
 
 var shot = fence.Shot{Target: "db1", Boot: "db1/aaaa.bbbb", Node: "db2", Epoch: 42, Group: "mysql"}
@@ -59,6 +60,9 @@ func TestExitStatusOfStatus(t *testing.T) {
 		{"death by a signal is unknown", "kill -9 $$", fence.PowerUnknown, "signal: killed"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
+			if strings.Contains(row.body, "python3") {
+				need.Programs(t, "python3")
+			}
 			got, err := device(t, row.body).Status(t.Context(), shot)
 			if got != row.want || (err == nil) != (row.failed == "") || err != nil && !strings.Contains(err.Error(), row.failed) {
 				t.Errorf("got %v, %v; want %v, %q", got, err, row.want, row.failed)

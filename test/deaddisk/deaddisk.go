@@ -17,13 +17,14 @@ import (
 // ends. It skips the test where none can be made.
 func New(t testing.TB) (dir string, thaw func()) {
 	t.Helper()
+	need.Mounts(t)
 	home := t.TempDir()
 	dir = filepath.Join(home, "disk")
 	const script = `mkdir disk && truncate -s 4M image && mkfs.ext4 -q image && mount -o loop image disk`
 	mount := exec.Command("sh", "-c", script)
 	mount.Dir, mount.Env = home, append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	if out, err := mount.CombinedOutput(); err != nil {
-		need.Missing(t, "needs root, and a loop device with ext4: %v: %s", err, out)
+		need.Missing(t, "needs a loop device with ext4: %v: %s", err, out)
 	}
 	run := func(script string) error {
 		c := exec.Command("sh", "-c", script, dir)

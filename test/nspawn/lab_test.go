@@ -24,7 +24,7 @@ func TestARemovalThatEndedEarlyCanBeFinished(t *testing.T) {
 	must(os.WriteFile(filepath.Join(dir, stateFile), []byte(state), 0o600))
 	must(os.Mkdir(busy, 0o700))
 	if err := syscall.Mount("tmpfs", busy, "tmpfs", 0, ""); err != nil {
-		need.Missing(t, "needs root, for a mount point that can't be removed: %v", err)
+		need.Missing(t, "needs the right to mount file systems: %v", err)
 	}
 	down := func() error {
 		l, err := Open(dir)

@@ -12,7 +12,7 @@ import (
 // Most tests wait most of the time, so more run side by side than there are processors, and the
 // slowest packages start first. Clusters live by short leases, so only a few of those run at once.
 var (
-	everyPackage = []string{"raftnode", "cmd/solevip", "test/sim/...", "daemon", "vip", "..."}
+	everyPackage = []string{"raftnode", "cmd/solevip", "test/sim/...", "daemon", "arbiter/...", "vip", "..."}
 	drivers      = []string{"database/mariadb", "database/mysql", "database/postgresql", "test/examples"}
 	clusters     = []string{"test/netns", "test/db", "test/systemd"}
 )
@@ -65,6 +65,8 @@ func parts() []suite {
 			step{packages: []string{"test/packages"}, flags: "-parallel=2"}),
 		part("recipes", "Patroni, Redis Sentinel, BGP and the cloud script", []string{"setup-recipes.sh", "setup-clouds.sh"},
 			step{packages: []string{"test/recipes", "test/clouds"}, flags: "-parallel=2"}),
+		part("db", "a selection of the failure scenarios, with all three databases", mysql,
+			step{packages: db, flags: "-parallel=3"}),
 	}
 	for _, kernel := range []string{"bookworm", "trixie"} {
 		all = append(all, part("kernel-"+kernel, "virtual machines with the kernel of Debian "+kernel, []string{"setup-machines.sh " + kernel},
