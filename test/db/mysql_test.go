@@ -19,9 +19,9 @@ import (
 	"github.com/solevip/solevip/test/tier"
 )
 
-// shortMySQL are the scenarios that make test-lab plays with MySQL, which is slow to start: those in
-// which it differs most.
-var shortMySQL = []string{"04", "13", "21", "25"}
+// shortMySQL are the scenarios that make test-lab plays with MySQL, which is slow to start: a power
+// cut, and those in which it differs most.
+var shortMySQL = []string{"01", "04", "13", "21", "25"}
 
 // TestMySQL plays the scenarios with it.
 func TestMySQL(t *testing.T) {
