@@ -2,7 +2,7 @@
 # Gets a newer MariaDB than this system's for the tests of database/mariadb: Debian 13's, which is unpacked with a small system into a folder of
 # its own, once. Nothing of it is installed here. Afterwards:
 #
-#   SOLEVIP_MARIADB=$(test/setup-mariadb.sh) go test ./database/mariadb
+#   SOLEVIP_TIER=lab SOLEVIP_MARIADB=$(test/setup-mariadb.sh) go test ./database/mariadb
 set -eu
 . "$(dirname "$0")/setup-common.sh"
 

@@ -6,10 +6,9 @@
 //
 // The providers' commands are slow to start, so most tests use testdata/commands.py in their place.
 // TestProvidersOwnCommands uses the real ones, except Azure's, because `az network` of Debian 12
-// crashes. Google's is too large to install for every run. To test it, name it; -real gives all
-// tests the real commands:
+// crashes. -real gives all tests the real commands:
 //
-//	go test ./test/clouds -timeout 1h -args -gcloud /usr/bin/gcloud -real
+//	SOLEVIP_TIER=all go test ./test/clouds -timeout 1h -args -real
 package clouds_test
 
 import (
@@ -32,7 +31,7 @@ import (
 )
 
 var (
-	gcloud       = flag.String("gcloud", "", "path of Google's command")
+	gcloud       = flag.String("gcloud", "/var/cache/solevip/gcloud/bin/gcloud", "path of Google's command")
 	realCommands = flag.Bool("real", false, "use the providers' own commands in all tests")
 )
 
@@ -159,7 +158,7 @@ func (c *cloud) install(ownCommand bool) {
 	}
 	for _, path := range needs {
 		if _, err := os.Stat(path); err != nil {
-			need.Missing(c.t, "needs %q for %s: see test/setup-clouds.sh and the package comment", path, c.command)
+			need.Missing(c.t, "needs %q for %s: run test/setup-clouds.sh", path, c.command)
 		}
 	}
 	c.write("bin/"+c.command, "#!/bin/sh\nexec "+line+` "$@"`+"\n")

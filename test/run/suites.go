@@ -48,7 +48,7 @@ func parts() []suite {
 	ownPart := slices.Concat(sim, drivers, clusters, []string{"test/packages", "test/recipes", "test/clouds"})
 
 	all := []suite{
-		part("packages", "every package that has no part of its own", nil,
+		part("packages", "every package that has no part of its own", []string{"setup-clouds.sh"},
 			step{packages: everyPackage, except: ownPart, without: guests, flags: "-p=4 -parallel=4"}),
 		part("sim", "the simulation, with its planted mistakes", nil,
 			step{packages: sim}),
