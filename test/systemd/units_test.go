@@ -20,7 +20,7 @@ func (s *site) testUnitPackage() {
 	}
 	// One test has systemd execute itself again, which would end systemd-run --wait early.
 	out := s.run(nspawn.Client, `mkfifo /run/results
-		systemd-run --unit solevip -E SOLEVIP_DISPOSABLE_SYSTEMD=1 sh -c 'exec /mnt/unit.test -test.v -test.skip TestWithoutSystemd >/run/results 2>&1'
+		systemd-run --unit solevip -E SOLEVIP_DISPOSABLE_SYSTEMD=1 -E SOLEVIP_TIER=all sh -c 'exec /mnt/unit.test -test.v -test.skip TestWithoutSystemd >/run/results 2>&1'
 		cat /run/results`)
 	if !strings.HasSuffix(out, "\nPASS") || strings.Contains(out, "--- SKIP") {
 		s.t.Error(out)
