@@ -66,7 +66,7 @@ func (s step) arguments(level tier.Level, selected []test) []string {
 }
 
 // timeouts guard against a package that hangs.
-var timeouts = map[tier.Level]string{tier.LevelQuick: "20m", tier.LevelLab: "40m", tier.LevelAll: "5h"}
+var timeouts = map[tier.Level]string{tier.LevelQuick: "30m", tier.LevelLab: "40m", tier.LevelAll: "5h"}
 
 // indexOf finds the first pattern that covers a directory, or returns -1.
 func indexOf(patterns []string, dir string) int {

@@ -13,6 +13,7 @@ import (
 // slowest packages start first. Clusters live by short leases, so only a few of those run at once.
 var (
 	everyPackage = []string{"raftnode", "cmd/solevip", "test/sim/...", "daemon", "arbiter/...", "vip", "..."}
+	sim          = []string{"test/sim/...", "test/replay"}
 	drivers      = []string{"database/mariadb", "database/mysql", "database/postgresql", "test/examples"}
 	clusters     = []string{"test/netns", "test/db", "test/systemd"}
 )
@@ -30,10 +31,11 @@ var race = suite{
 }
 
 var lab = suite{
-	name: "lab", about: "real packets, etcd, database servers and systemd", level: tier.LevelLab,
+	name: "lab", about: "planted mistakes, real packets, etcd, database servers and systemd", level: tier.LevelLab,
 	setup: []string{"setup.sh", "setup-mysql.sh", "setup-systemd.sh mariadb postgresql"},
 	steps: []step{
-		{packages: slices.Concat(drivers, everyPackage), except: clusters, flags: "-p=4 -parallel=8"},
+		{packages: sim}, // compiles and computes, which would starve the servers of the next step
+		{packages: slices.Concat(drivers, everyPackage), except: slices.Concat(sim, clusters), flags: "-p=4 -parallel=8"},
 		{packages: []string{"test/netns"}, flags: "-parallel=6"},
 		{packages: []string{"test/db"}, flags: "-parallel=3"},
 		{packages: []string{"test/systemd"}, flags: "-parallel=2"},
@@ -44,7 +46,7 @@ var lab = suite{
 func parts() []suite {
 	cache, _ := os.UserCacheDir() // without one, the set-up fails first
 	newest := []string{"SOLEVIP_POSTGRESQL=/var/cache/solevip/postgresql/bin", "SOLEVIP_MYSQL=" + filepath.Join(cache, "solevip/mysql")}
-	sim, db, mysql := []string{"test/sim/...", "test/replay"}, []string{"test/db"}, []string{"setup-mysql.sh"}
+	db, mysql := []string{"test/db"}, []string{"setup-mysql.sh"}
 	ownPart := slices.Concat(sim, drivers, clusters, []string{"test/packages", "test/recipes", "test/clouds"})
 
 	all := []suite{

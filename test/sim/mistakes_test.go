@@ -49,7 +49,7 @@ func TestPlacesOfMistakes(t *testing.T) {
 // TestMistakes builds this package anew with every mistake in the source, and has that program look
 // for them one by one.
 func TestMistakes(t *testing.T) {
-	tier.Long(t)
+	tier.Lab(t)
 	all := simulatedMistakes()
 	if planted.Plant("") {
 		for i, m := range all {
