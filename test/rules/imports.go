@@ -35,13 +35,9 @@ func imports(f source) []string {
 // everyPart may import this package: all say what is wrong in the same way.
 const everyPart = "internal/problem"
 
-// checksPrerequisites allows any package that exists for tests to check what those tests need.
+// checksPrerequisites allows any package below test to check what its tests need.
 func checksPrerequisites(dir, own string) bool {
-	return forTests(dir) && (own == "test/need" || own == "test/rights" || own == "test/tier")
-}
-
-func forTests(dir string) bool {
-	return strings.HasPrefix(dir, "test/") || strings.HasSuffix(dir, "test")
+	return strings.HasPrefix(dir, "test/") && (own == "test/need" || own == "test/rights" || own == "test/tier")
 }
 
 func (r row) knows(own string) bool {

@@ -86,6 +86,7 @@ var generalArea = area{
 		"test/deaddisk":   {why: leaf},
 		"test/unsynced":   {why: leaf},
 		"test/ocf":        {why: leaf},
+		"test/nstest":     {why: leaf},
 		"test/ports":      {why: leaf},
 		"test/postgres":   {why: leaf},
 		"test/memdir":     {why: leaf},

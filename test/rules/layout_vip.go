@@ -14,7 +14,6 @@ var vipArea = area{
 		"vip/internal/header":      {why: leaf},
 		"vip/internal/neighbour":   {may: belowVIP("header", "rtnl"), why: "it sends and receives frames, and checks no permit"},
 		"vip/internal/nlraw":       {why: leaf},
-		"vip/internal/nstest":      {why: leaf},
 		"vip/internal/reach":       {may: belowVIP("address", "header", "rtnl", "subject"), why: "it reports problems, and repairs nothing"},
 		"vip/internal/route":       {may: belowVIP("rtnl"), why: "the core says which groups get their routes"},
 		"vip/internal/rtnl":        {may: belowVIP("nlraw"), why: "it does not know which addresses are virtual"},
@@ -36,7 +35,7 @@ var vipArea = area{
 		{"golang.org/x/net/icmp", belowVIP("unreachable"), "ICMP messages are made in one place"},
 		{
 			"golang.org/x/sys/unix",
-			append(belowVIP("address", "conns", "events", "guard", "header", "neighbour", "nlraw", "nstest", "reach", "route", "rtnl", "sysctl", "unreachable", "vmac"), "vip", "internal/thread"),
+			append(belowVIP("address", "conns", "events", "guard", "header", "neighbour", "nlraw", "reach", "route", "rtnl", "sysctl", "unreachable", "vmac"), "vip", "internal/thread"),
 			"system calls are the adapters', and the clock is daemon's",
 		},
 		{"golang.org/x/time/rate", belowVIP("unreachable"), "clients are limited in one place, and packets in another"},

@@ -37,7 +37,7 @@ func TestTheMapHasEveryPackage(t *testing.T) {
 		}
 	}
 	for dir := range layout {
-		if !forTests(dir) && !named[dir] {
+		if forTests := strings.HasPrefix(dir, "test/") || strings.HasSuffix(dir, "test"); !forTests && !named[dir] {
 			t.Errorf("docs/architecture.md doesn't name package %s", dir)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/solevip/solevip/test/nstest"
 	"github.com/solevip/solevip/vip/internal/address"
-	"github.com/solevip/solevip/vip/internal/nstest"
 )
 
 // Events that overrun the socket's buffer are lost. The watcher signals that, and keeps working.

@@ -9,7 +9,7 @@ import (
 	"github.com/mdlayher/arp"
 	"github.com/mdlayher/ndp"
 
-	"github.com/solevip/solevip/vip/internal/nstest"
+	"github.com/solevip/solevip/test/nstest"
 )
 
 var (

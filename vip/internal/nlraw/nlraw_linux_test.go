@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/solevip/solevip/vip/internal/nstest"
+	"github.com/solevip/solevip/test/nstest"
 )
 
 func TestAttributesArePaddedAndATruncatedOneIsLeftOut(t *testing.T) {

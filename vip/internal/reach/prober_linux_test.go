@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/solevip/solevip/test/nstest"
 	"github.com/solevip/solevip/vip/internal/address"
-	"github.com/solevip/solevip/vip/internal/nstest"
 	"github.com/solevip/solevip/vip/internal/rtnl"
 )
 

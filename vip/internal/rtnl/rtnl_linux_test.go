@@ -7,7 +7,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/solevip/solevip/vip/internal/nstest"
+	"github.com/solevip/solevip/test/nstest"
 )
 
 func TestAFailureInALaterPacketNamesItsOwnLink(t *testing.T) {

@@ -3,7 +3,7 @@ package sysctl
 import (
 	"testing"
 
-	"github.com/solevip/solevip/vip/internal/nstest"
+	"github.com/solevip/solevip/test/nstest"
 )
 
 func TestTheNextProcessRestoresOnlyWhatWasRaised(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/solevip/solevip/vip/internal/nstest"
+	"github.com/solevip/solevip/test/nstest"
 )
 
 func TestClientsFailAtOnceUntilTheContextEnds(t *testing.T) {

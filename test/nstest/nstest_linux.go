@@ -17,7 +17,7 @@ import (
 // commands that this goroutine starts are in it too; other goroutines and subtests are not.
 //
 // The namespace has a cable with the ends "wire" and "peer". The wire has the addresses
-// 10.99.0.1/24 and fd99::1/64. Enter skips the test without root, ip or nft.
+// 10.99.0.1/24 and fd99::1/64. Enter needs namespaces, ip and nft.
 func Enter(t testing.TB) {
 	t.Helper()
 	need.NetNamespaces(t)
