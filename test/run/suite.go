@@ -105,7 +105,7 @@ func namesOf(suites []suite) (names []string) {
 func describe(suites []suite) string {
 	var text strings.Builder
 	for _, s := range suites {
-		fmt.Fprintf(&text, "  %-18s%s\n", s.name, s.about)
+		fmt.Fprintf(&text, "  %-23s%s\n", s.name, s.about)
 	}
 	return text.String()
 }

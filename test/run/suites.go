@@ -78,9 +78,11 @@ func parts() []suite {
 		all = append(all, part("db-"+kind, "all failure scenarios with "+kind, mysql,
 			step{packages: db, flags: "-parallel=3 -db.all -db.kind=" + kind}))
 	}
+	for _, kind := range dbkind.Names() {
+		all = append(all, part("production-"+kind, "db-"+kind+" beside backups, an archive, a full pool and a replica", mysql,
+			step{packages: db, flags: "-parallel=2 -db.all -db.production -db.kind=" + kind}))
+	}
 	return append(all,
-		part("db-production", "the scenarios beside backups, an archive, a full pool and a replica", mysql,
-			step{packages: db, flags: "-parallel=2 -db.all -db.production"}),
 		part("db-large", "a switchover, a crash and a rebuild with 5 GB", mysql,
 			step{packages: db, only: "^TestLarge$", flags: "-db.megabytes=5000"}))
 }
