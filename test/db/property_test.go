@@ -156,6 +156,11 @@ func (r round) play(b *bed) (yes bool) {
 	}
 	b.must(b.PowerOff(writer))
 	b.must(b.Heal())
+	if b.never {
+		// The new primary's commits will wait for good. mysqldump's FLUSH TABLES would queue behind
+		// them, and the query that counts the rows behind that.
+		defer b.pauseBackups()()
+	}
 	b.opens(partner)
 	b.load.end()
 	b.isComplete(partner)
@@ -185,7 +190,7 @@ func TestMayTakeOver(t *testing.T) {
 		s := scenario{name: fmt.Sprint("seed ", seed), o: r.o}.with(r.kind)
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			t.Logf("%v\nreplay: go test ./test/db -run TestMayTakeOver -v -args -db.from=%d -db.seeds=1 -db.all=%v", r, seed, *all)
+			t.Logf("%v\nreplay: go test ./test/db -run TestMayTakeOver -v -args -db.from=%d -db.seeds=1 -db.all=%v -db.production=%v", r, seed, *all, *inProduction)
 			if r.play(newBed(t, builtIn{}, s.o)) {
 				yes.Add(1)
 			} else {
