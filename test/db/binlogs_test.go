@@ -130,6 +130,8 @@ func (a *binlogArchive) apply(b *bed, host string, options []string, begin *rege
 			parts = slices.Insert(parts, 0, before[:bytes.LastIndexByte(before, '\n')+1])
 		}
 	}
+	// The server is deleted after its rows are counted, so it need not sync each of them to the disk.
+	b.insist(host, []string{"SET GLOBAL innodb_flush_log_at_trx_commit = 0, GLOBAL sync_binlog = 0"})
 	for _, part := range parts {
 		cmd := b.On(b.t.Context(), host, a.client, "--no-defaults", "--user=root", "--binary-mode", "--socket="+private+"/mysqld.sock")
 		cmd.Stdin = bytes.NewReader(part)
