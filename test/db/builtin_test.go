@@ -75,12 +75,21 @@ func (b *bed) initFirst() error {
 	})
 }
 
+// clusterNodes are the machines that belong to the cluster. Remote arbiters and etcd only store its
+// ledger, and have no status of its group.
+func (b *bed) clusterNodes() (names []string) {
+	if b.Remote || b.OwnEtcd {
+		return b.servers
+	}
+	for _, n := range b.Machines() {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
 // gathered waits until all nodes are in the ledger.
 func (b *bed) gathered(node string) error {
-	nodes := len(b.Machines())
-	if b.Remote || b.OwnEtcd {
-		nodes = len(b.servers)
-	}
+	nodes := len(b.clusterNodes())
 	return b.awaited("all nodes are in the ledger", func() bool {
 		s, err := b.Status(b.t.Context(), node)
 		unregistered := slices.ContainsFunc(s.Nodes, func(n api.Machine) bool { return n.Boot == "" })

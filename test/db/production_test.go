@@ -377,13 +377,13 @@ func (b *bed) removeServer(host string) {
 	b.must(os.RemoveAll(b.file(host, "data")))
 }
 
-// needsNobody waits until each machine says that the group would survive the next failure.
+// needsNobody waits until each node says that the group would survive the next failure.
 func (b *bed) needsNobody() {
 	b.t.Helper()
-	for _, n := range b.Machines() {
+	for _, node := range b.clusterNodes() {
 		var last api.Verdict
-		err := b.awaited("the status on "+n.Name+" asks for no human", func() bool {
-			s, err := b.Status(b.t.Context(), n.Name)
+		err := b.awaited("the status on "+node+" asks for no human", func() bool {
+			s, err := b.Status(b.t.Context(), node)
 			last = lab.GroupOf(s).Verdict
 			return err == nil && last.State == api.StateReady
 		})
