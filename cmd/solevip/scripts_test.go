@@ -35,7 +35,7 @@ func runScripts(t *testing.T, dir string) {
 		Dir: dir, Condition: condition, Setup: setUpScript,
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"needs": needs, "isolated": isolated, "next": next,
-			"code": wantCode, "in": inside, "on": onHost,
+			"code": wantCode, "in": inside, "on": onHost, "terminal": atTerminal,
 			"begin": begin, "halt": halt, "crash": crash, "ends": ends,
 			"small": small, "roomy": roomy, "fill": fill,
 			"eventually": eventually, "waitout": waitOut, "awaitfile": awaitFile, "waitsocket": waitSocket,
