@@ -36,6 +36,15 @@ func (r fromRelease) options(lo *lab.Options, e engine, o options) {
 	lo.Binary = filepath.Join(workshop, "installed"+unique())
 }
 
+// settings spare PostgreSQL a restart, also in the production profile. That release's db init
+// restarts the standby for wal_log_hints, and fails if its daemon starts the server at that moment.
+func (r fromRelease) settings(e engine) string {
+	if _, is := e.(postgreSQL); is {
+		return r.builtIn.settings(e) + "\nwal_log_hints = on"
+	}
+	return r.builtIn.settings(e)
+}
+
 func (fromRelease) prepare(b *bed) error {
 	program, err := releasedProgram()
 	if err != nil {
