@@ -131,5 +131,6 @@ var generalArea = area{
 		{"go.uber.org/goleak", []string{"tests"}, "it watches tests"},
 		{"pgregory.net/rapid", []string{"tests"}, "it generates for tests"},
 		{"github.com/rogpeppe/go-internal", []string{"tests"}, "it runs scripts in tests"},
+		{"github.com/creack/pty", []string{"tests"}, "it opens terminals in tests"},
 	},
 }
