@@ -128,6 +128,7 @@ func TestSeatsShowACutThatNoBeatNotices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := held(t)
 		defer c.stopAll()
+		c.until("a poll since the ledger formed", c.ttl, func() bool { return c.missed("a")+c.missed("b")+c.missed("arb") == "" })
 		cut := func() { c.net.Cut("b", "arb"); c.net.Cut("arb", "b") }
 		cut()
 		for i := range 80 {
