@@ -192,7 +192,7 @@ func TestOneOfTwoVotersForgets(t *testing.T) {
 		last := c.beats("b", 5*time.Second)
 		c.stop("a")
 		putBack()
-		c.start("a")
+		c.startSettled()
 		if r := c.propose(arbiter.Beat{Boot: boot("b")}); r.Nodes["b"].Beat != last.Nodes["b"].Beat+1 {
 			t.Errorf("beat %d after %d", r.Nodes["b"].Beat, last.Nodes["b"].Beat)
 		}

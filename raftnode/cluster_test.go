@@ -24,7 +24,7 @@ func virtual(t *testing.T, test func(t *testing.T, c *cluster)) {
 
 func TestAProposalFromAnyNodeIsSeenByAll(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
-		c.startAll()
+		c.startSettled()
 		var last arbiter.Record
 		for _, name := range []string{"a", "b", "c"} {
 			r := c.propose(arbiter.Register{Boot: boot(name)})
@@ -52,7 +52,7 @@ func TestAProposalFromAnyNodeIsSeenByAll(t *testing.T) {
 
 func TestARefusalIsAgreedAndCarriesTheLedger(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
-		c.startAll()
+		c.startSettled()
 		before := c.propose(arbiter.Register{Boot: boot("a")})
 		r, err := c.try(arbiter.Beat{Boot: boot("b")}, 5*time.Second)
 		if arbiter.RefusedAs(err) != arbiter.Unregistered {

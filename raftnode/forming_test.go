@@ -294,6 +294,7 @@ func TestSnapshotsRestoreANodeAndFeedANewDisk(t *testing.T) {
 
 		c.crash(leader)
 		c.start(leader)
+		c.leader()
 		got := c.propose(arbiter.Beat{Boot: boot(leader)})
 		if want := last.Nodes[leader].Beat + 1; got.Nodes[leader].Beat != want {
 			t.Errorf("after a restart from a snapshot the beat is %d, not %d", got.Nodes[leader].Beat, want)

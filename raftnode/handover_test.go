@@ -91,9 +91,8 @@ func (s *stage) beatsGoOn(limit time.Duration) {
 
 // slowOnce makes one write of the leader slow enough for a hand-over.
 func (s *stage) slowOnce() {
-	s.disks["arb"].slowDown(s.times.Slow * 11 / 10)
+	s.disks["arb"].delayNext.Store(int64(s.times.Slow * 11 / 10))
 	s.propose(arbiter.Beat{Boot: boot("b")})
-	s.disks["arb"].slowDown(0)
 }
 
 // hangInAnAppend leaves a with an entry that its disk never takes.

@@ -58,7 +58,7 @@ func TestTheLogStaysBoundedAndSurvivesARestart(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			c.crash(name)
 		}
-		c.startAll()
+		c.startSettled()
 		got := c.propose(arbiter.Beat{Boot: boot("a")})
 		if want := last.Nodes["a"].Beat + 1; got.Nodes["a"].Beat != want {
 			t.Errorf("after a restart of all the beat is %d, not %d", got.Nodes["a"].Beat, want)
