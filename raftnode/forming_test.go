@@ -252,7 +252,7 @@ func TestADiskOfAnotherClusterIsToldApart(t *testing.T) {
 }
 
 // snapshotNow makes a node write a snapshot and forget the log before it.
-func snapshotNow(t *testing.T, n *Node) {
+func snapshotNow(t testing.TB, n *Node) {
 	t.Helper()
 	newest, _ := n.feed.Record()
 	for n.machine.Own().Index < newest.Index { // its own log learns of a commit later than it does
@@ -269,6 +269,19 @@ func snapshotNow(t *testing.T, n *Node) {
 	}
 }
 
+// snapshotAll calls snapshotNow for every node, once all have applied the same commands. A node
+// that lags would be sent the leader's snapshot, and then have nothing for one of its own.
+func (c *cluster) snapshotAll() {
+	c.t.Helper()
+	last := c.nodes[c.leader()].machine.Own().Index
+	for _, n := range c.nodes {
+		c.until("all entries everywhere", time.Second, func() bool { return n.machine.Own().Index == last })
+	}
+	for _, n := range c.nodes {
+		snapshotNow(c.t, n)
+	}
+}
+
 func TestSnapshotsRestoreANodeAndFeedANewDisk(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		c.startAll()
@@ -278,10 +291,7 @@ func TestSnapshotsRestoreANodeAndFeedANewDisk(t *testing.T) {
 		for range 20 {
 			last = c.propose(arbiter.Beat{Boot: boot(leader)})
 		}
-		for _, n := range c.nodes {
-			c.until("all entries everywhere", time.Second, func() bool { return n.machine.Own().Index == last.Index })
-			snapshotNow(t, n)
-		}
+		c.snapshotAll()
 		c.crash(lost)
 		if err := os.RemoveAll(filepath.Join(c.dir, lost)); err != nil {
 			t.Fatal(err)

@@ -99,10 +99,8 @@ func importedWithTwo(t *testing.T, c *cluster) {
 func TestAnImportedLedgerThatActedOnceIsAnOrdinaryOne(t *testing.T) {
 	for name, meanwhile := range map[string]func(*testing.T, *cluster){
 		"with its log": func(*testing.T, *cluster) {},
-		"with a snapshot of all its commands": func(t *testing.T, c *cluster) {
-			for _, n := range c.nodes {
-				snapshotNow(t, n)
-			}
+		"with a snapshot of all its commands": func(_ *testing.T, c *cluster) {
+			c.snapshotAll()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

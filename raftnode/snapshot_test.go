@@ -82,9 +82,7 @@ func TestANodeThatWasSentASnapshotStartsAgain(t *testing.T) {
 		c.crash(away)
 		c.propose(arbiter.Beat{Boot: boot(leader)})
 		c.propose(arbiter.Beat{Boot: boot(leader)})
-		for _, n := range c.nodes {
-			snapshotNow(t, n)
-		}
+		c.snapshotAll()
 		for range 2 {
 			c.start(away)
 			last := c.propose(arbiter.Beat{Boot: boot(leader)})
