@@ -57,7 +57,7 @@ func validateMovable(rep *report.Report, v netip.Prefix, p string) {
 	switch {
 	case !v.IsValid():
 	case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a == broadcast:
-		rep.Error(p, fmt.Sprintf("%v can't be an address that moves between machines", a), "write a unicast address of the interface's network")
+		rep.Error(p, fmt.Sprintf("%v can't be a VIP", a), "write a unicast address of the interface's network")
 	case v.Bits() == 0:
 		rep.Error(p, "the prefix length 0 makes every address a neighbour", "write the network's length, such as /24")
 	case a.Is4() && v.Bits() < 31 && a == v.Masked().Addr():
@@ -108,11 +108,11 @@ func validateUnbound(rep *report.Report, c *Config, g *Group, a *Address, path s
 		if g.Protection == ProtectVRRP { // Users of keepalived run virtual routers only to elect a node.
 			add = rep.Warn
 		}
-		add(path+".bind", "nothing moves the address: solevip doesn't bind it, and there is no promote hook that could", "add hooks: {promote: ...}, or remove bind: false")
+		add(path+".bind", "nothing moves the VIP: solevip doesn't bring it up, and there is no promote hook that could", "add hooks: {promote: ...}, or remove bind: false")
 	case a.Interface != nil || a.Label != "" || a.KeepPrefix || a.Preferred:
 		rep.Error(path+".bind", "an address that isn't bound needs no interface, label, prefix or preference", "remove these, or bind: false")
 	case g.Protection != ProtectVRRP:
-		rep.Warn(path+".bind", "the kernel's guard doesn't cover the address: when the daemon dies, it stays until this node is fenced or the next one moves it",
-			"see that moving it takes it away from everybody else")
+		rep.Warn(path+".bind", "the kernel's guard doesn't cover this VIP: if the daemon dies, the VIP stays until the node is fenced or the next holder moves it",
+			"make sure that the promote hook removes the VIP from every other node")
 	}
 }

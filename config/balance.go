@@ -228,7 +228,7 @@ func validateServices(rep *report.Report, c *Config, v *VirtualServer, p string)
 			rep.Error(at, "has no port", fmt.Sprintf("write %q; to balance every port, add persistence: 6m", netip.AddrPortFrom(a.Addr(), 80)))
 		case !grouped:
 		case in < 0:
-			rep.Error(at, fmt.Sprintf("%v is not an address that group %s binds", a.Addr(), g.Name), "add it to an instance, or move this to virtual_servers at the top of the file")
+			rep.Error(at, fmt.Sprintf("%v is not a VIP that group %s brings up", a.Addr(), g.Name), "add it to an instance, or move this to virtual_servers at the top of the file")
 		case !g.Instances[in].AcceptMode:
 			rep.Error(at, "accept_mode: false drops its packets before they are balanced", "remove accept_mode from the instance")
 		}

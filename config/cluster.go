@@ -161,7 +161,7 @@ func validateInsecure(rep *report.Report, c *Config) {
 		}
 	}
 	if !public {
-		rep.Warn("cluster.insecure", "the nodes believe whoever connects to their port", "set up cluster.tls before this protects anything")
+		rep.Warn("cluster.insecure", "connections to the cluster port are not authenticated", "set up cluster.tls before this protects anything")
 	}
 }
 
@@ -171,11 +171,11 @@ func validateVoters(rep *report.Report, n int) {
 	const p = "cluster.nodes"
 	switch {
 	case n == 1:
-		rep.Warn(p, "with one node there is nobody to take over", "add nodes: two members and an arbiter are the smallest cluster that survives a loss")
+		rep.Warn(p, "with one node no failover is possible", "add nodes: two members and an arbiter are the smallest cluster that survives a loss")
 	case n == 2:
-		rep.Warn(p, "with two nodes the loss of either stops every claim", "add an arbiter: {role: arbiter} on a third machine")
+		rep.Warn(p, "with two nodes, losing either one loses the quorum", "add an arbiter: {role: arbiter} on a third machine")
 	case n > 7:
-		rep.Warn(p, fmt.Sprintf("%d nodes all vote, which makes each beat slow", n), "split the cluster: five survive the loss of two")
+		rep.Warn(p, fmt.Sprintf("%d nodes all vote, which slows down lease renewals", n), "split the cluster: five survive the loss of two")
 	case n > 0 && n%2 == 0:
 		rep.Warn(p, fmt.Sprintf("%d nodes survive no more losses than %d", n, n-1), "add an arbiter, or leave one out")
 	}
@@ -190,7 +190,7 @@ func validateArbitersOnly(rep *report.Report, c *Config) {
 		rep.Error("ledger.backend", "every node is an arbiter and there is no group, so these nodes keep a ledger themselves", "remove it, or list the groups and the nodes that hold them")
 	}
 	if c.Cluster.Insecure {
-		rep.Error("cluster.insecure", "arbiters that serve other clusters tell them apart by their certificates", "set up cluster.tls; or list this cluster's own groups")
+		rep.Error("cluster.insecure", "arbiters that serve other clusters identify them by their certificates", "set up cluster.tls; or list this cluster's own groups")
 	}
 }
 

@@ -78,7 +78,7 @@ func (seen *conflicts) addMAC(rep *report.Report, in *Instance, path string) {
 	for node := range in.Interface {
 		key := node + " " + in.VirtualMAC.Name
 		if other, taken := seen.macs[key]; taken {
-			rep.Error(path+".virtual_mac", fmt.Sprintf("its interface would be %s, as that of %s", in.VirtualMAC.Name, other), "write virtual_mac: {name: ...} with another name")
+			rep.Error(path+".virtual_mac", fmt.Sprintf("the interface name %s is already used by %s", in.VirtualMAC.Name, other), "write virtual_mac: {name: ...} with another name")
 			return
 		}
 	}

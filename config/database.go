@@ -21,7 +21,7 @@ import (
 type Database struct {
 	Kind string `mapstructure:"kind" required:"true" oneof:"mariadb mysql postgresql" hint:"write kind: mariadb, kind: mysql, or kind: postgresql"`
 	// AloneAfter is how long commits wait for a partner that doesn't answer: a duration, or never.
-	AloneAfter string `mapstructure:"alone_after" default:"5s" plain:"true" hint:"write a duration, such as 5s, or never: rather no writes than one copy"`
+	AloneAfter string `mapstructure:"alone_after" default:"5s" plain:"true" hint:"write a duration, such as 5s, or never, which blocks writes while there is no synchronous standby"`
 	// Alone and Never are AloneAfter, parsed.
 	Alone time.Duration `mapstructure:"-"`
 	Never bool          `mapstructure:"-"`
@@ -79,7 +79,7 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 		return
 	}
 	if g.Protection != ProtectFence && !rep.HasError("groups."+g.Name+".protection") {
-		rep.Error(path, fmt.Sprintf("a group with protection: %s can't have a database: nothing proves that the former holder's server accepts no more writes", g.Protection),
+		rep.Error(path, fmt.Sprintf("a group with protection: %s can't have a database: without fencing, the previous primary may still accept writes", g.Protection),
 			"write protection: fence")
 	}
 	b.complete()
@@ -88,8 +88,8 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 			break
 		}
 		if other.Database != nil && b.Port != 0 && other.Database.Port == b.Port {
-			rep.Error(path, "group "+other.Name+" has the server at port "+strconv.Itoa(int(b.Port))+", too, and one server can't be open for one group and closed for another",
-				"put the addresses of both into one group, or write the port of another server")
+			rep.Error(path, "group "+other.Name+" has the server at port "+strconv.Itoa(int(b.Port))+", too, and one server can't be writable for one group and read-only for another",
+				"put the VIPs of both into one group, or write the port of another server")
 		}
 	}
 	validateReplicationTLS(rep, b, path+".replication_tls")
@@ -105,7 +105,7 @@ func validateDatabase(rep *report.Report, c *Config, g *Group, path string) {
 	case b.Unit != "" && b.Control != "":
 		rep.Error(path+".control", "there is a unit, too, and only one of them can start the server", "keep one of them")
 	case strings.ContainsAny(b.Unit, "/ "):
-		rep.Error(path+".unit", fmt.Sprintf("%q is no unit of systemd", b.Unit), "write its name, such as mariadb.service")
+		rep.Error(path+".unit", fmt.Sprintf("%q is not a systemd unit", b.Unit), "write its name, such as mariadb.service")
 	}
 	if b.PasswordFile != "" && b.PasswordEnv != "" {
 		rep.Error(path+".password_env", "there is a password_file, too", "keep one of them")
@@ -122,7 +122,7 @@ func validateDatabaseAddresses(rep *report.Report, c *Config, g *Group, path str
 			full[m] = a
 		}
 		if !full[m].IsValid() && !rep.HasError("cluster.nodes."+m) {
-			rep.Error(path, "nothing says at which address the server of "+m+" is reached", "write an address for "+m+" in cluster.nodes")
+			rep.Error(path, "the database server of "+m+" has no address", "write an address for "+m+" in cluster.nodes")
 		}
 	}
 	g.Database.Addresses = full
@@ -136,7 +136,7 @@ func validateAloneAfter(rep *report.Report, b *Database, path string) {
 	if b.Never = strings.EqualFold(b.AloneAfter, "never"); b.Never || rep.HasError(path) {
 		return
 	}
-	const hint = "write a duration, such as 5s, or never: rather no writes than one copy"
+	const hint = "write a duration, such as 5s, or never, which blocks writes while there is no synchronous standby"
 	var err error
 	if b.Alone, err = time.ParseDuration(b.AloneAfter); err != nil {
 		rep.Error(path, fmt.Sprintf("%q is not a duration", b.AloneAfter), hint)

@@ -76,7 +76,7 @@ func validateEtcdEndpoint(rep *report.Report, endpoint, path string) {
 		rep.Error(path, "is http, and there is a ledger.etcd.tls", "write https")
 	case u.Scheme == "http":
 		if a, err := netip.ParseAddr(u.Hostname()); err != nil || !a.IsLoopback() {
-			rep.Warn(path, "is not encrypted: whoever reaches etcd can say who holds what", "use https and client certificates")
+			rep.Warn(path, "is not encrypted: anyone who can reach etcd can change a group's holder", "use https and client certificates")
 		}
 	}
 }

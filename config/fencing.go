@@ -237,11 +237,11 @@ func validateBudget(rep *report.Report, f *Fencing, path string, ask func(Agent)
 	case f.VerifyTimeout > f.Timeout:
 		rep.Error(path+".verify_timeout", fmt.Sprintf("%v is longer than the timeout, %v", f.VerifyTimeout, f.Timeout), "shorten it")
 	case f.Timeout < sum:
-		rep.Warn(path+".timeout", fmt.Sprintf("%v may end before an agent has seen the machine off: the devices may take %v together", f.Timeout, sum),
+		rep.Warn(path+".timeout", fmt.Sprintf("%v may end before an agent has confirmed the power-off: the devices may take %v together", f.Timeout, sum),
 			"remove it, or write a longer one")
 	}
 	if f.VerifyPause >= f.VerifyTimeout {
-		rep.Error(path+".verify_pause", fmt.Sprintf("%v is not shorter than the time for the proof, %v", f.VerifyPause, f.VerifyTimeout), "shorten it, or write a longer verify_timeout")
+		rep.Error(path+".verify_pause", fmt.Sprintf("%v is not shorter than the time to confirm the power-off, %v", f.VerifyPause, f.VerifyTimeout), "shorten it, or write a longer verify_timeout")
 	}
 }
 
@@ -263,7 +263,7 @@ func validateThen(rep *report.Report, f *Fencing, path string) {
 				dev.Agent.MustStart = f.ThenOn()
 			}
 			if f.ThenOn() && dev.Webhook != nil && dev.Webhook.URL != "" && !strings.Contains(dev.Webhook.URL, "{action}") {
-				rep.Error(fmt.Sprintf("%s.levels[%d][%d].webhook.url", path, j, k), "has no {action}, so it can't switch on, as then: on wants it",
+				rep.Error(fmt.Sprintf("%s.levels[%d][%d].webhook.url", path, j, k), "has no {action}, so it can't power the node on, which then: on requires",
 					"put {action} where it says off (off or on is filled in), or remove then")
 			}
 		}
@@ -287,7 +287,7 @@ func (o owners) add(rep *report.Report, device, node, path, what, hint string) {
 		return
 	}
 	if other, ok := o[device]; ok && other != node {
-		rep.Error(path, fmt.Sprintf(what, other)+": fencing one would cut the power of the other", hint)
+		rep.Error(path, fmt.Sprintf(what, other)+": fencing one would power off the other", hint)
 	}
 	o[device] = node
 }

@@ -87,11 +87,11 @@ func validateWebhookURL(rep *report.Report, path, text string) {
 	case u.User != nil:
 		rep.Error(path, "has a user name or password in it", "put them as a line \"Authorization: ...\" in a file, and name that with headers_file")
 	case err2 != nil || u.Host != other.Host:
-		rep.Error(path, "has a placeholder in the host", "put it in the path or the query: what is filled in must not change who is asked")
+		rep.Error(path, "has a placeholder in the host", "put it in the path or the query: a placeholder must not change the server")
 	case u.Fragment != "":
 		rep.Error(path, "has a fragment (#), which is never sent", "remove it, or write %23")
 	case u.Scheme == "http" && !isLoopback(u.Hostname()):
-		rep.Warn(path, "plain http: whoever is on the way can forge that a node is off", "use https where the device has it")
+		rep.Warn(path, "plain http: anyone on the network path can forge a power-off confirmation", "use https where the device has it")
 	}
 	for name := range u.Query() {
 		if secretParameter.MatchString(name) {
@@ -114,7 +114,7 @@ func validateOffCondition(rep *report.Report, path, off string) {
 	}
 	at := strings.IndexAny(off, "=~")
 	if at < 0 || strings.TrimSpace(off[at+1:]) == "" || off[at] == '=' && strings.TrimSpace(off[:at]) == "" {
-		rep.Error(path, fmt.Sprintf("%q says nothing about an answer", off), "write a path in the JSON and a value, as in power.state = off, or ~ and a regular expression")
+		rep.Error(path, fmt.Sprintf("%q is not a condition on the response", off), "write a path in the JSON and a value, as in power.state = off, or ~ and a regular expression")
 		return
 	}
 	if off[at] == '=' {
@@ -126,7 +126,7 @@ func validateOffCondition(rep *report.Report, path, off string) {
 	case err != nil:
 		rep.Error(path, fmt.Sprintf("%q is not a regular expression", pattern), "see https://pkg.go.dev/regexp/syntax")
 	case strings.TrimSpace(off[:at]) == "" && !isAnchored(re):
-		rep.Warn(path, fmt.Sprintf("%q may match anywhere in the answer: a login page with \"Log off\" on it could prove a node off", pattern),
+		rep.Warn(path, fmt.Sprintf("%q may match anywhere in the answer: a login page with \"Log off\" on it would count as a confirmed power-off", pattern),
 			"name the place in the JSON, as in power.state = off, or match the whole text, as in ~ ^off$")
 	}
 }

@@ -159,7 +159,7 @@ func validateMembers(rep *report.Report, c *Config, g *Group, path string) {
 	case rep.Has(p) && len(g.Members) == 0 && !rep.HasError(p):
 		rep.Error(p, "is empty", "list the nodes that may hold the group, or remove the key: then every member may")
 	case len(g.Members) == 1 && len(all) > 1:
-		rep.Warn(p, "only "+g.Members[0]+" may hold the group, so nobody can take over", "list another member")
+		rep.Warn(p, "only "+g.Members[0]+" may hold the group, so no other node can take over", "list another member")
 	}
 	g.Members = slices.DeleteFunc(slices.Clone(all), func(n string) bool { return !slices.Contains(g.Members, n) })
 }
@@ -196,7 +196,7 @@ func validateOwner(rep *report.Report, g *Group, path string) {
 		switch {
 		case g.Priority[m] != 255:
 		case g.Protection != ProtectVRRP && !rep.HasError("groups."+g.Name+".protection"):
-			rep.Error(at, fmt.Sprintf("255 is for the owner of the addresses, and in a group with protection: %s the ledger says whose they are", g.Protection),
+			rep.Error(at, fmt.Sprintf("255 is for the owner of the addresses, and in a group with protection: %s the ledger decides the holder", g.Protection),
 				"write a number from 1 to 254: the highest comes first, too")
 		case owner != "":
 			rep.Error(at, fmt.Sprintf("255 is for the owner of the addresses, and that is %s already: two owners would both be active", owner), "write a number from 1 to 254")
@@ -208,7 +208,7 @@ func validateOwner(rep *report.Report, g *Group, path string) {
 
 func validatePreempt(rep *report.Report, g *Group, path string) {
 	if g.Preempt && g.Protection != ProtectVRRP && !rep.HasError(path+".protection") {
-		rep.Error(path+".preempt", fmt.Sprintf("a group with protection: %s does not preempt: what works is not moved by itself", g.Protection),
+		rep.Error(path+".preempt", fmt.Sprintf("a group with protection: %s does not preempt: a healthy holder keeps the group", g.Protection),
 			"remove it, and move the group with solevip switchover "+g.Name)
 	}
 	if g.PreemptDelay > 0 && !g.Preempt && !rep.HasError(path+".preempt") {
@@ -266,7 +266,7 @@ func validateFenced(rep *report.Report, c *Config, g *Group, path string) {
 		switch {
 		case rep.Has("fencing."+m) || rep.HasError("cluster.nodes."+m+".role"):
 		case c.hasWatchdog(m) && slices.Contains(g.Accept, watchdogAssumed):
-			rep.Warn(path+".accept", fmt.Sprintf("nothing but its watchdog says that %s is off: while that can't be armed, an operator must", m), "add fencing for "+m)
+			rep.Warn(path+".accept", fmt.Sprintf("%s is fenced only by its watchdog: while that can't be armed, a failover needs an operator", m), "add fencing for "+m)
 		default:
 			unfenced = append(unfenced, m)
 		}
@@ -279,8 +279,8 @@ func validateFenced(rep *report.Report, c *Config, g *Group, path string) {
 		at += ".protection"
 	}
 	who := strings.Join(unfenced, " and ")
-	rep.Error(at, "protection is fence, but nothing says how to fence "+who,
-		fmt.Sprintf("add fencing for %s, or write protection: lease to accept that a silent holder's time is up as proof", who))
+	rep.Error(at, "protection is fence, but no fence device is configured for "+who,
+		fmt.Sprintf("add fencing for %s, or write protection: lease to fail over without fencing once the holder's lease has expired", who))
 }
 
 // validateReads requires that the readers' addresses are a protected group of their own, which
@@ -294,9 +294,9 @@ func validateReads(rep *report.Report, c *Config, g *Group, path string) {
 	case i < 0:
 		rep.Error(path, fmt.Sprintf("no group is called %q", g.Reads), "write the name of the group that has the database")
 	case g.Database != nil || c.Groups[i].Database == nil:
-		rep.Error(path, "is for another group than the one with the database", "write database in the group of the writer's addresses, and reads in a group for the readers'")
+		rep.Error(path, "is for another group than the one with the database", "write database in the group with the primary's VIP, and reads in a separate group with the read-only VIP")
 	case g.Protection == ProtectVRRP:
-		rep.Error(path, "needs the ledger, which says where the partner is, and a group with protection: vrrp has none", "write protection: lease: two readers' addresses do no harm to data")
+		rep.Error(path, "needs the ledger to find the synchronous standby, and a group with protection: vrrp doesn't use the ledger", "write protection: lease: a read-only VIP needs no fencing")
 	}
 }
 
@@ -308,7 +308,7 @@ func validateMaxLag(rep *report.Report, g *Group, path string) {
 	switch {
 	case g.MaxLag == 0 || rep.HasError(path):
 	case g.Reads == "":
-		rep.Error(path, "is only for a group with reads", "write it beside reads, in the group of the readers' addresses")
+		rep.Error(path, "is only for a group with reads", "write it beside reads, in the group with the read-only VIP")
 	case g.MaxLag < shortestLag:
 		rep.Error(path, fmt.Sprintf("%v is below %v: the lag is measured in heartbeats, one a second", g.MaxLag, shortestLag), "write max_lag: 30s, or leave it out for no limit")
 	}

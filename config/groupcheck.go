@@ -102,7 +102,7 @@ const (
 // validateChecks validates a group's health checks, and names those that have no name.
 func validateChecks(rep *report.Report, conf *Config, g *Group, path string) {
 	if len(g.Checks) > maxChecks {
-		rep.Error(path, fmt.Sprintf("%d checks are more than %d", len(g.Checks), maxChecks), "let a script look at several things")
+		rep.Error(path, fmt.Sprintf("%d checks are more than %d", len(g.Checks), maxChecks), "let a script check several things")
 	}
 	for i := range g.Checks {
 		c, p := &g.Checks[i], fmt.Sprintf("%s[%d]", path, i)
@@ -122,7 +122,7 @@ func validateCheck(rep *report.Report, g *Group, c *Check, p string) {
 	kind, at := c.Kind()
 	if kind == "" {
 		if !rep.HasError(p) {
-			rep.Error(p, "has not exactly one kind", "write one of script, tcp, http, tls, mysql, postgresql, interface, file, process, ping, arp")
+			rep.Error(p, "needs exactly one kind", "write one of script, tcp, http, tls, mysql, postgresql, interface, file, process, ping, arp")
 		}
 		return
 	}
@@ -136,14 +136,14 @@ func validateCheck(rep *report.Report, g *Group, c *Check, p string) {
 		c.Timeout = c.Interval
 	}
 	if c.Weight != 0 && g.Protection != ProtectVRRP && !rep.HasError("groups."+g.Name+".protection") {
-		rep.Error(p+".weight", fmt.Sprintf("a group with protection: %s isn't moved by priorities", g.Protection), "remove it: then a bad check is a fault, and the group is handed over")
+		rep.Error(p+".weight", fmt.Sprintf("a group with protection: %s isn't moved by priorities", g.Protection), "remove it: then a failed check causes a failover")
 	}
 	if c.Weight != 0 && g.Protection == ProtectVRRP && !g.Preempt && !rep.HasError("groups."+g.Name+".preempt") {
-		rep.Warn(p+".weight", "without preempt: true the group stays with its holder, however low its priority falls", "write preempt: true, or remove the weight: then a bad check is a fault, and the group is handed over")
+		rep.Warn(p+".weight", "without preempt: true the group stays with its holder, however low its priority falls", "write preempt: true, or remove the weight: then a failed check causes a failover")
 	}
 	reversible := c.Script != nil || c.Interface != nil || c.Process != nil || c.Ping != nil || c.ARP != nil || c.File != nil && c.Weight == 0
 	if c.Reverse && !reversible {
-		rep.Error(p+".reverse", "only script, interface, process, ping, arp, and file without a weight, are turned around", "remove it; of a file, write the opposite weight")
+		rep.Error(p+".reverse", "only script, interface, process, ping, arp, and file without a weight, can be reversed", "remove it; of a file, write the opposite weight")
 	}
 	c.kinds().validate(rep, p)
 }
@@ -157,7 +157,7 @@ func validateCheckNodes(rep *report.Report, conf *Config, g *Group, c *Check, p 
 		}
 	}
 	if c.HolderOnly && c.Initial != "unknown" {
-		rep.Error(p+".initial", "with holder_only the check is good until answers say otherwise", "remove it")
+		rep.Error(p+".initial", "with holder_only the check always starts as good", "remove it")
 	}
 }
 
@@ -264,7 +264,7 @@ func (c *ProcessCheck) validate(rep *report.Report, p string) {
 	switch {
 	case rep.HasError(p):
 	case (c.Name == "") == (len(c.Command) == 0):
-		rep.Error(p, "has not exactly one of name and command", "write name: nginx, or command: [/usr/sbin/nginx] for what the command line begins with")
+		rep.Error(p, "needs exactly one of name and command", "write name: nginx, or command: [/usr/sbin/nginx] for what the command line begins with")
 	case c.Whole && len(c.Command) == 0:
 		rep.Error(p+".whole", "is about a command", "remove it")
 	case c.Most > 0 && c.Most < c.Least:

@@ -22,7 +22,7 @@ type Hooks struct {
 type Hook struct {
 	Path    string        `mapstructure:"path" file:"true" required:"true" hint:"write the program's absolute path"`
 	Args    []string      `mapstructure:"args" hint:"write args: [...]"`
-	Timeout time.Duration `mapstructure:"timeout" computed:"30s; for demote under lease: ttl - beat - margin" range:"10ms-1h"`
+	Timeout time.Duration `mapstructure:"timeout" computed:"30s; for demote under lease: ttl - renewal interval - margin" range:"10ms-1h"`
 }
 
 // IsZero reports whether there is no hook.
@@ -62,7 +62,7 @@ func validateHooks(rep *report.Report, c *Config, g *Group, path string) {
 func validateDemote(rep *report.Report, c *Config, g *Group, path string) {
 	demote, t := g.Hooks.Demote, c.Timing
 	if g.Hooks.Promote.Path != "" && !rep.Has(path+".demote") {
-		rep.Warn(path, "there is a promote hook and no demote hook: what it starts goes on when the group has moved", "add a demote hook that stops it")
+		rep.Warn(path, "there is a promote hook and no demote hook: anything that the promote hook starts keeps running after a failover", "add a demote hook that stops it")
 	}
 	if g.Protection != ProtectLease || demote.Timeout <= t.Slack() || t.Slack() <= 0 || rep.HasError("ledger") {
 		return
@@ -71,7 +71,7 @@ func validateDemote(rep *report.Report, c *Config, g *Group, path string) {
 	if ttl := ttlFor(demote.Timeout); ttl <= longestTTL {
 		hint = fmt.Sprintf("shorten it, or write ledger: {ttl: %v}", ttl)
 	}
-	rep.Error(path+".demote.timeout", fmt.Sprintf("%v doesn't fit into the lease: ttl %v - beat %v - margin %v = %v",
+	rep.Error(path+".demote.timeout", fmt.Sprintf("%v doesn't fit into the lease: ttl %v - renewal interval %v - margin %v = %v",
 		demote.Timeout, t.TTL, t.Beat, t.Margin, t.Slack()), hint)
 }
 

@@ -265,7 +265,7 @@ func validateVersion(rep *report.Report, in *Instance, path string) {
 	case in.Version == 3 && v%(10*time.Millisecond) != 0:
 		rep.Error(path+".advert_interval", fmt.Sprintf("%v is not a multiple of 10ms, and version 3 counts hundredths of a second", v), "round it to 10ms")
 	case in.Version == 3 && v > 4095*10*time.Millisecond:
-		rep.Error(path+".advert_interval", fmt.Sprintf("%v is more than version 3 can say, 40.95s", v), "shorten it")
+		rep.Error(path+".advert_interval", fmt.Sprintf("%v is more than version 3 allows, 40.95s", v), "shorten it")
 	}
 	if in.Version == 2 && rep.Has(path+".checksum") {
 		rep.Error(path+".checksum", "version 2 has one checksum only", "remove it")
@@ -343,7 +343,7 @@ func validatePeers(rep *report.Report, g *Group, in *Instance, path string) {
 	}
 	for _, m := range g.Members {
 		if a := in.UnicastAddresses[m]; a.IsValid() && len(g.Members) > 1 && !slices.Contains(in.UnicastPeers, a) {
-			rep.Warn(p, fmt.Sprintf("lacks %v, the address of %s, which may then hear no adverts", a, m), "add it")
+			rep.Warn(p, fmt.Sprintf("is missing %v, the address of %s, which may then receive no adverts", a, m), "add it")
 		}
 	}
 	if len(in.UnicastPeers) < len(g.Members) {

@@ -44,9 +44,9 @@ var replacements = map[string]string{
 	"lb_algo":                    "write scheduler",
 	"lb_kind":                    "write forwarding: direct, nat or tunnel",
 	"nopreempt":                  "remove it: a returning node never takes a group back by itself, unless preempt: true",
-	"notify_backup":              "write hooks: {demote: ...}, which runs before the addresses go",
-	"notify_master":              "write hooks: {promote: ...}, which runs before the addresses come",
-	"state":                      "remove it: who holds the group is found out at run time",
+	"notify_backup":              "write hooks: {demote: ...}, which runs before the VIP is taken down",
+	"notify_master":              "write hooks: {promote: ...}, which runs before the VIP is brought up",
+	"state":                      "remove it: the holder is elected at run time",
 	"track_interface":            "write checks: [{interface: {name: eth0}}] in the group",
 	"track_script":               "write checks: [{script: {path: ...}}] in the group",
 	"unicast_peer":               "write unicast: true; the peers are the group's other members",
@@ -91,7 +91,7 @@ func explainUnknownKey(key string, here []string) (what, hint string) {
 		return what, fmt.Sprintf("if the agent has it, write options: {%s: ...}", key)
 	}
 	if path, ok := onlyPlace(key); ok {
-		return what, "it belongs at " + path
+		return what, "move it to " + path
 	}
 	return what, "remove it; known here: " + strings.Join(here, ", ")
 }
@@ -105,19 +105,19 @@ var serviceGuesses = []struct{ beside, guesses, hint string }{
 	{"restarts", "filesystem Filesystem fs", "write mount"},
 	{"restarts", "addresses address vip", "write - addresses, without a colon; the addresses themselves stand under instances"},
 	{"restarts", "name", "write unit: NAME, or agent: {name: NAME}"},
-	{"restarts", "options params provider id device path type", "it belongs inside the mapping of agent or mount"},
+	{"restarts", "options params provider id device path type", "move it into the mapping of agent or mount"},
 	{"restarts", "timeout", "write start_timeout or stop_timeout"},
 	{"restarts", "migration-threshold", "write restarts"},
 	{"restarts", "op monitor", "write interval, start_timeout or stop_timeout"},
 	{"provider", "params parameters args", "write options"},
 	{"provider", "type", "write name"},
-	{"provider", "start_timeout stop_timeout interval restarts", "it belongs beside agent, not inside it"},
+	{"provider", "start_timeout stop_timeout interval restarts", "write the key beside agent, not inside it"},
 	{"provider", "", "if the agent has this parameter, write it under options"},
 	{"device type", "fstype fs", "write type"},
 	{"device type", "directory dir mountpoint target where", "write path"},
 	{"device type", "source src what", "write device"},
 	{"device type", "opts", "write options"},
-	{"device type", "start_timeout stop_timeout interval restarts", "it belongs beside mount, not inside it"},
+	{"device type", "start_timeout stop_timeout interval restarts", "write the key beside mount, not inside it"},
 	{"device type", "", `a mount has device, path, type and options; several options need quotes: "noatime,nodev"`},
 }
 

@@ -47,7 +47,7 @@ func validateTiming(rep *report.Report, c *Config) {
 		return
 	}
 	rep.Error("ledger.margin", fmt.Sprintf(
-		"unsafe timing: ttl %v - beat %v - margin %v leaves %v, less than an election takes, %v (%d heartbeats of %v)",
+		"unsafe timing: ttl %v - renewal interval %v - margin %v leaves %v, less than an election takes, %v (%d heartbeats of %v)",
 		t.TTL, t.Beat, t.Margin, t.Slack(), election, electionTakes, t.Heartbeat),
 		fmt.Sprintf("write a margin of at most %v, or a longer ttl", t.TTL-t.Beat-election))
 }
@@ -99,7 +99,7 @@ func validateRemote(rep *report.Report, c *Config) {
 
 // validateTenantTLS requires the certificate that a tenant presents to shared arbiters.
 func validateTenantTLS(rep *report.Report, t TLS) {
-	const issue = "whoever runs the arbiters makes them with solevip cert issue --cluster CLUSTER NODE"
+	const issue = "the arbiters' operator makes them with solevip cert issue --cluster CLUSTER NODE"
 	if !rep.Has("ledger.tls") {
 		rep.Error("ledger.tls", "is missing", "write tls: {ca: ..., cert: ..., key: ...}; "+issue)
 		return

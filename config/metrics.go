@@ -43,10 +43,10 @@ func validateMetrics(rep *report.Report, c *Config) {
 		validateTLSFiles(rep, "metrics.tls", m.TLS, "make an authority for it with solevip cert init --dir DIR, and certificates with solevip cert issue")
 	case listen.Addr().IsLoopback():
 	case m.Insecure:
-		rep.Warn("metrics.insecure", "whoever reaches "+m.Listen+" can read who holds what and whose fence path is broken",
+		rep.Warn("metrics.insecure", "anyone who can reach "+m.Listen+" can read the cluster's status, including which fence devices fail",
 			"let a firewall admit only Prometheus, or set up metrics.tls")
 	default:
-		rep.Error("metrics.listen", fmt.Sprintf("%v is reached from other machines, and nothing says who may read", listen.Addr()),
+		rep.Error("metrics.listen", fmt.Sprintf("%v is reachable from other machines without authentication", listen.Addr()),
 			"set up metrics.tls: {ca: ..., cert: ..., key: ...}; or listen on 127.0.0.1; or spell out insecure: true")
 	}
 }

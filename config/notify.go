@@ -147,14 +147,14 @@ const (
 
 func validateNotify(rep *report.Report, c *Config) {
 	if len(c.Notify) > maxNotify {
-		rep.Error("notify", fmt.Sprintf("%d entries are more than %d", len(c.Notify), maxNotify), "let one webhook, or one reader of a FIFO, tell the others")
+		rep.Error("notify", fmt.Sprintf("%d entries are more than %d", len(c.Notify), maxNotify), "let one webhook, or one reader of a FIFO, notify the others")
 	}
 	for i := range c.Notify {
 		n, p := &c.Notify[i], fmt.Sprintf("notify[%d]", i)
 		kind := n.Kind()
 		if kind == "" {
 			if !rep.HasError(p) {
-				rep.Error(p, "has not exactly one kind", "write one of script, keepalived, fifo, mail, webhook")
+				rep.Error(p, "needs exactly one kind", "write one of script, keepalived, fifo, mail, webhook")
 			}
 			continue
 		}
@@ -192,7 +192,7 @@ func validateFilters(rep *report.Report, c *Config, n *Notify, p string) {
 		rep.Error(p+".roles", "events has no role", "add role to events, or remove roles")
 	}
 	for key, list := range map[string][]string{"groups": n.Groups, "events": n.Events, "roles": n.Roles} {
-		validate.NotEmpty(rep, p+"."+key, list, "list what is to be told, or remove the key: then everything is")
+		validate.NotEmpty(rep, p+"."+key, list, "list at least one, or remove the key to be notified of all")
 	}
 }
 
@@ -210,7 +210,7 @@ func validateKeepalived(rep *report.Report, c *Config, n *Notify, p string) {
 		rep.Error(p+".events", "keepalived's scripts are for roles only", "remove it")
 	}
 	if k.Name != "" && len(n.Groups) != 1 && (len(c.Groups) > 1 || len(n.Groups) > 1) {
-		rep.Error(at+".name", "would be said of several groups", "name the one group: groups: [...]")
+		rep.Error(at+".name", "would apply to several groups", "name the one group: groups: [...]")
 	}
 	if strings.ContainsAny(k.Name, "\"\\") {
 		rep.Error(at+".name", "has a quote or a backslash", "choose another name")
@@ -264,7 +264,7 @@ func validateMail(rep *report.Report, m *NotifyMail, p string) {
 	case m.TLS == "none" && secret:
 		rep.Error(p+".tls", "the password would be sent in the clear", "remove it, and mail is sent with STARTTLS; or send without a password")
 	case m.TLS == "none" && !isLocalHost(host):
-		rep.Warn(p+".tls", "mail to "+host+" can be read and changed on its way", "remove it where the server knows STARTTLS")
+		rep.Warn(p+".tls", "mail to "+host+" can be read and changed in transit", "remove it where the server knows STARTTLS")
 	}
 	if m.TLS == "none" && (m.CAFile != "" || m.ServerName != "") {
 		rep.Error(p+".tls", "there is a ca_file or a server_name, which are for TLS", "remove them, or tls")
@@ -280,7 +280,7 @@ func validateNotifyWebhook(rep *report.Report, w *NotifyWebhook, p string) {
 	case u.User != nil:
 		rep.Error(p+".url", "has credentials", "put the header Authorization into a headers_file")
 	case u.Scheme == "http" && !isLocalHost(u.Hostname()):
-		rep.Warn(p+".url", "what is posted to "+u.Host+" can be read and changed on its way", "write https://")
+		rep.Warn(p+".url", "notifications to "+u.Host+" can be read and changed in transit", "write https://")
 	}
 	validate.AbsolutePath(rep, p+".headers_file", w.HeadersFile)
 	validate.AbsolutePath(rep, p+".ca_file", w.CAFile)

@@ -119,7 +119,7 @@ func (p databaseProbe) validate(rep *report.Report, path string) {
 	case (c.DSNFile == "") != (c.DSNEnv == ""):
 		validate.AbsolutePath(rep, path+".dsn_file", c.DSNFile)
 	case !rep.HasError(path):
-		rep.Error(path, "has not exactly one of dsn_file and dsn_env", "write dsn_file: "+p.exampleFile+", and into the file "+p.exampleDSN)
+		rep.Error(path, "needs exactly one of dsn_file and dsn_env", "write dsn_file: "+p.exampleFile+", and into the file "+p.exampleDSN)
 	}
 	if c.Expect != "" && c.Query == "" {
 		rep.Error(path+".expect", "there is no query", "add query: SELECT ...")

@@ -36,7 +36,7 @@ func resourcesOf(s Service, group string) (all []resource) {
 		all = append(all, resource{m.Path, m.Path, once})
 	}
 	if device := deviceName(m.Device); device != "" {
-		all = append(all, resource{"device " + device, "its device", "mount it once, or give each mount point a device of its own"})
+		all = append(all, resource{"device " + device, "the device", "mount it once, or give each mount point a device of its own"})
 	}
 	if a := s.Agent; a != nil {
 		all = append(all, resource{a.ID, "the instance " + a.ID, "give each its own id: agent: {name: " + a.Name + ", id: ...}"})

@@ -86,7 +86,7 @@ func validateWatchdogTimeout(rep *report.Report, c *Config, timeout *time.Durati
 	case *timeout%time.Second != 0:
 		rep.Error(at, fmt.Sprintf("%v is not whole seconds, and the kernel counts in those", *timeout), "write 1s or more")
 	case *timeout > most:
-		rep.Error(at, fmt.Sprintf("%v is more than half the ttl, %v: a node that misses one beat would be reset, or outlive its lease by too much", *timeout, c.Timing.TTL),
+		rep.Error(at, fmt.Sprintf("%v is more than half the ttl, %v: a node that misses one lease renewal would be reset, or outlive its lease by too much", *timeout, c.Timing.TTL),
 			fmt.Sprintf("write at most %v, or a ledger.ttl of at least %v", most, 2**timeout))
 	}
 }
@@ -105,7 +105,7 @@ func validateWatchdogEvidence(rep *report.Report, c *Config, g *Group, path stri
 		rep.Error(path, watchdogAssumed+" is accepted, and no member of the group has a watchdog", "add cluster.watchdog, or remove "+watchdogAssumed)
 	default:
 		for _, m := range without {
-			rep.Warn(path, fmt.Sprintf("%s is accepted, and %s has no watchdog: what it holds is not freed that way", watchdogAssumed, m), "give it one, or know that it needs a fence device that works")
+			rep.Warn(path, fmt.Sprintf("%s is accepted, and %s has no watchdog: that node can't be fenced this way", watchdogAssumed, m), "give it a watchdog, or make sure that its fence device works")
 		}
 	}
 }

@@ -55,5 +55,5 @@ func (p ARP) Probe(ctx context.Context) error {
 			}
 		}
 	}
-	return no("%v doesn't answer on %s", p.Address, p.Interface)
+	return no("%v is not responding to ARP on %s", p.Address, p.Interface)
 }

@@ -74,7 +74,7 @@ func (c *Check) askKernel(ctx context.Context) answer {
 		case a := <-said:
 			return a
 		case <-overdue:
-			c.markStale(fmt.Errorf("the kernel has not answered for %v; see the machine's load, and dmesg", patience))
+			c.markStale(fmt.Errorf("the kernel has not responded for %v; check the machine's load, and dmesg", patience))
 		case <-ctx.Done():
 		}
 	}
@@ -88,7 +88,7 @@ func (c *Check) askKernel(ctx context.Context) answer {
 // askInTime asks with the time limit. While an earlier question hangs, nothing is asked anew, and that is a bad answer, too.
 // heldUp reports that the time ran out, and that this process didn't run for a part of it.
 func (c *Check) askInTime(ctx context.Context) (a answer, heldUp bool) {
-	late := fmt.Errorf("no answer within %v", c.o.Timeout)
+	late := fmt.Errorf("no response within %v", c.o.Timeout)
 	began := c.now()
 	ctx, cancel := context.WithTimeoutCause(ctx, c.o.Timeout, late)
 	defer cancel()

@@ -30,11 +30,11 @@ func (p HTTP) checkBody(res *http.Response) error {
 	case err != nil:
 		return fmt.Errorf("body: %w", err)
 	case p.Body != nil && !p.Body.Match(b):
-		return fmt.Errorf("the body doesn't match %s", p.Body)
+		return fmt.Errorf("the response body doesn't match %s", p.Body)
 	case p.NotBody != nil && p.NotBody.Match(b):
-		return fmt.Errorf("the body matches %s", p.NotBody)
+		return fmt.Errorf("the response body matches %s", p.NotBody)
 	case p.MD5 != "" && !strings.EqualFold(sum, p.MD5):
-		return fmt.Errorf("the body has MD5 %s, not %s", sum, p.MD5)
+		return fmt.Errorf("the response body has MD5 %s, not %s", sum, p.MD5)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type File struct{ Path string }
 func (p File) Probe(ctx context.Context) error {
 	n, err := p.Count(ctx)
 	if err == nil && n != 0 {
-		err = no("%s says %d", p.Path, n)
+		err = no("%s contains %d", p.Path, n)
 	}
 	return err
 }
@@ -33,7 +33,7 @@ func (p File) Count(context.Context) (int, error) {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil || n < -mostCount || n > mostCount {
-		return 0, fmt.Errorf("%s doesn't hold a number from -254 to 254", p.Path)
+		return 0, fmt.Errorf("%s doesn't contain a number from -254 to 254", p.Path)
 	}
 	return n, nil
 }

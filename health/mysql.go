@@ -34,7 +34,7 @@ type MySQLOptions struct {
 func NewMySQL(o MySQLOptions) (MySQL, error) {
 	c, err := mysql.ParseDSN(o.DSN)
 	if err != nil {
-		return MySQL{}, problem.Mistake("the DSN is not one", "write user:password@tcp(127.0.0.1:3306)/ or user:password@unix(/run/mysqld/mysqld.sock)/")
+		return MySQL{}, problem.Mistake("the DSN is invalid", "write user:password@tcp(127.0.0.1:3306)/ or user:password@unix(/run/mysqld/mysqld.sock)/")
 	}
 	c.Logger = &mysql.NopLogger{}
 	return MySQL{dsn: c, readOnly: o.ReadOnly, query: o.Query, expect: o.Expect}, nil
@@ -53,7 +53,7 @@ func (p MySQL) Probe(ctx context.Context) error {
 		return nil
 	}
 	if errors.Is(err, mysql.ErrCleartextPassword) { // the driver would advise to allow that
-		return errors.New("the server asks for the password in clear text, and it was not sent; use an account with password hashing, or see that this is the right server")
+		return errors.New("the server asks for the password in clear text, and it was not sent; use an account with password hashing, or check that this is the right server")
 	}
 	if text := mask.Secrets(err.Error(), []string{p.dsn.Passwd}); text != err.Error() { // a server, or a proxy before it, may repeat it
 		return errors.New(text)
@@ -64,7 +64,7 @@ func (p MySQL) Probe(ctx context.Context) error {
 func (p MySQL) probe(ctx context.Context) error {
 	connector, err := mysql.NewConnector(p.dsn)
 	if err != nil {
-		return errors.New("the DSN is not one")
+		return errors.New("the DSN is invalid")
 	}
 	db := sql.OpenDB(connector)
 	defer db.Close()

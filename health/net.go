@@ -46,7 +46,7 @@ const bodyLimit = 1 << 20
 func (p HTTP) Probe(ctx context.Context) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL, nil)
 	if err != nil {
-		return errors.New("the URL is not one")
+		return errors.New("the URL is invalid")
 	}
 	req.Header.Set("User-Agent", "solevip")
 	req.Host = p.Host
@@ -63,7 +63,7 @@ func (p HTTP) Probe(ctx context.Context) error {
 	}
 	defer res.Body.Close()
 	if !p.allows(res.StatusCode) {
-		return fmt.Errorf("status %d %s", res.StatusCode, http.StatusText(res.StatusCode)) // the server's own words may repeat the URL
+		return fmt.Errorf("HTTP status %d %s", res.StatusCode, http.StatusText(res.StatusCode)) // the server's own words may repeat the URL
 	}
 	return p.checkBody(res)
 }
@@ -78,7 +78,7 @@ func (p HTTP) allows(status int) bool {
 // withoutURL drops the URL, which the check's name stands for and which may hold a token.
 func withoutURL(err error) error {
 	if strings.Contains(err.Error(), "malformed HTTP ") { // it quotes the answer: an echo of the request, perhaps
-		return errors.New("the answer isn't HTTP; see whether the port is right")
+		return errors.New("the response isn't HTTP; check the port")
 	}
 	type wrapped interface{ Unwrap() error }
 	if u, ok := err.(wrapped); ok && u.Unwrap() != nil {
@@ -110,7 +110,7 @@ func (p TLS) Probe(ctx context.Context) error {
 	}
 	for _, cert := range c.(*tls.Conn).ConnectionState().PeerCertificates {
 		if left := cert.NotAfter.Sub(now()); left < p.ValidFor {
-			return fmt.Errorf("the certificate of %s ends on %s", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.DateOnly))
+			return fmt.Errorf("the certificate of %s expires on %s", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.DateOnly))
 		}
 	}
 	return nil

@@ -61,7 +61,7 @@ func (p Ping) Probe(ctx context.Context) error {
 			}
 		}
 	}
-	return no("%v answers no ping", p.Address)
+	return no("%v is not responding to ping", p.Address)
 }
 
 // checksum is that of RFC 1071.

@@ -28,7 +28,7 @@ type PostgreSQLOptions = MySQLOptions
 func NewPostgreSQL(o PostgreSQLOptions) (PostgreSQL, error) {
 	c, err := pgconn.ParseConfig(o.DSN)
 	if err != nil {
-		return PostgreSQL{}, problem.Mistake("the DSN is no connection string, or names a file that can't be read",
+		return PostgreSQL{}, problem.Mistake("the DSN is not a connection string, or names a file that can't be read",
 			"write postgresql://user:password@127.0.0.1/postgres or host=/run/postgresql user=solevip dbname=postgres")
 	}
 	if c.RuntimeParams["application_name"] == "" {

@@ -21,7 +21,7 @@ func (r Reversed) Probe(ctx context.Context) error {
 	err := r.Of.Probe(ctx)
 	switch {
 	case err == nil:
-		return errors.New("it is so, and the check is reversed")
+		return errors.New("the probe succeeded, which counts as a failure with reverse: true")
 	case errors.As(err, &No{}):
 		return nil
 	}

@@ -31,7 +31,7 @@ func (c *Check) skips(err error) bool {
 	case outOfDescriptors(err):
 		c.markStale(errDescriptors)
 	case isUnanswered(err):
-		c.markStale(fmt.Errorf("%w; see whether ip address works for the daemon's user", err))
+		c.markStale(fmt.Errorf("%w; check that the command ip address works for the daemon's user", err))
 	default:
 		c.markStale(nil)
 	}

@@ -47,7 +47,7 @@ func (s Standing) delta() int {
 func Begin(o Options) Standing {
 	s := Standing{Name: o.Name, State: o.Initial, Weight: o.Weight, Count: 1}
 	if s.State == Bad {
-		s.Why = "nothing was found out yet, and it begins as bad"
+		s.Why = "no result yet, and the check has initial: bad"
 	}
 	return s
 }
@@ -110,7 +110,7 @@ func Sum(all []Standing) Total {
 			t.Fault = fmt.Sprintf("check %s: %s", s.Name, s.Why)
 		}
 		if s.Weight == 0 && s.State == Unknown && t.Wait == "" {
-			t.Wait = fmt.Sprintf("check %s has not answered yet", s.Name)
+			t.Wait = fmt.Sprintf("check %s has no result yet", s.Name)
 		}
 	}
 	return t

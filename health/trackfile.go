@@ -17,7 +17,7 @@ type TrackFile struct {
 func (p TrackFile) Probe(ctx context.Context) error {
 	n, err := p.Count(ctx)
 	if err == nil && n != 0 {
-		err = no("%s says %d", p.Path, n)
+		err = no("%s contains %d", p.Path, n)
 	}
 	return err
 }
@@ -27,7 +27,7 @@ func (p TrackFile) Count(context.Context) (int, error) {
 	text, _ := File{p.Path}.read()
 	n := leading(text)
 	if n*p.Weight <= -mostCount {
-		return 0, fatal{no("%s says %d, which is a fault", p.Path, n)}
+		return 0, fatal{no("%s contains %d, which is a fault", p.Path, n)}
 	}
 	return n, nil
 }

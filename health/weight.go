@@ -32,7 +32,7 @@ func (f WeightFile) Count(context.Context) (int, error) {
 	n, _ := strconv.ParseInt(numeral.FindString(strings.TrimSpace(text)), 0, 32)
 	product := n * int64(f.Weight)
 	if product <= math.MinInt32 {
-		return 0, no("%s says %d", f.Path, n)
+		return 0, no("%s contains %d", f.Path, n)
 	}
 	return int(min(product, math.MaxInt32)), nil
 }

@@ -296,7 +296,7 @@ func unfit(p netip.Prefix) string {
 	case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
 		return "is not an address that can move between machines"
 	case p.Bits() == 0:
-		return "its prefix length 0 makes every address a neighbour"
+		return "the prefix length 0 makes every address a neighbour"
 	case a.Is4() && p.Bits() < 31 && a == p.Masked().Addr():
 		return "is the network itself"
 	case a.Is4() && p.Bits() < 31 && a == highest(p):

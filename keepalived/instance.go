@@ -110,17 +110,17 @@ var instanceRules = func() map[string]func(*instance, statement) {
 		"notify":                     (*instance).readNotify,
 		"notify_deleted":             remembered(noDeleted),
 		"notify_master_rx_lower_pri": remembered(noForeign),
-		"auth_hmac":                  dropped("HMAC of keepalived 2.4 is not known: routers that want it won't accept these adverts, and both would be active"),
+		"auth_hmac":                  dropped("HMAC of keepalived 2.4 is not supported: routers that want it won't accept these adverts, and both would be active"),
 		"timer_expired_backup":       mapped(sameLate),
 		"thread_timer_expired":       mapped(sameLate),
 		"owner_ignore_adverts":       dropped(noDeafOwner),
-		"native_ipv6":                dropped("it has no effect in keepalived either"),
-		"debug":                      dropped("it has no effect in keepalived either; write log: {level: debug}"),
+		"native_ipv6":                dropped("has no effect in keepalived either"),
+		"debug":                      dropped("has no effect in keepalived either; write log: {level: debug}"),
 		"sync_group_tracking_weight": func(in *instance, s statement) {
 			in.weighted = true
 			in.mapped(s, "weights of a sync group's members count")
 		},
-		"global_tracking":      dropped("it has no effect in keepalived either"),
+		"global_tracking":      dropped("has no effect in keepalived either"),
 		"old_unicast_checksum": dropped("the checksum before keepalived 1.3.6 is neither sent nor accepted: unless it says never, remove it on all routers first, or both would be active"),
 	}
 	for text, words := range map[string]string{
@@ -226,7 +226,7 @@ func (r *router) startDelay(s statement) {
 		r.note(s, Dropped, fmt.Sprintf("%q is not a number of seconds", s.word(0)))
 		return
 	case s.keyword() == "vrrp_delay_after_boot":
-		r.note(s, Changed, "it becomes a start_delay, which counts from the start of the daemon")
+		r.note(s, Changed, "becomes a start_delay, which counts from the start of the daemon")
 	default:
 		r.note(s, Mapped, "groups.GROUP.start_delay")
 	}
@@ -303,7 +303,7 @@ func (in *instance) readAuth(s statement) {
 	}
 	switch {
 	case kind == "AH":
-		in.drop(s, "IPSEC-AH is not spoken: routers that want it won't accept these adverts, and both would be active; use PASS, or none, on all of them first")
+		in.drop(s, "IPSEC-AH is not supported: routers that want it won't accept these adverts, and both would be active; use PASS, or none, on all of them first")
 	case kind == "PASS" && password:
 		in.pass, in.auth = true, s // the version decides what becomes of it
 	case password && kind != "":
@@ -348,7 +348,7 @@ func (r *router) garp(s statement, to *announce, label string) {
 		if to.interval == nil || *to.interval < d {
 			to.interval = &d
 		}
-		r.note(s, Changed, label+"it was between any two packets; groups.GROUP.announce.interval is between the announcements of one address")
+		r.note(s, Changed, label+"keepalived waits this long between any two packets; groups.GROUP.announce.interval is between the announcements of one address")
 	case strings.HasSuffix(key, "repeat"):
 		n := min(max(int(d/time.Second), 1), 100)
 		to.repeat = &n

@@ -26,8 +26,8 @@ func (g globalRule) apply(r *router, s statement) {
 
 const (
 	noSched    = "scheduling is left to the service manager (CPUSchedulingPolicy= and the like in the unit)"
-	noSNMP     = "SNMP and D-Bus have no counterpart: ask solevip status -o json"
-	noDump     = "there are no dump files: ask solevip status -o json"
+	noSNMP     = "SNMP and D-Bus have no counterpart: use solevip status -o json"
+	noDump     = "there are no dump files: use solevip status -o json"
 	noReload   = "the file is checked with solevip check and read when the daemon starts"
 	noTables   = "solevip makes its own nftables table, which needs no settings"
 	noProcess  = "there is one process, without such settings"
@@ -134,8 +134,8 @@ var topDropped = map[string]string{
 	"static_ipaddress":    "addresses that don't move belong to the system's network configuration",
 	"static_routes":       "routes that don't move belong to the system's network configuration",
 	"static_rules":        "rules that don't move belong to the system's network configuration",
-	"track_group":         "it goes with the static addresses that it is for",
+	"track_group":         "is left out, like the static addresses that it is for",
 	"garp_group":          noPacing,
 	"bfd_instance":        noBFD,
-	"linkbeat_interfaces": "an interface's carrier is asked of the kernel",
+	"linkbeat_interfaces": "an interface's carrier is read from the kernel",
 }

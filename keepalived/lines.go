@@ -72,7 +72,7 @@ func (r *reader) file(path string, depth int) error {
 		at := Place{path, i + 1}
 		text := r.content(raw[i], at)
 		if text == "@" && r.ids == nil {
-			r.log.add(at, Dropped, "@!", "keepalived passes over the line, as a ! begins a comment: not this router is @^ID")
+			r.log.add(at, Dropped, "@!", "keepalived ignores the line, as a ! begins a comment; to exclude a router, write @^ID")
 		}
 		if text == "" {
 			continue
@@ -120,7 +120,7 @@ func (r *reader) line(text string, at Place, files, depth int) error {
 		return nil
 	}
 	if depth > maxDepth {
-		r.log.add(at, Dropped, first(text), "macros stand in macros too deep; the line is left out")
+		r.log.add(at, Dropped, first(text), "macros are nested too deeply; the line is left out")
 		return nil
 	}
 	if m := include.FindStringSubmatch(text); m != nil {
@@ -187,7 +187,7 @@ func (r *reader) include(pattern, strict string, at Place, files int) error {
 		}
 	}
 	if len(paths) == 0 {
-		r.log.add(at, Dropped, "include"+strict, "no file is found here for "+places[0]+": what it says on the router is missing below")
+		r.log.add(at, Dropped, "include"+strict, "no file is found here for "+places[0]+": its settings are missing from the result")
 		around, _ := r.o.Glob(filepath.Dir(places[0]))
 		empty := len(around) > 0 && strings.ContainsAny(pattern, "*?[{") // a folder without files
 		if r.home.copied && !empty && !slices.Contains(r.log.missing, places[0]) {

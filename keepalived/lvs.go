@@ -102,7 +102,7 @@ func (r *router) readTimeouts(s statement) {
 
 func (r *router) readSync(s statement) {
 	if r.lvs.syncInterface = interfaceName(s.word(0)); r.lvs.syncInterface == "" {
-		r.note(s, Dropped, "it names no interface")
+		r.note(s, Dropped, "names no interface")
 		return
 	}
 	id := r.option(s, "id", 0, math.MaxUint8)

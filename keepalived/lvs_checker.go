@@ -46,7 +46,7 @@ func checkersOf(real *block, port, implied uint16) (checks []pairs) {
 			probes, timing := kind.probes(b), kind.timing(b)
 			target, ok := kind.target(b, port, implied)
 			if b.close(); !ok || len(probes) == 0 {
-				b.r.note(s, Dropped, "it lacks a port, a url, a program or a file; the real server counts as up without it")
+				b.r.note(s, Dropped, "the check is missing a port, a url, a program or a file; the real server counts as up without it")
 				continue
 			}
 			b.r.note(s, Mapped, lvsKey+".checks")
@@ -78,7 +78,7 @@ func (k checker) target(b *block, port, implied uint16) (p pairs, ok bool) {
 	p.text("address", b.host("connect_ip", "checks[].address"))
 	if !k.connects {
 		for _, s := range b.all("connect_port bindto bind_if fwmark") {
-			b.r.note(s, Dropped, "it has no effect on this kind of check")
+			b.r.note(s, Dropped, "has no effect on this kind of check")
 		}
 		return p, true
 	}
@@ -152,7 +152,7 @@ func httpProbes(b *block) (probes []string) {
 		p.text(key, pattern)
 		p.add("match_headers", pattern != "") // keepalived searches its whole buffer
 		if u.close(); path == "" {
-			b.r.note(s, Dropped, "it has no path that begins with /")
+			b.r.note(s, Dropped, "has no path that begins with /")
 			continue
 		}
 		probes = append(probes, fmt.Sprint("http: ", append(p, secure...)))
@@ -276,7 +276,7 @@ func fileProbes(b *block) []string {
 		return nil
 	}
 	for _, s := range file.all("init_file") {
-		b.r.note(s, Dropped, "the file isn't made; one that isn't there says 0")
+		b.r.note(s, Dropped, "the file isn't created; a missing file counts as 0")
 	}
 	b.r.used[name] = true
 	return []string{fmt.Sprint("file: ", pairs{"path: " + strconv.Quote(path), weight})}

@@ -40,7 +40,7 @@ func (r *router) virtualServer(s statement) *virtualServer {
 	v := &virtualServer{block: r.open(s, nil), services: r.services(s)}
 	v.readServices()
 	if len(v.services) == 0 {
-		r.note(s, Dropped, "it is left out: it has no valid address, firewall mark or group of its own")
+		r.note(s, Dropped, "the virtual server is left out: it has no valid address, firewall mark or group of its own")
 		return nil
 	}
 	v.forwarding = setting(v.block, "lvs_method lb_kind", "forwarding", "nat", forwardingOf)
@@ -54,7 +54,7 @@ func (r *router) virtualServer(s statement) *virtualServer {
 		v.readReal(r.open(real, v.block))
 	}
 	if len(v.reals) == 0 {
-		r.note(s, Dropped, "it is left out, as by keepalived: it has no real server")
+		r.note(s, Dropped, "the virtual server is left out, as by keepalived: it has no real server")
 		return nil
 	}
 	v.readQuorum()
@@ -185,7 +185,7 @@ func (v *virtualServer) destination(s statement, forwarding string) (r realServe
 	r.address, ok = endpoint(s.word(0), s.word(1))
 	mixed := slices.ContainsFunc(v.services, func(s service) bool { return s.family != familyOf(r.address.Addr()) })
 	if !ok || mixed && !strings.Contains(forwarding, "tunnel") {
-		v.r.note(s, Dropped, "it is left out: it needs an IP address of the virtual server's family")
+		v.r.note(s, Dropped, "the server is left out: it needs an IP address of the virtual server's family")
 		return r, false
 	}
 	v.mixed, r.nat = v.mixed || mixed, forwarding == "nat"
@@ -215,7 +215,7 @@ func (v *virtualServer) readReal(b *block) {
 	}
 	for _, o := range v.reals {
 		if o.address.Addr() == r.address.Addr() && slices.ContainsFunc(v.services, func(s service) bool { return o.portIn(s) == r.portIn(s) }) {
-			v.r.note(b.head, Dropped, "it is here twice, and the first one counts")
+			v.r.note(b.head, Dropped, "is here twice, and the first one counts")
 			return
 		}
 	}

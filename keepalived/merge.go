@@ -371,7 +371,7 @@ func (c *cluster) compare(g *group) {
 				c.log.add(in.at, Changed, "priority", fmt.Sprintf("%spriority %d; the group has one for each node, %d as in %s", in.label(), in.priority, base.priority, base.name))
 			}
 			if d := in.differs(same); len(d) > 0 {
-				c.log.add(in.at, Changed, "vrrp_instance", fmt.Sprintf("%sthe nodes differ, and what %s says is taken for all: %s", in.label(), same.router.name, strings.Join(d, ", ")))
+				c.log.add(in.at, Changed, "vrrp_instance", fmt.Sprintf("%sthe nodes differ, and the settings of %s are used for all: %s", in.label(), same.router.name, strings.Join(d, ", ")))
 			}
 		}
 		if v.first().announce.keys() != lead.first().announce.keys() {

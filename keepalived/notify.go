@@ -14,10 +14,10 @@ import (
 
 const (
 	notifyKey  = "notify[].keepalived"
-	noDeleted  = "a virtual router that leaves the file goes when the daemon is started anew: notify_stop is told then"
+	noDeleted  = "a virtual router that is removed from the configuration stops when the daemon restarts; notify_stop runs then"
 	noForeign  = "the addresses are announced again, and an alarm is raised. To run a script for alarms: notify: [{script: ..., events: [alarm]}]"
 	noPriority = "changes of a priority are in the log and the status only"
-	noReload2  = "a daemon that starts tells every state"
+	noReload2  = "the daemon reports every state when it starts"
 
 	readerRestarts = "notify[].fifo.reader: when it ends, what it left running is killed and it is started again, so it must read in the foreground"
 )
@@ -43,7 +43,7 @@ func (in *instance) readNotify(s statement) {
 	c := commandOf(s)
 	path, args, why := c.program()
 	if why == "" && strings.HasPrefix(path, "<") {
-		why = "it is no program"
+		why = "names no program"
 	}
 	if why != "" {
 		in.remember(s, why)

@@ -58,7 +58,7 @@ func (g *group) preemptNote(in *instance, decides, weighted bool) string {
 	case in.overruled && decides:
 		return "keepalived ignores nopreempt beside state MASTER, but another node's counts: the group doesn't preempt"
 	case !decides && in.nopreempt && g.preempt:
-		return "it has no effect on the node of the lowest priority; the others preempt, and so does the group"
+		return "has no effect on the node of the lowest priority; the others preempt, and so does the group"
 	case !decides:
 	case in.nopreempt && g.preempt:
 		return "another node preempts, and weights could move nothing without; the group preempts, so this node takes it back, too"

@@ -173,7 +173,7 @@ var trackers = map[string]string{
 	"vrrp_script": "script", "track_file": "file", "vrrp_track_file": "file", "vrrp_track_process": "process",
 }
 
-const unknownText = "is not a keyword of keepalived that is known here; nothing stands for it"
+const unknownText = "is not a known keyword of keepalived, and is left out"
 
 // unused tells of what is defined and tracked by nobody.
 func (r *router) unused() {
@@ -284,7 +284,7 @@ func (in *instance) usable(s statement) bool {
 	}
 	a := in.standIn()
 	in.addresses = append(in.addresses, a)
-	in.change(s, fmt.Sprintf("it has no address, and adverts here name at least one: %v stands there with bind: false, so that it is on no interface. "+
+	in.change(s, fmt.Sprintf("the virtual router has no address, and solevip's adverts need one: %v is a placeholder with bind: false, so it is on no interface. "+
 		"Write the address that your scripts move, and replace keepalived on all of its routers at once: it refuses such adverts", a.prefix.Addr()))
 	return true
 }
@@ -296,7 +296,7 @@ func (in *instance) settle(s statement) {
 		if in.iface == "" {
 			in.iface = "eth0"
 		}
-		in.change(s, fmt.Sprintf("it has no interface; %s is written, see that this is right", in.iface))
+		in.change(s, fmt.Sprintf("the virtual router has no interface; check that %s is the right one", in.iface))
 	}
 	switch {
 	case in.priority == 0 && in.master:
@@ -320,7 +320,7 @@ func (in *instance) settle(s statement) {
 		in.pass = false
 		in.drop(in.auth, "vrrp_strict has no authentication: keepalived ignores it, and sends and takes adverts without")
 	case in.pass:
-		in.change(in.auth, "no password stands in solevip's file: write it, or its first 8 characters, into the password_file, mode 0600, on every node; outside of quotes keepalived ends it at a # or !. It protects nothing from attackers")
+		in.change(in.auth, "solevip's configuration holds no passwords: write it, or its first 8 characters, into the password_file, mode 0600, on every node; outside of quotes keepalived ends it at a # or !. It protects nothing from attackers")
 	}
 	if in.checksum && in.version == 2 {
 		in.checksum = false
@@ -351,7 +351,7 @@ func (in *instance) settleInterval(s statement) {
 		in.interval = min(max(was.Round(10*time.Millisecond), 10*time.Millisecond), 4095*10*time.Millisecond)
 	}
 	if in.interval != was {
-		in.change(s, fmt.Sprintf("advert_int %v is nothing that version %d can say; it becomes %v", was, in.version, in.interval))
+		in.change(s, fmt.Sprintf("advert_int %v is not possible in version %d; it becomes %v", was, in.version, in.interval))
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 var (
 	errNotText = errors.New("is not text; save it as UTF-8")
-	errOnlyCR  = errors.New("its lines end with CR alone, so keepalived reads them as one; save it with LF as the line end")
+	errOnlyCR  = errors.New("the lines end with CR alone, so keepalived reads them as one; save it with LF as the line end")
 )
 
 // decoded is a file as text. An editor may have put a byte-order mark before it, or saved it as UTF-16.
@@ -82,15 +82,15 @@ func deceives(c rune) bool {
 func deception(text string, i int) string {
 	switch c, _ := utf8.DecodeRuneInString(text[i:]); {
 	case c == utf8.RuneError:
-		return "it has a byte that isn't UTF-8, which becomes a ?; save the file as UTF-8"
+		return "the line has a byte that isn't UTF-8, which becomes a ?; save the file as UTF-8"
 	case unicode.In(c, unicode.Pi, unicode.Pf):
-		return fmt.Sprintf("it has a typographic quote (%U), which holds no words together, as in keepalived; type it anew", c)
+		return fmt.Sprintf("the line has a typographic quote (%U), which holds no words together, as in keepalived; retype it", c)
 	case !unicode.IsSpace(c):
-		return fmt.Sprintf("it has an invisible character (%U), which is part of a word, as in keepalived; type the line anew", c)
+		return fmt.Sprintf("the line has an invisible character (%U), which is part of a word, as in keepalived; retype the line", c)
 	case strings.TrimSpace(text[:i]) == "" || strings.TrimSpace(text[i:]) == "":
-		return fmt.Sprintf("it begins or ends with a no-break or other special space (%U), which is left out here; keepalived takes it for part of a word, and may ignore the line", c)
+		return fmt.Sprintf("the line begins or ends with a no-break or other special space (%U), which is left out here; keepalived takes it for part of a word, and may ignore the line", c)
 	default:
-		return fmt.Sprintf("it has a no-break or other special space (%U), which separates no words, as in keepalived; type it anew", c)
+		return fmt.Sprintf("the line has a no-break or other special space (%U), which separates no words, as in keepalived; retype it", c)
 	}
 }
 

@@ -45,7 +45,7 @@ func track(kind string) func(*instance, statement) {
 func (in *instance) resolve() {
 	for _, t := range in.tracks {
 		if in.tracksAlready(t.kind, t.line.keyword()) {
-			in.drop(t.line, "it is tracked already, and the first line counts")
+			in.drop(t.line, "is tracked already, and the first line counts")
 			continue
 		}
 		c, ok := in.check(t)
@@ -114,7 +114,7 @@ func (in *instance) check(t tracked) (check, bool) {
 		c.turned = t.line.word(2) == "reverse" || c.turned && t.line.word(2) != "noreverse"
 	}
 	if c.turned && !c.turn(t.kind) {
-		in.drop(t.line, "a check of the kind tcp isn't turned around (reverse): let a script fail in its place")
+		in.drop(t.line, "a tcp check can't be reversed: use a script instead")
 		return c, false
 	}
 	if !ok {
@@ -187,7 +187,7 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 	usable := true
 	for _, s := range def.body {
 		if k := s.keyword(); (k == "script" || k == "file") && k != kind {
-			r.note(s, Dropped, "it belongs into another kind of block, and keepalived ignores it here")
+			r.note(s, Dropped, "belongs in another kind of block, and keepalived ignores it here")
 			continue
 		}
 		switch k := s.keyword(); k {
@@ -221,7 +221,7 @@ func (in *instance) define(c *check, kind string, def statement) bool {
 			c.failed = true
 			r.note(s, Mapped, checksKey+"[].initial")
 		case "init_file":
-			r.note(s, Dropped, "the file isn't made; one that isn't there says 0")
+			r.note(s, Dropped, "the file isn't created; a missing file counts as 0")
 		default:
 			if kind != "process" || !d.process.read(r, s) {
 				r.note(s, Unknown, unknownText)
@@ -276,12 +276,12 @@ func (r *router) opens(s statement, c command) (string, bool) {
 		}
 		a, err := netip.ParseAddr(host)
 		if n, err1 := strconv.ParseUint(m[2], 10, 16); err == nil && err1 == nil && n > 0 && a.Zone() == "" {
-			r.note(s, Changed, "it connects to a port, which a check of the kind tcp does")
+			r.note(s, Changed, "the script only connects to a port, so it becomes a tcp check")
 			return fmt.Sprintf("tcp: {address: %q}", netip.AddrPortFrom(a, uint16(n))), true
 		}
 	}
 	if clean(c.said()) != c.said() {
-		r.note(s, Dropped, "it has a control character, which solevip's file can't hold")
+		r.note(s, Dropped, "the command has a control character, which solevip's configuration can't hold")
 		return "", false
 	}
 	r.note(s, Mapped, checksKey+"[].script")

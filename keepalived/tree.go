@@ -98,7 +98,7 @@ func (p *parser) statements(depth int) []statement {
 // body reads what follows a {, and the } with it.
 func (p *parser) body(open token, depth int) []statement {
 	if depth >= maxNesting {
-		p.log.add(open.at, Dropped, "{", "blocks stand in blocks too deep; the rest of the file is left out")
+		p.log.add(open.at, Dropped, "{", "blocks are nested too deeply; the rest of the file is left out")
 		p.next = len(p.tokens)
 		return nil
 	}

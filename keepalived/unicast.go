@@ -81,7 +81,7 @@ func (c *cluster) sharePeers(v *virtual, named map[string]netip.Addr, listed []n
 	}
 	text := "the files don't show whose address is which, so unicast_peers lists them all; a node sends to those that aren't its own"
 	if len(v.nodes) == 1 {
-		text = "it becomes unicast_peers, which is right for this router alone: import all routers' files at once, or each file for its own router"
+		text = "becomes unicast_peers, which is right for this router alone: import all routers' files at once, or each file for its own router"
 	}
 	c.log.add(v.first().at, Changed, "unicast_peer", v.first().label()+text)
 }
@@ -124,7 +124,7 @@ func (c *cluster) stranger(v *virtual, a netip.Addr, known map[string]netip.Addr
 		c.peers, c.nodes = append(c.peers, name), append(c.nodes, name)
 	}
 	c.log.add(in.at, Changed, "unicast_peer", in.label()+fmt.Sprintf(
-		"no file was given of the router at %v: it becomes node %s, with priority 100 and the same interface; rename it, and see that this is right", a, name))
+		"no file was given of the router at %v: it becomes node %s, with priority 100 and the same interface; rename it, and check these values", a, name))
 	twin := *in
 	twin.priority, twin.left = 100, nil
 	v.at[name] = &twin

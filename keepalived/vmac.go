@@ -13,7 +13,7 @@ type vmac struct {
 	base bool   // adverts leave from the base interface
 }
 
-const noVMACParts = "the MAC address is that of RFC 9568, and nobody is told of the interface"
+const noVMACParts = "the MAC address is that of RFC 9568, and no notification is sent about the interface"
 
 // readVMAC reads use_vmac [NAME] [MAC] [netlink_notify_msg] [group GROUP].
 func (in *instance) readVMAC(s statement) {
@@ -71,7 +71,7 @@ func (c *cluster) nameVMACs() {
 			}
 			if !slices.ContainsFunc(v.addresses, func(a address) bool { return !a.unbound && v.where(a) == "" }) {
 				in.vmac = vmac{}
-				c.log.add(in.at, Changed, "use_vmac", in.label()+"it has no virtual MAC, as there is no address that would be on it")
+				c.log.add(in.at, Changed, "use_vmac", in.label()+"the virtual router gets no virtual MAC, as there is no address that would be on it")
 				continue
 			}
 			name := unique(cmp.Or(m.name, v.vmacDefault()), labelLength, func(n string) bool {

@@ -40,11 +40,11 @@ func (in *instance) readWays(s statement, key string, read func(words []string) 
 		if key == "rules" {
 			in.router.number(l, &e)
 			if why == "" && e.value("from")+e.value("to") == "" && slices.Contains(l.words, "inet6") != in.six() {
-				why = "it is for the other family than the adverts, and says so by no address"
+				why = "the rule is for another address family than the adverts, and has no from or to address"
 			}
 		}
 		if twice := e.twice(); twice != "" && why == "" {
-			why = "it says " + twice + " twice"
+			why = "the line has " + twice + " twice"
 		}
 		switch {
 		case why != "":
@@ -55,7 +55,7 @@ func (in *instance) readWays(s statement, key string, read func(words []string) 
 			in.drop(l, fmt.Sprintf("there are more than %d", mostWays))
 			return
 		case len(ignored) > 0:
-			in.change(l, "it is carried over without its "+strings.Join(ignored, ", "))
+			in.change(l, "is carried over without its "+strings.Join(ignored, ", "))
 		}
 		w := way{at: l.at, rule: key == "rules", of: fmt.Sprint(slices.Sorted(slices.Values(e))), yaml: e.yaml()}
 		if !w.rule {
@@ -78,7 +78,7 @@ func (in *instance) reportRouteLinks() {
 	for _, w := range in.ways {
 		if w.tracks != "" && w.tracks != in.iface && !in.tracksForAddress(w.tracks) && !in.tracksAlready("interface", w.tracks) {
 			in.router.log.add(w.at, Changed, w.yaml, fmt.Sprintf(
-				"%skeepalived hands over when %s loses its carrier; for that add the check {interface: {name: %[2]s}}", in.label(), w.tracks))
+				"%skeepalived fails over when %s loses its carrier; for that add the check {interface: {name: %[2]s}}", in.label(), w.tracks))
 		}
 	}
 }
@@ -187,7 +187,7 @@ func routeOf(words []string) (e entry, ignored []string, why string) {
 		words = words[1:]
 	}
 	if len(words) == 0 {
-		return nil, nil, "it has no destination"
+		return nil, nil, "the route has no destination"
 	}
 	six := slices.ContainsFunc(words[1:], func(w string) bool { a, err := netip.ParseAddr(w); return err == nil && a.Is6() })
 	to, ok := network(words[0], six)
@@ -208,7 +208,7 @@ func routeOf(words []string) (e entry, ignored []string, why string) {
 		if i+1 < len(words) {
 			value = words[i+1]
 		}
-		bad := fmt.Sprintf("%s %q is nothing that solevip's routes have", w, value)
+		bad := fmt.Sprintf("%s %q is not supported in routes", w, value)
 		switch w {
 		case "via", "gw":
 			if value == "inet" || value == "inet6" {
@@ -256,12 +256,12 @@ func routeOf(words []string) (e entry, ignored []string, why string) {
 		case "inet", "inet6", "no_track":
 			continue
 		default:
-			return nil, nil, fmt.Sprintf("%q is nothing that solevip's routes have", w)
+			return nil, nil, fmt.Sprintf("%q is not supported in routes", w)
 		}
 		i++
 	}
 	if hops != "" && e.value("via")+e.value("interface") != "" {
-		return nil, nil, "it has several next hops, and a via or dev beside them"
+		return nil, nil, "the route has several next hops, and a via or dev beside them"
 	}
 	if kind != "unicast" {
 		if leads || e.value("source") != "" {
@@ -325,7 +325,7 @@ func hopOf(words []string, six bool) (yaml, why string) {
 		case w == "weight" && fits:
 			e.add("weight: %d", weight)
 		default:
-			return "", fmt.Sprintf("%s %q is nothing that solevip's next hops have", w, value)
+			return "", fmt.Sprintf("%s %q is not supported in next hops", w, value)
 		}
 	}
 	if e.value("via") == "" || e.twice() != "" {
@@ -342,7 +342,7 @@ func ruleOf(words []string) (e entry, ignored []string, why string) {
 		if i+1 < len(words) {
 			value = words[i+1]
 		}
-		bad := fmt.Sprintf("%s %q is nothing that solevip's rules have", w, value)
+		bad := fmt.Sprintf("%s %q is not supported in rules", w, value)
 		switch w {
 		case "from", "to":
 			p, ok := network(value, false)
@@ -385,17 +385,17 @@ func ruleOf(words []string) (e entry, ignored []string, why string) {
 		case "inet", "inet6":
 			continue
 		default:
-			return nil, nil, fmt.Sprintf("%q is nothing that solevip's rules have", w)
+			return nil, nil, fmt.Sprintf("%q is not supported in rules", w)
 		}
 		i++
 	}
 	switch {
 	case e.value("from") != "" && e.value("to") != "" && strings.Contains(e.value("from"), ":") != strings.Contains(e.value("to"), ":"):
-		return nil, nil, "it is of two families"
+		return nil, nil, "the rule mixes IPv4 and IPv6"
 	case !has["match"]:
-		return nil, nil, "it is for every packet"
+		return nil, nil, "the rule matches every packet"
 	case !has["table"]:
-		return nil, nil, "it has no table"
+		return nil, nil, "the rule has no table"
 	}
 	return e, ignored, ""
 }
@@ -410,7 +410,7 @@ func (c *cluster) withoutDoubles() {
 				key := fmt.Sprint(w.rule, w.of)
 				first, taken := owner[key]
 				if taken {
-					c.log.add(w.at, Dropped, w.yaml, fmt.Sprintf("%s%s has one for the same, which stays", in.label(), first))
+					c.log.add(w.at, Dropped, w.yaml, fmt.Sprintf("%s%s already has the same route or rule, which is kept", in.label(), first))
 				}
 				owner[key] = cmp.Or(first, in.name)
 				return taken

@@ -96,7 +96,7 @@ func lowerCase(c byte) byte {
 
 // command is a program as keepalived starts it.
 type command struct {
-	words  []string // the program and its arguments; none: keepalived can't read the line, and passes over it
+	words  []string // the program and its arguments; none: keepalived can't read the line, and ignores it
 	user   []string // what follows: a user and a group
 	remark string   // what somebody who wrote the line may not know
 }
@@ -119,7 +119,7 @@ func commandOf(s statement) command {
 	c := read(true)
 	switch i := slices.IndexFunc(c.words, operators.MatchString); {
 	case !slices.Equal(c.words, read(false).words):
-		c.remark = "keepalived reads its backslashes otherwise since 2.3.2; this is what those before do"
+		c.remark = "keepalived 2.3.2 changed how backslashes are read; the import follows the earlier releases"
 	case i > 0:
 		c.remark = "there is no shell, so the program gets " + c.words[i] + " as an argument, as from keepalived. Where it is meant for a shell write /bin/sh -c '...'"
 	}
@@ -133,11 +133,11 @@ func (c command) said() string { return strings.Join(c.words, " ") }
 // keepalived; a relative one begins at the daemon's directory.
 func (c command) program() (path string, args []string, why string) {
 	if len(c.words) == 0 || c.words[0] == "" {
-		return "", nil, "keepalived finds no program in it, and passes over it"
+		return "", nil, "keepalived finds no program in it, and ignores it"
 	}
 	for _, w := range c.words {
 		if clean(w) != w {
-			return "", nil, "an argument has a control character, which solevip's file can't hold: put the command into a script"
+			return "", nil, "an argument has a control character, which solevip's configuration can't hold: put the command into a script"
 		}
 	}
 	path, args = c.words[0], c.words[1:]

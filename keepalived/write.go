@@ -27,11 +27,11 @@ func (c *cluster) write() []byte {
 			p("# and %s", comment(s))
 		}
 	}
-	p("# The same file goes to every node. See it with: solevip check -c FILE")
+	p("# The same file goes to every node. Check it with: solevip check -c FILE")
 	p("#")
-	p("# The groups are what they were: VRRP alone, and two nodes can hold an address at once. To raise one to fence,")
-	p("# so that this never happens, take the # from the lines below in which a key follows it at once, fill in what")
-	p("# they need, and remove the lines that they stand for. Certificates come from solevip cert init and solevip cert issue NODE.")
+	p("# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,")
+	p("# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that")
+	p("# they replace. Certificates come from solevip cert init and solevip cert issue NODE.")
 	p("cluster:")
 	p("  #name: %s", quote(c.groups[0].name))
 	p(`  #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}`)
@@ -111,7 +111,7 @@ func (c *cluster) writeGroup(p func(string, ...any), g *group) {
 	}
 	p("    priority: {%s}", lead.priorities(255))
 	if lead.owned() {
-		p("    #priority: {%s}           # instead of the line above: where a ledger says whose the addresses are, nobody owns them", lead.priorities(254))
+		p("    #priority: {%s}           # instead of the line above: a protected group has no address owner (255)", lead.priorities(254))
 	}
 	if g.preempt {
 		p("    preempt: true")
@@ -155,7 +155,7 @@ func (c *cluster) writeGroup(p func(string, ...any), g *group) {
 	if slices.ContainsFunc(g.virtual, func(v *virtual) bool {
 		return slices.ContainsFunc(v.addresses, func(a address) bool { return a.unbound })
 	}) {
-		p("    #hooks: {promote: /etc/solevip/promote.sh, demote: /etc/solevip/demote.sh}   # which move the address")
+		p("    #hooks: {promote: /etc/solevip/promote.sh, demote: /etc/solevip/demote.sh}   # these move the VIP")
 	}
 	for _, l := range g.left {
 		p("    # not carried over: %s", comment(l))

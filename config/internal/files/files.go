@@ -87,7 +87,7 @@ func (r *Reader) ValidateSecret(path, name, text string, longest int) {
 	case len(text) > longest:
 		r.unusable(path, fmt.Sprintf("%s has more than %d bytes", name, longest), "shorten it there and on the device")
 	case odd:
-		r.rep.Warn(path, name+" has "+seen+" in it", "type it anew, unless it is meant")
+		r.rep.Warn(path, name+" has "+seen+" in it", "retype it, unless that is intended")
 	case strings.Trim(text, " \t") != text:
 		r.rep.Warn(path, name+" begins or ends with a blank", "remove it, unless it is meant")
 	case textlint.Quoted(text):

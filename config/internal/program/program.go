@@ -167,9 +167,9 @@ func lookUp(name, path string) string {
 // warnIfStopsKeepalived warns of a program that tries to hand over by stopping keepalived, as many
 // tutorials advise.
 func (in *Inspector) warnIfStopsKeepalived(p Invocation) {
-	const remedy = "let a check of the group, without a weight, end with exit status 1 instead: the node then hands over"
+	const remedy = "let a check of the group, without a weight, end with exit status 1 instead: the group then fails over"
 	if shell.StopsKeepalived(append([]string{p.Path}, p.Args...)) {
-		in.rep.Warn(p.Key, "the command stops keepalived, which moves no address of solevip", remedy)
+		in.rep.Warn(p.Key, "the command stops keepalived, which moves no VIP of solevip", remedy)
 		return
 	}
 	file := p.Path
@@ -177,7 +177,7 @@ func (in *Inspector) warnIfStopsKeepalived(p Invocation) {
 		file = filepath.Join("/", p.Args[i])
 	}
 	if line := shell.LineThatStopsKeepalived(scriptText(file)); line > 0 {
-		in.rep.Warn(p.Key, fmt.Sprintf("line %d of %s stops keepalived, which moves no address of solevip", line, file), remedy)
+		in.rep.Warn(p.Key, fmt.Sprintf("line %d of %s stops keepalived, which moves no VIP of solevip", line, file), remedy)
 	}
 }
 

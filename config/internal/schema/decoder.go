@@ -262,7 +262,7 @@ func (d *decoder) visibleKey(k *yaml.Node, path string) *yaml.Node {
 	}
 	seen := *k
 	seen.Value = strings.TrimSpace(textlint.Visible(k.Value))
-	d.rep.ErrorAt(positionOf(k), report.Join(path, seen.Value), "the key has "+what+" in it", "type it anew")
+	d.rep.ErrorAt(positionOf(k), report.Join(path, seen.Value), "the key has "+what+" in it", "retype it")
 	return &seen
 }
 

@@ -45,7 +45,7 @@ func (d *decoder) scalar(n *yaml.Node, f field, path string) (any, bool) {
 // warnOfPasted warns of characters in a value that were probably pasted by accident.
 func (d *decoder) warnOfPasted(n *yaml.Node, path string) {
 	if what, ok := textlint.Invisible(n.Value); ok {
-		d.rep.Warn(path, "has "+what+" in it", "type it anew, unless it is meant")
+		d.rep.Warn(path, "has "+what+" in it", "retype it, unless that is intended")
 	}
 	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 && textlint.BeginsWithTypographicQuote(n.Value) {
 		d.rep.Warn(path, "begins with a typographic quote, which is part of the value", `write " or ', or no quotes`)

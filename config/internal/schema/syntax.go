@@ -38,7 +38,7 @@ func parse(rep *report.Report, b []byte, reference string) *yaml.Node {
 }
 
 func reportZeroWidth(rep *report.Report, at report.Position, name string) {
-	rep.ErrorAt(at, "", name+" stands here", "type the line anew")
+	rep.ErrorAt(at, "", name+" stands here", "retype the line")
 }
 
 // yamlError splits an error of the YAML library, which has no type for syntax errors.

@@ -49,7 +49,7 @@ func AbsolutePath(rep *report.Report, path, file string) bool {
 	if file == "" || filepath.IsAbs(file) {
 		return true
 	}
-	rep.Error(path, "is not an absolute path", "write it from / on: the daemon's working directory is not yours")
+	rep.Error(path, "is not an absolute path", "begin it with /: the daemon's working directory is not yours")
 	return false
 }
 

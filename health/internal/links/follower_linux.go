@@ -76,7 +76,7 @@ func (f *Follower) catchUp(groups uint32) {
 	f.groups |= groups
 	var err error
 	if f.events, err = subscribe(f.groups); err != nil && !f.warned {
-		slog.Warn("subscription to link events failed; link checks ask the kernel each time until it succeeds", "error", err)
+		slog.Warn("subscription to link events failed; link checks poll the kernel until it succeeds", "error", err)
 	}
 	f.warned = err != nil
 }

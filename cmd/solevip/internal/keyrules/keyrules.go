@@ -57,33 +57,33 @@ func RestartOnly(file string, current, next config.Config, node string, held []s
 	add := func(key, hint, what string, args ...any) {
 		all = append(all, config.Problem{Code: problem.FileCannotReload, File: file, Key: key, What: fmt.Sprintf(what, args...), Hint: hint})
 	}
-	const restartHint = "restart this daemon instead: that hands over first"
+	const restartHint = "restart this daemon instead: a restart switches its groups over first"
 	withLedger := current.Protected() && next.Protected()
 	switch {
 	case current.Cluster.Name == next.Cluster.Name:
 	case withLedger:
-		add("cluster.name", "stop the daemons of all nodes, run solevip ledger forget on each, then start them with the new file", "can't change from %s to %s while the cluster runs", current.Cluster.Name, next.Cluster.Name)
+		add("cluster.name", "stop the daemons of all nodes, run solevip ledger forget on each, then start them with the new configuration", "can't change from %s to %s while the cluster runs", current.Cluster.Name, next.Cluster.Name)
 	default:
 		add("cluster.name", restartHint, "can't change from %s to %s while the daemon runs", current.Cluster.Name, next.Cluster.Name)
 	}
 	if was, will := ledgerOf(current), ledgerOf(next); was != will && withLedger {
-		add("ledger", "move it with solevip ledger export --seal and solevip ledger import, then restart the daemons; see solevip ledger --help", "can't move from %s to %s while the cluster runs: nobody there knows who holds what", was, will)
+		add("ledger", "move it with solevip ledger export --seal and solevip ledger import, then restart the daemons; see solevip ledger --help", "can't move from %s to %s while the cluster runs: the new ledger has no record of the current holders", was, will)
 	}
 	was, _ := current.Node(node)
 	if will, _ := next.Node(node); was.Watchdog != nil && (will.Watchdog == nil || *will.Watchdog != *was.Watchdog) {
-		add("cluster.nodes."+node, restartHint, "its watchdog changes, and the one before may be armed")
+		add("cluster.nodes."+node, restartHint, "the node's watchdog can't change in a reload: the current one may be armed")
 	}
 	old, coming := protections(current), protections(next)
 	for _, name := range held {
 		before := old[name]
 		after, there := coming[name]
 		if there && (before == config.ProtectVRRP) != (after == config.ProtectVRRP) {
-			add("groups."+name+".protection", restartHint, "changes from %s to %s, and the group is up here", before, after)
+			add("groups."+name+".protection", restartHint, "changes from %s to %s, and the group is up on this node", before, after)
 		}
 	}
 	for _, m := range config.MovedServices(current, next) {
 		add(m.Key, "remove it from "+m.From+" on every node, and switch that group over so that it stops; add it here in a second reload",
-			"%s comes from group %s, and a node with the former file could run it as well", m.Name, m.From)
+			"%s comes from group %s, and a node with the previous configuration could run it as well", m.Name, m.From)
 	}
 	slices.SortFunc(all, func(a, b config.Problem) int { return cmp.Compare(a.Key, b.Key) })
 	return all

@@ -61,7 +61,7 @@ metrics:
   listen: 127.0.0.1:9420  # status page and Prometheus metrics
 `)
 	if len(s.BMCs) > 0 {
-		b.WriteString("\nfencing:  # how to cut each member's power\n")
+		b.WriteString("\nfencing:  # how to power off each member\n")
 	}
 	for _, n := range s.BMCs {
 		fmt.Fprintf(&b, `  %s:
@@ -98,7 +98,7 @@ groups:
 		fmt.Fprintf(b, "    database: %s  # see docs/databases.md\n", s.Database.Name)
 		return
 	}
-	b.WriteString(`    # To move the service with the address, add a database (docs/databases.md), or
+	b.WriteString(`    # To move the service with the VIP, add a database (docs/databases.md), or
     # list its parts in the order of their start (docs/services.md):
     # services:
 `)

@@ -94,7 +94,7 @@ func yamlList(texts []string) string {
 
 // render writes the section ledger. The function file returns the path of a node's file.
 func (l *ledger) render(b *bytes.Buffer, file func(string) string) {
-	const ttl = "  ttl: %s  # a holder that is silent for this long is replaced\n"
+	const ttl = "  ttl: %s  # failover begins this long after the last lease renewal\n"
 	tls := "ca: " + file(ledgerCA)
 	if len(l.shared) > 0 || l.etcdTLS.Cert != "" {
 		tls += ", cert: " + file(ledgerCert) + ", key: " + file(ledgerKey)

@@ -58,15 +58,15 @@ func (s *setup) questions() []question {
 	}
 	return []question{
 		cluster,
-		{flag: "members", text: "nodes that may hold the address, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", parse: s.parseMembers},
-		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for a majority", parse: parseHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 && !s.ledger.elsewhere() }},
-		{flag: "group", text: "name of the service behind the address, such as mysql", parse: parseName(&s.Group)},
+		{flag: "members", text: "nodes that may hold the VIP, as HOSTNAME=IP,HOSTNAME=IP, the preferred one first", parse: s.parseMembers},
+		{flag: "arbiters", text: "node that only votes, as HOSTNAME=IP; two members need one for quorum", parse: parseHosts(&s.Arbiters), needed: func() bool { return len(s.Members) < 3 && !s.ledger.elsewhere() }},
+		{flag: "group", text: "name of the service behind the VIP, such as mysql", parse: parseName(&s.Group)},
 		{flag: "vip", text: "virtual IP, such as 10.0.0.100/24", parse: s.parseVIP},
 		{flag: "interface", text: "network interface on the members, such as eth0", parse: func(text string) error { s.Interface = text; return nil }},
-		{flag: "protection", text: "protection: fence (cuts a failed node's power by IPMI) or lease (needs no device, not for databases)", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
+		{flag: "protection", text: "protection: fence (powers off a failed node by IPMI) or lease (needs no device, not for databases)", suggested: "fence", parse: s.parseProtection, needed: func() bool { return s.Protection == "" }},
 		{flag: "ipmi", text: "each member's BMC, as HOSTNAME=IP,HOSTNAME=IP", parse: s.parseBMCs, needed: fenced},
 		{flag: "ipmi-user", text: "user name on the BMCs", parse: func(text string) error { s.BMCUser = text; return nil }, needed: fenced},
-		{flag: "database", text: "database behind the address: " + strings.Join(dbkind.Names(), ", ") + " or " + noDatabase, suggested: noDatabase, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
+		{flag: "database", text: "database behind the VIP: " + strings.Join(dbkind.Names(), ", ") + " or " + noDatabase, suggested: noDatabase, parse: s.parseDatabase, needed: func() bool { return s.guided && fenced() }},
 	}
 }
 
@@ -225,7 +225,7 @@ func (s *setup) parseDatabase(text string) error {
 		return err
 	}
 	if s.Protection != config.ProtectFence {
-		return errors.New("a database needs protection fence: give --ipmi, or add another fence device and the database to the file afterwards")
+		return errors.New("a database needs protection fence: give --ipmi, or add another fence device and the database to the configuration afterwards")
 	}
 	s.Database = kind
 	return nil
