@@ -100,7 +100,7 @@ func (v *VirtualServer) Evaluate() (events []Event) {
 func (v *VirtualServer) Stopping() (events []Event) {
 	for _, r := range v.Real {
 		if r.up {
-			events = append(events, Event{Server: v, Real: r, Reason: "the daemon stops"})
+			events = append(events, Event{Server: v, Real: r, Reason: "the daemon is stopping"})
 		}
 	}
 	return append(events, Event{Server: v})

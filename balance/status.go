@@ -106,7 +106,7 @@ func (p *Planner) Problems() (all []problem.Problem) {
 	for _, o := range p.retired {
 		all = append(all, problem.Problem{
 			Code: problem.ServiceDraining, Device: fmt.Sprint(o.Key),
-			What: fmt.Sprintf("service %v is no longer in the file; its connections drain for at most %v", o.Key, o.Drain),
+			What: fmt.Sprintf("service %v is no longer configured; its connections drain for at most %v", o.Key, o.Drain),
 		})
 	}
 	return all

@@ -103,7 +103,7 @@ func (k *Kernel) Apply(c balance.Change) (err error) {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist) && s.Scheduler != "":
-		return fmt.Errorf("%v: the kernel lacks this scheduler; try: modprobe ip_vs_%s", c, s.Scheduler)
+		return fmt.Errorf("%v: the kernel doesn't have this scheduler; try: modprobe ip_vs_%s", c, s.Scheduler)
 	}
 	return fmt.Errorf("%v: %w", c, err)
 }

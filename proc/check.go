@@ -19,7 +19,7 @@ func Check(path string) error { return CheckAs(path, User{}) }
 // CheckAs is [Check] of a program that is run as another user, who may change it, too.
 func CheckAs(path string, as User) error {
 	if !filepath.IsAbs(path) {
-		return problem.Mistake(fmt.Sprintf("program %q: not an absolute path", path), "write it from the root, as in /etc/solevip/"+filepath.Base(path))
+		return problem.Mistake(fmt.Sprintf("program %q: not an absolute path", path), "use an absolute path, such as /etc/solevip/"+filepath.Base(path))
 	}
 	real, err := filepath.EvalSymlinks(path)
 	if err != nil {

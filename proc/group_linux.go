@@ -70,7 +70,7 @@ func scheduled(start func() error) error {
 		return start()
 	}
 	if err := unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}, 0); err != nil {
-		return fmt.Errorf("leave real time: %w", err)
+		return fmt.Errorf("leave real-time scheduling: %w", err)
 	}
 	defer func() {
 		if unix.SchedSetAttr(0, own, 0) != nil { // a service manager may give real time, and not the right to take it

@@ -90,7 +90,7 @@ func checkInterpreter(path string, words []string) error {
 	}
 	if err != nil && (os.Geteuid() == 0 || !errors.Is(err, fs.ErrPermission)) {
 		return problem.Problem{
-			Code: problem.ProgramCannotRun, What: fmt.Sprintf("%s needs the interpreter %q, which is no program on this machine", path, name),
+			Code: problem.ProgramCannotRun, What: fmt.Sprintf("%s needs the interpreter %q, which is not installed on this machine", path, name),
 			Remedy: "install it, or correct the script's first line",
 		}
 	}

@@ -94,7 +94,7 @@ func CloseDir(path string) error {
 				at := filepath.Join(path, entry.Name())
 				err := problem.Problem{
 					Code: problem.PathExposed, What: fmt.Sprintf("%s belongs to user %s, and everybody may add files here", at, userName(uid)),
-					Remedy: "look at it, and run " + problem.Command("rm", "-r", at), // no Command: it deletes without asking
+					Remedy: "check its content, and run " + problem.Command("rm", "-r", at), // no Command: it deletes without asking
 				}
 				return errors.Join(err, os.Chmod(path, dir.Mode())) // the next start must see this as well
 			}

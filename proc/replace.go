@@ -41,5 +41,5 @@ func Replace(environment func() []string) error {
 	if err == nil {
 		err = syscall.Exec(path, os.Args, environment())
 	}
-	return fmt.Errorf("begin %s anew: %w", os.Args[0], err)
+	return fmt.Errorf("re-execute %s: %w", os.Args[0], err)
 }

@@ -109,7 +109,7 @@ func (k *Kernel) arm(groups []*group) ([]*group, error) {
 		}
 		entries, short := k.timing.entries(groups)
 		for _, g := range short {
-			errs = append(errs, &GroupError{g.name, fmt.Errorf("%w: too little is left of %v", ErrNoPermit, g.permit)})
+			errs = append(errs, &GroupError{g.name, fmt.Errorf("%w: too little time is left (%v)", ErrNoPermit, g.permit)})
 		}
 		errs = append(errs, k.takeDown(short))
 		down := setOf(short)
@@ -123,7 +123,7 @@ func (k *Kernel) arm(groups []*group) ([]*group, error) {
 			return groups, errors.Join(errs...)
 		case try == guard.ArmTries || (err != nil && !errors.Is(err, guard.ErrGone)):
 			if err == nil {
-				err = errors.New("the kernel took too long to arm the guard in time")
+				err = errors.New("the kernel took too long to update the nftables guard")
 			}
 			return nil, errors.Join(append(errs, blame(groups, err), k.takeDown(groups))...)
 		}
@@ -260,7 +260,7 @@ func (k *Kernel) addAddresses(groups []*group, links rtnl.Links) map[*group][]er
 		for _, a := range g.allowed {
 			on, known := links[a.Interface]
 			if !known {
-				failed[g] = append(failed[g], fmt.Errorf("address %v: there is no interface %s", a.IP(), a.Interface))
+				failed[g] = append(failed[g], fmt.Errorf("VIP %v: there is no interface %s", a.IP(), a.Interface))
 				continue
 			}
 			requests = append(requests, address.Request{Spec: a.spec(), Index: on.Index, Lifetime: lifetime})
@@ -329,7 +329,7 @@ func (k *Kernel) checkGuard() (changed bool, err error) {
 	if intact, err := k.guard.Check(); intact || err != nil {
 		return false, err
 	}
-	k.log.Warn("guard was missing or altered and is installed anew, closed; keep firewall reloads off the table", "table", k.guard.Table())
+	k.log.Warn("nftables guard was missing or altered, and was reinstalled; exclude its table from firewall reloads", "table", k.guard.Table())
 	k.groups.markClosed()
 	if err := k.guard.Install(); err != nil {
 		return true, err
@@ -346,7 +346,7 @@ func (k *Kernel) checkGuard() (changed bool, err error) {
 func (k *Kernel) shut(subjects []subject.Key) error {
 	err := k.guard.Shut(subjects)
 	if errors.Is(err, guard.ErrGone) {
-		k.log.Warn("guard was missing and is installed anew, closed", "table", k.guard.Table())
+		k.log.Warn("nftables guard was missing, and was reinstalled", "table", k.guard.Table())
 		k.groups.markClosed()
 		return k.guard.Install()
 	}
@@ -366,7 +366,7 @@ func (k *Kernel) applyScope(groups []*group) ([]*group, error) {
 		return groups, err
 	}
 	if failed := k.widen(wider); failed != nil {
-		k.log.Warn("addresses are added to groups that are up; these go down for a moment", "error", failed)
+		k.log.Warn("adding VIPs to groups that are up; these groups go down briefly", "error", failed)
 	}
 	return groups, err
 }
@@ -473,7 +473,7 @@ func (k *Kernel) Sweep(keep []string) error {
 		if keeps[g] && all && len(g.addrs) > 0 {
 			g.adoptedUntil, g.openUntil = now+open.Last, now+open.First
 			g.leaseUntil = g.adoptedUntil
-			k.log.Info("addresses adopted", "group", g.name, "for", open.First)
+			k.log.Info("kept the VIPs that were already up", "group", g.name, "for", open.First)
 			continue
 		}
 		rest = append(rest, g)

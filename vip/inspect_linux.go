@@ -33,7 +33,7 @@ import (
 func Try() (owned bool, err error) {
 	thread.Run(func() {
 		if err = unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			err = fmt.Errorf("a network namespace to try the guard in: %w", err)
+			err = fmt.Errorf("network namespace for testing the nftables guard: %w", err)
 			return
 		}
 		if owned, err = guard.Try(); err == nil {

@@ -13,7 +13,7 @@ import (
 // Kernel exists on Linux only; elsewhere it can't be opened.
 type Kernel struct{}
 
-var errNotLinux = errors.New("virtual addresses need Linux: nftables and netlink are missing here")
+var errNotLinux = errors.New("VIPs need Linux, for nftables and netlink")
 
 // Open fails: see Kernel.
 func Open(Options) (*Kernel, error) { return nil, errNotLinux }

@@ -43,7 +43,7 @@ func (p *portControl) release(group string, port uint16) error {
 		return err
 	}
 	if err := p.tickler.Tickle(addrs, port); err != nil {
-		p.log.Warn("released answers wait for TCP's next attempt, which may take as long as the hold did", "group", group, "error", err)
+		p.log.Warn("replies that were held back wait for TCP retransmission, which may double their delay", "group", group, "error", err)
 	}
 	return nil
 }

@@ -107,11 +107,11 @@ func (r Route) check() error {
 	case slices.ContainsFunc(r.Hops, func(h Hop) bool { return !h.Via.IsValid() || other(h.Via) || h.Weight < 1 || h.Weight > 256 }):
 		return fmt.Errorf("%v: a next hop has an address of the destination's family, and a weight from 1 to 256", r)
 	case len(r.Hops) == 1 || len(r.Hops) > 1 && (r.Via.IsValid() || r.Interface != ""):
-		return fmt.Errorf("%v: there are several next hops, or one", r)
+		return fmt.Errorf("%v: give either one next hop or a list, not both", r)
 	case r.Kind != Plain && (r.Via.IsValid() || r.Source.IsValid() || r.Interface != "" || len(r.Hops) > 0):
-		return fmt.Errorf("%v: it leads nowhere, so it has no next hop, source or interface", r)
+		return fmt.Errorf("%v: a route of this type takes no next hop, source or interface", r)
 	case r.Kind == Plain && !r.Via.IsValid() && r.Interface == "" && len(r.Hops) == 0:
-		return fmt.Errorf("%v: it needs a next hop or an interface", r)
+		return fmt.Errorf("%v: a route needs a next hop or an interface", r)
 	}
 	return nil
 }
@@ -120,9 +120,9 @@ func (r Rule) check() error {
 	other := func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() != r.Six }
 	switch {
 	case r.Table == 0 || r.Priority == 0:
-		return fmt.Errorf("%v: it needs a table and a priority", r)
+		return fmt.Errorf("%v: a rule needs a table and a priority", r)
 	case other(r.From) || other(r.To):
-		return fmt.Errorf("%v: it is of one family", r)
+		return fmt.Errorf("%v: a rule can't mix IPv4 and IPv6", r)
 	}
 	return nil
 }

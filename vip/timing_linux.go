@@ -59,7 +59,7 @@ func (t *armTiming) readSlew() (slew float64, err error) {
 	short := shorten(time.Second, slew, err) < time.Second
 	if short != t.shortened {
 		t.shortened = short
-		t.log.Info("the kernel's time is slewed or was: timers are set shorter for it", "now", short, "ppm", math.Round(slew*1e6), "error", err)
+		t.log.Info("the kernel's clock is or was being slewed; shortening the guard's timers to compensate", "now", short, "ppm", math.Round(slew*1e6), "error", err)
 	}
 	return slew, err
 }

@@ -87,7 +87,7 @@ func Start(o Options) *Director {
 	}
 	former, err := d.file.read(o.Boot)
 	if err != nil {
-		o.Log.Warn("former state not read; services that left the file stay in the kernel, see ipvsadm -Ln", "error", err)
+		o.Log.Warn("can't read the previous state; virtual servers that are no longer configured stay in the kernel, see ipvsadm -Ln", "error", err)
 	}
 	for _, v := range o.Servers {
 		if v.Group != "" {

@@ -53,7 +53,7 @@ func demoCommand() *cobra.Command {
 		RunE:    interruptible(d.run),
 	}
 	d.register(c)
-	c.Flags().StringVar(&d.only, "only", "", "one half of it: solevip or keepalived")
+	c.Flags().StringVar(&d.only, "only", "", "run only one half: solevip or keepalived")
 	c.Flags().StringVar(&d.network, "network", "auto", "namespaces, simulated, or auto for the first that works")
 	c.Flags().StringSliceVar(&d.faults, "faults", nil, "only these: "+strings.Join(demo.FaultNames(), ","))
 	return c

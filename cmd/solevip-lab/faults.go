@@ -22,22 +22,22 @@ func machineCommands(p *place) []*cobra.Command {
 		}
 		return l.PowerOn(node)
 	})
-	on.Flags().BoolVar(&leftover, "leftover", false, "its distribution still configures the VIP: the daemon must sweep it away")
+	on.Flags().BoolVar(&leftover, "leftover", false, "boot with a leftover VIP on the interface, which the daemon must remove")
 	return []*cobra.Command{
 		on,
 		machineCommand(p, "power-off NODE", "pull a machine's plug",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.PowerOff(node) }),
 		machineCommand(p, "hang NODE", "make a virtual machine's kernel panic; it keeps its power",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.Hang(node) }),
-		machineCommand(p, "kill NODE", "kill the daemon with SIGKILL; its kernel lives on",
+		machineCommand(p, "kill NODE", "kill the daemon with SIGKILL; the machine keeps running",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.Kill(node) }),
-		machineCommand(p, "freeze NODE", "stop the daemon in its tracks (SIGSTOP); its kernel lives on",
+		machineCommand(p, "freeze NODE", "freeze the daemon with SIGSTOP; the machine keeps running",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.Freeze(node) }),
-		machineCommand(p, "thaw NODE", "let a frozen daemon go on",
+		machineCommand(p, "thaw NODE", "resume a frozen daemon",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.Thaw(node) }),
 		machineCommand(p, "stop NODE", "stop the daemon as an operator does (SIGTERM)",
 			func(c *cobra.Command, l *lab.Lab, node string) error { return l.Stop(c.Context(), node) }),
-		machineCommand(p, "start NODE", "start a daemon that was killed or stopped, on the same boot",
+		machineCommand(p, "start NODE", "start a daemon that was killed or stopped, without a reboot",
 			func(_ *cobra.Command, l *lab.Lab, node string) error { return l.Start(node) }),
 	}
 }
@@ -56,7 +56,7 @@ func machineCommand(p *place, use, short string, do func(*cobra.Command, *lab.La
 }
 
 func switchoverCommand(p *place) *cobra.Command {
-	return machineCommand(p, "switchover NODE", "move the VIP to a member, as planned",
+	return machineCommand(p, "switchover NODE", "switch the VIP over to a member",
 		func(c *cobra.Command, l *lab.Lab, node string) error { return l.Switchover(c.Context(), node) })
 }
 
@@ -64,7 +64,7 @@ func switchoverCommand(p *place) *cobra.Command {
 type cutting struct{ oneWay, peers, vrrp bool }
 
 func (k *cutting) register(c *cobra.Command) {
-	c.Flags().BoolVar(&k.oneWay, "one-way", false, "only what the first sends to the second")
+	c.Flags().BoolVar(&k.oneWay, "one-way", false, "only packets from A to B")
 	c.Flags().BoolVar(&k.peers, "peers", false, "between NODE and the other machines; clients and BMCs still reach it")
 	c.Flags().BoolVar(&k.vrrp, "vrrp", false, "VRRP (IP protocol 112), everywhere")
 }
@@ -78,13 +78,13 @@ func (k *cutting) cuts(o lab.Options, args []string) ([]lab.Cut, error) {
 	case k.oneWay && len(args) == 2:
 		return lab.OneWay(args[0], args[1]), nil
 	case k.oneWay || k.peers || k.vrrp:
-		return nil, errors.New("say what: A B --one-way, NODE --peers, or --vrrp")
+		return nil, errors.New("use one of: A B --one-way, NODE --peers, or --vrrp")
 	case len(args) == 1:
 		return o.FromAll(args[0]), nil
 	case len(args) == 2:
 		return lab.Between(args[0], args[1]), nil
 	}
-	return nil, errors.New("say what to cut: A B, A B --one-way, NODE --peers, A, or --vrrp")
+	return nil, errors.New("name the connection to cut: A B, A B --one-way, NODE --peers, A, or --vrrp")
 }
 
 func cutCommand(p *place) *cobra.Command {
@@ -93,7 +93,7 @@ func cutCommand(p *place) *cobra.Command {
 		Use: "cut [A [B]]", Short: "cut cables of the switch", Args: cobra.MaximumNArgs(2),
 		Long: "Cut cables of the switch. Its ports are db1, db2, arb, client, db1-bmc and db2-bmc; and with\nremote arbiters arb2 and arb3.",
 		Example: "  solevip-lab cut db1 db2             both directions between the members\n" +
-			"  solevip-lab cut db1 db2 --one-way   what db1 sends to db2\n" +
+			"  solevip-lab cut db1 db2 --one-way   packets from db1 to db2\n" +
 			"  solevip-lab cut db1 --peers         db1 from the other machines, not from the client\n" +
 			"  solevip-lab cut db1-bmc             db1's BMC from everything\n" +
 			"  solevip-lab cut --vrrp              VRRP everywhere, as a firewall does",
@@ -116,7 +116,7 @@ func cutCommand(p *place) *cobra.Command {
 func healCommand(p *place) *cobra.Command {
 	var k cutting
 	c := &cobra.Command{
-		Use: "heal [A [B]]", Short: "mend cables: those named as for cut, or all", Args: cobra.MaximumNArgs(2),
+		Use: "heal [A [B]]", Short: "reconnect all cables, or those named as for cut", Args: cobra.MaximumNArgs(2),
 		Example: "  solevip-lab heal\n  solevip-lab heal db1 db2",
 		RunE: func(_ *cobra.Command, args []string) error {
 			l, err := p.open()
@@ -141,8 +141,8 @@ func bmcCommand(p *place) *cobra.Command {
 	var slow time.Duration
 	c := &cobra.Command{
 		Use: "bmc NODE stuck|refuse|slow|freeze|heal", Short: "break a member's BMC", Args: cobra.ExactArgs(2),
-		Long: "Break a member's BMC: stuck says yes and does nothing, refuse says no, slow takes its time\n" +
-			"(--by), freeze is dead to the outside. Cutting its cable is `solevip-lab cut NODE-bmc`.",
+		Long: "Break a member's BMC: stuck accepts commands and does nothing, refuse rejects them, slow delays them\n" +
+			"(--by), freeze stops responding. Cutting its cable is `solevip-lab cut NODE-bmc`.",
 		Example: "  solevip-lab bmc db1 stuck\n  solevip-lab bmc db1 heal",
 		RunE: func(_ *cobra.Command, args []string) error {
 			l, err := p.open()
@@ -156,7 +156,7 @@ func bmcCommand(p *place) *cobra.Command {
 			return breakBMC(b, args[1], slow)
 		},
 	}
-	c.Flags().DurationVar(&slow, "by", 3*time.Second, "how slow")
+	c.Flags().DurationVar(&slow, "by", 3*time.Second, "the delay of a slow BMC")
 	return c
 }
 

@@ -18,7 +18,7 @@ import (
 
 const aboutLoad = `Starts three arbiters on this machine's loopback interface, attaches clusters of two nodes in steps,
 and prints a row for each step. "model" is the leader's processor time as the two steps before predict
-it, if it grows in a straight line with the beats. docs/performance.md explains the rest.
+it, if it grows linearly with the lease renewals. docs/performance.md explains the rest.
 
   solevip-lab load --clusters 500,1000,2000,3000`
 
@@ -61,7 +61,7 @@ func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
 		return err
 	}
 	defer f.Close()
-	fmt.Fprintln(out, "| clusters | beats/s agreed (wanted) | median, p99 in ms | leases lost | cores: leader (model), all three | leader's MB |\n|---|---|---|---|---|---|")
+	fmt.Fprintln(out, "| clusters | renewals/s committed (wanted) | median, p99 in ms | leases lost | cores: leader (model), all three | leader's MB |\n|---|---|---|---|---|---|")
 	var rows []fleet.Figures
 	for _, clusters := range p.steps {
 		refusal, err := f.Grow(ctx, clusters)
@@ -77,7 +77,7 @@ func (p loadPlan) run(ctx context.Context, out, talk io.Writer) error {
 		rows = append(rows, r)
 	}
 	if len(p.shares) > 0 {
-		fmt.Fprintln(out, "\n| arbiters run | cores, all three | beats/s agreed | median, p99 in ms | leases lost | down at the end |\n|---|---|---|---|---|---|")
+		fmt.Fprintln(out, "\n| arbiters run | cores, all three | renewals/s committed | median, p99 in ms | leases lost | down at the end |\n|---|---|---|---|---|---|")
 	}
 	for _, percent := range p.shares {
 		r := f.Starved(ctx, p.span, percent)

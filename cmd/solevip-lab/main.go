@@ -26,9 +26,9 @@ package openipmi), but the demos need neither; nothing outside the namespaces is
   solevip-lab up                   start it: db1 and db2 share 10.77.0.50
   solevip-lab up --machines        the same in virtual machines (needs test/setup-machines.sh)
   solevip-lab up --systemd         Debian with systemd and the .deb (needs test/setup-systemd.sh)
-  solevip-lab status               who holds the address, and what the daemons say
+  solevip-lab status               show the VIP's holder, and each daemon's status
   solevip-lab power-off db1        pull a machine's plug
-  solevip-lab logs                 what happened, all in one story
+  solevip-lab logs                 show all faults and logs on one timeline
   solevip-lab down                 remove everything
 
   solevip-lab demo                 all of it in two minutes, with keepalived beside it

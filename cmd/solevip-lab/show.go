@@ -16,7 +16,7 @@ import (
 
 func statusCommand(p *place) *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "who answers for the VIP, what has power, what is cut, what the daemons say", Args: cobra.NoArgs,
+		Use: "status", Short: "show the VIP's holder, power states, cut cables and each daemon's status", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			l, err := p.open()
 			if err != nil {
@@ -52,7 +52,7 @@ func showStatus(ctx context.Context, out io.Writer, l *lab.Lab) error {
 		case l.Program != lab.Solevip:
 			fmt.Fprintln(out, "power on")
 		default:
-			fmt.Fprintln(out, "power on, its daemon says:")
+			fmt.Fprintln(out, "power on; solevip status:")
 			showDaemon(ctx, out, l, n.Name)
 		}
 	}
@@ -77,7 +77,7 @@ func showDaemon(ctx context.Context, out io.Writer, l *lab.Lab, node string) {
 
 func orNobody(holders []string) string {
 	if len(holders) == 0 {
-		return "nobody"
+		return "no node"
 	}
 	return strings.Join(holders, " and ")
 }
@@ -85,7 +85,7 @@ func orNobody(holders []string) string {
 func logsCommand(p *place) *cobra.Command {
 	var last time.Duration
 	c := &cobra.Command{
-		Use: "logs", Short: "what was done to the lab and what the daemons logged, in one story", Args: cobra.NoArgs,
+		Use: "logs", Short: "show the injected faults and the daemons' logs on one timeline", Args: cobra.NoArgs,
 		Example: "  solevip-lab logs --last 30s",
 		RunE: func(c *cobra.Command, _ []string) error {
 			l, err := p.open()

@@ -39,7 +39,7 @@ func (f *systemdFlags) check(c *cobra.Command) error {
 	}
 	for _, name := range []string{"bin", "ttl", "protection", "advert", "pdu", "program", "remote", "machines", "kernel", "watchdog"} {
 		if c.Flags().Changed(name) {
-			return fmt.Errorf("--%s doesn't work with --systemd: there the file is that of solevip init", name)
+			return fmt.Errorf("--%s doesn't work with --systemd: solevip init writes that lab's configuration", name)
 		}
 	}
 	return nil
@@ -119,7 +119,7 @@ func (f *systemdFlags) up(c *cobra.Command, p *place) error {
 	fmt.Fprintf(out, "  log in:      solevip-lab exec db1 -- bash\n")
 	fmt.Fprintf(out, "  share files: %s is /mnt on every machine\n", l.Shared())
 	if database != nspawn.None {
-		fmt.Fprintf(out, "  go on:       db1 and db2 run %s as Debian installs it; follow docs/databases.md\n", database)
+		fmt.Fprintf(out, "  next:        db1 and db2 run %s as Debian installs it; follow docs/databases.md\n", database)
 	}
 	fmt.Fprintf(out, "  break it:    solevip-lab power-off db1\n")
 	return nil

@@ -24,7 +24,7 @@ type systemdVerb func(c *cobra.Command, l *nspawn.Lab, args []string) error
 
 var systemdVerbs = map[string]systemdVerb{
 	"up": func(*cobra.Command, *nspawn.Lab, []string) error {
-		return errors.New("there is a lab of that name: look at it with `solevip-lab status`, or remove it with `solevip-lab down`")
+		return errors.New("there is a lab of that name: check it with `solevip-lab status`, or remove it with `solevip-lab down`")
 	},
 	"down":      func(_ *cobra.Command, l *nspawn.Lab, _ []string) error { return l.Down() },
 	"power-off": func(_ *cobra.Command, l *nspawn.Lab, args []string) error { return l.PowerOff(args[0]) },

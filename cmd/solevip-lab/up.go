@@ -29,7 +29,7 @@ type flags struct {
 func (f *flags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.bin, "bin", "", "the solevip binary (default: beside solevip-lab, else in PATH)")
 	c.Flags().DurationVar(&f.ttl, "ttl", 3*time.Second, "how long a lease lasts")
-	c.Flags().StringVar(&f.protection, "protection", "fence", "what is needed before a claim: vrrp, lease or fence")
+	c.Flags().StringVar(&f.protection, "protection", "fence", "the group's protection: vrrp, lease or fence")
 	c.Flags().DurationVar(&f.advert, "advert", time.Second, "keepalived's advertisement interval")
 	c.Flags().BoolVar(&f.pdu, "pdu", false, "give each member a power strip as the second level of fencing")
 }
@@ -105,7 +105,7 @@ func upCommand(p *place) *cobra.Command {
 func up(c *cobra.Command, o lab.Options) error {
 	l, err := lab.Create(c.Context(), o)
 	if errors.Is(err, lab.ErrExists) {
-		return fmt.Errorf("%w: look at it with `solevip-lab status`, or remove it with `solevip-lab down`", err)
+		return fmt.Errorf("%w: check it with `solevip-lab status`, or remove it with `solevip-lab down`", err)
 	}
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func up(c *cobra.Command, o lab.Options) error {
 	}
 	holder, err := firstHolder(c.Context(), l)
 	if err != nil {
-		return fmt.Errorf("the machines run, but nobody answers for %s (%w): see `solevip-lab logs`", lab.VIP, err)
+		return fmt.Errorf("the machines run, but no node answers for %s (%w): see `solevip-lab logs`", lab.VIP, err)
 	}
 	fmt.Fprintf(c.OutOrStdout(), "%s answers for %s\n\n", holder, lab.VIP)
 	if l.Virtual() {
@@ -124,7 +124,7 @@ func up(c *cobra.Command, o lab.Options) error {
 		fmt.Fprintf(c.OutOrStdout(), "  log in:      ip netns exec %s bash\n", l.Namespace(holder))
 	}
 	if l.Program == lab.Solevip && !l.Virtual() {
-		fmt.Fprintf(c.OutOrStdout(), "  its page:    http://127.0.0.1:9420, for a browser in the same namespace\n")
+		fmt.Fprintf(c.OutOrStdout(), "  status page: http://127.0.0.1:9420, for a browser in the same namespace\n")
 	}
 	fmt.Fprintf(c.OutOrStdout(), "  the client:  ip netns exec %s ping %s\n", l.Namespace("client"), lab.VIP)
 	fmt.Fprintf(c.OutOrStdout(), "  break it:    solevip-lab power-off %s\n", holder)

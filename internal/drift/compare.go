@@ -47,11 +47,11 @@ func (d Difference) String() string {
 		return fmt.Sprintf("%s is %s on %s, and %s on %s", d.Here.Name, shown(d.Here.Configured()), d.Self, shown(d.There.Configured()), d.Peer)
 	}
 	if slices.Equal(d.Here.Rules, d.There.Rules) {
-		return fmt.Sprintf("%s has other passwords on %s than on %s", d.Here.Name, d.Self, d.Peer)
+		return fmt.Sprintf("%s has different passwords on %s than on %s", d.Here.Name, d.Self, d.Peer)
 	}
 	parts := slices.Concat(onlyOn(d.Peer, d.There.Rules, d.Here.Rules), onlyOn(d.Self, d.Here.Rules, d.There.Rules))
 	if len(parts) == 0 {
-		return fmt.Sprintf("%s has its rules in another order on %s than on %s", d.Here.Name, d.Self, d.Peer)
+		return fmt.Sprintf("%s has its rules in a different order on %s than on %s", d.Here.Name, d.Self, d.Peer)
 	}
 	return d.Here.Name + " differs: " + strings.Join(parts, "; ")
 }
@@ -88,7 +88,7 @@ func Problems(group string, here Server, peers []Server) []database.Problem {
 	out := pending(here)
 	for _, peer := range peers {
 		for _, d := range Compare(here, peer) {
-			remedy := "make them equal, or clients may fail after a move: solevip db init " + group + ", on the node that doesn't write"
+			remedy := "make them equal, or clients may fail after a failover: solevip db init " + group + ", on the standby"
 			out = append(out, database.Problem{Code: problem.SettingsDiffer, Text: d.String(), Remedy: remedy})
 		}
 		out = append(out, pending(peer)...)

@@ -30,9 +30,9 @@ func TestProblems(t *testing.T) {
 		{"rules are named", set{Name: "f", Rules: []string{"x", "y"}}, set{Name: "f", Rules: []string{"x", "z"}},
 			[]string{`f differs: only db1 has "z"; only db2 has "y"`}},
 		{"passwords count, and aren't shown", set{Name: "f", Rules: []string{"x"}, Secrets: []string{"a"}}, set{Name: "f", Rules: []string{"x"}, Secrets: []string{"b"}},
-			[]string{"f has other passwords on db2 than on db1"}},
+			[]string{"f has different passwords on db2 than on db1"}},
 		{"the order of rules counts", set{Name: "f", Rules: []string{"x", "y"}}, set{Name: "f", Rules: []string{"y", "x"}},
-			[]string{"f has its rules in another order on db2 than on db1"}},
+			[]string{"f has its rules in a different order on db2 than on db1"}},
 	} {
 		var got []string
 		for _, p := range Problems("orders", Server{"db2", []set{c.here}}, []Server{{"db1", []set{c.there}}}) {

@@ -52,7 +52,11 @@ const (
 )
 
 func (v Verdict) String() string {
-	return [...]string{"the partner has confirmed everything", "the writer has no partner", "commits wait for the partner"}[v]
+	return [...]string{
+		"the synchronous standby has confirmed all commits",
+		"the primary has no synchronous standby",
+		"commits are waiting for the synchronous standby",
+	}[v]
 }
 
 // mark is a commit that was seen waiting. It stays until the partner has confirmed it, also when

@@ -61,7 +61,7 @@ func open(path string, timeout time.Duration) (*os.File, error) {
 	case o := <-done:
 		return o.File, o.error
 	case <-time.After(timeout):
-		return nil, fmt.Errorf("%s is a named pipe, and nobody writes to it", path)
+		return nil, fmt.Errorf("%s is a named pipe, and no process writes to it", path)
 	}
 }
 

@@ -37,7 +37,7 @@ type variant struct{ method, query, accept, encoding string }
 func (s *shared) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a := s.answer(r, s.arrived.Add(1))
 	if a == nil {
-		http.Error(w, "the daemon does not answer", http.StatusServiceUnavailable)
+		http.Error(w, "the daemon is not responding", http.StatusServiceUnavailable)
 		return
 	}
 	maps.Copy(w.Header(), a.header.Clone())

@@ -16,7 +16,7 @@ import (
 )
 
 // ErrOff means that a member's port answers, but not to these requests.
-var ErrOff = errors.New("failsafe is off there")
+var ErrOff = errors.New("failsafe mode is disabled on the peer")
 
 // Client asks the other members. It is safe for concurrent use.
 type Client struct {
@@ -60,7 +60,7 @@ func (c *Client) Ask(ctx context.Context, node string, r claim.PromiseRequest) (
 		return claim.Promise{}, err
 	}
 	if a.Promise.Boot.Node != node {
-		return claim.Promise{}, fmt.Errorf("the answer is that of node %q", a.Promise.Boot.Node)
+		return claim.Promise{}, fmt.Errorf("the reply came from node %q", a.Promise.Boot.Node)
 	}
 	return a.Promise, nil
 }
@@ -76,7 +76,7 @@ func (c *Client) Probe(ctx context.Context, node string) error {
 func (c *Client) call(ctx context.Context, node string, ask *claim.PromiseRequest) (a answer, err error) {
 	p := c.peers[node]
 	if p == nil {
-		return a, fmt.Errorf("the file lists no other member %q", node)
+		return a, fmt.Errorf("the configuration lists no other member %q", node)
 	}
 	defer p.pending.Add(-1)
 	if p.pending.Add(1) >= maxConns {
@@ -134,7 +134,7 @@ func (c *Client) handshake(ctx context.Context, conn *tls.Conn, node string) err
 	case err != nil:
 		return err
 	case proved != node:
-		return fmt.Errorf("the certificate there is for node %q", proved)
+		return fmt.Errorf("the peer's certificate is for node %q", proved)
 	case state.NegotiatedProtocol != Protocol:
 		return ErrOff
 	}
@@ -148,7 +148,7 @@ func exchange(ctx context.Context, conn net.Conn, req request) (a answer, err er
 		err = wire.Read(conn, &a, maxMessage)
 	}
 	if err == nil && a.ID != req.ID {
-		err = errors.New("the answer is for another request")
+		err = errors.New("the reply is for another request")
 	}
 	if !stop() || err != nil {
 		conn.Close()

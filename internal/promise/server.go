@@ -116,9 +116,9 @@ func (s *Server) ServeConn(ctx context.Context, conn *tls.Conn) {
 func (s *Server) answer(ctx context.Context, from string, req request) (none claim.Promise, _ error) {
 	switch _, listed := s.opt.Peers[from]; {
 	case req.Cluster != s.opt.Cluster:
-		return none, fmt.Errorf("the node there belongs to cluster %q", s.opt.Cluster)
+		return none, fmt.Errorf("the peer belongs to cluster %q", s.opt.Cluster)
 	case !listed:
-		return none, fmt.Errorf("the file there lists no other member %q", from)
+		return none, fmt.Errorf("the peer's configuration lists no other member %q", from)
 	case req.Ask == nil:
 		return none, nil
 	case req.Ask.Boot.Node != from:

@@ -37,35 +37,35 @@ func olderVerdict(s api.Status, g api.Group) api.Verdict {
 	}
 	switch {
 	case g.Unknown():
-		return unknown("", s.Node+" receives no adverts of it; ask a member")
+		return unknown("", s.Node+" receives no VRRP adverts for the group; check on a member")
 	case g.Protection != "vrrp" && !s.Quorum:
 		return unknown("", s.Node+" has no quorum")
 	case g.Held:
-		return unknown(g.Holder, "the daemon on "+s.Node+" is too old to say whether a failover is possible")
+		return unknown(g.Holder, "the daemon on "+s.Node+" is too old to report whether a failover is possible")
 	}
 	v := api.Verdict{State: api.StateDown, Cause: api.Problem{Code: problem.Other, Group: g.Name, What: whyNotHeld(s, g)}}
 	if g.Blocked == "" {
-		v.Cause.Remedy, v.Cause.Command = "if it lasts, see why on each member", problem.Solevip("doctor")
+		v.Cause.Remedy, v.Cause.Command = "if this persists, run on each member", problem.Solevip("doctor")
 	}
 	return v
 }
 
 func whyNotHeld(s api.Status, g api.Group) string {
-	may := g.Suspect + " may still have it up"
+	may := g.Suspect + " may still have the VIP"
 	failure, failed := s.LastFailed(g.Suspect)
 	switch fencer := FencerOf(s, g.Suspect); {
 	case g.Suspect != "" && s.Maintenance != nil:
 		return may + ", and is not fenced during the maintenance"
 	case g.Blocked != "" && failed:
-		return fmt.Sprintf("%s is not proved off (%s)", g.Suspect, failure.Cause())
+		return fmt.Sprintf("%s is not confirmed powered off (%s)", g.Suspect, failure.Cause())
 	case g.Suspect != "" && fencer != "":
 		return fencer + " is fencing " + g.Suspect
 	case g.Suspect != "":
 		return may
 	case g.Holder != "":
-		return g.Holder + " has claimed it, and does not have it up"
+		return g.Holder + " holds the lease, but has not brought up the VIP"
 	case g.Role == "arbiter" || g.Reason == "":
-		return "no member has taken it"
+		return "no member has taken over"
 	}
-	return "no member has taken it (on " + s.Node + ": " + g.Reason + ")"
+	return "no member has taken over (on " + s.Node + ": " + g.Reason + ")"
 }

@@ -71,10 +71,10 @@ func TestComplete(t *testing.T) {
 			s.Nodes[0].Fenced, s.Nodes[0].Findings = true, &api.Findings{Warnings: []string{"old"}, CanFence: map[string]bool{"db2": false}}
 			s.Fences = []api.Fence{{Target: "db1", State: "off", Evidence: "power-off-verified", Reason: "it smokes"}}
 		}, []string{`node-fenced [] by "": db1 was fenced off, and is not back (it smokes)`}},
-		"a node that is not proved off is one task": {func(s *api.Status) {
+		"a node that is not confirmed powered off is one task": {func(s *api.Status) {
 			s.Nodes[0].Silent, s.Nodes[0].FencePathOK = true, new(false)
-			judge(s, 0, api.StateDown, api.Problem{Code: problem.NotProvedOff, Node: "db1", What: "db1 is not proved off", Remedy: "confirm it"})
-		}, []string{`not-proved-off [] by "": db1 is not proved off`}},
+			judge(s, 0, api.StateDown, api.Problem{Code: problem.NotProvedOff, Node: "db1", What: "db1 is not confirmed powered off", Remedy: "confirm it"})
+		}, []string{`not-proved-off [] by "": db1 is not confirmed powered off`}},
 		"a writer that is alone is no task beside the reason for that": {func(s *api.Status) {
 			s.Problems = []api.Problem{{Code: problem.NoPartner, Group: "a", Node: "db2", What: "a is alone"}, {Code: problem.NoPartner, Group: "b", Node: "db2", What: "b is alone"}}
 			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.ServerStopped, Group: "a", Node: "db1", What: "stopped", Remedy: "start it"})
@@ -157,7 +157,7 @@ func TestAnOlderDaemonEarnsNoGreen(t *testing.T) {
 	if v := filled.Groups[0].Verdict; v.State != api.StateUnknown || v.UpOn != "db1" || filled.Groups[1].Verdict.State != api.StateDown {
 		t.Errorf("the groups are %+v", filled.Groups)
 	}
-	if want := []string{`other [b] by "": db1 has claimed it, and does not have it up`, `other [] by "db2": x`}; !slices.Equal(brief(filled.Problems), want) {
+	if want := []string{`other [b] by "": db1 holds the lease, but has not brought up the VIP`, `other [] by "db2": x`}; !slices.Equal(brief(filled.Problems), want) {
 		t.Errorf("the problems are %q", brief(filled.Problems))
 	}
 	if s.Groups[0].Verdict.State != "" {
@@ -172,7 +172,7 @@ func TestANodeThatAnOlderDaemonCannotProveOffIsOneTask(t *testing.T) {
 	for i := range s.Nodes {
 		s.Nodes[i].Silent = s.Nodes[i].Name == "db1"
 	}
-	s.Groups = []api.Group{{Name: "a", Protection: "fence", Suspect: "db1", Blocked: "db1 is not proved off"}}
+	s.Groups = []api.Group{{Name: "a", Protection: "fence", Suspect: "db1", Blocked: "db1 is not confirmed powered off"}}
 	if got, want := brief(Filled(s).Problems), []string{`other [] by "db2": group a is blocked`}; !slices.Equal(got, want) {
 		t.Errorf("the problems are %q", got)
 	}

@@ -192,7 +192,7 @@ func Authorities(pem []byte) (*x509.CertPool, error) {
 }
 
 // ErrOldTLS is a server that answers, and has no TLS to offer that is safe.
-var ErrOldTLS = errors.New("it is too old for TLS as it is used today")
+var ErrOldTLS = errors.New("the server's TLS is too old")
 
 // WithoutURL is what a client's request failed of, without the URL and what it hides.
 func WithoutURL(err error) error {
@@ -202,9 +202,9 @@ func WithoutURL(err error) error {
 	// The alerts have no type of their own outside of crypto/tls.
 	switch text := err.Error(); {
 	case strings.Contains(text, "tls: ") && strings.Contains(text, "protocol version"):
-		return fmt.Errorf("%w: it knows nothing newer than TLS 1.1; update its firmware (%w)", ErrOldTLS, err)
+		return fmt.Errorf("%w: the server supports nothing newer than TLS 1.1; update its firmware (%w)", ErrOldTLS, err)
 	case strings.HasSuffix(text, "tls: handshake failure"):
-		return fmt.Errorf("%w: it offers RSA key exchange only, most likely; update its firmware, or see docs/configuration.md (%w)", ErrOldTLS, err)
+		return fmt.Errorf("%w: the server probably offers only RSA key exchange; update its firmware, or see docs/configuration.md (%w)", ErrOldTLS, err)
 	}
 	return err
 }

@@ -45,7 +45,7 @@ type comparison struct {
 }
 
 func (d *comparison) solevip(ctx context.Context, c *cluster) error {
-	c.out.step(1, "It starts")
+	c.out.step(1, "The cluster starts")
 	holder, err := c.start(ctx)
 	if err != nil {
 		return err

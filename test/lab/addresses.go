@@ -38,7 +38,7 @@ func (o *Observer) follow(ctx context.Context, l *Lab, node string) error {
 			}
 		}
 		if ctx.Err() == nil {
-			o.fail(errors.New("addresses of " + node + ": the kernel's news ended"))
+			o.fail(errors.New("addresses of " + node + ": the netlink subscription ended"))
 		}
 	})
 	return nil

@@ -23,7 +23,7 @@ func (l *Lab) Chassis(out io.Writer, args []string) error {
 		return err
 	case len(args) == 4 && args[1] == "set" && args[2] == "power":
 		if args[3] == "0" {
-			return l.powerOff(args[0], "power off "+args[0]+", told by its BMC")
+			return l.powerOff(args[0], "power off "+args[0]+", by its BMC")
 		}
 		return l.PowerOn(args[0])
 	}
@@ -39,7 +39,7 @@ func (l *Lab) Strip(args []string) (code int, err error) {
 	}
 	switch node := args[0]; args[1] {
 	case "off":
-		return 0, l.powerOff(node, "power off "+node+", told by the power strip")
+		return 0, l.powerOff(node, "power off "+node+", by the power strip")
 	case "on":
 		return 0, l.PowerOn(node)
 	case "status":

@@ -162,7 +162,7 @@ func plantVIP() error {
 
 // awaitSwept waits until no interface of a machine has the VIP.
 func (l *Lab) awaitSwept(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, fmt.Errorf("the daemon on %s never swept the leftover away", node))
+	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, fmt.Errorf("the daemon on %s never removed the leftover VIP", node))
 	defer cancel()
 	return poll(ctx, func() bool {
 		has, err := l.HasVIP(node)

@@ -267,7 +267,7 @@ func (p *prober) ask(ctx context.Context) {
 	next := time.Now()
 	for seq := uint16(0); ctx.Err() == nil; seq++ {
 		if err := p.askOnce(seq); err != nil {
-			p.o.fail(fmt.Errorf("send a question: %w", err))
+			p.o.fail(fmt.Errorf("send a probe: %w", err))
 			return
 		}
 		next = next.Add(p.every)

@@ -141,7 +141,7 @@ func (o *Observer) Watch(ctx context.Context, d time.Duration) error {
 // there is a ledger, both members in it.
 func (l *Lab) Mend(ctx context.Context, o *Observer, r Result) error {
 	if err := r.Fault.Mend(ctx, l, r.Holder); err != nil {
-		return fmt.Errorf("mend %s: %w", r.Fault.Name, err)
+		return fmt.Errorf("recover from %s: %w", r.Fault.Name, err)
 	}
 	if l.Program == Keepalived {
 		// The machine with the higher priority takes the VIP back.

@@ -45,23 +45,23 @@ func (r Report) Events() []Event {
 		}
 	}
 	for _, s := range r.Holders {
-		add(s.From, "judge", "%s answers for %s", s.Node, VIP)
+		add(s.From, "probe", "%s answers for %s", s.Node, VIP)
 		if s.To.Before(r.To.Add(-50 * time.Millisecond)) { // else it answers still
-			add(s.To, "judge", "%s answers no more", s.Node)
+			add(s.To, "probe", "%s stopped answering", s.Node)
 		}
 	}
 	for _, s := range r.Links {
-		add(s.From, "judge", "%s is on an interface of %s", VIP, s.Node)
-		add(s.To, "judge", "%s is on no interface of %s any more", VIP, s.Node)
+		add(s.From, "probe", "%s was added on %s", VIP, s.Node)
+		add(s.To, "probe", "%s was removed from %s", VIP, s.Node)
 	}
 	for _, o := range r.Overlaps {
-		add(o.From.Add(time.Microsecond), "judge", "TWO HOLDERS: %s and %s, for %s", o.A, o.B, Milliseconds(o.To.Sub(o.From)))
+		add(o.From.Add(time.Microsecond), "probe", "TWO HOLDERS: %s and %s, for %s", o.A, o.B, Milliseconds(o.To.Sub(o.From)))
 	}
 	if r.Outage.Length() > noticed {
 		add(r.Outage.From, "client", "gets no answers")
 	}
 	if r.Outage.To.Before(r.To) && r.Outage.Length() > noticed {
-		add(r.Outage.To.Add(time.Microsecond), "client", "gets answers again, after %s without", Milliseconds(r.Outage.Length()))
+		add(r.Outage.To.Add(time.Microsecond), "client", "gets answers again, after an outage of %s", Milliseconds(r.Outage.Length()))
 	}
 	return events
 }

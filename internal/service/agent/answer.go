@@ -25,17 +25,17 @@ var meanings = map[exitCode]struct {
 }{
 	success:    {service.Running, true, ""},
 	badSyntax:  {service.Invalid, false, "invalid settings"},
-	3:          {service.Invalid, false, "the agent lacks this action"},
+	3:          {service.Invalid, false, "the agent doesn't implement this action"},
 	4:          {service.Invalid, false, "insufficient privileges"},
 	5:          {service.Invalid, false, "something that the agent needs is not installed"},
 	6:          {service.Invalid, false, "invalid settings"},
 	notRunning: {service.Stopped, false, "not running"},
-	8:          {service.Failed, true, "something else has promoted it"},
-	9:          {service.Failed, true, "it has failed in the promoted role"},
+	8:          {service.Failed, true, "the resource was promoted outside solevip"},
+	9:          {service.Failed, true, "the resource has failed in the promoted role"},
 	126:        {service.Invalid, false, "a program can't be run"},
 	127:        {service.Invalid, false, "a program or library is missing"},
 	190:        {service.Running, true, "degraded"},
-	191:        {service.Failed, true, "something else has promoted it"},
+	191:        {service.Failed, true, "the resource was promoted outside solevip"},
 }
 
 func (c exitCode) state() service.State { return cmp.Or(meanings[c].state, service.Failed) }

@@ -42,7 +42,7 @@ func TestCheck(t *testing.T) {
 		{"ethmonitor", options{"interface": "lo"}, "warning name: ethmonitor may call Pacemaker's attrd_updater"},
 		{"anything", nil, "error options.binfile: anything needs the option binfile"},
 		{"anything", options{"BinFile": "x"}, `error options.BinFile: anything has no option "BinFile"; did you mean binfile?`},
-		{"Dummy", options{"colour": "x"}, "its options are fake, state"},
+		{"Dummy", options{"colour": "x"}, "the agent's options are fake, state"},
 		{"Dummy", options{"CRM_meta_timeout": "1"}, "is not an option"},
 		{"nginx", options{"client": "curl"}, "warning options.client: nginx does not document"},
 		{"nginx", options{"port": "http"}, "warning options.port"},

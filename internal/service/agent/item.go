@@ -55,7 +55,7 @@ func (it *item) Stop(ctx context.Context) error {
 	said, err := it.change(ctx, stop)
 	it.cleaned = err == nil || said.code.state() == service.Invalid
 	if err == nil && endNginxWorkers(ctx, it.spec.Agent) {
-		it.env.Note("ended the workers of an nginx master that was killed")
+		it.env.Note("terminated the workers of an nginx master that was killed")
 	}
 	return err
 }
@@ -136,7 +136,7 @@ func (it *item) unobservable(ctx context.Context, do action, why string) service
 			return service.Result{State: service.Invalid, Why: why}
 		}
 	}
-	return service.Result{State: service.Unknown, Why: "it may still run, but the agent can't check that: " + why}
+	return service.Result{State: service.Unknown, Why: "the resource may still be running, but the agent can't check that: " + why}
 }
 
 // mistake returns the first reason for which [Check] refuses the item, as an [unusable]. Any other

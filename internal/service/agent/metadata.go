@@ -35,7 +35,7 @@ type parameter struct {
 func parseMetaData(text string) (Description, error) {
 	begin := strings.Index(text, "<resource-agent")
 	if begin < 0 {
-		return Description{}, errors.New("it has no resource-agent element")
+		return Description{}, errors.New("the XML has no resource-agent element")
 	}
 	var document struct {
 		Parameters []parameter `xml:"parameters>parameter"`
@@ -51,7 +51,7 @@ func parseMetaData(text string) (Description, error) {
 		return Description{}, err
 	}
 	if len(document.Actions) == 0 { // an element that was not closed may hide them, and promote with them
-		return Description{}, errors.New("it lists no actions")
+		return Description{}, errors.New("the XML lists no actions")
 	}
 	d := Description{parameters: map[string]parameter{}}
 	for _, p := range document.Parameters {

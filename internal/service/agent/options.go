@@ -51,9 +51,9 @@ func (d Description) checkOptions(a service.Agent) (findings []service.Finding) 
 
 func listOf(options []string) string {
 	if len(options) == 0 {
-		return "it has no options"
+		return "the agent has no options"
 	}
-	return "its options are " + strings.Join(options, ", ")
+	return "the agent's options are " + strings.Join(options, ", ")
 }
 
 // needed is false for a required option with a default, which the agent sets by itself.

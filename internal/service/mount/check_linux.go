@@ -30,7 +30,7 @@ func Check(ctx context.Context, spec service.Spec) []service.Finding {
 		return err
 	})
 	if err != nil {
-		return warning("device", "look at it as root, with lsblk -f", "the device could not be checked: %v", err)
+		return warning("device", "check the device as root, with lsblk -f", "the device could not be checked: %v", err)
 	}
 	return found
 }
@@ -55,24 +55,24 @@ func checkDevice(ctx context.Context, m service.Mount, v view) []service.Finding
 	var kind string
 	switch {
 	case !v.device.exists():
-		return []service.Finding{{Missing: true, Key: "device", What: m.Device + " doesn't exist on this node now", Remedy: "correct it, unless an item above makes it"}}
+		return []service.Finding{{Missing: true, Key: "device", What: m.Device + " doesn't exist on this node now", Remedy: "correct the device, unless an earlier service creates it"}}
 	case v.mounted != nil:
 		kind = v.mounted.FSType
 	case v.inUse():
-		return warning("device", "end that use; no node mounts it meanwhile", "%s", v.use())
+		return warning("device", "free the device; until then no node mounts it", "%s", v.use())
 	case !isReadable(v.device):
 		return nil
 	default:
 		var err error
 		if kind, err = blkid(ctx, "-o", "value", "-s", "TYPE", v.device.node); err != nil {
-			return warning("type", "look at it with lsblk -f", "the type could not be checked: %v", err)
+			return warning("type", "check the device with lsblk -f", "the type could not be checked: %v", err)
 		}
 	}
 	switch {
 	case kind == "":
 		return warning("device", useSharedDisk, "no file system was found on %s", m.Device)
 	case strings.HasSuffix(kind, "_member") || slices.Contains([]string{"swap", "crypto_LUKS", "drbd"}, kind):
-		return warning("device", useSharedDisk, "%s has %s, which is no file system", m.Device, kind)
+		return warning("device", useSharedDisk, "%s has %s, which is not a file system", m.Device, kind)
 	case !slices.Contains([]string{"", "auto", kind}, m.Type) && kind != "fuseblk":
 		return warning("type", "write type: "+kind, "%s has %s, not %s", m.Device, kind, m.Type)
 	}

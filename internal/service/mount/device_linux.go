@@ -21,7 +21,7 @@ type device struct {
 	number uint64
 }
 
-var errNoBlockDevice = errors.New("is no block device")
+var errNoBlockDevice = errors.New("is not a block device")
 
 func deviceAt(path string) (device, error) {
 	var st unix.Stat_t

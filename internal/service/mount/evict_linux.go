@@ -201,7 +201,7 @@ func (e *eviction) report() {
 // failure explains why the device is still in use.
 func (e *eviction) failure(v view) error {
 	if all := slices.Concat(e.obstacles, kernelUsers(v.path)); len(all) > 0 {
-		return errors.New("it stayed busy: " + list(all))
+		return errors.New("the file system is still busy: " + list(all))
 	}
 	if e.refused != nil {
 		return e.refused

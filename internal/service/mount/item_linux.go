@@ -29,7 +29,7 @@ func newItem(env service.Env, spec service.Spec) *item {
 	return &item{note: env.Note, notes: make(chan string, 1), turn: make(chan struct{}, 1), observer: observer{spec: spec}}
 }
 
-var errHangs = errors.New("the disk doesn't answer")
+var errHangs = errors.New("the disk is not responding")
 
 // inTurn calls f, and abandons it soon after ctx ends. No other call begins until f has returned,
 // so a dead disk costs one goroutine.

@@ -163,7 +163,7 @@ func TestFaults(t *testing.T) {
 		{"an error", "ext4", `mount -o remount,errors=remount-ro "$MNT"; echo test >/sys/fs/ext4/${DEV##*/}/trigger_fs_error`, "see dmesg"},
 		{"ext4 shut down", "ext4", `xfs_io -x -c shutdown "$MNT"`, "shut down"},
 		{"xfs shut down", "xfs", `xfs_io -x -c shutdown "$MNT"`, "shut down"},
-		{"covered", "ext4", `mount -t tmpfs cover "$MNT"`, "cover is mounted over it"},
+		{"covered", "ext4", `mount -t tmpfs cover "$MNT"`, "cover is mounted on top of the file system"},
 		{"unmounted lazily", "ext4", `umount -l "$MNT"`, "is in use"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

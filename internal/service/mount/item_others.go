@@ -25,5 +25,5 @@ func (item) Look(context.Context, service.State) service.Result {
 
 // Check warns that nothing was checked.
 func Check(context.Context, service.Spec) []service.Finding {
-	return []service.Finding{{What: errNeedsLinux.Error(), Remedy: "check the file on a member"}}
+	return []service.Finding{{What: errNeedsLinux.Error(), Remedy: "check the configuration on a member"}}
 }

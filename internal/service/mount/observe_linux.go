@@ -74,7 +74,7 @@ func (o *observer) look(ctx context.Context, expected service.State) (service.Re
 	case v.refusal != nil && !o.started && !o.owesStop:
 		return service.Result{State: service.Invalid, Why: v.refusal.What}, nil
 	case expected == service.Running:
-		return service.Result{State: service.Stopped, Why: "it is not mounted"}, nil
+		return service.Result{State: service.Stopped, Why: "the file system is not mounted"}, nil
 	}
 	o.started, o.owesStop = false, false
 	// A tag is not judged, because only a search of all disks would prove that none has it.
@@ -211,7 +211,7 @@ func (v view) wrongPath() *service.Finding {
 		return refusal("path", correctOrFree, "another file system is mounted at %s: %s (%s)", v.path, other[0].Source, other[0].FSType)
 	}
 	if info, err := os.Stat(v.path); err == nil && !info.IsDir() || errors.Is(err, unix.ENOTDIR) {
-		return refusal("path", remedy, "%s is no directory", v.path)
+		return refusal("path", remedy, "%s is not a directory", v.path)
 	}
 	return nil
 }
@@ -225,7 +225,7 @@ func (v view) fault(readOnly bool) string {
 	case v.device.vanished():
 		return "the device " + v.device.node + " has vanished"
 	case len(cover) > 0:
-		return cover[0].Source + " is mounted over it"
+		return cover[0].Source + " is mounted on top of the file system"
 	case isShutDown(m):
 		return "the file system has shut down; see dmesg"
 	case readOnly || slices.Contains([]string{"erofs", "iso9660", "squashfs"}, m.FSType):

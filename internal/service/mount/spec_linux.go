@@ -16,7 +16,7 @@ var systemPaths = []string{
 }
 
 const (
-	useOtherKind  = "use the agent Filesystem for what is no block device"
+	useOtherKind  = "use the agent Filesystem for anything but a block device"
 	useSharedDisk = "name the shared disk; lsblk -f lists all"
 	correctOrFree = "correct the device or the path; if both are right, move the group away first, or unmount what was mounted by hand"
 )
@@ -28,7 +28,7 @@ func refusal(key, remedy, format string, args ...any) *service.Finding {
 // unsupported refuses what is no mount of a block device, or returns nil.
 func unsupported(m service.Mount) *service.Finding {
 	if udevLink(m.Device) == "" && (!filepath.IsAbs(m.Device) || strings.HasPrefix(m.Device, "//")) {
-		return refusal("device", useOtherKind, "%s is no path of a block device, UUID= or LABEL=", m.Device)
+		return refusal("device", useOtherKind, "%s is not the path of a block device, UUID= or LABEL=", m.Device)
 	}
 	for _, option := range []string{"bind", "rbind", "move", "remount", "loop", "offset", "sizelimit", "X-mount.subdir"} {
 		if hasOption(m.Options, option) {

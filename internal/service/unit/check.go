@@ -21,17 +21,17 @@ const maxName = 255
 func CheckName(name string) error {
 	switch suffix := path.Ext(name); {
 	case len(name)+len(".d") > maxName || !validName.MatchString(name):
-		return errors.New("it is not the name of a unit")
+		return errors.New("not a valid unit name")
 	case strings.HasSuffix(name, "@"+suffix):
-		return errors.New("it is a template; name an instance after the @")
+		return errors.New("the unit is a template; name an instance after the @")
 	case name == "solevip.service":
-		return errors.New("it is solevip's own unit")
+		return errors.New("solevip can't manage its own unit")
 	case suffix == ".target":
 		return errors.New("a target doesn't show whether its units run; list those units instead")
 	case suffix == ".mount" || suffix == ".automount":
-		return errors.New("systemd can't unmount a busy file system; use a mount item instead")
+		return errors.New("systemd can't unmount a busy file system; use a mount entry instead")
 	case !slices.Contains([]string{".service", ".socket", ".timer", ".path"}, suffix):
-		return errors.New("only a service, a socket, a timer or a path can be an item")
+		return errors.New("only service, socket, timer and path units are supported")
 	}
 	return nil
 }
@@ -59,13 +59,13 @@ var doesNothing = regexp.MustCompile(`^ExecStart=\{ path=(\S*/)?true ;.*\n$`)
 func (s status) obstacle(ctx context.Context) service.Finding {
 	switch {
 	case s.missing():
-		return absence("it is not installed", "install it, or correct the name")
+		return absence("the unit is not installed", "install it, or correct the name")
 	case s.p["LoadState"] == "masked":
-		return absence("it is masked", "run systemctl unmask "+s.id())
+		return absence("the unit is masked", "run systemctl unmask "+s.id())
 	case !s.loaded():
-		return absence("systemd can't load it", "see systemctl status "+s.id())
+		return absence("systemd can't load the unit", "see systemctl status "+s.id())
 	case s.p["Type"] == "oneshot" && s.p["RemainAfterExit"] != "yes":
-		return refusal("it is a oneshot that never counts as running", "list its timer, or add RemainAfterExit=yes with systemctl edit "+s.id())
+		return refusal("the unit is a oneshot that never counts as running", "list its timer, or add RemainAfterExit=yes with systemctl edit "+s.id())
 	}
 	return s.offLimits(ctx)
 }
@@ -75,13 +75,13 @@ func (s status) obstacle(ctx context.Context) service.Finding {
 func (s status) offLimits(ctx context.Context) service.Finding {
 	switch {
 	case s.p["RefuseManualStart"] == "yes" || s.p["RefuseManualStop"] == "yes":
-		return refusal("it refuses to be started or stopped by systemctl", "list the unit that pulls it in")
+		return refusal("the unit refuses to be started or stopped by systemctl", "list the unit that pulls it in")
 	case strings.Contains(s.p["DropInPaths"], "/solevip.conf") && slices.Contains(s.p.List("After"), "solevip.service"):
-		return refusal("it is the server of a group's database, and must run on every member", "remove it from services")
+		return refusal("the unit is the server of a group's database, and must run on every member", "remove it from services")
 	case slices.Contains(slices.Concat(s.p.List("RequiredBy"), s.p.List("BoundBy"), s.p.List("ConsistsOf")), daemonUnit()):
-		return refusal("its stop would stop solevip, too", "remove that dependency with systemctl edit "+daemonUnit())
+		return refusal("stopping the unit would stop solevip, too", "remove that dependency with systemctl edit "+daemonUnit())
 	case s.p["Type"] == "oneshot" && s.p["ConsistsOf"] != "" && doesNothing.MatchString(s.startCommands(ctx)):
-		return refusal("its work runs in other units, which would start on every node", "list those instead: "+s.p["ConsistsOf"])
+		return refusal("the unit only wraps other units, which would start on every node", "list those instead: "+s.p["ConsistsOf"])
 	}
 	return service.Finding{}
 }
@@ -93,14 +93,14 @@ func Check(ctx context.Context, name string, listed ...string) []service.Finding
 	}
 	s, err := resolve(ctx, name)
 	if err != nil {
-		return []service.Finding{{What: "it was not checked: " + err.Error()}}
+		return []service.Finding{{What: "the unit was not checked: " + err.Error()}}
 	}
 	if f := s.obstacle(ctx); f.Refuses {
 		return []service.Finding{f}
 	}
 	for _, other := range s.p.List("Names") {
 		if other != name && slices.Contains(listed, other) {
-			return []service.Finding{refusal("it is the same unit as "+other, "list it once")}
+			return []service.Finding{refusal("the unit is the same as "+other, "list it once")}
 		}
 	}
 	return s.warnings(ctx, name, listed)
@@ -109,23 +109,23 @@ func Check(ctx context.Context, name string, listed ...string) []service.Finding
 func (s status) warnings(ctx context.Context, name string, listed []string) (found []service.Finding) {
 	warn := func(what, remedy string) { found = append(found, service.Finding{What: what, Remedy: remedy}) }
 	if s.id() != name {
-		warn("it is an alias, which systemctl disable may remove", "write "+s.id())
+		warn("the unit is an alias, which systemctl disable may remove", "write "+s.id())
 	}
 	if s.enabled() {
-		warn("it is enabled, so each boot starts the units that it depends on, mounts included, on a backup too", "run systemctl disable "+s.id())
+		warn("the unit is enabled, so each boot starts the units that it depends on, mounts included, on a backup too", "run systemctl disable "+s.id())
 	}
 	if s.p["RemainAfterExit"] == "yes" && s.p["Type"] != "oneshot" {
-		warn("it counts as running after its processes have died (RemainAfterExit=yes)", "give the group a check with holder_only")
+		warn("the unit counts as running after its processes have died (RemainAfterExit=yes)", "give the group a check with holder_only")
 	}
 	triggers, _ := show(ctx, s.p.List("TriggeredBy")...)
 	for _, t := range triggers {
 		if (t.active() || t.enabled()) && !t.gated() && !slices.Contains(listed, t.id()) {
-			warn(t.id()+" tries to start it on a backup, too", "list that unit instead, or run systemctl disable --now "+t.id())
+			warn(t.id()+" tries to start the unit on a backup, too", "list that unit instead, or run systemctl disable --now "+t.id())
 		}
 	}
 	later, _ := afterDaemon(ctx)
 	if other := s.follows(later); other != "" {
-		warn("at shutdown it stops before the group is handed over, because it is ordered after "+other, "remove that from After= with systemctl edit --full "+s.id())
+		warn("at shutdown the unit stops before the group is handed over, because it is ordered after "+other, "remove that from After= with systemctl edit --full "+s.id())
 	}
 	return found
 }

@@ -70,10 +70,10 @@ func awaitStart(ctx context.Context, s status, errStart error) error {
 		case errStart != nil:
 			return errStart
 		default:
-			return errors.New("it ended at once, or one of its conditions is not met" + s.seeJournal())
+			return errors.New("the unit exited at once, or one of its conditions is not met" + s.seeJournal())
 		}
 		if !sleep(ctx, settleTime) {
-			return fmt.Errorf("its start did not finish: %w%s", context.Cause(ctx), s.seeJournal())
+			return fmt.Errorf("the unit did not finish starting: %w%s", context.Cause(ctx), s.seeJournal())
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 	case s.active():
 		return service.Result{State: service.Running}, nil
 	case !s.down(), s.hasJob() && (open || !s.gated()): // a closed gate makes a job harmless, as at boot
-		return service.Result{State: service.Changing, Why: "it is " + s.phase()}, nil
+		return service.Result{State: service.Changing, Why: "the unit is " + s.phase()}, nil
 	case open && expected == service.Stopped && it.m.gates.close(s.id()) == nil:
 		return it.look(ctx, expected)
 	}
@@ -153,7 +153,7 @@ func (it *item) look(ctx context.Context, expected service.State) (r service.Res
 	case f.Refuses && !it.stopped:
 		return service.Result{State: service.Invalid, Why: f.What}, nil
 	case why == "" && expected == service.Running:
-		why = "it ended, or was stopped" + s.seeJournal()
+		why = "the unit exited, or was stopped" + s.seeJournal()
 	}
 	return service.Result{State: service.Stopped, Why: why}, nil
 }
@@ -183,5 +183,5 @@ func remains(units []status) (string, error) {
 	if len(pids) == 0 {
 		return "", err
 	}
-	return "it left " + nameProcesses(pids), nil
+	return "the unit left behind " + nameProcesses(pids), nil
 }

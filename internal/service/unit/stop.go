@@ -64,7 +64,7 @@ func (st *stop) step(ctx context.Context, s status) error {
 	wasOpen := st.it.m.gates.isOpen(s.id())
 	errGate := st.it.m.gates.close(s.id())
 	if errGate == nil && wasOpen && s.idle() {
-		return errors.New("it may have started before its gate was closed")
+		return errors.New("the unit may have started before solevip blocked further starts")
 	}
 	units, err := st.it.withParts(ctx, s)
 	if err != nil {
@@ -92,7 +92,7 @@ func (st *stop) step(ctx context.Context, s status) error {
 	}
 	st.resetFailed(ctx, s)
 	if errGate != nil {
-		st.it.env.Note("it can still be started by hand: " + errGate.Error())
+		st.it.env.Note("the unit can still be started by hand: " + errGate.Error())
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (st *stop) terminate(units []status) {
 	}
 	st.signalled = true
 	if names := signal(units, syscall.SIGTERM); names != "" {
-		st.it.env.Note("ended " + names + ", which the unit had left running")
+		st.it.env.Note("terminated " + names + ", which the unit had left running")
 	}
 }
 
@@ -142,7 +142,7 @@ func (st *stop) terminate(units []status) {
 func (st *stop) resetFailed(ctx context.Context, s status) {
 	if s.failed() {
 		if st.asked && !st.signalled {
-			st.it.env.Note("it did not stop cleanly: " + s.failure(ctx))
+			st.it.env.Note("the unit did not stop cleanly: " + s.failure(ctx))
 		}
 		_, _ = systemctl.Run(ctx, "reset-failed", "--", s.id())
 	}

@@ -233,6 +233,6 @@ func (t *Table) protectOthers(bound netip.Prefix, index int) {
 	}
 	t.promoting[index] = true
 	if err := t.settings.PromoteSecondaries(t.conn.Name(index)); err != nil {
-		t.log.Warn("when this address goes, the kernel may take others of its network along", "address", bound, "error", err)
+		t.log.Warn("when this VIP is removed, the kernel may also remove other addresses of the same subnet", "address", bound, "error", err)
 	}
 }

@@ -78,7 +78,7 @@ func (c *Cleaner) EndInBackground(groups []*Group) error {
 	c.deletions.Go(func() {
 		defer close(d.done)
 		if d.err = c.conntrack.deleteFlows(gone); d.err != nil {
-			c.log.Warn("tracked connections are left; they are deleted before the addresses come up again", "error", d.err)
+			c.log.Warn("conntrack entries not deleted; retrying before the VIPs come up again", "error", d.err)
 		}
 	})
 	return nil
@@ -131,7 +131,7 @@ func (c *Cleaner) destroySockets(groups []*Group) (left []*Group, gone map[subje
 	}
 	killed, err := c.destroy(gone)
 	if killed > 0 {
-		c.log.Info("connections destroyed", "count", killed)
+		c.log.Info("terminated connections to the VIP", "count", killed)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -76,11 +76,11 @@ func (s *Sockets) at(addrs []netip.Addr, port uint16) ([]sockdiag.Socket, error)
 func Try() error {
 	const loopback = 1 // its index in every namespace
 	if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: loopback}}); err != nil {
-		return fmt.Errorf("loopback interface for a trial: %w", err)
+		return fmt.Errorf("loopback interface for a test: %w", err)
 	}
 	c, err := net.DialUDP("udp4", nil, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9})
 	if err != nil {
-		return fmt.Errorf("socket for a trial: %w", err)
+		return fmt.Errorf("socket for a test: %w", err)
 	}
 	defer c.Close()
 	s, err := DialSockets()
@@ -90,10 +90,10 @@ func Try() error {
 	defer s.Close()
 	n, err := s.destroy(func(a netip.Addr, _ int) bool { return a.IsLoopback() })
 	if err == nil && n == 0 {
-		err = errors.New("it lists no sockets")
+		err = errors.New("the kernel lists no sockets")
 	}
 	if err != nil {
-		return fmt.Errorf("the kernel can't end the connections of an address that has moved (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG, CONFIG_INET_DIAG_DESTROY): %w", err)
+		return fmt.Errorf("the kernel can't terminate connections to a VIP that has moved (CONFIG_INET_DIAG, CONFIG_INET_UDP_DIAG, CONFIG_INET_DIAG_DESTROY): %w", err)
 	}
 	return nil
 }

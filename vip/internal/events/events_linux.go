@@ -99,7 +99,7 @@ func (w *Watcher) Watch(ctx context.Context, f Filter) <-chan struct{} {
 		err = errors.Join(err, tables.JoinGroup(nftablesGroup))
 	}
 	if w.joined.Store(err == nil); err != nil {
-		w.log.Error("changes of addresses and firewall are not reported; they are still found when looked for", "err", err)
+		w.log.Error("can't subscribe to address and firewall changes; polling for them instead", "err", err)
 	}
 	signal() // changes before the subscription were not seen
 

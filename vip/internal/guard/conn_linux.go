@@ -17,7 +17,7 @@ import (
 )
 
 // ErrGone says that a transaction named an element, set or table that no longer exists.
-var ErrGone = errors.New("guard element is gone")
+var ErrGone = errors.New("the VIP's entry in the nftables guard is gone")
 
 // conn sends transactions and queries to nftables. It remembers nothing about the tables' content.
 type conn struct {

@@ -119,7 +119,7 @@ func (g *Guard) Start(p Plan, tracking func() bool) (adopted bool, err error) {
 
 func (g *Guard) adopt() (err error) {
 	if g.former, err = g.readFormer(); err != nil {
-		g.log.Warn("can't read what an earlier daemon guarded; addresses that only it knew are not removed", "err", err)
+		g.log.Warn("can't read the previous daemon's nftables guard; VIPs that are no longer configured are not removed", "err", err)
 	}
 	if err := g.ports.adoptHolds(g.plan().Guarded); err != nil {
 		return err
@@ -183,7 +183,7 @@ func (g *Guard) Install() error {
 	}
 	install := g.update
 	if copied {
-		g.log.Warn("the firewall has loaded a saved copy of the guard, which is replaced; solevip doctor finds the file", "table", g.Table())
+		g.log.Warn("the firewall loaded a saved copy of the nftables guard; replacing it; solevip doctor finds the file", "table", g.Table())
 		install = g.replace
 	}
 	if err := install(g.plan()); err != nil {
@@ -211,7 +211,7 @@ func (g *Guard) update(p Plan) error {
 	g.addContent(&b)
 	if err := g.conn.commit(&b); err != nil {
 		return fmt.Errorf("nftables table %s: %w (the kernel needs nftables for inet and arp with fib: CONFIG_NF_TABLES_INET, "+
-			"CONFIG_NF_TABLES_ARP, CONFIG_NFT_FIB_INET; a table of that name that isn't ours goes by: nft delete table inet %[1]s; nft delete table arp %[1]s)",
+			"CONFIG_NF_TABLES_ARP, CONFIG_NFT_FIB_INET; to remove another program's table of that name: nft delete table inet %[1]s; nft delete table arp %[1]s)",
 			g.Table(), err)
 	}
 	return g.recordBaseline()
@@ -352,7 +352,7 @@ func (g *Guard) guardNAT() error {
 	err := g.conn.commit(&b)
 	if g.guardsNAT = err == nil; err != nil {
 		g.retryNAT = now + natRetryPause
-		g.log.Warn("connections that NAT rules translate are not guarded: if this daemon dies, containers may go on answering for the addresses",
+		g.log.Warn("connections that NAT rules translate are not guarded: if this daemon dies, containers may keep answering on the VIPs",
 			"error", fmt.Errorf("nftables table %s: %w", g.Table(), err), "needs", "CONFIG_NFT_CT")
 	}
 	return g.recordBaseline()

@@ -142,7 +142,7 @@ func (d *Detector) Probe(targets []Target) (failures []Failure) {
 			}
 		}
 		if err := d.send(t.Addr, on); err != nil {
-			failures = append(failures, Failure{t.Group, fmt.Errorf("question who has %v: %w", t.Addr, err)})
+			failures = append(failures, Failure{t.Group, fmt.Errorf("duplicate address probe for %v: %w", t.Addr, err)})
 		}
 	}
 	return failures
@@ -201,7 +201,7 @@ func (d *Detector) receiveARP(ctx context.Context, report Report) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			return fmt.Errorf("ARP is not heard: %w", err)
+			return fmt.Errorf("can't receive ARP: %w", err)
 		}
 		if addr, mac, ok := readARP(packet[:length]); ok {
 			d.handleReply(location{addr, from.(*unix.SockaddrLinklayer).Ifindex}, mac, report)
@@ -217,7 +217,7 @@ func (d *Detector) receiveAdvertisements(ctx context.Context, report Report) err
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			return fmt.Errorf("neighbour advertisements are not heard: %w", err)
+			return fmt.Errorf("can't receive neighbour advertisements: %w", err)
 		}
 		index, hops := readControl(control[:c])
 		if addr, mac, ok := readAdvertisement(message[:length]); ok && hops == hopLimit {
@@ -292,7 +292,7 @@ func (d *Detector) probeForProxy(at location) {
 	}
 	d.expect(location{header.DummyAddress, at.index}, Target{})
 	if err := d.send(header.DummyAddress, rtnl.LinkOf(on.Attrs())); err != nil {
-		d.log.Debug("no question whether a router has proxy ARP", "interface", on.Attrs().Name, "error", err)
+		d.log.Debug("proxy ARP probe not sent", "interface", on.Attrs().Name, "error", err)
 	}
 }
 

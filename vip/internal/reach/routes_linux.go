@@ -63,7 +63,7 @@ func (r *Routes) ToClients(prefix netip.Prefix, verb, name string, indices ...in
 	return problem.Problem{
 		Code:   problem.NoRouteToClients,
 		What:   fmt.Sprintf("%v %s on %s, which has %s: no route leads to clients in %v", prefix.Addr(), verb, name, have, prefix.Masked()),
-		Remedy: "give " + name + " an address there, or correct the address in the file",
+		Remedy: "give " + name + " an address there, or correct the VIP in the configuration",
 	}, nil
 }
 

@@ -136,7 +136,7 @@ func (m *Manager) setRoute(g *Group, r Route, have Snapshot) error {
 		err = m.conn.Handle().RouteAdd(n)
 	}
 	if errors.Is(err, unix.EEXIST) {
-		err = errors.New("there is another route to it in the same table with the same metric; give one of them another metric")
+		err = errors.New("another route has the same destination, table and metric; give one of them another metric")
 	}
 	if err != nil {
 		return fmt.Errorf("%v: %w", r, err)
@@ -269,7 +269,7 @@ func (m *Manager) recordOptional(g *Group, r Route, err error) (waited bool) {
 		Remedy: "bring its interface up, or correct the route",
 	})
 	if !waited {
-		m.log.Info("optional route waits until it can be set", "group", g.name, "error", err)
+		m.log.Info("optional route can't be set yet; retrying", "group", g.name, "error", err)
 	}
 	return waited
 }
