@@ -77,7 +77,7 @@ func showDaemon(ctx context.Context, out io.Writer, l *lab.Lab, node string) {
 
 func orNobody(holders []string) string {
 	if len(holders) == 0 {
-		return "no node"
+		return "nobody"
 	}
 	return strings.Join(holders, " and ")
 }
