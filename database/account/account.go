@@ -114,7 +114,7 @@ func (s *Store) update(change func(*record)) error {
 		return err
 	}
 	if err := durable.WriteFile(s.path, after); err != nil {
-		return fmt.Errorf("keep the replication password: %w", err)
+		return fmt.Errorf("save the replication password: %w", err)
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ type Admitter interface {
 func (s *Store) Admit(node string, seen netip.Addr, m Message, accept func()) (Message, error) {
 	member := s.member(node)
 	if member.Node == "" {
-		return Message{}, fmt.Errorf("%s is no member of the group", node)
+		return Message{}, fmt.Errorf("%s is not a member of the group", node)
 	}
 	if m == (Message{}) || m.Room {
 		return s.answer(member), nil
@@ -85,7 +85,7 @@ func (r *record) addSources(member database.Peer, sources ...netip.Addr) {
 	}
 }
 
-var errNoPassword = errors.New("this node lacks the replication password")
+var errNoPassword = errors.New("the replication password has not reached this node yet")
 
 // LogIn calls try with a password, which may be empty for none. While the server refuses, it tries
 // the one in the file, and then asks the server's node to admit this one.
@@ -136,11 +136,11 @@ func (s *Store) due(peer database.Peer) (node string, due bool) {
 func (s *Store) AskForRoom(ctx context.Context, server netip.AddrPort) error {
 	i := slices.IndexFunc(s.o.Members, func(m database.Peer) bool { return m.Address == server })
 	if i < 0 || !s.Shared() {
-		return fmt.Errorf("no node can be asked for room at %s", server)
+		return fmt.Errorf("no node can be asked to free a connection slot at %s", server)
 	}
 	answer, err := s.ask(ctx, s.o.Members[i].Node, Message{Room: true})
 	if err == nil && !answer.Room {
-		return fmt.Errorf("%s has made no room", s.o.Members[i].Node)
+		return fmt.Errorf("%s could not free a connection slot", s.o.Members[i].Node)
 	}
 	return err
 }
@@ -210,7 +210,7 @@ func (s *Store) Obstacle(ctx context.Context, hosts []string) error {
 	for _, host := range hosts {
 		found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		if !slices.ContainsFunc(found, func(at netip.Addr) bool { return slices.Contains(sources, bare(at)) }) {
-			return fmt.Errorf("%s replicates with it, and is no member; give that replica an account of its own", host)
+			return fmt.Errorf("%s replicates with that account, and is not a member; give that replica an account of its own", host)
 		}
 	}
 	return nil

@@ -62,10 +62,10 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 	case secret.Password == "":
 		p.Text, p.Mendable = "the replication password is missing from "+s.path+", and no member has sent it yet", true
 		if is.Writer {
-			p.Remedy, p.Verb = "if this lasts, make a new one", "init"
+			p.Remedy, p.Verb = "if this persists, create a new password", "init"
 		}
 	case is.Differs:
-		p.Text, p.Mendable = "the replication account lacks the present password, address or TLS rule of a member", true
+		p.Text, p.Mendable = "the replication account doesn't match a member's current password, address or TLS requirement", true
 	default:
 		return nil
 	}
@@ -73,7 +73,7 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 }
 
 // CertificateRemedy is what to do about a rule that asks members for a certificate.
-const CertificateRemedy = "write cert_file and key_file under database.replication_tls, and reload"
+const CertificateRemedy = "set cert_file and key_file under database.replication_tls, and reload"
 
 // Postponed is the caution of a setup that leaves the password in its table.
 func Postponed(why error) []database.Problem {

@@ -28,7 +28,7 @@ func (e Exchange) open() (*os.Root, error) {
 		if user, _ := ownerIn(info); user == owner {
 			return root, nil
 		}
-		err = fmt.Errorf("%s has another owner than %s", e.Data, e.main)
+		err = fmt.Errorf("%s has a different owner than %s", e.Data, e.main)
 	}
 	return nil, errors.Join(err, root.Close())
 }
@@ -203,7 +203,7 @@ func copyFile(from *os.Root, name string, to *os.Root, as string) error {
 	defer in.Close()
 	info, err := in.Stat()
 	if err != nil || !info.Mode().IsRegular() {
-		return cmp.Or(err, fmt.Errorf("%s is no regular file", name))
+		return cmp.Or(err, fmt.Errorf("%s is not a regular file", name))
 	}
 	out, err := to.OpenFile(as, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

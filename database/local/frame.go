@@ -86,7 +86,7 @@ func (u *Unframed) next() {
 	case u.left == 0:
 		u.Err = io.EOF
 	case u.left > longestFrame:
-		u.Err = errors.New("this is no copy of a database")
+		u.Err = errors.New("the stream is not a base backup")
 	}
 }
 
@@ -106,10 +106,10 @@ func (u *Unframed) Header(h any) error {
 // ReadHeader reads the first part of a stream. The rest is a stream of [Framed], too.
 func ReadHeader(from io.Reader, h any) error {
 	if err := (&Unframed{From: from}).Header(h); err != nil {
-		return fmt.Errorf("receive the copy: %w", err)
+		return fmt.Errorf("receive the base backup: %w", err)
 	}
 	return nil
 }
 
 // Receiving names the phase in which a stream arrives.
-const Receiving = "the copy arrives"
+const Receiving = "receiving the base backup"

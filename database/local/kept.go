@@ -46,8 +46,8 @@ func (e Exchange) Kept() []database.Problem {
 	}
 	return []database.Problem{{
 		Code:   problem.WritesKept,
-		Text:   "solevip kept what the writer may lack: " + strings.Join(names, ", "),
-		Remedy: "look whether any of it is needed, enter that at the writer, then delete it",
+		Text:   "solevip saved data that may be missing on the primary: " + strings.Join(names, ", "),
+		Remedy: "check whether any of it is needed, apply that on the primary, then delete the saved files",
 		Kept:   true,
 	}}
 }
@@ -61,15 +61,15 @@ func IsOldData(path string) bool { return oldData.MatchString(path) }
 func describeKept(path string) string {
 	switch {
 	case IsOldData(path):
-		return "old data that a new copy replaced"
+		return "the data directory from before a rebuild"
 	case strings.HasSuffix(path, logsSuffix):
 		return "binary logs of the old data"
 	case filepath.Ext(path) == ".binlog":
 		return "removed transactions, as a binary log"
 	case strings.HasSuffix(path, NotArchived):
-		return "log files that the archive lacks; the writer has their commits"
+		return "WAL files that were never archived; the primary has their commits"
 	}
-	return "transactions of this server"
+	return "errant transactions"
 }
 
 // keptPaths lists what was kept, oldest first.

@@ -58,14 +58,14 @@ func (e Exchange) isOwn() bool {
 func (e Exchange) keepLink() error {
 	folder := filepath.Join(e.Fresh(), e.Linked)
 	if _, err := os.Readlink(folder); err == nil {
-		return fmt.Errorf("%s of the new data is a link, and must be a folder", e.Linked)
+		return fmt.Errorf("%s of the new data is a link, and must be a directory", e.Linked)
 	}
 	there, linked := e.behindLink()
 	if !linked {
 		return nil
 	}
 	if !there.isOwn() {
-		return fmt.Errorf("%s leads to %s, which must be a folder for it alone, with the same owner as the data", e.Linked, there.Data)
+		return fmt.Errorf("%s links to %s, which must be a dedicated directory with the same owner as the data directory", e.Linked, there.Data)
 	}
 	if err := there.removeAll(there.Fresh()); err != nil {
 		return err

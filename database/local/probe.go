@@ -32,10 +32,10 @@ func TestDisks(ctx context.Context, dirs []string) error {
 		select {
 		case <-p.done:
 			if p.err != nil {
-				return fmt.Errorf("a write to the disk of %s: %w", dir, p.err)
+				return fmt.Errorf("a test write to the disk of %s: %w", dir, p.err)
 			}
 		case <-ctx.Done():
-			return fmt.Errorf("a write to the disk of %s doesn't end: %w", dir, context.Cause(ctx))
+			return fmt.Errorf("a test write to the disk of %s hangs: %w", dir, context.Cause(ctx))
 		}
 	}
 	return nil

@@ -178,7 +178,7 @@ func (p Process) Kill(ctx context.Context) error {
 		case err != nil && !errors.Is(err, unix.EINTR):
 			return fmt.Errorf("wait for the end of process %d: %w", p.ID, err)
 		case ctx.Err() != nil:
-			return fmt.Errorf("process %d was killed and is still there: %w", p.ID, context.Cause(ctx))
+			return fmt.Errorf("process %d was killed but has not exited: %w", p.ID, context.Cause(ctx))
 		}
 	}
 }

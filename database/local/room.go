@@ -34,7 +34,7 @@ func LowDisks(dirs []string) []database.Problem {
 		return nil
 	}
 	return []database.Problem{{
-		Code: problem.DiskLow, Text: fmt.Sprintf("the disk of %s is nearly full: less than a tenth is free", dir), Remedy: "make room there", Warns: true,
+		Code: problem.DiskLow, Text: fmt.Sprintf("the disk of %s is nearly full: less than a tenth is free", dir), Remedy: "free up space on that disk", Warns: true,
 	}}
 }
 

@@ -184,7 +184,7 @@ func (e Exchange) fits(l Layout) error {
 			return err
 		}
 		if found := withPrefix(s.Dir, l.Prefix); len(found) > 0 && !slices.Contains(e.SpaceDirs(), filepath.Clean(s.Dir)) {
-			return fmt.Errorf("the tablespace %s needs the place of %s, which is no part of this server's data; move that away", s.Name, found[0])
+			return fmt.Errorf("the tablespace %s would overwrite %s, which is not part of this server's data; move that away", s.Name, found[0])
 		}
 		needs[s.Dir], needs[e.Data] = s.Bytes, needs[e.Data]-min(s.Bytes, needs[e.Data])
 	}
@@ -196,7 +196,7 @@ func (e Exchange) fits(l Layout) error {
 	for _, dir := range slices.Sorted(maps.Keys(needs)) {
 		disk, _ := diskOf(dir)
 		if room, _, err := Free(dir); err == nil && room < byDisk[disk] {
-			return fmt.Errorf("the disk of %s has %d MB left, and the copy needs %d MB beside the old data", dir, room>>20, byDisk[disk]>>20)
+			return fmt.Errorf("the disk of %s has %d MB left, and the base backup needs %d MB in addition to the old data", dir, room>>20, byDisk[disk]>>20)
 		}
 	}
 	return nil

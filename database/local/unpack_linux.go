@@ -33,11 +33,11 @@ func (e Exchange) Unpack(ctx context.Context, from io.Reader, program string, ar
 	}
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("receive the copy: %w", context.Cause(ctx))
+		return fmt.Errorf("receive the base backup: %w", context.Cause(ctx))
 	case in.Err != nil && in.Err != io.EOF:
-		return fmt.Errorf("the copy broke off: %w", in.Err)
+		return fmt.Errorf("the base backup was interrupted: %w", in.Err)
 	case err != nil:
-		return fmt.Errorf("unpack the copy: %w: %s", err, proc.Result{Output: out}.LastLine())
+		return fmt.Errorf("unpack the base backup: %w: %s", err, proc.Result{Output: out}.LastLine())
 	}
 	return nil
 }

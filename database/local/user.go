@@ -113,7 +113,7 @@ func openRegular(path string, flag int) (*os.File, error) {
 		return nil, err
 	}
 	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, errors.Join(fmt.Errorf("%s is no regular file", path), err, file.Close())
+		return nil, errors.Join(fmt.Errorf("%s is not a regular file", path), err, file.Close())
 	}
 	return file, nil
 }

@@ -37,7 +37,7 @@ func (s *Server) admitMembers(ctx context.Context) {
 	}
 	admit := s.with(func(c *session, ctx context.Context) error { return c.admit(ctx, members) })
 	if err := admit(ctx); err != nil && !errors.Is(err, database.ErrNotSetUp) {
-		s.o.Log.Info("the members got no accounts of their own, and use "+mysqlbase.Account, "err", err)
+		s.o.Log.Info("per-member replication accounts not created; the members use "+mysqlbase.Account, "err", err)
 	}
 }
 
@@ -78,5 +78,5 @@ func (s *Server) mendAccount(ctx context.Context, c *session, f facts) error {
 	if err != nil || !outdated || !f.replica.receives() || f.replica["seconds_behind_master"] != "0" {
 		return err
 	}
-	return s.Follow(ctx, database.Peer{Node: "the writer", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
+	return s.Follow(ctx, database.Peer{Node: "the primary", Address: f.replica.source()}, f.set["rpl_semi_sync_slave_enabled"] == "ON")
 }

@@ -156,7 +156,7 @@ func (s *Server) callRoll(ctx context.Context, members []database.Peer, oust boo
 		return err
 	}
 	if f.process != before.process || f.clients() != before.clients() {
-		return errors.New("replicas came or went while the members were asked")
+		return errors.New("replicas connected or disconnected while the members were queried")
 	}
 	hosts, err := c.replicaHosts(ctx)
 	if err != nil {
@@ -168,7 +168,7 @@ func (s *Server) callRoll(ctx context.Context, members []database.Peer, oust boo
 		if len(a.readers) > 0 && len(now.members) < f.clients() {
 			now.members = append(now.members, a)
 		} else if !a.assumed {
-			return errors.New("the connection of " + r.Node + " changed while it was asked")
+			return errors.New("the replication connection of " + r.Node + " changed during the check")
 		}
 	}
 	if oust && f.clients() > len(now.members) {

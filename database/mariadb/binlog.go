@@ -86,20 +86,20 @@ func (b binlog) problems(f facts) []database.Problem {
 	if b.off {
 		p := database.Problem{
 			Code:   problem.NoLog,
-			Text:   "the server has switched its binary log off after an error: nothing is replicated, and no commit waits",
-			Remedy: "remove the cause that its error log names, and restart it",
+			Text:   "the database server turned its binary log off after an error: commits are no longer replicated",
+			Remedy: "fix the cause shown in the server's error log, and restart the server",
 			Breaks: true, Gap: f.replica == nil,
 		}
 		if f.set["log_bin"] != "ON" {
-			p.Text, p.Remedy, p.Gap = "log_bin is OFF: nothing can be replicated", "write log_bin = ON into the server's file and restart it", f.open()
+			p.Text, p.Remedy, p.Gap = "log_bin is OFF: nothing can be replicated", "set log_bin = ON in the server's option file, and restart the server", f.open()
 		}
 		out = append(out, p)
 	}
 	if b.reset {
 		out = append(out, database.Problem{
 			Code:   problem.WritesLeftOut,
-			Text:   "the binary log was reset: it uses its GTIDs again, so a replica would leave out new writes",
-			Remedy: "solevip db rebuild on each other member",
+			Text:   "the binary log was reset: GTIDs are being reused, so a replica would skip new writes",
+			Remedy: "run solevip db rebuild on each other member",
 			Breaks: true, Gap: true,
 		})
 	}

@@ -29,7 +29,7 @@ func (s *Server) Close(ctx context.Context, patient bool) error {
 	return s.host.CloseOrKill(ctx, patient, s.closePolitely)
 }
 
-var errWaits = errors.New("a commit waits for a replica, and none answers")
+var errWaits = errors.New("a commit is waiting for a semi-sync acknowledgement, and no replica is responding")
 
 func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	c, err := s.session(ctx)
@@ -51,7 +51,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	}
 	if patient && f.waits() {
 		if _, off, _ := s.askLog(ctx, f, binlog{}); off { // the last look may have been too early
-			return errors.New("the server has switched its binary log off, so the partner lacks its last writes")
+			return errors.New("the database server turned its binary log off, so the synchronous standby is missing the last writes")
 		}
 	}
 	// Administrators write past read_only, so all sessions go. Those that come later can't write,
@@ -60,7 +60,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		n, err := c.cutOff(ctx, before)
 		if err == nil && n > 0 {
-			return false, fmt.Errorf("%d sessions don't end", n)
+			return false, fmt.Errorf("%d client sessions could not be terminated", n)
 		}
 		return !patient || !errors.Is(err, errWaits), err
 	})

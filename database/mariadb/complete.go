@@ -40,7 +40,7 @@ func (s *Server) Complete(ctx context.Context) (database.State, error) {
 		return database.State{}, err
 	}
 	if now := s.life(f); now != life {
-		return database.State{}, errors.New("the replica lost what it had received: its server or its threads were started anew meanwhile")
+		return database.State{}, errors.New("the replica lost its relay log: the server or its replication threads were restarted during the promotion")
 	}
 	return s.state(f), nil
 }
@@ -50,7 +50,7 @@ func (s *Server) applyAll(ctx context.Context, c *session, f facts) error {
 	receives, applies := f.replica["slave_io_running"] != "No", f.replica["slave_sql_running"] == "Yes"
 	if !receives && !applies {
 		if f.replica.left(f.set["gtid_slave_pos"]) {
-			return fmt.Errorf("the replica was stopped as a whole before it had applied what it received (%s of %s): the server throws the rest away when it starts",
+			return fmt.Errorf("both replication threads were stopped before the relay log was applied (applied %s, received %s); MariaDB discards the rest when replication restarts",
 				f.set["gtid_slave_pos"], f.replica["gtid_io_pos"])
 		}
 		return nil
@@ -88,7 +88,7 @@ const callTime = 50 * time.Millisecond
 func (c *session) stopReceiver(ctx context.Context, f facts) error {
 	abort := func() error {
 		if err := f.process.Disconnect(f.replica.source()); err != nil {
-			c.s.o.Log.Debug("the receiver's last call was not cut short", "err", err)
+			c.s.o.Log.Debug("could not interrupt the I/O thread's connection to the previous primary", "err", err)
 		}
 		return nil
 	}
@@ -115,9 +115,9 @@ func (c *session) applied(ctx context.Context) error {
 			err := c.Exec(ctx, "START SLAVE SQL_THREAD")
 			return err != nil, err
 		case r["slave_sql_running"] == "No":
-			return true, fmt.Errorf("the replica can't apply what it received (%s of %s): %w", now["at"], r["gtid_io_pos"], r.whyStopped())
+			return true, fmt.Errorf("the replica can't apply its relay log (applied %s, received %s): %w", now["at"], r["gtid_io_pos"], r.whyStopped())
 		}
-		return false, fmt.Errorf("the replica has applied %s of %s: %s", now["at"], r["gtid_io_pos"], r["slave_sql_running_state"])
+		return false, fmt.Errorf("the replica is still applying its relay log (applied %s, received %s): %s", now["at"], r["gtid_io_pos"], r["slave_sql_running_state"])
 	})
 }
 
@@ -125,5 +125,5 @@ func (r replica) whyStopped() error {
 	if text := r["last_sql_error"]; text != "" {
 		return private.Attach(errors.New(text), mysqlbase.ApplierMessage(r))
 	}
-	return errors.New("its applier was stopped")
+	return errors.New("the replication SQL thread was stopped")
 }

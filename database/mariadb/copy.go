@@ -60,7 +60,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	}
 	args, end, err := s.backupLogin(ctx)
 	if err != nil {
-		return fmt.Errorf("make a folder for mariadb-backup: %w", err)
+		return fmt.Errorf("create a directory for mariadb-backup: %w", err)
 	}
 	defer end()
 	args = append(args, "--backup", "--stream=mbstream", "--datadir="+row["datadir"], "--databases-exclude=lost+found")
@@ -69,9 +69,9 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	})
 	switch {
 	case out.Err != nil:
-		return fmt.Errorf("send the copy: %w", out.Err)
+		return fmt.Errorf("send the base backup: %w", out.Err)
 	case err != nil:
-		return fmt.Errorf("copy the data: mariadb-backup: %w", err)
+		return fmt.Errorf("take the base backup: mariadb-backup: %w", err)
 	}
 	return out.Close()
 }
@@ -149,7 +149,7 @@ func (s *Server) beginExchange(ctx context.Context) local.Exchange {
 	return s.exchange()
 }
 
-var errNoBackupProgram = errors.New("mariadb-backup isn't installed here: install the package mariadb-backup")
+var errNoBackupProgram = errors.New("mariadb-backup isn't installed: install the package mariadb-backup")
 
 // receive unpacks a copy.
 func receive(ctx context.Context, swap local.Exchange, from io.Reader) (h header, err error) {
@@ -177,10 +177,10 @@ func prepare(ctx context.Context, swap local.Exchange) error {
 	if err != nil {
 		return err
 	}
-	gauge.Work(ctx, "mariadb-backup prepares the copy")
+	gauge.Work(ctx, "preparing the base backup with mariadb-backup")
 	command := proc.Command{Path: program, Args: []string{"--no-defaults", "--prepare", "--target-dir=" + swap.Fresh()}, User: owner}
 	if err := runBackup(ctx, command); err != nil {
-		return fmt.Errorf("prepare the copy: %w", err)
+		return fmt.Errorf("prepare the base backup: %w", err)
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func dropLinks(dir *os.Root) error {
 			return err
 		}
 		if _, err := dir.Stat(strings.TrimSuffix(path, ".isl") + ".ibd"); err != nil {
-			return fmt.Errorf("the copy lacks a table from outside the data directory: %w", err)
+			return fmt.Errorf("the base backup is missing a table that is stored outside the data directory: %w", err)
 		}
 		return dir.Remove(path)
 	})

@@ -24,7 +24,7 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 	}
 	var steps []database.Step
 	if f.set["rpl_semi_sync_master_enabled"] == "ON" || f.set["rpl_semi_sync_slave_enabled"] == "ON" || f.set["rpl_semi_sync_master_timeout"] == mysqlbase.WaitForever {
-		steps = append(steps, database.Step{Text: "switch semi-synchronous replication off: commits wait for no replica", Do: s.with((*session).endSemiSync)})
+		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: s.with((*session).endSemiSync)})
 	}
 	if writer && f.set["read_only"] != "OFF" {
 		steps = append(steps, database.OpenStep(s))
@@ -99,7 +99,7 @@ func rewrite(path, was string, writer bool) []database.Step {
 		starts = "writable"
 	}
 	return []database.Step{{
-		Text: "rewrite " + path + ": the server starts " + starts + ", without the endless wait; other settings stay",
+		Text: "rewrite " + path + ": the server starts " + starts + ", without the unlimited semi-sync timeout; other settings stay",
 		Do:   func(context.Context) error { return setup.Put(path, text) },
 	}}
 }

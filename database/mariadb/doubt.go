@@ -42,9 +42,9 @@ func (s *Server) unconfirmed(f facts) string {
 	case !f.waits():
 		return ""
 	case d.strangers != d.confirmed:
-		return "another replica has acknowledged commits, and the partner hasn't confirmed them yet"
+		return "another replica has acknowledged commits, and the synchronous standby hasn't confirmed them yet"
 	case s.slipped(f):
-		return "somebody ended a commit's wait, as KILL QUERY and a client's time-out do, and the partner hasn't confirmed it yet"
+		return "a commit's semi-sync wait was interrupted (by KILL QUERY or a client timeout), and the synchronous standby hasn't confirmed that commit yet"
 	}
 	return ""
 }
@@ -89,7 +89,7 @@ func (s *Server) confirm(ctx context.Context, f facts, partner database.Peer) er
 		err = there.awaitReceived(ctx, written)
 	}
 	if err != nil {
-		return fmt.Errorf("partner %s hasn't confirmed %s: %w", partner.Node, written, err)
+		return fmt.Errorf("synchronous standby %s hasn't confirmed receipt of %s: %w", partner.Node, written, err)
 	}
 	confirmed()
 	return nil

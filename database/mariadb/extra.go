@@ -40,7 +40,7 @@ func (s *Server) extra(ctx context.Context, c *session, which, theirs position) 
 	out := &database.Extra{Positions: which.String()}
 	parts, err := c.extraParts(ctx, theirs)
 	if err != nil {
-		out.Detail = "they can't be shown: " + err.Error()
+		out.Detail = "the errant transactions can't be shown: " + err.Error()
 		return out
 	}
 	var lines, tables []string
@@ -58,9 +58,9 @@ func (s *Server) extra(ctx context.Context, c *session, which, theirs position) 
 	}
 	file, err := s.saveExtra(ctx, parts)
 	if err != nil {
-		s.o.Log.Warn("the extra transactions aren't saved", "err", err)
+		s.o.Log.Warn("could not save the errant transactions", "err", err)
 	} else {
-		out.Detail += "; all of it is in " + file
+		out.Detail += "; saved in full in " + file
 	}
 	return out
 }
@@ -98,7 +98,7 @@ func (c *session) extraParts(ctx context.Context, theirs position) ([]logged, er
 		}
 	}
 	if len(out) == 0 {
-		return nil, errors.New("the log doesn't reach back to them")
+		return nil, errors.New("the binary logs with these transactions were purged")
 	}
 	return out, nil
 }
@@ -156,7 +156,7 @@ func (s *Server) saveExtra(ctx context.Context, parts []logged) (string, error) 
 	}
 	program, err := exec.LookPath("mariadb-binlog")
 	if err != nil {
-		return "", errors.New("mariadb-binlog isn't installed here")
+		return "", errors.New("mariadb-binlog isn't installed")
 	}
 	c, err := s.session(ctx)
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 
 // Errors of a receiver that don't pass by themselves.
 var hopeless = map[string]string{
-	"1236": "the writer can't send what this server lacks: a new copy is needed: solevip db rebuild",
-	"1593": "it can't replicate from this server",
-	"1045": "the writer refuses the account for replication",
+	"1236": "the primary's binary logs don't have the transactions that this replica needs; rebuild the replica: solevip db rebuild",
+	"1593": "replication from the primary failed with a fatal error",
+	"1045": "the primary refuses the login of the replication account",
 }
 
 // errReplicaFiles is the answer of a server that can't read its relay log, or where it stood in it.
@@ -235,7 +235,7 @@ func (c *session) receives(ctx context.Context, isNew bool) error {
 			}
 		}
 		if r["slave_io_running"] != "Yes" {
-			return false, fmt.Errorf("the replica isn't connected: %s", text)
+			return false, fmt.Errorf("the replica isn't connected to the primary: %s", text)
 		}
 		now := beats["n"] + " " + r["gtid_io_pos"]
 		if before == "" {

@@ -28,13 +28,13 @@ func parsePosition(text string) (position, error) {
 		}
 		fields := strings.Split(part, "-")
 		if len(fields) != 3 {
-			return nil, fmt.Errorf("%q is no GTID", part)
+			return nil, fmt.Errorf("%q is not a GTID", part)
 		}
 		domain, err1 := strconv.ParseUint(fields[0], 10, 32)
 		server, err2 := strconv.ParseUint(fields[1], 10, 32)
 		number, err3 := strconv.ParseUint(fields[2], 10, 64)
 		if err1 != nil || err2 != nil || err3 != nil {
-			return nil, fmt.Errorf("%q is no GTID", part)
+			return nil, fmt.Errorf("%q is not a GTID", part)
 		}
 		out = append(out, gtid{uint32(domain), uint32(server), number})
 	}

@@ -30,7 +30,7 @@ const (
 	passedNote = "solevip.passed"
 )
 
-var errHarmful = errors.New("the server's log has transactions that the writer lacks, and they may have changed data")
+var errHarmful = errors.New("the binary log has errant transactions that may have changed data")
 
 // maintenance matches statements that change no data. ANALYZE UPDATE does, and so may a comment
 // that the server executes.
@@ -171,7 +171,7 @@ func (c *session) stepOver(ctx context.Context, f facts) error {
 	if err := c.s.notePassed(which); err != nil {
 		return err
 	}
-	c.s.o.Log.Info("the applier goes past transactions of this server that changed no data", "last", which.String())
+	c.s.o.Log.Info("resuming replication past errant transactions that changed no data", "last", which.String())
 	return c.leniently(ctx, func() error {
 		if err := c.Exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
 			return err

@@ -78,7 +78,7 @@ func (s *Server) freeBackup(ctx context.Context) {
 		err = c.endHeartbeat(ctx, f)
 	}
 	if err != nil {
-		s.o.Log.Debug("a waiting heartbeat was not ended", "err", err)
+		s.o.Log.Debug("could not release a heartbeat write from its semi-sync wait", "err", err)
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *Server) LastHeartbeat(ctx context.Context) (database.Heartbeat, error) 
 func (s *Server) HasReceived(ctx context.Context, at string) (bool, error) {
 	want, err := parsePosition(at)
 	if err != nil || len(want) == 0 {
-		return false, fmt.Errorf("%q is no position of a heartbeat", at)
+		return false, fmt.Errorf("%q is not a valid heartbeat position", at)
 	}
 	c, err := s.wrap(s.host.Watch(ctx))
 	if err != nil {

@@ -26,7 +26,7 @@ func (s *Server) Received() uint64 { return s.exchange().Received() }
 func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Problem, error) {
 	tables, err := s.host.MemoryTables(ctx, p)
 	if unfit := s.host.FitsCopy(ctx); unfit != nil {
-		tables = append(tables, database.Problem{Code: problem.CannotCopy, Text: "this server can't receive a copy, which it may need after a crash: " + unfit.Error()})
+		tables = append(tables, database.Problem{Code: problem.CannotCopy, Text: "this server can't be rebuilt, which may be necessary after a crash: " + unfit.Error()})
 	}
 	return slices.Concat(setup.Missing(s.programs()), s.unitCautions(ctx), tables, s.host.AccountCautions(ctx, p)), err
 }
@@ -34,9 +34,9 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 func (*Server) programs() []setup.Program {
 	const backup = "mariadb-backup (MariaDB-backup from MariaDB's repository, mariadb on SUSE)"
 	return []setup.Program{
-		{Path: "mariadb-backup", Packages: backup, Without: "no copy can be sent or received", Receives: true},
-		{Path: "mbstream", Packages: backup, Without: "no copy can be received", Receives: true},
-		{Path: "mariadb-binlog", Packages: "mariadb-server (mariadb on Red Hat)", Without: "transactions that the writer lacks can't be shown"},
+		{Path: "mariadb-backup", Packages: backup, Without: "no base backup can be sent or received", Receives: true},
+		{Path: "mbstream", Packages: backup, Without: "no base backup can be received", Receives: true},
+		{Path: "mariadb-binlog", Packages: "mariadb-server (mariadb on Red Hat)", Without: "errant transactions can't be shown"},
 	}
 }
 
@@ -52,8 +52,8 @@ func (s *Server) installationProblems(f facts) []database.Problem {
 func (s *Server) dropsOptions() database.Problem {
 	return database.Problem{
 		Code:    problem.DatabaseUnit,
-		Text:    s.o.Unit + " doesn't pass $MYSQLD_OPTS on: a crashed writer needs a new copy, and scheduled events may run on a closed server",
-		Remedy:  "give it an ExecStart that runs mariadbd with $MYSQLD_OPTS",
+		Text:    s.o.Unit + " doesn't pass $MYSQLD_OPTS on: a crashed primary will need a rebuild, and scheduled events may run on a read-only server",
+		Remedy:  "give the unit an ExecStart that runs mariadbd with $MYSQLD_OPTS",
 		Command: problem.Command("systemctl", "edit", s.o.Unit),
 	}
 }
@@ -70,7 +70,7 @@ func (s *Server) unitCautions(ctx context.Context) []database.Problem {
 		return []database.Problem{{
 			Code:   problem.DatabaseUnit,
 			Text:   s.o.Unit + " sets MYSQLD_OPTS, and solevip replaces that: the server loses those options at its next start",
-			Remedy: "move them into the server's file",
+			Remedy: "move the options into the server's option file",
 		}}
 	}
 	return nil

@@ -43,10 +43,10 @@ func (s *Server) Look(ctx context.Context) database.State {
 }
 
 func (s *Server) look(ctx context.Context) database.State {
-	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
+	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no response within a second"))
 	defer cancel()
 	if s.host.Gone() || s.host.Exiting() {
-		return s.host.Down(errors.New("it doesn't run"))
+		return s.host.Down(errors.New("the server process is not running"))
 	}
 	s.host.Keep()
 	log := s.knownLog()
@@ -72,7 +72,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	state := s.state(f)
 	state.Stall, state.Commits = stall, commits
 	if err != nil {
-		state.Unsure = "part of the state isn't known: " + err.Error()
+		state.Unsure = "the server's state could not be read completely: " + err.Error()
 		state.Problems = append(state.Problems, database.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
 	} else {
 		s.watchApplier(ctx, &state, f, log)
@@ -219,13 +219,13 @@ func (s *Server) addAnswers(out *database.State, f facts) {
 	out.Answering, out.Unsure = s.answering(f), s.unconfirmed(f)
 	s.doubtOf(f).answers = f.count("rpl_semi_sync_master_get_ack")
 	if out.Unsure == "" && out.Waits && len(s.members()) > 0 && !s.roll.explains(f) {
-		out.Unsure = "it isn't known yet which replica acknowledges"
+		out.Unsure = "solevip has not yet identified which replica acknowledges commits"
 	}
 	if n := len(out.Answering); n > 1 {
 		out.Problems = append(out.Problems, database.Problem{
 			Code:   problem.Stranger,
-			Text:   fmt.Sprintf("%d replicas acknowledge commits, so that nobody knows which of them has the last one", n),
-			Remedy: "on all replicas but the partner: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
+			Text:   fmt.Sprintf("%d semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit", n),
+			Remedy: "on all replicas but the synchronous standby: SET GLOBAL rpl_semi_sync_slave_enabled = OFF; STOP SLAVE IO_THREAD; START SLAVE IO_THREAD",
 			Breaks: true,
 		})
 	}

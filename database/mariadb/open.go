@@ -14,14 +14,14 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 			return err
 		}
 		if err := s.forgetCrash(); err != nil {
-			s.o.Log.Warn("the note of a crash stays; this server may need a new copy when it follows another one", "err", err)
+			s.o.Log.Warn("could not remove the crash marker; this server may need a rebuild when it becomes a replica", "err", err)
 		}
 		s.admitMembers(ctx)
 		// Before the wait is on, because to enable an event is a write; and before clients write, so
 		// that none runs late.
 		events, err := c.EnableEvents(ctx)
 		if err != nil {
-			s.o.Log.Warn("scheduled events of the former writer don't run; enable them with ALTER EVENT ... ENABLE", "err", err)
+			s.o.Log.Warn("scheduled events of the previous primary are disabled; enable them with ALTER EVENT ... ENABLE", "err", err)
 		}
 		if wait && f.timedOut() { // it would wait again only when a replica has caught up
 			if err := s.wait(ctx, false); err != nil {
@@ -55,13 +55,13 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 func (f facts) mayOpen() error {
 	switch {
 	case f.set["wsrep_on"] == "ON" || f.inEngineLog():
-		return errors.New("this server can't keep the promise: it is a Galera cluster, or keeps its binary log inside InnoDB")
+		return errors.New("solevip can't manage a server that is part of a Galera cluster, or keeps its binary log inside InnoDB")
 	case f.replica == nil:
 		return nil
 	case f.replica["slave_io_running"] != "No":
-		return fmt.Errorf("it still follows %s", f.replica.source())
+		return fmt.Errorf("the server is still replicating from %s", f.replica.source())
 	case f.replica.left(f.set["gtid_slave_pos"]):
-		return fmt.Errorf("the replica has applied %s of %s", f.set["gtid_slave_pos"], f.replica["gtid_io_pos"])
+		return fmt.Errorf("the replica is still applying its relay log (applied %s, received %s)", f.set["gtid_slave_pos"], f.replica["gtid_io_pos"])
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (s *Server) Reopen(ctx context.Context) error {
 		s.mu.Unlock()
 		if f.set["read_only"] != "OFF" {
 			if closed.process != f.process || f.replica != nil {
-				return errors.New("the server was started anew or follows another one since it was closed")
+				return errors.New("the server was restarted or became a replica after it was demoted")
 			}
 			if err := c.Exec(ctx, "SET GLOBAL read_only = OFF"); err != nil {
 				return err

@@ -63,7 +63,7 @@ func backupPosition(dir *os.Root) (position, error) {
 			return parsePosition(string(m[1]))
 		}
 	}
-	return nil, errors.New("the copy doesn't say where it ends: it is not of mariadb-backup, or log_bin is off on its source")
+	return nil, errors.New("the backup has no GTID position: it was not taken with mariadb-backup, or log_bin is off on its source")
 }
 
 // settle tells a server with a new copy what its data hold, and ends the exchange. Otherwise it

@@ -41,8 +41,8 @@ func (b bar) lifting() string {
 func (b bar) problem() database.Problem {
 	return database.Problem{
 		Code:   problem.Stranger,
-		Text:   "the replica " + b.login.String() + " is locked out: it acknowledged commits, which only the partner may",
-		Remedy: "switch rpl_semi_sync_slave_enabled off there; then here: SET sql_log_bin = 0; " + b.lifting(),
+		Text:   "the replica " + b.login.String() + " is locked out: it acknowledged commits, which only the synchronous standby may do",
+		Remedy: "turn rpl_semi_sync_slave_enabled off on that replica; then on the primary: SET sql_log_bin = 0; " + b.lifting(),
 		Warns:  true,
 	}
 }
@@ -80,7 +80,7 @@ func (c *session) oust(ctx context.Context, suspects []reader, r roll, last oust
 		}
 		if was {
 			out.cut = append(out.cut, suspects[i].login)
-			c.s.o.Log.Warn("a replica that is no member acknowledged commits, and was cut off", "account", suspects[i].login.String())
+			c.s.o.Log.Warn("disconnected a semi-sync replica that is not a member but acknowledged commits", "account", suspects[i].login.String())
 		}
 	}
 }

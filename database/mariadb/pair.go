@@ -63,7 +63,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		return err
 	}
 	if err := there.awaitReceived(ctx, marker); err != nil {
-		return fmt.Errorf("partner %s hasn't received our write: %w", partner.Node, err)
+		return fmt.Errorf("standby %s hasn't received the test write: %w", partner.Node, err)
 	}
 	if _, err := c.answersAlone(ctx, there, partner); err != nil {
 		return err
@@ -100,7 +100,7 @@ func (c *session) near(ctx context.Context, there *session, partner database.Pee
 			return err != nil || received.reaches(written), err
 		})
 		if err != nil && brief.Err() != nil {
-			return false, fmt.Errorf("partner %s is still far behind: it has received %s of %s", partner.Node, received, written)
+			return false, fmt.Errorf("standby %s is still far behind (received %s, primary at %s)", partner.Node, received, written)
 		}
 		return true, err
 	})
@@ -121,7 +121,7 @@ func (s *Server) wait(ctx context.Context, on bool) error {
 		"SET GLOBAL rpl_semi_sync_master_wait_no_slave = ON", "SET GLOBAL rpl_semi_sync_master_enabled = ON")
 }
 
-var errOthersAnswer = errors.New("switch rpl_semi_sync_slave_enabled off on the others")
+var errOthersAnswer = errors.New("turn rpl_semi_sync_slave_enabled off on the other replicas")
 
 // answersAlone reports whether the partner is connected to this server, and is the only one that
 // acknowledges.
@@ -142,13 +142,13 @@ func (c *session) answersAlone(ctx context.Context, there *session, partner data
 	n, _ := strconv.Atoi(self["clients"])
 	switch {
 	case r["slave_io_running"] != "Yes" || r["master_server_id"] != self["id"]:
-		return false, fmt.Errorf("partner %s doesn't receive from this server: %s", partner.Node, r["last_io_error"])
+		return false, fmt.Errorf("standby %s isn't replicating from the primary: %s", partner.Node, r["last_io_error"])
 	case answers["status"] != "ON":
-		return false, fmt.Errorf("partner %s doesn't acknowledge: semi-synchronous replication is off there", partner.Node)
+		return false, fmt.Errorf("standby %s doesn't acknowledge commits: semi-synchronous replication is off there", partner.Node)
 	case n == 0:
-		return false, fmt.Errorf("partner %s isn't connected yet", partner.Node)
+		return false, fmt.Errorf("standby %s isn't connected yet", partner.Node)
 	case n > 1:
-		return false, fmt.Errorf("%d replicas acknowledge commits, and only partner %s may: %w", n, partner.Node, errOthersAnswer)
+		return false, fmt.Errorf("%d replicas acknowledge commits, but only the synchronous standby %s may: %w", n, partner.Node, errOthersAnswer)
 	}
 	return true, nil
 }
@@ -167,7 +167,7 @@ func (s *Server) mark(ctx context.Context, release func() error) (position, erro
 		err = meanwhile(stuckAfter, release, func() error { return c.Exec(ctx, "COMMIT") })
 	}
 	if err != nil {
-		return nil, fmt.Errorf("write that proves the partner complete: %w", err)
+		return nil, fmt.Errorf("test write for synchronous replication: %w", err)
 	}
 	row, err := c.Row(ctx, "SELECT @@last_gtid AS at")
 	if err != nil {
@@ -175,7 +175,7 @@ func (s *Server) mark(ctx context.Context, release func() error) (position, erro
 	}
 	at, err := parsePosition(row["at"])
 	if err == nil && len(at) == 0 {
-		err = errors.New("the write that proves the partner complete isn't in the binary log")
+		err = errors.New("the test write for synchronous replication isn't in the binary log")
 	}
 	return at, err
 }

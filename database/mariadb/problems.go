@@ -31,20 +31,20 @@ type rule struct {
 }
 
 var rules = []rule{
-	{name: "log_slave_updates", want: "ON", why: "a replica that takes over couldn't say what it has", weight: breaksReplica, file: true},
-	{name: "gtid_strict_mode", want: "ON", why: "a replica would take what doesn't follow from its data", weight: breaks, mends: true},
+	{name: "log_slave_updates", want: "ON", why: "after a promotion, the binary log would be missing the replicated transactions", weight: breaksReplica, file: true},
+	{name: "gtid_strict_mode", want: "ON", why: "a replica would accept out-of-order transactions, and could diverge unnoticed", weight: breaks, mends: true},
 	{name: "sync_binlog", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, mends: true},
 	{name: "innodb_flush_log_at_trx_commit", want: "1", why: "a power cut loses acknowledged writes", weight: breaks, mends: true},
-	{name: "innodb_doublewrite", want: "ON", why: "a power cut can ruin the data", weight: warns, file: true},
-	{name: "slave_skip_errors", want: "OFF", why: "a replica leaves out what it can't apply", weight: breaksReplica, file: true},
-	{name: "slave_exec_mode", want: "STRICT", why: "a replica leaves out what it can't apply", weight: breaks, mends: true},
+	{name: "innodb_doublewrite", want: "ON", why: "a power cut can corrupt the data", weight: warns, file: true},
+	{name: "slave_skip_errors", want: "OFF", why: "a replica skips transactions that fail to apply", weight: breaksReplica, file: true},
+	{name: "slave_exec_mode", want: "STRICT", why: "a replica skips transactions that fail to apply", weight: breaks, mends: true},
 }
 
 // waiting are the rules for a server whose commits wait. To switch the wait on sets them.
 var waiting = []rule{
-	{name: "rpl_semi_sync_master_timeout", want: mysqlbase.WaitForever, why: "then commits end without a replica", weight: breaks},
-	{name: "rpl_semi_sync_master_wait_point", want: "AFTER_SYNC", why: "others see writes that a crash may take back", weight: breaks},
-	{name: "rpl_semi_sync_master_wait_no_slave", want: "ON", why: "commits stop waiting when the replica leaves", weight: breaks},
+	{name: "rpl_semi_sync_master_timeout", want: mysqlbase.WaitForever, why: "after that timeout, commits succeed without a replica's acknowledgement", weight: breaks},
+	{name: "rpl_semi_sync_master_wait_point", want: "AFTER_SYNC", why: "other sessions can see writes that a failover may lose", weight: breaks},
+	{name: "rpl_semi_sync_master_wait_no_slave", want: "ON", why: "replication becomes asynchronous when the replica disconnects", weight: breaks},
 }
 
 func (r rule) statement() string { return "SET GLOBAL " + r.name + " = " + r.want }
@@ -55,12 +55,12 @@ func (r rule) brokenBy(f facts) bool {
 }
 
 func (r rule) problem(f facts) database.Problem {
-	got, remedy := f.set[r.name], r.statement()+", and the same in the server's file"
+	got, remedy := f.set[r.name], r.statement()+", and set the same in the server's option file"
 	if r.want == mysqlbase.WaitForever {
 		got += " ms"
 	}
 	if r.file {
-		remedy = fmt.Sprintf("write %s = %s into the server's file and restart it", r.name, r.want)
+		remedy = fmt.Sprintf("set %s = %s in the server's option file, and restart the server", r.name, r.want)
 	}
 	p := database.Problem{Code: problem.UnsafeSetting, Text: fmt.Sprintf("%s is %s: %s", r.name, got, r.why), Remedy: remedy, Mendable: r.mends}
 	p.Breaks = r.weight == breaks || r.weight == breaksReplica && f.replica != nil
@@ -95,13 +95,13 @@ func (s *Server) problems(f facts) []database.Problem {
 		out = append(out, r.problem(f))
 	}
 	if f.timedOut() {
-		add(problem.CommitsDontWait, "", "semi-synchronous replication is on and doesn't wait: a time-out ended it")
+		add(problem.CommitsDontWait, "", "semi-synchronous replication timed out and fell back to asynchronous")
 	}
 	if f.set["wsrep_on"] == "ON" {
-		add(problem.UnsafeSetting, "remove wsrep_on from the server's file", "this is a Galera cluster, which has its own way to replicate; solevip can't manage it")
+		add(problem.UnsafeSetting, "remove wsrep_on from the server's option file", "this is a Galera cluster, which has its own way to replicate; solevip can't manage it")
 	}
 	if f.inEngineLog() {
-		add(problem.UnsafeSetting, "remove binlog_storage_engine from the server's file", "the binary log is kept inside InnoDB, where commits can't wait before others see them")
+		add(problem.UnsafeSetting, "remove binlog_storage_engine from the server's option file", "the binary log is kept inside InnoDB, which doesn't support lossless semi-synchronous replication")
 	}
 	out = append(out, s.host.Storage(f.set)...)
 	out = append(out, s.installationProblems(f)...)
@@ -147,7 +147,7 @@ func (c *session) powerful(ctx context.Context) ([]database.Problem, error) {
 	}
 	return []database.Problem{{
 		Code:   problem.WritableReplica,
-		Text:   "accounts that write to a replica, too, which then can't follow any more: " + mysqlbase.Few(names),
+		Text:   "these accounts can write to a read-only replica, which would break replication: " + mysqlbase.Few(names),
 		Remedy: "REVOKE SUPER, READ_ONLY ADMIN ON *.* FROM " + names[0],
 	}}, nil
 }

@@ -63,9 +63,9 @@ func (c *session) refetch(ctx context.Context, writerState string, follow func()
 		case err != nil || applied.reaches(cut):
 			return true, err
 		case !f.replica.applies():
-			return true, fmt.Errorf("fetch this server's own transactions up to %s: %w", cut, f.replica.whyStopped())
+			return true, fmt.Errorf("fetch the transactions that crash recovery removed, up to %s: %w", cut, f.replica.whyStopped())
 		}
-		return false, fmt.Errorf("this server's own transactions up to %s have not arrived", cut)
+		return false, fmt.Errorf("the transactions that crash recovery removed (up to %s) have not arrived from the primary yet", cut)
 	})
 }
 
@@ -102,9 +102,9 @@ func (c *session) awaitOwn(ctx context.Context, there *session, partner database
 		case err != nil || len(cut) == 0:
 			return true, err
 		case applied.reaches(cut):
-			return true, fmt.Errorf("partner %s has lost its own transactions up to %s in a crash; run solevip db rebuild there", partner.Node, cut)
+			return true, fmt.Errorf("standby %s lost its own transactions up to %s in a crash; run solevip db rebuild there", partner.Node, cut)
 		default:
-			return false, fmt.Errorf("partner %s has yet to apply %s", partner.Node, cut)
+			return false, fmt.Errorf("standby %s hasn't applied %s yet", partner.Node, cut)
 		}
 	})
 }

@@ -54,7 +54,7 @@ func (f facts) filters() []string {
 // takesEverything fails for a server with a filter.
 func (f facts) takesEverything() error {
 	if filters := f.filters(); len(filters) > 0 {
-		return fmt.Errorf("as a replica this server would leave out writes (%s); remove that from the server's file and restart it", strings.Join(filters, ", "))
+		return fmt.Errorf("as a replica this server would skip writes (%s); remove the filter from the server's option file, and restart the server", strings.Join(filters, ", "))
 	}
 	return nil
 }
@@ -78,37 +78,37 @@ func (s *Server) replicaProblems(f facts) []database.Problem {
 	marked := f.set["replicate_events_marked_for_skip"]
 	add(marked != "" && marked != "REPLICATE", database.Problem{
 		Code:   problem.WritesLeftOut,
-		Text:   "the replica doesn't take everything: replicate_events_marked_for_skip is " + marked,
-		Remedy: "remove replicate_events_marked_for_skip from the server's file" + rebuild, Breaks: true, Gap: true})
+		Text:   "the replica filters out writes: replicate_events_marked_for_skip is " + marked,
+		Remedy: "remove replicate_events_marked_for_skip from the server's option file" + rebuild, Breaks: true, Gap: true})
 	add(r["skip_counter"] != "0", database.Problem{
 		Code: problem.WritesLeftOut,
 		Text: "the replica skips writes: sql_slave_skip_counter is " + r["skip_counter"], Remedy: "solevip db rebuild", Breaks: true, Gap: true})
 	add(f.count("slave_skipped_errors") > 0 && f.set["slave_skip_errors"] != "OFF", database.Problem{
 		Code: problem.WritesLeftOut,
-		Text: "the replica has left out writes that it couldn't apply", Remedy: "remove slave_skip_errors from the server's file" + rebuild, Breaks: true, Gap: true})
+		Text: "the replica has skipped transactions that failed to apply", Remedy: "remove slave_skip_errors from the server's option file" + rebuild, Breaks: true, Gap: true})
 	add(r["using_gtid"] == "No", database.Problem{
 		Code: problem.ReplicationByHand,
-		Text: "the replica follows without GTIDs, so nobody can tell what it has received", Remedy: "solevip db rebuild", Breaks: true})
+		Text: "the replica doesn't use GTIDs, so its position can't be compared with the primary's", Remedy: "solevip db rebuild", Breaks: true})
 	add(r["sql_delay"] != "0", database.Problem{
 		Code:   problem.Behind,
-		Text:   "the replica applies everything " + r["sql_delay"] + " s late, and can't take over sooner",
+		Text:   "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",
 		Remedy: "STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", Breaks: true})
 	add(r.limited(), database.Problem{
 		Code: problem.NotApplying,
-		Text: "the replica was started with UNTIL, and stops applying there", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})
+		Text: "the replica was started with UNTIL, so its SQL thread will stop at that position", Remedy: "STOP SLAVE; START SLAVE", Breaks: true, Mendable: r.receives()})
 	add(r.paused(), database.Problem{ // a take-over starts it
 		Code: problem.NotApplying,
-		Text: "the replica's applier was stopped", Remedy: "START SLAVE SQL_THREAD", Mendable: true})
+		Text: "the replication SQL thread was stopped", Remedy: "START SLAVE SQL_THREAD", Mendable: true})
 	add(!r.receives() && !r.applies() && r.left(f.set["gtid_slave_pos"]), database.Problem{
 		Code: problem.NotApplying,
-		Text: "the replica was stopped before it had applied what it received, and throws the rest away when it starts", Remedy: "START SLAVE", Breaks: true})
+		Text: "replication was stopped before the relay log was applied; MariaDB discards the rest when replication restarts", Remedy: "START SLAVE", Breaks: true})
 	add(f.waitsAsReplica(), database.Problem{
 		Code: problem.NotApplying,
-		Text: "this replica waits for a replica of its own, and applies nothing", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
+		Text: "the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", Remedy: "SET GLOBAL rpl_semi_sync_master_enabled = OFF", Breaks: true, Mendable: true})
 	for _, other := range f.others {
 		add(other.receives() || other.applies(), database.Problem{
 			Code:   problem.OtherSource,
-			Text:   "the replica also follows " + other["master_host"] + ", and gets writes that the writer lacks",
+			Text:   "the replica also replicates from " + other["master_host"] + ", which creates errant transactions",
 			Remedy: fmt.Sprintf("STOP SLAVE %[1]s; RESET SLAVE %[1]s ALL", mysqlbase.Quote(other["connection_name"])), Breaks: true})
 	}
 	return out
@@ -125,12 +125,12 @@ func (f facts) writerProblems() []database.Problem {
 	if filters := f.filters(); len(filters) > 0 {
 		out = append(out, database.Problem{
 			Code:   problem.UnsafeSetting,
-			Text:   "this server can't follow another one, because it would leave out writes: " + strings.Join(filters, ", "),
-			Remedy: "remove that from the server's file and restart it", Warns: true,
+			Text:   "the primary can't become a replica later, because it has replication filters: " + strings.Join(filters, ", "),
+			Remedy: "remove the filter from the server's option file, and restart the server", Warns: true,
 		})
 	}
 	for _, other := range f.others {
-		out = append(out, database.Problem{Code: problem.OtherSource, Text: "this server replicates from " + other["master_host"] + "; that doesn't move with the group"})
+		out = append(out, database.Problem{Code: problem.OtherSource, Text: "the primary replicates from " + other["master_host"] + "; the new primary won't do so after a failover or switchover"})
 	}
 	return out
 }

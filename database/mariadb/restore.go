@@ -25,7 +25,7 @@ func (s *Server) Describe(ctx context.Context) (any, error) {
 	}
 	logs, err := logfile.Index(row["logs"], s.o.Data)
 	if len(logs) == 0 {
-		return nil, cmp.Or(err, errors.New("it has no binary log"))
+		return nil, cmp.Or(err, errors.New("the server has no binary log"))
 	}
 	oldest, err := mysqlbase.Once(ctx, s.host.Session, "SELECT BINLOG_GTID_POS("+mysqlbase.Quote(filepath.Base(logs[0]))+", 4) AS at")
 	if err != nil {

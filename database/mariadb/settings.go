@@ -27,7 +27,7 @@ func (s *Server) PlanAdoption(ctx context.Context, wanted []database.Setting) (d
 	}
 	if s.settingsFile() == "" {
 		for _, set := range can {
-			manual[set.Name] = s.o.Control + " must start the server with the writer's value"
+			manual[set.Name] = s.o.Control + " must start the server with the primary's value"
 		}
 		return database.Adoption{Manual: manual}, nil
 	}
@@ -67,7 +67,7 @@ func adoptedFile(written string, more []database.Setting) string {
 		}
 		values[cmp.Or(optionNames[set.Name], set.Name)] = `"` + set.Configured() + `"`
 	}
-	text := "# Written by solevip db init: values of the writer. They override the other files; you may change them.\n[mariadbd]\n"
+	text := "# Written by solevip db init: values of the primary. They override the other files; you may change them.\n[mariadbd]\n"
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		text += name + " = " + values[name] + "\n"
 	}

@@ -114,7 +114,7 @@ func (t settingsText) close(want []setting) []database.Step {
 	if t.path == "" {
 		return nil
 	}
-	text := "add read_only = ON to " + t.path + ": from its next start on, the server waits for solevip to open it"
+	text := "add read_only = ON to " + t.path + ": from its next start on, the server is read-only until solevip promotes it"
 	return []database.Step{setup.Change(text, func() error { return setup.Put(t.path, t.with(want)) }, t.path)}
 }
 

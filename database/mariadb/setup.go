@@ -156,7 +156,7 @@ func (f facts) usable() error {
 	case f.set["wsrep_on"] == "ON":
 		return errors.New("this is a Galera cluster, which has its own way to replicate; solevip can't manage it")
 	case f.inEngineLog():
-		return errors.New("the binary log is kept inside InnoDB, where commits can't wait before others see them; remove binlog_storage_engine from the server's file")
+		return errors.New("the binary log is kept inside InnoDB, which doesn't support lossless semi-synchronous replication; remove binlog_storage_engine from the server's option file")
 	case major < 10 || major == 10 && minor < 6:
 		return fmt.Errorf("MariaDB %s is too old; 10.6 or later is needed", f.set["version"])
 	}
@@ -170,7 +170,7 @@ func (c *session) leavesNothingOut(ctx context.Context, f facts) error {
 		return err
 	}
 	if skipped := f.set["slave_skip_errors"]; skipped != "OFF" {
-		return fmt.Errorf("as a replica this server would leave out writes (slave_skip_errors is %s); remove that from the server's file and restart it", skipped)
+		return fmt.Errorf("as a replica this server would skip writes (slave_skip_errors is %s); remove that from the server's option file, and restart the server", skipped)
 	}
 	if lasts(f.firstWaiting()) { // the log may be locked; the daemon reports its filters
 		return nil
@@ -188,7 +188,7 @@ func (s *Server) unitSteps(ctx context.Context, p Plan) ([]database.Step, error)
 		return nil, nil
 	}
 	if s.settingsFile() == "" {
-		return nil, errors.New("no directory for the server's settings is there (/etc/mysql/mariadb.conf.d or /etc/my.cnf.d)")
+		return nil, errors.New("no directory for the server's option files was found (/etc/mysql/mariadb.conf.d or /etc/my.cnf.d)")
 	}
 	return s.host.WriteDropIn(ctx, s.dropIn(p), p.Program, p.Group, p.RunDir, p.File, p.Node)
 }

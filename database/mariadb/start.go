@@ -37,7 +37,7 @@ func (*Server) Environment(role database.Role) string {
 func (s *Server) Start(ctx context.Context, role database.Role) error {
 	if p := s.host.Find(); p == (process{}) {
 		if err := s.exchange().Mend(); err != nil {
-			return fmt.Errorf("bring back the data that were being replaced: %w", err)
+			return fmt.Errorf("restore the old data directory after an interrupted rebuild: %w", err)
 		}
 		if err := s.launchAs(ctx, role); err != nil {
 			return err
@@ -49,7 +49,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		c, err := s.session(brief)
 		switch {
 		case err != nil && s.host.Gone(): // it was found in its shutdown
-			return true, errors.New("the server has ended; its error log says why")
+			return true, errors.New("the database server exited; see its error log")
 		case err != nil:
 			return false, err
 		}
@@ -71,7 +71,7 @@ func (s *Server) launchAs(ctx context.Context, role database.Role) error {
 	if fault := cmp.Or(before, s.diskFault(ctx)); fault != nil {
 		return fmt.Errorf("%w; %w", err, fault)
 	}
-	s.o.Log.Warn("the server doesn't start as a replica; trying to start it with all that it has", "err", err)
+	s.o.Log.Warn("the database server failed to start as a replica; retrying without truncating its binary log", "err", err)
 	return s.launchWhole(ctx)
 }
 

@@ -109,7 +109,7 @@ func (s *Server) begin(kind job, do func(context.Context) error) chan struct{} {
 		defer close(done)
 		defer cancel()
 		if err := do(ctx); err != nil {
-			s.o.Log.Debug("the open server needs something that failed", "err", err)
+			s.o.Log.Debug("a background task on the primary failed", "err", err)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -22,7 +22,7 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 	at, _ := parsePosition(fork) // without one, more is saved
 	for _, index := range s.indexes() {
 		if err := s.keepUncommitted(index, at); err != nil {
-			return fmt.Errorf("save the transactions that the server may cut from its binary log: %w", err)
+			return fmt.Errorf("save the transactions that crash recovery may truncate from the binary log: %w", err)
 		}
 	}
 	s.trimmed.Store(true)
@@ -66,7 +66,7 @@ func (s *Server) keepUncommitted(index string, fork position) error {
 func (s *Server) keep(log logfile.Log, tail logfile.Tail) (string, error) {
 	path, err := logfile.Keep(s.o.Data, log, tail)
 	if path != "" && err == nil {
-		s.o.Log.Info("the end of the binary log was saved", "saved", path)
+		s.o.Log.Info("saved the last transactions of the binary log, which may not have been replicated", "saved", path)
 	}
 	return path, err
 }
@@ -109,7 +109,7 @@ func (s *Server) noteIndex(ctx context.Context, c *session) {
 		return
 	}
 	if err := durable.WriteFile(filepath.Join(s.o.Data, indexNote), []byte(row["path"])); err != nil {
-		s.o.Log.Warn("the place of the binary log was not recorded; transactions that a crash cuts from it may not be saved", "err", err)
+		s.o.Log.Warn("could not record the binary log's location; transactions that crash recovery truncates may not be saved", "err", err)
 	}
 }
 

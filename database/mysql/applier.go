@@ -65,7 +65,7 @@ func (s *Server) applyAll(ctx context.Context, c session) error {
 			err := c.Exec(ctx, "START REPLICA SQL_THREAD FOR CHANNEL ''")
 			return err != nil, err
 		case r["replica_sql_running"] != "Yes":
-			return true, fmt.Errorf("the replica can't apply what it received (%s): %w", left, c.applierError(ctx, r))
+			return true, fmt.Errorf("the replica can't apply its relay log (%s remaining): %w", left, c.applierError(ctx, r))
 		}
 		return false, fmt.Errorf("the replica hasn't applied %s yet", left)
 	})
@@ -79,7 +79,7 @@ func (c session) unapplied(ctx context.Context, r map[string]string) (string, er
 func (c session) applierError(ctx context.Context, r map[string]string) error {
 	why, _ := c.failure(ctx, failure{}, r) // without the worker's row it has the status's error
 	why.addTo(r)
-	return private.Attach(errors.New(cmp.Or(r["last_sql_error"], "its applier was stopped")), mysqlbase.ApplierMessage(r))
+	return private.Attach(errors.New(cmp.Or(r["last_sql_error"], "the replication SQL thread was stopped")), mysqlbase.ApplierMessage(r))
 }
 
 // failure is why the applier stopped, and at which transaction.

@@ -62,7 +62,7 @@ func unpack(from io.Reader, dir *os.Root) error {
 func extract(from io.Reader, entry *tar.Header, dir *os.Root) error {
 	switch {
 	case !filepath.IsLocal(entry.Name) || entry.Typeflag != tar.TypeDir && entry.Typeflag != tar.TypeReg:
-		return fmt.Errorf("%q is no file of a data directory", entry.Name)
+		return fmt.Errorf("%q is not a valid file of a data directory", entry.Name)
 	case entry.Typeflag == tar.TypeDir:
 		return dir.Mkdir(filepath.Clean(entry.Name), 0o750)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-var errWaits = errors.New("commits wait for a replica, and none answers")
+var errWaits = errors.New("commits are waiting for a semi-sync acknowledgement, and no replica is responding")
 
 // heartbeatGrace is how long a server that closes waits for the partner's answer to a heartbeat.
 const heartbeatGrace = 100 * time.Millisecond

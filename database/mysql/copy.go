@@ -22,7 +22,7 @@ const strandedTime = 20 * time.Second
 // sent. Unlike a remote CLONE, that works when the receiving server can't start any more.
 func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	if !s.sending.TryLock() {
-		return errors.New("another copy is being sent; try again when it is done")
+		return errors.New("another base backup is being sent; try again when it is done")
 	}
 	defer s.sending.Unlock()
 	return s.with(ctx, func(c session, _ facts) error {
@@ -38,7 +38,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 		}
 		defer os.RemoveAll(filepath.Dir(dir))
 		if err := pack(dir, to); err != nil {
-			return fmt.Errorf("send the copy: %w", err)
+			return fmt.Errorf("send the base backup: %w", err)
 		}
 		return nil
 	})
@@ -48,7 +48,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 func (c session) clonable(ctx context.Context) error {
 	found, err := c.OtherEngines(ctx)
 	if len(found) > 0 {
-		return fmt.Errorf("%s; a copy would have them empty, so convert each first: %s", found[0].Text, found[0].Remedy)
+		return fmt.Errorf("%s; CLONE would copy these tables without their rows, so convert each first: %s", found[0].Text, found[0].Remedy)
 	}
 	return err
 }
@@ -61,7 +61,7 @@ func (s *Server) awaitCommits(ctx context.Context, c session) error {
 		if f, err := s.facts(ctx, c); err != nil || !f.stranded() {
 			return true, err
 		}
-		return false, errors.New("MySQL can't be copied while commits wait for a partner: set alone_after to a duration until the copy is done")
+		return false, errors.New("MySQL can't be cloned while commits wait for a synchronous standby: set alone_after to a duration until the rebuild is done")
 	})
 }
 
@@ -127,7 +127,7 @@ func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(
 		}
 		return swap.InFresh(func(dir *os.Root) error {
 			if err := unpack(gauge.Reader(ctx, from, local.Receiving, h.Bytes), dir); err != nil {
-				return fmt.Errorf("receive the copy: %w", cmp.Or(context.Cause(ctx), err))
+				return fmt.Errorf("receive the base backup: %w", cmp.Or(context.Cause(ctx), err))
 			}
 			return s.prepareFirstStart(dir)
 		})

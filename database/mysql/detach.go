@@ -18,7 +18,7 @@ func (s *Server) Detach(ctx context.Context, writer bool) (steps []database.Step
 		return nil, err
 	}
 	if f.on("rpl_semi_sync_source_enabled") || f.on("rpl_semi_sync_replica_enabled") || f.set["rpl_semi_sync_source_timeout"] != "" && !f.timesOut() {
-		steps = append(steps, database.Step{Text: "switch semi-synchronous replication off: commits wait for no replica", Do: s.endSemiSync})
+		steps = append(steps, database.Step{Text: "turn semi-synchronous replication off: commits no longer wait for a replica", Do: s.endSemiSync})
 	}
 	if writer && f.on("read_only") {
 		steps = append(steps, database.OpenStep(s))

@@ -99,12 +99,12 @@ func (s *Server) errant(f facts) (unsure string, problems []database.Problem) {
 		s.comparing.Found(s.o.Log, recompareEvery, s.recompare)
 		return "", []database.Problem{{
 			Code:   problem.ExtraTransactions,
-			Text:   "this replica has transactions that the writer lacks: " + last.extra,
-			Remedy: "solevip db rebuild gives them up; to see them first", Verb: "extra", Breaks: true,
+			Text:   "the replica has errant transactions: " + last.extra,
+			Remedy: "solevip db rebuild discards them; to see them first", Verb: "extra", Breaks: true,
 		}}
 	case last.copy != f.copy || last.own != f.own():
 		s.comparing.Found(s.o.Log, stuckAfter, s.recompare)
-		return "its own transactions were not compared with the writer's yet", nil
+		return "the replica has not been checked for errant transactions yet", nil
 	case last.extra != "":
 		s.comparing.Found(s.o.Log, recompareEvery, s.recompare)
 	}
@@ -116,7 +116,7 @@ func (s *Server) recompare(ctx context.Context) ([]database.Problem, error) {
 	return nil, s.with(ctx, func(c session, f facts) error {
 		brief, cancel := mysqlbase.Soon(ctx, recompareEvery)
 		defer cancel()
-		there, err := s.remote(brief, c, database.Peer{Node: "the writer", Address: f.source()})
+		there, err := s.remote(brief, c, database.Peer{Node: "the primary", Address: f.source()})
 		if err != nil {
 			return err
 		}

@@ -32,22 +32,22 @@ func (s *Server) describe(ctx context.Context, c session, set string) *database.
 	path := s.extraFile(fmt.Sprintf("%08x.sql", crc32.ChecksumIEEE([]byte(set))))
 	if _, err := os.Stat(path); err != nil {
 		if err := s.saveExtra(ctx, c, set, path); err != nil {
-			out.Detail = "they can't be shown: " + err.Error()
+			out.Detail = "the errant transactions can't be shown: " + err.Error()
 			return out
 		}
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		out.Detail = "they can't be shown: " + err.Error()
+		out.Detail = "the errant transactions can't be shown: " + err.Error()
 		return out
 	}
 	defer file.Close()
 	text, tables := summary(file)
 	if text == "" {
-		out.Detail = "they change no data, or are no longer in the binary log"
+		out.Detail = "the errant transactions change no data, or are no longer in the binary log"
 		return out
 	}
-	out.Rows, out.Detail = private.New(text), "all of it is in "+path
+	out.Rows, out.Detail = private.New(text), "saved in full in "+path
 	if all, counted := parseSet(set); counted { // a set with tags isn't
 		out.Detail = database.DescribeExtra(int(all.size()), tables) + "; " + out.Detail
 	}
@@ -60,7 +60,7 @@ func (s *Server) extraFile(name string) string { return local.KeptPath(s.o.Data,
 func (s *Server) saveExtra(ctx context.Context, c session, set, path string) error {
 	program, err := exec.LookPath("mysqlbinlog")
 	if err != nil {
-		return errors.New("mysqlbinlog isn't installed here")
+		return errors.New("mysqlbinlog isn't installed")
 	}
 	logs, err1 := c.logsWith(ctx, set)
 	owner, err2 := s.exchange().Runner()

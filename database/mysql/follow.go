@@ -10,7 +10,7 @@ import (
 	"github.com/solevip/solevip/database/internal/mysqlbase"
 )
 
-const needsCopy = "the writer can't send what this server lacks: a new copy is needed: solevip db rebuild"
+const needsCopy = "the primary's binary logs don't have the transactions that this replica needs; rebuild the replica: solevip db rebuild"
 
 // errSourceLog is the receiver's error number when the source can't read its binary log for it.
 const errSourceLog = "13114"
@@ -72,9 +72,9 @@ func (s *Server) compare(ctx context.Context, c, there session, f facts) error {
 	case err != nil:
 		return err
 	case source["server_id"] == f.set["server_id"]:
-		return fmt.Errorf("the writer and this server have the same server_id, %s: give each its own with SET PERSIST", source["server_id"])
+		return fmt.Errorf("the primary and this server have the same server_id, %s: give each its own with SET PERSIST", source["server_id"])
 	case source["server_uuid"] == f.set["server_uuid"]:
-		return errors.New("the writer and this server have the same server_uuid: a new copy is needed: solevip db rebuild")
+		return errors.New("the primary and this server have the same server_uuid; rebuild this server: solevip db rebuild")
 	case is.extra != "" && !is.harmless:
 		return s.describe(ctx, c, is.extra)
 	case purged != "":
@@ -136,6 +136,6 @@ func (s *Server) resume(ctx context.Context, c session, f facts, partner bool) e
 				return true, err
 			}
 		}
-		return r["replica_io_running"] == "No", fmt.Errorf("the replica isn't connected: %s", r["last_io_error"])
+		return r["replica_io_running"] == "No", fmt.Errorf("the replica isn't connected to the primary: %s", r["last_io_error"])
 	})
 }

@@ -54,7 +54,7 @@ func (g *gaps) problems(f facts) []database.Problem {
 	if g.copy != f.copy || time.Since(g.at) > gapShown {
 		return nil
 	}
-	return []database.Problem{{Code: problem.WritesLeftOut, Text: g.text, Remedy: "solevip db rebuild on each replica that is affected", Breaks: true, Gap: true}}
+	return []database.Problem{{Code: problem.WritesLeftOut, Text: g.text, Remedy: "run solevip db rebuild on each affected replica", Breaks: true, Gap: true}}
 }
 
 // gapBetween says what was left out between two looks, or "". The earlier one must have ended
@@ -124,10 +124,10 @@ func (s *Server) skipped(f facts) string {
 			}
 			empty := previous.kind == beginEvent && previous.size > 0 && e.kind == queryEvent && e.harmless
 			if previous = e; restarted && empty && first.kind == gtidEvent && first.origin() != f.set["server_uuid"] {
-				found = "the writer's transaction " + first.gtid() + " was left out before the server restarted, as by a filter"
+				found = "the primary's transaction " + first.gtid() + " was skipped before the server restarted, possibly by a replication filter"
 			}
 			if e.kind == gtidEvent && e.server == uint32(id) && e.origin() != f.set["server_uuid"] {
-				found = "the writer's transaction " + e.gtid() + " was skipped by hand"
+				found = "the primary's transaction " + e.gtid() + " was skipped by hand"
 			}
 			g.offset += e.size
 			return g.offset < limit

@@ -24,7 +24,7 @@ func (s *Server) Cautions(ctx context.Context, p database.Plan) ([]database.Prob
 
 func missingPrograms() []database.Problem {
 	return setup.Missing([]setup.Program{{
-		Path: "mysqlbinlog", Without: "transactions that the writer lacks can't be saved as SQL",
+		Path: "mysqlbinlog", Without: "errant transactions can't be saved as SQL",
 		Packages: "of MySQL that has it: mysql-server-core, mysql-community-client or mysql",
 	}})
 }

@@ -18,7 +18,7 @@ const indexNote = "solevip-log-index"
 func (s *Server) noteIndex(f facts) {
 	if index := f.set["log_bin_index"]; index != s.index() {
 		if err := durable.WriteFile(filepath.Join(s.o.Data, indexNote), []byte(index)); err != nil {
-			s.o.Log.Warn("the place of the binary log was not recorded; after a crash this server may need a new copy", "err", err)
+			s.o.Log.Warn("could not record the binary log's location; after a crash this server may need a rebuild", "err", err)
 		}
 	}
 }

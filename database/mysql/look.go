@@ -35,7 +35,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	ctx, cancel := mysqlbase.Soon(ctx, lookTime)
 	defer cancel()
 	if s.host.Gone() || s.host.Exiting() {
-		return s.host.Down(errors.New("it doesn't run"))
+		return s.host.Down(errors.New("the server process is not running"))
 	}
 	s.host.Keep()
 	s.mu.Lock()
@@ -98,7 +98,7 @@ func (s *Server) weigh(was, f facts) (unsure string, problems []database.Problem
 	case len(f.strangers) > 0:
 		s.doubt.blame(now, f.strangers[0])
 	case was.process == f.process && was.waits() && was.slips() != f.slips():
-		s.doubt.raise(now, "commits ended while the wait was switched off")
+		s.doubt.raise(now, "transactions committed while semi-synchronous replication was off")
 	}
 	return s.doubt.report(time.Now())
 }
@@ -167,7 +167,7 @@ func (s *Server) blocked(f facts, err error) database.State {
 	if state.Life = ""; known {
 		state.Life = s.last.life()
 	}
-	state.Unsure = "part of the state isn't known: " + err.Error()
+	state.Unsure = "the server's state could not be read completely: " + err.Error()
 	state.Problems = []database.Problem{{Code: problem.Unconfirmed, Text: state.Unsure}}
 	if state.Waits {
 		state.Problems[0].Remedy = blockedLogins
@@ -176,7 +176,7 @@ func (s *Server) blocked(f facts, err error) database.State {
 	return state
 }
 
-const blockedLogins = "a CREATE USER or GRANT that waits for the partner blocks all logins, also the partner's; with alone_after: never, end that with kill -9 of the server"
+const blockedLogins = "a CREATE USER or GRANT that waits for the synchronous standby blocks all logins, including the standby's; with alone_after: never, only kill -9 of the server ends the wait"
 
 func (f facts) state() database.State {
 	out := database.State{

@@ -84,7 +84,7 @@ func (s *Server) WatchPartner(ctx context.Context, partner database.Peer) (datab
 			asked = true
 			// This account can't find out more, so the partner's daemon has to tell.
 			if may, err := mayBeLocked(ctx, there.Session); may || err != nil {
-				return false, cmp.Or(err, errors.New("a backup may run there"))
+				return false, cmp.Or(err, errors.New("a backup may be running on the standby"))
 			}
 		}
 		late, err := there.value(ctx, "WAIT_FOR_EXECUTED_GTID_SET(?, 1)", at)

@@ -27,7 +27,7 @@ func (s *Server) Complete(ctx context.Context) (state database.State, err error)
 			return err
 		}
 		if after.life() != before.life() {
-			return errors.New("the replica may have lost what it had received: it was restarted or reconfigured meanwhile")
+			return errors.New("the replica may have lost its relay log: it was restarted or reconfigured during the promotion")
 		}
 		state = after.state()
 		return nil
@@ -71,7 +71,7 @@ func (c session) mayOpen(ctx context.Context, f facts) error {
 		return nil
 	}
 	if f.replica["replica_io_running"] != "No" {
-		return fmt.Errorf("it still follows %s", f.source())
+		return fmt.Errorf("the server is still replicating from %s", f.source())
 	}
 	left, err := c.unapplied(ctx, f.replica)
 	if left != "" {
@@ -91,7 +91,7 @@ func (s *Server) resumeEvents(ctx context.Context, c session) error {
 		err = errors.Join(err, c.Exec(ctx, "SET GLOBAL event_scheduler = ON"))
 	}
 	if err != nil {
-		s.o.Log.Warn("scheduled events of the former writer don't run; enable them with ALTER EVENT ... ENABLE", "err", err)
+		s.o.Log.Warn("scheduled events of the previous primary are disabled; enable them with ALTER EVENT ... ENABLE", "err", err)
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (s *Server) Reopen(ctx context.Context) error {
 		case !f.on("read_only"):
 			return nil
 		case closed != f.process || f.replica != nil:
-			return errors.New("the server was restarted or follows another one since it was closed")
+			return errors.New("the server was restarted or became a replica after it was demoted")
 		}
 		return c.Exec(ctx, "SET GLOBAL read_only = OFF")
 	})

@@ -23,7 +23,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		}
 		defer there.Close()
 		if err := s.pair(ctx, c, there, f, partner); err != nil {
-			return fmt.Errorf("partner %s: %w", partner.Node, err)
+			return fmt.Errorf("standby %s: %w", partner.Node, err)
 		}
 		s.events.Expire() // the partner is to know them at once
 		return nil
@@ -40,7 +40,7 @@ func (s *Server) pair(ctx context.Context, c, there session, f facts, partner da
 			return true, err
 		}
 		if time.Since(began) > nearTime {
-			return false, errors.New("it is still far behind")
+			return false, errors.New("replication is still far behind")
 		}
 		return true, nil
 	})
@@ -51,7 +51,7 @@ func (s *Server) pair(ctx context.Context, c, there session, f facts, partner da
 		return err
 	}
 	if err := s.mark(ctx); err != nil {
-		return fmt.Errorf("write that proves it complete: %w", err)
+		return fmt.Errorf("test write for synchronous replication: %w", err)
 	}
 	return mysqlbase.Until(ctx, func() (bool, error) {
 		if done, err := s.acknowledgesAlone(ctx, c, there, f, partner); err != nil {
@@ -82,7 +82,7 @@ func (s *Server) acknowledgesAlone(ctx context.Context, c, there session, f fact
 			return true, err
 		}
 	}
-	return false, fmt.Errorf("%s acknowledges commits, and only the partner may: switch rpl_semi_sync_replica_enabled off there", strangers[0])
+	return false, fmt.Errorf("%s acknowledges commits, but only the synchronous standby may: turn rpl_semi_sync_replica_enabled off there", strangers[0])
 }
 
 // awaitReceived returns when a replica has received all that is logged here now.
@@ -100,7 +100,7 @@ func (c session) awaitReceived(ctx context.Context, there session) error {
 		if err != nil || left == "" {
 			return true, err
 		}
-		return false, fmt.Errorf("it hasn't received %s", left)
+		return false, fmt.Errorf("the replica hasn't received %s", left)
 	})
 }
 

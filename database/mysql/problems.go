@@ -48,23 +48,23 @@ type rule struct {
 
 var rules = []rule{
 	{"log_bin", "1", "nothing can be replicated", gap, breaks, true},
-	{"log_replica_updates", "1", "a server that is behind can't follow this one after a take-over", warns, warns, true},
-	{"innodb_doublewrite", "ON", "a power cut can ruin the data", warns, warns, true},
+	{"log_replica_updates", "1", "after a failover to this server, a lagging replica can't catch up from it", warns, warns, true},
+	{"innodb_doublewrite", "ON", "a power cut can corrupt the data", warns, warns, true},
 	skipErrors,
 	{"sync_binlog", "1", "a power cut loses acknowledged writes", warns, warns, false},
 	{"innodb_flush_log_at_trx_commit", "1", "a power cut loses acknowledged writes", warns, warns, false},
-	{"binlog_error_action", "ABORT_SERVER", "commits go on without replication when the log can't be written", warns, warns, false},
-	{"replica_exec_mode", "STRICT", "a replica leaves out what it can't apply", warns, gap, false},
+	{"binlog_error_action", "ABORT_SERVER", "commits continue without replication when the binary log can't be written", warns, warns, false},
+	{"replica_exec_mode", "STRICT", "a replica skips transactions that fail to apply", warns, gap, false},
 }
 
-var skipErrors = rule{"replica_skip_errors", "OFF", "a replica leaves out what it can't apply", warns, gap, true}
+var skipErrors = rule{"replica_skip_errors", "OFF", "a replica skips transactions that fail to apply", warns, gap, true}
 
 // waitRules are how [Server.wait] has commits wait. They don't matter while the wait is off.
 var waitRules = []rule{
-	{name: "rpl_semi_sync_source_timeout", want: mysqlbase.WaitForever, why: "then commits end without a replica"},
-	{name: "rpl_semi_sync_source_wait_point", want: "AFTER_SYNC", why: "others see writes that a crash may take back"},
-	{name: "rpl_semi_sync_source_wait_no_replica", want: "1", why: "commits stop waiting when the replica leaves"},
-	{name: "rpl_semi_sync_source_wait_for_replica_count", want: "1", why: "the partner's answer ends no commit"},
+	{name: "rpl_semi_sync_source_timeout", want: mysqlbase.WaitForever, why: "after that timeout, commits succeed without a replica's acknowledgement"},
+	{name: "rpl_semi_sync_source_wait_point", want: "AFTER_SYNC", why: "other sessions can see writes that a failover may lose"},
+	{name: "rpl_semi_sync_source_wait_no_replica", want: "1", why: "replication becomes asynchronous when the replica disconnects"},
+	{name: "rpl_semi_sync_source_wait_for_replica_count", want: "1", why: "the synchronous standby's acknowledgement isn't enough to complete a commit"},
 }
 
 func (r rule) holds(f facts) bool {
@@ -88,15 +88,15 @@ func (r rule) check(f facts) (database.Problem, bool) {
 }
 
 func removeOption(name string) string {
-	return "remove the option that changes " + name + " from the server's file, and restart it"
+	return "remove the option that changes " + name + " from the server's option file, and restart the server"
 }
 
-const removeFilter = "remove the filter from the server's file, and restart it"
+const removeFilter = "remove the filter from the server's option file, and restart the server"
 
 // takesEverything refuses a server that would leave transactions out as a replica.
 func (f facts) takesEverything() error {
 	if len(f.filters) > 0 {
-		return fmt.Errorf("as a replica this server would not take everything: %s; %s", f.filters[0], removeFilter)
+		return fmt.Errorf("as a replica this server would filter out writes: %s; %s", f.filters[0], removeFilter)
 	}
 	if p, broken := skipErrors.check(f); broken {
 		return fmt.Errorf("%s; %s", p.Text, p.Remedy)
@@ -120,7 +120,7 @@ func (s *Server) problems(f facts) []database.Problem {
 func (f facts) logProblems() (out []database.Problem) {
 	if f.logKnown && f.log == nil && f.on("log_bin") {
 		out = append(out, either(f.on("read_only"), breaks, gap).problem(problem.NoLog,
-			"the server has switched its binary log off after an error", "correct what its error log names, and restart it"))
+			"the database server turned its binary log off after an error", "fix the cause shown in the server's error log, and restart the server"))
 	}
 	return append(out, mysqlbase.LogFilters(f.log, !f.on("read_only"))...)
 }
@@ -163,20 +163,20 @@ func (f facts) problems() (out []database.Problem) {
 		{f.set["gtid_mode"] != "ON" || f.set["rpl_semi_sync_source_enabled"] == "", problem.ReplicationByHand, breaks, false,
 			"GTIDs or the plugins for semi-synchronous replication are off", ""},
 		{len(f.unpersisted) > 0, problem.UnsafeSetting, warns, false,
-			"after a restart the server would accept writes, or replicate unchecked", strings.Join(f.unpersisted, "; ")},
-		{f.waits() && len(f.strangers) > 0, problem.Stranger, noted, true, "a replica that is not known as the partner acknowledges commits", ""},
+			"after a restart the server would be writable, or start replicating before solevip has checked it", strings.Join(f.unpersisted, "; ")},
+		{f.waits() && len(f.strangers) > 0, problem.Stranger, noted, true, "a replica other than the synchronous standby may be acknowledging commits", ""},
 		{len(f.answering) > 1, problem.Stranger, warns, false,
-			"several replicas acknowledge commits, so nobody knows which of them has the last one",
-			"on all replicas but the partner: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
+			"several semi-sync replicas acknowledge commits, so the synchronous standby may not have the latest commit",
+			"on all replicas but the synchronous standby: SET PERSIST rpl_semi_sync_replica_enabled = OFF; STOP REPLICA IO_THREAD; START REPLICA IO_THREAD"},
 		{len(channels) > 0, problem.OtherSource, either(running && f.isReplica(), breaks, warns), false,
-			"other replication channels write to this server even when it is closed: " + mysqlbase.Few(channels),
+			"other replication channels write to this server even when it is read-only: " + mysqlbase.Few(channels),
 			"STOP REPLICA FOR CHANNEL ...; RESET REPLICA ALL FOR CHANNEL ..."},
 		{len(f.filters) > 0 && !f.isReplica(), problem.UnsafeSetting, warns, false,
-			"as a replica this server would not take everything: " + mysqlbase.Few(f.filters), removeFilter},
+			"as a replica this server would filter out writes: " + mysqlbase.Few(f.filters), removeFilter},
 		// A writer that stops has it on, and its partner must take over.
 		{f.on("offline_mode"), problem.UnsafeSetting, either(f.isReplica(), breaks, warns), false,
 			"offline_mode is on: clients and replicas can't connect", "SET GLOBAL offline_mode = OFF"},
-		{f.accountsWait(), problem.CommitsWait, warns, false, "a change of accounts waits for the partner, which isn't connected", blockedLogins},
+		{f.accountsWait(), problem.CommitsWait, warns, false, "an account change (such as GRANT) is waiting for the synchronous standby, which isn't connected", blockedLogins},
 	})...)
 }
 
@@ -199,12 +199,12 @@ func (s *Server) replicaProblems(f facts) []database.Problem {
 			"replication was set up by hand: it doesn't use the account " + mysqlbase.Account + " and SOURCE_AUTO_POSITION", ""},
 		// A delay may be meant to save data from a mistake, so only a human removes it.
 		{delay != "0", problem.Behind, breaks, false,
-			"SOURCE_DELAY is " + delay + " s: the replica can't take over sooner",
+			"SOURCE_DELAY is " + delay + " s: a failover to this replica would take at least that long",
 			"STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0; START REPLICA"},
 		{f.on("rpl_semi_sync_source_enabled"), problem.NotApplying, warns, true,
-			"this replica waits for a replica of its own, and applies nothing", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
-		{f.applierPauses(), problem.NotApplying, noted, true, "the applier was stopped, or is to stop (UNTIL)", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},
-		{f.displaced(), problem.Stranger, warns, true, "a copy of this server has connected to the writer with its server_uuid", "remove auto.cnf from the copy, and restart that"},
+			"the replica's SQL thread is blocked: it waits for a semi-sync acknowledgement, as only a primary should", "SET GLOBAL rpl_semi_sync_source_enabled = OFF"},
+		{f.applierPauses(), problem.NotApplying, noted, true, "the replication SQL thread was stopped, or was started with UNTIL", "STOP REPLICA SQL_THREAD; START REPLICA SQL_THREAD"},
+		{f.displaced(), problem.Stranger, warns, true, "a clone of this replica has connected to the primary with the same server_uuid", "remove auto.cnf from the clone, and restart the clone"},
 		{!f.on("super_read_only"), problem.WritableReplica, noted, false,
 			"super_read_only is off: administrators can write to this replica", "SET GLOBAL super_read_only = ON"},
 	})...)

@@ -172,7 +172,7 @@ func (s *Server) withoutHeartbeats(ctx context.Context, work func() error) error
 				return err
 			})
 			if err != nil && ctx.Err() == nil && !errors.Is(err, errWaits) {
-				s.o.Log.Debug("a waiting heartbeat was not released", "err", err)
+				s.o.Log.Debug("could not release a heartbeat write from its semi-sync wait", "err", err)
 			}
 			select {
 			case <-ctx.Done():

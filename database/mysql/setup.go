@@ -69,13 +69,13 @@ func (in installation) usable() error {
 	case in.before(8, 0, 27):
 		return fmt.Errorf("MySQL %s is too old; 8.0.27 or later is needed", in.set["version"])
 	case in.plugins["group_replication"] == "ACTIVE" || in.plugins["wsrep"] == "ACTIVE":
-		return errors.New("this server has Group Replication or Galera, which choose their writers themselves; solevip can't manage it")
+		return errors.New("this server uses Group Replication or Galera, which manage failover themselves; solevip can't manage it")
 	case in.plugins["rpl_semi_sync_master"] != "" || in.plugins["rpl_semi_sync_slave"] != "":
-		return errors.New("the deprecated plugins rpl_semi_sync_master and rpl_semi_sync_slave exclude their successors; remove them with UNINSTALL PLUGIN, and from the server's file")
+		return errors.New("the deprecated plugins rpl_semi_sync_master and rpl_semi_sync_slave conflict with their replacements; remove them with UNINSTALL PLUGIN, and from the server's option file")
 	case !in.on("persisted_globals_load"):
 		return errors.New("the server ignores SET PERSIST, so it would start writable; start it with persisted_globals_load = ON, and without --no-defaults")
 	case !in.on("performance_schema"):
-		return errors.New("performance_schema is off, and only it says which replica acknowledges; switch it on in the server's file, and restart it")
+		return errors.New("performance_schema is off, and solevip needs it to see which replica acknowledges commits; turn it on in the server's option file, and restart the server")
 	}
 	for _, r := range rules {
 		if p, broken := r.check(in.facts); broken && strings.HasPrefix(r.name, "log_") {
@@ -206,7 +206,7 @@ func (s *Server) listenSteps(p database.Plan, f facts) ([]database.Step, error) 
 		path = dir + "/zz-solevip.cnf"
 	}
 	if path == "" {
-		return nil, fmt.Errorf("the server only listens on %s; write bind_address = * into its file, and restart it", f.set["bind_address"])
+		return nil, fmt.Errorf("the server only listens on %s; set bind_address = * in its option file, and restart the server", f.set["bind_address"])
 	}
 	write := mysqlbase.Write(path, "# Written by solevip db init.\n[mysqld]\nbind_address = *\n")
 	return s.host.Restart(s, p, []string{"bind_address"}, s.asBefore(p, f)).After(p, write), nil

@@ -23,7 +23,7 @@ func (s *Server) Start(ctx context.Context, _ database.Role) error {
 	err := mysqlbase.Until(ctx, func() (bool, error) {
 		_, err := s.variables(ctx)
 		if err != nil && s.host.Gone() {
-			return true, errors.New("the server has ended; its error log says why")
+			return true, errors.New("the database server exited; see its error log")
 		}
 		return err == nil, err
 	})
@@ -35,7 +35,7 @@ func (s *Server) Start(ctx context.Context, _ database.Role) error {
 
 func (s *Server) launch(ctx context.Context) error {
 	if err := s.exchange().Mend(); err != nil {
-		return fmt.Errorf("bring back the data that were being replaced: %w", err)
+		return fmt.Errorf("restore the old data directory after an interrupted rebuild: %w", err)
 	}
 	if err := s.matchLogs(); err != nil {
 		return err

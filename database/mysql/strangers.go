@@ -93,8 +93,8 @@ func (c session) awaitProgress(ctx context.Context, there session, received stri
 }
 
 var (
-	errNotReceiving     = errors.New("it doesn't receive from this server")
-	errNotAcknowledging = errors.New("it doesn't acknowledge: semi-synchronous replication is off there")
+	errNotReceiving     = errors.New("the replica isn't replicating from the primary")
+	errNotAcknowledging = errors.New("the replica doesn't acknowledge commits: semi-synchronous replication is off there")
 )
 
 // askAll asks all that are entitled to acknowledge, side by side. It succeeds if one has everything.
@@ -123,7 +123,7 @@ func (s *Server) dismiss(ctx context.Context, c session, f facts, strangers []ac
 		if leaving { // the partner may be connecting with that UUID just now
 			continue
 		}
-		s.o.Log.Warn("disconnecting a replica that acknowledges commits in the partner's place", "host", a.host, "uuid", a.uuid)
+		s.o.Log.Warn("disconnecting a replica that acknowledges commits but is not the synchronous standby", "host", a.host, "uuid", a.uuid)
 		if a.uuid == "" || s.replace(ctx, f, a.uuid) != nil {
 			if err := c.kill(ctx, a.session); err != nil {
 				return err
@@ -167,8 +167,8 @@ func (s *Server) lastStranger() []database.Problem {
 	}
 	return []database.Problem{{
 		Code:   problem.Stranger,
-		Text:   s.dismissed.String() + " acknowledged commits in the partner's place, and was disconnected",
-		Remedy: "on that replica: SET PERSIST rpl_semi_sync_replica_enabled = OFF; START REPLICA. A copy of a member also needs its own server_uuid and server_id",
+		Text:   s.dismissed.String() + " acknowledged commits but is not the synchronous standby, and was disconnected",
+		Remedy: "on that replica: SET PERSIST rpl_semi_sync_replica_enabled = OFF; START REPLICA. A clone of a member also needs its own server_uuid and server_id",
 		Warns:  true,
 	}}
 }
@@ -224,7 +224,7 @@ func (d *doubt) report(now time.Time) (string, []database.Problem) {
 	if d.why == "" {
 		return "", nil
 	}
-	text := d.why + ", and the partner has not confirmed them"
+	text := d.why + ", and the synchronous standby has not confirmed them"
 	if now.Sub(d.first) < doubtLimit {
 		return text, nil
 	}

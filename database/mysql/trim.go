@@ -49,7 +49,7 @@ func (s *Server) Trim(_ context.Context, fork string) error {
 	if err := errors.Join(log.Truncate(t.from), log.Sync()); err != nil {
 		return err
 	}
-	s.o.Log.Info("unacknowledged transactions were cut from the binary log", "transactions", t.transactions, "saved", saved)
+	s.o.Log.Info("truncated unacknowledged transactions from the binary log", "transactions", t.transactions, "saved", saved)
 	return nil
 }
 

@@ -38,7 +38,7 @@ func unitProblems(name, path string) []database.Problem {
 	}
 	return []database.Problem{{
 		Code:   problem.DatabaseUnit,
-		Text:   name + " doesn't call solevip db leave, so a stop of the server can acknowledge writes that the partner lacks",
+		Text:   name + " doesn't call solevip db leave, so stopping the server can acknowledge commits that the synchronous standby hasn't received",
 		Remedy: "to write " + path, Verb: "init",
 		Breaks: true,
 	}}

@@ -86,23 +86,23 @@ func (s *Service) give(w http.ResponseWriter, r *http.Request) {
 	group := r.PathValue("group")
 	who, err := cert.PeerName(*r.TLS)
 	if _, known := s.o.Peers[who]; err != nil || !known {
-		http.Error(w, "only nodes of this cluster get copies", http.StatusForbidden)
+		http.Error(w, "only nodes of this cluster get base backups", http.StatusForbidden)
 		return
 	}
 	w.Header().Set("Trailer", errorTrailer)
 	log := s.o.Log.With("group", group, "to", who)
-	log.Info("gives a copy of its data")
+	log.Info("sending a base backup")
 	out := &counted{to: w}
 	err = s.o.Send(r.Context(), group, out)
 	switch {
 	case err == nil:
-		log.Info("gave a copy of its data", "bytes", out.n)
+		log.Info("base backup sent", "bytes", out.n)
 		return
 	case out.n == 0:
 		http.Error(w, err.Error(), http.StatusConflict)
 	}
 	w.Header().Set(errorTrailer, fmt.Sprintf("%.300q", err.Error()))
-	log.Warn("no copy was given", "error", err)
+	log.Warn("sending the base backup failed", "error", err)
 }
 
 // headerLength is how many bytes are sent at once. The receiver checks a copy's header while the
@@ -126,7 +126,7 @@ func (c *counted) Write(b []byte) (int, error) {
 
 // Get asks a node for a copy of a group's data. Whoever reads it closes it.
 func (s *Service) Get(ctx context.Context, node, group string) (io.ReadCloser, error) {
-	resp, err := s.request(ctx, node, "copy", "/v1/copy/"+url.PathEscape(group))
+	resp, err := s.request(ctx, node, "base backup", "/v1/copy/"+url.PathEscape(group))
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (s *Service) send(ctx context.Context, node, what, method, path string, con
 		return nil, fmt.Errorf("%q is not a peer of this node", node)
 	}
 	if s.o.TLS == nil {
-		return nil, errors.New("a copy has everybody's data, so it only goes over TLS: write cluster.tls")
+		return nil, errors.New("a base backup contains all data, so it is only sent over TLS: configure cluster.tls")
 	}
 	// A source that loses its power ends the copy within 20 s; with Go's defaults it takes minutes.
 	dialer := net.Dialer{Timeout: 10 * time.Second, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 3 * time.Second, Count: 5}}
@@ -161,7 +161,7 @@ func (s *Service) send(ctx context.Context, node, what, method, path string, con
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
 		if resp.StatusCode == http.StatusNotFound {
-			return nil, fmt.Errorf("%s from %s: its solevip is too old for that", what, node)
+			return nil, fmt.Errorf("%s from %s: solevip on that node is too old for this request", what, node)
 		}
 		why, _ := io.ReadAll(io.LimitReader(resp.Body, 1024))
 		return nil, fmt.Errorf("%s from %s: %s", what, node, bytes.TrimSpace(why))
@@ -178,7 +178,7 @@ type body struct {
 func (b *body) Read(p []byte) (int, error) {
 	n, err := b.resp.Body.Read(p)
 	if why := b.resp.Trailer.Get(errorTrailer); err == io.EOF && why != "" {
-		return n, fmt.Errorf("copy from %s: %s", b.from, why)
+		return n, fmt.Errorf("base backup from %s: %s", b.from, why)
 	}
 	return n, err
 }

@@ -30,7 +30,7 @@ func Fill(ctx context.Context, b database.Backup, swap local.Exchange, layout lo
 	if err := swap.Prepare(layout); err != nil {
 		return err
 	}
-	gauge.Count(ctx, "rebuild_command restores the backup", layout.Bytes)
+	gauge.Count(ctx, "restoring the backup with rebuild_command", layout.Bytes)
 	stop := gauge.Watch(ctx, func() uint64 {
 		bytes := swap.Received()
 		gauge.Reach(ctx, bytes)
@@ -46,7 +46,7 @@ func Fill(ctx context.Context, b database.Backup, swap local.Exchange, layout lo
 	case swap.Received() == 0:
 		return errors.New("rebuild_command left an empty directory: it must put the backup into $SOLEVIP_TARGET")
 	}
-	gauge.Wait(ctx, "the backup is checked")
+	gauge.Wait(ctx, "checking the backup")
 	return swap.Claim()
 }
 

@@ -24,9 +24,9 @@ func OrKill(ctx context.Context, log *slog.Logger, patient bool,
 	if err == nil || patient || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
-	log.Warn("the server can't be closed, so it is killed", "why", err)
+	log.Warn("could not make the database server read-only; killing it to stop writes", "why", err)
 	if err := kill(ctx); err != nil {
-		return fmt.Errorf("it may still accept writes: %w", err)
+		return fmt.Errorf("the database server may still accept writes: %w", err)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func Keep(data string, log Log, t Tail) (path string, err error) {
 // KeepFrom saves one transaction and all that follows it, in a server's logs with these paths.
 func KeepFrom(data string, paths []string, isFirst func(Transaction) bool) error {
 	if len(paths) == 0 {
-		return errors.New("the binary log doesn't reach back to them")
+		return errors.New("the binary logs with these transactions were purged")
 	}
 	earlier, newest := paths[:len(paths)-1], paths[len(paths)-1]
 	var whole, tail Tail

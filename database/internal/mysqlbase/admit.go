@@ -144,7 +144,7 @@ func (h *Host) Admit(ctx context.Context, node string, seen netip.Addr, m accoun
 			err = h.Accept(ctx, c, false)
 		}
 		if err != nil {
-			h.o.Log.Debug("member not admitted yet", "node", node, "err", err)
+			h.o.Log.Debug("replication account for a member not created yet", "node", node, "err", err)
 		}
 	})
 	if err == nil && m.Room {

@@ -63,7 +63,7 @@ func withholdErrors(row map[string]string) {
 		if message == "" {
 			continue
 		}
-		text := "error " + cmp.Or(number, "of the applier")
+		text := "error " + cmp.Or(number, "in the replication SQL thread")
 		if name, known := errorNames[number]; known {
 			text += " (" + name + ")"
 		}

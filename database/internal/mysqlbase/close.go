@@ -24,7 +24,7 @@ func (c *Session) ReadOnly(ctx context.Context, variable string, patient bool, c
 		if patient {
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("writes that have begun don't end: %w", context.Cause(ctx))
+				return fmt.Errorf("running writes did not finish in time: %w", context.Cause(ctx))
 			case <-time.After(time.Second): // for the writers that queued up behind it
 				continue
 			}

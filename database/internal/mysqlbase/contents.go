@@ -40,7 +40,7 @@ func (h *Host) MemoryTables(ctx context.Context, p database.Plan) ([]database.Pr
 	}
 	return []database.Problem{{
 		Code:   problem.UnsafeTables,
-		Text:   "MEMORY tables lose their rows at each restart, and a copy has them empty: " + Few(names),
+		Text:   "MEMORY tables lose their rows at each restart, and are empty after a rebuild: " + Few(names),
 		Remedy: "to keep the rows: ALTER TABLE " + names[0] + " ENGINE = InnoDB",
 	}}, nil
 }

@@ -92,7 +92,7 @@ func (m Mover) Drain(ctx context.Context, c *Session, shut func() error) error {
 		switch err := shut(); {
 		case Is(err, ErrLockWait) && attempt < shutAttempts:
 		case Is(err, ErrLockWait):
-			return errors.New("a session's lock keeps its server from being made read-only")
+			return errors.New("a session holds a lock that prevents making the primary read-only")
 		default:
 			return err
 		}
@@ -118,7 +118,7 @@ func (d *drain) awaitWork(ctx context.Context) error {
 		return work[0].Holds()
 	}
 	for _, t := range those(clients, func(t thread) bool { return t.work() == nil && !t.prepared && (t.age > 0 || !t.idle() && t.busy > 0) }) {
-		d.Host.o.Log.Warn("the move cuts off a long read, which may be a dump", "session", t.String())
+		d.Host.o.Log.Warn("the switchover terminates a long-running read, which may be a dump", "session", t.String())
 	}
 	thinks := func(t thread) bool { return t.idle() && t.work() != nil }
 	for began := time.Now(); len(d.begun) > 0 || !d.gated && slices.ContainsFunc(clients, thinks); {
@@ -213,6 +213,6 @@ func (d *drain) openGate(ctx context.Context) {
 		err = restore(c)
 	}
 	if err != nil {
-		d.Host.o.Log.Info("init_connect keeps a statement of solevip, which does no harm", "error", err)
+		d.Host.o.Log.Info("could not remove solevip's statement from init_connect; it has no effect on clients", "error", err)
 	}
 }

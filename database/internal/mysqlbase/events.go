@@ -129,5 +129,5 @@ func (c *Session) Asleep(ctx context.Context) ([]database.Problem, error) {
 	if len(names) == 0 {
 		return nil, err
 	}
-	return []database.Problem{{Code: problem.EventsOff, Text: "scheduled events don't run on this writer: " + Few(names), Remedy: "ALTER EVENT " + names[0] + " ENABLE"}}, err
+	return []database.Problem{{Code: problem.EventsOff, Text: "scheduled events are disabled on the primary: " + Few(names), Remedy: "ALTER EVENT " + names[0] + " ENABLE"}}, err
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // ErrClosed says that no heartbeat was written, because the server accepts no writes.
-var ErrClosed = errors.New("the server is closed")
+var ErrClosed = errors.New("the database server is read-only")
 
 // WriteHeartbeat commits the heartbeat row, and creates its table where that is missing. It keeps the
 // server's binlog_format, because readers of the log may understand no other. The caller finds out

@@ -97,7 +97,7 @@ func New(kind Kind, o *Options) (*Host, error) {
 	}
 	o.Port = cmp.Or(o.Port, 3306)
 	if !filepath.IsAbs(o.Socket) || !filepath.IsAbs(o.Data) {
-		return nil, fmt.Errorf("socket and data directory of %s: write absolute paths", kind.Name)
+		return nil, fmt.Errorf("socket and data directory of %s: use absolute paths", kind.Name)
 	}
 	h := &Host{kind: kind, o: o, accounts: account.Open(o.Account, o.Data), own: map[string]local.Process{}}
 	h.kept, h.lanes, h.remotes.parked = newKept(h.logIn), newLanes(), map[string]*link{}

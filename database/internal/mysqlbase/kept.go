@@ -23,7 +23,7 @@ const (
 	eagerLogins = 1000
 )
 
-var errDisconnected = errors.New("the connections are closed")
+var errDisconnected = errors.New("solevip's connections to the database server are closed")
 
 // lane is one use of the kept connections. Its statements may block in the server, also after they
 // were given up, so its width limits how many connections they can hold.

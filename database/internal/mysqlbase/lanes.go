@@ -65,7 +65,7 @@ func (h *Host) take(ctx context.Context, l *lane, kills bool) (*Session, error) 
 	select {
 	case l.turns <- struct{}{}:
 	case <-ctx.Done():
-		return nil, fmt.Errorf("earlier statements of solevip don't end: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("solevip's earlier statements are still running: %w", context.Cause(ctx))
 	}
 	c, err := h.kept.take(ctx, l)
 	if err != nil {

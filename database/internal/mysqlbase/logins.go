@@ -55,8 +55,8 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	}
 	if time.Since(h.slowAt) < warningLasts {
 		out = append(out, database.Problem{
-			Code: problem.LoginsSlow, Text: "logins take more than a second; open sessions go on", Warns: true,
-			Remedy: "check the machine's load, and the name service, which skip_name_resolve avoids",
+			Code: problem.LoginsSlow, Text: "database logins take more than a second; existing sessions are not affected", Warns: true,
+			Remedy: "check the machine's load and DNS (skip_name_resolve avoids DNS lookups)",
 		})
 	}
 	if Refused(failed) && !IsFull(failed) {
@@ -69,6 +69,6 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 }
 
 var connectionsFull = database.Problem{
-	Code: problem.ConnectionsFull, Text: "the server's connections are used up, so it refuses new clients", Warns: true,
+	Code: problem.ConnectionsFull, Text: "the database server has reached max_connections, and refuses new clients", Warns: true,
 	Remedy: "raise max_connections on all members, or make the clients' pools smaller",
 }

@@ -27,7 +27,7 @@ func (w *PartnerWatch) AwaitApplied(ctx context.Context) error {
 		applied, err = w.Applied(ctx, written["at"])
 	}
 	if err != nil {
-		return fmt.Errorf("what the partner has applied: %w", err)
+		return fmt.Errorf("read the synchronous standby's applied position: %w", err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (h *Host) FitsCopy(ctx context.Context) error {
 	}
 	for _, name := range enginePlaces {
 		if dir := set[name]; !h.isData(dir) {
-			return fmt.Errorf("%s is %s, and a copy only replaces the data directory; move those files there", name, dir)
+			return fmt.Errorf("%s is %s, but a rebuild only replaces the data directory; move those files into the data directory", name, dir)
 		}
 	}
 	return nil

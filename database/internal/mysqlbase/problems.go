@@ -27,7 +27,7 @@ func (h *Host) Storage(set map[string]string) (out []database.Problem) {
 	if left, known := LogsKept(set); known && left < leastLogs {
 		out = append(out, database.Problem{
 			Code:   problem.LogKeptBriefly,
-			Text:   fmt.Sprintf("binary logs are deleted after %v: a replica that is away for longer needs a new copy", left),
+			Text:   fmt.Sprintf("binary logs expire after %v: a replica that is down for longer will need a rebuild", left),
 			Remedy: "SET GLOBAL binlog_expire_logs_seconds = 604800, and the same in the server's file",
 		})
 	}
@@ -72,14 +72,14 @@ var filters = []string{"replicate_do_db", "replicate_ignore_db", "replicate_do_t
 func ReplicaProblems(r map[string]string, word string) []database.Problem {
 	var out []database.Problem
 	if text := r["last_sql_error"]; text != "" {
-		out = append(out, database.Problem{Code: problem.NotApplying, Text: "the replica can't apply what it received: " + text, Remedy: "solevip db rebuild, or mend it and START " + word + " SQL_THREAD", Private: ApplierMessage(r), Breaks: true})
+		out = append(out, database.Problem{Code: problem.NotApplying, Text: "the replication SQL thread failed: " + text, Remedy: "run solevip db rebuild, or fix the cause and run START " + word + " SQL_THREAD", Private: ApplierMessage(r), Breaks: true})
 	}
 	if text := r["last_io_error"]; text != "" {
-		out = append(out, database.Problem{Code: problem.NotReceiving, Text: "the replica doesn't receive: " + text})
+		out = append(out, database.Problem{Code: problem.NotReceiving, Text: "the replication I/O thread failed: " + text})
 	}
 	for _, name := range filters {
 		if r[name] != "" {
-			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the replica doesn't take everything: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's file, then solevip db rebuild", Breaks: true, Gap: true})
+			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the replica filters out writes: " + name + " is " + r[name], Remedy: "remove " + name + " from the server's option file, then solevip db rebuild", Breaks: true, Gap: true})
 		}
 	}
 	return out
@@ -97,7 +97,7 @@ func LogFilters(status map[string]string, writer bool) []database.Problem {
 	var out []database.Problem
 	for _, name := range []string{"binlog_do_db", "binlog_ignore_db"} {
 		if status[name] != "" {
-			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the log doesn't have everything: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's file and restart it", Breaks: true, Gap: writer})
+			out = append(out, database.Problem{Code: problem.WritesLeftOut, Text: "the binary log filters out writes: " + name + " is " + status[name], Remedy: "remove " + name + " from the server's option file, and restart the server", Breaks: true, Gap: writer})
 		}
 	}
 	return out
@@ -137,7 +137,7 @@ func Few(names []string) string {
 func BlockedApplier(threads []map[string]string) string {
 	for _, t := range threads {
 		if lock, waits := strings.CutPrefix(t["state"], "Waiting for "); waits && t["user"] == "system user" && strings.HasSuffix(lock, " lock") {
-			return "its applier waits for another session's " + lock
+			return "the replication SQL thread is waiting for another session's " + lock
 		}
 	}
 	return ""

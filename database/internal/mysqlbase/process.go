@@ -83,7 +83,7 @@ func (h *Host) Down(why error) database.State {
 	} else if Refused(why) { // it is alive, and only keeps solevip out
 		state.Process = database.ProcessUnknown
 	}
-	state.Problems = []database.Problem{{Code: problem.ServerDown, Text: h.kind.Name + " doesn't answer: " + why.Error(), Warns: true}}
+	state.Problems = []database.Problem{{Code: problem.ServerDown, Text: h.kind.Name + " is not responding: " + why.Error(), Warns: true}}
 	if IsFull(why) {
 		state.Problems = append(state.Problems, connectionsFull)
 	}
@@ -95,7 +95,7 @@ func (h *Host) Kill(ctx context.Context) error {
 	p := h.Find()
 	if p == (local.Process{}) {
 		if h.listens() && !h.Exiting() {
-			return errors.New("the server listens, but its process isn't seen: does it run in a container of its own?")
+			return errors.New("the database server is listening, but its process can't be found: does it run in a separate container?")
 		}
 		return nil
 	}
@@ -134,7 +134,7 @@ func (h *Host) Stop(ctx context.Context) error {
 	}
 	return Until(ctx, func() (bool, error) {
 		if p.Runs() {
-			return false, errors.New("the server hasn't ended yet")
+			return false, errors.New("the database server hasn't stopped yet")
 		}
 		return true, nil
 	})
@@ -150,8 +150,8 @@ func (h *Host) ComesUp(ctx context.Context) error {
 		runs := h.Find() != local.Process{}
 		seen = seen || runs
 		if !runs && (seen || time.Since(since) > 10*time.Second) {
-			return true, errors.New("the server ended while it started; its error log says why")
+			return true, errors.New("the database server exited during startup; see its error log")
 		}
-		return false, errors.New("the server doesn't listen yet")
+		return false, errors.New("the database server isn't accepting connections yet")
 	})
 }

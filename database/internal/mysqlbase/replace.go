@@ -25,7 +25,7 @@ func (h *Host) Replace(ctx context.Context, server database.Server, swap local.E
 // replace has the new data on trial if there is one. It takes the place of the start.
 func (h *Host) replace(ctx context.Context, server database.Server, swap local.Exchange, needless func(context.Context) bool, receive, trial func() error) error {
 	if h.Find() != (local.Process{}) && database.AwaitAnswer(ctx, server).Writable {
-		return errors.New("this server takes writes; its data aren't replaced")
+		return errors.New("the database server is writable; refusing to replace its data")
 	}
 	if err := h.FitsCopy(ctx); err != nil {
 		return err
@@ -36,13 +36,13 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	if err := receive(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
-	gauge.Wait(ctx, "the copy is written to the disk")
+	gauge.Wait(ctx, "syncing the base backup to disk")
 	if err := swap.Adopt(); err != nil {
 		return errors.Join(err, swap.Discard())
 	}
 	ctx, finished := local.Finishing(ctx)
 	defer finished()
-	gauge.Wait(ctx, "the server stops, and the copy takes the place of its data")
+	gauge.Wait(ctx, "stopping the server and replacing its data directory")
 	keep := !needless(ctx)
 	if h.Find() != (local.Process{}) {
 		if err := h.Stop(ctx); err != nil {
@@ -62,11 +62,11 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 	if err := swap.Do(); err != nil {
 		return errors.Join(err, swap.Undo(), logs.restore(swap))
 	}
-	gauge.Work(ctx, "the server recovers with the copy")
+	gauge.Work(ctx, "starting the server from the base backup")
 	defer gauge.Watch(ctx, func() uint64 { return gauge.DiskWork(h.Find().ID) })()
 	if trial == nil {
 		if err := server.Start(ctx, database.Replica); err != nil {
-			return errors.Join(fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err), h.takeBack(ctx, server, swap, logs))
+			return errors.Join(fmt.Errorf("the server failed to start from the base backup, so its old data were restored: %w", err), h.takeBack(ctx, server, swap, logs))
 		}
 		return nil
 	}
@@ -82,7 +82,7 @@ func (h *Host) replace(ctx context.Context, server database.Server, swap local.E
 // takeBack brings the old data back, also when the time is up. The keeper waits for a start that
 // takes longer.
 func (h *Host) takeBack(ctx context.Context, server database.Server, swap local.Exchange, logs keptLogs) error {
-	gauge.Wait(ctx, "the old data come back")
+	gauge.Wait(ctx, "restoring the old data directory")
 	within := func(step func(context.Context) error) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 		defer cancel()
@@ -137,7 +137,7 @@ func (h *Host) IsEmpty(ctx context.Context) bool {
 func (h *Host) KeepTail(ctx context.Context, stop string, isFirst func(logfile.Transaction) bool) bool {
 	err := h.keepTail(ctx, stop, isFirst)
 	if err != nil {
-		h.o.Log.Warn("the unacknowledged transactions were not saved, so all old data are kept", "err", err)
+		h.o.Log.Warn("could not save the unacknowledged transactions; keeping the whole old data directory instead", "err", err)
 	}
 	return err == nil
 }
@@ -165,7 +165,7 @@ func (h *Host) keepTail(ctx context.Context, stop string, isFirst func(logfile.T
 func Room(dir string, bytes uint64) error {
 	need := bytes + bytes/10
 	if room, _, err := local.Free(dir); err == nil && room < need {
-		return fmt.Errorf("the disk of %s has %d MB left, and the copy needs %d MB", dir, room>>20, need>>20)
+		return fmt.Errorf("the disk of %s has %d MB left, and the base backup needs %d MB", dir, room>>20, need>>20)
 	}
 	return nil
 }

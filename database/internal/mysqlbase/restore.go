@@ -76,7 +76,7 @@ func (h *Host) lastGap(ctx context.Context) (g Gap, err error) {
 // Describe does the work of [database.Restorer.Describe].
 func (h *Host) Describe(ctx context.Context, has, purged string) (o Origin, err error) {
 	if h.unmarked.Load() {
-		return o, errors.New("its log has left writes out, and its data don't record that yet")
+		return o, errors.New("the primary's binary log is missing writes, and solevip has not recorded that gap yet")
 	}
 	o.Gap, err = h.lastGap(ctx)
 	o.Bytes, o.Has, o.Purged = SizeOf(h.o.Data), has, purged
@@ -173,7 +173,7 @@ func (h *Host) startBackup(ctx context.Context, server database.Server) error {
 		brief, end := Soon(ctx, time.Second)
 		defer end()
 		if _, err := h.rows(brief, "SELECT 1"); Is(err, errDenied) || Is(err, errDeniedWithoutPassword) {
-			cancel(fmt.Errorf("%w, or has an earlier password: it refuses the account %s", database.ErrOtherDatabase, h.o.User))
+			cancel(fmt.Errorf("%w, or has an earlier password: the restored server refuses the account %s", database.ErrOtherDatabase, h.o.User))
 		}
 		return 0
 	})()
@@ -196,19 +196,19 @@ func (h *Host) prove(ctx context.Context, b database.Backup, r Restoring) error 
 		return err
 	}
 	if gap.Name != o.Gap.Name || beat.Number <= o.Gap.Until {
-		return fmt.Errorf("%w: it is from before a gap in the writer's log, an accept-loss or a detach, so it may lack writes", database.ErrTooOld)
+		return fmt.Errorf("%w: it predates a gap in the primary's binary log, a db accept-loss or a db detach, so it may be missing writes", database.ErrTooOld)
 	}
 	return r.Compare(ctx, o)
 }
 
 // ErrPurged is the reason for a backup that needs logs which the writer has deleted.
-var ErrPurged = fmt.Errorf("%w: the writer has purged binary logs that it needs", database.ErrTooOld)
+var ErrPurged = fmt.Errorf("%w: the primary has purged binary logs that the backup needs", database.ErrTooOld)
 
 // Unprepared reports whether a directory is a backup whose tool has yet to apply its log.
 func Unprepared(dir *os.Root) bool { return toolSays(dir, "*backup_checkpoints", unprepared.Match) }
 
 // ErrPartial says that a backup was taken of some databases or tables only.
-var ErrPartial = errors.New("the backup is a partial one, which lacks databases or tables")
+var ErrPartial = errors.New("the backup is partial: databases or tables are missing")
 
 // NeedWhole refuses a backup whose tool has left databases or tables out. It would catch up for as
 // long as nobody writes to them.

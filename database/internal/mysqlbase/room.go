@@ -103,7 +103,7 @@ func (h *Host) MakeRoom(ctx context.Context) error {
 	return h.widen(ctx, func(limit int) int { return max(limit, used+1) })
 }
 
-var errNoRoom = errors.New("max_connections is raised as far as solevip may")
+var errNoRoom = errors.New("solevip has already raised max_connections as far as it may")
 
 func (h *Host) widen(ctx context.Context, to func(limit int) int) error {
 	return h.withLimit(ctx, func(c *Session, limit int) error {
@@ -172,7 +172,7 @@ func (h *Host) putBack(ctx context.Context) {
 		return nil
 	})
 	if err != nil {
-		h.o.Log.Debug("max_connections is not put back yet", "err", err)
+		h.o.Log.Debug("max_connections not restored yet", "err", err)
 	}
 }
 

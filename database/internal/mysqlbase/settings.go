@@ -32,12 +32,12 @@ var manual = map[string]string{
 	tlsName:                    "TLS needs this server's own key and certificate; set ssl_cert and ssl_key yourself",
 	zoneName:                   "set it with timedatectl set-timezone, and restart the server",
 	authorityName:              "set ssl_ca yourself, or accounts that require a certificate can't log in",
-	everywhereName:             "write bind_address = * into the server's file, and restart it",
-	pluginsName:                "accounts that use them can't log in; load them in the server's file, and restart it",
+	everywhereName:             "set bind_address = * in the server's option file, and restart the server",
+	pluginsName:                "accounts that use these plugins can't log in; load the plugins in the server's option file, and restart the server",
 	"require_secure_transport": "set it yourself, once TLS works on both servers",
-	"skip_name_resolve":        "it changes which accounts match; write it into the server's file, and restart the server",
-	"lower_case_table_names":   "it must fit the data; set this server up anew with the writer's value before it gets a copy",
-	"innodb_page_size":         "it must fit the data; set this server up anew with the writer's value before it gets a copy",
+	"skip_name_resolve":        "this setting changes which accounts match; set it in the server's option file, and restart the server",
+	"lower_case_table_names":   "this setting must match the data; reinitialize this server with the primary's value before it is rebuilt",
+	"innodb_page_size":         "this setting must match the data; reinitialize this server with the primary's value before it is rebuilt",
 }
 
 // zoneQuestion asks for the offsets in January and in July. The zone's name would depend on the
@@ -126,7 +126,7 @@ func (h *Host) Adoptable(ctx context.Context, wanted []database.Setting) (can []
 		case !slices.Contains(adoptable, set.Name) || !plainValue.MatchString(set.Configured()):
 			cannot[set.Name] = "set it yourself"
 		case set.Name == "time_zone" && !c.knowsZone(ctx, set.Configured()):
-			cannot[set.Name] = "this server lacks the time zone tables, which come with the copy; run db init again after it"
+			cannot[set.Name] = "this server has no time zone tables until it gets the base backup; run db init again after that"
 		default:
 			can = append(can, set)
 		}

@@ -61,7 +61,7 @@ func (h *Host) unblock(ctx context.Context, inTheWay Lock) {
 		case <-time.After(unblockEvery):
 		}
 		if err := h.unblockOnce(ctx, inTheWay, &since); err != nil && ctx.Err() == nil {
-			h.o.Log.Debug("sessions that block the take-over were not ended", "error", err)
+			h.o.Log.Debug("could not terminate the sessions that block the promotion", "error", err)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (h *Host) unblockOnce(ctx context.Context, inTheWay Lock, since *time.Time)
 		suspects = clients
 	}
 	for _, t := range suspects {
-		h.o.Log.Warn("ending a session that blocks the take-over", "session", t.String(), "lock", lock)
+		h.o.Log.Warn("terminating a session that blocks the promotion", "session", t.String(), "lock", lock)
 	}
 	return c.disconnect(ctx, suspects)
 }

@@ -38,7 +38,7 @@ func (h *Host) DisableSocket(ctx context.Context) []database.Step {
 		return nil
 	}
 	return []database.Step{{
-		Text: "disable " + socket + ": with it any client would start a server that must stay stopped",
+		Text: "disable " + socket + ": socket activation would let any client start a server that must stay stopped",
 		Do:   func(ctx context.Context) error { return tool.Control(ctx, "systemctl", "disable", "--now", socket) },
 	}}
 }

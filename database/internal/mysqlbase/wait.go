@@ -16,5 +16,5 @@ func Until(ctx context.Context, try func() (bool, error)) error { return poll.Un
 
 // Soon is what is left of ctx, and at most so long.
 func Soon(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, most, fmt.Errorf("no answer within %v", most))
+	return context.WithTimeoutCause(ctx, most, fmt.Errorf("no response within %v", most))
 }

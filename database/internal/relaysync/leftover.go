@@ -33,7 +33,7 @@ func (l *Leftover) Problems(running string, stored func() bool) []database.Probl
 			Text: "sync_relay_log = 1 from an earlier db init slows commits and isn't needed; solevip removes it"}}
 	case running == "1":
 		return []database.Problem{{Code: problem.SlowSetting,
-			Text:   "sync_relay_log is 1: as the partner this server syncs several times for each commit, which solevip doesn't need",
+			Text:   "sync_relay_log is 1: as the synchronous standby, this server syncs several times for each commit, which solevip doesn't need",
 			Remedy: "SET GLOBAL sync_relay_log = DEFAULT, and remove it from the server's file; on MySQL, use SET PERSIST"}}
 	}
 	return nil

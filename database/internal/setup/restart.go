@@ -37,7 +37,7 @@ func (r Restart) After(p database.Plan, settings []database.Step) []database.Ste
 		return Lasting(settings)
 	}
 	return append(slices.Clone(settings), database.Step{
-		Text:  "restart the server, for " + strings.Join(r.For, ", ") + ": its clients are cut off",
+		Text:  "restart the server, for " + strings.Join(r.For, ", ") + ": its clients are disconnected",
 		Whole: true, Settles: true, Within: restartWithin,
 		Do: func(ctx context.Context) error {
 			if r.Unit.Name != "" {
@@ -72,7 +72,7 @@ func (r Restart) settled(ctx context.Context) error {
 	for r.Runs() && !r.Look(ctx).Up {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the server neither answers nor ends; start it when it has ended: %w", context.Cause(ctx))
+			return fmt.Errorf("the database server is not responding, and has not stopped; start it once it has stopped: %w", context.Cause(ctx))
 		case <-time.After(200 * time.Millisecond):
 		}
 	}

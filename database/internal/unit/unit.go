@@ -85,7 +85,7 @@ func (u Unit) Missing(path string) []database.Problem {
 	}
 	return []database.Problem{{
 		Code:   problem.DatabaseUnit,
-		Text:   u.Name + " lacks solevip's drop-in, so the server may start writable",
+		Text:   u.Name + " is missing solevip's drop-in, so the server may start writable",
 		Remedy: "to write " + path, Verb: "init",
 		Warns: true,
 	}}
