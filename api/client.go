@@ -44,11 +44,11 @@ var ErrHangs error = hangs{}
 
 type hangs struct{}
 
-func (hangs) Error() string        { return "the solevip daemon runs, and hangs" }
+func (hangs) Error() string        { return "the solevip daemon is running but not responding" }
 func (hangs) Is(target error) bool { return target == ErrNoDaemon }
 
 // errEnded is what becomes of a request when the daemon ends.
-var errEnded = &Error{What: "the daemon ended before it answered: what became of this isn't known", Hint: "see solevip status, here or on another node"}
+var errEnded = &Error{What: "the daemon exited before it answered, so the result of the request is unknown", Hint: "see solevip status, here or on another node"}
 
 // statusTimeout bounds the wait for a status: a daemon that was frozen accepts connections and
 // answers none.
@@ -73,7 +73,7 @@ func (c *Client) attended(ctx context.Context) (context.Context, context.CancelF
 			case <-time.After(c.patience):
 			}
 			if _, err := c.Status(ctx); errors.Is(err, ErrNoDaemon) {
-				give(fmt.Errorf("%w; the request may still be carried out when it continues", err))
+				give(fmt.Errorf("%w; the request may still be carried out when the daemon resumes", err))
 			}
 		}
 	}()

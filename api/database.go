@@ -47,19 +47,19 @@ func (g Group) Data() string {
 	case d == nil:
 		return ""
 	case d.Unread:
-		return "this node has not reached the ledger since it started, so it can't say who has the data"
+		return "this node has not reached the ledger since it started, so the primary is unknown"
 	case d.Writer == "":
-		return "nobody said yet which node has the data; on that node: solevip db init " + g.Name
+		return "no primary has been chosen yet; on the node that has the data: solevip db init " + g.Name
 	case d.DetachedBy != "":
 		return g.detached()
 	case d.node(d.Writer).Outdated:
-		return fmt.Sprintf("nobody writes; %s. Bring the newest data back, or: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
+		return fmt.Sprintf("nobody writes; %s. Restore the newest data, or: solevip db accept-loss %s --to NODE --reason TEXT", d.node(d.Writer).Why, g.Name)
 	case !g.Held && g.Verdict.State == StateUnknown && g.Verdict.Cause.Code == problem.NoQuorum:
 		return fmt.Sprintf("%s wrote last, as far as this node knows without a quorum", d.Writer)
 	case !g.Held && !g.UpInPart() || g.Holder != d.Writer:
 		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
 	case g.Failsafe && d.node(d.Writer).Unknown:
-		return fmt.Sprintf("%s is the writer; without the ledger, only %[1]s can report on its server", d.Writer)
+		return fmt.Sprintf("%s is the primary; without the ledger, only %[1]s can report on its server", d.Writer)
 	case d.NoWrites.Code == problem.DatabaseUnreported || d.node(d.Writer).Unknown:
 		return d.Writer + " wrote last, and there is no fresh report from it"
 	case slices.ContainsFunc(d.Nodes, func(n DatabaseNode) bool { return n.Node == d.Writer && !n.Up }):

@@ -17,8 +17,8 @@ func Rival(from netip.Addr, vrid uint8, addresses []netip.Addr) Problem {
 	}
 	return Problem{
 		Code:   problem.RivalRouter,
-		What:   fmt.Sprintf("%v is of another cluster and has virtual router %d as well, for %s", from, vrid, strings.Join(theirs, " ")),
-		Remedy: "each takes the other's adverts for its own, so give one of the two clusters another vrid, on all of its nodes",
+		What:   fmt.Sprintf("%v belongs to another cluster and also uses virtual router %d, for %s", from, vrid, strings.Join(theirs, " ")),
+		Remedy: "the clusters mistake each other's adverts for their own, so give one of them another vrid, on all of its nodes",
 	}
 }
 

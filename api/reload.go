@@ -24,7 +24,7 @@ func (c *Client) Reload(ctx context.Context) (Configuration, error) {
 	if err != nil && !errors.Is(err, errEnded) || len(answer.Refused) > 0 {
 		return answer, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, reloadTimeout, fmt.Errorf("%w since it began anew with the file, %v ago; see its log", ErrNoDaemon, reloadTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, reloadTimeout, fmt.Errorf("%w since the reload began %v ago; see the daemon's log", ErrNoDaemon, reloadTimeout))
 	defer cancel()
 	now, err := c.replaced(ctx, before)
 	now.Warnings = answer.Warnings

@@ -16,13 +16,13 @@ type Stranger struct {
 
 // Contest says what a stranger means for the group, and what to do.
 func (g Group) Contest(s Stranger) Problem {
-	p := Problem{Code: problem.AddressContested, Group: g.Name, What: fmt.Sprintf("another machine has %s (MAC address %s, on %s)", s.Address, s.MAC, s.Interface)}
+	p := Problem{Code: problem.AddressContested, Group: g.Name, What: fmt.Sprintf("another host has %s (MAC address %s, on %s)", s.Address, s.MAC, s.Interface)}
 	if g.Up {
-		p.What, p.Remedy = p.What+", too, and clients reach one or the other", "take the address away there"
+		p.What, p.Remedy = p.What+", too, and clients reach one or the other", "remove the VIP from that host"
 		return p
 	}
 	// The forced claim is no Command: it puts the address on two machines, and does not ask first.
-	p.What, p.Remedy = p.What+", so it is not claimed", "take the address away there, or claim it nevertheless: "+problem.Solevip("switchover", g.Name, "--force")
+	p.What, p.Remedy = p.What+", so the VIP is not brought up", "remove the VIP from that host, or bring it up anyway: "+problem.Solevip("switchover", g.Name, "--force")
 	return p
 }
 

@@ -7,17 +7,17 @@ import (
 
 // Cost says what the move did to the former holder; "" for a clean one.
 func (a SwitchoverAnswer) Cost() string {
-	why := cmp.Or(a.Unclean, "it stopped responding")
+	why := cmp.Or(a.Unclean, a.From+" stopped responding")
 	switch a.Evidence {
 	case "power-off-verified":
-		return fmt.Sprintf("the move cost %s its power: it was fenced, because %s", a.From, why)
+		return fmt.Sprintf("%s was fenced (powered off) during the switchover, because %s", a.From, why)
 	case "watchdog-assumed":
-		return fmt.Sprintf("the watchdog of %s reset it during the move, because %s", a.From, why)
+		return fmt.Sprintf("%s was reset by its watchdog during the switchover, because %s", a.From, why)
 	case "expired":
 		return fmt.Sprintf("the service may still run on %s, because %s", a.From, why)
 	}
 	if a.Unclean == "" {
 		return ""
 	}
-	return fmt.Sprintf("the move was held up on %s, because %s", a.From, why)
+	return fmt.Sprintf("the switchover was delayed on %s, because %s", a.From, why)
 }

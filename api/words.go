@@ -58,19 +58,19 @@ func (n Machine) registration() string {
 	case n.Self && n.Fenced:
 		return "running, but declared dead"
 	case n.Failsafe:
-		return "holding without the ledger"
+		return "in failsafe mode"
 	case n.Self && (n.Silent || n.BeatAgeMS < 0):
-		return "running, but not renewing"
+		return "running, but not renewing its lease"
 	case n.Fenced:
 		return "fenced, off"
 	case n.Silent && n.Standby != "":
-		return "silent, on standby"
+		return "not responding, out of service"
 	case n.Silent:
-		return "silent"
+		return "not responding"
 	case n.Standby != "":
-		return "on standby"
+		return "out of service"
 	case n.Barred:
-		return "waits to be unfenced"
+		return "waiting to be unfenced"
 	case n.BeatAgeMS < 0:
 		return "never seen"
 	case n.Voter != nil && !*n.Voter:
@@ -87,7 +87,7 @@ func (f Fence) Text() string {
 	} else if f.Operator != "" {
 		text += fmt.Sprintf(" for operator %s (%s)", f.Operator, f.Reason)
 	}
-	text += ": " + cmp.Or(f.Outcome, "begins")
+	text += ": " + cmp.Or(f.Outcome, "in progress")
 	if f.Evidence != "" {
 		text += ", " + f.Evidence
 	}

@@ -38,7 +38,7 @@ func changes(s api.Status, now time.Time) []change {
 	for _, n := range s.Nodes {
 		if n.Silent && s.Quorum { // without a quorum all nodes seem silent
 			age := time.Duration(n.BeatAgeMS) * time.Millisecond
-			all = append(all, change{moment{now.Add(-age).UTC(), span(age), now.UTC()}, nil, n.Name + " fell silent", 1})
+			all = append(all, change{moment{now.Add(-age).UTC(), span(age), now.UTC()}, nil, n.Name + " stopped responding", 1})
 		}
 	}
 	for _, g := range s.Groups {
@@ -80,9 +80,9 @@ func passed(g api.Group) string {
 	text := fmt.Sprintf("moved from %s to %s", g.Previous, g.Holder)
 	switch {
 	case g.Suspect != "" && g.Holder != "":
-		return fmt.Sprintf("claimed by %s, while %s may still have it up", g.Holder, g.Suspect)
+		return fmt.Sprintf("claimed by %s, while %s may still have the VIP", g.Holder, g.Suspect)
 	case g.Suspect != "":
-		return fmt.Sprintf("without a holder, while %s may still have it up", g.Suspect)
+		return fmt.Sprintf("without a holder, while %s may still have the VIP", g.Suspect)
 	case g.Holder == "":
 		text = "without a holder"
 	case g.Previous == "" || g.Previous == g.Holder:

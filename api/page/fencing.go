@@ -59,18 +59,18 @@ func fencing(s api.Status) (answer, []target) {
 	case len(all) == 1:
 		return answer{mark: none, Text: "There is no other member to fence"}, nil
 	case !s.Quorum:
-		return answer{mark: unknown, Text: "Without a quorum, " + s.Node + " fences nobody"}, nil
+		return answer{mark: unknown, Text: "Without a quorum, " + s.Node + " can't fence any node"}, nil
 	case s.Maintenance != nil:
 		left := span(time.Duration(s.Maintenance.LeftMS) * time.Millisecond)
 		return answer{mark: todo, Text: "Fencing is paused for another " + left, More: "Maintenance is on. If a holder crashes now, its groups stay down."}, all
 	case len(of[no]) > 0:
 		return answer{mark: no, Text: listed(of[no]) + " can't be fenced"}, all
 	case s.Failsafe():
-		return answer{mark: todo, Text: "A node that holds without the ledger is not fenced, and fences nobody"}, all
+		return answer{mark: todo, Text: "A node in failsafe mode is not fenced, and can't fence other nodes"}, all
 	case len(of[none]) == len(all):
-		return answer{mark: todo, Text: "No member runs"}, all
+		return answer{mark: todo, Text: "No member is running"}, all
 	case len(of[none]) == len(all)-1:
-		return answer{mark: todo, Text: "No other member runs that could fence " + listed(slices.Concat(of[yes], of[unknown]))}, all
+		return answer{mark: todo, Text: "No other member is running that could fence " + listed(slices.Concat(of[yes], of[unknown]))}, all
 	case len(of[unknown]) > 0:
 		return answer{mark: unknown, Text: "Not known yet whether " + listed(of[unknown]) + " can be fenced"}, all
 	}

@@ -54,7 +54,7 @@ func (l *latest) refresh() {
 	if !l.at.IsZero() && time.Since(l.at) < fresh {
 		return
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), patience, errors.New("it hangs"))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), patience, errors.New("timed out"))
 	defer cancel()
 	l.now, l.err = l.node.Status(ctx)
 	l.at, l.html = time.Now(), nil

@@ -55,7 +55,7 @@ func (w *writer) details(v view) {
 	}
 	if v.Protected() {
 		w.section("nodes", "Nodes", func() {
-			list(w, "<table>\n<tr><th>node<th>last beat<th>state\n", v.Nodes, func(n api.Machine) { w.node(v.Status, n) }, "</table>\n")
+			list(w, "<table>\n<tr><th>node<th>lease renewed<th>state\n", v.Nodes, func(n api.Machine) { w.node(v.Status, n) }, "</table>\n")
 			for _, why := range v.Unfit {
 				w.print("<p>%s</p>\n", why)
 			}
@@ -63,7 +63,7 @@ func (w *writer) details(v view) {
 	}
 	if len(v.Served) > 0 {
 		w.section("served", "Clusters served", func() {
-			list(w, "<table>\n<tr><th>cluster<th>node<th>last beat<th>holds\n", v.Served, w.served, "</table>\n")
+			list(w, "<table>\n<tr><th>cluster<th>node<th>lease renewed<th>holds\n", v.Served, w.served, "</table>\n")
 		})
 	}
 	if len(v.Databases) > 0 {
@@ -81,10 +81,10 @@ func (w *writer) details(v view) {
 // silence is shown in place of the status when the node doesn't answer, now or later.
 func (w *writer) silence(v view) {
 	w.print(`<aside id="silence" role="alert"`)
-	why := "It has not answered since " + v.Now.UTC().Format(time.TimeOnly) + " UTC. Its last status may be out of date, so it is hidden."
+	why := v.Node + " has not responded since " + v.Now.UTC().Format(time.TimeOnly) + " UTC. Its last status may be out of date, so it is hidden."
 	if v.Silent != "" {
 		w.print(` class="now"`)
-		why = "Its daemon does not respond (" + v.Silent + ")."
+		why = "The solevip daemon is not responding (" + v.Silent + ")."
 	}
 	w.print(`>
 <h1 class="unknown"><i class="unknown">?</i> No answer from %s</h1>
@@ -155,7 +155,7 @@ func (w *writer) group(g group) {
 func (w *writer) target(t target) {
 	w.item(t.mark, t.Name)
 	if t.Failed {
-		w.print("\n<small>the last fence did not prove it off")
+		w.print("\n<small>the last fence could not confirm the power-off")
 		w.optional(": %s", t.Cause)
 		w.print("</small>")
 	}

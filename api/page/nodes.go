@@ -29,16 +29,16 @@ func quorum(s api.Status) answer {
 	case !s.Protected():
 		return answer{mark: none, Text: "No quorum is needed", More: "VRRP alone decides: no group has a lease."}
 	case s.OtherLedger:
-		return answer{mark: no, Text: "The file names another ledger", More: fmt.Sprintf("%s doesn't belong to it. It takes no group, and fences nobody.", s.Node)}
+		return answer{mark: no, Text: "The configuration names another ledger", More: fmt.Sprintf("%s doesn't belong to that ledger, so it can't take over a group or fence a node.", s.Node)}
 	case !s.Quorum:
-		return answer{mark: no, Text: "No quorum here", More: fmt.Sprintf("%s can't reach a majority. It takes no group, and keeps one only while all other members promise not to take it.", s.Node)}
+		return answer{mark: no, Text: "No quorum here", More: fmt.Sprintf("%s can't reach a majority. It can't take over a group, and keeps its own only in failsafe mode, which all other members must confirm.", s.Node)}
 	}
 	a := answer{mark: yes, Text: "There is a quorum", More: responding(s)}
 	switch spare, known := spareVote(s); {
 	case !known:
 		a.mark = none
 	case !spare:
-		a.mark, a.Text = todo, "There is a quorum, but no spare vote"
+		a.mark, a.Text = todo, "There is a quorum, but one more failure could lose it"
 	}
 	return a
 }

@@ -57,7 +57,7 @@ func unfit(s api.Status) []string {
 			}
 		}
 		for _, why := range slices.Sorted(maps.Keys(groups)) {
-			out = append(out, fmt.Sprintf("%s can't take %s: %s", n.Name, listed(groups[why]), why))
+			out = append(out, fmt.Sprintf("%s can't take over %s: %s", n.Name, listed(groups[why]), why))
 		}
 	}
 	return out

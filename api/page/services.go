@@ -66,7 +66,7 @@ func serviceMark(g api.Group, m api.ServiceMember) mark {
 
 var serviceWords = map[api.ServiceState]string{
 	api.ServiceChanging: "starting or stopping", api.ServiceInvalid: "can't run", api.ServiceUnknown: "probe failed",
-	api.ServiceNodeSilent: "node silent", api.ServiceNodeFenced: "node fenced", api.ServiceUnreported: "no report",
+	api.ServiceNodeSilent: "node not responding", api.ServiceNodeFenced: "node fenced", api.ServiceUnreported: "no report",
 }
 
 func serviceState(kind string, m api.ServiceMember) string {
@@ -89,7 +89,7 @@ func serviceState(kind string, m api.ServiceMember) string {
 
 func serviceRemarks(m api.ServiceMember) (text string) {
 	if m.Stray {
-		text += ", stray"
+		text += ", on the wrong node"
 	}
 	if m.StopFailed {
 		text += ", stop failed"

@@ -69,15 +69,15 @@ func (v view) human() answer {
 	urgent := len(slices.DeleteFunc(slices.Clone(v.Tasks), func(t Task) bool { return t.Passing }))
 	switch flaw := v.flaw(); {
 	case urgent == 1:
-		return answer{mark: todo, Text: "One thing needs a human"}
+		return answer{mark: todo, Text: "1 problem needs attention"}
 	case urgent > 1:
-		return answer{mark: todo, Text: fmt.Sprintf("%d things need a human", urgent)}
+		return answer{mark: todo, Text: fmt.Sprintf("%d problems need attention", urgent)}
 	case len(v.Tasks) > 0:
-		return answer{mark: todo, Text: "A move or a start is under way; look again in a moment"}
+		return answer{mark: todo, Text: "A failover, switchover or start is in progress; check again in a moment"}
 	case flaw != "":
-		return answer{mark: none, Text: "No task is known, but " + flaw}
+		return answer{mark: none, Text: "No problem is reported, but " + flaw}
 	}
-	return answer{mark: yes, Text: "Nothing needs a human"}
+	return answer{mark: yes, Text: "Nothing needs attention"}
 }
 
 // flaw is the worst thing that is not green, or "".
@@ -88,7 +88,7 @@ func (v view) flaw() string {
 	}
 	switch {
 	case v.Lines[0].mark == unknown:
-		return v.Node + " can't vouch for every group"
+		return v.Node + " doesn't know the state of every group"
 	case v.Lines[0].bad():
 		return "not every group would survive a failure"
 	case v.Quorum.bad():
@@ -96,11 +96,11 @@ func (v view) flaw() string {
 	case v.Fencing.bad():
 		return "not every member can be fenced"
 	case slices.ContainsFunc(v.Databases, func(d database) bool { return d.bad() }):
-		return "a database has no partner"
+		return "a database has no synchronous standby that can take over"
 	case slices.ContainsFunc(v.Balanced(), badServer):
 		return "a real server is down"
 	case slices.ContainsFunc(v.Checks, badCheck):
-		return "a health check on " + v.Node + " is bad"
+		return "a health check on " + v.Node + " is failing"
 	}
 	return ""
 }

@@ -73,7 +73,7 @@ func (v view) Title() string {
 	case worst.mark == none:
 		worst = slices.MinFunc([]answer{v.Quorum, v.Human}, func(a, b answer) int { return rank(a.mark) - rank(b.mark) })
 	case worst.mark == yes && len(v.Tasks) > 0:
-		worst.Text += fmt.Sprintf(" (%d %s)", len(v.Tasks), plural(len(v.Tasks), "task", "tasks"))
+		worst.Text += fmt.Sprintf(" (%d %s)", len(v.Tasks), plural(len(v.Tasks), "problem", "problems"))
 	}
 	return fmt.Sprintf("%s %s – %s", worst.Sign, brief(worst.Text), name)
 }

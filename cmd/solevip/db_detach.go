@@ -16,11 +16,11 @@ import (
 	"github.com/solevip/solevip/database"
 )
 
-const dbDetachUsage = `detach gives this node's database server back as an ordinary one: writable on the writer, read-only on
-the others, also after a restart. Clients go on writing. It shows its plan and asks first.
+const dbDetachUsage = `detach stops managing this node's database server. The primary stays writable and the replicas
+read-only, also after a restart. Clients keep writing. detach shows its plan and asks first.
 
 Run it on every member, in any order. From the first run on nothing fails over: the group stays with
-the writer. Then take database: out of the file. solevip db init attaches the servers again.
+the primary. Then remove database: from the configuration. solevip db init attaches the servers again.
 
   solevip db detach orders
   solevip db detach orders --dry-run`
@@ -29,10 +29,10 @@ the writer. Then take database: out of the file. solevip db init attaches the se
 const detachStepTime = 2 * time.Minute
 
 func newDBDetach() *cobra.Command {
-	c := &cobra.Command{Use: "detach GROUP", Short: "give this node's database server back as an ordinary one", Long: dbDetachUsage, Args: cli.Exactly("GROUP")}
+	c := &cobra.Command{Use: "detach GROUP", Short: "stop managing this node's database server", Long: dbDetachUsage, Args: cli.Exactly("GROUP")}
 	yes := c.Flags().BoolP("yes", "y", false, "don't ask")
 	dry := c.Flags().Bool("dry-run", false, "only show what would be done")
-	forget := c.Flags().Bool("forget", false, "once database: is out of the file, let every member take the group")
+	forget := c.Flags().Bool("forget", false, "once database: is removed from the configuration, let every member take the group")
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		makePlan := f.planDetach
@@ -47,7 +47,7 @@ func newDBDetach() *cobra.Command {
 			return cli.UsageError(err)
 		}
 		if !s.Quorum {
-			return hint.With(errors.New("there is no quorum, so nobody knows which server may be writable"),
+			return hint.With(errors.New("there is no quorum, so the current primary is unknown"),
 				`start solevip on the other nodes; if they are gone for good, see "Leaving without a quorum" in docs/databases.md`)
 		}
 		p := detachPlan{node: s.Node, stop: func() {}}
@@ -109,7 +109,7 @@ func (p *detachPlan) run(c *cobra.Command, dry, yes bool) error {
 		err := s.Do(ctx)
 		cancel()
 		if err != nil {
-			return hint.With(fmt.Errorf("step %d: %w", n+1, err), "what was done stays; mend that, and run it again: it goes on where it ended")
+			return hint.With(fmt.Errorf("step %d: %w", n+1, err), "fix the error and run the command again; completed steps are not repeated")
 		}
 		fmt.Fprintf(out, "%3d. done\n", n+1)
 	}
@@ -125,7 +125,7 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	}
 	d := s.Groups[0].Database
 	if d == nil {
-		return hint.With(fmt.Errorf("the daemon knows no database of group %s", group), "solevip reload")
+		return hint.With(fmt.Errorf("the daemon has no database configured for group %s", group), "solevip reload")
 	}
 	// Where db init never got as far as the ledger, no server depends on another: each stays as it is.
 	request := api.DetachRequest{Group: group, Operator: operatorName(), DryRun: true}
@@ -146,13 +146,13 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	writer := d.Writer == s.Node || !recorded && state.Writable
 	switch {
 	case !state.Up:
-		return hint.With(fmt.Errorf("the database server of %s doesn't answer", group), "start it with systemctl, and run this again")
+		return hint.With(fmt.Errorf("the database server of %s is not responding", group), "start it with systemctl, and run this again")
 	case state.Writable && !writer:
-		return hint.With(fmt.Errorf("this server accepts writes, and %s is the writer", d.Writer), "make it read-only, and run this again")
+		return hint.With(fmt.Errorf("this database server is writable, but %s is the primary", d.Writer), "make it read-only, and run this again")
 	}
 	own, err := server.Detach(ctx, writer)
 	if err != nil {
-		return fmt.Errorf("the server of %s: %w", group, err)
+		return fmt.Errorf("the database server of %s: %w", group, err)
 	}
 	if recorded && (len(own) > 0 || d.DetachedBy == "" || !d.IsDetached(s.Node)) {
 		p.steps = append(p.steps, f.recordDetach(group, d.Writer))
@@ -162,8 +162,8 @@ func (f *client) planDetach(ctx context.Context, s api.Status, p *detachPlan) er
 	if writer {
 		is = "writable"
 	}
-	p.after = fmt.Sprintf("%s: the server on %s is an ordinary one, and %s\n"+
-		"next: run this on every member; then take database: out of every node's file, and run solevip reload", group, s.Node, is)
+	p.after = fmt.Sprintf("%s: the database server on %s is no longer managed by solevip, and is %s\n"+
+		"next: run this on every member; then remove database: from every node's configuration, and run solevip reload", group, s.Node, is)
 	return nil
 }
 
@@ -183,7 +183,7 @@ func (f *client) planForget(ctx context.Context, s api.Status, p *detachPlan) er
 	trial := r
 	trial.DryRun = true
 	p.steps = []database.Step{{
-		Text: fmt.Sprintf("forget the database of %s: every member may take the addresses, also one whose server is read-only", r.Group),
+		Text: fmt.Sprintf("forget the database of %s: every member may take the VIP, even one whose server is read-only", r.Group),
 		Do:   func(ctx context.Context) error { return f.api().Detach(ctx, r) },
 	}}
 	p.after = r.Group + " is a group without a database"

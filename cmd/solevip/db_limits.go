@@ -13,7 +13,7 @@ func newDBLimits() *cobra.Command {
 	c := &cobra.Command{
 		Use: "limits GROUP", Short: "let PostgreSQL start although a limit was lowered", Args: cli.Exactly("GROUP"), Hidden: true,
 		Long: "limits is run by the server's unit, which init writes. Before a start it overrides the settings that are\n" +
-			"too low for a standby. After the start, with --started, it takes that back. It needs no daemon.",
+			"too low for a standby. After the start, with --started, it removes the overrides. It needs no daemon.",
 	}
 	started := c.Flags().Bool("started", false, "the server has started")
 	file := c.Flags().String("config", "", "the configuration file")

@@ -57,9 +57,9 @@ func (a alignment) plan(ctx context.Context, server database.Configurable) (step
 func (a alignment) outcome(manual string) string {
 	switch {
 	case a.keep:
-		return "it stays so, because of --keep-settings"
+		return "left unchanged because of --keep-settings"
 	case manual != "":
-		return "NOT taken over: " + manual
+		return "NOT copied: " + manual
 	}
-	return "it is taken over from " + a.writer + ", unless you pass --keep-settings"
+	return "will be copied from " + a.writer + ", unless you pass --keep-settings"
 }

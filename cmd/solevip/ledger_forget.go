@@ -18,11 +18,11 @@ import (
 	"github.com/solevip/solevip/daemon"
 )
 
-const ledgerForgetUsage = `forget makes this node belong to no ledger. At its next start it joins whichever the file names.
+const ledgerForgetUsage = `forget makes this node belong to no ledger. At its next start it joins the configured one.
 
 Use it to begin with an empty ledger: stop the daemons of ALL nodes, run it on each, and start them.
-A node that stays in the former ledger can hold the same address at the same time. Epochs begin at 1
-again, and the writers of databases and the identities of fence devices are lost. To keep all that,
+A node that stays in the previous ledger can hold the same VIP at the same time. Epochs begin at 1
+again, and the recorded primaries and fence device identities are lost. To keep all that,
 move the ledger instead: see solevip ledger --help.
 
   solevip ledger forget
@@ -51,7 +51,7 @@ func newLedgerForget() *cobra.Command {
 				return hint.With(err, "stop the daemons of all nodes first")
 			}
 		}
-		question := fmt.Sprintf("%s will forget its ledger. The daemons of all nodes must be stopped, or an address may be up twice.", node)
+		question := fmt.Sprintf("%s will forget its ledger. The daemons of all nodes must be stopped, or a VIP may be up on two nodes.", node)
 		if err := confirmCluster(c, question, conf.Cluster.Name, *sure, "nothing was forgotten"); err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func newLedgerForget() *cobra.Command {
 		}
 		fmt.Fprintf(c.OutOrStdout(), "%s belongs to no ledger now; for an empty one, do the same on every other node before you start a daemon\n", node)
 		if former != "" {
-			fmt.Fprintf(c.OutOrStdout(), "its former ledger is in %s\n", former)
+			fmt.Fprintf(c.OutOrStdout(), "the previous ledger was saved in %s\n", former)
 		}
 		return nil
 	}
@@ -80,12 +80,12 @@ func othersSilent(ctx context.Context, conf config.Config, self string, excused 
 		switch {
 		case err == nil:
 			c.Close() // it was the answer that counted
-			return nil, hint.With(fmt.Errorf("the daemon of %s runs", n.Name),
+			return nil, hint.With(fmt.Errorf("the daemon of %s is still running", n.Name),
 				"stop the daemons of all nodes first; a ledger that has a quorum needs no import, and is moved with solevip ledger export --seal")
 		case errors.Is(err, syscall.ECONNREFUSED): // whatever --off says
 			running = append(running, n.Name)
 		case !excused(n.Name):
-			return nil, hint.With(fmt.Errorf("%s is not reached, so it may still act: %w", n.Name, err), "see that it has no power, then add --off "+n.Name)
+			return nil, hint.With(fmt.Errorf("%s is unreachable, and may still be running: %w", n.Name, err), "make sure that the node is powered off, then add --off "+n.Name)
 		}
 	}
 	return running, nil

@@ -25,17 +25,17 @@ import (
 	"github.com/solevip/solevip/raftnode"
 )
 
-const ledgerImportUsage = `import begins the ledger that the configuration names from an export. Run it on one node. A ledger
+const ledgerImportUsage = `import initializes the configured ledger from an export. Run it on one node. A ledger
 on etcd or at remote arbiters must be empty or sealed. For the embedded one, stop this node's daemon.
 
   solevip ledger import ledger.json -c /etc/solevip/solevip.yaml
   solevip ledger import ledger.json --off db2 --yes-i-mean orders      (in scripts)
 
-A sealed export moves the ledger. Afterwards restart each daemon with the new file, holders last.
-Databases keep their writer.
+A sealed export moves the ledger. Afterwards restart each daemon with the new configuration, holders last.
+Databases keep their primary.
 
 Any other export is a backup. Stop the daemons of all nodes first. Each previous holder must then
-release its groups, have rebooted, or be fenced, and you name each database's writer. Restore the
+release its groups, have rebooted, or be fenced, and you name each database's primary. Restore the
 embedded ledger only when a majority is lost for good: a node that lost its disk rejoins by itself.
 
 Epochs jump ahead in both cases.`
@@ -44,7 +44,7 @@ Epochs jump ahead in both cases.`
 func nodeFlags(c *cobra.Command) *app.Paths {
 	var f app.Paths
 	c.Flags().StringVarP(&f.Config, "config", "c", app.DefaultConfig, "configuration file")
-	c.Flags().StringVar(&f.Node, "node", "", "this node's name in the file")
+	c.Flags().StringVar(&f.Node, "node", "", "this node's name in the configuration")
 	c.Flags().StringVar(&f.StateDir, "state-dir", app.DefaultStateDir, "the node's state directory")
 	return &f
 }
@@ -86,13 +86,13 @@ func newLedgerImport() *cobra.Command {
 		}
 		if i.export.Sealed() && i.place.Backend == lineage.Raft && ledgers.ImportedByPeer(c.Context(), i.conf, i.node, i.export.Seal.ID) {
 			// A second ledger would keep this node out of the first, which may wait for it.
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%v came from this export already; nothing has changed\nnext: restart the daemon here with this file\n", i.place)
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%v came from this export already; nothing has changed\nnext: restart the daemon here with this configuration\n", i.place)
 			return err
 		}
 		if !i.export.Sealed() || i.place.Backend == lineage.Raft {
 			unlock, err := daemon.Lock(i.paths.StateDir)
 			if err != nil && i.export.Sealed() {
-				return hint.With(err, "the embedded ledger begins in this directory: stop this node's daemon first, or import on a node that holds no group")
+				return hint.With(err, "the embedded ledger is created in this directory: stop this node's daemon first, or import on a node that holds no group")
 			} else if err != nil {
 				return hint.With(err, "stop the daemons of all nodes first")
 			}
@@ -124,7 +124,7 @@ func (i *importer) read(ctx context.Context, file string) (err error) {
 	}
 	for _, name := range i.off {
 		if _, known := i.conf.Node(name); !known || name == i.node {
-			return cli.UsageError(hint.With(fmt.Errorf("--off %s: no other node has this name", name), "give the names of nodes that have no power"))
+			return cli.UsageError(hint.With(fmt.Errorf("--off %s: no other node has this name", name), "give the names of nodes that are powered off"))
 		}
 	}
 	if i.asBackup {
@@ -199,11 +199,11 @@ func (i *importer) record(ctx context.Context) (arbiter.Record, error) {
 func (i *importer) question() string {
 	switch {
 	case i.export.Sealed():
-		return fmt.Sprintf("The export that %s sealed at %s will begin %v.", i.export.Seal.Operator, time.UnixMilli(i.export.Seal.At).UTC().Format(time.RFC3339), i.place)
+		return fmt.Sprintf("The export that %s sealed at %s will be imported into %v.", i.export.Seal.Operator, time.UnixMilli(i.export.Seal.At).UTC().Format(time.RFC3339), i.place)
 	case i.restores(): // nobody can see whether the disks of stopped nodes would still make a majority
-		return fmt.Sprintf("The ledger of %s will begin anew from the backup of %s; what was agreed since is lost. This is right\nonly when the disks of most nodes are lost for good.", i.conf.Cluster.Name, i.backup.At)
+		return fmt.Sprintf("The ledger of %s will be restored from the backup of %s; all later changes are lost. This is right\nonly when the disks of most nodes are lost for good.", i.conf.Cluster.Name, i.backup.At)
 	}
-	return fmt.Sprintf("The backup of %s will begin %v; what was agreed since is lost.\nThe daemons of all nodes must be stopped.", i.backup.At, i.place)
+	return fmt.Sprintf("The backup of %s will be imported into %v; all later changes are lost.\nThe daemons of all nodes must be stopped.", i.backup.At, i.place)
 }
 
 func (i *importer) intoRaft(out io.Writer, r arbiter.Record) error {
@@ -211,7 +211,7 @@ func (i *importer) intoRaft(out io.Writer, r arbiter.Record) error {
 	next := fmt.Sprintf("start the daemon here; on each other node move %s/raft away and start the daemon; then solevip cluster add NODE for each", dir)
 	var invited []string
 	if !i.restores() {
-		next = "start the daemon here; then restart the daemon of each other node with this file, holders last"
+		next = "start the daemon here; then restart the daemon of each other node with this configuration, holders last"
 		for _, n := range i.conf.Cluster.Nodes {
 			if n.Name != i.node {
 				invited = append(invited, n.Name)
@@ -225,9 +225,9 @@ func (i *importer) intoRaft(out io.Writer, r arbiter.Record) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s begins the ledger of %s anew, from the %s\n", i.node, i.conf.Cluster.Name, i.source())
+	fmt.Fprintf(out, "%s initialized the ledger of %s from the %s\n", i.node, i.conf.Cluster.Name, i.source())
 	if former != "" {
-		fmt.Fprintf(out, "its former ledger is in %s\n", former)
+		fmt.Fprintf(out, "the previous ledger was saved in %s\n", former)
 	}
 	i.report(out, r, next)
 	return nil
@@ -243,19 +243,19 @@ func (i *importer) intoOther(ctx context.Context, out io.Writer, r arbiter.Recor
 	refusal, refused := errors.AsType[*arbiter.Refusal](err)
 	switch {
 	case errors.Is(err, ledgers.ErrSameLedger):
-		return hint.With(err, "name the new file with -c; to call the move off: solevip ledger unseal")
+		return hint.With(err, "name the new configuration file with -c; to cancel the move: solevip ledger unseal")
 	case refused:
 		return fmt.Errorf("nothing was imported into %v: %s", i.place, refusal.Detail)
 	case errors.Is(err, arbiter.ErrNotProposed):
-		return hint.With(fmt.Errorf("nothing was imported into %v: %w", i.place, err), "check the ledger section of the file, then run the command again")
+		return hint.With(fmt.Errorf("nothing was imported into %v: %w", i.place, err), "check the ledger section of the configuration, then run the command again")
 	case err != nil:
 		return hint.With(fmt.Errorf("the outcome of the import into %v is unknown: %w", i.place, err), "run the command again: a ledger that is in use is never replaced")
 	case now.Origin.ID != r.Origin.ID:
 		fmt.Fprintf(out, "%v came from this export already; nothing has changed\n", i.place)
 	default:
-		fmt.Fprintf(out, "%v begins from the %s\n", i.place, i.source())
+		fmt.Fprintf(out, "%v was initialized from the %s\n", i.place, i.source())
 	}
-	i.report(out, now, "restart the daemon of each node with this file, holders last")
+	i.report(out, now, "restart the daemon of each node with this configuration, holders last")
 	return nil
 }
 
@@ -273,25 +273,25 @@ func (i *importer) report(out io.Writer, r arbiter.Record, next string) {
 		switch was := g.Suspect.Node; {
 		case was == "" || was == i.node && i.restores():
 		case r.Awaits(g) && !i.restores():
-			fmt.Fprintf(out, "%s was on %[2]s: nobody fences %[2]s, and nobody takes %[1]s, before the daemon of %[2]s was restarted\n", name, was)
+			fmt.Fprintf(out, "%s was on %[2]s: no node fences %[2]s or takes over %[1]s until the daemon of %[2]s is restarted\n", name, was)
 		case r.Awaits(g):
-			fmt.Fprintf(out, "%s was on %[2]s, whose machine runs: nobody fences %[2]s, and nobody takes %[1]s, before the daemon of %[2]s was started\n", name, was)
+			fmt.Fprintf(out, "%s was on %[2]s, which is still powered on: no node fences %[2]s or takes over %[1]s until the daemon of %[2]s is started\n", name, was)
 		case r.Nodes[was].Fenced || slices.Contains(i.off, was):
-			fmt.Fprintf(out, "%s was on %[2]s, which has no power as you say: %[2]s will be fenced to make sure\n", name, was)
+			fmt.Fprintf(out, "%s was on %[2]s, which you declared powered off: %[2]s will be fenced to make sure\n", name, was)
 		default:
-			fmt.Fprintf(out, "%s was on %[2]s, which is not in the file: if it has no power, run solevip fence confirm %[2]s\n", name, was)
+			fmt.Fprintf(out, "%s was on %[2]s, which is not in the configuration: if %[2]s is powered off, run solevip fence confirm %[2]s\n", name, was)
 		}
 		if d := g.Data; d.Writer != "" {
-			fmt.Fprintf(out, "the database of %s keeps its writer, %s\n", name, d.Writer)
+			fmt.Fprintf(out, "the database of %s keeps its primary, %s\n", name, d.Writer)
 		} else if d.Known() {
-			fmt.Fprintf(out, "the database of %s stays closed until you name its writer (%s wrote last by the backup): solevip db accept-loss %[1]s --to NODE --reason TEXT\n", name, d.Former)
+			fmt.Fprintf(out, "the database of %s stays read-only until you choose its primary (in the backup, %s was the primary): solevip db accept-loss %[1]s --to NODE --reason TEXT\n", name, d.Former)
 		}
 	}
 	if r.Absent() != "" {
 		fmt.Fprintf(out, "no group is taken before all of these have joined: %s\n", r.Origin.Awaited)
 	}
 	if len(i.off) > 0 && !i.export.Sealed() && !i.restores() {
-		fmt.Fprintf(out, "%s must not start with the former file while the former ledger runs, or an address may be up twice: stop that ledger and its arbiters for good\n", strings.Join(i.off, " and "))
+		fmt.Fprintf(out, "%s must not start with the previous configuration while the previous ledger runs, or a VIP may be up on two nodes: stop that ledger and its arbiters for good\n", strings.Join(i.off, " and "))
 	}
 	fmt.Fprintln(out, "next: "+next)
 }

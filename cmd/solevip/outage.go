@@ -64,7 +64,7 @@ func (f *client) confirmOutage(c *cobra.Command, down []outage.Move, yes bool) e
 	if slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) {
 		return nil
 	}
-	return hint.With(fmt.Errorf("nothing was changed"), "see solevip status; to go on without the question, add --yes")
+	return hint.With(fmt.Errorf("nothing was changed"), "see solevip status; to continue without the question, add --yes")
 }
 
 // warnOfOutage writes a line for each reason why groups go down.
@@ -73,7 +73,7 @@ func warnOfOutage(w io.Writer, down []outage.Move) {
 	byReason := map[string][]outage.Move{}
 	for _, m := range down {
 		if m.Waits {
-			fmt.Fprintf(w, "solevip: warning: %s stays on %s until its partner is ready: %s\n", m.Group.Name, m.Group.Holder, m.Why)
+			fmt.Fprintf(w, "solevip: warning: %s stays on %s until the synchronous standby is ready: %s\n", m.Group.Name, m.Group.Holder, m.Why)
 			continue
 		}
 		if byReason[m.Why] == nil {
@@ -82,7 +82,7 @@ func warnOfOutage(w io.Writer, down []outage.Move) {
 		byReason[m.Why] = append(byReason[m.Why], m)
 	}
 	for _, why := range reasons {
-		fmt.Fprintf(w, "solevip: warning: no node would hold %s, so the addresses go down: %s\n", groupNames(byReason[why]), why)
+		fmt.Fprintf(w, "solevip: warning: no node would hold %s, so the VIP would go down: %s\n", groupNames(byReason[why]), why)
 	}
 }
 

@@ -14,16 +14,16 @@ import (
 	"github.com/solevip/solevip/config"
 )
 
-const reloadUsage = `reload makes the daemon read its configuration again, and switch to an upgraded binary. The addresses
-stay up. If the file has mistakes, reload prints them, changes nothing, and exits with 1.
+const reloadUsage = `reload makes the daemon read its configuration again, and switch to an upgraded binary. The VIPs
+stay up. If the configuration has mistakes, reload prints them, changes nothing, and exits with 1.
 
   solevip reload
 
 It waits for running hooks and fences. If this node may no longer hold a group, it hands it over first.
-If no other node could take that group, reload asks. In a script it warns, and goes on.`
+If no other node could take that group, reload asks. In a script it warns, and continues.`
 
 func newReload() *cobra.Command {
-	c := &cobra.Command{Use: "reload", Short: "apply a changed configuration or an upgrade, with the addresses up", Long: reloadUsage, Args: cli.Exactly()}
+	c := &cobra.Command{Use: "reload", Short: "apply a changed configuration or an upgrade, with the VIPs up", Long: reloadUsage, Args: cli.Exactly()}
 	yes := addYesFlag(c)
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -49,7 +49,7 @@ func newReload() *cobra.Command {
 			for _, line := range now.Refused {
 				fmt.Fprintln(c.ErrOrStderr(), line)
 			}
-			fmt.Fprintf(c.ErrOrStderr(), "solevip: error: %s was not put into force; the daemon goes on as before\n", now.File)
+			fmt.Fprintf(c.ErrOrStderr(), "solevip: error: %s was not applied; the daemon keeps its previous configuration\n", now.File)
 		}
 		if len(now.Refused) > 0 {
 			err = errors.Join(err, exit(exitFailed))

@@ -18,12 +18,12 @@ const runUsage = `run is the daemon of a node. It needs root (CAP_NET_ADMIN and 
 The node's name is --node, else $SOLEVIP_NODE, else the host name, with or without its domain.
 SIGTERM hands all groups over, then stops the daemon. SIGHUP does the same as solevip reload.
 
-A crashed daemon keeps its addresses if it restarts before its lease ends. If the configuration was
+A crashed daemon keeps its VIPs if it restarts before its lease ends. If the configuration was
 broken in the meantime, it uses the previous one.`
 
 func addRunFlags(c *cobra.Command, f *app.Paths) {
 	c.Flags().StringVarP(&f.Config, "config", "c", app.DefaultConfig, "configuration file")
-	c.Flags().StringVar(&f.Node, "node", "", "this node's name in the file")
+	c.Flags().StringVar(&f.Node, "node", "", "this node's name in the configuration")
 	c.Flags().StringVar(&f.StateDir, "state-dir", app.DefaultStateDir, "directory for state that must survive a reboot, such as the ledger")
 	c.Flags().StringVar(&f.RunDir, "run-dir", app.DefaultRunDir, "directory for the control socket and the groups' epoch files")
 }
