@@ -23,8 +23,8 @@ const (
 
 var stepNames = map[Step]string{
 	StepStart: "starting a service", StepStop: "stopping a service",
-	StepOpen: "opening the database", StepPromote: "the promote hook", StepBind: "binding the address",
-	StepClose: "closing the database", StepDemote: "the demote hook", StepUnbind: "removing the address",
+	StepOpen: "promoting the database", StepPromote: "the promote hook", StepBind: "bringing up the VIP",
+	StepClose: "demoting the database", StepDemote: "the demote hook", StepUnbind: "taking down the VIP",
 }
 
 // String is the step as the subject of a sentence: "the promote hook".
@@ -66,10 +66,10 @@ func (f Failure) On(group string, nodes ...string) Problem {
 		p.What += " (" + f.Detail + ")"
 	}
 	if f.Step.Stops() {
-		p.Code, p.Remedy = DemoteFailed, "repair that, and the next attempt finishes the stop"
+		p.Code, p.Remedy = DemoteFailed, "fix the error; solevip keeps retrying"
 		return p
 	}
-	p.Remedy = "repair that; the error is shown until a start succeeds, or until you run on " + first
+	p.Remedy = "fix the error on " + first + ", then clear this warning there"
 	p.Command, p.RunOn = Solevip("reload"), first
 	return p
 }

@@ -11,25 +11,25 @@ import (
 // fenceCodes has the words and the remedy of each cause. Without words, the device's own are shown.
 // The order matters where an error has several: what a human can mend comes before what follows from it.
 var fenceCodes = []fenceCode{
-	{FenceCalledOff, "called off", ""},
+	{FenceCalledOff, "cancelled", ""},
 	{FenceLoginRefused, "wrong user name, password or rights", "correct the fence device's login under fencing.NODE, and reload"},
-	{FenceUntrusted, "its certificate isn't trusted", "give the fence device's authority or fingerprint under fencing.NODE, and reload"},
+	{FenceUntrusted, "the device's certificate isn't trusted", "set the fence device's CA certificate or fingerprint under fencing.NODE, and reload"},
 	{FenceNoCipher, "no cipher suite in common", "enable a safe cipher suite on the fence device, or update its firmware"},
-	{FenceNoSession, "it has no free session", "end other programs' sessions on the fence device"},
-	{FenceOtherMachine, "it may cut another machine", "correct the fence device's address under fencing.NODE, and reload"},
-	{FenceFalseOff, "it said off while the node was running", "check which machine the fence device controls"},
-	{FenceMayGuess, "it says off, and may not know", "see for yourself whether the machine has power"},
-	{FenceStarting, "it is still starting", "wait until the fence device has started"},
+	{FenceNoSession, "the device has no free session", "close other programs' sessions on the fence device"},
+	{FenceOtherMachine, "the device may control a different machine", "correct the fence device's address under fencing.NODE, and reload"},
+	{FenceFalseOff, "the device reported power off while the node was running", "check which machine the fence device controls"},
+	{FenceMayGuess, "the device reports power off, but that reading is unreliable", "check by hand whether the machine has power"},
+	{FenceStarting, "the device is still starting", "wait until the fence device has started"},
 	{FenceUnusable, "", "repair the fence device's program or files"},
-	{FenceProgramFailed, "", "mend the fence program or its options"},
-	{FenceRequestRefused, "", "check the fence device's settings, and fencing.NODE in the file"},
-	{FenceStillOn, "it says on", "find out why the fence device does not cut the power"},
-	{FenceUnclear, "it says neither on nor off", "check what the fence device answers when it is asked for the power"},
+	{FenceProgramFailed, "", "fix the fence program or its options"},
+	{FenceRequestRefused, "", "check the fence device's settings, and fencing.NODE in the configuration"},
+	{FenceStillOn, "the power is still on", "find out why the fence device does not cut the power"},
+	{FenceUnclear, "the device reports an unknown power state", "check the fence device's reply to a power status query"},
 	{FenceNoAnswer, "no answer", "check the fence device's power, network and address"},
 	{FenceDeviceError, "", "repair the fence device"},
 	{Other, "", "repair the fence device"}, // an older node's text that is not known here
 	{FenceNoResult, "", ""},
-	{NoFenceDevice, "", "name a fence device under fencing.NODE"},
+	{NoFenceDevice, "", "configure a fence device under fencing.NODE"},
 }
 
 type fenceCode struct {

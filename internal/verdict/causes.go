@@ -12,16 +12,16 @@ import (
 // Silent is the problem of a node that does not beat.
 func Silent(node string) problem.Problem {
 	return problem.Problem{
-		Code: problem.NodeSilent, Node: node, What: node + " is silent",
-		Remedy: "check that the machine is up and reachable, then start the daemon there", Command: problem.Command("systemctl", "start", "solevip"), RunOn: node,
+		Code: problem.NodeSilent, Node: node, What: node + " is not responding",
+		Remedy: "check that the machine is up and reachable, then start solevip", Command: problem.Command("systemctl", "start", "solevip"), RunOn: node,
 	}
 }
 
 // Fenced is the problem of a node that was proved off. The reason may be "".
 func Fenced(node, why string) problem.Problem {
-	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced off, and is not back", Remedy: "find out why it failed, then switch the machine on"}
+	p := problem.Problem{Code: problem.NodeFenced, Node: node, What: node + " was fenced (powered off) and has not rejoined", Remedy: "find out why the node failed, then power it on"}
 	if why != "" {
-		p.What, p.Remedy = p.What+" ("+why+")", "switch the machine on, and mend the cause"
+		p.What, p.Remedy = p.What+" ("+why+")", "power the node on, and fix the cause"
 	}
 	return p
 }
@@ -40,13 +40,13 @@ func CannotFence(node, target, why string) problem.Problem {
 
 // OutOfReach is the cause for addresses that are up where clients get no answer, from the holder's problem.
 func OutOfReach(p problem.Problem) Cause {
-	p.What, p.ReportedBy = "clients can't reach it on "+p.Node, ""
+	p.What, p.ReportedBy = "clients can't reach the VIP on "+p.Node, ""
 	return Cause{Problem: p}
 }
 
 // contested is the cause for a group that is not claimed, from a member's problem.
 func contested(p problem.Problem) Cause {
-	p.What = "another machine has one of its addresses, so it is not claimed"
+	p.What = "another host already uses the VIP, so solevip does not bring it up"
 	return Cause{Problem: p}
 }
 
@@ -55,7 +55,7 @@ func MayNotOpen(group, node string, refusal error) Cause {
 	p := problem.Of(refusal, problem.NoPartner)
 	p.Group, p.Node = group, node
 	if p.Advice() == "" {
-		p.Remedy, p.Command = "to see what each server has", problem.Solevip("db", "status", group)
+		p.Remedy, p.Command = "to see the state of each server", problem.Solevip("db", "status", group)
 	}
 	return Cause{Problem: p}
 }
@@ -63,42 +63,46 @@ func MayNotOpen(group, node string, refusal error) Cause {
 func noQuorum(self string) Cause {
 	return Cause{Problem: problem.Problem{
 		Code: problem.NoQuorum, Node: self, What: self + " has no quorum",
-		Remedy: "a majority of the ledger must run, and be reached; to see what is missing", Command: problem.Solevip("doctor"), RunOn: self,
+		Remedy: "a majority of the voting nodes must be running and reachable; to see which are missing", Command: problem.Solevip("doctor"), RunOn: self,
 	}}
 }
 
 func onStandby(node, why string) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.NodeOnStandby, Node: node, What: fmt.Sprintf("%s is on standby (%s)", node, why),
-		Remedy: "it takes nothing until", Command: problem.Solevip("node", "online", node),
+		Code: problem.NodeOnStandby, Node: node, What: fmt.Sprintf("%s is out of service (%s)", node, why),
+		Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", node),
 	}}
 }
 
 func barred(node string) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.NodeBarred, Node: node, What: node + " was fenced and came back",
-		Remedy: "it holds nothing until", Command: problem.Solevip("fence", "unfence", node),
+		Code: problem.NodeBarred, Node: node, What: node + " has rejoined after being fenced, and needs an operator's approval to take over",
+		Remedy: "check the node, then", Command: problem.Solevip("fence", "unfence", node),
 	}}
 }
 
 func otherFile(node string) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.OtherFile, Node: node, What: node + " was started with a file that does not give it the group",
-		Remedy: "use the same file on every node, then", Command: problem.Solevip("reload"), RunOn: node,
+		Code: problem.OtherFile, Node: node, What: node + " is not a member of the group in its own configuration",
+		Remedy: "use the same configuration on every node, then", Command: problem.Solevip("reload"), RunOn: node,
 	}}
 }
 
 func onlyMember(g *Group) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.OnlyMember, Group: g.Name, What: g.Holder + " is its only member",
-		Remedy: "give the group a second member in the file, then on every node", Command: problem.Solevip("reload"),
+		Code: problem.OnlyMember, Group: g.Name, What: g.Holder + " is the group's only member",
+		Remedy: "add a second member to the group's configuration, then on every node", Command: problem.Solevip("reload"),
 	}}
 }
 
 func unfitFor(group, why string, nodes ...string) problem.Problem {
+	verb := " is"
+	if len(nodes) > 1 {
+		verb = " are"
+	}
 	return problem.Problem{
-		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + " can't hold it: " + why,
-		Remedy: "mend that; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
+		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + verb + " not eligible: " + why,
+		Remedy: "fix that; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
 }
 
@@ -106,18 +110,18 @@ func unfitFor(group, why string, nodes ...string) problem.Problem {
 func unreleased(g *Group) Cause {
 	node := g.Suspect
 	if !g.FormerBoot {
-		return underWay(g, node, node+" has not released it yet")
+		return underWay(g, node, node+" has not released the VIP yet")
 	}
 	return Cause{Problem: problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: "a former boot of " + node + " may still have it up",
-		Remedy: "bring another member back to fence it, or, if no other copy of " + node + " runs", Command: problem.Solevip("fence", "confirm", node),
+		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted, but its previous instance may still be running with the VIP, as a VM on another host can",
+		Remedy: "start another member so that it can fence " + node + ", or, if no second instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
 	}}
 }
 
 func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
 	p := problem.Problem{
 		Code: problem.NoSpareVote, What: "without " + holder + " there would be no quorum",
-		Remedy: "the ledger needs three voters: add an arbiter to the file, and give it a vote with solevip cluster add",
+		Remedy: "failover needs three voting nodes: add an arbiter to the configuration, and give it a vote with solevip cluster add",
 	}
 	if len(missing) == 0 {
 		return Cause{Problem: p}
@@ -137,19 +141,19 @@ func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
 
 func tooFewReached(holder, node string) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.NoSpareVote, Node: node, What: fmt.Sprintf("without %s, %s would reach no majority of the ledger", holder, node),
-		Remedy: "start the missing voter, or repair the way to it; to see which one", Command: problem.Solevip("doctor"), RunOn: node,
+		Code: problem.NoSpareVote, Node: node, What: fmt.Sprintf("without %s, %s would have no quorum", holder, node),
+		Remedy: "start the missing voting node, or fix the connection to it; to see which one", Command: problem.Solevip("doctor"), RunOn: node,
 	}}
 }
 
 func unarmed(holder, node string) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.NoFenceDevice, Node: holder, What: fmt.Sprintf("the watchdog of %s is no proof, and %s has no fence path to it", holder, node),
-		Remedy: "repair the watchdog, or name a device under fencing." + holder + "; for details", Command: problem.Solevip("doctor"), RunOn: holder,
+		Code: problem.NoFenceDevice, Node: holder, What: fmt.Sprintf("%s has no armed hardware watchdog, and %s has no fence device for it", holder, node),
+		Remedy: "repair the watchdog, or configure a device under fencing." + holder + "; for details", Command: problem.Solevip("doctor"), RunOn: holder,
 	}}
 }
 
 func unfenced(former string, maintenance problem.Problem) Cause {
-	maintenance.What = former + " may still have it up, and is not fenced during the maintenance"
+	maintenance.What = former + " may still have the VIP, and maintenance mode prevents fencing it"
 	return Cause{Problem: maintenance}
 }

@@ -80,7 +80,7 @@ type Services struct {
 // Member is a node that the file lets hold a group.
 type Member struct {
 	Name      string
-	OtherFile bool            // it was started with a file that does not give it the group
+	OtherFile bool            // it is not a member of the group in its own configuration
 	NoHeir    problem.Problem // the holder asks it for no promise, so it may not take over
 	Data      Cause           // why its copy of the data may not be opened
 	Doubt     Cause           // why a take-over would not serve all clients; the verdict's own causes come first

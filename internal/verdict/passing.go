@@ -10,7 +10,7 @@ import (
 // These are the words for what ends by itself, and for what VRRP does not tell.
 
 // waitRemedy leads up to a look at the node that has to act.
-const waitRemedy = "wait; if it lasts, see why"
+const waitRemedy = "wait; if this persists, check"
 
 // underWay is a step of a move or a start, which a node has to take.
 func underWay(g *Group, node, what string) Cause {
@@ -22,52 +22,52 @@ func underWay(g *Group, node, what string) Cause {
 func fencing(g *Group) Cause { return underWay(g, g.Fencer, g.Fencer+" is fencing "+g.Suspect) }
 
 func suspected(g *Group, able string) Cause {
-	return underWay(g, able, fmt.Sprintf("%s may still have it up; %s takes it once that is ruled out", g.Suspect, able))
+	return underWay(g, able, fmt.Sprintf("%s may still have the VIP; %s takes over once %[1]s has released it or is confirmed stopped", g.Suspect, able))
 }
 
 func moving(g *Group) Cause {
-	return underWay(g, g.Holder, fmt.Sprintf("it is moving from %s to %s", g.Holder, g.Next))
+	return underWay(g, g.Holder, fmt.Sprintf("a switchover from %s to %s is in progress", g.Holder, g.Next))
 }
 
 func starting(g *Group) Cause {
-	return underWay(g, g.Holder, cmp.Or(g.Services.Step, g.Services.Blocked.What, g.Holder+" has claimed it, and does not have it up"))
+	return underWay(g, g.Holder, cmp.Or(g.Services.Step, g.Services.Blocked.What, g.Holder+" has taken the lease, but has not brought up the VIP yet"))
 }
 
 // Probing is the cause for a member whose first probe of a group's services has no answer yet.
 func Probing(group, node string) Cause {
-	return underWay(&Group{Name: group}, node, node+" is still probing its services")
+	return underWay(&Group{Name: group}, node, node+" is still checking the state of its services")
 }
 
 func lost(g *Group, able string) Cause {
-	return underWay(g, able, fmt.Sprintf("its holder %s is silent; %s is about to take over", g.Holder, able))
+	return underWay(g, able, fmt.Sprintf("%s stopped responding; %s is about to take over", g.Holder, able))
 }
 
 func untaken(g *Group, able string) Cause {
 	if g.Next != "" {
-		return underWay(g, g.Next, "it is moving to "+g.Next)
+		return underWay(g, g.Next, "a switchover to "+g.Next+" is in progress")
 	}
-	return underWay(g, able, "no member has taken it yet")
+	return underWay(g, able, "no member has taken the VIP yet")
 }
 
 func awaited(node string) Cause {
-	return Cause{Passing: true, Problem: problem.Problem{Code: problem.NotHeardYet, Node: node, What: "no beat of " + node + " was seen yet", Remedy: "wait a few seconds"}}
+	return Cause{Passing: true, Problem: problem.Problem{Code: problem.NotHeardYet, Node: node, What: "waiting for the first lease renewal from " + node, Remedy: "wait a few seconds"}}
 }
 
 func unchecked(holder, node string) Cause {
 	return Cause{Passing: true, Problem: problem.Problem{
-		Code: problem.FencePathUnchecked, Node: holder, What: fmt.Sprintf("%s has not reported a check of its fence path to %s", node, holder),
+		Code: problem.FencePathUnchecked, Node: holder, What: fmt.Sprintf("%s has not yet checked the fence device of %s", node, holder),
 		Remedy: "wait, or check it now", Command: problem.Solevip("fence", "test", holder), RunOn: node,
 	}}
 }
 
 func noAdverts(self string) Cause {
-	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: self + " receives no adverts of it; ask a member"}}
+	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: self + " receives no VRRP adverts for the group; run solevip status on a member"}}
 }
 
 func backupsUnheard() Cause {
-	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: "VRRP does not tell whether a backup is ready; ask one"}}
+	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: "VRRP does not show whether a backup is ready; run solevip status on a backup"}}
 }
 
 func servicesUnheard(holder string) Cause {
-	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: "VRRP does not tell whether its services run; ask " + holder}}
+	return Cause{Passing: true, Problem: problem.Problem{Code: problem.VRRPUnknown, What: "VRRP does not show whether the services are running; run solevip status on " + holder}}
 }

@@ -43,11 +43,11 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 	// The first match is the reason that people see.
 	switch {
 	case f.Leftover:
-		return problem.Problem{Code: problem.ReasonNotAMember, What: "the file does not give it to " + cl.Self}
+		return problem.Problem{Code: problem.ReasonNotAMember, What: cl.Self + " is not a member of the group in the configuration"}
 	case f.Dropped:
-		return problem.Problem{Code: problem.ReasonNotAMember, What: "the new file does not give it to " + cl.Self}
+		return problem.Problem{Code: problem.ReasonNotAMember, What: cl.Self + " is not a member of the group in the new configuration"}
 	case f.StuckHook != "":
-		return problem.Problem{Code: problem.ReasonHookHangs, What: "killed " + f.StuckHook + " of a hook hangs in the kernel"}
+		return problem.Problem{Code: problem.ReasonHookHangs, What: f.StuckHook + " of a hook was killed, but hangs in the kernel"}
 	case standby != "":
 		return problem.Problem{Code: problem.NodeOnStandby, What: fault}
 	case fault != "":
@@ -58,7 +58,7 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 	case f.Checks.Wait != "":
 		return problem.Problem{Code: problem.ReasonChecksPending, What: f.Checks.Wait}
 	case f.Probing:
-		return problem.Problem{Code: problem.ReasonChecksPending, What: "the services have not been probed yet"}
+		return problem.Problem{Code: problem.ReasonChecksPending, What: "the state of the services has not been checked yet"}
 	}
 	return problem.Problem{}
 }
@@ -74,7 +74,7 @@ func (f Facts) Fault(now time.Duration) string {
 func linkFault(now time.Duration, routers []snapshot.Router) string {
 	for _, r := range routers {
 		if r.LinkErr != nil && (r.State != vrrp.Active || now >= r.LinkErrAt+r.DownInterval) {
-			return fmt.Sprintf("virtual router %d can neither send adverts nor hear them: %v", r.VRID, r.LinkErr)
+			return fmt.Sprintf("virtual router %d can't send or receive VRRP adverts: %v", r.VRID, r.LinkErr)
 		}
 	}
 	return ""
@@ -83,7 +83,7 @@ func linkFault(now time.Duration, routers []snapshot.Router) string {
 // Standby says that an operator took a node out of service, or is "".
 func Standby(r arbiter.Record, node string) string {
 	if why := r.Nodes[node].Standby; why != "" {
-		return fmt.Sprintf("%s is on standby (%s)", node, why)
+		return fmt.Sprintf("%s is out of service (%s)", node, why)
 	}
 	return ""
 }
@@ -114,11 +114,11 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	case reader == cl.Self:
 		return ""
 	case reader == "":
-		return fmt.Sprintf("nobody said yet which node has the data of %s", g.Config.Reads)
+		return fmt.Sprintf("no primary has been chosen for %s yet", g.Config.Reads)
 	case lags && g.Config.MaxLag > 0 && data.Partner == cl.Self:
-		return fmt.Sprintf("its server is not ready, or more than %v behind (max_lag), so %s serves the readers of %s", g.Config.MaxLag, reader, g.Config.Reads)
+		return fmt.Sprintf("the standby is not ready, or more than %v behind (max_lag), so %s serves the read-only clients of %s", g.Config.MaxLag, reader, g.Config.Reads)
 	}
-	return fmt.Sprintf("%s serves the readers of %s", reader, g.Config.Reads)
+	return fmt.Sprintf("%s serves the read-only clients of %s", reader, g.Config.Reads)
 }
 
 // FailsReaders reports whether a replica is no good for readers, by its own word. A node that is cut
@@ -138,7 +138,7 @@ func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 	case unfit != "":
 		return node + ": " + unfit
 	case cl.Record.Nodes[node].Barred:
-		return fmt.Sprintf("%s was fenced, and takes nothing until: solevip fence unfence %[1]s", node)
+		return fmt.Sprintf("%s was fenced, and can't take over until you run: solevip fence unfence %[1]s", node)
 	}
 	return ""
 }
@@ -161,7 +161,7 @@ func ForMove(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
 		return why
 	}
 	if cl.Record.Nodes[node].Barred {
-		return "it was not unfenced yet: solevip fence unfence " + node
+		return node + " was fenced, and can't take over until you run: solevip fence unfence " + node
 	}
 	if verdict := DataForMove(cl, g, node); !verdict.Whole() {
 		return verdict.Why

@@ -193,7 +193,7 @@ func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []pr
 	if cl.Now >= g.Server.AloneSince+proof.PairingTime {
 		return []problem.Problem{{
 			Code: problem.NoPartner, Node: cl.Self, Remedy: "to see why", Command: problem.Solevip("db", "status", g.Name),
-			What: fmt.Sprintf("only %s has all writes: if it fails, the addresses stay down until it is back", cl.Self),
+			What: fmt.Sprintf("%s has no synchronous standby: if %[1]s fails, the database is down until it returns", cl.Self),
 		}}
 	}
 	// Without writes there is no proof, and that has a cause of its own.
@@ -207,7 +207,7 @@ func partnerWarnings(cl *snapshot.Cluster, g *snapshot.Group, c proof.Case) []pr
 	case cl.Failsafe(cl.Self) || cl.Failsafe(why.Node) || cl.ReconnectsFor(why.Node) > 0: // the ledger is the cause
 		return nil
 	case why.Code == problem.Behind:
-		why.What = why.Node + "'s server stays too far behind to take over"
+		why.What = "the replication lag of " + why.Node + " stays too high for a failover"
 	}
 	return []problem.Problem{why}
 }
@@ -236,12 +236,12 @@ func halfDetached(snap *snapshot.Snapshot) (out []api.Problem) {
 		var why, remedy string
 		switch writer := data.Writer == cl.Self; {
 		case g.Server == nil && !data.IsOrdinary(cl.Self):
-			why, remedy = "still needs solevip to start", "put database: back into the file, run solevip reload, then"
+			why, remedy = "still needs solevip to start", "put database: back into the configuration, run solevip reload, then"
 		case r.At == 0:
 		case writer && !r.Writable:
-			why, remedy = "takes no writes, and solevip doesn't open it", "start it if it is down, then"
+			why, remedy = "accepts no writes, and solevip will not promote it", "start the server if it is down, then"
 		case !writer && r.Writable:
-			why, remedy = "takes writes, although "+data.Writer+" is the writer", "make it read-only, then"
+			why, remedy = "is writable, although "+data.Writer+" is the primary", "make the server read-only, then"
 		}
 		if why != "" {
 			out = append(out, api.Problem{
@@ -293,7 +293,7 @@ func ServedBy(snap *snapshot.Snapshot, node string) (out []ServedGroup) {
 func keptOn(snap *snapshot.Snapshot, node string) string {
 	for _, g := range ServedBy(snap, node) {
 		if g.Writer.Refused != "" {
-			return fmt.Sprintf(", and still serves %s: %s", g.Name, g.Writer.Refused)
+			return fmt.Sprintf(", but is still the primary of %s: %s", g.Name, g.Writer.Refused)
 		}
 	}
 	return ""

@@ -82,9 +82,9 @@ func noHeir(cl *snapshot.Cluster, in arbiter.Group, member string) api.Problem {
 	if p.IsZero() || in.Holder.IsZero() {
 		return p
 	}
-	p.What = fmt.Sprintf("%s is no member by the file of %s, so it may not take over", member, from)
+	p.What = fmt.Sprintf("%s can't take over, because the configuration of %s does not list it as a member", member, from)
 	if !cl.Silent(from) {
-		p.Remedy, p.Command, p.RunOn = "give "+from+" the new file, then", problem.Solevip("reload"), from
+		p.Remedy, p.Command, p.RunOn = "copy the new configuration to "+from+", then", problem.Solevip("reload"), from
 	}
 	return p
 }
@@ -99,10 +99,10 @@ func heirAwaited(cl *snapshot.Cluster, in arbiter.Group) api.Problem {
 	names := strings.Join(heirs, " or ")
 	p := api.Problem{
 		Code: problem.HeirAwaited, Node: node, Remedy: "start " + names,
-		What: fmt.Sprintf("a former boot of %s may still hold it without the ledger, and only %s can rule that out", node, names),
+		What: fmt.Sprintf("%s has rebooted, but its previous instance may still have the VIP in failsafe mode, and only %s can rule that out", node, names),
 	}
 	if in.Accept.Takes(arbiter.OperatorAttested) {
-		p.Remedy, p.Command = p.Remedy+", or, if no other copy of "+node+" runs", problem.Solevip("fence", "confirm", node)
+		p.Remedy, p.Command = p.Remedy+", or, if no second instance of "+node+" is running", problem.Solevip("fence", "confirm", node)
 	}
 	return p
 }
@@ -114,7 +114,7 @@ func promiseMissed(cl *snapshot.Cluster) api.Problem {
 	}
 	return api.Problem{
 		Code: problem.PromiseMissed, Node: cl.Self,
-		What:   fmt.Sprintf("the lease of %s has ended, because it lost the ledger and a member gave no promise (%s)", cl.Self, cl.Renewal.Missing),
-		Remedy: "it holds no protected group until it reaches the ledger again",
+		What:   fmt.Sprintf("the lease of %s expired: the node lost the quorum, and not every member confirmed failsafe mode (%s)", cl.Self, cl.Renewal.Missing),
+		Remedy: "restore the quorum; until then " + cl.Self + " can't hold a protected group",
 	}
 }

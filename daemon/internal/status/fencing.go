@@ -59,13 +59,13 @@ func UnprotectedFrom(cl *snapshot.Cluster, g *snapshot.Group, node string) api.P
 	case !cl.Node(node).Fenceable:
 		return api.Problem{
 			Code: problem.NoFenceDevice, Node: node,
-			What: fmt.Sprintf("no fence device of %s is known on %s", node, cl.Self), Remedy: "name one under fencing." + node,
+			What: fmt.Sprintf("no fence device for %s is configured on %s", node, cl.Self), Remedy: "add one under fencing." + node,
 		}
 	case causes != "":
 		first := causes.First()
 		return api.Problem{
-			Code: problem.FencePathBroken, Node: node, Device: first.Device, What: fmt.Sprintf("no fence path to %s works (%v)", node, causes),
-			Remedy: cmp.Or(first.Remedy(node), "repair it") + ", then", Command: problem.Solevip("fence", "test", node), RunOn: cl.Self,
+			Code: problem.FencePathBroken, Node: node, Device: first.Device, What: fmt.Sprintf("no fence device of %s works (%v)", node, causes),
+			Remedy: cmp.Or(first.Remedy(node), "repair the device") + ", then", Command: problem.Solevip("fence", "test", node), RunOn: cl.Self,
 		}
 	}
 	return api.Problem{}
@@ -101,8 +101,8 @@ func Blocked(cl *snapshot.Cluster, g arbiter.Group) api.Problem {
 			causes := f.Why()
 			first := causes.First()
 			return api.Problem{
-				Code: problem.NotProvedOff, Node: f.Target.Node, Device: first.Device, What: fmt.Sprintf("%s is not proved off (%v)", f.Target.Node, causes),
-				Remedy: cmp.Or(first.Remedy(f.Target.Node), "wait for the next attempt") + ", or, if " + f.Target.Node + " is certainly off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
+				Code: problem.NotProvedOff, Node: f.Target.Node, Device: first.Device, What: fmt.Sprintf("fencing of %s failed, so the node may still be running (%v)", f.Target.Node, causes),
+				Remedy: cmp.Or(first.Remedy(f.Target.Node), "wait for the next attempt") + ", or, if you are sure that " + f.Target.Node + " is powered off", Command: problem.Solevip("fence", "confirm", f.Target.Node),
 			}
 		default:
 			return api.Problem{}
@@ -131,7 +131,7 @@ func leftOff(cl *snapshot.Cluster) (out []api.Problem) {
 		if cycle := cl.Record.Nodes[n.Name].Cycle; cycle.Owed && !open && cl.Now >= cl.SilentAt(n.Name)+snapshot.CycleTime {
 			out = append(out, api.Problem{
 				Code: problem.NodeLeftOff, Node: n.Name,
-				What: fmt.Sprintf("%s was to be switched off and on again by %s, and is not back", n.Name, cycle.By), Remedy: "if it is off, switch it on",
+				What: fmt.Sprintf("%s has not rejoined since %s began to power-cycle it", n.Name, cycle.By), Remedy: "if the node is off, power it on",
 			})
 		}
 	}
@@ -151,8 +151,8 @@ func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
 		away := beat && cl.Presence(n.Name) < verdict.IsAwaited // its test has to wait
 		if cl.Known && !away && slices.ContainsFunc(cl.Paths[n.Name].Checks, known) {
 			out = append(out, api.Problem{
-				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("nobody has checked that the fence devices of %s cut %[1]s", n.Name),
-				Remedy: "do it once, on any other member", Command: problem.Solevip("fence", "test", n.Name), RunOn: cl.Self,
+				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("the fence devices of %s have not been verified to control that machine", n.Name),
+				Remedy: "verify them once from another member", Command: problem.Solevip("fence", "test", n.Name), RunOn: cl.Self,
 			})
 		}
 	}

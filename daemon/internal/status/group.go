@@ -47,7 +47,7 @@ func Role(cl *snapshot.Cluster, member bool, is *claim.View, unfit api.Problem) 
 	case cl.Arbiter:
 		return "arbiter", api.Problem{Code: problem.ReasonVotesOnly, What: "this node only votes"}
 	case !member:
-		return string(claim.Backup), api.Problem{Code: problem.ReasonNotAMember, What: "this node may not hold the group"}
+		return string(claim.Backup), api.Problem{Code: problem.ReasonNotAMember, What: "this node is not a member of the group"}
 	case unfit.IsZero() || is.Role != claim.Backup && is.Role != claim.Fault:
 	case unfit.Code == problem.ReasonStartDelay:
 		return string(claim.Backup), unfit
@@ -105,11 +105,11 @@ func describeNetwork(cl *snapshot.Cluster, g *snapshot.Group, s *api.Group) {
 	}
 	switch s.Unreachable = problem.Texts(g.Unreachable); {
 	case g.Services.Down != "":
-		overrideReason(s, problem.ReasonServiceDown, "the addresses are up, but "+g.Services.Down+" doesn't run")
+		overrideReason(s, problem.ReasonServiceDown, "the VIP is up, but "+g.Services.Down+" is not running")
 	case len(s.Unreachable) > 0:
-		overrideReason(s, problem.ReasonUnreachable, "up, but clients can't reach it")
+		overrideReason(s, problem.ReasonUnreachable, "the VIP is up, but clients can't reach it")
 	case len(s.Contested) > 0:
-		overrideReason(s, problem.ReasonContested, "up, but another machine has the address, too")
+		overrideReason(s, problem.ReasonContested, "the VIP is up, but another host uses the same address")
 	}
 }
 

@@ -94,5 +94,5 @@ func whyNotLeft(cl *snapshot.Cluster, s *api.Group, holder string) string {
 	if s.UpInPart() {
 		return s.Verdict.Cause.What
 	}
-	return holder + " holds it, but its addresses are not up"
+	return holder + " has the lease, but the VIP is not up"
 }

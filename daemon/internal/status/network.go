@@ -26,8 +26,8 @@ func unheard(snap *snapshot.Snapshot) (out []api.Problem) {
 			if r.State == vrrp.Waiting {
 				out = append(out, api.Problem{
 					Code: problem.AdvertsUnheard, Group: g.Name, Node: cl.Self,
-					What:   fmt.Sprintf("group %s stays where it is: %s renews, but its VRRP adverts are not heard on %s (%s)", g.Name, holder, cl.Self, r.Why),
-					Remedy: "let IP protocol 112 through",
+					What:   fmt.Sprintf("group %s: %s renews its lease and keeps the VIP, but its VRRP adverts don't reach %s (%s)", g.Name, holder, cl.Self, r.Why),
+					Remedy: "allow VRRP (IP protocol 112) between the nodes",
 				})
 			}
 		}
@@ -44,7 +44,7 @@ func unsent(snap *snapshot.Snapshot) (out []api.Problem) {
 				out = append(out, api.Problem{
 					Code: problem.AdvertsUnsent, Group: g.Name, Node: snap.Cluster.Self,
 					What:   fmt.Sprintf("group %s: adverts of virtual router %d can't be sent (%v)", g.Name, r.VRID, r.SendErr),
-					Remedy: "let IP protocol 112 out of " + snap.Cluster.Self,
+					Remedy: "allow outgoing VRRP (IP protocol 112) on " + snap.Cluster.Self,
 				})
 			}
 		}
@@ -59,7 +59,7 @@ func mismatches(snap *snapshot.Snapshot) (out []api.Problem) {
 			for _, text := range r.Mismatches {
 				out = append(out, api.Problem{
 					Code: problem.RouterMismatch, Group: g.Name, Node: snap.Cluster.Self,
-					What:   fmt.Sprintf("group %s, virtual router %d, configured otherwise on %s (as %s sees it)", g.Name, r.VRID, text, snap.Cluster.Self),
+					What:   fmt.Sprintf("group %s: virtual router %d is configured differently on %s (seen by %s)", g.Name, r.VRID, text, snap.Cluster.Self),
 					Remedy: "give both routers the same settings",
 				})
 			}
@@ -105,7 +105,7 @@ func Conflict(cl *snapshot.Cluster, g *snapshot.Group, s api.Stranger) api.Probl
 // conflictProblems has one problem for each address conflict of a group.
 func conflictProblems(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Problem) {
 	for _, s := range g.Conflicts {
-		out = append(out, OfGroup(g.Name, "group "+g.Name+" is contested", Conflict(cl, g, s)))
+		out = append(out, OfGroup(g.Name, "group "+g.Name+" has an address conflict", Conflict(cl, g, s)))
 	}
 	return out
 }

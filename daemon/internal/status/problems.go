@@ -80,8 +80,8 @@ func fileProblems(self string, local *snapshot.Local) []api.Problem {
 	if refused := local.File.Refused; len(refused) > 0 {
 		out = append(out, api.Problem{
 			Code: problem.FileRefused, Node: self,
-			What:   fmt.Sprintf("on %s, %s is not in force as it is now, but as it was before: %s", self, local.File.File, refused[0]),
-			Remedy: "correct it, then", Command: problem.Solevip("reload"), RunOn: self,
+			What:   fmt.Sprintf("%s could not reload %s, and still uses the previous configuration: %s", self, local.File.File, refused[0]),
+			Remedy: "correct the configuration, then", Command: problem.Solevip("reload"), RunOn: self,
 		})
 	}
 	return out
@@ -100,8 +100,8 @@ func lackedAddresses(cl *snapshot.Cluster, g *snapshot.Group) []api.Problem {
 		return nil
 	}
 	return []api.Problem{{
-		Code: problem.OtherFile, Group: g.Name, Node: cl.Self, What: fmt.Sprintf("the file of %s does not give the group the address %s", cl.Self, strings.Fields(lacked)[0]),
-		Remedy: "use the same file on every node, and on one after the other", Command: problem.Solevip("reload"),
+		Code: problem.OtherFile, Group: g.Name, Node: cl.Self, What: fmt.Sprintf("the configuration of %s is missing the VIP %s", cl.Self, strings.Fields(lacked)[0]),
+		Remedy: "use the same configuration on every node, then on one node at a time", Command: problem.Solevip("reload"),
 	}}
 }
 
@@ -119,7 +119,7 @@ func certificateProblems(node string, all []api.Certificate) (out []api.Problem)
 
 // maintenanceProblem is zero unless a maintenance is active.
 func maintenanceProblem(snap *snapshot.Snapshot) api.Problem {
-	m, paused := snap.Maintenance, "nobody is fenced"
+	m, paused := snap.Maintenance, "no node is fenced"
 	if !m.Active(snap.Cluster.Now) {
 		return api.Problem{}
 	}
@@ -127,8 +127,8 @@ func maintenanceProblem(snap *snapshot.Snapshot) api.Problem {
 		paused += ", no service is restarted"
 	}
 	return api.Problem{
-		Code: problem.Maintenance, What: fmt.Sprintf("maintenance by %s (%s): %s, and nothing that needs a fence is taken over", m.Entry.Operator, m.Entry.Reason, paused),
-		Remedy: "to end it sooner", Command: problem.Solevip("maintenance", "off"),
+		Code: problem.Maintenance, What: fmt.Sprintf("maintenance mode was turned on by %s (%s): %s, and failovers that need fencing are paused", m.Entry.Operator, m.Entry.Reason, paused),
+		Remedy: "to end maintenance mode now", Command: problem.Solevip("maintenance", "off"),
 	}
 }
 
@@ -138,8 +138,8 @@ func ledgerMoving(cl *snapshot.Cluster) []api.Problem {
 		// Unsealing is no Command: after the import it would leave two ledgers that give out
 		// groups.
 		return []api.Problem{{
-			Code: problem.LedgerSealed, What: cl.Record.Seal.Operator + " sealed the ledger for a move, so there is no failover",
-			Remedy: "run solevip ledger import with the new file, then restart the daemons with it, holders last. To call the move off: solevip ledger unseal",
+			Code: problem.LedgerSealed, What: cl.Record.Seal.Operator + " sealed the ledger for a migration, so failover is disabled",
+			Remedy: "run solevip ledger import with the new configuration, then restart the daemons with it, holders last. To cancel the migration: solevip ledger unseal",
 		}}
 	}
 	return present(cl.Record.AbsenceProblem())
@@ -150,8 +150,8 @@ func barred(cl *snapshot.Cluster) (out []api.Problem) {
 	for _, n := range cl.Nodes {
 		if cl.Record.Nodes[n.Name].Barred {
 			out = append(out, api.Problem{
-				Code: problem.NodeBarred, Node: n.Name, What: n.Name + " was fenced and came back",
-				Remedy: "it holds nothing until", Command: problem.Solevip("fence", "unfence", n.Name),
+				Code: problem.NodeBarred, Node: n.Name, What: n.Name + " has rejoined after being fenced, and needs an operator's approval to take over",
+				Remedy: "check the node, then", Command: problem.Solevip("fence", "unfence", n.Name),
 			})
 		}
 	}
@@ -163,7 +163,7 @@ func onStandby(snap *snapshot.Snapshot) (out []api.Problem) {
 	for _, n := range snap.Cluster.Nodes {
 		if why := fitness.Standby(snap.Cluster.Record, n.Name); why != "" {
 			out = append(out, api.Problem{
-				Code: problem.NodeOnStandby, Node: n.Name, What: why + keptOn(snap, n.Name), Remedy: "it takes nothing until", Command: problem.Solevip("node", "online", n.Name),
+				Code: problem.NodeOnStandby, Node: n.Name, What: why + keptOn(snap, n.Name), Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", n.Name),
 			})
 		}
 	}
@@ -184,8 +184,8 @@ func unrecorded(cl *snapshot.Cluster) (out []api.Problem) {
 		}
 		out = append(out, api.Problem{
 			Code: problem.AddressesUnrecorded, Group: name, Node: node,
-			What:   fmt.Sprintf("the ledger doesn't know which addresses %s has, or had, as group %s, and until it does, no group can be taken that was free before", node, name),
-			Remedy: "start " + node + ", or, if it is certainly off", Command: problem.Solevip("fence", "confirm", node),
+			What:   fmt.Sprintf("%s has not recorded the VIPs of group %s since the upgrade; until then no group without a holder can start", node, name),
+			Remedy: "start " + node + ", or, if you are sure that it is powered off", Command: problem.Solevip("fence", "confirm", node),
 		})
 	}
 	return out
@@ -199,8 +199,8 @@ func unreleased(snap *snapshot.Snapshot) (out []api.Problem) {
 		if (g.Holder == cl.Boot || g.Suspect == cl.Boot) && !releases(snap, name) {
 			out = append(out, api.Problem{
 				Code: problem.GroupNotInFile, Group: name, Node: cl.Self,
-				What:   "by the ledger " + cl.Self + " still has group " + name + ", and its file says otherwise, so no other node can take it",
-				Remedy: "restore the group's former settings in the file and run solevip reload, then make the change",
+				What:   cl.Self + " still has the lease of group " + name + ", but is no longer configured for that group, so no other node can take over",
+				Remedy: "restore the group's previous configuration and run solevip reload, then make the change",
 			})
 		}
 	}
@@ -237,7 +237,7 @@ func stuckHooks(snap *snapshot.Snapshot) (out []api.Problem) {
 		if g.StuckHook != "" {
 			out = append(out, api.Problem{
 				Code: problem.HookStuck, Group: g.Name, Node: cl.Self,
-				What: fmt.Sprintf("group %s: killed %s of a hook hangs in the kernel of %s", g.Name, g.StuckHook, cl.Self), Remedy: AfterStuckHook(g.Config.Protection, cl.Self),
+				What: fmt.Sprintf("group %s: %s of a hook was killed, but hangs in the kernel of %s", g.Name, g.StuckHook, cl.Self), Remedy: AfterStuckHook(g.Config.Protection, cl.Self),
 			})
 		}
 	}
@@ -250,7 +250,7 @@ func AfterStuckHook(protection arbiter.Protection, self string) string {
 	if protection == arbiter.ProtectFence {
 		meanwhile = "a member that takes the group before that fences " + self
 	}
-	return fmt.Sprintf("the service is demoted when it has ended; %s; repair the disk or mount that it waits for, or reboot %s", meanwhile, self)
+	return fmt.Sprintf("the service is demoted when that process has exited; %s; repair the disk or mount that blocks the process, or reboot %s", meanwhile, self)
 }
 
 // watchdogProblems are the problems of this node's watchdog. w is nil without one.
@@ -265,13 +265,13 @@ func watchdogProblems(w *claim.WatchdogView, node string, groups []*snapshot.Gro
 		add(problem.WatchdogBroken, "does not work: "+w.Trouble, "check the device, and that no other program has it open")
 	}
 	if w.Starved {
-		add(problem.WatchdogStarved, "is "+w.Reason, "it resets "+node+" unless that ends in time")
+		add(problem.WatchdogStarved, "is "+w.Reason, "the watchdog will reset "+node+" unless this is resolved before its timeout")
 	}
 	counts := func(g *snapshot.Group) bool {
 		return g.Config.Protected() && g.Config.Accept.Takes(arbiter.WatchdogAssumed)
 	}
 	if w.Open && !w.Device.Hard && slices.ContainsFunc(groups, counts) {
-		add(problem.WatchdogSoft, "("+w.Device.Name+") stops with its kernel or its daemon: it is never evidence", "use a hardware watchdog, or a fence device")
+		add(problem.WatchdogSoft, "("+w.Device.Name+") is a software watchdog, so it can't replace fencing", "use a hardware watchdog, or a fence device")
 	}
 	if w.Open && !w.Device.Stops {
 		add(problem.WatchdogUnstoppable, fmt.Sprintf("can't be stopped (nowayout): %v after the daemon ends it resets the machine", w.Device.Timeout), "load its driver with nowayout=0")

@@ -60,7 +60,7 @@ func (m memberServices) problems() []api.Problem {
 		out = append(out, m.fault(item), m.pending(item))
 	}
 	if m.FormerHook != "" {
-		p := m.about(service.ItemReport{}, problem.HookPending, "the file no longer has the demote hook %s, which %s still runs at the next stop", m.FormerHook, m.node)
+		p := m.about(service.ItemReport{}, problem.HookPending, "the configuration no longer has the demote hook %s, which %s still runs at the next stop", m.FormerHook, m.node)
 		out = append(out, m.untilStop(p, "keep that program until then, or stop the group there now"))
 	}
 	return present(out...)
@@ -92,10 +92,10 @@ func (m memberServices) fault(item service.ItemReport) (p api.Problem) {
 		return m.down(item)
 	case item.State == service.Invalid:
 		p = m.about(item, problem.ServiceInvalid, "%s can't run on %s%s", item.Name, m.node, aside(item.Why))
-		p.Remedy, p.Command, p.RunOn = "install it or correct its settings, then", problem.Solevip("check"), m.node
+		p.Remedy, p.Command, p.RunOn = "install the service or correct its settings, then", problem.Solevip("check"), m.node
 	case item.State == service.Unknown:
-		p = m.about(item, problem.ServiceUnknown, "the probe of %s fails on %s%s", item.Name, m.node, aside(item.Why))
-		return seeLog(p, item, "repair that; for details")
+		p = m.about(item, problem.ServiceUnknown, "the status check of %s fails on %s%s", item.Name, m.node, aside(item.Why))
+		return seeLog(p, item, "fix that; for details")
 	}
 	return p
 }
@@ -115,8 +115,8 @@ func (m memberServices) down(item service.ItemReport) api.Problem {
 	p := m.about(item, problem.ServiceDown, "%s has failed on %s%s", item.Name, m.node, aside(cmp.Or(item.LastError, item.Why)))
 	switch blocked := blockedByItem(m.snap, m.group); {
 	case item.Action == "" && m.maintenance:
-		p.What = fmt.Sprintf("%s doesn't run on %s%s, and is not restarted during the maintenance", item.Name, m.node, aside(item.Why))
-		p.Remedy, p.Command = "start it by hand, or run", problem.Solevip("maintenance", "off")
+		p.What = fmt.Sprintf("%s is not running on %s%s, and is not restarted in maintenance mode", item.Name, m.node, aside(item.Why))
+		p.Remedy, p.Command = "start the service by hand, or run", problem.Solevip("maintenance", "off")
 		return p
 	case item.Action == "" && !blocked.IsZero():
 		p.What += ", and is not restarted because " + blocked.What
@@ -131,29 +131,29 @@ func (m memberServices) down(item service.ItemReport) api.Problem {
 }
 
 func (m memberServices) stray(item service.ItemReport) api.Problem {
-	p := m.about(item, problem.ServiceStray, "%s is active on %s, which is not the holder", item.Name, m.node)
+	p := m.about(item, problem.ServiceStray, "%s is running on %s, which doesn't hold the group", item.Name, m.node)
 	switch {
 	case item.StopFailed:
-		p.Code, p.What = problem.ServiceStuck, "the stray "+item.Name+" does not stop on "+m.node+aside(cmp.Or(item.LastError, item.Why))
-		p.Remedy = "stop it there by hand, or reboot " + m.node
+		p.Code, p.What = problem.ServiceStuck, item.Name+" does not stop on "+m.node+", which doesn't hold the group"+aside(cmp.Or(item.LastError, item.Why))
+		p.Remedy = "stop the service there by hand, or reboot " + m.node
 		// Only another member can fence it.
 		c := m.group.Config
 		fencer := slices.IndexFunc(c.Members, func(node string) bool { return node != m.node && m.snap.Cluster.Presence(node) == verdict.IsAlive })
 		if c.Protection == arbiter.ProtectFence && fencer >= 0 {
-			p.Remedy = "no member starts a service meanwhile; stop it there by hand, or cut the power"
+			p.Remedy = "no member starts a service meanwhile; stop this one by hand, or fence the node"
 			p.Command, p.RunOn = problem.Solevip("fence", "off", m.node), c.Members[fencer]
 		}
 	case m.maintenance:
-		p.What += ", and is not stopped during the maintenance"
-		p.Remedy, p.Command = "stop it there by hand, or run", problem.Solevip("maintenance", "off")
+		p.What += ", and is not stopped in maintenance mode"
+		p.Remedy, p.Command = "stop the service there by hand, or run", problem.Solevip("maintenance", "off")
 	default:
-		return seeLog(p, item, "it is being stopped; find out what started it")
+		return seeLog(p, item, "solevip is stopping the service; find out what started it")
 	}
 	return p
 }
 
 func (m memberServices) added(item service.ItemReport) api.Problem {
-	p := m.about(item, problem.ServiceAdded, "%s is new in the file, and ", item.Name)
+	p := m.about(item, problem.ServiceAdded, "%s is new in the configuration, and ", item.Name)
 	switch {
 	case item.State == service.Running:
 		return api.Problem{}
@@ -161,14 +161,14 @@ func (m memberServices) added(item service.ItemReport) api.Problem {
 		p.What += "does not start on " + m.node + aside(cmp.Or(item.LastError, item.Why))
 		return seeLog(p, item, "the group stays there; to find the cause")
 	case m.maintenance:
-		p.What += "is not started on " + m.node + " during the maintenance"
-		p.Remedy, p.Command = "to end that", problem.Solevip("maintenance", "off")
+		p.What += "is not started on " + m.node + " in maintenance mode"
+		p.Remedy, p.Command = "to end maintenance mode", problem.Solevip("maintenance", "off")
 	case slices.ContainsFunc(m.Items, waitsForStop):
 		p.What += "waits with the other changes for the group's next stop on " + m.node
 		return m.untilStop(p, "to apply them now")
 	case m.Waits != "":
 		p.What += "is not started on " + m.node + " yet: " + m.Waits
-		p.Remedy = "it starts by itself after that"
+		p.Remedy = "the service starts automatically after that"
 	default: // it is about to start
 		return api.Problem{}
 	}

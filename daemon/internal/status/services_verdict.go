@@ -53,8 +53,8 @@ func lackedItem(holder, m memberServices) verdict.Cause {
 	for _, item := range holder.Items {
 		needed := item.Kind != service.KindAddresses && item.State == service.Running && item.Pending != service.Removed
 		if needed && nodes[m.node].Shared != nodes[holder.node].Shared && ItemOf(m.Report, item.Name).Kind == "" {
-			p := m.about(item, problem.OtherFile, "%s has another file, and does not report %s", m.node, item.Name)
-			p.Remedy, p.Command, p.RunOn = "use the same file on every node, then", problem.Solevip("reload"), m.node
+			p := m.about(item, problem.OtherFile, "%s has a different configuration, and does not report %s", m.node, item.Name)
+			p.Remedy, p.Command, p.RunOn = "use the same configuration on every node, then", problem.Solevip("reload"), m.node
 			return verdict.Cause{Problem: p}
 		}
 	}
@@ -71,7 +71,7 @@ func serviceStep(holder memberServices) string {
 	if !AddressesUp(holder.Report) {
 		return ""
 	}
-	return cmp.Or(holder.Down, "a service") + " doesn't run on " + holder.node
+	return cmp.Or(holder.Down, "a service") + " is not running on " + holder.node
 }
 
 // unsure is why a holder can't vouch for an item that it has started.
@@ -126,12 +126,12 @@ func probeCause(cl *snapshot.Cluster, g *snapshot.Group, node string) verdict.Ca
 	case probe == arbiter.Probing:
 		return verdict.Probing(g.Name, node)
 	case cl.Presence(node) == verdict.IsSilent && !RenewsByPromises(cl, node):
-		p.Code, p.What = problem.ServiceStuck, node+" fell silent while a stray service was active there"
-		p.Remedy = "start its daemon, cut its power with solevip fence off, or, if it is certainly off"
+		p.Code, p.What = problem.ServiceStuck, node+" stopped responding while it was running a service without holding the group"
+		p.Remedy = "start solevip there, fence the node with solevip fence off, or, if you are sure that it is powered off"
 		p.Command = problem.Solevip("fence", "confirm", node)
 	default:
-		p.What = "a service is active on " + node + ", which is not the holder"
-		p.Remedy, p.Command, p.RunOn = "it must stop first; for details", problem.Solevip("status", g.Name), node
+		p.What = "a service is running on " + node + ", which doesn't hold the group"
+		p.Remedy, p.Command, p.RunOn = "the service must stop first; for details", problem.Solevip("status", g.Name), node
 	}
 	return verdict.Cause{Problem: p}
 }

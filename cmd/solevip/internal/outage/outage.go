@@ -50,7 +50,7 @@ func Plan(s api.Status, c Change, waited time.Duration) []Move {
 		m := Move{Group: g}
 		switch protected := g.Protection != vrrp; {
 		case protected && !quorum && g.Holder != "":
-			m.Why = "without " + c.Node + " the ledger has no quorum"
+			m.Why = "without " + c.Node + " there would be no quorum"
 		case p.loses(g):
 			m = p.move(g)
 			m.Unheard = m.Unheard || protected && unheard
@@ -143,7 +143,7 @@ func (p planner) members(g api.Group) []string {
 // move finds the first member that can take a group.
 func (p planner) move(g api.Group) Move {
 	if p.Sealed && g.Protection != vrrp {
-		return Move{Group: g, Why: "the ledger is sealed for a move"}
+		return Move{Group: g, Why: "the ledger is sealed for a migration"}
 	}
 	if why := g.Verdict.Cause; why.Code == problem.ServiceStray || why.Code == problem.ServiceStuck {
 		return Move{Group: g, Why: why.What}
@@ -151,7 +151,7 @@ func (p planner) move(g api.Group) Move {
 	m, members := Move{Group: g}, p.members(g)
 	if file := p.change.File; file != nil {
 		if members = file.members(g); len(members) == 0 {
-			return Move{Group: g, Why: "no group of the new file has its addresses"}
+			return Move{Group: g, Why: "the new configuration has no group with these VIPs"}
 		}
 	}
 	var reasons []string
@@ -169,7 +169,7 @@ func (p planner) move(g api.Group) Move {
 		}
 		reasons = append(reasons, why)
 	}
-	m.Why = cmp.Or(strings.Join(reasons, "; "), "it has no other member")
+	m.Why = cmp.Or(strings.Join(reasons, "; "), "the group has no other member")
 	return m
 }
 
@@ -182,21 +182,21 @@ func (p planner) whyNot(g api.Group, node string) string {
 	}
 	switch dead := p.whyDead(node); {
 	case !slices.Contains(p.members(g), node):
-		return node + " is a member only by the new file, so it must be reloaded first"
+		return node + " is a member only in the new configuration, so it must be reloaded first"
 	case dead != "":
 		return dead
 	case n.Failsafe && g.Protection != vrrp:
-		return node + " doesn't reach the ledger"
+		return node + " has no quorum"
 	case n.Standby != "":
-		return node + " is on standby"
+		return node + " is out of service"
 	case n.Barred && g.Protection != vrrp:
 		return node + " waits for solevip fence unfence " + node
 	case g.KeptFor != "" && g.KeptFor != node:
-		return "its database is detached, so " + node + " may not take it"
+		return "the database is detached, so " + node + " can't take over"
 	case g.Reads != "": // a member is unfit for as long as another one serves the readers
 		return p.whyNoReaders(g.Reads, node)
 	case unfit != "":
-		return node + " can't take it: " + unfit
+		return node + " is not eligible: " + unfit
 	}
 	return ""
 }
@@ -212,9 +212,9 @@ func (p planner) whyDead(node string) string {
 	case node == p.Node:
 		return ""
 	case n.BeatAgeMS < 0:
-		return node + " has never beaten"
+		return node + " has never renewed its lease"
 	case n.Silent || p.waited >= patience && !p.isHeard(node):
-		return node + " is silent"
+		return node + " is not responding"
 	}
 	return ""
 }
@@ -227,7 +227,7 @@ func whyNoData(d *api.Database, node string) string {
 	i := slices.IndexFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node })
 	switch {
 	case i < 0 || d.Partner != node:
-		return node + " is not the database's partner"
+		return node + " is not the synchronous standby"
 	case !d.Nodes[i].Complete && !d.Nodes[i].MayTakeOver: // an earlier release reports only the second
 		return fmt.Sprintf("the database on %s can't take over: %s", node, cmp.Or(d.Nodes[i].Why, "see solevip db status"))
 	}
@@ -238,7 +238,7 @@ func whyNoData(d *api.Database, node string) string {
 func (p planner) whyNoReaders(group, node string) string {
 	for _, g := range p.Groups {
 		if d := g.Database; g.Name == group && d != nil && d.Writer != node && d.Partner != node {
-			return node + " is neither the writer nor the partner of " + group
+			return node + " is not the primary or the synchronous standby of " + group
 		}
 	}
 	return ""
