@@ -1,0 +1,31 @@
+package api
+
+// Candidate is the forecast for one member of a group. The verdict, the tables, the dry runs and the
+// warnings of all commands come from the same forecast.
+type Candidate struct {
+	Node string `json:"node"`
+	// CanTakeOver says that the member would take over if the holder failed now. It is false for the
+	// holder.
+	CanTakeOver bool `json:"can_take_over"`
+	// Obstacle is why it would not. It is zero for the holder.
+	Obstacle Problem `json:"obstacle,omitzero"`
+	// Handover says whether the member would get the group if the holder released it, as it does for
+	// a switchover or when it is taken out of service. That needs no fence and no spare vote.
+	Handover Handover `json:"handover"`
+	// HandoverObstacle is the reason, unless Handover is [HandoverPossible].
+	HandoverObstacle Problem `json:"handover_obstacle,omitzero"`
+}
+
+// Handover is the forecast for a planned move of a group to a member.
+type Handover string
+
+// The forecasts for a planned move.
+const (
+	HandoverPossible Handover = "possible"
+	// HandoverDoubtful means that the member may fail to serve the group, for example because its
+	// last start failed. Commands warn and continue, since a switchover is how a repair is tested.
+	HandoverDoubtful Handover = "doubtful"
+	// HandoverDelayed means that the primary keeps the group until its synchronous standby is ready.
+	HandoverDelayed    Handover = "delayed"
+	HandoverImpossible Handover = "impossible"
+)
