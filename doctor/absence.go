@@ -135,7 +135,7 @@ func fenced(s api.Status, node string) api.Problem {
 	if f.Operator != "" {
 		by = "operator " + f.Operator
 	}
-	p := verdict.Fenced(node, "by "+by+": "+cmp.Or(f.Reason, "it stopped responding"))
+	p := verdict.Fenced(node, "by "+by+": "+cmp.Or(f.Reason, "the node stopped responding"))
 	p.Remedy = verdict.Fenced(node, f.Reason).Remedy
 	return p
 }
@@ -150,15 +150,15 @@ func said(s api.Status, p api.Problem) api.Problem {
 
 func standby(n api.Machine) api.Problem {
 	return api.Problem{
-		Code: problem.NodeOnStandby, Node: n.Name, What: fmt.Sprintf("%s is on standby (%s)", n.Name, n.Standby),
-		Remedy: "it takes nothing until", Command: problem.Solevip("node", "online", n.Name),
+		Code: problem.NodeOnStandby, Node: n.Name, What: fmt.Sprintf("%s is out of service (%s)", n.Name, n.Standby),
+		Remedy: "to put the node back in service", Command: problem.Solevip("node", "online", n.Name),
 	}
 }
 
 // resting is a node on standby that does not beat. An operator took it out, so it is no problem.
 func (o Other) resting(n api.Machine) Finding {
 	p := standby(n)
-	p.What, p.Remedy = p.What+", and is silent", "when the work is done, start the machine and its daemon, then"
+	p.What, p.Remedy = p.What+", and is not responding", "when the work is done, start the machine and its daemon, then"
 	if o.Contact >= MachineAnswers {
 		p.Remedy = "when the work is done, start its daemon, then"
 	}
@@ -168,33 +168,33 @@ func (o Other) resting(n api.Machine) Finding {
 // apart is a daemon that answers this node, and does not beat.
 func (o Other) apart(n api.Machine) Finding {
 	p := api.Problem{
-		Code: problem.NodeSilent, What: "its daemon answers, but does not beat in the ledger",
-		Remedy: "if that lasts, see there why", Command: problem.Solevip("doctor"), RunOn: o.Name,
+		Code: problem.NodeSilent, What: "the daemon responds, but does not renew its lease",
+		Remedy: "if that lasts, find the cause", Command: problem.Solevip("doctor"), RunOn: o.Name,
 	}
 	if n.Fenced {
-		p.What = "was fenced; its daemon answers, but has not registered a new boot"
+		p.What = "was fenced; the daemon responds, but the node has not rejoined after a reboot"
 	}
 	return o.line(Warning, p)
 }
 
 func (o Other) hangs() Finding {
 	return o.line(Problem, api.Problem{
-		Code: problem.DaemonHangs, What: "is silent: its daemon accepts connections, but does not answer",
-		Remedy: "see there why", Command: problem.Solevip("doctor"), RunOn: o.Name,
+		Code: problem.DaemonHangs, What: "the daemon accepts connections, but is not responding",
+		Remedy: "find the cause", Command: problem.Solevip("doctor"), RunOn: o.Name,
 	})
 }
 
 // stopped is a machine that is up, and shows no sign of a daemon.
 func (o Other) stopped(n api.Machine, known bool) Finding {
-	p := api.Problem{Code: problem.DaemonStopped, What: "no daemon runs there: nobody listens at " + o.Refuses, Remedy: "start it"}
+	p := api.Problem{Code: problem.DaemonStopped, What: "the daemon is not running: nothing listens at " + o.Refuses, Remedy: "start the daemon"}
 	if known {
-		p.Remedy, p.Command, p.RunOn = "start it there", problem.Command("systemctl", "start", "solevip"), o.Name
+		p.Remedy, p.Command, p.RunOn = "start the daemon", problem.Command("systemctl", "start", "solevip"), o.Name
 	}
 	if o.Contact == MachineAnswers {
-		p.What, p.Remedy = "its machine is up, but its daemon is silent", "if it runs, solevip doctor there says why; otherwise start it there"
+		p.What, p.Remedy = "the machine is up, but the daemon is not responding", "if the daemon is running, run solevip doctor on that node; otherwise start the daemon"
 	}
 	if n.Fenced {
-		p.What = "was fenced, and is on again; " + p.What
+		p.What = "was fenced, and is powered on again; " + p.What
 	}
 	return o.line(Warning, p)
 }
@@ -207,11 +207,11 @@ func (o Other) silent(n api.Machine) Finding {
 	}
 	switch {
 	case o.Fence.Off:
-		p.What, p.Remedy, p.Command, p.RunOn = p.What+", and its fence device says that it is off", "find out why, then switch the machine on", "", ""
+		p.What, p.Remedy, p.Command, p.RunOn = p.What+", and its fence device reports power off", "find out why, then power the machine on", "", ""
 	case o.Contact == NotTried: // this node needs no path to it
 		level = Warning
 	default:
-		p.What += ", and answers on no path"
+		p.What += ", and is unreachable"
 	}
 	return o.line(level, p)
 }
@@ -219,12 +219,12 @@ func (o Other) silent(n api.Machine) Finding {
 // unanswered is a node that answers on no path, while no ledger says why.
 func (o Other) unanswered() Finding {
 	p := api.Problem{
-		Code: problem.PeerUnreachable, What: "answers on no path, and this node can't read the reason from a ledger",
-		Remedy: "check that the machine is up and runs solevip; if it does, check its address in the file and the network between the two",
+		Code: problem.PeerUnreachable, What: "is unreachable, and this node can't read the ledger to find out why",
+		Remedy: "check that the machine is up and runs solevip; if it does, check its address in the configuration and the network between the two",
 	}
 	switch {
 	case o.Fence.Off:
-		p.What, p.Remedy = "answers on no path, and its fence device says that it is off", "find out why, then switch the machine on"
+		p.What, p.Remedy = "is unreachable, and its fence device reports power off", "find out why, then power the machine on"
 	case len(o.Paths) == 1:
 		return o.Paths[0]
 	}

@@ -21,11 +21,11 @@ func (m Machine) Addresses(n Node) []Finding {
 		case down == nil:
 			out = append(out, passed(about, "is up"))
 		case slices.Contains(n.Untracked, name):
-			out = append(out, fault(Warning, problem.InterfaceDown, about, down.Error()+"; it is not tracked, so no group moves for that",
-				"unless a hook brings it up: ip link set "+name+" up, and see the cable"))
+			out = append(out, fault(Warning, problem.InterfaceDown, about, down.Error()+"; the interface is not tracked, so this causes no failover",
+				"unless a hook brings it up: ip link set "+name+" up, and check the cable"))
 		default:
-			out = append(out, fault(Problem, problem.InterfaceDown, about, down.Error(), "a node whose interface is down holds nothing: ip link set "+name+
-				" up, and see the cable; if a hook brings it up, write track_interface: false"))
+			out = append(out, fault(Problem, problem.InterfaceDown, about, down.Error(), "a node whose interface is down can't hold a group: ip link set "+name+
+				" up, and check the cable; if a hook brings it up, write track_interface: false"))
 		}
 	}
 	// A daemon whose run directory is another one, or was deleted, has its addresses up all the same.
@@ -35,8 +35,8 @@ func (m Machine) Addresses(n Node) []Finding {
 			if daemon || v.Address.Is6() && v.Address.IsLinkLocalUnicast() && l != v.Link {
 				continue // the daemon's to say; or another one, of another link
 			}
-			out = append(out, fault(Problem, problem.AddressUnmanaged, "address "+v.Address.String(), fmt.Sprintf("is on %s, and no daemon is here to take it away", l),
-				"it is for solevip alone: remove it from the machine's own network configuration, and then: ip address del "+v.Address.String()+" dev "+l))
+			out = append(out, fault(Problem, problem.AddressUnmanaged, "address "+v.Address.String(), fmt.Sprintf("is up on %s, and no daemon is running to take it down", l),
+				"only solevip may bring up a VIP: remove it from the machine's own network configuration, and then: ip address del "+v.Address.String()+" dev "+l))
 		}
 	}
 	return out
@@ -46,7 +46,7 @@ func (m Machine) Addresses(n Node) []Finding {
 func (m Machine) own(n Node) Finding {
 	about := "address " + n.Address.String()
 	if by := m.on(n.Address); len(by) > 0 {
-		return passed(about, fmt.Sprintf("this is %s, by %s", n.Name, by[0]))
+		return passed(about, fmt.Sprintf("is the address of %s, on %s", n.Name, by[0]))
 	}
 	return fault(Problem, problem.OwnAddressMissing, about, fmt.Sprintf("is the address of %s, and on no interface of this machine", n.Name),
 		fmt.Sprintf("correct cluster.nodes.%s.address; or give this node's name with --node", n.Name))

@@ -34,5 +34,5 @@ func arbiterUnit(unit map[string]string, n Node) []Finding {
 	if out := brokenRules(unit, arbiterRules()); len(out) > 0 {
 		return out
 	}
-	return []Finding{passed("service", ArbiterUnit+" is as it should be")}
+	return []Finding{passed("service", ArbiterUnit+" is set up correctly")}
 }

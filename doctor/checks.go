@@ -18,11 +18,11 @@ func Clock(slew float64, tooFast bool, err error) Finding {
 	ppm := fmt.Sprintf("%.0f ppm", slew*1e6)
 	switch {
 	case err != nil:
-		return unchecked(about, "can't tell whether it is being corrected: "+err.Error(), "")
+		return unchecked(about, "can't check whether the clock is being slewed: "+err.Error(), "")
 	case tooFast:
-		return fault(Warning, problem.ClockSlewed, about, "is being set right fast ("+ppm+"), so that each lease counts for 8 % less meanwhile", "if it lasts, see the time daemon: chronyc tracking")
+		return fault(Warning, problem.ClockSlewed, about, "is being slewed quickly ("+ppm+"), so leases are 8 % shorter meanwhile", "if that lasts, check the time daemon: chronyc tracking")
 	}
-	return passed(about, "its rate is right ("+ppm+")")
+	return passed(about, "runs at the right rate ("+ppm+")")
 }
 
 // Guard judges what came of trying the kernel's part in a place of its own.
@@ -30,13 +30,13 @@ func Guard(owned bool, err error) Finding {
 	const about = "kernel"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return unchecked(about, "can't tell whether it has what the guard needs: "+err.Error(), "ask as root")
+		return unchecked(about, "can't check for nftables support: "+err.Error(), "run as root")
 	case err != nil:
 		return fault(Problem, problem.Unsupported, about, err.Error(), "install the modules, or a kernel that has them: Linux 5.10 or newer")
 	case !owned:
-		return passed(about, "has what the guard needs; before Linux 6.9 nft flush ruleset removes the guard, and the addresses are down until it is back")
+		return passed(about, "supports the nftables rules that guard the VIPs; before Linux 6.9 nft flush ruleset removes them, and the VIPs are down until solevip restores them")
 	}
-	return passed(about, "has what the guard needs, and nobody else can remove it")
+	return passed(about, "supports the nftables rules that guard the VIPs, and no other program can remove them")
 }
 
 // Disk is the one of the state directory.
@@ -67,23 +67,23 @@ func (d Disk) Judge() []Finding {
 		return []Finding{fault(Problem, problem.StateDiskFull, about, "nothing can be written: "+d.Err.Error(), "the daemon can't work without its state directory: make room, or repair the file system (df -h, df -i, dmesg)")}
 	case d.Free == 0 && d.Err != nil && !d.Measured:
 	case d.Free < fullDisk && (!d.InMemory || d.Free == 0):
-		out = append(out, fault(Problem, problem.StateDiskFull, about, free, "a node whose disk is full leaves the ledger: make room"))
+		out = append(out, fault(Problem, problem.StateDiskFull, about, free, "a node whose disk is full drops out of the quorum: free some space"))
 	case d.InMemory:
-		out = append(out, fault(Warning, problem.StateInMemory, about, d.Dir+" is in memory: a machine that restarts has lost its part in the ledger, and two of them lose the ledger", "put --state-dir on a disk"))
+		out = append(out, fault(Warning, problem.StateInMemory, about, d.Dir+" is in memory: a reboot loses this node's copy of the ledger, and a reboot of two nodes loses the ledger", "put --state-dir on a disk"))
 	case d.Free < nearlyFull:
-		out = append(out, fault(Warning, problem.StateDiskFull, about, free, "a node whose disk is full leaves the ledger: make room"))
+		out = append(out, fault(Warning, problem.StateDiskFull, about, free, "a node whose disk is full drops out of the quorum: free some space"))
 	default:
 		out = append(out, passed(about, free))
 	}
 	if d.Err != nil {
-		return append(out, unchecked(about, "how fast it is: "+d.Err.Error(), ""))
+		return append(out, unchecked(about, "can't measure the write latency: "+d.Err.Error(), ""))
 	}
 	if len(d.Commits) == 0 {
 		return out
 	}
 	took := slices.Sorted(slices.Values(d.Commits))
 	usual, worst := took[len(took)/2], took[len(took)-1]
-	what := fmt.Sprintf("a write that must last takes %v, at worst %v", usual.Round(10*time.Microsecond), worst.Round(10*time.Microsecond))
+	what := fmt.Sprintf("a write with fsync takes %v, at worst %v", usual.Round(10*time.Microsecond), worst.Round(10*time.Microsecond))
 	remedy := fmt.Sprintf("%v is too slow for this ttl: move --state-dir to a faster disk, or choose a longer ledger.ttl", d.Slow)
 	switch {
 	case usual >= d.Slow:
@@ -111,21 +111,21 @@ func (p Peer) judge() Finding {
 	about := "peer " + p.Name
 	switch {
 	case p.Err == nil && p.Unproved:
-		return unchecked(about, "accepts connections at "+p.Address+", but only a daemon with a quorum shows that it accepts this node", "")
+		return unchecked(about, "accepts connections at "+p.Address+", but authentication can only be checked by a daemon with a quorum", "")
 	case p.Err == nil:
-		return passed(about, "answers at "+p.Address+", and the two know each other")
+		return passed(about, "responds at "+p.Address+", and accepts this node")
 	case p.Refused && p.Runs:
-		return fault(Problem, problem.PortBlocked, about, "its daemon runs, but connections to "+p.Address+" are refused", "see that no firewall rejects the port")
+		return fault(Problem, problem.PortBlocked, about, "the daemon is running, but connections to "+p.Address+" are refused", "check that no firewall rejects the port")
 	case p.Refused:
-		return fault(Warning, problem.DaemonStopped, about, "no daemon runs there: nobody listens at "+p.Address, "start it")
+		return fault(Warning, problem.DaemonStopped, about, "the daemon is not running: nothing listens at "+p.Address, "start the daemon")
 	case p.Connected:
 		return Of(Problem, about, problem.Of(p.Err, problem.PeerRejects))
 	case p.Runs:
-		return fault(Problem, problem.PortBlocked, about, "its daemon runs, but can't be reached at "+p.Address+": "+p.Err.Error(), "see that no firewall drops the port")
+		return fault(Problem, problem.PortBlocked, about, "the daemon is running, but can't be reached at "+p.Address+": "+p.Err.Error(), "check that no firewall drops the port")
 	}
 	why := problem.Of(p.Err, problem.PeerUnreachable)
 	if why.Advice() == "" {
-		why.Remedy = "see that the machine is up, that " + p.Address + " is its address, and that no firewall drops the port"
+		why.Remedy = "check that the machine is up, that " + p.Address + " is its address, and that no firewall drops the port"
 	}
 	return Of(Problem, about, why)
 }
@@ -145,12 +145,12 @@ func (f Fence) Judge() Finding {
 	p := api.Problem{Code: problem.FencePathBroken, Node: f.Node, Command: problem.Solevip("fence", "test", f.Node)}
 	switch {
 	case f.Works && f.Fails:
-		p.Code, p.What, p.Remedy = problem.FenceDeviceFails, "only some of its devices work: "+found, "mend the others before they are needed, and then"
+		p.Code, p.What, p.Remedy = problem.FenceDeviceFails, "only some of the fence devices work: "+found, "fix the others before they are needed, and then"
 		return Of(Warning, about, p)
 	case f.Works:
 		return passed(about, found).of(f.Node)
 	}
-	p.What, p.Remedy = "no level of its devices works: "+found, "groups that it holds could not be taken over: mend one, and then"
+	p.What, p.Remedy = "no fencing level works: "+found, "no failover from that node is possible: fix a fence device, and then"
 	return Of(Problem, about, p)
 }
 

@@ -27,9 +27,9 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 	out := []Finding{passed(about, "runs as "+s.Node)}
 	switch {
 	case s.OtherLedger:
-		out[0] = fault(Problem, problem.OtherLedger, about, "takes no group and fences nobody: its file names another ledger than its own", "see the warning below")
+		out[0] = fault(Problem, problem.OtherLedger, about, "will not hold groups or fence: the configuration names a different ledger from the one that this node belongs to", "see the warning below")
 	case s.Protected() && !s.Quorum:
-		out[0] = fault(Problem, problem.NoQuorum, about, "has no quorum: nothing is claimed, and a holder needs the promises of all other members",
+		out[0] = fault(Problem, problem.NoQuorum, about, "has no quorum: no failover is possible, and a holder keeps its groups only in failsafe mode, while all other members respond",
 			"a majority of the ledger's nodes must run and reach each other: see the lines about the peers")
 		if why := whyNoQuorum(s); why.Advice() != "" {
 			out[0].What, out[0].Remedy = out[0].What+"; "+why.What, why.Advice()+"; see the lines about the peers"
@@ -39,7 +39,7 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 	case s.Protected():
 		out[0].What += fmt.Sprintf("; quorum, ledger led by %s", s.Leader)
 		if !mayHaveOtherFile(s, rest) {
-			out = append(out, passed("file", "no node is known to have been started with another one"))
+			out = append(out, passed("file", "no node is known to run with a different configuration"))
 		}
 	}
 	if s.Version != command {
@@ -47,8 +47,8 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 	}
 	if u := s.Upgrade; u != nil && len(u.WaitsFor) > 0 {
 		out = append(out, fault(Warning, problem.UpgradeWaits, "ledger",
-			fmt.Sprintf("is of version %d, and this release knows version %d: that waits for %s", u.Version, u.To, strings.Join(u.WaitsFor, ", ")),
-			"start every node of the file with this release, or take it out of the file",
+			fmt.Sprintf("is at version %d; the upgrade to version %d waits for %s", u.Version, u.To, strings.Join(u.WaitsFor, ", ")),
+			"run this release on every node, or remove unused nodes from the configuration",
 		))
 	}
 	return append(out, rest...)
@@ -110,7 +110,7 @@ func Certificates(all []api.Certificate) []Finding {
 	for _, c := range all {
 		about := "certificate " + c.Section
 		if c.Warning == "" {
-			out = append(out, passed(about, "is good until "+c.Ends))
+			out = append(out, passed(about, "is valid until "+c.Ends))
 		} else {
 			out = append(out, Of(Warning, about, cmp.Or(c.Problem, api.Problem{Code: problem.Other, What: c.Warning})))
 		}

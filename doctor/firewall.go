@@ -183,7 +183,7 @@ func (m Machine) Firewall(ruleset string, n Node) []Finding {
 		}
 	}
 	if len(unproved) > 0 && strings.Contains(m.read("proc/net/ip_tables_names"), "filter") {
-		out = append(out, unchecked("firewall", "the rules of iptables-legacy", "see that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"))
+		out = append(out, unchecked("firewall", "the rules of iptables-legacy", "check that they let in IP protocol 112 and the port between the nodes: iptables-legacy -S INPUT"))
 	}
 	switch {
 	case len(out) > 0:
@@ -213,7 +213,7 @@ func (t filter) obstacles(kind traffic) (out []Finding) {
 		level = Problem
 	}
 	if t.closed != "" && !t.lets(kind.matches) {
-		what := fmt.Sprintf("chain %s of table %s %s drops what no rule lets in, and none speaks of %s", t.closed, t.family, t.name, kind.name)
+		what := fmt.Sprintf("chain %s of table %s %s drops packets by default, and no rule accepts %s", t.closed, t.family, t.name, kind.name)
 		out = append(out, fault(level, problem.FirewallRule, "firewall", what, kind.remedy))
 	}
 	if kind.tried == Warning && !slices.ContainsFunc(t.incoming(), kind.matches) { // no reply came, and the drop has no exception

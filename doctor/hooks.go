@@ -12,6 +12,6 @@ func UnwatchedHooks(groups []string) []Finding {
 	if len(groups) > 1 {
 		which += fmt.Sprintf(" and %d more", len(groups)-1)
 	}
-	return []Finding{unchecked("hooks", "nothing watches what the promote hook starts in group "+which+", so its failure would move nothing",
-		"list it under services (docs/services.md), or add a check with holder_only")}
+	return []Finding{unchecked("hooks", "nothing monitors the service that the promote hook starts in group "+which+", so its failure would cause no failover",
+		"list the service under services (docs/services.md), or add a check with holder_only")}
 }

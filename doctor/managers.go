@@ -28,22 +28,22 @@ func (m Machine) Managers(n Node) []Finding {
 		switch {
 		case !daemon && !rival:
 		case p.hidden:
-			out = append(out, unchecked(about, fmt.Sprintf("runs (pid %d), perhaps in another network", p.pid), "ask as root"))
+			out = append(out, unchecked(about, fmt.Sprintf("is running (pid %d), perhaps in another network namespace", p.pid), "run as root"))
 		case daemon:
-			out = append(out, fault(Warning, problem.NoDaemon, about, fmt.Sprintf("a daemon runs (pid %d), and not in the run directory that was asked", p.pid), "name its --run-dir; if that was deleted, restart the daemon"))
+			out = append(out, fault(Warning, problem.NoDaemon, about, fmt.Sprintf("a daemon is running (pid %d), but with a different run directory", p.pid), "name its --run-dir; if that was deleted, restart the daemon"))
 		case p.name == "keepalived" && m.listed(n) != "":
-			out = append(out, fault(Problem, problem.OtherManager, about, fmt.Sprintf("has %s, too (/%s)", m.listed(n), keepalivedFile), "two managers of one address undo each other's work, or have it up twice: systemctl disable --now keepalived"))
+			out = append(out, fault(Problem, problem.OtherManager, about, fmt.Sprintf("has %s, too (/%s)", m.listed(n), keepalivedFile), "two managers of one VIP undo each other's work, or have it up twice: systemctl disable --now keepalived"))
 		default:
-			out = append(out, fault(Warning, problem.OtherManager, about, fmt.Sprintf("moves addresses, too (pid %d)", p.pid), "see that it has none of this node's, and none of its virtual routers"))
+			out = append(out, fault(Warning, problem.OtherManager, about, fmt.Sprintf("also manages VIPs (pid %d)", p.pid), "check that the program uses none of this node's VIPs and VRRP router ids"))
 		}
 	}
 	if len(out) == 0 && len(n.Virtual) > 0 {
-		out = append(out, passed("programs", "nothing else that runs here moves addresses"))
+		out = append(out, passed("programs", "no other VIP manager is running"))
 	}
 	for _, p := range running {
 		if m.Daemon && p.daemon() && m.ordinary(p.pid) {
-			out = append(out, fault(Warning, problem.UnitSetting, "priority", "the daemon has no real-time priority: on a busy machine it may renew too late",
-				"give it CAP_SYS_NICE or LimitRTPRIO=10; where a container or the kernel refuses real time all the same, a higher CPUWeight"))
+			out = append(out, fault(Warning, problem.UnitSetting, "priority", "the daemon has no real-time priority: on a busy machine it may renew its lease too late",
+				"give the daemon CAP_SYS_NICE or LimitRTPRIO=10; where a container or the kernel refuses real time all the same, a higher CPUWeight"))
 		}
 	}
 	runs := func(name string) bool {
@@ -54,7 +54,7 @@ func (m Machine) Managers(n Node) []Finding {
 		out = append(out, m.configured(m.link(name), networkd, manager)...)
 	}
 	if n.Rules && networkd && !isNo(m.systemd("networkd.conf")["Network.ManageForeignRoutingPolicyRules"]) {
-		out = append(out, fault(Warning, problem.OtherManager, "rules", "systemd-networkd removes those that it didn't make whenever it is started or reloaded",
+		out = append(out, fault(Warning, problem.OtherManager, "rules", "systemd-networkd removes routing rules that it didn't make whenever it is started or reloaded",
 			"write ManageForeignRoutingPolicyRules=no below [Network] into /etc/systemd/networkd.conf, and restart systemd-networkd"))
 	}
 	return out
@@ -130,12 +130,12 @@ func (m Machine) configured(l Link, networkd, manager bool) []Finding {
 			}
 		}
 		if keep := network["Network.KeepConfiguration"]; !isYes(keep) {
-			return []Finding{fault(Warning, problem.OtherManager, about, "systemd-networkd takes away what it didn't configure whenever it is started or reloaded, as by an update",
+			return []Finding{fault(Warning, problem.OtherManager, about, "systemd-networkd removes addresses that it didn't configure whenever it is started or reloaded, as by an update",
 				fmt.Sprintf("write KeepConfiguration=yes below [Network] into /etc/systemd/network/%s.d/solevip.conf, and then: networkctl reload", path.Base(file)))}
 		}
-		return []Finding{passed(about, "systemd-networkd leaves alone what it didn't configure")}
+		return []Finding{passed(about, "systemd-networkd keeps addresses that it didn't configure")}
 	case manager && isYes(device["device.managed"]):
-		return []Finding{passed(about, "NetworkManager takes away what it didn't configure only when a connection is activated anew; it is put back at once")}
+		return []Finding{passed(about, "NetworkManager removes addresses that it didn't configure only when a connection is reactivated; solevip restores the VIPs at once")}
 	}
 	return nil
 }

@@ -18,19 +18,19 @@ type NewBoot struct {
 func (n NewBoot) Judge() []Finding {
 	const about = "machine"
 	groups := strings.Join(n.Undecided, ", ")
-	after := "so its new boot proves nothing: after a crash another member must read its power off, or cut it once more, before " + groups +
-		" is taken (a database's last writer is then switched on again)"
+	after := "so a reboot doesn't count as fencing: after a crash, the failover of " + groups +
+		" waits until another member has confirmed this machine powered off, or has powered it off (a database's last primary is then powered on again)"
 	switch {
 	case len(n.Undecided)+len(n.Decided) == 0:
 		return nil
 	case len(n.Undecided) == 0:
-		return []Finding{passed(about, "what its new boot proves is decided by each group's accept")}
+		return []Finding{passed(about, "each group's accept key decides whether a reboot counts as fencing")}
 	case n.Virtual:
-		return []Finding{fault(Warning, problem.NewBootUndecided, about, "is virtual, and may be started on another host while it runs on, "+after,
+		return []Finding{fault(Warning, problem.NewBootUndecided, about, "is a virtual machine, and a hypervisor could start a second instance while the first still runs, "+after,
 			"write accept for "+groups+": with new-boot if the hypervisor never does that, or proves the old host off first, else without")}
 	case !n.Known:
-		return []Finding{fault(Warning, problem.NewBootUndecided, about, "has no number in its firmware that no other has, or it can't be read here, "+after,
+		return []Finding{fault(Warning, problem.NewBootUndecided, about, "has no unique, readable hardware UUID, "+after,
 			"write accept for "+groups+": with new-boot if nobody starts another machine as this node while it may run")}
 	}
-	return []Finding{passed(about, "can be told from other machines, so its new boot frees what the old one had")}
+	return []Finding{passed(about, "has a unique hardware UUID, so a reboot counts as fencing")}
 }

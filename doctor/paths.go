@@ -25,7 +25,7 @@ func (a Adverts) Judge() []Finding {
 	const remedy = "let IP protocol 112 through on both nodes and between them; where the network has no multicast, write unicast: true"
 	switch {
 	case errors.Is(a.Err, fs.ErrPermission):
-		return []Finding{unchecked("adverts", "not tried "+a.Way+": permission denied", "ask as root")}
+		return []Finding{unchecked("adverts", "not tried "+a.Way+": permission denied", "run as root")}
 	case a.Err != nil:
 		return []Finding{fault(Problem, problem.AdvertSocket, "adverts", a.Err.Error(), "")}
 	}
@@ -65,11 +65,11 @@ func (c Callback) judge() Finding {
 	about := "peer " + c.Peer
 	switch {
 	case c.Err != nil:
-		return unchecked(about, "can't tell whether it reaches this node: "+c.Err.Error(), "run solevip doctor there")
+		return unchecked(about, "can't check whether the peer reaches this node: "+c.Err.Error(), "run solevip doctor there")
 	case c.Failure == "":
 		return passed(about, "connects to this node, too")
 	case c.Refused && !c.Daemon:
-		return unchecked(about, "can't tell whether it reaches this node, because no daemon listens here", "start it, and ask again")
+		return unchecked(about, "can't check whether the peer reaches this node, because no daemon listens here", "start the daemon, and try again")
 	}
 	return fault(Problem, problem.PortBlocked, about, "can't connect to this node: "+c.Failure, fmt.Sprintf("let TCP port %d in from %s", c.Port, c.Peer))
 }

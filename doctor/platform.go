@@ -16,8 +16,8 @@ func (m Machine) Platform(n Node) []Finding {
 	for _, name := range n.links() {
 		if m.link(name).InfiniBand {
 			out = append(out, fault(Problem, problem.Unsupported, "interface "+name,
-				"is IP over InfiniBand, which solevip doesn't support: it announces no move there, and the guard doesn't stop ARP replies",
-				"put the addresses on an Ethernet interface"))
+				"is IP over InfiniBand, which solevip doesn't support: a failover is not announced there, and the nftables guard doesn't stop ARP replies",
+				"put the VIPs on an Ethernet interface"))
 		}
 	}
 	if len(n.Virtual) == 0 || m.link(kubeLink).Index == 0 {
@@ -29,5 +29,5 @@ func (m Machine) Platform(n Node) []Finding {
 			return append(out, fault(Problem, problem.OtherManager, "program kube-proxy", fmt.Sprintf("puts %v on %s of every node, and solevip removes it again", v.Address, kubeLink), remedy))
 		}
 	}
-	return append(out, fault(Warning, problem.OtherManager, "program kube-proxy", "runs in IPVS mode, in which a virtual address must not be the external address of a service", "if one is, "+remedy))
+	return append(out, fault(Warning, problem.OtherManager, "program kube-proxy", "runs in IPVS mode, in which a VIP must not be the external address of a service", "if one is, "+remedy))
 }

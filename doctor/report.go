@@ -132,7 +132,7 @@ func (r report) unfit() []Finding {
 	var all byGroups
 	for _, g := range r.Groups {
 		if g.Role == "fault" && g.Verdict.Cause.Node != r.Node && g.Verdict.State != api.StateDown {
-			all.add(g.Name, fault(Warning, problem.NodeUnfit, "", "can't be held by this node now: "+g.Reason, "").of(r.Node))
+			all.add(g.Name, fault(Warning, problem.NodeUnfit, "", "this node can't take over now: "+g.Reason, "").of(r.Node))
 		}
 	}
 	return all.findings()

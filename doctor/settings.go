@@ -17,7 +17,7 @@ func (m Machine) Settings(n Node) []Finding {
 	for _, link := range n.links() {
 		found := m.settingsOf(m.link(link), n)
 		if len(found) == 0 {
-			found = []Finding{passed("sysctl "+link, "nothing keeps its addresses from being reached")}
+			found = []Finding{passed("sysctl "+link, "no setting blocks the VIPs")}
 		}
 		out = append(out, found...)
 	}
@@ -44,15 +44,15 @@ func (m Machine) settingsOf(l Link, n Node) []Finding {
 	setting := func(name string) int { return max(m.setting("ipv4", "all", name), m.setting("ipv4", l.Name, name)) }
 	switch arp := setting("arp_ignore"); {
 	case four && arp == 8:
-		add(Problem, here+"arp_ignore", "0", "the kernel answers no question for an address there (arp_ignore is 8)")
+		add(Problem, here+"arp_ignore", "0", "the kernel answers no ARP request on this interface (arp_ignore is 8)")
 	case strange && arp == 2:
-		add(Problem, here+"arp_ignore", "1", "the kernel answers only who is in a subnet of the interface, and an address that moves is in none (arp_ignore is 2)")
+		add(Problem, here+"arp_ignore", "1", "the kernel answers ARP requests only within the interface's subnets, and a VIP is outside them (arp_ignore is 2)")
 	}
 	if four && setting("rp_filter") == 1 && m.leavesElsewhere(l.Name) {
-		add(Warning, here+"rp_filter", "2", "who asks from behind a router is not heard, as the way back is by another interface (rp_filter is 1)")
+		add(Warning, here+"rp_filter", "2", "packets from clients behind a router are dropped, because the return route uses another interface (rp_filter is 1)")
 	}
 	if kept && setting("promote_secondaries") == 0 {
-		add(Warning, here+"promote_secondaries", "1", "an address with keep_prefix that goes may take others of its subnet along (promote_secondaries is 0)")
+		add(Warning, here+"promote_secondaries", "1", "taking down a VIP with keep_prefix may remove other addresses of its subnet (promote_secondaries is 0)")
 	}
 	if six && m.setting("ipv6", l.Name, "disable_ipv6") == 1 {
 		add(Problem, "ipv6.conf."+dotted+".disable_ipv6", "0", "IPv6 is turned off there")

@@ -27,7 +27,7 @@ func contested(all []api.Group) []Finding {
 	for _, m := range found {
 		f := first[m]
 		if more[m] > 0 {
-			f.What += fmt.Sprintf("; it has %d more of the cluster's", more[m])
+			f.What += fmt.Sprintf("; that host has %d more of the cluster's VIPs", more[m])
 		}
 		out = append(out, f)
 	}

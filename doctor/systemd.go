@@ -73,7 +73,7 @@ func (m Machine) PowerKey(n Node) []Finding {
 	if does == "" {
 		does = "poweroff"
 	}
-	return []Finding{fault(Warning, problem.PowerButton, "power button", "begins an orderly shutdown (HandlePowerKey is "+does+"), which takes too long for a fence by a BMC that presses it, or for ever",
+	return []Finding{fault(Warning, problem.PowerButton, "power button", "begins an orderly shutdown (HandlePowerKey is "+does+"), which can delay or block fencing by a BMC that presses the button",
 		"write HandlePowerKey=ignore into /etc/systemd/logind.conf, restart systemd-logind, and try it from another member: solevip fence test "+n.Name+" --shoot")}
 }
 
@@ -99,12 +99,12 @@ func is(wrong ...string) func(string) bool {
 
 var unitRules = []unitRule{
 	{"UnitFileState", is("disabled"), "the daemon isn't started at boot", "systemctl enable solevip"},
-	{"Restart", is("no"), "a daemon that ends isn't started again", "Restart=always"},
-	{"KillMode", is("control-group", "mixed"), "what a hook has started, a database perhaps, is killed with the daemon", "KillMode=process"},
-	{"RuntimeDirectoryPreserve", is("no"), "a daemon that crashed does not know what it had up, and can't keep it", "RuntimeDirectoryPreserve=yes"},
+	{"Restart", is("no"), "the daemon isn't restarted after a crash", "Restart=always"},
+	{"KillMode", is("control-group", "mixed"), "processes that a hook has started, such as a database, are killed with the daemon", "KillMode=process"},
+	{"RuntimeDirectoryPreserve", is("no"), "after a crash the daemon does not know which VIPs it had up, and can't keep them", "RuntimeDirectoryPreserve=yes"},
 	{"OOMScoreAdjust", func(v string) bool { return !strings.HasPrefix(v, "-") }, "the daemon may be killed when memory runs out", "OOMScoreAdjust=-900"},
-	{"ExecMainStatus", is("214"), "this kernel lets systemd give no real-time priority, so the daemon is never started", "remove CPUSchedulingPolicy from it: the daemon takes the priority by itself, where it may"},
-	{"CPUQuotaPerSecUSec", func(v string) bool { return v != "infinity" }, "a daemon that has used up its quota stands still, and may renew too late", "remove CPUQuota"},
+	{"ExecMainStatus", is("214"), "this kernel lets systemd give no real-time priority, so the daemon is never started", "remove CPUSchedulingPolicy from the unit: the daemon sets its own priority where that is allowed"},
+	{"CPUQuotaPerSecUSec", func(v string) bool { return v != "infinity" }, "a daemon that has used up its CPU quota is paused, and may renew its lease too late", "remove CPUQuota"},
 	{"LimitNOFILE", func(v string) bool { n, err := strconv.Atoi(v); return err == nil && n < 1024 }, "the daemon may open too few files", "LimitNOFILE=4096"},
 }
 
@@ -124,7 +124,7 @@ func Unit(show string, n Node, stop time.Duration) []Finding {
 	unit := map[string]string{}
 	settings(unit, show)
 	if unit["LoadState"] != "loaded" {
-		return []Finding{fault(Warning, problem.UnitSetting, about, "there is no unit solevip.service: nobody starts the daemon at boot, or again when it ends", "install packaging/solevip.service, unless something else does")}
+		return []Finding{fault(Warning, problem.UnitSetting, about, "there is no unit solevip.service: the daemon isn't started at boot, or restarted after a crash", "install packaging/solevip.service, unless another supervisor starts the daemon")}
 	}
 	if unit["Id"] == ArbiterUnit {
 		return arbiterUnit(unit, n)
@@ -145,7 +145,7 @@ func Unit(show string, n Node, stop time.Duration) []Finding {
 			"write TimeoutStopSec="+strconv.Itoa(int(stop.Seconds()+1))))
 	}
 	if len(out) == 0 {
-		out = append(out, passed(about, "solevip.service is as it should be"))
+		out = append(out, passed(about, "solevip.service is set up correctly"))
 	}
 	return out
 }

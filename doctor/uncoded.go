@@ -55,7 +55,7 @@ func service(s api.Status) []Finding {
 		}
 		if g.Database != nil {
 			for _, why := range g.Database.Warnings {
-				add(Warning, "its database: "+why)
+				add(Warning, "database: "+why)
 			}
 		}
 		// Only a node with a virtual router hears who holds a vrrp group.
@@ -64,7 +64,7 @@ func service(s api.Status) []Finding {
 		case known && !g.Held && !explained:
 			add(Problem, "is held by no node: "+g.Reason)
 		case g.Role == "fault":
-			add(Warning, "can't be held by this node now: "+g.Reason)
+			add(Warning, "this node can't take over now: "+g.Reason)
 		}
 	}
 	return all.findings()

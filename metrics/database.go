@@ -7,16 +7,16 @@ import (
 )
 
 var (
-	dataWriter   = desc("solevip_database_writer", "1 for the node whose server wrote last.", "group", "writer")
+	dataWriter   = desc("solevip_database_writer", "1 for the node that is the primary, or was the last one.", "group", "writer")
 	dataPaired   = desc("solevip_database_paired", "1 while another node has every acknowledged write, and may take over.", "group")
-	dataUp       = desc("solevip_database_up", "1 while this node's server answers.", "group")
+	dataUp       = desc("solevip_database_up", "1 while this node's server responds.", "group")
 	dataWritable = desc("solevip_database_writable", "1 while this node's server accepts writes.", "group")
-	dataWaiting  = desc("solevip_database_waiting_commits", "Commits on this node that wait for the partner.", "group")
-	dataWaited   = desc("solevip_database_oldest_wait_seconds", "How long the oldest commit on this node has waited for the partner, in whole seconds.", "group")
-	dataAlone    = desc("solevip_database_alone", "1 while no node but the writer is proved to have every acknowledged write; 0 before db init, and after db detach.", "group")
-	dataLag      = desc("solevip_database_lag_seconds", "How far this node's server is behind the writer. Not shown where that isn't known.", "group")
-	dataExtra    = desc("solevip_database_extra", "1 while this node's server has transactions that the writer lacks, and so doesn't follow it.", "group")
-	dataProblems = desc("solevip_database_problems", "Problems of this node's server, by whether the promise can't be kept while they last.", "group", "breaks")
+	dataWaiting  = desc("solevip_database_waiting_commits", "Commits on this node that wait for the synchronous standby.", "group")
+	dataWaited   = desc("solevip_database_oldest_wait_seconds", "How long the oldest commit on this node has waited for the synchronous standby, in whole seconds.", "group")
+	dataAlone    = desc("solevip_database_alone", "1 while no node but the primary is proved to have every acknowledged write; 0 before db init, and after db detach.", "group")
+	dataLag      = desc("solevip_database_lag_seconds", "How far this node's server is behind the primary. Not shown where that isn't known.", "group")
+	dataExtra    = desc("solevip_database_extra", "1 while this node's server has errant transactions, and so doesn't replicate from the primary.", "group")
+	dataProblems = desc("solevip_database_problems", "Problems of this node's server, by whether they put acknowledged writes at risk.", "group", "breaks")
 )
 
 // database shows the data behind a group.

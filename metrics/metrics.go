@@ -57,9 +57,9 @@ func NewCounters(adverts func() []Adverts) *Counters {
 		adverts = func() []Adverts { return nil }
 	}
 	c := &Counters{
-		beats: count("solevip_beats_total", "Beats of this node by outcome: agreed, refused or lost (no answer in time).", "outcome"),
+		beats: count("solevip_beats_total", "Lease renewals of this node by outcome: agreed, refused or lost (no answer in time).", "outcome"),
 		beatTook: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "solevip_beat_duration_seconds", Help: "Time from sending a beat until it was agreed.",
+			Name: "solevip_beat_duration_seconds", Help: "Time from sending a lease renewal until it was agreed.",
 			Buckets: []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5},
 		}),
 		hooks:        count("solevip_hooks_total", "Hooks that ended, by outcome: ok or failed.", "group", "stage", "outcome"),

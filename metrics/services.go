@@ -3,8 +3,8 @@ package metrics
 import "github.com/solevip/solevip/api"
 
 var (
-	serviceUp       = desc("solevip_service_up", "1 while an item of the group's services runs on the member. Not shown where that isn't known.", "group", "service", "node")
-	serviceRestarts = desc("solevip_service_recent_restarts", "How often the member has restarted the item within the last ten minutes.", "group", "service", "node")
+	serviceUp       = desc("solevip_service_up", "1 while a service of the group runs on the member. Not shown where that isn't known.", "group", "service", "node")
+	serviceRestarts = desc("solevip_service_recent_restarts", "How often the member has restarted the service within the last ten minutes.", "group", "service", "node")
 )
 
 // services shows the items of a group on each member that has probed them.

@@ -9,8 +9,8 @@ priority: optional
 maintainer: the solevip authors <solevip@users.noreply.github.com>
 description: |
   virtual IP and database failover without split brain
-  Before a node brings an address up it wins a lease that a majority agreed
-  on, and proves the former holder harmless, if need be by cutting its power.
+  Before a node brings a VIP up it wins a lease that a majority agreed
+  on, and confirms that the previous holder has stopped, if need be by fencing.
   Failover of MariaDB, MySQL and PostgreSQL is built in.
 homepage: https://github.com/solevip/solevip
 license: Apache-2.0

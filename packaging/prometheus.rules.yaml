@@ -1,20 +1,20 @@
 # Alerts for Prometheus on solevip's metrics; docs/monitoring.md lists them, and each runbook_url says what to do.
-# "page" wakes somebody: addresses are down, or would not move when they must. "ticket" can wait for the morning.
-# A group's verdict pages, once for the cluster. Its causes, such as a silent node, are tickets.
-# The times assume a scrape every 15 s or less. A state must last 30 s to page: a planned move, a reload or an election may show in one scrape.
+# "page" wakes somebody: VIPs are down, or would not move when they must. "ticket" can wait for the morning.
+# A group's verdict pages, once for the cluster. Its causes, such as a node that is not responding, are tickets.
+# The times assume a scrape every 15 s or less. A state must last 30 s to page: a switchover, a reload or an election may show in one scrape.
 groups:
   - name: solevip
     rules:
-      # Without a quorum a group is held only by promises. Otherwise no node has a verdict on it.
+      # Without a quorum a group is held only in failsafe mode. Otherwise no node has a verdict on it.
       - alert: SolevipGroupDown
         expr: max by (cluster, group) (solevip_group_verdict{verdict="down"}) == 1 or max by (cluster, group) (solevip_group_held) == 0
         for: 30s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }} is down"
-          description: "Clients get no service. solevip status {{ $labels.group }} on any node says why, and what to type."
+          description: "Clients get no service. solevip status {{ $labels.group }} on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-down
-      # What an operator chose does not page: a node on standby, a maintenance, a detached database, a single member.
+      # An operator's choice does not page: a node out of service, a maintenance, a detached database, a single member.
       - alert: SolevipNoFailover
         expr: >-
           max by (cluster, group) (
@@ -25,23 +25,23 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }} is up, but no failover is possible"
-          description: "It would not survive the failure of its holder. solevip status {{ $labels.group }} on any node says why, and what to type."
+          description: "The group would not survive the failure of its holder. solevip status {{ $labels.group }} on any node shows the cause and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#no-failover-is-possible
       # If it lasts, it pages as SolevipNoFailover.
       - alert: SolevipHeldWithoutLedger
         expr: max by (cluster, group) (solevip_group_failsafe) == 1
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }} is up, held without the ledger; no failover is possible"
-          description: "Bring the ledger back, or the holder's way to it. Until then, leave every member's daemon running."
+          summary: "{{ $labels.group }} is up in failsafe mode, without the ledger; no failover is possible"
+          description: "Restore the quorum, or the holder's connection to the ledger. Until then, leave every member's daemon running."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#while-the-ledger-is-away
       - alert: SolevipGroupHeldTwice
         expr: sum by (cluster, group) (solevip_group_up and on (instance, group) solevip_group_info{protection!="vrrp"}) > 1
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "two nodes say that they have {{ $labels.group }} up"
-          description: "It must never last: scrapes a moment apart may see a move on both sides. Compare solevip_group_epoch; the lower one is to be stopped."
+          summary: "two nodes report that they have {{ $labels.group }} up"
+          description: "Possible split brain. Compare solevip_group_epoch, and stop the node with the lower epoch."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#two-nodes-have-the-group-up
       # Deprecated: SolevipGroupDown pages for this. The name stays for routes and silences that use it.
       - alert: SolevipGroupNotHeld
@@ -49,14 +49,14 @@ groups:
         for: 30s
         labels: {severity: ticket}
         annotations:
-          summary: "nobody has {{ $labels.group }} up"
-          description: "Its addresses are down. solevip status {{ $labels.group }} on any node says why."
+          summary: "no node has {{ $labels.group }} up"
+          description: "The group's VIPs are down. solevip status {{ $labels.group }} on any node shows why."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-down
       - alert: SolevipGroupBlocked
         expr: max by (cluster, group) (solevip_group_blocked) == 1
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }} is blocked: its former holder could not be proved off"
+          summary: "{{ $labels.group }} is blocked: the previous holder is not confirmed powered off"
           description: "Repair the fence device; or, if the machine is certainly off, solevip fence confirm NODE --reason."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-group-is-blocked
       - alert: SolevipGroupUnprotected
@@ -65,7 +65,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} could not take {{ $labels.group }} over"
-          description: "No fence path to a peer works. solevip fence status there shows which device, and why."
+          description: "A peer can't be fenced. solevip fence status there shows which device, and why."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-fence-device-fails
       - alert: SolevipNoQuorum
         expr: solevip_ledger_quorum == 0
@@ -73,7 +73,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
-          description: "It claims nothing, and keeps a group only with the promises of all other members. Bring more nodes, or etcd, back."
+          description: "The node can't take over, and keeps its groups only in failsafe mode, while all other members respond. Bring more nodes, or etcd, back."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#there-is-no-quorum
       - alert: SolevipNodeSilent
         expr: >-
@@ -83,16 +83,16 @@ groups:
         for: 30s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.node }} does not beat"
-          description: "Nobody saw it renew for half a minute. What it held has moved or is blocked; the next failure may not be survived."
+          summary: "{{ $labels.node }} is not responding"
+          description: "The node has not renewed its lease for 30 seconds. Its groups have failed over or are blocked; another failure may cause an outage."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-node-is-silent-or-was-fenced
       - alert: SolevipDaemonHangs
         expr: solevip_daemon_answers == 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "the daemon on {{ $labels.instance }} does not answer"
-          description: "What it holds ends at its deadline by itself. Restart it."
+          summary: "the daemon on {{ $labels.instance }} is not responding"
+          description: "The node's VIPs go down when its lease expires. Restart the daemon."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-daemon-doesnt-answer
       - alert: SolevipNotScraped
         expr: up{job="solevip"} == 0
@@ -108,14 +108,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.node }} waits to be unfenced"
-          description: "It came back after a fence and holds nothing until: solevip fence unfence {{ $labels.node }}."
+          description: "The node came back after being fenced, and can't hold a group until you run: solevip fence unfence {{ $labels.node }}."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-node-is-silent-or-was-fenced
       - alert: SolevipHookFailed
         expr: increase(solevip_hooks_total{outcome="failed"}[10m]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "the {{ $labels.stage }} hook of {{ $labels.group }} failed on {{ $labels.instance }}"
-          description: "The log has its last line. A failed demote leaves the node suspect."
+          description: "The daemon's log has the hook's last line of output. After a failed demote hook the node is not confirmed stopped, and may be fenced."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/hooks.md#when-a-hook-fails
       # A service that stays down pages as SolevipGroupDown.
       - alert: SolevipServiceRestarted
@@ -131,15 +131,15 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a service in {{ $labels.cluster }} needs attention: {{ $labels.code }}"
-          description: "It was active on a backup, can't run on a member, or can't be probed. solevip status on any node says which, and what to type."
+          description: "The service was active on a backup, can't run on a member, or can't be probed. solevip status on any node shows which, and the next step."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/services.md#when-something-fails
       - alert: SolevipBeatsLost
         expr: rate(solevip_beats_total{outcome="lost"}[5m]) > 0.05
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} loses beats"
-          description: "The network, the disk of the ledger or its leader is slow; three lost in a row may cost a lease."
+          summary: "{{ $labels.instance }} has lease renewals that time out"
+          description: "The network, the disk of the ledger or its leader is slow; after three timeouts in a row the lease may expire."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#a-node-loses-beats
       - alert: SolevipMaintenance
         expr: max by (cluster, instance) (solevip_maintenance_remaining_seconds) > 0
@@ -147,37 +147,37 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "a maintenance has been on for two hours"
-          description: "Nobody is fenced meanwhile, so a crash is an outage. solevip maintenance off."
+          description: "Automatic fencing is paused, so a crash causes an outage. To resume it: solevip maintenance off."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#day-by-day
       - alert: SolevipCertificateEnds
         expr: solevip_certificate_expiration_timestamp_seconds - time() < 30 * 86400
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "a certificate of {{ $labels.instance }} ends within 30 days ({{ $labels.section }})"
-          description: "After that every connection that is lost stays lost. solevip status there says what to run."
+          summary: "a certificate of {{ $labels.instance }} expires within 30 days ({{ $labels.section }})"
+          description: "With an expired certificate the node can't reconnect. solevip status there shows the command to run."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#certificates
       - alert: SolevipCertificateEndsNow
         expr: solevip_certificate_expiration_timestamp_seconds - time() < 3 * 86400
         labels: {severity: page}
         annotations:
-          summary: "a certificate of {{ $labels.instance }} ends within 3 days, or has ended ({{ $labels.section }})"
-          description: "After that every connection that is lost stays lost, and then the quorum. solevip status there says what to run."
+          summary: "a certificate of {{ $labels.instance }} expires within 3 days, or has expired ({{ $labels.section }})"
+          description: "With an expired certificate the node can't reconnect, and loses the quorum. solevip status there shows the command to run."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/operation.md#certificates
       - alert: SolevipDatabaseAlone
         expr: min by (cluster, group) (solevip_database_alone) == 1 unless on (cluster, group) solevip_group_failsafe == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "only one node has all writes of {{ $labels.group }}"
-          description: "If it fails, the addresses stay down. solevip db status says what keeps the other node away."
+          summary: "the primary of {{ $labels.group }} has no synchronous standby"
+          description: "If the primary fails, no failover is possible. solevip db status shows why no replica is in sync."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-has-no-standby
       - alert: SolevipDatabaseWaits
         expr: solevip_database_oldest_wait_seconds > 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "commits of {{ $labels.group }} on {{ $labels.instance }} wait for the standby"
+          summary: "commits of {{ $labels.group }} on {{ $labels.instance }} wait for the synchronous standby"
           description: "Clients hang for a second or more. With alone_after: never that lasts until the standby is back."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-takes-no-writes
       - alert: SolevipDatabaseExtra
@@ -185,8 +185,8 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has transactions of {{ $labels.group }} that the primary lacks"
-          description: "It can't be the standby until that is settled: solevip db extra there shows them, solevip db rebuild gives them up."
+          summary: "{{ $labels.instance }} has errant transactions in {{ $labels.group }}"
+          description: "The server can't replicate from the primary. On that node, solevip db extra shows the transactions, and solevip db rebuild discards them."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/databases.md#when-something-is-wrong
       - alert: SolevipDatabaseProblem
         expr: solevip_database_problems{breaks="yes"} > 0
@@ -194,5 +194,5 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "a crash could lose writes of {{ $labels.group }}: see {{ $labels.instance }}"
-          description: "A setting of the server breaks the promise. solevip db status there says which, and the remedy."
+          description: "A setting of the database server puts acknowledged writes at risk. solevip db status there shows which, and the remedy."
           runbook_url: https://github.com/solevip/solevip/blob/main/docs/troubleshooting.md#the-database-server-is-set-up-wrongly

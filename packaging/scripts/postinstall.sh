@@ -27,7 +27,7 @@ invoke=$(command -v deb-systemd-invoke) || invoke=systemctl
 for unit in solevip solevip-arbiter; do
 	if systemctl --quiet is-active $unit.service; then
 		$invoke reload $unit.service ||
-			echo "solevip: the daemon goes on with the former program; see systemctl status $unit, then: systemctl reload $unit" >&2
+			echo "solevip: the daemon is still running the previous release; see systemctl status $unit, then: systemctl reload $unit" >&2
 		break
 	fi
 done

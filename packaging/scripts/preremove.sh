@@ -18,7 +18,7 @@ solevip: hint: nothing was stopped. Give the server back first, on every member,
     2. systemctl disable --now solevip
     3. PostgreSQL only: touch standby.signal in its data directory, as the user postgres
     4. remove the file above, and run systemctl daemon-reload
-  Then remove the package. "Leaving without a quorum" in solevip's docs/databases.md says how to open one server by hand.
+  Then remove the package. "Leaving without a quorum" in solevip's docs/databases.md says how to promote one server by hand.
 END
 	exit 1
 fi

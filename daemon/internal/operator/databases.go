@@ -78,29 +78,29 @@ func (q *Databases) Detach(ctx context.Context, req api.DetachRequest) error {
 // planDetach returns a command that the ledger would accept now. g is nil for an unknown group.
 func planDetach(cl *snapshot.Cluster, g *snapshot.Group, req api.DetachRequest) (arbiter.Command, error) {
 	if g == nil || !g.Config.Member {
-		return nil, &api.Error{What: fmt.Sprintf("%s is no member of a group %q", cl.Self, req.Group), Hint: "run it on a member; see solevip status"}
+		return nil, &api.Error{What: fmt.Sprintf("%s is not a member of a group %q", cl.Self, req.Group), Hint: "run the command on a member; see solevip status"}
 	}
 	name := g.LedgerName
 	in := cl.Record.Groups[name]
 	var c arbiter.Command = arbiter.Detach{Node: cl.Self, Group: name, Epoch: in.Epoch, Operator: req.Operator, Undo: req.Undo, Seen: in.Data.Serial}
 	switch {
 	case !req.Forget && g.Server == nil:
-		return nil, &api.Error{What: fmt.Sprintf("group %s has no database in the file", req.Group), Hint: "put database: back into the group, then: solevip reload"}
+		return nil, &api.Error{What: fmt.Sprintf("group %s has no database in the configuration", req.Group), Hint: "put database: back into the group, then: solevip reload"}
 	case req.Writer != "" && req.Writer != in.Data.Writer:
-		return nil, &api.Error{What: fmt.Sprintf("%s is not the writer of %s any more", req.Writer, req.Group), Hint: "run it again"}
+		return nil, &api.Error{What: fmt.Sprintf("%s is not the primary of %s any more", req.Writer, req.Group), Hint: "run the command again"}
 	case !req.Forget:
 	case in.Data.Writer != "" && !in.Data.IsDetached():
 		return nil, &api.Error{What: fmt.Sprintf("the database of %s is not detached", req.Group), Hint: "on every member: solevip db detach " + req.Group}
 	case g.Config.Database:
-		return nil, &api.Error{What: fmt.Sprintf("group %s still has a database in the file", req.Group), Hint: "take database: out of every node's file, then: solevip reload"}
+		return nil, &api.Error{What: fmt.Sprintf("group %s still has a database in the configuration", req.Group), Hint: "take database: out of every node's configuration, then: solevip reload"}
 	default:
 		c = arbiter.Entrust{Node: cl.Self, Group: name, Epoch: in.Epoch, Operator: req.Operator, Reason: "db detach --forget"}
 	}
 	if err := cl.Record.Readable(c); err != nil {
-		return nil, &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}
+		return nil, &api.Error{What: err.Error(), Hint: "solevip doctor lists the nodes that must be upgraded"}
 	}
 	if _, err := arbiter.Apply(cl.Record, c); err != nil {
-		return nil, &api.Error{What: err.Error(), Hint: "nothing was changed; solevip status says what the group waits for"}
+		return nil, &api.Error{What: err.Error(), Hint: "nothing was changed; solevip status shows what the group waits for"}
 	}
 	return c, nil
 }
@@ -152,12 +152,12 @@ func planEntrust(cl *snapshot.Cluster, g *snapshot.Group, req api.EntrustRequest
 	_, member := g.Config.Priority[req.To]
 	switch {
 	case !g.Config.Database && req.To != "" && g.Config.Member:
-		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("group %s has no database in the file", req.Group), Hint: "write database: mariadb in the group, on every node, then: solevip reload"}
+		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("group %s has no database in the configuration", req.Group), Hint: "write database: mariadb in the group, on every node, then: solevip reload"}
 	case req.To != "" && !member:
-		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%q is not a member of group %s", req.To, req.Group), Hint: "the file lists the members"}
+		return arbiter.Entrust{}, &api.Error{What: fmt.Sprintf("%q is not a member of group %s", req.To, req.Group), Hint: "the configuration lists the members"}
 	case req.First && in.Data.Writer != "":
 		return arbiter.Entrust{}, &api.Error{
-			What: fmt.Sprintf("the ledger knows already who has the data of %s: %s wrote last", req.Group, in.Data.Writer),
+			What: fmt.Sprintf("%s is already initialized: %s was the last primary", req.Group, in.Data.Writer),
 			Hint: "see solevip db status; to begin with another node's data: solevip db accept-loss " + req.Group,
 		}
 	case req.First && awaitsCopy(cl, g, req.To):
@@ -189,15 +189,15 @@ func (q *Databases) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Re
 	writer := cl.Record.Groups[g.LedgerName].Data.Writer
 	switch writer {
 	case "":
-		return api.RebuildAnswer{}, &api.Error{What: "nobody said yet which node has the data of " + req.Group, Hint: "on that node: solevip db init " + req.Group}
+		return api.RebuildAnswer{}, &api.Error{What: "no primary has been chosen yet for " + req.Group, Hint: "on the node that has the data: solevip db init " + req.Group}
 	case cl.Self:
-		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("%s has the authoritative data, so it cannot be rebuilt", cl.Self), Hint: "run it on the node that needs a copy"}
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("%s is the primary, so it cannot be rebuilt", cl.Self), Hint: "run the command on the replica that needs the rebuild"}
 	}
 	hint := "the old data is unchanged; fix the cause and run the command again"
 	peers, can := q.Copies.(originGetter)
 	a := api.RebuildAnswer{From: writer, Backup: can && server.Backup != nil && !req.FromWriter}
 	if a.Backup {
-		hint += ", or copy from the writer: " + problem.Solevip("db", "rebuild", req.Group, "--from-writer")
+		hint += ", or copy from the primary: " + problem.Solevip("db", "rebuild", req.Group, "--from-writer")
 		err = server.Keeper.Restore(ctx, *server.Backup, func(ctx context.Context, node string, into any) error {
 			return peers.GetOrigin(ctx, node, req.Group, into)
 		})
@@ -205,15 +205,15 @@ func (q *Databases) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Re
 		err = server.Keeper.RebuildFrom(ctx, func() (io.ReadCloser, error) { return q.Copies.Get(ctx, writer, req.Group) })
 	}
 	if err != nil {
-		q.Log.Warn("no new copy was made", "group", req.Group, "error", err)
+		q.Log.Warn("database rebuild failed", "group", req.Group, "error", err)
 	}
 	switch {
 	case errors.Is(err, database.ErrCopyNotTrusted):
 		return api.RebuildAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip db status, and run the command again"}
 	case a.Backup && !private.Of(err).IsZero(): // only the control socket asks
-		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("no new copy of %s: %v: %s", req.Group, err, private.Of(err).Reveal()), Hint: hint}
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("the rebuild of %s failed: %v: %s", req.Group, err, private.Of(err).Reveal()), Hint: hint}
 	case err != nil:
-		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("no new copy of %s: %v", req.Group, err), Hint: hint}
+		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("the rebuild of %s failed: %v", req.Group, err), Hint: hint}
 	}
 	return a, nil
 }
@@ -225,9 +225,9 @@ func (q *Databases) Vouch(ctx context.Context, req api.VouchRequest) error {
 		return err
 	}
 	if err := keeper.Vouch(ctx); err != nil {
-		return &api.Error{What: fmt.Sprintf("the copy of %s on %s is not trusted: %v", req.Group, q.Self, err), Hint: "without --keep-data it gets a new copy"}
+		return &api.Error{What: fmt.Sprintf("the data of %s on %s can't be kept: %v", req.Group, q.Self, err), Hint: "without --keep-data the server is rebuilt from the primary"}
 	}
-	q.Log.Warn("an operator vouched for this node's copy of the data", "group", req.Group, "operator", req.Operator)
+	q.Log.Warn("an operator confirmed that this node's data matches the primary's", "group", req.Group, "operator", req.Operator)
 	return nil
 }
 

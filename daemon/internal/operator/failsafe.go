@@ -14,8 +14,8 @@ func refuseIfPromised(cl *snapshot.Cluster, node string) error {
 		return nil
 	}
 	return &api.Error{
-		What: node + " shows signs of life: it has just renewed its lease with the other members, without the ledger",
-		Hint: fmt.Sprintf("repair its way to the ledger; if it has died since, try again in %v", max(cl.TTL, cl.Record.Nodes[node].TTL())),
+		What: node + " shows signs of life: it has just renewed its lease in failsafe mode, directly with the other members",
+		Hint: fmt.Sprintf("repair that node's connection to the ledger; if the node has died since, try again in %v", max(cl.TTL, cl.Record.Nodes[node].TTL())),
 	}
 }
 
@@ -30,8 +30,8 @@ func refuseIfCutOff(cl *snapshot.Cluster, nodes ...string) error {
 	for _, node := range nodes {
 		if status.RenewsByPromises(cl, node) {
 			return &api.Error{
-				What: node + " holds without the ledger, so no group can move from it or to it",
-				Hint: "nothing was changed; solevip doctor on " + node + " says why it doesn't reach the ledger",
+				What: node + " is in failsafe mode (no connection to the ledger), so no switchover from or to that node is possible",
+				Hint: "nothing was changed; solevip doctor on " + node + " shows why the ledger is unreachable",
 			}
 		}
 	}

@@ -42,11 +42,11 @@ func (q *Fences) Off(ctx context.Context, req api.FenceOffRequest) (api.FenceOff
 	case err != nil:
 		return api.FenceOffAnswer{}, err
 	case !q.Client.HasLedger():
-		return api.FenceOffAnswer{}, &api.Error{What: "no group of this cluster has a ledger, so an order can't be agreed", Hint: "use the device's own tool"}
+		return api.FenceOffAnswer{}, &api.Error{What: "no group of this cluster has a ledger, so solevip can't fence", Hint: "use the fence device's own tool"}
 	case req.ThenOn && plan.CanRevive() != nil:
 		return api.FenceOffAnswer{}, &api.Error{
-			What: fmt.Sprintf("%s could not be switched on again: %v", req.Node, plan.CanRevive()),
-			Hint: "cut it with solevip fence off " + req.Node + ", and switch it on yourself",
+			What: fmt.Sprintf("%s could not be powered on again: %v", req.Node, plan.CanRevive()),
+			Hint: "power the node off with solevip fence off " + req.Node + ", and power it on yourself",
 		}
 	}
 	planner := func(cl *snapshot.Cluster, underWay []arbiter.Boot) (arbiter.Order, error) {
@@ -73,12 +73,12 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 		return arbiter.Order{}, &api.Error{What: req.Node + " is being fenced by this node already, on an operator's order", Hint: "see solevip fence history"}
 	case n.Fenced && !req.Force:
 		return arbiter.Order{}, &api.Error{
-			What: fmt.Sprintf("%s was declared dead before", req.Node),
-			Hint: "if it is still running: solevip fence off " + req.Node + " --force",
+			What: fmt.Sprintf("%s has already been fenced", req.Node),
+			Hint: "if the node is still running: solevip fence off " + req.Node + " --force",
 		}
 	case well && !req.Force && len(held) > 0:
 		return arbiter.Order{}, &api.Error{
-			What: fmt.Sprintf("%s holds %s and is well", req.Node, held[0]),
+			What: fmt.Sprintf("%s holds %s and is healthy", req.Node, held[0]),
 			Hint: "move its groups away first: solevip switchover " + held[0] + "; or, to fence it anyway: solevip fence off " + req.Node + " --force",
 		}
 	case !req.Force && promised != nil:
@@ -100,11 +100,11 @@ func (q *Fences) planFor(node string) (*fence.Plan, error) {
 	plan := q.Fencer.Devices().Plans[node]
 	switch {
 	case q.Arbiter:
-		return nil, &api.Error{What: q.Self + " only votes and fences nobody", Hint: "ask on a member"}
+		return nil, &api.Error{What: q.Self + " is an arbiter, and does not fence", Hint: "run the command on a member"}
 	case node == q.Self:
-		return nil, &api.Error{What: q.Self + " does not fence itself", Hint: "ask on another member"}
+		return nil, &api.Error{What: q.Self + " does not fence itself", Hint: "run the command on another member"}
 	case plan == nil:
-		return nil, &api.Error{What: fmt.Sprintf("no fence device is configured for %q", node), Hint: "the file lists them under fencing, by node"}
+		return nil, &api.Error{What: fmt.Sprintf("no fence device is configured for %q", node), Hint: "add one under fencing in the configuration"}
 	}
 	return plan, nil
 }
@@ -112,7 +112,7 @@ func (q *Fences) planFor(node string) (*fence.Plan, error) {
 // Unfence lets a node that came back after a fence hold groups again.
 func (q *Fences) Unfence(ctx context.Context, req api.UnfenceRequest) error {
 	if !q.Client.HasLedger() {
-		return &api.Error{What: "no group of this cluster has a ledger: nobody is fenced"}
+		return &api.Error{What: "no group of this cluster has a ledger: no node is fenced"}
 	}
 	boot := q.Client.Newest().Nodes[req.Node].Boot
 	if boot.IsZero() {
@@ -121,7 +121,7 @@ func (q *Fences) Unfence(ctx context.Context, req api.UnfenceRequest) error {
 	if err := q.Client.Agree(ctx, arbiter.Unfence{Node: q.Self, Target: boot, Operator: req.Operator}); err != nil {
 		return ledger.Explain(err)
 	}
-	q.Log.Warn("an operator lets a node hold groups again", "target", req.Node, "operator", req.Operator)
+	q.Log.Warn("an operator unfenced a node; the node may hold groups again", "target", req.Node, "operator", req.Operator)
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (q *Fences) Confirm(ctx context.Context, req api.ConfirmRequest) error {
 		req.Reason += " (ignoring adverts from " + strings.Join(ignored, ", ") + ")"
 	}
 	if _, back := snap.Cluster.FormerBoot(req.Node); req.Returned && !back {
-		return &api.Error{What: fmt.Sprintf("no group waits for a former boot of %s any more", req.Node), Hint: "see solevip status"}
+		return &api.Error{What: fmt.Sprintf("no group waits for a previous boot of %s any more", req.Node), Hint: "see solevip status"}
 	}
 	t, err := looksDead(snap, req.Node, ignored...)
 	if err != nil {
@@ -161,7 +161,7 @@ func (q *Fences) Confirm(ctx context.Context, req api.ConfirmRequest) error {
 		req.Reason = "only its former boot: " + req.Reason
 	}
 	if q.Reachable != nil && !t.back && q.Reachable(ctx, req.Node) {
-		return alive(req.Node, "its machine answers at the cluster port")
+		return alive(req.Node, "the machine responds on the cluster port")
 	}
 	attest := arbiter.Attest{Node: q.Self, Target: t.boot, Seen: t.beat, Operator: req.Operator, Reason: req.Reason}
 	if req.DryRun {
@@ -170,7 +170,7 @@ func (q *Fences) Confirm(ctx context.Context, req api.ConfirmRequest) error {
 	if err := q.Client.Agree(ctx, attest); err != nil {
 		return ledger.Explain(err)
 	}
-	q.Log.Warn("an operator attested that a boot is dead", "target", req.Node, "boot", t.boot.String(), "operator", req.Operator, "reason", req.Reason)
+	q.Log.Warn("an operator confirmed that a node is down", "target", req.Node, "boot", t.boot.String(), "operator", req.Operator, "reason", req.Reason)
 	return nil
 }
 
@@ -198,7 +198,7 @@ func looksDead(snap *snapshot.Snapshot, node string, ignored ...string) (deadBoo
 	case !known:
 		return deadBoot{}, &api.Error{What: fmt.Sprintf("the ledger knows no node %q", node), Hint: "see the names in solevip status"}
 	case cl.Now < silent:
-		return deadBoot{}, alive(node, fmt.Sprintf("its beat was seen %d ms ago; %v of silence are needed", (cl.Now-seen).Milliseconds(), silent-seen))
+		return deadBoot{}, alive(node, fmt.Sprintf("the last lease renewal was %d ms ago; %v must pass without one", (cl.Now-seen).Milliseconds(), silent-seen))
 	case cl.ReconnectsFor(node) > 0:
 		return deadBoot{}, reconnecting(cl, node)
 	}
@@ -225,9 +225,9 @@ func advertOf(snap *snapshot.Snapshot, node string, former arbiter.Boot, ignored
 				switch name := snapshot.SenderName(cl.Nodes, s.From); {
 				case cl.Now >= s.At+claim.Takeover(cl.TTL, cl.Margin):
 				case name == node:
-					return fmt.Sprintf("its advert for %s %s", g.Name, ago)
+					return fmt.Sprintf("a VRRP advert for %s %s", g.Name, ago)
 				case involved && name == s.From.String() && !slices.Contains(ignored, name):
-					return fmt.Sprintf("an advert for its group %s %s; find out who sends them, and if it is another machine, add --ignore-adverts-from %s", g.Name, ago, name)
+					return fmt.Sprintf("a VRRP advert for its group %s %s; find the sender, and if that is another host, add --ignore-adverts-from %s", g.Name, ago, name)
 				}
 			}
 		}
@@ -238,7 +238,7 @@ func advertOf(snap *snapshot.Snapshot, node string, former arbiter.Boot, ignored
 // reconnecting is the refusal to treat a silent node as dead right after an outage of the ledger.
 func reconnecting(cl *snapshot.Cluster, node string) error {
 	return &api.Error{
-		What: fmt.Sprintf("%s may be well: this node has only just reached the ledger, and %s may still be reconnecting", node, node),
+		What: fmt.Sprintf("%s may be healthy: this node has only just reached the ledger, and %s may still be reconnecting", node, node),
 		Hint: fmt.Sprintf("try again in %v", cl.ReconnectsFor(node).Truncate(time.Second)+time.Second),
 	}
 }
@@ -246,7 +246,7 @@ func reconnecting(cl *snapshot.Cluster, node string) error {
 func alive(node, sign string) error {
 	return &api.Error{
 		What: fmt.Sprintf("%s shows signs of life: %s", node, sign),
-		Hint: "cut its power first; if you confirm a running node as dead, two nodes may write to one database",
+		Hint: "power the node off first; if you confirm a running node as dead, two nodes may write to one database",
 	}
 }
 
@@ -255,7 +255,7 @@ func alive(node, sign string) error {
 func (q *Fences) confirmFormer(ctx context.Context, req api.ConfirmRequest) error {
 	suspects := outlived(q.Client.Newest(), req.Node)
 	if len(suspects) == 0 {
-		return &api.Error{What: fmt.Sprintf("no group waits for a former daemon of %s", req.Node), Hint: "see solevip status; if the machine itself is dead: solevip fence confirm " + req.Node}
+		return &api.Error{What: fmt.Sprintf("no group waits for a previous daemon of %s", req.Node), Hint: "see solevip status; if the machine itself is dead: solevip fence confirm " + req.Node}
 	}
 	for _, b := range suspects {
 		attest := arbiter.Attest{Node: q.Self, Target: b, Operator: req.Operator, Reason: req.Reason}
@@ -265,7 +265,7 @@ func (q *Fences) confirmFormer(ctx context.Context, req api.ConfirmRequest) erro
 		if err := q.Client.Agree(ctx, attest); err != nil {
 			return ledger.Explain(err)
 		}
-		q.Log.Warn("an operator attested that a former daemon is dead", "target", req.Node, "boot", b.String(), "operator", req.Operator, "reason", req.Reason)
+		q.Log.Warn("an operator confirmed that a previous daemon has stopped", "target", req.Node, "boot", b.String(), "operator", req.Operator, "reason", req.Reason)
 	}
 	return nil
 }
@@ -302,7 +302,7 @@ func (q *Fences) Test(ctx context.Context, req api.FenceTestRequest) ([]api.Devi
 	if fencer.Busy(checks) {
 		return nil, &api.Error{
 			What: fmt.Sprintf("%s is being fenced by this node, so its devices are busy and were not tested", req.Node),
-			Hint: "ask again when the attempt has ended: solevip fence history",
+			Hint: "try again when the attempt has ended: solevip fence history",
 		}
 	}
 	if ctx.Err() == nil { // else the operator went away, and the devices did not fail
@@ -380,7 +380,7 @@ func (q *Fences) identify(ctx context.Context, record arbiter.Record, req api.Fe
 		return "", ""
 	}
 	if twin := q.twin(record, req, h.Identity); twin != "" && q.Fencer.Devices().Machines(record).Owner(h.Identity) != req.Node {
-		return "not recorded", fmt.Sprintf("it says %s, as the device %s does: is it the address of that machine? Where the machines do share a UUID, their identity cannot be checked before a fence; if the file was corrected: solevip fence test %s --replaced", h.Identity, twin, req.Node)
+		return "not recorded", fmt.Sprintf("the device reports machine UUID %s, as does the device %s: check that the address isn't that machine's. If the machines do share a UUID, their identity cannot be checked before a fence; if the configuration was corrected: solevip fence test %s --replaced", h.Identity, twin, req.Node)
 	}
 	err := q.Client.Agree(ctx, arbiter.Identify{
 		Node: q.Self, Target: req.Node, Device: h.Device, Identity: h.Identity, Was: was, Operator: req.Operator,
@@ -389,7 +389,7 @@ func (q *Fences) identify(ctx context.Context, record arbiter.Record, req api.Fe
 	case arbiter.RefusedAs(err) == arbiter.Stale && q.Client.Latest(ctx).Devices[req.Node][h.Device].Identity == h.Identity:
 		return "as recorded", "" // by another test, meanwhile
 	case err != nil:
-		return "not recorded", "its identity was not recorded: " + ledger.Explain(err).Error()
+		return "not recorded", "the device's identity was not recorded: " + ledger.Explain(err).Error()
 	case was != "":
 		return "recorded, instead of " + was, ""
 	}
@@ -400,11 +400,11 @@ func (q *Fences) identify(ctx context.Context, record arbiter.Record, req api.Fe
 func (q *Fences) Maintenance(ctx context.Context, req api.MaintenanceRequest) (api.MaintenanceAnswer, error) {
 	var none api.MaintenanceAnswer
 	if !q.Client.HasLedger() {
-		return none, &api.Error{What: "no group of this cluster has a ledger: nobody is fenced anyway"}
+		return none, &api.Error{What: "no group of this cluster has a ledger: no node is fenced anyway"}
 	}
 	if !q.HasGroups { // on shared arbiters a maintenance would not reach the tenants
 		return none, &api.Error{
-			What: "this cluster has no group: nobody is fenced in it",
+			What: "this cluster has no group: no node is fenced in it",
 			Hint: "a maintenance applies to one cluster: run the command on a node of that cluster; solevip status lists the clusters served here",
 		}
 	}
@@ -443,11 +443,11 @@ func heldBack(snap *snapshot.Snapshot) api.Problem {
 			continue
 		}
 		p := api.Problem{
-			Code: problem.Maintenance, Node: n.Name, Group: names[0], Remedy: "to let it be fenced", Command: problem.Solevip("maintenance", "off"),
+			Code: problem.Maintenance, Node: n.Name, Group: names[0], Remedy: "to allow fencing", Command: problem.Solevip("maintenance", "off"),
 			What: n.Name + " has not released " + names[0],
 		}
 		if late {
-			p.What = n.Name + " does not beat, and had " + names[0]
+			p.What = n.Name + " is not responding, and held " + names[0]
 		}
 		if len(names) > 1 {
 			p.Group, p.What = "", fmt.Sprintf("%s and %d more", p.What, len(names)-1)

@@ -69,11 +69,11 @@ func (q *Ledger) Export(ctx context.Context, stale bool) (api.LedgerBackup, erro
 	r, err := q.Backend.Read(limited)
 	if err != nil {
 		if !stale {
-			return b, &api.Error{What: fmt.Sprintf("the ledger can't be read now: %v", err), Hint: "what this node saw last can be exported with --stale"}
+			return b, &api.Error{What: fmt.Sprintf("the ledger can't be read now: %v", err), Hint: "--stale exports the last state that this node saw"}
 		}
 		b.Current = false
 		if r = q.Client.Newest(); !q.Client.HasRecord() {
-			return b, &api.Error{What: "this node has seen nothing of the ledger since it was started", Hint: "ask another node, or use an earlier backup"}
+			return b, &api.Error{What: "this node has not reached the ledger since it started", Hint: "run the command on another node, or use an earlier backup"}
 		}
 	}
 	b.Record, err = json.Marshal(r)
@@ -94,7 +94,7 @@ func (q *Ledger) Seal(ctx context.Context, req api.SealRequest) (api.LedgerBacku
 	if err := q.Client.Agree(ctx, arbiter.Seal{Node: q.Self, ID: rand.Text(), Operator: req.Operator}); err != nil {
 		return api.LedgerBackup{}, ledger.Explain(err)
 	}
-	q.Log.Warn("the ledger was sealed for a move: no group changes its holder, and nobody is fenced", "operator", req.Operator)
+	q.Log.Warn("the ledger was sealed for a move: no group changes its holder, and no node is fenced", "operator", req.Operator)
 	return q.Export(ctx, true) // a stale record will do: the loop has seen the seal
 }
 
@@ -112,7 +112,7 @@ func (q *Ledger) Unseal(ctx context.Context, req api.SealRequest) error {
 	if err := q.Client.Agree(ctx, arbiter.Import{Node: q.Self, Record: next}); err != nil {
 		return ledger.Explain(err)
 	}
-	q.Log.Warn("the move of the ledger was called off", "operator", req.Operator)
+	q.Log.Warn("the move of the ledger was cancelled", "operator", req.Operator)
 	return nil
 }
 
@@ -126,7 +126,7 @@ func (q *Ledger) stillHere(ctx context.Context) (arbiter.Record, error) {
 		case err != nil:
 			return r, ledger.Explain(fmt.Errorf("%w: %w", arbiter.ErrNotProposed, err))
 		case !r.Sealed():
-			return r, &api.Error{What: "the ledger is not sealed: there is no move to call off"}
+			return r, &api.Error{What: "the ledger is not sealed: there is no move to cancel"}
 		case !before.Sealed():
 			before = r
 		}
@@ -136,8 +136,8 @@ func (q *Ledger) stillHere(ctx context.Context) (arbiter.Record, error) {
 		}
 		if time.Now().After(until) {
 			return r, &api.Error{
-				What: fmt.Sprintf("%s doesn't renew in this ledger, and may hold groups by the new one: the seal stays", gone[0]),
-				Hint: fmt.Sprintf("start %s with the former file; if it has joined the new ledger, finish the move", gone[0]),
+				What: fmt.Sprintf("%s doesn't renew its lease in this ledger, and may hold groups in the new one: the ledger stays sealed", gone[0]),
+				Hint: fmt.Sprintf("start %s with the previous configuration; if it has joined the new ledger, finish the move", gone[0]),
 			}
 		}
 	}
@@ -165,8 +165,8 @@ func (q *Ledger) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api
 	members, ours := q.Backend.(Members)
 	if !ours {
 		return api.ClusterAnswer{}, &api.Error{
-			What: "this daemon keeps no ledger of its own, so it has no votes to give",
-			Hint: "with remote arbiters ask one of them; with etcd, see etcdctl member; with protection vrrp alone there is no ledger",
+			What: "this daemon has no embedded ledger, so it can't change the voters",
+			Hint: "with remote arbiters run the command on one of them; with etcd, see etcdctl member; with protection vrrp alone there is no ledger",
 		}
 	}
 	do := members.AddNode
@@ -186,7 +186,7 @@ func (q *Ledger) ChangeCluster(ctx context.Context, req api.ClusterRequest) (api
 	if err != nil {
 		return api.ClusterAnswer{}, &api.Error{What: err.Error(), Hint: "see solevip status; running the command again does no harm"}
 	}
-	q.Log.Warn("an operator changed who votes in the ledger", "change", req.Do, "target", req.Node, "changed", changed, "voters", voters)
+	q.Log.Warn("an operator changed the ledger's voters", "change", req.Do, "target", req.Node, "changed", changed, "voters", voters)
 	a := api.ClusterAnswer{Do: req.Do, Node: req.Node, Changed: changed, Voters: voters}
 	if req.Do == api.ClusterRemove {
 		a.Keeps = keeps(q.Client.Newest(), req.Node)
@@ -208,7 +208,7 @@ func checkLastVoter(ctx context.Context, members Members, req api.ClusterRequest
 	}
 	if i := slices.Index(voters, req.Node); i >= 0 && len(voters) == 2 {
 		return &api.Error{
-			What: fmt.Sprintf("%s would be the only voter: if it fails, no failover is possible, protected addresses may go down, and no other disk has the ledger", voters[1-i]),
+			What: fmt.Sprintf("%s would be the only voter: if it fails, no failover is possible, protected VIPs may go down, and no other disk has the ledger", voters[1-i]),
 			Hint: "add another voter first, or confirm with --yes-i-mean " + req.Node, Unconfirmed: true,
 		}
 	}

@@ -108,8 +108,8 @@ func planMove(cl *snapshot.Cluster, g *snapshot.Group, req api.SwitchoverRequest
 	unproved := err == nil && fitness.DataForMove(cl, g, to).Level == proof.Unproved
 	if why := fitness.ForMove(cl, g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
 		refusal := &api.Error{
-			What: fmt.Sprintf("%s can't take %s: %s", to, g.Name, why),
-			Hint: "fix that first, or add --force: if it still can't, another node takes the group",
+			What: fmt.Sprintf("%s can't take over %s: %s", to, g.Name, why),
+			Hint: "fix that first, or add --force: if the target still can't take over, another node does",
 		}
 		if err = refusal; unproved {
 			refusal.Hint = askAgain(g.Name)
@@ -136,7 +136,7 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, to string) (arbiter.G
 	case !cl.Known:
 		return from, "", errUnread
 	case from.Holder.IsZero() || !from.Suspect.IsZero():
-		return from, "", &api.Error{What: fmt.Sprintf("group %s is not held, so it can't be moved", g.Name), Hint: "see the reason in solevip status " + g.Name}
+		return from, "", &api.Error{What: fmt.Sprintf("no node holds group %s, so no switchover is possible", g.Name), Hint: "see the reason in solevip status " + g.Name}
 	}
 	if to == "" {
 		best := -1
@@ -157,15 +157,15 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, to string) (arbiter.G
 	}
 	switch _, member := g.Config.Priority[to]; {
 	case !member:
-		return from, "", &api.Error{What: fmt.Sprintf("%q is not a member of group %s", to, g.Name), Hint: "the file lists the members"}
+		return from, "", &api.Error{What: fmt.Sprintf("%q is not a member of group %s", to, g.Name), Hint: "the configuration lists the members"}
 	case to == from.Holder.Node && from.Next != "":
-		return from, "", &api.Error{What: fmt.Sprintf("group %s is on its way from %s to %s", g.Name, to, from.Next), Hint: "ask again when it is there"}
+		return from, "", &api.Error{What: fmt.Sprintf("a switchover of group %s from %s to %s is in progress", g.Name, to, from.Next), Hint: "try again when the switchover has finished"}
 	case to == from.Holder.Node:
 		return from, to, nil
 	case cl.Record.Nodes[to].Fenced:
-		return from, "", &api.Error{What: fmt.Sprintf("this boot of %s was fenced, or confirmed dead: it may hold nothing", to), Hint: "reboot " + to + "; its new boot may"}
+		return from, "", &api.Error{What: fmt.Sprintf("%s was fenced, or confirmed dead, and can't hold a group until it reboots", to), Hint: "reboot " + to + " first"}
 	case !alive(to):
-		return from, "", &api.Error{What: fmt.Sprintf("%s does not beat", to), Hint: "start its daemon first; see solevip status"}
+		return from, "", &api.Error{What: fmt.Sprintf("%s is not responding", to), Hint: "start its daemon first; see solevip status"}
 	}
 	return from, to, nil
 }
@@ -211,14 +211,14 @@ func (q *Moves) rehearse(ctx context.Context, group string, p move) error {
 		case !verdict.Whole():
 			return verdict.Why, false
 		case side.Applied < number:
-			return p.to + " has not applied the newest writes in time: " + side.WhyBehind(), false
+			return p.to + " has not replayed the latest writes in time: " + side.WhyBehind(), false
 		}
 		return "", true
 	})
 	if why == "" {
 		return err
 	}
-	return &api.Error{What: fmt.Sprintf("%s can't take %s: %s", p.to, group, why), Hint: askAgain(group)}
+	return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", p.to, group, why), Hint: askAgain(group)}
 }
 
 // claimContested serves a forced switchover of a group whose first claim waits because of an
@@ -230,7 +230,7 @@ func (q *Moves) claimContested(ctx context.Context, req api.SwitchoverRequest) (
 		return a, false, err
 	case req.To != "" && req.To != q.Self:
 		return a, true, &api.Error{
-			What: fmt.Sprintf("another machine has the addresses of %s; --force works only on the node that is to claim it", req.Group),
+			What: fmt.Sprintf("another host has the VIPs of %s; --force works only on the node that is to take the group", req.Group),
 			Hint: fmt.Sprintf("on %s: solevip switchover %s --force", req.To, req.Group),
 		}
 	}
@@ -254,7 +254,7 @@ func (q *Moves) stays(ctx context.Context, group string, seen arbiter.Group) (ap
 	case err != nil:
 		return api.SwitchoverAnswer{}, ledger.Explain(err)
 	case r.Groups[group] != seen:
-		return api.SwitchoverAnswer{}, &api.Error{What: fmt.Sprintf("group %s has just changed", group), Hint: "look again with solevip status"}
+		return api.SwitchoverAnswer{}, &api.Error{What: fmt.Sprintf("group %s has just changed", group), Hint: "check solevip status, and try again"}
 	}
 	return api.SwitchoverAnswer{Group: group, From: seen.Holder.Node, To: seen.Holder.Node, Epoch: seen.Epoch}, nil
 }
@@ -278,7 +278,7 @@ func (q *Moves) waitMoved(ctx context.Context, group string, epoch uint64, limit
 			return r, err
 		}
 		if g.Epoch == epoch && !g.Holder.IsZero() && g.Next == "" {
-			return r, fmt.Errorf("%s keeps it, because %w", g.Holder.Node, errKept)
+			return r, fmt.Errorf("%s keeps the group, because %w", g.Holder.Node, errKept)
 		}
 		select {
 		case <-tick.C:
@@ -314,7 +314,7 @@ func (q *Moves) awaitRefusal(ctx context.Context, group string, before proof.Sid
 // refusedMove is the error of a switchover that the holder has called off.
 func refusedMove(group string, p move, why string) error {
 	return &api.Error{
-		What: fmt.Sprintf("the switchover of %s to %s was not done: %s keeps it, because %s", group, p.to, p.from.Holder.Node, why),
+		What: fmt.Sprintf("the switchover of %s to %s was not done: %s stays the primary, because %s", group, p.to, p.from.Holder.Node, why),
 		Hint: askAgain(group),
 	}
 }
@@ -324,20 +324,20 @@ func noSuchGroup(name string) error {
 }
 
 func askAgain(group string) string {
-	return "nothing has moved; wait until that is over, or end it, and ask again; see " + problem.Solevip("db", "status", group)
+	return "nothing has moved; wait for the cause to clear, or fix it, and try again; see " + problem.Solevip("db", "status", group)
 }
 
 // Standby takes a node out of service, or back into it.
 func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 	if !q.Client.HasLedger() {
-		return &api.Error{What: "no group of this cluster has a ledger, so a standby can't be recorded", Hint: "stop the daemon on " + req.Node}
+		return &api.Error{What: "no group of this cluster has a ledger, so a node can't be marked out of service", Hint: "stop the daemon on " + req.Node}
 	}
 	if !q.Client.HasRecord() {
 		return errUnread
 	}
 	command := arbiter.Standby{Node: q.Self, Target: req.Node, On: req.On, Operator: req.Operator, Reason: req.Reason}
 	if err := q.Client.Newest().Readable(command); err != nil {
-		return &api.Error{What: err.Error(), Hint: "solevip doctor names the nodes that it waits for"}
+		return &api.Error{What: err.Error(), Hint: "solevip doctor lists the nodes that must be upgraded"}
 	}
 	var served []status.ServedGroup
 	if snap, err := q.Loop.Snapshot(ctx); err == nil && req.On { // without it, nothing is waited for
@@ -352,8 +352,8 @@ func (q *Moves) Standby(ctx context.Context, req api.StandbyRequest) error {
 	for _, g := range served {
 		if why := q.awaitRefusal(ctx, g.Name, g.Writer, g.HandOverTime); why != "" {
 			return &api.Error{
-				What: fmt.Sprintf("%s is on standby, and still serves %s: %s", req.Node, g.Name, why),
-				Hint: "it hands the group over as soon as it can; to call that off: " + problem.Solevip("node", "online", req.Node),
+				What: fmt.Sprintf("%s is marked out of service, but still serves %s: %s", req.Node, g.Name, why),
+				Hint: "the group switches over as soon as possible; to cancel that: " + problem.Solevip("node", "online", req.Node),
 			}
 		}
 	}

@@ -30,8 +30,8 @@ type progress struct {
 const fallbackTime = 2 * time.Second
 
 var (
-	errDeclined = errors.New("its target did not take it")
-	errKept     = errors.New("its service could not be demoted in time")
+	errDeclined = errors.New("the target did not take over")
+	errKept     = errors.New("the demotion did not finish in time")
 )
 
 // note takes the newest record. It ends the wait soon after the target has failed.
@@ -57,7 +57,7 @@ func (p *progress) note(r arbiter.Record) error {
 		return nil
 	case g.Epoch == p.move.from.Epoch || g.Previous != p.move.to: // it never had the group
 	case movedTo == p.move.to: // it made no release
-		p.declined = "it stopped responding"
+		p.declined = "the node stopped responding"
 	default:
 		p.declined = g.Why
 	}
@@ -73,7 +73,7 @@ func (p *progress) complete(snap *snapshot.Snapshot) {
 	switch {
 	case p.declined != "" || g == nil:
 	case cl.Silent(p.move.to):
-		p.declined = "it stopped responding"
+		p.declined = "the node stopped responding"
 	case cl.Record.Groups[p.group].Epoch > p.move.from.Epoch+1:
 		p.declined = cmp.Or(snap.Failures[p.move.to][p.group].First().Past(), fitness.ForMove(cl, g, p.move.to))
 	default:
@@ -93,7 +93,7 @@ func (p *progress) answer(r arbiter.Record, took time.Duration) api.SwitchoverAn
 		Evidence: string(p.evidence), Unclean: p.unclean,
 	}
 	if p.released && p.evidence != "" && p.evidence != arbiter.Released { // an older node gives no reason
-		a.Unclean = cmp.Or(a.Unclean, "it could not stop the group")
+		a.Unclean = cmp.Or(a.Unclean, "the group could not be stopped")
 	}
 	return a
 }
@@ -101,23 +101,23 @@ func (p *progress) answer(r arbiter.Record, took time.Duration) api.SwitchoverAn
 // failure is the error of a move that did not end on its target. The wait ended with err.
 func (p *progress) failure(r arbiter.Record, a api.SwitchoverAnswer, err error) error {
 	g := r.Groups[p.group]
-	declined := fmt.Sprintf("%s did not take %s: %s", p.move.to, p.group, cmp.Or(p.declined, "it gave no reason"))
+	declined := fmt.Sprintf("%s did not take over %s: %s", p.move.to, p.group, cmp.Or(p.declined, "no reason was reported"))
 	e := &api.Error{Hint: "fix that first; the log of " + p.move.to + " has the details"}
 	switch {
 	case err == nil:
-		e.What = fmt.Sprintf("%s; %s has it now, at epoch %d", declined, g.Holder.Node, g.Epoch)
+		e.What = fmt.Sprintf("%s; %s holds the group now, at epoch %d", declined, g.Holder.Node, g.Epoch)
 	case errors.As(err, &e): // see [targetServices.failure]
 	case !p.endedAt.IsZero():
-		e.What = declined + "; no node has it up yet"
-		e.Hint = "the members go on trying; to see whether one succeeds: " + problem.Solevip("status", p.group)
+		e.What = declined + "; the VIP is not up on any node yet"
+		e.Hint = "the members keep trying; to see whether one succeeds: " + problem.Solevip("status", p.group)
 	case g.Epoch <= p.move.from.Epoch:
 		e.What = fmt.Sprintf("the switchover of %s to %s was not done: %v", p.group, p.move.to, err)
 		e.Hint = "the request is being cancelled; see " + problem.Solevip("status", p.group)
 	case !g.Suspect.IsZero():
-		e.What = fmt.Sprintf("%s left %s, and no node has it up yet: %v; %s is not proved harmless", p.group, a.From, err, g.Suspect.Node)
+		e.What = fmt.Sprintf("%s left %s, and the VIP is not up on any node yet: %v; %s is not confirmed stopped", p.group, a.From, err, g.Suspect.Node)
 		e.Hint = "see " + problem.Solevip("status", p.group)
 	default:
-		e.What = fmt.Sprintf("%s left %s, and no node has it up yet: %v; %s is still starting it", p.group, a.From, err, p.move.to)
+		e.What = fmt.Sprintf("%s left %s, and the VIP is not up on any node yet: %v; %s is still starting the group", p.group, a.From, err, p.move.to)
 		e.Hint = "see " + problem.Solevip("status", p.group)
 	}
 	if a.Unclean = cmp.Or(p.unclean, a.Unclean); a.Cost() != "" {

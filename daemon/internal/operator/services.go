@@ -26,7 +26,7 @@ func refuseBlindStop(snap *snapshot.Snapshot, node string, groups ...*snapshot.G
 			cost = node + " would be fenced"
 		}
 		return &api.Error{
-			What: fmt.Sprintf("%s can't move: %s, so its stop can't be proved, and %s", g.Name, why.What, cost),
+			What: fmt.Sprintf("%s can't move: %s, so a stop can't be confirmed, and %s", g.Name, why.What, cost),
 			Hint: "nothing has changed; repair that first, or accept it with " + problem.Solevip("switchover", g.Name, "--force"),
 		}
 	}
@@ -47,7 +47,7 @@ func (q *Moves) checkServices(ctx context.Context, group string, p move) error {
 		return noSuchGroup(group)
 	}
 	if why := status.LackedItem(snap, g, p.from.Holder.Node, p.to); !why.IsZero() {
-		return &api.Error{What: fmt.Sprintf("%s can't take %s: %s", p.to, group, why.What), Hint: why.Advice()}
+		return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", p.to, group, why.What), Hint: why.Advice()}
 	}
 	return refuseBlindStop(snap, p.from.Holder.Node, g)
 }

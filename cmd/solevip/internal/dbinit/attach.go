@@ -15,7 +15,7 @@ func (i Init) mayAttach(d *api.Database) error {
 	if d.DetachedBy == "" || d.Writer == i.For.Node {
 		return nil
 	}
-	return hint.With(fmt.Errorf("the database of %s is detached, and %s has the data", i.For.Group, d.Writer),
+	return hint.With(fmt.Errorf("the database of %s is detached, and %s was the last primary", i.For.Group, d.Writer),
 		"run this on "+d.Writer+` first; to begin with this node's data instead, see "Leaving" in docs/databases.md`)
 }
 
@@ -23,7 +23,7 @@ func (i Init) mayAttach(d *api.Database) error {
 // [Init.record], earlier steps are taken back only when the ledger is seen without that.
 func (i Init) attach() database.Step {
 	return database.Step{
-		Text:    fmt.Sprintf("record that the server of %s on %s is attached again; from then on solevip opens and closes it", i.For.Group, i.For.Node),
+		Text:    fmt.Sprintf("record that the server of %s on %s is attached again; from then on solevip promotes and demotes that server", i.For.Group, i.For.Node),
 		Settles: true,
 		Do: func(ctx context.Context) error {
 			return i.Attach(ctx, api.DetachRequest{Group: i.For.Group, Operator: i.Operator, Undo: true})

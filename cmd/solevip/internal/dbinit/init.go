@@ -86,8 +86,8 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 	p.Managed, p.Data = d.Writer != "" && d.DetachedBy == "", d.Writer == "" || d.Writer == p.Node
 	vouches := !p.Data && i.Vouch != nil && !i.hasCopy(d)
 	if vouches && !i.follows(d) {
-		return Plan{}, hint.With(fmt.Errorf("this server doesn't follow %s, so its data can't be kept: %s", d.Writer, cmp.Or(d.Server.Extra, d.Server.Failed, d.Server.Doing)),
-			"nothing was changed; without --keep-data it gets a copy")
+		return Plan{}, hint.With(fmt.Errorf("this server doesn't replicate from %s, so its data can't be kept: %s", d.Writer, cmp.Or(d.Server.Extra, d.Server.Failed, d.Server.Doing)),
+			"nothing was changed; without --keep-data the server is rebuilt from the primary")
 	}
 	p.Replaced = !p.Data && !i.hasCopy(d) && !vouches
 	plan := Plan{Node: p.Node, Writer: d.Writer, group: p.Group, explains: -1}
@@ -113,8 +113,8 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 		plan.Warnings = append(plan.Warnings, "this plan may be out of date: "+doubt.Error())
 	}
 	if p.Replaced && i.follows(d) {
-		plan.Warnings = append(plan.Warnings, "this server replicates already, but solevip can't know whether it has the same data, so it makes a copy; "+
-			"if you have compared the two servers, --keep-data spares that")
+		plan.Warnings = append(plan.Warnings, "this server replicates already, but solevip can't know whether it has the same data, so the server will be rebuilt; "+
+			"if you have compared the two servers, --keep-data skips the rebuild")
 	}
 	i.inspect(ctx, &plan, p, d)
 	if vouches {
@@ -149,14 +149,14 @@ func (i Init) Do(ctx context.Context, plan Plan) error {
 		case !s.Quorum:
 			return errNoQuorum
 		case s.Upgrade != nil && s.Upgrade.Version < withDatabases:
-			return fmt.Errorf("its version %d isn't in force until all nodes run this release; not yet seen: %v", withDatabases, s.Upgrade.WaitsFor)
+			return fmt.Errorf("ledger version %d isn't active until all nodes run this release; still waiting for: %v", withDatabases, s.Upgrade.WaitsFor)
 		case g.Database.Writer != plan.Writer:
-			return final{fmt.Errorf("the plan is out of date: %s has the data now", cmp.Or(g.Database.Writer, "nobody"))}
+			return final{fmt.Errorf("the plan is out of date: %s is the primary now", cmp.Or(g.Database.Writer, "no node"))}
 		}
 		return nil
 	})
 	if err != nil {
-		return hint.With(err, "nothing was changed; see solevip status, and run it again")
+		return hint.With(err, "nothing was changed; see solevip status, and run the command again")
 	}
 	return i.Runner.Run(ctx, plan.steps)
 }
@@ -184,9 +184,9 @@ func (i Init) unready(ctx context.Context, d *api.Database) error {
 	case !state.Up && len(state.Problems) > 0:
 		return errors.New(state.Problems[0].Text)
 	case !state.Up:
-		return errors.New("it doesn't answer")
+		return errors.New("the database server is not responding")
 	case other && (state.Writable || d.Server.Writable || !d.Server.Up):
-		return fmt.Errorf("solevip is closing it, because %s has the data", d.Writer)
+		return fmt.Errorf("solevip is demoting this server, because %s is the primary", d.Writer)
 	}
 	return nil
 }
@@ -225,7 +225,7 @@ func (i Init) afterFollowing(ctx context.Context, d *api.Database) *api.Database
 			return err
 		}
 		if d = g.Database; untried() {
-			return errors.New("solevip tries whether this server can follow " + d.Writer)
+			return errors.New("checking whether this server can replicate from " + d.Writer)
 		}
 		return nil
 	}))

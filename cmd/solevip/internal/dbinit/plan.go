@@ -55,8 +55,8 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 	}
 	ask("the databases of "+p.Node, list(&plan.Databases, i.Server.Contents))
 	if d.Restored {
-		plan.Warnings = append(plan.Warnings, "the ledger comes from a backup, and does not say which node wrote last; "+
-			"compare the servers first, because writes that only another one has are given up")
+		plan.Warnings = append(plan.Warnings, "the ledger was restored from a backup, and does not record the last primary; "+
+			"compare the servers first, because writes that exist only on another server will be lost")
 	}
 	if !p.Replaced {
 		if plan.Databases != nil && len(plan.Databases) == 0 {
@@ -65,9 +65,9 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 		switch state := i.Server.Look(ctx); {
 		case d.Writer != "":
 		case !state.Up:
-			plan.Warnings = append(plan.Warnings, "whether this server is a replica could not be read; if another node takes the writes, run solevip db init there first")
+			plan.Warnings = append(plan.Warnings, "whether this server is a replica could not be read; if another node is the primary, run solevip db init there first")
 		case !state.Writable || state.Lag >= 0:
-			plan.Warnings = append(plan.Warnings, "this server is read-only or a replica; if another node takes the writes, run solevip db init there first")
+			plan.Warnings = append(plan.Warnings, "this server is read-only or a replica; if another node is the primary, run solevip db init there first")
 		}
 		return
 	}
@@ -91,7 +91,7 @@ func (p Plan) losses(extra string) (out []string) {
 		out = append(out, text)
 	}
 	if extra != "" {
-		out = append(out, "transactions that "+p.Writer+" lacks: solevip db extra "+p.group+" shows them")
+		out = append(out, "errant transactions, which "+p.Writer+" doesn't have: solevip db extra "+p.group+" shows them")
 	}
 	return append(out, "the accounts of this server, which are replaced by those of "+p.Writer)
 }

@@ -51,7 +51,7 @@ func (r Runner) Run(ctx context.Context, steps []database.Step) error {
 }
 
 // errKeep is returned by an Undo when neither its step nor any before it may be taken back.
-var errKeep = errors.New("nothing was taken back")
+var errKeep = errors.New("nothing was rolled back")
 
 func (r Runner) takeBack(ctx context.Context, begun []database.Step, settled int, cause error) error {
 	var failed error
@@ -59,29 +59,29 @@ func (r Runner) takeBack(ctx context.Context, begun []database.Step, settled int
 		if n < settled || s.Undo == nil {
 			continue
 		}
-		fmt.Fprintf(r.Talk, "%3d. is being taken back: %s\n", n+1, brief(s.Text))
+		fmt.Fprintf(r.Talk, "%3d. rolling back: %s\n", n+1, brief(s.Text))
 		err := r.watch(context.WithoutCancel(ctx), fmt.Sprintf("%3d. ", n+1), database.Step{Do: s.Undo, Within: s.Within})
 		if errors.Is(err, errKeep) {
-			return hint.With(errors.Join(cause, err), "run it again before the server's next start, or it stays closed then")
+			return hint.With(errors.Join(cause, err), "run the command again before the database server restarts, or the server will start read-only")
 		} else if errors.Is(err, database.ErrStays) {
-			fmt.Fprintf(r.Talk, "%3d. stays: it does no harm\n", n+1)
+			fmt.Fprintf(r.Talk, "%3d. not rolled back: the change is harmless\n", n+1)
 			continue
 		} else if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("step %d could not be taken back: %w", n+1, err))
+			failed = errors.Join(failed, fmt.Errorf("step %d could not be rolled back: %w", n+1, err))
 			continue
 		}
-		fmt.Fprintf(r.Talk, "%3d. was taken back\n", n+1)
+		fmt.Fprintf(r.Talk, "%3d. rolled back\n", n+1)
 	}
 	if failed != nil {
-		return hint.With(errors.Join(cause, failed), "the server may be down or closed; see its log, start it, and run this again")
+		return hint.With(errors.Join(cause, failed), "the database server may be down or read-only; check its log, start it, and run the command again")
 	}
 	if _, has := hint.Of(cause); has {
 		return cause
 	}
 	if ctx.Err() != nil {
-		return hint.With(cause, "run it again: it goes on where it ended")
+		return hint.With(cause, "run the command again to resume")
 	}
-	return hint.With(cause, "mend that, and run it again: it goes on where it ended")
+	return hint.With(cause, "fix the cause, and run the command again to resume")
 }
 
 // watch does one step within its limit, and writes a line every few seconds while it lasts.
@@ -110,7 +110,7 @@ func (r Runner) watch(interrupt context.Context, label string, s database.Step) 
 			}
 			return err
 		case <-lines.C:
-			line := fmt.Sprintf("%sstill at it after %v", label, time.Since(began).Round(time.Second))
+			line := fmt.Sprintf("%sstill running after %v", label, time.Since(began).Round(time.Second))
 			if s.Progress != nil {
 				now, text := s.Progress()
 				if line += ": " + text; now != done {
@@ -128,7 +128,7 @@ func (r Runner) watch(interrupt context.Context, label string, s database.Step) 
 			interrupted = nil
 			switch {
 			case s.Whole:
-				fmt.Fprintf(r.Talk, "%sinterrupted; this step is finished first, so that the server runs\n", label)
+				fmt.Fprintf(r.Talk, "%sinterrupted; finishing this step first, so that the server is left running\n", label)
 			case s.Progress != nil || within == endless: // it only waits
 				cancel(context.Cause(interrupt))
 			default:

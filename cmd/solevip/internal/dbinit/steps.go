@@ -18,7 +18,7 @@ import (
 func (i Init) record() database.Step {
 	self := i.For.Node
 	request := api.EntrustRequest{Group: i.For.Group, To: self, First: true, Operator: i.Operator, Reason: "db init"}
-	text := fmt.Sprintf("record that %s has the data of %s; from then on solevip opens and closes its server", self, i.For.Group)
+	text := fmt.Sprintf("record %s as the primary of %s; from then on solevip promotes and demotes its server", self, i.For.Group)
 	step := waiting(text, readyWithin, func(ctx context.Context) error {
 		switch _, g, err := i.status(ctx); {
 		case err != nil:
@@ -26,7 +26,7 @@ func (i Init) record() database.Step {
 		case g.Database.Writer == self: // an earlier attempt got through, and its answer was lost
 			return nil
 		case g.Database.Writer != "":
-			return final{fmt.Errorf("%s was recorded meanwhile as the node that has the data", g.Database.Writer)}
+			return final{fmt.Errorf("%s has been recorded as the primary in the meantime", g.Database.Writer)}
 		}
 		return i.Daemon.Entrust(ctx, request)
 	})
@@ -38,9 +38,9 @@ func (i Init) record() database.Step {
 		}
 		switch s, g, err := i.status(ctx); {
 		case err != nil || !s.Quorum:
-			return fmt.Errorf("%w, because nobody knows whether the ledger has the record", errKeep)
+			return fmt.Errorf("%w, because the ledger may already have recorded the primary", errKeep)
 		case g.Database.Writer != "":
-			return fmt.Errorf("%w, because the ledger says that %s has the data", errKeep, g.Database.Writer)
+			return fmt.Errorf("%w, because the ledger has recorded %s as the primary", errKeep, g.Database.Writer)
 		}
 		return nil
 	}
@@ -49,7 +49,7 @@ func (i Init) record() database.Step {
 
 // held is the step that waits until clients can write through the group's addresses.
 func (i Init) held() database.Step {
-	step := waiting(fmt.Sprintf("wait until %s is held, and its server takes writes", i.For.Group), heldWithin, func(ctx context.Context) error {
+	step := waiting(fmt.Sprintf("wait until the VIP of %s is up, and the primary accepts writes", i.For.Group), heldWithin, func(ctx context.Context) error {
 		_, g, err := i.status(ctx)
 		if err != nil {
 			return err
@@ -59,7 +59,7 @@ func (i Init) held() database.Step {
 	wait := step.Do
 	step.Do = func(ctx context.Context) error {
 		if err := wait(ctx); err != nil {
-			return hint.With(err, "this node is set up, and solevip goes on trying; see solevip status and solevip db status")
+			return hint.With(err, "this node is set up, and solevip keeps trying; see solevip status and solevip db status")
 		}
 		return nil
 	}
@@ -71,23 +71,23 @@ func unheld(g api.Group, self string) error {
 	d := g.Database
 	switch {
 	case !g.Held || g.Holder != d.Writer:
-		return errors.New("the group isn't held: " + cmp.Or(g.Blocked, d.Server.Failed, g.Reason))
+		return errors.New("the VIP isn't up on the primary: " + cmp.Or(g.Blocked, d.Server.Failed, g.Reason))
 	case d.Unopened: // the group may have been held since before it had a database
-		return errors.New("solevip has not taken the server over yet: " + cmp.Or(d.Server.Failed, g.Reason))
+		return errors.New("solevip has not promoted the server yet: " + cmp.Or(d.Server.Failed, g.Reason))
 	case d.Writer == self && !d.Server.Writable:
-		return errors.New("the server isn't open: " + cmp.Or(d.Server.Failed, d.Server.Doing))
+		return errors.New("the server isn't writable: " + cmp.Or(d.Server.Failed, d.Server.Doing))
 	}
 	return nil
 }
 
 // replace is the step that has the daemon fetch a copy.
 func (i Init) replace(plan Plan) database.Step {
-	by := "a copy of those of " + plan.Writer
+	by := "a base backup from " + plan.Writer
 	if i.Backup != "" {
 		by = fmt.Sprintf("the backup that %s restores, which then catches up with %s", i.Backup, plan.Writer)
 	}
 	return database.Step{
-		Text:   fmt.Sprintf("replace the data of this server by %s; unless it is empty, its old data are kept beside the data directory", by),
+		Text:   fmt.Sprintf("replace the data of this server with %s; unless the server is empty, its old data is kept beside the data directory", by),
 		Within: endless,
 		Do: func(ctx context.Context) error {
 			_, err := Rebuild(ctx, i.Daemon, api.RebuildRequest{Group: i.For.Group, FromWriter: i.Backup == ""}, i.Runner.Talk)
@@ -99,8 +99,8 @@ func (i Init) replace(plan Plan) database.Step {
 // vouch is the step that has the ledger trust this replica's data. It waits for a server that an
 // earlier step has restarted.
 func (i Init) vouch(writer string) database.Step {
-	text := fmt.Sprintf("keep the data of this server, on your word that they are the same as those of %s; "+
-		"solevip compares nothing, and a row that is missing here is lost at a take-over", writer)
+	text := fmt.Sprintf("keep the data of this server, on your word that it is identical to the data on %s; "+
+		"solevip compares nothing, and a row that is missing here is lost at a failover", writer)
 	return waiting(text, readyWithin, func(ctx context.Context) error {
 		return i.Vouch(ctx, api.VouchRequest{Group: i.For.Group, Operator: i.Operator})
 	})
@@ -120,7 +120,7 @@ func (i Init) checkRestarts(steps []database.Step, p database.Plan) {
 			// Only an answer proves that the restart was in vain.
 			if left, _ := i.Server.Setup(ctx, p); slices.ContainsFunc(left, func(s database.Step) bool { return s.Whole }) {
 				return hint.With(errors.New("the server was restarted, and doesn't have all of this step's settings"),
-					"a file that it reads later, or its command line, overrides them; remove them there, and run it again")
+					"a later configuration file of the server, or its command line, overrides the settings; remove them there, and run the command again")
 			}
 			return nil
 		}

@@ -57,7 +57,7 @@ func OtherLedger(file, stateDir string, conf config.Config) config.Errors {
 	}
 	p := config.Problem{Code: problem.OtherLedger, File: file, Key: "ledger", Section: "ledger", What: doubt.What(), Hint: doubt.Remedy()}
 	if note.Seal != "" {
-		p.Hint = "finish the move: solevip ledger import with this file, then restart the daemons, holders last"
+		p.Hint = "finish the move: solevip ledger import with this configuration, then restart the daemons, holders last"
 	}
 	return config.Errors{p}
 }
@@ -83,7 +83,7 @@ func Misdirected(ctx context.Context, file string, is reload.InForce) (all []con
 			if p.Cuts != "" {
 				all = append(all, config.Problem{
 					Code: problem.FileMistake, Section: "fencing",
-					File: file, Key: "fencing." + n.Name, What: fmt.Sprintf("%s cuts %s, not %s", p.Device, p.Cuts, n.Name), Hint: "correct its address",
+					File: file, Key: "fencing." + n.Name, What: fmt.Sprintf("fence device %s controls the power of %s, not %s", p.Device, p.Cuts, n.Name), Hint: "correct the device's address",
 				})
 			}
 		}
@@ -119,9 +119,9 @@ func NewBoots(c config.Config) []string {
 			out = append(out, strings.Join(names, ", ")+": "+what)
 		}
 	}
-	add("a new boot proves nothing (accept has no new-boot): a node that comes back after a crash is fenced once more before its group is taken",
+	add("a reboot doesn't count as fencing (accept has no new-boot): a node that comes back after a crash is still fenced before its group is taken over",
 		func(g config.Group) bool { return !g.CountsNewBoot() })
-	add("a new boot proves that the old one is over, on a virtual machine as well (accept names new-boot): its hypervisor must prove the old host off before it starts the machine elsewhere",
+	add("a reboot counts as fencing, even on a virtual machine (accept has new-boot): the hypervisor must confirm that the old host is powered off before it starts the machine elsewhere",
 		func(g config.Group) bool { return g.NewBootAnywhere })
 	return out
 }

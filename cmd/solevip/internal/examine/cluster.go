@@ -144,7 +144,7 @@ func (e *clusterExam) checkFirewall(ctx context.Context, tried doctor.Tried) []d
 	rules, err := commandOutput(ctx, "nft", "list", "ruleset")
 	found := m.Firewall(rules, e.wants)
 	if err != nil && (doctor.Worst(found) != doctor.OK || tried.Unicast) {
-		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "firewall", What: "its rules: " + err.Error(), Remedy: "ask as root, with nft installed"}}
+		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "firewall", What: "can't read the firewall rules: " + err.Error(), Remedy: "run as root, with nft installed"}}
 	}
 	return found
 }
@@ -216,7 +216,7 @@ func (e *clusterExam) checkNeighbours(ctx context.Context, paths []*advertPath) 
 	defer cancel()
 	found, err := vip.WhoHas(ctx, free)
 	if err != nil {
-		out = append(out, doctor.Finding{Level: doctor.Unknown, Code: problem.NotChecked, About: "addresses", What: "can't tell whether other machines have them: " + firstLineOf(err)})
+		out = append(out, doctor.Finding{Level: doctor.Unknown, Code: problem.NotChecked, About: "addresses", What: "can't check whether other hosts have the VIPs: " + firstLineOf(err)})
 	}
 	for _, a := range free {
 		if s, taken := found[a.Key]; taken {
@@ -229,8 +229,8 @@ func (e *clusterExam) checkNeighbours(ctx context.Context, paths []*advertPath) 
 func takenAddress(a netip.Addr, mac, link string) doctor.Finding {
 	return doctor.Finding{
 		Level: doctor.Problem, Code: problem.AddressContested, About: "address " + a.String(),
-		What:   fmt.Sprintf("another machine has it (MAC address %s, on %s), and no advert for it was heard within %v", mac, link, listenTime),
-		Remedy: "take the address away there, unless that machine is a member of the group",
+		What:   fmt.Sprintf("another host has this VIP (MAC address %s, on %s), and no VRRP advert for it was heard within %v", mac, link, listenTime),
+		Remedy: "remove the address from that host, unless the host is a member of the group",
 	}
 }
 
@@ -249,18 +249,18 @@ func (e *clusterExam) checkHeldAddresses(ctx context.Context) (out []doctor.Find
 	defer cancel()
 	found, err := vip.WhoHas(ctx, held)
 	if err != nil {
-		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "addresses", What: "can't tell whether their holders answer: " + firstLineOf(err)}}
+		return []doctor.Finding{{Level: doctor.Unknown, Code: problem.NotChecked, About: "addresses", What: "can't check whether the VIPs respond: " + firstLineOf(err)}}
 	}
 	for _, a := range held {
 		if _, answers := found[a.Key]; !answers {
 			out = append(out, doctor.Finding{
-				Level: doctor.Problem, Code: problem.AddressUnanswered, About: "address " + a.IP().String(), What: fmt.Sprintf("%s holds it, but nobody answers for it on %s", holders[a.Key], a.Interface),
+				Level: doctor.Problem, Code: problem.AddressUnanswered, About: "address " + a.IP().String(), What: fmt.Sprintf("%s holds this VIP, but no ARP or NDP reply for it arrives on %s", holders[a.Key], a.Interface),
 				Remedy: "check the VLAN of both nodes, and ARP inspection or port security at the switch",
 			})
 		}
 	}
 	if len(out) == 0 {
-		out = append(out, doctor.Finding{Level: doctor.OK, About: "addresses", What: "those that other nodes hold on this node's links are answered for"})
+		out = append(out, doctor.Finding{Level: doctor.OK, About: "addresses", What: "the VIPs that other nodes hold on this node's networks respond"})
 	}
 	return out
 }

@@ -40,9 +40,9 @@ func FailsafeOf(conf config.Config, node string) Failsafe {
 
 func (f Failsafe) String() string {
 	if f.On {
-		return fmt.Sprintf("failsafe is on: a holder outlives the ledger while all other members of its groups answer on TCP port %d", f.port)
+		return fmt.Sprintf("failsafe is on: without a quorum, a holder keeps its groups while all their other members respond on TCP port %d", f.port)
 	}
-	return fmt.Sprintf("failsafe is off, so a holder stops with the ledger: %s; to turn it on, %s", f.Why, f.Remedy)
+	return fmt.Sprintf("failsafe is off, so a holder stops its groups when the quorum is lost: %s; to turn failsafe on, %s", f.Why, f.Remedy)
 }
 
 // heirTrial is the result of probing an heir.
@@ -71,7 +71,7 @@ func (e *clusterExam) judgeHeirs(t *trials) (found []doctor.Finding) {
 		older := e.status.Upgrade != nil && slices.Contains(e.status.Upgrade.WaitsFor, h.name)
 		switch about := "failsafe " + h.name; {
 		case h.failure.IsZero():
-			found = append(found, doctor.Finding{Level: doctor.OK, About: about, Node: h.name, What: "can be asked for a promise"})
+			found = append(found, doctor.Finding{Level: doctor.OK, About: about, Node: h.name, What: "responds to failsafe requests"})
 		case !covered && !older && doctor.Beats(e.status, h.name):
 			found = append(found, doctor.Of(doctor.Warning, about, h.failure))
 		}

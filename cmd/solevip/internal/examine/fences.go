@@ -27,7 +27,7 @@ func askFences(ctx context.Context, env *startup.Env, agents *fencing.Agents) ([
 		f := doctor.Fence{Node: node, Works: fence.Fault(checks) == nil}
 		f.Off = f.Works
 		for _, h := range checks {
-			says := "says " + h.Power.String()
+			says := "reports power " + h.Power.String()
 			if !h.Ready() {
 				f.Fails, says = true, fmt.Sprintf("fails: %v", h.Err)
 			}
@@ -49,7 +49,7 @@ func knownFences(status api.Status) (out []doctor.Fence) {
 		}
 		f := doctor.Fence{Node: n.Name, Works: *n.FencePathOK, Off: *n.FencePathOK}
 		for _, p := range n.FencePaths {
-			says := "says " + p.Power
+			says := "reports power " + p.Power
 			if !p.OK {
 				f.Fails, says = true, "fails: "+cmp.Or(p.Error, says)
 			}

@@ -83,7 +83,7 @@ func (e *clusterExam) tryDatabasePorts(ctx context.Context) []doctor.Port {
 	for _, g := range ownGroups(e.conf, e.node) {
 		for _, m := range g.Members {
 			n, _ := e.conf.Node(m)
-			p := doctor.Port{Peer: m, Purpose: "copies of a database", Address: netip.AddrPortFrom(n.Address, e.conf.Cluster.CopyPort)}
+			p := doctor.Port{Peer: m, Purpose: "base backups", Address: netip.AddrPortFrom(n.Address, e.conf.Cluster.CopyPort)}
 			if g.Database != nil && n.Address.IsValid() && e.conf.Cluster.TLS.CA != "" && m != e.node && !slices.Contains(ports, p) {
 				ports = append(ports, p)
 			}

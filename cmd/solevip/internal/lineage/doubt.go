@@ -85,13 +85,13 @@ func (d *Doubt) What() string {
 	case noDisk:
 		return fmt.Sprintf("%s has lost its copy of %v", d.dir, d.is)
 	case noName:
-		return fmt.Sprintf("%s belongs to a ledger at remote arbiters, and the file names that of cluster %s", d.dir, d.named.Cluster)
+		return fmt.Sprintf("%s belongs to a ledger at remote arbiters, and the configuration names that of cluster %s", d.dir, d.named.Cluster)
 	}
-	return fmt.Sprintf("%s belongs to %v, and the file names %v", d.dir, d.is, d.named)
+	return fmt.Sprintf("%s belongs to %v, and the configuration names %v", d.dir, d.is, d.named)
 }
 
 // Remedy is for a file that names another ledger.
-const Remedy = "put the former file back, and restart the daemon. To move the ledger, run solevip ledger export --seal with the former file, then solevip ledger import. " + forget
+const Remedy = "restore the previous configuration, and restart the daemon. To move the ledger, run solevip ledger export --seal with the previous configuration, then solevip ledger import. " + forget
 
 const forget = "To begin with an empty ledger, stop all daemons and run solevip ledger forget on every node"
 
@@ -101,7 +101,7 @@ func (d *Doubt) Remedy() string {
 	case noDisk:
 		return "start the other nodes, and this one joins them. If most copies are lost, restore a backup with solevip ledger import. " + forget
 	case twoTraces:
-		return fmt.Sprintf("put the former file back, and restart the daemon. If the other nodes run with this file, stop the daemon and move %s away", d.latest)
+		return fmt.Sprintf("restore the previous configuration, and restart the daemon. If the other nodes run with this configuration, stop the daemon and move %s away", d.latest)
 	}
 	return Remedy
 }

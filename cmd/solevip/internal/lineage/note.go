@@ -60,7 +60,7 @@ func (n Note) Write(dir string) error {
 		err = durable.WriteFile(filepath.Join(dir, noteFile), append(b, '\n'))
 	}
 	if err != nil {
-		return fmt.Errorf("note of the ledger that %s belongs to: %w", dir, err)
+		return fmt.Errorf("recording which ledger %s belongs to: %w", dir, err)
 	}
 	return nil
 }
@@ -100,8 +100,8 @@ func (n Note) Foreign(node string, r arbiter.Record) bool {
 // Why a ledger doesn't descend from a node's.
 var (
 	errEmpty     = errors.New("is empty")
-	errOriginal  = errors.New("was not imported from this node's")
-	errUnrelated = errors.New("was imported from another cluster's")
+	errOriginal  = errors.New("was not imported from this node's ledger")
+	errUnrelated = errors.New("was imported from another cluster's ledger")
 	errOlder     = errors.New("comes from an export that is older than this node's ledger")
 )
 

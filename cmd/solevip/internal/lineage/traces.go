@@ -63,10 +63,10 @@ func setAside(dir string, names ...string) (string, error) {
 			continue
 		}
 		if err := os.MkdirAll(former, 0o700); err != nil {
-			return moved, fmt.Errorf("former ledger: %w", err)
+			return moved, fmt.Errorf("moving the previous ledger aside: %w", err)
 		}
 		if err := os.Rename(filepath.Join(dir, name), filepath.Join(former, name)); err != nil {
-			return moved, fmt.Errorf("former ledger: %w", err)
+			return moved, fmt.Errorf("moving the previous ledger aside: %w", err)
 		}
 		moved = former
 	}

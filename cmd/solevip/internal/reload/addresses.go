@@ -83,21 +83,21 @@ func (t *addressChange) problem(file, what, hint string) config.Problem {
 
 // judge returns the zero problem when the node answers at its new address.
 func (t *addressChange) judge(file string) (_ config.Problem, refuses bool) {
-	stays := fmt.Sprintf(", and %s still answers at %v", t.node, t.from)
+	stays := fmt.Sprintf(", and %s still responds at %v", t.node, t.from)
 	switch {
 	case t.after == Greeted:
 		return config.Problem{}, false
 	case t.after == WrongPeer && t.before == Greeted:
-		return t.problem(file, fmt.Sprintf("something else than %s answers at %v", t.node, t.to)+stays, "correct the address"), true
+		return t.problem(file, fmt.Sprintf("a host other than %s responds at %v", t.node, t.to)+stays, "correct the address"), true
 	case t.after == Silent && t.before >= Closed:
-		return t.problem(file, fmt.Sprintf("nothing answers at %v", t.to)+stays,
+		return t.problem(file, fmt.Sprintf("nothing responds at %v", t.to)+stays,
 			fmt.Sprintf("correct it; or add the address on %s, open the firewalls for it, and reload there first", t.node)), true
 	case t.before == Greeted:
 		return t.problem(file, fmt.Sprintf("%s doesn't listen at %v yet", t.node, t.to),
-			fmt.Sprintf("if that is right, put the file on %s and run solevip reload there; else correct it", t.node)), false
+			fmt.Sprintf("if that is right, put the configuration on %s and run solevip reload there; else correct it", t.node)), false
 	}
-	return t.problem(file, fmt.Sprintf("%s answers neither at %v nor at %v", t.node, t.to, t.from),
-		fmt.Sprintf("check the address, and that the daemon of %s runs; solevip doctor says more", t.node)), false
+	return t.problem(file, fmt.Sprintf("%s responds neither at %v nor at %v", t.node, t.to, t.from),
+		fmt.Sprintf("check the address, and that the daemon of %s runs; see solevip doctor", t.node)), false
 }
 
 // losesAllPeers reports whether the current file reaches another node and the next file reaches
@@ -120,8 +120,8 @@ func splitBrainWarnings(file, node string, is, next config.Config) (all config.E
 		if g.Protection == config.ProtectVRRP && g.MayHold(node) && changesSender(old[g.Name], g) {
 			all = append(all, config.Problem{
 				Code: problem.FileDoubtful, Group: g.Name,
-				File: file, Key: "groups." + g.Name, What: "the address of a member's unicast adverts changes, and members with different files all become active",
-				Hint: "stop the backups' daemons, reload the active member, then start the backups with this file",
+				File: file, Key: "groups." + g.Name, What: "the address of a member's unicast adverts changes, and members with different configurations all become active",
+				Hint: "stop the backups' daemons, reload the active member, then start the backups with this configuration",
 			})
 		}
 	}

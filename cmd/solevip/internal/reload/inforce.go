@@ -66,7 +66,7 @@ func (is InForce) TooSlow(file, node string, next config.Config) config.Errors {
 	}
 	return config.Errors{{
 		Code: problem.FileCannotReload, File: file, Key: "groups", Section: "groups",
-		What: fmt.Sprintf("a reload with %d groups takes about %v here, and what is up lasts only %v without the daemon", groups, needs.Round(100*time.Millisecond), has),
+		What: fmt.Sprintf("a reload with %d groups takes about %v here, and the VIPs stay up for only %v without the daemon", groups, needs.Round(100*time.Millisecond), has),
 		Hint: fmt.Sprintf("restart the daemon, or move its groups away first with solevip node standby %s; a longer ledger.ttl allows later reloads", node),
 	}}
 }

@@ -91,7 +91,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 		return c, context.Cause(ctx)
 	}
 	if r.replaced {
-		return c, &api.Error{What: "another reload is being put into force at this moment", Hint: "if the file was changed since, ask again"}
+		return c, &api.Error{What: "another reload is in progress", Hint: "if the configuration has changed since, reload again"}
 	}
 	app.NotifySystemd(r.log, sd.SdNotifyReloading+"\n"+sd.SdNotifyMonotonicUsec())
 	found, err := r.check(ctx)
@@ -117,7 +117,7 @@ func (r *Reloader) Reload(ctx context.Context) (api.Configuration, error) {
 	}
 	LogRefused(r.log, refused)
 	if err != nil {
-		r.log.Warn("not reloaded", "reason", err)
+		r.log.Warn("configuration not reloaded", "reason", err)
 	}
 	app.NotifySystemd(r.log, sd.SdNotifyReady)
 	return c, err
@@ -156,7 +156,7 @@ func (r *Reloader) check(ctx context.Context) (checkOutput, error) {
 		lines := strings.Split(says, "\n")
 		return checkOutput{refusals: r.source.truncate(lines, 0)}, nil
 	case unread != nil:
-		return checkOutput{}, fmt.Errorf("solevip check gave no answer that can be read: %w", unread)
+		return checkOutput{}, fmt.Errorf("can't parse the output of solevip check: %w", unread)
 	}
 	more := slices.DeleteFunc(perm.ExposedPaths(r.flags, proc.Me()), func(p config.Problem) bool { return perm.Contains(found.mistakes, p) })
 	// The check command doesn't look at the state directory, and older releases check no
@@ -170,7 +170,7 @@ func (r *Reloader) check(ctx context.Context) (checkOutput, error) {
 		found.refusals = append(found.refusals, fmt.Sprintf("%s knows version %d of the ledger, and version %d is in force: install the newer release again", self, knows, is))
 	}
 	if !found.ok && len(found.refusals) == 0 {
-		found.refusals = []string{"solevip check refuses it"}
+		found.refusals = []string{"solevip check rejects the configuration"}
 	}
 	found.refusals = r.source.truncate(found.refusals, found.more)
 	return found, nil
@@ -185,7 +185,7 @@ func (r *Reloader) leave(ctx context.Context, keep []string) error {
 		select {
 		case <-time.After(settlePause):
 		case <-ctx.Done():
-			return &api.Error{What: "another request of an operator is still running", Hint: "ask again when it is over"}
+			return &api.Error{What: "another operator command is still running", Hint: "try again when that command has finished"}
 		}
 	}
 	defer r.requests.Unlock()
@@ -199,7 +199,7 @@ func (r *Reloader) Wrap(h http.Handler) http.Handler {
 		if req.Method == http.MethodPost && req.URL.Path != api.ReloadPath {
 			if !r.requests.TryRLock() {
 				w.WriteHeader(http.StatusConflict)
-				_ = json.NewEncoder(w).Encode(api.Error{What: "the daemon is being reloaded, and did not do this", Hint: "ask again in a moment"})
+				_ = json.NewEncoder(w).Encode(api.Error{What: "the daemon is being reloaded, and did not run the command", Hint: "try again in a moment"})
 				return
 			}
 			defer r.requests.RUnlock()

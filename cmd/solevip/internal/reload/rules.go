@@ -53,7 +53,7 @@ func groupsOf(c config.Config) map[string]config.Group {
 	return byName
 }
 
-const restartAllHint = "stop the daemons of all nodes, then start them with the new file"
+const restartAllHint = "stop the daemons of all nodes, then start them with the new configuration"
 
 func sortByKey(all config.Errors) config.Errors {
 	slices.SortFunc(all, func(a, b config.Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.What, b.What)) })
@@ -74,7 +74,7 @@ func unrecordedMoves(file string, is, next config.Config, node string) (all conf
 			all = append(all, config.Problem{
 				Code: problem.FileCannotReload, Group: m.to,
 				File: file, Key: "groups." + m.to, Hint: "upgrade every node first, see solevip doctor; or " + restartAllHint,
-				What: fmt.Sprintf("has %s, which was in group %s: a node with the former file could have it up as well", m.address, m.from),
+				What: fmt.Sprintf("has %s, which was in group %s: a node with the previous configuration could have that VIP up as well", m.address, m.from),
 			})
 		}
 	}
@@ -86,12 +86,12 @@ func unrecordedMoves(file string, is, next config.Config, node string) (all conf
 func releasedGroups(file string, is, next config.Config, node string, held []string) (all config.Errors) {
 	stay, coming := slices.Sorted(slices.Values(KeptGroups(is, next, node))), groupsOf(next)
 	for _, name := range held {
-		what := "is not " + node + "'s any more, and is up here"
+		what := "no longer has " + node + " as a member, but is still up on this node"
 		if coming[name].MayHold(node) {
-			what = "has another group's address, or the other way round, and is up here"
+			what = "exchanges a VIP with another group, and is up on this node"
 		}
 		if _, stays := slices.BinarySearch(stay, name); !stays {
-			all = append(all, config.Problem{Code: problem.FileCannotReload, Group: name, File: file, Key: "groups." + name, What: what, Hint: "solevip reload hands it over first"})
+			all = append(all, config.Problem{Code: problem.FileCannotReload, Group: name, File: file, Key: "groups." + name, What: what, Hint: "solevip reload switches the group over first"})
 		}
 	}
 	return all

@@ -197,15 +197,15 @@ func (s *Source) Attach(ctx context.Context, o *daemon.Options, end context.Canc
 	o.File, o.Trial = s.configuration(), s.isTrial()
 	o.Ready = func() {
 		if err := s.commit(); err != nil {
-			o.Log.Warn("can't save a copy of the file in force: no reload until that works", "error", err)
+			o.Log.Warn("can't save a copy of the running configuration; reloads are refused until that works", "error", err)
 		}
 		app.NotifySystemd(o.Log, sd.SdNotifyReady)
 		if s.received.Stopped {
-			end(errors.New("terminated while it was reloaded"))
+			end(errors.New("terminated during a reload"))
 		}
 	}
 	o.Leaves = func(why error) { // if the cleanup is slow, exec anyway
-		time.AfterFunc(o.TTL/8, func() { o.Log.Error("not replaced", "error", s.Exec(ctx, why)) })
+		time.AfterFunc(o.TTL/8, func() { o.Log.Error("could not start the new daemon process", "error", s.Exec(ctx, why)) })
 	}
 }
 
@@ -229,8 +229,8 @@ func (s *Source) ensureSaved() error {
 		return nil
 	}
 	if err := s.save(); err != nil {
-		return &api.Error{What: fmt.Sprintf("can't save a copy of the file in force, so the next process could not go back to it: %v", err),
-			Hint: fmt.Sprintf("nothing has changed; make room in %s, or make it writable, and ask again", filepath.Dir(s.copy))}
+		return &api.Error{What: fmt.Sprintf("can't save a copy of the running configuration, so a failed reload could not be rolled back: %v", err),
+			Hint: fmt.Sprintf("nothing has changed; make room in %s, or make it writable, and try again", filepath.Dir(s.copy))}
 	}
 	return nil
 }
@@ -292,7 +292,7 @@ func (s *Source) Exec(ctx context.Context, err error) error {
 // LogRefused logs what is wrong with a file.
 func LogRefused(log *slog.Logger, mistakes []string) {
 	for _, line := range mistakes {
-		log.Error("the file is not put into force, and all goes on as before", "mistake", line)
+		log.Error("new configuration rejected; the previous configuration stays in effect", "mistake", line)
 	}
 }
 

@@ -47,9 +47,9 @@ func expiry(section string, t config.TLS) cert.End {
 	}
 	pair, err := input.KeyPair(t.Cert, t.Key)
 	if err != nil {
-		return cert.End{}.Faulty(fmt.Sprintf("etcd can't be shown the node's certificate: %v", err), "put both files there anew")
+		return cert.End{}.Faulty(fmt.Sprintf("can't load this node's client certificate for etcd: %v", err), "install the certificate and its key again")
 	}
-	return cert.End{Of: "the certificate " + t.Cert, At: pair.Leaf.NotAfter, Remedy: "renew it where it was made, and put both files there: no restart is needed"}
+	return cert.End{Of: "the certificate " + t.Cert, At: pair.Leaf.NotAfter, Remedy: "have the issuer renew the certificate, and install it with its key: no restart is needed"}
 }
 
 // Warning returns an error if a certificate is unusable or expires soon.

@@ -75,11 +75,11 @@ func (s *Store) Files(section string, t config.TLS) config.TLS {
 		}
 		*path = filepath.Join(s.env.Paths.RunDir, "in-force."+section+"."+suffix)
 		if err := os.WriteFile(*path, text, 0o600); err != nil {
-			s.env.Log.Error("a former certificate is not restored", "error", err)
+			s.env.Log.Error("could not restore the previous certificate", "error", err)
 			return t
 		}
 	}
-	s.env.Degrade(problem.PartMissing, "the daemon uses the files of "+section+" as they were", unusable)
+	s.env.Degrade(problem.PartMissing, "the daemon keeps using the certificate files of "+section+" that it loaded earlier", unusable)
 	return was
 }
 

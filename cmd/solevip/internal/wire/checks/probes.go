@@ -51,7 +51,7 @@ func groupProbe(node, group string, c config.Check) (health.Probe, error) {
 	case c.ARP != nil:
 		return health.ARP{Address: c.ARP.Address, Interface: c.ARP.Interface}, nil
 	}
-	return nil, errors.New("it has no kind") // Package config refuses such a check.
+	return nil, errors.New("the check has no kind") // Package config refuses such a check.
 }
 
 // serverProbe builds the probe of a real server's check.

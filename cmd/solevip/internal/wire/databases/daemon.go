@@ -99,12 +99,12 @@ func (b *Builder) Serve(ctx context.Context) (daemon.Copies, error) {
 	at := netip.AddrPortFrom(self.Address, b.env.Conf.Cluster.CopyPort)
 	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at.String())
 	if err != nil {
-		b.env.Degrade(problem.CopiesNotServed, "other nodes get no copy of the databases on "+b.env.Node, err)
+		b.env.Degrade(problem.CopiesNotServed, "other nodes can't take a base backup from "+b.env.Node, err)
 		return s, nil
 	}
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(ln) }()
-	b.env.OnStop("copies of databases", func() error {
+	b.env.OnStop("base backup server", func() error {
 		err := s.Close()
 		if served := <-done; err == nil {
 			err = served

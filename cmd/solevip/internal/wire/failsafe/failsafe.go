@@ -56,7 +56,7 @@ func Start(env *startup.Env, store *certs.Store, o *daemon.Options, asked func()
 	}
 	p := &Port{env: env, log: env.Log.With("component", "failsafe"), asked: asked, attached: make(chan struct{})}
 	p.client, p.server = promise.NewClient(opt), promise.NewServer(opt, p.answer)
-	env.OnStop("connections to the heirs", func() error { p.client.Close(); return nil })
+	env.OnStop("failsafe connections", func() error { p.client.Close(); return nil })
 	o.AskHeir = p.client.Ask
 	for _, heir := range conf.Heirs(env.Node) {
 		p.probers = append(p.probers, &prober{heir: heir, ttl: conf.Timing.TTL, log: p.log, probe: func(ctx context.Context) api.Problem {
@@ -136,7 +136,7 @@ func (p *Port) listen(ctx context.Context) {
 		}
 		closed := api.Problem{
 			Code:   problem.FailsafeNotServed,
-			What:   fmt.Sprintf("%s can't listen at %v (%s), so the other members' groups would stop with the ledger", p.env.Node, at, wire.Explain(err).What),
+			What:   fmt.Sprintf("%s can't listen at %v (%s), so the other members' groups would stop if the quorum were lost", p.env.Node, at, wire.Explain(err).What),
 			Remedy: "free the port, or correct cluster.port or the node's address; the daemon keeps trying",
 		}
 		if p.closed.Swap(&closed) == nil {

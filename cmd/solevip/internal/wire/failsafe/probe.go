@@ -52,7 +52,7 @@ func probe(ctx context.Context, c *promise.Client, conf config.Config, node, hei
 	cause := wire.Explain(err)
 	p := api.Problem{
 		Code: problem.HeirUnreachable, Node: heir,
-		What:   fmt.Sprintf("%s can't ask %s at %v for a promise (%s), so its groups would stop with the ledger", node, heir, address(conf, heir), cause.What),
+		What:   fmt.Sprintf("%s can't reach %s at %v for failsafe mode (%s), so its groups would stop if the quorum were lost", node, heir, address(conf, heir), cause.What),
 		Remedy: fmt.Sprintf("let TCP port %d through between the members", conf.Cluster.Port),
 	}
 	const sameKey = "give ledger.failsafe the same value on all members"
@@ -64,7 +64,7 @@ func probe(ctx context.Context, c *promise.Client, conf config.Config, node, hei
 	case errors.Is(err, syscall.ECONNREFUSED):
 		p.Remedy += ", and " + sameKey
 	case ctx.Err() == nil && (op == nil || op.Op != "dial"):
-		p.Remedy = "compare the addresses and certificates in the files of both nodes"
+		p.Remedy = "compare the addresses and certificates in the configurations of both nodes"
 	}
 	return p
 }

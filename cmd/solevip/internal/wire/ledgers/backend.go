@@ -111,7 +111,7 @@ func (b *backend) etcdOptions() etcd.Options {
 func (b *backend) openEtcd(ctx context.Context) (daemon.Arbiter, error) {
 	l, err := etcd.Open(ctx, b.etcdOptions())
 	if err != nil {
-		return nil, hint.With(fmt.Errorf("ledger: %w", err), "see ledger.etcd in the file")
+		return nil, hint.With(fmt.Errorf("ledger: %w", err), "see ledger.etcd in the configuration")
 	}
 	b.env.OnStop("ledger", l.Close)
 	return etcdLedger{l}, nil
@@ -121,7 +121,7 @@ func (b *backend) remoteOptions() (remote.Options, error) {
 	own, err := b.certs.Load(certs.Ledger, b.env.Conf.Ledger.TLS)
 	if err != nil {
 		return remote.Options{}, hint.With(fmt.Errorf("ledger: %w", err),
-			fmt.Sprintf("whoever runs the arbiters makes the files with solevip cert issue --cluster %s %s", b.env.Conf.Cluster.Name, b.env.Node))
+			fmt.Sprintf("the operator of the arbiters makes the files with solevip cert issue --cluster %s %s", b.env.Conf.Cluster.Name, b.env.Node))
 	}
 	return remote.Options{
 		Cluster: b.env.Conf.Cluster.Name, Node: b.env.Node, Arbiters: b.env.Conf.Ledger.Arbiters, TLS: own, TTL: b.env.Conf.Timing.TTL,
@@ -137,7 +137,7 @@ func (b *backend) openRemote() (daemon.Arbiter, error) {
 	}
 	l, err := remote.Open(o)
 	if err != nil {
-		return nil, hint.With(err, "see ledger.arbiters and ledger.tls in the file")
+		return nil, hint.With(err, "see ledger.arbiters and ledger.tls in the configuration")
 	}
 	b.env.OnStop("ledger", l.Close)
 	return remoteLedger{l}, nil

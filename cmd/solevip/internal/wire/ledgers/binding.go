@@ -66,7 +66,7 @@ func (b *Binding) open(ctx context.Context, o *daemon.Options, fail context.Canc
 		o.Backend = b.place.Backend
 	}
 	if b.note, err = lineage.Read(b.env.Paths.StateDir); err != nil {
-		b.log.Warn("the note of this node's ledger is not used; the ledger's own files say which one it is", "error", err)
+		b.log.Warn("can't read which ledger this node belongs to; using the ledger's own files to find out", "error", err)
 	}
 	if next := b.note.Next; next != nil && next.Place == b.place && next.Addresses == b.addresses {
 		err = b.join(*next)
@@ -120,7 +120,7 @@ func (b *Binding) decide(ctx context.Context) error {
 	refused := &refusedLedger{node: b.env.Node, doubt: b.doubt}
 	refused.setCause(why)
 	b.ledger = refused
-	b.log.Error("this node takes no group and fences nobody", "why", refused.what(), "remedy", b.doubt.Remedy())
+	b.log.Error("this node will not hold groups or fence other nodes", "why", refused.what(), "remedy", b.doubt.Remedy())
 	return os.WriteFile(b.env.Paths.Refusal(), nil, 0o644)
 }
 
@@ -183,7 +183,7 @@ func (b *Binding) warnMismatch(why error) {
 	}
 	what := fmt.Sprintf("%s belongs to another ledger than the one at %s, which %v", b.env.Paths.StateDir, b.addresses, why)
 	if b.mismatch.Swap(&api.Problem{Code: problem.OtherLedger, What: what, Remedy: lineage.Remedy}) == nil {
-		b.log.Error("this node takes no group and fences nobody", "why", what, "remedy", lineage.Remedy)
+		b.log.Error("this node will not hold groups or fence other nodes", "why", what, "remedy", lineage.Remedy)
 	}
 }
 
@@ -244,7 +244,7 @@ func (b *Binding) recordLedger(r arbiter.Record) {
 	}
 	if err := next.Write(b.env.Paths.StateDir); err != nil {
 		if !b.unsaved {
-			b.log.Warn("can't note which ledger this node belongs to; make room in the state directory", "error", err)
+			b.log.Warn("can't record which ledger this node belongs to; make room in the state directory", "error", err)
 		}
 		b.unsaved = true
 		return
@@ -270,7 +270,7 @@ func (b *Binding) prepareJoin(ctx context.Context) bool {
 		refused.setCause(why)
 	}
 	if why == nil {
-		b.log.Info("reloading to join the ledger that the file names", "ledger", b.place.String())
+		b.log.Info("reloading to join the ledger that the configuration names", "ledger", b.place.String())
 	}
 	return why == nil
 }

@@ -60,7 +60,7 @@ type importer interface {
 }
 
 // ErrSameLedger means that a sealed export would be imported into the ledger that it came from.
-var ErrSameLedger = errors.New("the file names the sealed ledger itself")
+var ErrSameLedger = errors.New("the configuration names the sealed ledger itself")
 
 // Import writes a record into the ledger on etcd or at remote arbiters, and returns the result.
 func Import(ctx context.Context, conf config.Config, node string, r arbiter.Record) (now arbiter.Record, err error) {

@@ -25,11 +25,11 @@ var _ daemon.Tended = (*refusedLedger)(nil)
 func (l *refusedLedger) setCause(why error) { l.cause.Store(&why) }
 
 func (l *refusedLedger) what() string {
-	return fmt.Sprintf("%s. The file's ledger %v", l.doubt.What(), *l.cause.Load())
+	return fmt.Sprintf("%s. The configured ledger %v", l.doubt.What(), *l.cause.Load())
 }
 
 func (l *refusedLedger) Status() daemon.LedgerStatus {
-	p := api.Problem{Code: problem.OtherLedger, Node: l.node, What: l.node + " takes no part: " + l.what(), Remedy: l.doubt.Remedy()}
+	p := api.Problem{Code: problem.OtherLedger, Node: l.node, What: l.node + " has not joined the cluster: " + l.what(), Remedy: l.doubt.Remedy()}
 	return daemon.LedgerStatus{Other: l.doubt.Certain(), Problems: []api.Problem{p}}
 }
 

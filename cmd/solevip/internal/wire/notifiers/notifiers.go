@@ -44,7 +44,7 @@ func Start(env *startup.Env, o *daemon.Options) error {
 	}
 	dispatcher := courier.Open(env.Log.With("component", "notify"), routes...)
 	env.OnStop("notifications", func() error {
-		ctx, cancel := context.WithTimeoutCause(context.Background(), startup.StopGrace, fmt.Errorf("%v are over", startup.StopGrace))
+		ctx, cancel := context.WithTimeoutCause(context.Background(), startup.StopGrace, fmt.Errorf("timed out after %v", startup.StopGrace))
 		defer cancel()
 		dispatcher.Close(ctx)
 		return nil
@@ -154,7 +154,7 @@ func fifoRoutes(env *startup.Env, f *config.NotifyFIFO) ([]courier.Route, error)
 		err = chown(f.Path, f.User)
 	}
 	if err != nil {
-		env.Log.Warn("nobody can read notifications", "error", err)
+		env.Log.Warn("the notification FIFO can't be used", "error", err)
 	}
 	if err := superviseReader(env, f); err != nil {
 		return nil, err

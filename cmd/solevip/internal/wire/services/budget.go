@@ -15,7 +15,7 @@ const (
 	longestCall = 10 * time.Second
 )
 
-var errSlow = errors.New("no answer came in time")
+var errSlow = errors.New("timed out")
 
 // budget is the time that a series of calls may still take.
 type budget struct{ left time.Duration }

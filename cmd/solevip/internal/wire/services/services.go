@@ -33,7 +33,7 @@ func Start(env *startup.Env) service.Factory {
 	})
 	env.Go("order of a shutdown", func(ctx context.Context) {
 		order := func(ctx context.Context) error { return unit.OrderShutdown(ctx, log, own) }
-		retry(ctx, log, "systemd was not given the order of a shutdown, so it may stop services before the hand-over", order)
+		retry(ctx, log, "could not set the shutdown order in systemd, so systemd may stop services before the switchover", order)
 	})
 	return func(e service.Env, spec service.Spec) service.Item {
 		switch spec.Kind {
@@ -92,7 +92,7 @@ func Validator(ctx context.Context) func(service.Spec, service.List) []service.F
 			return agent.Check(ctx, spec), nil
 		})
 		if err != nil {
-			return []service.Finding{{What: "it was not checked: " + err.Error(), Remedy: "try again"}}
+			return []service.Finding{{What: "the service was not checked: " + err.Error(), Remedy: "try again"}}
 		}
 		return found
 	}

@@ -105,7 +105,7 @@ func (e *Env) Skip(part string, err error) bool {
 	if err == nil || !e.rolledBack() {
 		return false
 	}
-	e.Degrade(problem.PartMissing, "the daemon does without "+part, err)
+	e.Degrade(problem.PartMissing, "the daemon is running without "+part, err)
 	return true
 }
 
@@ -113,7 +113,7 @@ func (e *Env) Skip(part string, err error) bool {
 func (e *Env) Degrade(code api.Code, effect string, err error) {
 	p := api.Problem{
 		Code: code, Node: e.Node, What: fmt.Sprintf("%s: %v", effect, err),
-		Remedy: "mend it, then", Command: problem.Solevip("reload"), RunOn: e.Node,
+		Remedy: "fix the cause, then", Command: problem.Solevip("reload"), RunOn: e.Node,
 	}
 	e.Log.Error(p.String())
 	e.degraded = append(e.degraded, p)
