@@ -31,7 +31,7 @@ func (c Assign) apply(r Record) (Record, error) {
 		return r, err
 	}
 	if beat := r.Nodes[c.Boot.Node].Beat; beat != c.Seen {
-		return r, refuse(Stale, "%v beat after it was seen at %d (now %d)", c.Boot, c.Seen, beat)
+		return r, refuse(Stale, "%v has renewed its lease in the meantime (renewal %d, now %d)", c.Boot, c.Seen, beat)
 	}
 	if !g.Suspect.IsZero() && !includes(c.Addresses, g.Addresses) {
 		return r, refuse(Unacceptable, "%v may still have %s up", g.Suspect, g.Addresses)

@@ -72,7 +72,7 @@ func (r Record) unavailable(group, from, addresses string) error {
 		return refuse(Elsewhere, "%s is in group %s, %s", which, other, r.Groups[other].inUse())
 	}
 	other := r.Unrecorded(group, from)[0]
-	return refuse(Elsewhere, "the ledger doesn't know yet the addresses of %s, %s", other, r.Groups[other].inUse())
+	return refuse(Elsewhere, "the ledger doesn't know the VIPs of %s yet, %s", other, r.Groups[other].inUse())
 }
 
 // NameOf is the name by which the ledger knows a group: another than its own while some node may

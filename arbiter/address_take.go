@@ -5,7 +5,7 @@ package arbiter
 func (c Take) placed(r Record) (Record, error) {
 	if !r.KnowsAddresses() {
 		if c.Addresses != "" || c.From != "" {
-			return r, refuse(Unacceptable, "the addresses of %s are for version %d of the ledger", c.Group, withAddresses)
+			return r, refuse(Unacceptable, "recording the VIPs of %s needs version %d of the ledger", c.Group, withAddresses)
 		}
 		return r, nil
 	}
@@ -21,9 +21,9 @@ func (c Take) placed(r Record) (Record, error) {
 		case !g.Idle():
 			return r, refuse(Stale, "%s is in use, %s", c.Group, g.inUse())
 		case c.From == c.Group || from.Idle() || Common(from.Addresses, c.Addresses) == "":
-			return r, refuse(Unacceptable, "no node has an address of %s up as %s", c.Group, c.From)
+			return r, refuse(Unacceptable, "no node has a VIP of %s up in group %s", c.Group, c.From)
 		case from.Data.Known() && g.Data.Known():
-			return r, refuse(Unacceptable, "a database is known behind %s, and another one behind %s", c.From, c.Group)
+			return r, refuse(Unacceptable, "groups %s and %s have different databases", c.From, c.Group)
 		}
 	}
 	if err := r.unavailable(c.Group, c.From, c.Addresses); err != nil {

@@ -149,7 +149,7 @@ func (c Cycled) Actor() string { return c.Boot.Node }
 func (c Witness) when() int64 { return c.At }
 
 func (c Witness) String() string {
-	return fmt.Sprintf("witness by %v: %v is off after beat %d", c.Boot, c.Target, c.Seen)
+	return fmt.Sprintf("witness by %v: %v is off after renewal %d", c.Boot, c.Target, c.Seen)
 }
 
 func (c Cycle) String() string {
@@ -175,13 +175,13 @@ func (c Witness) apply(r Record) (Record, error) {
 	involved := slices.ContainsFunc(slices.Collect(maps.Values(r.Groups)), func(g Group) bool { return ended(g.Holder) || ended(g.Suspect) })
 	switch {
 	case node == c.Boot.Node:
-		return r, refuse(Unacceptable, "%s can't witness its own death", node)
+		return r, refuse(Unacceptable, "%s can't confirm that it is powered off itself", node)
 	case c.Target.IsZero() || n.Boot != c.Target:
 		return r, refuse(Stale, "%v is not the newest boot of %s (%v is)", c.Target, node, n.Boot)
 	case n.Beat != c.Seen:
-		return r, refuse(Stale, "%v beat after it was seen at %d (now %d): it is alive", c.Target, c.Seen, n.Beat)
+		return r, refuse(Stale, "%v is still running: it has just renewed its lease (renewal %d, now %d)", c.Target, c.Seen, n.Beat)
 	case !involved:
-		return r, refuse(Stale, "no group waits for a boot of %s", node)
+		return r, refuse(Stale, "no group is waiting for %s to be fenced", node)
 	}
 	f := Fence{Target: c.Target, By: c.Boot, State: FenceOff, Method: c.Method, Outcome: "off", Evidence: PowerOffVerified, Detail: c.Detail, At: c.At}
 	if cut {
@@ -230,13 +230,13 @@ func (c Cycle) allowed(r Record) error {
 	case !r.Current(c.Target):
 		return refuse(Stale, "%v is not the running boot of %s", c.Target, node)
 	case !stranded || suspect != c.Suspect:
-		return refuse(Stale, "no database waits for %v", c.Suspect)
+		return refuse(Stale, "no database is waiting for %v to be fenced", c.Suspect)
 	case r.Involves(c.Target):
 		return refuse(Unacceptable, "%v holds a group, or may have one up", c.Target)
 	case r.Maintenance.On:
-		return refuse(Unacceptable, "a maintenance suspends fencing")
+		return refuse(Unacceptable, "fencing is paused for maintenance")
 	case r.Nodes[node].Standby != "":
-		return refuse(Unacceptable, "%s is on standby", node)
+		return refuse(Unacceptable, "%s is out of service", node)
 	case r.RunsOrdinary(node):
 		return refuse(Unacceptable, "%s has a detached database server, which may have clients", node)
 	}

@@ -91,24 +91,24 @@ func (d Data) mayWrite(group, node, life string) error {
 	switch {
 	case d.Writer == "" && d.Former != "":
 		return problem.Problem{
-			Code: problem.WriterUnknown, What: "the ledger comes from a backup, by which " + d.Former + " wrote last, and others may have written since",
+			Code: problem.WriterUnknown, What: "the ledger was restored from a backup in which " + d.Former + " was the primary, but another node may have been promoted since",
 			Remedy: "name the node with the newest data: solevip db accept-loss " + group + " --to NODE --reason TEXT",
 		}
 	case d.Writer == "":
 		// It is no Command: on the wrong node it names an empty database.
-		return problem.Problem{Code: problem.NotSetUp, What: "nobody said yet which node has the data", Remedy: "on that node: " + problem.Solevip("db", "init", group)}
+		return problem.Problem{Code: problem.NotSetUp, What: "no primary has been chosen yet", Remedy: "on the node that has the data, run: " + problem.Solevip("db", "init", group)}
 	case d.Writer == node:
 		return nil
 	case d.IsDetached():
 		return d.errDetached()
 	case d.Partner != node:
-		return problem.Problem{Code: problem.MayLackWrites, Node: node, What: d.Writer + " wrote last, and " + node + " may lack writes"}
+		return problem.Problem{Code: problem.MayLackWrites, Node: node, What: node + " is not the synchronous standby, and may be missing transactions from " + d.Writer}
 	case life == "":
-		return problem.Problem{Code: problem.ServerDown, Node: node, What: "the database server of " + node + " is not up"}
+		return problem.Problem{Code: problem.ServerDown, Node: node, What: "the database server on " + node + " is not up"}
 	case d.Life != life:
 		return problem.Problem{
 			Code: problem.MayLackWrites, Node: node,
-			What: fmt.Sprintf("the database server of %s has restarted, and may have lost writes that it acknowledged; %s wrote last", node, d.Writer),
+			What: fmt.Sprintf("the database server on %s has restarted, and may have lost transactions that it acknowledged to the primary %s", node, d.Writer),
 		}
 	}
 	return nil

@@ -65,15 +65,15 @@ func (c Pair) Actor() string { return c.Boot.Node }
 func (c Alone) Actor() string { return c.Boot.Node }
 
 func (c Open) String() string {
-	return fmt.Sprintf("open the database of %s on %v epoch %d life %s", c.Group, c.Boot, c.Epoch, c.Life)
+	return fmt.Sprintf("promote the database of %s on %v epoch %d run %s", c.Group, c.Boot, c.Epoch, c.Life)
 }
 
 func (c Pair) String() string {
-	return fmt.Sprintf("pair the database of %s on %v epoch %d with %s life %s", c.Group, c.Boot, c.Epoch, c.Partner, c.Life)
+	return fmt.Sprintf("set the synchronous standby of %s on %v epoch %d to %s run %s", c.Group, c.Boot, c.Epoch, c.Partner, c.Life)
 }
 
 func (c Alone) String() string {
-	return fmt.Sprintf("the database of %s on %v epoch %d goes on alone", c.Group, c.Boot, c.Epoch)
+	return fmt.Sprintf("the database of %s on %v epoch %d continues without a synchronous standby", c.Group, c.Boot, c.Epoch)
 }
 
 func (c Open) apply(r Record) (Record, error) {
@@ -94,7 +94,7 @@ func (c Open) apply(r Record) (Record, error) {
 	case g.Protection != ProtectFence:
 		return r, refuse(Unacceptable, "%s is held under protection %s, and a database needs %s", c.Group, g.Protection, ProtectFence)
 	case c.Seen != 0 && d.Epoch == c.Epoch && d.Partner != "" && d.Serial > c.Seen+1: // one change may be a [Pair] whose answer was lost
-		return r, refuse(Stale, "%s became the partner of %s after this was proposed (%d, now %d)", d.Partner, c.Group, c.Seen, d.Serial)
+		return r, refuse(Stale, "%s became the synchronous standby of %s after this was proposed (%d, now %d)", d.Partner, c.Group, c.Seen, d.Serial)
 	}
 	if err := g.writable(c.Group, c.Boot, c.Life); err != nil {
 		return r, err
@@ -116,7 +116,7 @@ func (c Open) apply(r Record) (Record, error) {
 func writes(r Record, b Boot, group string, epoch uint64) (Group, error) {
 	g, err := holds(r, b, group, epoch)
 	if err == nil && !g.Writes() {
-		err = refuse(NotYours, "%v did not open the database of %s at epoch %d", b, group, epoch)
+		err = refuse(NotYours, "%v did not promote the database of %s at epoch %d", b, group, epoch)
 	}
 	return g, err
 }
@@ -136,15 +136,15 @@ func (c Pair) apply(r Record) (Record, error) {
 	case checkLife(c.Life) != nil:
 		return r, checkLife(c.Life)
 	case g.Data.IsDetached() || g.Data.IsOrdinary(c.Partner):
-		return r, refuse(Unacceptable, "the database server of %s is detached", c.Partner)
+		return r, refuse(Unacceptable, "the database server on %s is detached", c.Partner)
 	case c.Partner == c.Boot.Node:
-		return r, refuse(Unacceptable, "%s can't be its own partner", c.Partner)
+		return r, refuse(Unacceptable, "%s can't be its own synchronous standby", c.Partner)
 	case n.Boot.IsZero() || n.Fenced:
 		return r, refuse(Unacceptable, "%s is not a running node of this cluster", c.Partner)
 	case told.Life != c.Life:
-		return r, refuse(Stale, "the database server of %s has the run id %q, not %q", c.Partner, told.Life, c.Life)
+		return r, refuse(Stale, "the database server on %s has the run id %q, not %q", c.Partner, told.Life, c.Life)
 	case !g.Data.Trusts(c.Partner, told.Copy):
-		return r, refuse(Incomplete, "the copy of %s on %s is not trusted", c.Group, c.Partner)
+		return r, refuse(Incomplete, "the data of %s on %s is not known to be complete", c.Group, c.Partner)
 	}
 	g.Data.Partner, g.Data.Life = c.Partner, c.Life
 	g.Data.Serial++
@@ -161,7 +161,7 @@ func (c Alone) apply(r Record) (Record, error) {
 	}
 	// One change may be a [Pair] whose answer was lost, and which this is meant to undo.
 	if !c.Gap && c.Seen != 0 && g.Data.Partner != "" && g.Data.Serial > c.Seen+1 {
-		return r, refuse(Stale, "%s became the partner of %s after this was proposed (%d, now %d)", g.Data.Partner, c.Group, c.Seen, g.Data.Serial)
+		return r, refuse(Stale, "%s became the synchronous standby of %s after this was proposed (%d, now %d)", g.Data.Partner, c.Group, c.Seen, g.Data.Serial)
 	}
 	if c.Gap {
 		g.Data.Copies = g.Data.onlyOf(c.Boot.Node)

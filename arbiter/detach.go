@@ -107,7 +107,7 @@ func (c Detach) detached(g Group) (Data, error) {
 	case d.IsDetached():
 		return d, nil
 	case g.Next != "" || !g.Holder.IsZero() && !g.Writes():
-		return d, refuse(Busy, "%s is changing hands", c.Group)
+		return d, refuse(Busy, "a switchover or failover of %s is in progress", c.Group)
 	}
 	d.DetachedBy, d.Partner, d.Life = Brief(c.Operator), "", ""
 	return d, nil

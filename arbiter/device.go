@@ -40,7 +40,7 @@ func (c Identify) apply(r Record) (Record, error) {
 	case c.Target == "" || c.Device == "" || c.Identity == "" || c.Operator == "":
 		return r, refuse(Unacceptable, "an identity needs a node, a device, the device's answer, and an operator")
 	case c.Target == c.Node:
-		return r, refuse(Unacceptable, "%s can't vouch for its own fence devices", c.Node)
+		return r, refuse(Unacceptable, "%s can't verify its own fence devices", c.Node)
 	case was != c.Was:
 		return r, refuse(Stale, "%s of %s is recorded as %q, not as %q", c.Device, c.Target, was, c.Was)
 	}

@@ -24,7 +24,7 @@ func (c Entrust) String() string {
 	if c.To == "" {
 		return fmt.Sprintf("forget the database of %s epoch %d for %s", c.Group, c.Epoch, c.Operator)
 	}
-	return fmt.Sprintf("entrust the database of %s epoch %d to %s for %s", c.Group, c.Epoch, c.To, c.Operator)
+	return fmt.Sprintf("assign the primary of %s epoch %d to %s for %s", c.Group, c.Epoch, c.To, c.Operator)
 }
 
 func (c Entrust) apply(r Record) (Record, error) {
@@ -32,7 +32,7 @@ func (c Entrust) apply(r Record) (Record, error) {
 	to := r.Nodes[c.To]
 	switch {
 	case c.Group == "" || c.Operator == "" || c.Reason == "":
-		return r, refuse(Unacceptable, "naming the node with a group's data needs an operator and a reason")
+		return r, refuse(Unacceptable, "choosing the primary needs an operator and a reason")
 	case g.Epoch != c.Epoch:
 		return r, refuse(Stale, "%s is at epoch %d, not %d", c.Group, g.Epoch, c.Epoch)
 	case c.To != "" && to.Boot.IsZero():
@@ -40,7 +40,7 @@ func (c Entrust) apply(r Record) (Record, error) {
 	case g.Data.IsDetached() && c.To != "": // nothing would close the server that is writable
 		return r, refuse(Unacceptable, "%v", g.Data.errDetached())
 	case g.Writes() && !g.Data.IsDetached():
-		return r, refuse(Busy, "%s holds %s and writes to its database; if it is certainly off: solevip fence confirm %s", g.Holder.Node, c.Group, g.Holder.Node)
+		return r, refuse(Busy, "%s is still the primary of %s; if that node is certainly powered off: solevip fence confirm %s", g.Holder.Node, c.Group, g.Holder.Node)
 	}
 	was := g.Data
 	g.Data = Data{Writer: c.To, Serial: was.Serial + 1, Entrusted: Brief(c.Operator + ": " + c.Reason), At: c.At, Ordinary: was.Ordinary}

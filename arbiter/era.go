@@ -59,7 +59,7 @@ func (r Record) AbsenceProblem() problem.Problem {
 		return problem.Problem{}
 	}
 	return problem.Problem{
-		Code: problem.NodeNotJoined, Node: node, What: node + " has not joined this ledger, and may still act in the former one",
-		Remedy: "restart its daemon with this file; if it has no power", Command: problem.Solevip("fence", "confirm", node),
+		Code: problem.NodeNotJoined, Node: node, What: node + " has not joined the new ledger, and may still be using the previous one",
+		Remedy: "restart its daemon with the new configuration; if the node is powered off", Command: problem.Solevip("fence", "confirm", node),
 	}
 }

@@ -53,7 +53,7 @@ type Succeed struct {
 func (c Succeed) Actor() string { return c.Boot.Node }
 
 func (c Succeed) String() string {
-	return fmt.Sprintf("%v answers for former daemons of %s in %s", c.Boot, c.Boot.Node, strings.Join(c.Groups, " "))
+	return fmt.Sprintf("%v takes responsibility for previous daemons of %s in %s", c.Boot, c.Boot.Node, strings.Join(c.Groups, " "))
 }
 
 func (c Succeed) apply(r Record) (Record, error) {
@@ -66,7 +66,7 @@ func (c Succeed) apply(r Record) (Record, error) {
 	for _, name := range c.Groups {
 		g := r.Groups[name]
 		if !c.Boot.Follows(g.Suspect) {
-			return r, refuse(Stale, "%v can't answer for %v, the suspect of %s", c.Boot, g.Suspect, name)
+			return r, refuse(Stale, "%v can't confirm the stop of %v, the previous holder of %s", c.Boot, g.Suspect, name)
 		}
 		next[name] = g.withSuspect(c.Boot)
 	}

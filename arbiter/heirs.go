@@ -94,7 +94,7 @@ func (r Record) AwaitsHeir(g Group) bool {
 func (c Clear) lapse(r Record) (Record, error) {
 	switch g := r.Groups[c.Group]; {
 	case g.Epoch != c.Epoch || g.Suspect != c.Suspect || !r.AwaitsHeir(g):
-		return r, refuse(Stale, "%s does not wait for an heir of %v", c.Group, c.Suspect)
+		return r, refuse(Stale, "%s is not waiting for a successor of %v", c.Group, c.Suspect)
 	case g.Promise.Heirs.Exclude(c.Boot.Node):
 		return r, noHeir(c.Boot.Node, g.Promise.Heirs)
 	default:
@@ -104,7 +104,7 @@ func (c Clear) lapse(r Record) (Record, error) {
 }
 
 func noHeir(node string, heirs Heirs) error {
-	return refuse(Unacceptable, "the holder may go on without the ledger, and only %s can know when it stops, not %s", strings.Join(heirs.Names(), " or "), node)
+	return refuse(Unacceptable, "the holder may still be serving in failsafe mode, so only %s can take over, not %s", strings.Join(heirs.Names(), " or "), node)
 }
 
 // restoredPromise is what each group waits for in a ledger that is built on this backup.

@@ -103,7 +103,7 @@ func (r Record) coveredBy(next Record) error {
 		movedOn := is.Epoch >= was.Epoch+2*restoreLeap // a later ledger has dealt with the holder
 		suspected := was.Idle() || is.Suspect.Node != "" && (is.Suspect.Node == was.Holder.Node || is.Suspect.Node == was.Suspect.Node)
 		if was.Epoch > 0 && !movedOn && (is.Epoch < was.Epoch+restoreLeap || !suspected) {
-			return refuse(Stale, "the export lacks what this ledger knows of %s at epoch %d: make a new one with solevip ledger export --seal", name, was.Epoch)
+			return refuse(Stale, "the export is older than this ledger, which has %s at epoch %d: export again with solevip ledger export --seal", name, was.Epoch)
 		}
 	}
 	return nil

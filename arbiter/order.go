@@ -52,13 +52,13 @@ func (c Order) apply(r Record) (Record, error) {
 	case c.Target.IsZero() || n.Boot != c.Target:
 		return r, refuse(Stale, "%v is not the newest boot of %s (%v is)", c.Target, c.Target.Node, n.Boot)
 	case n.Fenced && !c.Force:
-		return r, refuse(FencedBoot, "%v was declared dead before", c.Target)
+		return r, refuse(FencedBoot, "%v is already fenced", c.Target)
 	case !c.Force && n.Beat != c.Seen && len(r.HeldBy(c.Target)) > 0:
-		return r, refuse(Stale, "%v holds a group and beat after it was seen at %d (now %d): it is healthy", c.Target, c.Seen, n.Beat)
+		return r, refuse(Stale, "%v is healthy: it holds a group and has just renewed its lease (renewal %d, now %d)", c.Target, c.Seen, n.Beat)
 	case !c.Force && n.Heirs.Exclude(c.Boot.Node) && len(r.HeldBy(c.Target)) > 0:
-		return r, refuse(Unacceptable, "%s may hold a group without the ledger, and be healthy: run this on %s, or add --force", c.Target.Node, n.Heirs.Names()[0])
+		return r, refuse(Unacceptable, "%s may be healthy and serving in failsafe mode: run this on %s, or add --force", c.Target.Node, n.Heirs.Names()[0])
 	case !c.Force && r.Origin.Seal != "" && r.Expects(c.Target.Node) && r.Involves(c.Target):
-		return r, refuse(Unacceptable, "%s may hold a group by the sealed ledger, and be healthy: restart its daemon on this ledger, or add --force", c.Target.Node)
+		return r, refuse(Unacceptable, "%s may be healthy and still using the previous, sealed ledger: restart its daemon with the new configuration, or add --force", c.Target.Node)
 	}
 	if f, open := r.OpenFence(c.Target.Node); open && r.underway(f, c.Boot, "", c.Rival) {
 		return r, refuse(Busy, "%v is fencing %v", f.By, f.Target)
@@ -86,13 +86,13 @@ func (c Unfence) apply(r Record) (Record, error) {
 	_, open := r.OpenFence(c.Target.Node)
 	switch {
 	case c.Operator == "":
-		return r, refuse(Unacceptable, "to unfence a node needs an operator")
+		return r, refuse(Unacceptable, "unfencing a node needs an operator")
 	case c.Target.IsZero() || n.Boot != c.Target:
 		return r, refuse(Stale, "%v is not the newest boot of %s (%v is)", c.Target, c.Target.Node, n.Boot)
 	case n.Fenced:
-		return r, refuse(FencedBoot, "%v was declared dead: start the machine; its new boot can be unfenced", c.Target)
+		return r, refuse(FencedBoot, "%v was fenced and has not rebooted yet: power the node on, then unfence it", c.Target)
 	case !n.Barred:
-		return r, refuse(Unacceptable, "%s may hold groups already", c.Target.Node)
+		return r, refuse(Unacceptable, "%s is not fenced", c.Target.Node)
 	case open:
 		return r, refuse(Busy, "%s is being fenced", c.Target.Node)
 	}

@@ -23,9 +23,9 @@ func (c Revive) Actor() string { return c.Boot.Node }
 
 func (c Revive) String() string {
 	if c.On {
-		return fmt.Sprintf("revive %v by %v: on", c.Target, c.Boot)
+		return fmt.Sprintf("power on %v by %v: on", c.Target, c.Boot)
 	}
-	return fmt.Sprintf("revive %v by %v: not on", c.Target, c.Boot)
+	return fmt.Sprintf("power on %v by %v: not on", c.Target, c.Boot)
 }
 
 func (c Revive) apply(r Record) (Record, error) {
@@ -36,7 +36,7 @@ func (c Revive) apply(r Record) (Record, error) {
 		return r, refuse(Busy, "%s is being fenced", c.Target.Node)
 	}
 	if _, proved := r.ProvedOff(c.Boot, c.Target); !proved {
-		return r, refuse(NotYours, "%v did not prove %v off, or has already reported the result", c.Boot, c.Target)
+		return r, refuse(NotYours, "%v did not fence %v, or has already reported the result", c.Boot, c.Target)
 	}
 	f := Fence{
 		Target: c.Target, By: c.Boot, Group: c.Group, Epoch: c.Epoch, State: FenceOn, Method: c.Method, Outcome: "on",

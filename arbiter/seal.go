@@ -65,20 +65,20 @@ func (r Record) unsettled() error {
 			return refuse(Busy, "%s is fencing %s: wait for the result; if %[2]s is certainly off: solevip fence confirm %[2]s", f.By.Node, name)
 		}
 		if r.Nodes[name].Cycle.Owed {
-			return refuse(Busy, "%s is about to be switched on again: wait for that; to leave it off: solevip fence off %[1]s", name)
+			return refuse(Busy, "%s is about to be powered on again: wait for that; to leave it off: solevip fence off %[1]s", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Groups)) {
 		switch g := r.Groups[name]; {
 		case g.Next != "" && r.Current(r.Nodes[g.Next].Boot):
-			return refuse(Busy, "%s is moving to %s: wait until it is up there", name, g.Next)
+			return refuse(Busy, "a switchover of %s to %s is in progress: wait until it has finished", name, g.Next)
 		case g.Holder.IsZero():
 		case !g.Suspect.IsZero(): // its release would let the holder bind, and an export has room for one suspect
 			return refuse(Busy, "%s is taking %s over from %s: wait until it is up; if %[3]s is certainly off: solevip fence confirm %[3]s", g.Holder.Node, name, g.Suspect.Node)
 		case r.Nodes[g.Holder.Node].Standby != "":
-			return refuse(Busy, "%s is on standby, and still holds %s: wait until it has handed that over", g.Holder.Node, name)
+			return refuse(Busy, "%s is out of service, but still holds %s: wait for the switchover", g.Holder.Node, name)
 		case g.Data.Known() && !g.Data.IsDetached() && !g.Writes():
-			return refuse(Busy, "%s is opening the database of %s: wait until it is up", g.Holder.Node, name)
+			return refuse(Busy, "%s is promoting the database of %s: wait until it is up", g.Holder.Node, name)
 		}
 	}
 	return nil
@@ -113,7 +113,7 @@ func (r Record) WhySealed() string { return r.SealProblem().String() }
 // SealProblem says who sealed the ledger, and what to do.
 func (r Record) SealProblem() problem.Problem {
 	return problem.Problem{
-		Code: problem.LedgerSealed, What: "the ledger was sealed by " + r.Seal.Operator + " for a move",
+		Code: problem.LedgerSealed, What: "the ledger was sealed by " + r.Seal.Operator + " for a migration",
 		Remedy: "import its export with solevip ledger import, and restart this daemon on the new ledger",
 	}
 }

@@ -21,7 +21,7 @@ func (c Standby) Actor() string { return c.Node }
 
 func (c Standby) String() string {
 	if c.On {
-		return fmt.Sprintf("%s on standby, by %s", c.Target, c.Operator)
+		return fmt.Sprintf("%s out of service, by %s", c.Target, c.Operator)
 	}
 	return fmt.Sprintf("%s online, by %s", c.Target, c.Operator)
 }
@@ -30,11 +30,11 @@ func (c Standby) apply(r Record) (Record, error) {
 	n, known := r.Nodes[c.Target]
 	switch {
 	case c.Operator == "":
-		return r, refuse(Unacceptable, "a standby needs an operator")
+		return r, refuse(Unacceptable, "taking a node out of service needs an operator")
 	case !known:
 		return r, refuse(Unacceptable, "%s was never registered", c.Target)
 	case c.On == (n.Standby != ""):
-		return r, refuse(Unacceptable, "%s is %s already", c.Target, map[bool]string{true: "on standby", false: "online"}[c.On])
+		return r, refuse(Unacceptable, "%s is %s already", c.Target, map[bool]string{true: "out of service", false: "online"}[c.On])
 	}
 	n.Standby = ""
 	if c.On {

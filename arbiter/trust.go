@@ -38,9 +38,9 @@ func (c Trust) Actor() string { return c.Node }
 
 func (c Trust) String() string {
 	if c.Copy == "" {
-		return fmt.Sprintf("distrust the copy of %s on %s", c.Group, c.Node)
+		return fmt.Sprintf("mark the data of %s on %s as unverified", c.Group, c.Node)
 	}
-	return fmt.Sprintf("trust the copy %s of %s on %s", c.Copy, c.Group, c.Node)
+	return fmt.Sprintf("mark the data %s of %s on %s as verified", c.Copy, c.Group, c.Node)
 }
 
 // CopyOf is the id of a node's trusted copy: [AnyCopy] where that isn't known, "" where it has none.
@@ -102,11 +102,11 @@ func (c Trust) apply(r Record) (Record, error) {
 	case d.Writer == "":
 		return r, refuse(Incomplete, "%v", d.mayWrite(c.Group, c.Node, ""))
 	case c.Copy != "" && !isLife(c.Copy), len(c.Members) > maxServers:
-		return r, refuse(Unacceptable, "%.40q is not a valid id of a copy, or the members are too many", c.Copy)
+		return r, refuse(Unacceptable, "%.40q is not a valid id of a data directory, or there are too many members", c.Copy)
 	case c.Copy == "" && c.Node == d.Writer:
-		return r, refuse(Unacceptable, "%s wrote last, so its copy of %s is the one that counts", c.Node, c.Group)
+		return r, refuse(Unacceptable, "%s was the last primary, so its data of %s is authoritative", c.Node, c.Group)
 	case c.Copy != "" && c.Seen != d.Distrusts:
-		return r, refuse(Stale, "writes of %s may have been missed since the copy on %s was made", c.Group, c.Node)
+		return r, refuse(Stale, "transactions of %s may have been missed since the data was copied to %s", c.Group, c.Node)
 	}
 	copies := d.copies()
 	if d.Copies == "" {

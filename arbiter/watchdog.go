@@ -66,7 +66,7 @@ func (c Arm) apply(r Record) (Record, error) {
 	case !c.Watchdog.Armed() && c.Watchdog != Watchdog{}:
 		return r, refuse(Unacceptable, "a watchdog needs a timeout")
 	case n.Beat != c.Seen:
-		return r, refuse(Stale, "%v beat after it was seen at %d (now %d)", c.Boot, c.Seen, n.Beat)
+		return r, refuse(Stale, "%v has renewed its lease in the meantime (renewal %d, now %d)", c.Boot, c.Seen, n.Beat)
 	}
 	n.Beat++
 	n.Watchdog = c.Watchdog
@@ -82,13 +82,13 @@ func (c Clear) assume(r Record) (Record, error) {
 	case err != nil:
 		return r, err
 	case g.Suspect != c.Suspect || g.Suspect.IsZero():
-		return r, refuse(Stale, "the suspect of %s is %v, not %v", c.Group, g.Suspect, c.Suspect)
+		return r, refuse(Stale, "the previous holder of %s is %v, not %v", c.Group, g.Suspect, c.Suspect)
 	case n.Boot != c.Suspect:
 		return r, refuse(Unacceptable, "nothing is known of the watchdog of %v (the newest boot of %s is %v)", c.Suspect, c.Suspect.Node, n.Boot)
 	case n.Beat != c.Seen:
-		return r, refuse(Stale, "%v beat after it was seen at %d (now %d): it is alive", c.Suspect, c.Seen, n.Beat)
+		return r, refuse(Stale, "%v is still running: it has just renewed its lease (renewal %d, now %d)", c.Suspect, c.Seen, n.Beat)
 	case !n.Watchdog.Proves():
-		return r, refuse(Unacceptable, "the last beat of %v reports no watchdog that counts as evidence", c.Suspect)
+		return r, refuse(Unacceptable, "%v had no usable watchdog at its last lease renewal", c.Suspect)
 	case !g.Accept.Takes(WatchdogAssumed):
 		return r, refuse(Unacceptable, "%s does not accept %s", c.Group, WatchdogAssumed)
 	case n.Heirs.Exclude(c.Boot.Node):

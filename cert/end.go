@@ -48,15 +48,15 @@ func (e End) Problem(now time.Time) problem.Problem {
 	case left <= 0:
 		return e.over()
 	case days == 0:
-		p.What = fmt.Sprintf("%s ends within a day, on %s", e.Of, day)
+		p.What = fmt.Sprintf("%s expires within a day, on %s", e.Of, day)
 	default:
-		p.What = fmt.Sprintf("%s ends on %s, in %d days", e.Of, day, days)
+		p.What = fmt.Sprintf("%s expires on %s, in %d days", e.Of, day, days)
 	}
 	return p
 }
 
 func (e End) over() problem.Problem {
-	what := fmt.Sprintf("%s ended on %s, and no new connection is made with it", e.Of, e.At.Format(time.DateOnly))
+	what := fmt.Sprintf("%s expired on %s, so new connections fail", e.Of, e.At.Format(time.DateOnly))
 	return problem.Problem{Code: problem.CertificateInvalid, What: what, Remedy: e.Remedy}
 }
 
@@ -107,13 +107,13 @@ func (t *TLS) End() End {
 	defer t.mu.Unlock()
 	end := t.end
 	if t.unused != nil && time.Since(t.since) > settled {
-		return end.Faulty(fmt.Sprintf("the new certificate is not used, and the one before ends on %s: %v", end.At.Format(time.DateOnly), t.unused), "put both files there anew")
+		return end.Faulty(fmt.Sprintf("the new certificate can't be used, and the previous one expires on %s: %v", end.At.Format(time.DateOnly), t.unused), "copy both the certificate and its key to the node again")
 	}
 	return end
 }
 
 // ErrOver is what a certificate that isn't good any more, or not yet, is refused with. Such an error says what to run.
-var ErrOver = errors.New("a certificate is not valid now")
+var ErrOver = errors.New("a certificate has expired or is not valid yet")
 
 // over has no time of day in its text, unlike its cause: so that a repetition is known as one.
 type over struct {
@@ -136,7 +136,7 @@ func (t *TLS) Explain(err error) error {
 	}
 	if err = t.ended(err, now); !errors.Is(err, ErrOver) && otherAuthority(err) {
 		return problem.Remedied(err, problem.CertificateUnusable,
-			"the two have different authorities: run solevip cert init only once, issue all certificates there, and give every node that ca.crt")
+			"the two nodes have different certificate authorities: run solevip cert init only once, issue all certificates there, and give every node that ca.crt")
 	}
 	return err
 }
@@ -165,8 +165,8 @@ func (t *TLS) ended(err error, now time.Time) error {
 		return fmt.Errorf("the certificate is not valid now, and the authority in %s did not sign it: %w", t.files.CA, err)
 	case now.Before(bad.Cert.NotBefore):
 		return over{problem.Problem{
-			Code: problem.CertificateInvalid, Remedy: "set the clocks right",
-			What: fmt.Sprintf("the certificate of %s begins on %s", bad.Cert.Subject.CommonName, bad.Cert.NotBefore.Format(time.RFC3339)),
+			Code: problem.CertificateInvalid, Remedy: "check the nodes' clocks",
+			What: fmt.Sprintf("the certificate of %s is not valid before %s", bad.Cert.Subject.CommonName, bad.Cert.NotBefore.Format(time.RFC3339)),
 		}, err}
 	}
 	return over{endOf(bad.Cert, "").over(), err}

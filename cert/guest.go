@@ -105,7 +105,7 @@ func (t *TLS) host(state tls.ConnectionState) (string, error) {
 // verify returns the other side's certificate, and an error unless the authority allows this use.
 func (t *TLS) verify(state tls.ConnectionState, use x509.ExtKeyUsage) (*x509.Certificate, error) {
 	if len(state.PeerCertificates) == 0 {
-		return nil, errors.New("the peer proved no certificate")
+		return nil, errors.New("the peer presented no valid certificate")
 	}
 	between := x509.NewCertPool()
 	for _, c := range state.PeerCertificates[1:] {
@@ -119,7 +119,7 @@ func (t *TLS) verify(state tls.ConnectionState, use x509.ExtKeyUsage) (*x509.Cer
 // GuestOf is the guest that the other side of a finished handshake proved to be.
 func GuestOf(state tls.ConnectionState) (Guest, error) {
 	if !state.HandshakeComplete || len(state.VerifiedChains) == 0 {
-		return Guest{}, errors.New("the peer proved no certificate")
+		return Guest{}, errors.New("the peer presented no valid certificate")
 	}
 	return guestOf(state.PeerCertificates[0])
 }
@@ -130,7 +130,7 @@ func guestOf(c *x509.Certificate) (Guest, error) {
 	}
 	g := Guest{Cluster: c.URIs[0].Host, Node: strings.TrimPrefix(c.URIs[0].Path, "/")}
 	if !nodeName.MatchString(g.Cluster) || !nodeName.MatchString(g.Node) || g.Node != c.Subject.CommonName {
-		return Guest{}, fmt.Errorf("certificate %q: %v is no cluster and node", c.Subject, c.URIs[0])
+		return Guest{}, fmt.Errorf("certificate %q: %v is not a valid cluster and node name", c.Subject, c.URIs[0])
 	}
 	return g, nil
 }

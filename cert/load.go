@@ -91,7 +91,7 @@ func (t *TLS) Files() Files { return t.files }
 // PeerName is the node name that the other side of a finished handshake proved.
 func PeerName(state tls.ConnectionState) (string, error) {
 	if !state.HandshakeComplete || len(state.VerifiedChains) == 0 {
-		return "", errors.New("the peer proved no certificate")
+		return "", errors.New("the peer presented no valid certificate")
 	}
 	return nameOf(state.PeerCertificates[0])
 }
@@ -101,7 +101,7 @@ func PeerName(state tls.ConnectionState) (string, error) {
 func nameOf(c *x509.Certificate) (string, error) {
 	name := c.Subject.CommonName
 	if len(c.URIs) > 0 {
-		return "", fmt.Errorf("certificate %q is a guest's (%v), which is no node of this cluster", c.Subject, c.URIs[0])
+		return "", fmt.Errorf("certificate %q belongs to another cluster (%v)", c.Subject, c.URIs[0])
 	}
 	if !nodeName.MatchString(name) {
 		return "", fmt.Errorf("certificate %q carries no node name", c.Subject)
@@ -154,7 +154,7 @@ func (t *TLS) read() (c tls.Certificate, end End, err error) {
 	for _, use := range uses {
 		chains, err := c.Leaf.Verify(x509.VerifyOptions{Roots: t.roots, KeyUsages: []x509.ExtKeyUsage{use}})
 		if err != nil {
-			return c, end, fmt.Errorf("node certificate %s is not good under %s: %w", t.files.Cert, t.files.CA, t.ended(err, time.Now()))
+			return c, end, fmt.Errorf("node certificate %s can't be verified with %s: %w", t.files.Cert, t.files.CA, t.ended(err, time.Now()))
 		}
 		end = firstEnd(chains, t.files)
 	}

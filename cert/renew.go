@@ -17,11 +17,11 @@ func Renew(dir, cluster, node string, addresses ...string) (Files, error) {
 	old, err := readCertificate(f.Cert)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return Files{}, fmt.Errorf("%s: %s is not there: to make it, leave --renew out", what, f.Cert)
+		return Files{}, fmt.Errorf("%s: %s does not exist: to create it, leave --renew out", what, f.Cert)
 	case err != nil:
 		return Files{}, fmt.Errorf("%s: %w", what, err)
 	case old.IsCA || old.Subject.CommonName != node:
-		return Files{}, fmt.Errorf("%s: %s is that of %q", what, f.Cert, old.Subject.CommonName)
+		return Files{}, fmt.Errorf("%s: %s belongs to %q", what, f.Cert, old.Subject.CommonName)
 	}
 	ca, caKey, err := authority(dir)
 	if err != nil {

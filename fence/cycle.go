@@ -25,7 +25,7 @@ func ReadOff(ctx context.Context, p *Plan, s Shot) Result {
 	ctx, done := p.beginCheck(ctx)
 	defer done()
 	r := newRunner(p, s, slog.New(slog.DiscardHandler))
-	res := Result{Err: errors.New("no device proves anything without a command")}
+	res := Result{Err: errors.New("no fence device can reliably report the power state without a power-off command")}
 	cause := problem.NewFenceCause(0, "", problem.FenceNoResult, res.Err.Error())
 	for _, l := range p.levels {
 		if slices.ContainsFunc(l.devices, (*lane).needsCommand) {
@@ -72,7 +72,7 @@ func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slo
 	var details []string
 	var failed []error
 	for _, l := range slices.Backward(p.levels) {
-		ctx, cancel := limited(ctx, "switching on", p.budgets.Total)
+		ctx, cancel := limited(ctx, "powering the node on", p.budgets.Total)
 		detail, err := r.start(ctx, l)
 		cancel()
 		if err != nil {
@@ -83,10 +83,10 @@ func SwitchOn(ctx context.Context, p *Plan, s Shot, guard func() error, log *slo
 	out := Revived{Method: p.levels[0].method(), Steps: r.steps, Commanded: r.commanded, Err: errors.Join(failed...)}
 	if out.Err != nil {
 		out.Detail = oneLine(failed)
-		r.log.Error("power is not on", "error", out.Detail)
+		r.log.Error("could not power the node on", "error", out.Detail)
 		return out
 	}
 	out.On, out.Detail = true, strings.Join(details, "; ")
-	r.log.Info("power is on", "detail", out.Detail)
+	r.log.Info("node powered on", "detail", out.Detail)
 	return out
 }

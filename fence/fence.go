@@ -154,15 +154,15 @@ func trustsAck(d Device) bool {
 
 var (
 	// ErrNoStatus is the status of a device that can't read power.
-	ErrNoStatus = errors.New("this device has no way to read the power")
+	ErrNoStatus = errors.New("this fence device can't report the power state")
 	// ErrRevoked wraps the guard's error: this node may not shoot any more.
 	ErrRevoked = problem.Mark(problem.FenceCalledOff, errors.New("the right to fence was lost"))
 	// ErrOtherMachine is a device that doesn't say any more what it said when its machine was known.
-	ErrOtherMachine = problem.Mark(problem.FenceOtherMachine, errors.New("the device may cut another machine"))
+	ErrOtherMachine = problem.Mark(problem.FenceOtherMachine, errors.New("the fence device may cut another machine's power"))
 	// ErrNotBelieved is a level that was off while its node was running; see [Plan.Distrust].
-	ErrNotBelieved = problem.Mark(problem.FenceFalseOff, errors.New("it said off while its node was running, and still does: it cuts another machine, or lies"))
+	ErrNotBelieved = problem.Mark(problem.FenceFalseOff, errors.New("the fence device said off while its node was running, and still does: it controls another machine, or is faulty"))
 	// ErrBusy is the check of devices that a fence is using.
-	ErrBusy = problem.Mark(problem.FenceCalledOff, errors.New("a fence is using the devices"))
+	ErrBusy = problem.Mark(problem.FenceCalledOff, errors.New("the fence devices are busy with a fence"))
 )
 
 // Level is devices that must all be off, say the two outlets of a machine with two supplies.

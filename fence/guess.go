@@ -19,7 +19,7 @@ type Guesser interface {
 }
 
 // ErrGuess is the off of a [Guesser] that follows no command of ours.
-var ErrGuess = problem.Mark(problem.FenceMayGuess, errors.New("it says off, and may not know; see for yourself whether the machine has power"))
+var ErrGuess = problem.Mark(problem.FenceMayGuess, errors.New("the fence device is unreliable: it says off, and may not know; check by hand whether the machine is powered off"))
 
 // obeyed is the last command to switch off that a [Guesser] accepted. It was on until then: one that says
 // off is not commanded.

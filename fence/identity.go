@@ -17,7 +17,7 @@ type Identifier interface {
 }
 
 // ErrNoIdentity is the identity of a device that doesn't know whose power it cuts.
-var ErrNoIdentity = errors.New("this device doesn't say whose power it cuts")
+var ErrNoIdentity = errors.New("this fence device doesn't report which machine it controls")
 
 // identity asks one device whose power it cuts, within the budget of a call, and compares that with
 // what the nodes say of their machines, and with what is recorded. A device that is no
@@ -36,13 +36,13 @@ func (d *lane) identity(ctx context.Context, s Shot) (says string, err error) {
 	case errors.Is(err, ErrNoIdentity) && !known:
 		return "", nil
 	case errors.Is(err, ErrNoIdentity):
-		return "", fmt.Errorf("%w: %w; recorded was %q", ErrOtherMachine, err, recorded)
+		return "", fmt.Errorf("%w: %w; the recorded machine id is %q", ErrOtherMachine, err, recorded)
 	case err != nil:
 		return "", fmt.Errorf("identity: %w", err)
 	case s.cutsOther(says):
 		return says, &otherNode{s.Target, s.machines.Owner(says)}
 	case known && says != recorded:
-		return says, fmt.Errorf("%w: it says %q, and %q was recorded when its machine was known", ErrOtherMachine, says, recorded)
+		return says, fmt.Errorf("%w: the device reports the machine id %q, but %q was recorded", ErrOtherMachine, says, recorded)
 	}
 	return says, nil
 }

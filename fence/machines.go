@@ -75,10 +75,12 @@ func Cuts(err error) string {
 	return ""
 }
 
-func (e *otherNode) what() string { return fmt.Sprintf("it cuts %s, not %s", e.owner, e.target) }
+func (e *otherNode) what() string {
+	return fmt.Sprintf("the fence device controls %s, not %s", e.owner, e.target)
+}
 
 func (e *otherNode) Error() string {
-	return fmt.Sprintf("%s: correct the address under fencing.%s in the file, then: solevip reload", e.what(), e.target)
+	return fmt.Sprintf("%s: correct the address under fencing.%s in the configuration, then: solevip reload", e.what(), e.target)
 }
 
 func (e *otherNode) Is(target error) bool { return target == ErrOtherMachine }

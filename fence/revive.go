@@ -20,7 +20,7 @@ type Revived struct {
 }
 
 // ErrNoOn is a device that can only cut power.
-var ErrNoOn = errors.New("this device can't switch on")
+var ErrNoOn = errors.New("this fence device can't power a node on")
 
 // Revive gives a machine its power back by the level that proved it off: method is what the [Result]
 // said of it. All devices of the level are switched on and read back, one after the other. Those of the levels
@@ -29,7 +29,7 @@ var ErrNoOn = errors.New("this device can't switch on")
 // recorded identity is another machine's is left alone.
 func Revive(ctx context.Context, p *Plan, s Shot, method string, guard func() error, log *slog.Logger) Revived {
 	defer p.beginFence()()
-	ctx, cancel := limited(ctx, "switching on", p.budgets.Total)
+	ctx, cancel := limited(ctx, "powering the node on", p.budgets.Total)
 	defer cancel()
 	r := newRunner(p, s.WithGuard(guard), log)
 	out := Revived{Method: method}
@@ -39,10 +39,10 @@ func Revive(ctx context.Context, p *Plan, s Shot, method string, guard func() er
 	}
 	if err == nil {
 		out.On, out.Detail = true, out.Detail+r.startRest(ctx, level.number)
-		r.log.Info("power is on", "method", method, "detail", out.Detail)
+		r.log.Info("node powered on", "method", method, "detail", out.Detail)
 	} else {
 		out.Err, out.Detail = err, oneLine([]error{err})
-		r.log.Error("power is not on", "method", method, "error", err)
+		r.log.Error("could not power the node on", "method", method, "error", err)
 	}
 	out.Steps, out.Commanded = r.steps, r.commanded
 	return out
@@ -77,7 +77,7 @@ func (p *Plan) levelOf(method string) (level, error) {
 			return l, nil
 		}
 	}
-	return level{}, fmt.Errorf("no level is %q: the devices are others now", method)
+	return level{}, fmt.Errorf("the fence level %q is no longer in the configuration", method)
 }
 
 // start switches one level on and reads it back.
@@ -122,7 +122,7 @@ func (r *runner) awaitOn(ctx context.Context, l level, doubt error) (string, err
 	if r.told(l) {
 		return "acknowledged, not read back (trust_ack)", nil
 	}
-	ctx, cancel := limited(ctx, "switching on", r.plan.budgets.Proof)
+	ctx, cancel := limited(ctx, "the power-on", r.plan.budgets.Proof)
 	defer cancel()
 	for {
 		err := r.readOn(ctx, l)
@@ -171,7 +171,7 @@ func (r *runner) startRest(ctx context.Context, number int) (detail string) {
 			if err := r.switchOn(ctx, l, d); err != nil {
 				detail += "; " + err.Error()
 			} else {
-				detail += "; " + d.Name() + " was off, too: switched on"
+				detail += "; " + d.Name() + " was off, too: powered on"
 			}
 		}
 	}

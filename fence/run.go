@@ -71,7 +71,7 @@ func (r *runner) run(ctx context.Context) Result {
 		detail, err := r.level(ctx, l)
 		if err == nil {
 			res.Outcome, res.Detail, res.Steps, res.Commanded = Off, detail, r.steps, r.commanded
-			r.log.Info("power is off", "method", res.Method, "detail", detail)
+			r.log.Info("node confirmed powered off", "method", res.Method, "detail", detail)
 			return res
 		}
 		failed = append(failed, fmt.Errorf("level %d: %w", l.number, err))
@@ -83,7 +83,7 @@ func (r *runner) run(ctx context.Context) Result {
 	}
 	res.Err, res.Causes = errors.Join(failed...), problem.ListFenceCauses(causes...)
 	res.Outcome, res.Detail, res.Steps, res.Commanded = r.worst(), oneLine(failed), r.steps, r.commanded
-	r.log.Error("node is not fenced", "outcome", res.Outcome, "detail", res.Detail)
+	r.log.Error("fencing failed", "outcome", res.Outcome, "detail", res.Detail)
 	return res
 }
 
@@ -229,7 +229,7 @@ func (r *runner) prove(ctx context.Context, l level, doubt error) (string, error
 	if r.told(l) {
 		return "acknowledged, not read back (trust_ack)", nil
 	}
-	ctx, cancel := limited(ctx, "proof after the command", r.plan.budgets.Proof)
+	ctx, cancel := limited(ctx, "the power-off confirmation", r.plan.budgets.Proof)
 	defer cancel()
 	answered := shot
 	var seen error // why the last whole reading was no proof

@@ -23,7 +23,7 @@ func openBook(cfg *nodeconf.Config, store *disk.Store) *paths.Book {
 	}
 	known, err := store.Addresses()
 	if err != nil {
-		cfg.Log.Warn("the nodes' former addresses can't be read; only the file's are used", "err", err)
+		cfg.Log.Warn("could not read the nodes' previous addresses; using only those in the configuration", "err", err)
 	}
 	// A fault must outlast a peer's report, which is up to 4 heartbeats old.
 	return paths.NewBook(cfg.Self, file, known, 6*cfg.Heartbeat)
@@ -82,11 +82,11 @@ func (k *addressKeeper) listenAtFormer(ctx context.Context) (stop func()) {
 	}
 	ln, err := k.listen(ctx, former)
 	if err != nil {
-		k.cfg.Log.Info("not listening at this node's former address", "address", former, "err", err)
+		k.cfg.Log.Info("could not listen on this node's previous address", "address", former, "err", err)
 		k.book.Confirm(k.cfg.Self)
 		return func() {}
 	}
-	k.cfg.Log.Info("listening at this node's former address too, until all nodes use the new one", "address", former)
+	k.cfg.Log.Info("also listening on this node's previous address, until all nodes use the new one", "address", former)
 	k.spawn(func() { k.port.AcceptOn(ctx, ln, k.handlers) })
 	return func() { ln.Close() }
 }

@@ -37,7 +37,7 @@ func Peek(ctx context.Context, o Options, except string) ([]arbiter.Record, erro
 	}
 	wg.Wait()
 	if len(records) == 0 {
-		return nil, fmt.Errorf("no other node leads a ledger%s", hello.Explain(errs))
+		return nil, fmt.Errorf("no other node is a Raft leader%s", hello.Explain(errs))
 	}
 	return records, nil
 }
@@ -46,7 +46,7 @@ func peekAt(ctx context.Context, o Options, peer, except string) (arbiter.Record
 	var a wire.Agreed
 	err := visit(ctx, o, peer, func(link *wire.Link, i hello.Answer) error {
 		if !i.Leads || i.Ledger == except {
-			return errors.New("it doesn't lead")
+			return errors.New("not the Raft leader")
 		}
 		return link.Call(ctx, wire.AskRead, nil, &a)
 	})

@@ -25,7 +25,7 @@ func TryDisk(dir string) (d Disk, err error) {
 	d.InMemory = s.Type == unix.TMPFS_MAGIC || s.Type == unix.RAMFS_MAGIC
 	f, err := os.OpenFile(dir, os.O_RDWR|unix.O_TMPFILE, 0o600)
 	if err != nil {
-		return d, fmt.Errorf("a file to try the disk of %s with: %w", dir, err)
+		return d, fmt.Errorf("create a file to test the disk of %s: %w", dir, err)
 	}
 	defer f.Close()
 	write := func(at int64) error {
@@ -35,7 +35,7 @@ func TryDisk(dir string) (d Disk, err error) {
 	for i := range int64(tries + 1) {
 		began := time.Now()
 		if err := cmp.Or(write(1), write(0)); err != nil {
-			return d, fmt.Errorf("try the disk of %s: %w", dir, err)
+			return d, fmt.Errorf("test the disk of %s: %w", dir, err)
 		}
 		if i > 0 { // the first one makes the file
 			d.Commits = append(d.Commits, time.Since(began))

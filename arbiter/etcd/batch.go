@@ -61,7 +61,7 @@ func newBatcher(propose proposeFunc, delay func() time.Duration, target time.Dur
 func (b *batcher) do(ctx context.Context, c groupCommand) outcome {
 	out, err := b.queue.Do(ctx, c)
 	if w, withdrawn := errors.AsType[*batch.WithdrawnError](err); withdrawn {
-		out.err = fmt.Errorf("%w: other groups come first: %w", arbiter.ErrNotProposed, w.Cause)
+		out.err = fmt.Errorf("%w: queued behind other groups: %w", arbiter.ErrNotProposed, w.Cause)
 	} else if err != nil {
 		out.err = fmt.Errorf("outcome unknown: %w", err)
 	}

@@ -57,9 +57,9 @@ func leftovers(v *view, nodes, groups []string, op string) (Leftovers, differenc
 		switch {
 		case slices.Contains(groups, name) || g == bare:
 		case !g.Holder.IsZero():
-			found.Kept = append(found.Kept, fmt.Sprintf("group %s: %v holds it; stop it there first, with the group in its configuration", name, g.Holder))
+			found.Kept = append(found.Kept, fmt.Sprintf("group %s is held by %v; stop the daemon there first, while the group is still in its configuration", name, g.Holder))
 		case !g.Suspect.IsZero():
-			found.Kept = append(found.Kept, fmt.Sprintf("group %s: %v may still have it up; let it release it, or fence it", name, g.Suspect))
+			found.Kept = append(found.Kept, fmt.Sprintf("group %s may still be up on %v; wait until that node releases the group, or fence the node", name, g.Suspect))
 		default:
 			found.Removed = append(found.Removed, "group "+name)
 			d.puts[groupKey(name)] = encode(groupValue{bare, v.trail(groupKey(name), op)})
@@ -105,7 +105,7 @@ func inUse(r arbiter.Record, node string) string {
 	}
 	if len(of) > 0 {
 		slices.Sort(of)
-		return "it holds, or may still have up: " + strings.Join(of, ", ")
+		return "still holds, or may still have the VIP of: " + strings.Join(of, ", ")
 	}
 	for _, f := range r.Fences {
 		if f.State == arbiter.FenceOpen && (f.By.Node == node || f.Target.Node == node) {

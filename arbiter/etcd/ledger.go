@@ -91,7 +91,7 @@ func Open(ctx context.Context, opt Options) (*Ledger, error) {
 		return nil, err
 	}
 	if err != nil && !errors.Is(err, ErrWentBack) {
-		l.log.Warn("etcd doesn't answer yet; trying again", "err", err)
+		l.log.Warn("etcd is not responding yet; retrying", "err", err)
 	}
 	l.wg.Go(func() { l.follow(life) })
 	l.wg.Go(func() { l.probe(life) })
@@ -151,7 +151,7 @@ func (l *Ledger) settle(before, now *view, sent time.Time) error {
 	l.doubt, l.trouble = false, nil
 	if before == nil && l.newest == nil && now.formed() && now.record.Origin.ID == "" { // an import names who may hold something
 		l.met = time.Now()
-		l.log.Info("first contact with this ledger; claiming nothing until the leases of any earlier ledger have run out", "ledger", now.meta.ID, "wait", l.timing.wait)
+		l.log.Info("first connection to this ledger; taking no group until the leases of any previous ledger have expired", "ledger", now.meta.ID, "wait", l.timing.wait)
 	}
 	if now.formed() && now.index() > l.exact.index() {
 		l.exact = now
@@ -180,7 +180,7 @@ func (l *Ledger) advance(now *view) {
 func (l *Ledger) distrust(why string) {
 	if l.wentBack == "" {
 		l.since = time.Now()
-		l.log.Error("the ledger went back or was replaced; this node does nothing until an operator confirms it", "why", why)
+		l.log.Error("the ledger was rolled back or replaced; this node waits until an operator runs solevip ledger confirm", "why", why)
 	}
 	l.wentBack = why
 }

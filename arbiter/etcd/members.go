@@ -36,7 +36,7 @@ func (r report) denied() bool { return codeOf(r.err) == codes.PermissionDenied }
 func (r report) fault() string {
 	switch {
 	case !r.answered():
-		return "doesn't answer"
+		return "is not responding"
 	case r.leaderless:
 		return "is cut off from the other members"
 	}
@@ -214,11 +214,11 @@ func (r *roster) warnings(listed, others []report) (out []problem.Problem) {
 		if m == nil || slices.ContainsFunc(all, func(o report) bool { return r.memberAt(o.url) == m && o.fault() == "" }) {
 			out = append(out, problem.Problem{
 				Code: problem.EtcdEndpointUnreachable, Device: got.url,
-				What: fmt.Sprintf("etcd's endpoint %s %s", got.url, got.fault()), Remedy: "start its member, or correct ledger.etcd.endpoints",
+				What: fmt.Sprintf("etcd endpoint %s %s", got.url, got.fault()), Remedy: "start that etcd member, or correct ledger.etcd.endpoints",
 			})
 			continue
 		}
-		parts := []string{fmt.Sprintf("etcd's member %s (%s) %s", r.name(m.ID), got.url, got.fault())}
+		parts := []string{fmt.Sprintf("etcd member %s (%s) %s", r.name(m.ID), got.url, got.fault())}
 		if !m.IsLearner {
 			parts = append(parts, r.risk(absent))
 		}
@@ -245,7 +245,7 @@ func (r *roster) risk(absent []report) string {
 	case spare > 0:
 		return fmt.Sprintf("%d of %d members are left, so etcd can lose %d more", left, voters, spare)
 	case spare == 0:
-		return fmt.Sprintf("%d of %d members are left, so the next failure there stops the ledger", left, voters)
+		return fmt.Sprintf("%d of %d members are left, so etcd loses quorum if one more fails", left, voters)
 	}
-	return fmt.Sprintf("only %d of %d members are reached, and etcd needs a majority", left, voters)
+	return fmt.Sprintf("only %d of %d members are reachable, and etcd needs a majority", left, voters)
 }

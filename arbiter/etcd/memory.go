@@ -98,7 +98,7 @@ func (v *view) contradicts(now *view) string {
 	case now.meta.ID != v.meta.ID && !slices.Contains(now.meta.Replaces, v.meta.ID):
 		return fmt.Sprintf("etcd has ledger %s, this node knew %s", now.meta.ID, v.meta.ID)
 	case now.meta.ID == v.meta.ID && now.rev < v.rev:
-		return fmt.Sprintf("etcd is at revision %d, after %d", now.rev, v.rev)
+		return fmt.Sprintf("etcd went back to revision %d from %d", now.rev, v.rev)
 	}
 	if etcd := fmt.Sprintf("%x", now.etcd); now.formed() && now.meta.Etcd != etcd {
 		return fmt.Sprintf("this is etcd cluster %s, and the ledger was made on %s", etcd, now.meta.Etcd)
@@ -108,7 +108,7 @@ func (v *view) contradicts(now *view) string {
 	}
 	for name, g := range v.record.Groups {
 		if is := now.record.Groups[name].Epoch; is < g.Epoch {
-			return fmt.Sprintf("group %s is at epoch %d, after %d", name, is, g.Epoch)
+			return fmt.Sprintf("group %s went back to epoch %d from %d", name, is, g.Epoch)
 		}
 	}
 	if now.meta.ID != v.meta.ID {
@@ -123,7 +123,7 @@ func (v *view) olderNode(now *view) string {
 	for name, n := range v.record.Nodes {
 		was, is := v.keys[nodeKey(name)], now.keys[nodeKey(name)]
 		if is.created < was.created && is.created > 0 || is.created == was.created && now.record.Nodes[name].Beat < n.Beat {
-			return fmt.Sprintf("node %s is at beat %d, after %d", name, now.record.Nodes[name].Beat, n.Beat)
+			return fmt.Sprintf("node %s went back to lease renewal %d from %d", name, now.record.Nodes[name].Beat, n.Beat)
 		}
 	}
 	return ""

@@ -98,7 +98,7 @@ func (o *Options) check() error {
 		add("no state directory is given")
 	}
 	if o.TTL < minTTL {
-		add("ttl %v is too short: a beat every ttl/4 must survive an endpoint that doesn't answer for %v; %v is the least", o.TTL, minAttempt, minTTL)
+		add("ttl %v is too short: the lease is renewed every ttl/4, and must outlast an endpoint that stops responding for %v; the minimum is %v", o.TTL, minAttempt, minTTL)
 	}
 	if len(o.Endpoints) == 0 {
 		add("no endpoint is given: name the client URL of every member of etcd")

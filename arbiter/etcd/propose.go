@@ -140,7 +140,7 @@ func (l *Ledger) admit(ctx context.Context, cmds ...arbiter.Command) error {
 		pause(ctx, left)
 	}
 	if ctx.Err() != nil {
-		return fmt.Errorf("this node has just seen the ledger for the first time, and waits %v before it takes anything: %w", l.timing.wait, arbiter.ErrNotProposed)
+		return fmt.Errorf("this node has just connected to the ledger for the first time, and waits %v before taking a group: %w", l.timing.wait, arbiter.ErrNotProposed)
 	}
 	return nil
 }
@@ -297,7 +297,7 @@ func (l *Ledger) absorbTxn(ctx context.Context, t transaction, since, before *vi
 func (l *Ledger) judge(t transaction, v *view, succeeded bool, lost *error, err error) (*view, bool, error) {
 	switch {
 	case succeeded && err != nil:
-		return nil, false, fmt.Errorf("agreed, but the ledger as of then could not be read: %w", err)
+		return nil, false, fmt.Errorf("committed, but the result could not be read from etcd: %w", err)
 	case succeeded:
 		return v, true, nil
 	case err != nil:

@@ -23,7 +23,7 @@ func (e *unreadableError) Unwrap() error { return e.error }
 
 func (l *Ledger) unreadable(cause error) error {
 	return &unreadableError{problem.Remedied(fmt.Errorf("ledger at %s: %w", l.prefix, cause), problem.LedgerUnreadable,
-		"see what wrote it with etcdctl get --prefix, upgrade "+l.opt.Self+", or remove the key")}
+		"inspect the key with etcdctl get --prefix, upgrade "+l.opt.Self+", or remove the key")}
 }
 
 // after is the view after an answer's changes. That a newer version is in force explains whatever can't be read.
@@ -187,7 +187,7 @@ func (l *Ledger) form(ctx context.Context, v *view) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("make the ledger: %w", err)
+		return fmt.Errorf("create the ledger: %w", err)
 	}
 	return nil
 }

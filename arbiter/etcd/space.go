@@ -34,7 +34,7 @@ func (o *Options) spaceWarning(s *clientv3.StatusResponse) problem.Problem {
 	if s.DbSizeQuota == 0 && o.Quota == 0 {
 		of += " (assumed; set ledger.etcd.quota_mib if it differs)"
 	}
-	const danger = "and when it is full no failover is possible, and protected addresses may go down"
+	const danger = "and when it is full no failover is possible, and VIPs may go down"
 	remedy := "start etcd with --auto-compaction-retention=1h, or set ledger.etcd.dedicated: true if only solevip uses it"
 	if o.Dedicated {
 		remedy = "see what else writes to this etcd, or raise its --quota-backend-bytes"
@@ -74,8 +74,8 @@ func (l *Ledger) compact(ctx context.Context) problem.Problem {
 		l.compacted = upTo
 	case permanent(err):
 		return problem.Problem{
-			Code: problem.EtcdNotCompacted, What: fmt.Sprintf("etcd refuses to be compacted (%v)", err),
-			Remedy: "start it with --auto-compaction-retention=1h and remove ledger.etcd.dedicated",
+			Code: problem.EtcdNotCompacted, What: fmt.Sprintf("etcd refused the compaction (%v)", err),
+			Remedy: "start etcd with --auto-compaction-retention=1h and remove ledger.etcd.dedicated",
 		}
 	default:
 		l.log.Debug("etcd not compacted; will retry", "err", err)

@@ -85,7 +85,7 @@ func (l *Ledger) grave(answered bool) []problem.Problem {
 		p = problem.Of(l.trouble, problem.EtcdRefuses)
 	case !answered || l.trouble != nil && !errors.Is(l.trouble, context.Canceled): // a caller that gave up says nothing of etcd
 		p = problem.Problem{
-			Code: problem.NoQuorum, What: "etcd doesn't answer", Remedy: "see whether a majority of its members runs, and can be reached from " + l.opt.Self,
+			Code: problem.NoQuorum, What: "etcd is not responding", Remedy: "check that a majority of the etcd members is running and reachable from " + l.opt.Self,
 		}
 		if l.trouble != nil {
 			p.What += fmt.Sprintf(" (%v)", l.trouble)
@@ -97,7 +97,7 @@ func (l *Ledger) grave(answered bool) []problem.Problem {
 	case len(l.survey.problems) > 0:
 		return l.survey.problems
 	case l.doubt:
-		p = problem.Problem{Code: problem.NoQuorum, What: "etcd didn't answer the last request in time", Remedy: "see etcdctl endpoint status --cluster"}
+		p = problem.Problem{Code: problem.NoQuorum, What: "the last request to etcd timed out", Remedy: "see etcdctl endpoint status --cluster"}
 	default:
 		return nil
 	}
@@ -150,7 +150,7 @@ func (l *Ledger) probeOnce(ctx context.Context, whole bool) {
 		read = l.fetch
 	}
 	if _, err := read(ctx); err != nil {
-		l.log.Debug("ledger not read", "err", err)
+		l.log.Debug("could not read the ledger", "err", err)
 		l.mu.Lock()
 		l.trouble = err
 		l.mu.Unlock()
@@ -173,7 +173,7 @@ func (l *Ledger) oversee(ctx context.Context) {
 }
 
 var deniedWarning = problem.Problem{
-	Code: problem.EtcdStatusDenied, What: "etcd denies this user its status, so its quota and its version are not watched",
+	Code: problem.EtcdStatusDenied, What: "etcd denies status requests from this user, so its quota and version are not monitored",
 	Remedy: "upgrade etcd 3.6 to 3.6.12 or later, and until then monitor etcd_mvcc_db_total_size_in_bytes",
 }
 
@@ -204,7 +204,7 @@ func (l *Ledger) inspect(ctx context.Context) {
 				continue
 			}
 			if e != rpctypes.ErrNoLeader.Error() { // absentees names that member
-				s.problems = append(s.problems, problem.Problem{Code: problem.EtcdAlarm, What: "etcd says " + e, Remedy: "see etcdctl alarm list"})
+				s.problems = append(s.problems, problem.Problem{Code: problem.EtcdAlarm, What: "etcd reports " + e, Remedy: "see etcdctl alarm list"})
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func openMemory(dir string) (memory, error) {
 		err = json.Unmarshal(b, &r)
 	}
 	if err != nil || r.Ledger == "" {
-		return m, fmt.Errorf("saved id of the ledger: %s can't be read (%v): stop the whole cluster, see that no address of it is up, and delete the file", m.path, err)
+		return m, fmt.Errorf("saved id of the ledger: %s can't be read (%v): stop the whole cluster, check that none of its VIPs is up, and delete the file", m.path, err)
 	}
 	m.ledger = r.Ledger
 	return m, nil
@@ -65,14 +65,14 @@ func (m *memory) is(ledger string) error {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(m.path), 0o700); err != nil {
-		return fmt.Errorf("remember the ledger: %w", err)
+		return fmt.Errorf("save the ledger's id: %w", err)
 	}
 	b, err := json.Marshal(remembered{Ledger: ledger})
 	if err != nil {
-		return fmt.Errorf("remember the ledger: %w", err)
+		return fmt.Errorf("save the ledger's id: %w", err)
 	}
 	if err := durable.WriteFile(m.path, append(b, '\n')); err != nil {
-		return fmt.Errorf("remember the ledger: %w", err)
+		return fmt.Errorf("save the ledger's id: %w", err)
 	}
 	m.ledger = ledger
 	return nil

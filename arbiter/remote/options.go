@@ -48,7 +48,7 @@ func (o *Options) check() error {
 	}
 	switch {
 	case o.TLS == nil:
-		add("no certificate is given: whoever runs the arbiters makes one with solevip cert issue --cluster %s %s", o.Cluster, o.Node)
+		add("no certificate is given: the arbiters' administrator issues one with solevip cert issue --cluster %s %s", o.Cluster, o.Node)
 	case o.TLS.Guest() != cert.Guest{Cluster: o.Cluster, Node: o.Node}:
 		add("the certificate is for %v, and this is %v", o.TLS.Guest(), cert.Guest{Cluster: o.Cluster, Node: o.Node})
 	}

@@ -126,7 +126,7 @@ func (l *Ledger) attend(ctx context.Context, p *post) {
 		}
 		l.choose()
 		if first && ctx.Err() == nil {
-			l.o.Log.Info("arbiter lost", "address", p.address, "err", err)
+			l.o.Log.Info("lost the connection to an arbiter", "address", p.address, "err", err)
 		}
 		if served && !crowded || time.Since(begun) > 2*longestPause {
 			b = p.beat() / 2
@@ -147,7 +147,7 @@ func (l *Ledger) heard(p *post, raw json.RawMessage, r *arbiter.Record) error {
 		return err
 	}
 	if b.Ledger == "" {
-		return errors.New("it is part of no ledger yet")
+		return errors.New("the arbiter has not joined a ledger yet")
 	}
 	if err := l.sameLedger(b.Ledger); err != nil {
 		return err

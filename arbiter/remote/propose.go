@@ -33,7 +33,7 @@ func (l *Ledger) Propose(ctx context.Context, cmd arbiter.Command) (arbiter.Reco
 		case l.underway <- struct{}{}:
 			defer func() { <-l.underway }()
 		case <-ctx.Done():
-			return arbiter.Record{}, fmt.Errorf("%v: %w: other groups come first", cmd, arbiter.ErrNotProposed)
+			return arbiter.Record{}, fmt.Errorf("%v: %w: queued behind other groups", cmd, arbiter.ErrNotProposed)
 		}
 	}
 	sent := time.Now()

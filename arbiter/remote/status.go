@@ -49,7 +49,7 @@ func (l *Ledger) Status() Status {
 		return s.with(problem.Of(refused, problem.ArbitersRefuse), nil)
 	case to == nil:
 		return s.with(problem.Problem{
-			Code: problem.NoQuorum, What: "no reachable arbiter knows a leader", Remedy: "a majority of them must be up and reach each other",
+			Code: problem.NoQuorum, What: "no quorum: no reachable arbiter has a leader", Remedy: "a majority of the arbiters must be up and reach each other",
 		}, l.warnings())
 	}
 	return s.with(problem.Problem{}, l.warnings())
@@ -69,8 +69,8 @@ func (l *Ledger) warnings() []problem.Problem {
 		v := p.view()
 		if !v.lit {
 			all = append(all, problem.Problem{
-				Code: problem.ArbiterUnreachable, Device: p.address, What: fmt.Sprintf("arbiter %s is not reached: %s", p.address, v.why.What),
-				Remedy: cmp.Or(v.why.Advice(), "check its daemon, and the network to it from "+l.o.Node),
+				Code: problem.ArbiterUnreachable, Device: p.address, What: fmt.Sprintf("arbiter %s is unreachable: %s", p.address, v.why.What),
+				Remedy: cmp.Or(v.why.Advice(), "check the arbiter's daemon, and the connection from "+l.o.Node),
 			})
 		}
 		if v.heartbeat > 0 && slow.IsZero() {

@@ -134,7 +134,7 @@ func (l *Ledger) spare(ctx context.Context, seen arbiter.Record, beat bool) erro
 		pause = min(pause, l.o.TTL/4) // a beat that is agreed meanwhile ends the backing off
 	}
 	wire.Pause(ctx, reign.Done(), pause)
-	return fmt.Errorf("%w: the arbiters are overloaded, so this node asks them less often", arbiter.ErrNotProposed)
+	return fmt.Errorf("%w: the arbiters are overloaded, so this node sends fewer requests", arbiter.ErrNotProposed)
 }
 
 // backOff follows a command that crowded arbiters turned away or didn't answer. A node without a
@@ -207,6 +207,6 @@ var strainProblems = map[wire.Strain]problem.Problem{
 	},
 	wire.Overloaded: {
 		Code: problem.ArbitersOverloaded, Remedy: "move some clusters to other arbiters",
-		What: "the arbiters are overloaded, so leases are renewed half as often and an election there can end them",
+		What: "the arbiters are overloaded, so leases are renewed half as often and may expire during a leader election",
 	},
 }

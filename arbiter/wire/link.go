@@ -322,7 +322,7 @@ func (l *Link) Stream(ctx context.Context, what string, each func(json.RawMessag
 				silence.Reset(l.o.Quiet() - time.Since(heard))
 				continue
 			}
-			return fmt.Errorf("%s to %s: silent for %v", what, l.peer, l.o.Quiet())
+			return fmt.Errorf("%s to %s: no response for %v", what, l.peer, l.o.Quiet())
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -22,7 +22,7 @@ type Try struct {
 // the outcome is unknown. next fails when there is nobody to ask any more.
 func Repeat(ctx context.Context, harmless bool, next func() (Try, error)) (Agreed, error) {
 	var unknown error // the last outcome that isn't known
-	last := errors.New("no leader is known")
+	last := errors.New("no Raft leader is known")
 	for tries := 0; ctx.Err() == nil; tries++ {
 		try, err := next()
 		if err != nil {

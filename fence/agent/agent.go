@@ -125,7 +125,7 @@ func (d *Device) power(res proc.Result) (fence.PowerState, error) {
 		return fence.PowerUnknown, d.failed(res)
 	case res.LastLine() != "" && !saysOff.Match(res.Output):
 		// A shell and a Python that can't read a program end with 2 as well, but not silently.
-		return fence.PowerUnknown, fmt.Errorf("%w, which would mean off, but not a word of that", d.failed(res))
+		return fence.PowerUnknown, fmt.Errorf("%w, which would mean off, but the agent's output doesn't confirm that", d.failed(res))
 	}
 	return fence.PowerOff, nil
 }
@@ -154,7 +154,7 @@ func (d *Device) accepted(res proc.Result) error {
 var idle = regexp.MustCompile(`(?im)^success: already off`)
 
 // errIdle is the success of an agent that guesses: to it the machine was off by then.
-var errIdle = problem.Mark(problem.FenceMayGuess, errors.New("the agent switched nothing off: it took the machine for off already"))
+var errIdle = problem.Mark(problem.FenceMayGuess, errors.New("the agent sent no power-off command, because it considered the machine off already"))
 
 // CanStart asks the agent's metadata.
 func (d *Device) CanStart() error {
@@ -170,7 +170,7 @@ func (d *Device) On(ctx context.Context, s fence.Shot) error {
 		return err
 	}
 	if stuck := proc.Stuck("power of " + s.Target); stuck != nil {
-		return fmt.Errorf("an earlier off may still take effect: %w", stuck)
+		return fmt.Errorf("an earlier power-off may still take effect: %w", stuck)
 	}
 	return d.order(ctx, s, "on")
 }

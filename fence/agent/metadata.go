@@ -124,16 +124,16 @@ type document struct {
 // parse reads the XML, which an agent may have surrounded by warnings.
 func parse(output []byte) (*Metadata, error) {
 	if len(output) >= proc.OutputLimit {
-		return nil, fmt.Errorf("it has more than %d bytes", proc.OutputLimit)
+		return nil, fmt.Errorf("the output has more than %d bytes", proc.OutputLimit)
 	}
 	const end = "</resource-agent>"
 	from, to := bytes.Index(output, []byte("<resource-agent")), bytes.LastIndex(output, []byte(end))
 	if from < 0 || to < from {
-		return nil, errors.New("it isn't a fence agent: no <resource-agent> in what it printed")
+		return nil, errors.New("not a fence agent: the output has no <resource-agent>")
 	}
 	var doc document
 	if err := xml.Unmarshal(output[from:to+len(end)], &doc); err != nil {
-		return nil, fmt.Errorf("its XML: %w", err)
+		return nil, fmt.Errorf("invalid XML: %w", err)
 	}
 	m := &Metadata{Name: doc.Name, parameters: map[string]parameter{}, instead: map[string]string{}, actions: map[string]bool{}}
 	for _, p := range doc.Parameters {

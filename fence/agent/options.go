@@ -48,7 +48,7 @@ func (m *Metadata) Check(o Options) []Problem {
 	}
 	for name, value := range o.Secrets {
 		if _, twice := given[name]; twice {
-			all = append(all, Problem{Option: name, What: "is here, and as a secret, too", Hint: "keep the secret"})
+			all = append(all, Problem{Option: name, What: "is set both as an option and as a secret", Hint: "keep the secret"})
 		}
 		given[name] = value
 	}
@@ -61,7 +61,7 @@ func (m *Metadata) Check(o Options) []Problem {
 		all = append(all, p)
 	}
 	if o.On && !m.actions["on"] {
-		all = append(all, Problem{What: m.Name + " has no action on, as then: on wants it", Hint: "remove then, and switch the machine on yourself"})
+		all = append(all, Problem{What: m.Name + " has no action on, which then: on needs", Hint: "remove then, and power the machine on yourself"})
 	}
 	return append(all, m.doubts()...)
 }
@@ -75,12 +75,12 @@ func (m *Metadata) doubts() []Problem {
 	if m.worth.doubt == "" {
 		return nil
 	}
-	hint := "add a level with a device that can tell, or be ready to look at the machine"
+	hint := "add a level with a device that reports the power state reliably, or be ready to check the machine by hand"
 	if m.worth.better != "" {
 		hint = "better use " + m.worth.better
 	}
 	return []Problem{{
-		What: fmt.Sprintf("%s may say off without knowing it: %s. A node that it calls off before it is fenced must be confirmed by a person", name, m.worth.doubt),
+		What: fmt.Sprintf("%s may report a running machine as off: %s. If it reports off before the power-off command, an operator must confirm the fence", name, m.worth.doubt),
 		Hint: hint, Doubt: true,
 	}}
 }
@@ -186,7 +186,7 @@ func (m *Metadata) checkPlain(given map[string]string) []Problem {
 		return nil
 	}
 	return []Problem{{
-		Option: "ssl", What: "is missing: the password goes over the network in plain text, and whoever is on the way can forge that a node is off",
+		Option: "ssl", What: "is missing: the password goes over the network in plain text, and an attacker on the network can fake a power-off",
 		Hint: "write ssl: 1", Doubt: true,
 	}}
 }

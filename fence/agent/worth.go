@@ -13,9 +13,9 @@ const (
 	ownBMC     = "the machine's own BMC, by ipmi or redfish"
 	ownScript  = "a script such as packaging/examples/fence-virsh.sh"
 	onlyOn     = "every answer but on counts as off, unknown and an error of the device too"
-	suspended  = "a suspended machine counts as off, and comes back with its addresses up"
+	suspended  = "a suspended machine counts as off, and comes back with its VIPs up"
 	unseen     = "a guest that no host reports counts as off"
-	unexamined = "solevip doesn't know the agent, and so doesn't know what it calls off"
+	unexamined = "solevip doesn't know this agent, or which states it reports as off"
 )
 
 // stranger is an agent that isn't in the table.
@@ -68,7 +68,7 @@ var worths = map[string]worth{
 	"fence_amt":            {doubt: "every power state but S0 counts as off, sleep too"},
 	"fence_apc_snmp":       {doubt: onlyOn, better: "fence_apc"},
 	"fence_cisco_ucs":      {doubt: "every power state but on counts as off, unknown and degraded too, and so does a blade that isn't seen", better: ownBMC},
-	"fence_docker":         {doubt: "a stopped container counts as off, and leaves its addresses up if it used its host's network"},
+	"fence_docker":         {doubt: "a stopped container counts as off, and leaves its VIPs up if it used its host's network"},
 	"fence_drac":           {doubt: `the first "on" or "off" anywhere in the answer counts`, better: ownBMC},
 	"fence_dummy":          {doubt: "a file that it can't read counts as off"},
 	"fence_ecloud":         {doubt: "in a VPC a machine whose state is not known counts as off"},
@@ -84,10 +84,10 @@ var worths = map[string]worth{
 	"fence_ipdu":           {doubt: onlyOn},
 	"fence_kubevirt":       {doubt: "a machine without an instance in the cluster counts as off, though a host that isn't seen may still run it"},
 	"fence_lpar":           {doubt: "a partition in the state Error or Not Available counts as off"},
-	"fence_nutanix_ahv":    {doubt: "a paused machine counts as off, and goes on with its addresses up"},
+	"fence_nutanix_ahv":    {doubt: "a paused machine counts as off, and goes on with its VIPs up"},
 	"fence_ovm":            {doubt: suspended},
-	"fence_pve":            {doubt: "a hibernated machine counts as off, and comes back with its addresses up"},
-	"fence_redfish":        {doubt: "it asks the system alone, and some BMCs say off there while the chassis has power", better: "a redfish device, which asks the chassis, too"},
+	"fence_pve":            {doubt: "a hibernated machine counts as off, and comes back with its VIPs up"},
+	"fence_redfish":        {doubt: "the agent queries only the system, and some BMCs report off there while the chassis has power", better: "a redfish device, which queries the chassis, too"},
 	"fence_rhevm":          {doubt: "an answer without a state counts as off"},
 	"fence_skalar":         {doubt: "a machine in an error, or on a host that isn't seen, counts as off"},
 	"fence_tripplite_snmp": {doubt: onlyOn},

@@ -39,8 +39,8 @@ var (
 	ErrAuth        = problem.Mark(problem.FenceLoginRefused, errors.New("the BMC refuses the user name, password or privilege"))
 	ErrUnreachable = problem.Mark(problem.FenceNoAnswer, errors.New("no answer from the BMC"))
 	ErrCipher      = problem.Mark(problem.FenceNoCipher, errors.New("the BMC accepts none of the cipher suites"))
-	ErrStarting    = problem.Mark(problem.FenceStarting, errors.New("the BMC says off, and that it is still starting: it may not know yet"))
-	ErrFull        = problem.Mark(problem.FenceNoSession, errors.New("the BMC has no free session; other programs keep them"))
+	ErrStarting    = problem.Mark(problem.FenceStarting, errors.New("the BMC reports off, but it is still starting and may be wrong"))
+	ErrFull        = problem.Mark(problem.FenceNoSession, errors.New("the BMC has no free session; other programs are using them all"))
 	// ErrNotAuthentic means that answers came inside the session, and all of them failed its checks.
 	ErrNotAuthentic = errors.New("no authentic answer from the BMC")
 )
@@ -122,7 +122,7 @@ func privilege(name string) (types.PrivilegeLevel, error) {
 	case "administrator":
 		return types.PrivilegeLevelAdministrator, nil
 	}
-	return 0, problem.Mistake(fmt.Sprintf("privilege %q", name), "it is operator or administrator")
+	return 0, problem.Mistake(fmt.Sprintf("privilege %q", name), "use operator or administrator")
 }
 
 func suites(numbers []int) ([]types.CipherSuiteID, error) {
@@ -137,7 +137,7 @@ func suites(numbers []int) ([]types.CipherSuiteID, error) {
 		case !known || int(id) != n:
 			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d isn't known", n), "use 17 or 3")
 		case integrity == types.IntegrityAlg_None:
-			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d doesn't authenticate answers: anybody could say off", n), "use 17 or 3")
+			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d doesn't authenticate answers: anybody could fake a power-off", n), "use 17 or 3")
 		case encryption != types.CryptAlg_None && encryption != types.CryptAlg_AES_CBC_128:
 			return nil, problem.Mistake(fmt.Sprintf("cipher suite %d encrypts with RC4, which isn't supported", n), "use 17 or 3")
 		}

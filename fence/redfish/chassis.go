@@ -54,7 +54,7 @@ func (e *errand) power(s system) (fence.PowerState, error) {
 		switch {
 		case c.PowerState == "Off":
 		case slices.Contains(on, c.PowerState):
-			text := fmt.Sprintf("system %s says Off, and its chassis %s says %s", lastPart(s.path), lastPart(c.path), c.PowerState)
+			text := fmt.Sprintf("system %s reports Off, but its chassis %s reports %s", lastPart(s.path), lastPart(c.path), c.PowerState)
 			e.remark.Store(&text)
 			return fence.PowerOn, nil
 		default:
@@ -68,7 +68,7 @@ func (e *errand) power(s system) (fence.PowerState, error) {
 }
 
 // ErrStarting says that the BMC may not know the power yet.
-var ErrStarting = problem.Mark(problem.FenceStarting, errors.New("the BMC says off, and that it is still starting: it may not know yet"))
+var ErrStarting = problem.Mark(problem.FenceStarting, errors.New("the BMC reports off, but it is still starting and may be wrong"))
 
 // started is nil unless the BMC says that it starts. OpenBMC calls system and chassis off until it has found
 // out. A BMC that doesn't show its state is one that has none to show.

@@ -95,7 +95,7 @@ func (e *errand) get(path string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return problem.Mark(problem.FenceUnclear, fmt.Errorf("GET %s: the answer isn't the JSON that is wanted: %w", path, err))
+		return problem.Mark(problem.FenceUnclear, fmt.Errorf("GET %s: unexpected JSON in the response: %w", path, err))
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (e *errand) do(method, path string, body []byte) ([]byte, error) {
 	}
 	req, err := http.NewRequestWithContext(e.ctx, method, at, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("%s: can't make a request of it", request)
+		return nil, fmt.Errorf("%s: invalid request", request)
 	}
 	req.SetBasicAuth(e.username, e.password)
 	req.Header.Set("Accept", "application/json")

@@ -42,7 +42,7 @@ var (
 	ErrUnreachable = problem.Mark(problem.FenceNoAnswer, errors.New("no answer from the BMC"))
 	ErrUntrusted   = problem.Mark(problem.FenceUntrusted, errors.New("the BMC's certificate isn't trusted"))
 	// ErrSystem says that the machine that is meant isn't behind this BMC, or can't be told from others.
-	ErrSystem = problem.Mark(problem.FenceOtherMachine, errors.New("not the system that is meant"))
+	ErrSystem = problem.Mark(problem.FenceOtherMachine, errors.New("wrong Redfish system"))
 )
 
 // Options name a BMC, how to log in, and which of its systems is meant.

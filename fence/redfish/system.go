@@ -37,7 +37,7 @@ func (s system) power() (fence.PowerState, error) {
 	switch {
 	case s.Status.State == "Absent":
 		// An empty slot of a chassis reads Off; where the machine went it doesn't say.
-		return fence.PowerUnknown, problem.Mark(problem.FenceUnclear, fmt.Errorf("%s is absent: its power says nothing about a machine", s.path))
+		return fence.PowerUnknown, problem.Mark(problem.FenceUnclear, fmt.Errorf("%s is absent, so its power state is meaningless", s.path))
 	case s.PowerState == "Off":
 		return fence.PowerOff, nil
 	case slices.Contains(on, s.PowerState):
@@ -118,7 +118,7 @@ func (e *errand) choose(paths []string) (system, error) {
 	case len(paths) == 1:
 		return e.read(paths[0])
 	case e.uuid == "":
-		return system{}, fmt.Errorf("%w: the BMC has %d: %s; say which, by system or uuid", ErrSystem, len(paths), ids(paths))
+		return system{}, fmt.Errorf("%w: the BMC has %d: %s; choose one with system or uuid", ErrSystem, len(paths), ids(paths))
 	}
 	var meant []system
 	var unread error // an empty slot may answer with an error; it is told only when ours isn't found

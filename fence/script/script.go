@@ -49,7 +49,7 @@ func New(o Options) (*Device, error) {
 	case o.Path == "":
 		return nil, problem.Mistake("script fence device: no path", "name the program")
 	case !filepath.IsAbs(o.Path):
-		return nil, problem.Mistake(fmt.Sprintf("script fence device: path %q isn't absolute", o.Path), "write it from the root")
+		return nil, problem.Mistake(fmt.Sprintf("script fence device: path %q isn't absolute", o.Path), "use an absolute path")
 	case o.Timeout < 0:
 		return nil, problem.Mistake(fmt.Sprintf("script fence device: timeout %v", o.Timeout), "give a positive duration")
 	}
@@ -89,7 +89,7 @@ func (d *Device) Off(ctx context.Context, s fence.Shot) error {
 // On asks the program to give power, unless a killed off may still take effect.
 func (d *Device) On(ctx context.Context, s fence.Shot) error {
 	if stuck := proc.Stuck("power of " + s.Target); stuck != nil {
-		return fmt.Errorf("an earlier off may still take effect: %w", stuck)
+		return fmt.Errorf("an earlier power-off may still take effect: %w", stuck)
 	}
 	return d.order(ctx, s, "on")
 }

@@ -40,7 +40,7 @@ func parseTemplate(raw string) (template, error) {
 	case err != nil || sample.Host != other.Host || sample.Scheme != other.Scheme || sample.User.String() != other.User.String():
 		return template{}, errors.New("only the path and the query can be filled in")
 	case sample.Scheme != "http" && sample.Scheme != "https":
-		return template{}, problem.Mistake(fmt.Sprintf("scheme %q", sample.Scheme), "it is https or http")
+		return template{}, problem.Mistake(fmt.Sprintf("scheme %q", sample.Scheme), "use https or http")
 	case sample.Host == "":
 		return template{}, errors.New("no host")
 	case sample.Fragment != "":

@@ -96,9 +96,9 @@ func New(o Options) (*Device, error) {
 func (d *Device) configure(o Options) error {
 	switch {
 	case o.Status == nil && !o.TrustAck:
-		return errors.New("no way to read the power: give status, or spell out trust_ack: true if its answer is to count as proof")
+		return errors.New("the power state can't be read: set status, or set trust_ack: true to accept the webhook's response as confirmation")
 	case o.Status != nil && o.TrustAck:
-		return errors.New("status and trust_ack exclude each other: with a status, only that proves off")
+		return errors.New("status and trust_ack exclude each other: with a status, only that confirms a power-off")
 	case o.Timeout < 0 || o.Connect < 0:
 		return problem.Mistake(fmt.Sprintf("timeout %v, connect %v", o.Timeout, o.Connect), "give positive durations")
 	}
@@ -200,7 +200,7 @@ func (d *Device) send(ctx context.Context, r request, action string, s fence.Sho
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, r.url.fill(action, s), nil)
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: can't make a request of it", r.method, r.url)
+		return nil, fmt.Errorf("%s %s: invalid request", r.method, r.url)
 	}
 	for name, values := range d.headers {
 		req.Header[name] = slices.Clone(values)

@@ -79,7 +79,7 @@ accepted() { [ -n "$(find "$files.accept-loss" -mmin -60 2>/dev/null)" ]; }
 
 refuse() {
 	! accepted || return 0
-	echo "this replica can't be promoted: $*. To open it within the next hour, and lose what only the other server has: touch $files.accept-loss" >&2
+	echo "this replica can't be promoted: $*. To promote it within the next hour, and lose what only the other server has: touch $files.accept-loss" >&2
 	exit 1
 }
 
@@ -228,10 +228,10 @@ demote)
 		if [ "$(now)" -gt $((began + patience)) ]; then
 			# It doesn't answer, or a commit waits for a replica that is gone. Rather no server than one that takes writes.
 			if ! pid=$(cat "$files.pid" 2>/dev/null) || ! runs "$pid"; then
-				echo "the server can't be closed, and its process is not known: $answer" >&2
+				echo "the server can't be demoted, and its process is not known: $answer" >&2
 				exit 1
 			fi
-			echo "killed, as it could not be closed: $answer" >&2
+			echo "killed the server, because it could not be demoted: $answer" >&2
 			kill -9 "$pid"
 			while runs "$pid"; do
 				sleep 0.1
@@ -259,7 +259,7 @@ check)
 		exit 0
 	fi
 	if [ -e "$files.open" ]; then
-		echo "the server restarted and takes no writes; the next promotion opens it" >&2
+		echo "the server has restarted, and is read-only until the next promotion" >&2
 		exit 1
 	fi
 	if ! read -r connected alive 2>/dev/null <"$files.seen"; then

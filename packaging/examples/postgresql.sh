@@ -124,14 +124,14 @@ promote)
 		sleep 0.1
 	done
 	if [ "$state" = t ]; then
-		! incomplete || fail "it lacks writes of the last primary; to accept their loss: rm $missed"
+		! incomplete || fail "this standby is missing transactions of the last primary; to accept their loss: rm $missed"
 		! forked || fail "a later primary has other writes: use pg_rewind, or make a new copy;" \
 			"to accept the loss of its writes: pg_ctl promote"
 		# As long as it only applies what it received, the next attempt can go on from there. If it
 		# stands still, it is at the end, or a report is in its way.
 		last=
 		while at=$(applying) && [ -n "$at" ] && [ "$at" != "$last" ]; do
-			echo "it still applies what it received, and is at $at"
+			echo "the standby is still replaying WAL, and is at $at"
 			last=$at
 			sleep 0.5
 		done
@@ -140,7 +140,7 @@ promote)
 		echo "asked to open" | as tee -a "$signal" >/dev/null
 		as "$PGBIN/pg_ctl" -D "$PGDATA" promote -w -t 3600 >/dev/null
 	fi
-	[ "$(recovers)" = f ] || fail "the server did not open"
+	[ "$(recovers)" = f ] || fail "the server was not promoted"
 	if guarded; then
 		as rm -f "$signal"
 	else
@@ -177,23 +177,23 @@ check)
 	up=$(grep -s '"up": true' "$GROUP_FILE") || true
 	state=$(recovers) || {
 		# One whose clients have all connections refuses at once, and is healthy. 124: it hangs.
-		[ $? != 124 ] && client "$PGBIN/pg_isready" -q -t 2 || fail "the server does not answer"
+		[ $? != 124 ] && client "$PGBIN/pg_isready" -q -t 2 || fail "the server is not responding"
 		exit 0
 	}
 	holder=$(sed -n 's/^ *"holder": "\(.*\)",$/\1/p' "$GROUP_FILE" 2>/dev/null) || true
 	if [ "$state" = f ]; then
 		[ -z "$holder" ] || [ "$holder" = "$SOLEVIP_NODE" ] ||
-			fail "SECOND PRIMARY: it accepts writes, but $holder has the address: run $0 demote"
+			fail "SECOND PRIMARY: this server accepts writes, but $holder has the VIP: run $0 demote"
 		as rm -f "$missed"
 	elif [ -n "$up" ]; then
-		fail "it is read-only, but has the address: was it restarted?"
+		fail "the server is read-only, but has the VIP: was it restarted?"
 	elif [ -n "$(ask "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'
 		AND latest_end_lsn - pg_last_wal_receive_lsn() < 1e7")" ]; then
 		as rm -f "$missed"
 	elif ! incomplete && primary_answers; then
 		echo "not connected" | as tee -a "$missed" >/dev/null
 	fi
-	! incomplete || fail "it does not follow the primary, or is far behind: see the server's log"
+	! incomplete || fail "the standby is not replicating from the primary, or is far behind: see the server's log"
 	;;
 *)
 	fail "unknown stage $1"

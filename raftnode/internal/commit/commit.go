@@ -210,12 +210,12 @@ func (c *Committer) CheckImport(r *raft.Raft) error {
 	if in >= need || c.store.HasSnapshotAfterImport() {
 		return nil
 	}
-	remedy := "on the others move the raft directory away, start them, and take them in with solevip cluster add"
+	remedy := "on the other nodes, move the raft directory away and start the daemon; then add them with solevip cluster add"
 	if slices.ContainsFunc(servers, raftconf.IsInvitation) {
-		remedy = "restart the daemons of the others with this file. If another node ran the import too, and keeps its ledger: stop this daemon, run solevip ledger forget, and start it"
+		remedy = "restart the other daemons with the new configuration. If another node also ran the import and keeps its ledger: stop this daemon, run solevip ledger forget, and start it"
 	}
 	return problem.Problem{
 		Code: problem.LedgerImportWaits, Remedy: remedy,
-		What: fmt.Sprintf("the ledger was imported, and agrees to nothing until %d of the file's nodes vote in it; now it is %s", need, strings.Join(voters, ", ")),
+		What: fmt.Sprintf("the imported ledger accepts no changes until %d of the configured nodes have joined; joined so far: %s", need, strings.Join(voters, ", ")),
 	}
 }

@@ -60,7 +60,7 @@ func Import(dir, node, cluster string, seed Seed) (former string, err error) {
 		}
 		former = filepath.Join(dir, "raft-before-import-"+time.Now().UTC().Format("20060102T150405.000"))
 		if err := os.Rename(at, former); err != nil {
-			return "", fmt.Errorf("former ledger: %w", err)
+			return "", fmt.Errorf("previous ledger: %w", err)
 		}
 	}
 	s, err := Open(dir, node, cluster, slog.New(slog.DiscardHandler))

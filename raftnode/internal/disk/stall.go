@@ -182,7 +182,7 @@ func (m *StallMonitor) DeleteRange(from, to uint64) error {
 	// A compaction never reaches the last entry, so only a leader's replacement is refused.
 	if err == nil && to >= last && m.opt.Applied != nil && from <= m.opt.Applied() {
 		m.opt.Conflict(from)
-		return fmt.Errorf("entry %d was applied here, and isn't replaced", from)
+		return fmt.Errorf("entry %d is already applied, and can't be replaced", from)
 	}
 	return m.Write("truncate", func() error { return m.Storage.DeleteRange(from, to) })
 }

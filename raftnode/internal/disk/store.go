@@ -33,7 +33,7 @@ var (
 
 // These errors mean that another node owns the disk. Their text is the remedy.
 var (
-	errBusy    = errors.New("give each its own --state-dir")
+	errBusy    = errors.New("give each daemon its own --state-dir")
 	errForeign = errors.New("give this node its own state directory")
 )
 
@@ -100,7 +100,7 @@ func Open(state, node, cluster string, log *slog.Logger) (*Store, error) {
 		return nil, fmt.Errorf("ledger directory: %w", err)
 	}
 	if moved != "" {
-		log.Warn("this node's copy of the ledger differed and was moved away; the node is admitted again with a new one", "moved_to", moved)
+		log.Warn("this node's copy of the ledger had diverged and was moved aside; the node rejoins with a new copy", "moved_to", moved)
 		return Open(state, node, cluster, log)
 	}
 	return s, nil
@@ -212,7 +212,7 @@ func (s *Store) Pledge() ([]string, error) {
 	}
 	var ids []string
 	if err := json.Unmarshal(raw, &ids); err != nil {
-		return nil, fmt.Errorf("pledge: %w", err)
+		return nil, fmt.Errorf("initial Raft membership: %w", err)
 	}
 	return ids, nil
 }
@@ -224,7 +224,7 @@ func (s *Store) SetPledge(ids []string) error {
 		return err
 	}
 	if err := s.bolt.Set(keyPledge, raw); err != nil {
-		return fmt.Errorf("pledge: %w", err)
+		return fmt.Errorf("initial Raft membership: %w", err)
 	}
 	return nil
 }

@@ -148,7 +148,7 @@ func (b *Ballot) observe(id string, peers map[string]hello.Answer, log disk.End,
 	case !b.lostEntries:
 		b.required, b.abstains = disk.End{}, ""
 	case !before:
-		b.abstains = raftconf.NodeOf(id) + "'s disk was put back to an older copy"
+		b.abstains = raftconf.NodeOf(id) + "'s disk was rolled back"
 	}
 	return before, b.lostEntries
 }
@@ -167,7 +167,7 @@ func (b *Ballot) require(self string, log disk.End, heard []voterLog, missing []
 		b.required, b.abstains = best(heard), ""
 	case b.required != disk.End{}: // the result of an earlier poll still holds
 	default:
-		b.abstains = fmt.Sprintf("%s's disk was put back to an older copy, or lost writes: its log ends at entry %d and had %d. So %s doesn't vote until %s answers",
+		b.abstains = fmt.Sprintf("%s's disk was rolled back or lost writes: its Raft log ends at entry %d instead of %d, so %s doesn't vote until %s responds",
 			self, log.Index, b.mark, self, strings.Join(missing, " and "))
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // ErrLostEntries means that a vote doesn't count, because the voter lost entries and doesn't know
 // it.
-var ErrLostEntries = errors.New("its disk was put back to an older copy, and its vote doesn't count")
+var ErrLostEntries = errors.New("the voter's disk was rolled back, so its vote doesn't count")
 
 // Examiner gathers the evidence of lost entries, on this node's disk and on those of its voters.
 type Examiner struct {
@@ -60,7 +60,7 @@ func (e *Examiner) Examine(ctx context.Context, r *raft.Raft, log disk.End, peer
 	case lostEntries:
 		if !before {
 			e.marks.NoteRestored(e.cfg.Self, 0)
-			e.cfg.Log.Error("this node's disk was put back to an older copy, or lost writes: it doesn't vote until the other voters have reported which entries it lost", "index", log.Index)
+			e.cfg.Log.Error("this node's disk was rolled back or lost writes; not voting until the other voters have reported which Raft entries are missing", "index", log.Index)
 		}
 		heard, missing := e.otherVoters(ctx, r, peers)
 		e.ballot.require(e.cfg.Self, log, heard, missing)
@@ -118,7 +118,7 @@ func (e *Examiner) CheckVote(ctx context.Context, id raft.ServerID) error {
 		e.cfg.Log.Debug("counting a vote although the voter's log could not be checked", "target", raftconf.NodeOf(id), "err", err)
 	case len(a.Servers) == 0: // it is stopping, and no longer reports its log
 	case a.ID == string(id) && a.Last < had && !a.LostEntries:
-		return fmt.Errorf("%w: its log ends at entry %d and had %d", ErrLostEntries, a.Last, had)
+		return fmt.Errorf("%w: its Raft log ends at entry %d instead of %d", ErrLostEntries, a.Last, had)
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func (e *Examiner) CheckVote(ctx context.Context, id raft.ServerID) error {
 func (e *Examiner) NoteShortLog(id raft.ServerID, has, had uint64) {
 	e.marks.NoteRestored(raftconf.NodeOf(id), 0)
 	if e.logLimit.Allow("put back " + string(id)) {
-		e.cfg.Log.Warn("a voter's disk was put back to an older copy, or lost writes; sending it the missing entries", "target", raftconf.NodeOf(id), "index", has, "had", had)
+		e.cfg.Log.Warn("a voter's disk was rolled back or lost writes; sending it the missing Raft entries", "target", raftconf.NodeOf(id), "index", has, "had", had)
 	}
 }
 
@@ -139,6 +139,6 @@ func (e *Examiner) NoteRefusal(by raft.ServerID, term, index uint64) {
 	}
 	voters := len(raftconf.Voters(e.state.Raft()))
 	if e.ballot.refuse(by, term, voters) {
-		e.cfg.Log.Error("this node leads, and its log isn't what the others have: one of the voters was put back to an older copy. It stops leading", "target", raftconf.NodeOf(by))
+		e.cfg.Log.Error("stepping down as Raft leader: this node's log differs from the others', because a voter's disk was rolled back", "target", raftconf.NodeOf(by))
 	}
 }

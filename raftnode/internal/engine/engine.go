@@ -154,14 +154,14 @@ func (e *Engine) Leading(ctx context.Context) (*raft.Raft, time.Duration, error)
 	}
 	r := e.state.Raft()
 	if r == nil || r.State() != raft.Leader {
-		return nil, 0, reply.Nothing("%s doesn't lead", e.cfg.Self)
+		return nil, 0, reply.Nothing("%s is not the Raft leader", e.cfg.Self)
 	}
 	limit := proposal.MaxBudget
 	if until, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(until))
 	}
 	if limit <= 0 {
-		return nil, 0, reply.Nothing("too late")
+		return nil, 0, reply.Nothing("the request has expired")
 	}
 	return r, limit, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errNoResult = errors.New("no result in time")
+var errNoResult = errors.New("timed out")
 
 // await waits for a future of Raft, which has no deadline of its own.
 func await(f raft.Future, limit time.Duration, done <-chan struct{}) error {

@@ -24,13 +24,13 @@ import (
 
 var (
 	// ErrNotLeader means that this node can't hand over, because it doesn't lead.
-	ErrNotLeader = errors.New("this node doesn't lead")
+	ErrNotLeader = errors.New("this node is not the Raft leader")
 	// ErrBehind means that a node is up, and is expected to catch up soon.
-	ErrBehind = errors.New("not yet")
+	ErrBehind = errors.New("not ready yet")
 	// ErrHandingOver means that a hand-over is already in progress.
-	ErrHandingOver = errors.New("leadership is being handed over")
+	ErrHandingOver = errors.New("a Raft leadership transfer is in progress")
 	// ErrNotElected is the only failure after which the successor may have started an election.
-	ErrNotElected = errors.New("it was asked to start an election, and didn't take over in time")
+	ErrNotElected = errors.New("the chosen node didn't become Raft leader in time")
 )
 
 // handOverPoll is how often a hand-over checks whether its step is done.
@@ -116,7 +116,7 @@ func (h handOver) run(ctx context.Context) error {
 // to the disk.
 func (h handOver) drain(ctx context.Context) error {
 	if err := h.until(ctx, func() bool { return h.gate.empty() && !h.monitor.Appending() }); err != nil {
-		return fmt.Errorf("this node's entries are still under way: %w", err)
+		return fmt.Errorf("this node still has uncommitted entries: %w", err)
 	}
 	return nil
 }

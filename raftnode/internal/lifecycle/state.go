@@ -88,7 +88,7 @@ func (s *State) Ended() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.facts.Closed {
-		return errors.New("this node is closed")
+		return errors.New("this node is shutting down")
 	}
 	return s.facts.Failure
 }

@@ -48,7 +48,7 @@ func (c *Client) Remove(ctx context.Context, name string) (Result, error) {
 // askChange repeats a request until the change is done or denied.
 func (c *Client) askChange(ctx context.Context, req changeRequest) (Result, error) {
 	var result Result
-	last := errors.New("the ledger has no leader")
+	last := errors.New("no quorum: the ledger has no leader")
 	for ctx.Err() == nil {
 		if err := c.state.Ended(); err != nil {
 			return result, fmt.Errorf("%s node %s: %w", req.Do, req.Node, err)
@@ -80,7 +80,7 @@ func (c *Client) changeAt(ctx context.Context, leader string, req changeRequest)
 	}
 	l := c.mesh.LinkToLeader(leader)
 	if l == nil {
-		return got, fmt.Errorf("the leader %s is not in this node's file", leader)
+		return got, fmt.Errorf("the Raft leader %s is not in this node's configuration", leader)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 8*c.cfg.Heartbeat)
 	defer cancel()

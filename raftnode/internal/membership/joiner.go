@@ -115,7 +115,7 @@ func (j *Joiner) Step(ctx context.Context, r *raft.Raft, peers map[string]hello.
 	case r == nil, formed != nil && formed.Leads && (j.state.Lost() || !formed.ListsVoter(id)):
 		return pace, j.seekAdmission(ctx, r, formed, errs)
 	case j.state.Lost():
-		return pace, j.noVote("", "no leader is known to ask"+hello.Explain(errs))
+		return pace, j.noVote("", "no Raft leader is known"+hello.Explain(errs))
 	}
 	// A leader that only the search finds can't connect to this node. The status has its own
 	// warning for that.
@@ -124,7 +124,7 @@ func (j *Joiner) Step(ctx context.Context, r *raft.Raft, peers map[string]hello.
 		return pace, nil
 	}
 	return pace, problem.Problem{
-		Code: problem.NoQuorum, What: "the ledger has no leader" + hello.Explain(errs),
+		Code: problem.NoQuorum, What: "no quorum: the ledger has no leader" + hello.Explain(errs),
 		Remedy: fmt.Sprintf("a majority of %s must be up and reach each other", strings.Join(j.cfg.Names(), ", ")),
 	}
 }
@@ -151,13 +151,13 @@ func (j *Joiner) join(ledger string) error {
 // form works towards the first configuration. It is called while no peer has a ledger.
 func (j *Joiner) form(peers map[string]hello.Answer, errs map[string]error) error {
 	if len(errs) > 0 {
-		return notFormed("to form it, all nodes must be up at once", "waiting for %s%s", strings.Join(slices.Sorted(maps.Keys(errs)), ", "), hello.Explain(errs))
+		return notFormed("all nodes must be up at the same time for the first start", "waiting for %s%s", strings.Join(slices.Sorted(maps.Keys(errs)), ", "), hello.Explain(errs))
 	}
 	names := j.cfg.Names()
 	want := []string{string(j.state.ID())}
 	for name, a := range peers {
 		if !slices.Equal(a.Nodes, names) {
-			return notFormed("use the same file on every node", "%s's file lists the nodes %v, and %s's lists %v", name, a.Nodes, j.cfg.Self, names)
+			return notFormed("use the same configuration on every node", "%s's configuration lists the nodes %v, and %s's lists %v", name, a.Nodes, j.cfg.Self, names)
 		}
 		want = append(want, a.ID)
 	}
@@ -174,11 +174,11 @@ func (j *Joiner) form(peers map[string]hello.Answer, errs map[string]error) erro
 	}
 	if !slices.Equal(mine, want) {
 		return notFormed("stop all nodes, move the raft directory away on each, and start them again",
-			"%s agreed to form it with the disks %v, and now they are %v", j.cfg.Self, mine, want)
+			"%s began the bootstrap with the Raft ids %v, but they are now %v", j.cfg.Self, mine, want)
 	}
 	for _, name := range slices.Sorted(maps.Keys(peers)) {
 		if !slices.Equal(peers[name].Pledge, mine) {
-			j.SetProblem(notFormed("if this lasts, see the status on "+name, "%s answers, and has not agreed to form it", name))
+			j.SetProblem(notFormed("if this lasts, see the status on "+name, "%s is reachable, but has not joined the bootstrap", name))
 			// The peer hasn't pledged yet, or has pledged other disks and reports that itself.
 			return nil
 		}
@@ -213,7 +213,7 @@ func (j *Joiner) seekAdmission(ctx context.Context, r *raft.Raft, formed *hello.
 	other := formed.OtherDisk(id)
 	unlisted := other == "" && !formed.Lists(id)
 	if changed := j.state.SetLost(unlisted); changed {
-		j.cfg.Log.Warn("this node doesn't vote", "reason", j.noVote(other, "it asks for that now").String())
+		j.cfg.Log.Warn("this node is not a Raft voter", "reason", j.noVote(other, "requesting admission").String())
 	}
 	leader := formed.Leader
 	if formed.Leads {
@@ -221,7 +221,7 @@ func (j *Joiner) seekAdmission(ctx context.Context, r *raft.Raft, formed *hello.
 	}
 	l := j.mesh.LinkToLeader(leader)
 	if l == nil {
-		return j.noVote(other, "no leader is known to ask"+hello.Explain(errs))
+		return j.noVote(other, "no Raft leader is known"+hello.Explain(errs))
 	}
 	ask := admitRequest{ID: id}
 	if r != nil {
@@ -231,9 +231,9 @@ func (j *Joiner) seekAdmission(ctx context.Context, r *raft.Raft, formed *hello.
 	defer cancel()
 	var got admitAnswer
 	if err := l.Call(ctx, wire.AskReadmit, ask, &got); err != nil {
-		return j.noVote(other, "it has asked the leader"+hello.Explain(map[string]error{leader: err}))
+		return j.noVote(other, "admission was requested"+hello.Explain(map[string]error{leader: err}))
 	}
-	j.SetProblem(j.noVote(other, "the leader "+leader+" is admitting it"))
+	j.SetProblem(j.noVote(other, "the leader "+leader+" is admitting the node"))
 	if r == nil {
 		return j.join(got.Ledger)
 	}
@@ -249,16 +249,16 @@ func (j *Joiner) noVote(other, progress string) problem.Problem {
 	self := j.cfg.Self
 	if other == "" && j.state.Facts().Unlisted {
 		return problem.Problem{
-			Code: problem.NodeNotAdded, Node: self, What: "the ledger doesn't list " + self + ", so it doesn't vote",
-			Remedy: "it waits for", Command: problem.Solevip("cluster", "add", self),
+			Code: problem.NodeNotAdded, Node: self, What: self + " has not been added to the cluster, so it doesn't vote",
+			Remedy: "add the node", Command: problem.Solevip("cluster", "add", self),
 		}
 	}
 	known := "doesn't list " + self
 	if other != "" {
-		known = fmt.Sprintf("knows %s by another disk (%s)", self, other)
+		known = fmt.Sprintf("knows %s with a different state directory (%s)", self, other)
 	}
 	return problem.Problem{
-		Code: problem.LedgerDiskNew, Node: self, Remedy: "keep a majority of the ledger's own nodes up",
+		Code: problem.LedgerDiskNew, Node: self, Remedy: "keep a majority of the existing voters up",
 		What: fmt.Sprintf("the ledger %s, so %s doesn't vote until the leader has admitted it: %s", known, j.state.ID(), progress),
 	}
 }
@@ -281,7 +281,7 @@ func (j *Joiner) SetProblem(p problem.Problem) {
 	lasted := now.Sub(j.since)
 	j.mu.Unlock()
 	if !p.IsZero() && lasted >= 4*j.cfg.Heartbeat && j.logLimit.Allow("problem") {
-		j.cfg.Log.Warn("this node cannot take full part in the ledger", "problem", p.String())
+		j.cfg.Log.Warn("this node is not part of a quorum", "problem", p.String())
 	}
 }
 

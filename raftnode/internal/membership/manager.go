@@ -72,7 +72,7 @@ func (m *Manager) change(ctx context.Context, c changeRequest) (changeAnswer, er
 	}
 	switch {
 	case c.Do == addNode && m.cfg.Peer(c.Node).Name == "":
-		return changeAnswer{}, reply.Denied("the file on the leader %s lists no node %q (it lists %s): put it into the file on every node, run solevip reload on one after the other, and start the new node",
+		return changeAnswer{}, reply.Denied("the configuration on the Raft leader %s has no node %q (only %s): add the node to the configuration everywhere, run solevip reload on one node at a time, and start the new node",
 			m.cfg.Self, c.Node, strings.Join(m.cfg.Names(), ", "))
 	case c.Do == addNode:
 		return m.add(ctx, r, limit, servers, c.Node)
@@ -107,7 +107,7 @@ func (m *Manager) add(ctx context.Context, r *raft.Raft, limit time.Duration, se
 	}
 	for _, v := range voters {
 		if a, answers := peers[v]; answers && !slices.Contains(a.Nodes, name) {
-			return changeAnswer{}, reply.Denied("the file on %s doesn't list %s: use the same file on every node, and run solevip reload on one after the other", v, name)
+			return changeAnswer{}, reply.Denied("the configuration on %s doesn't list %s: use the same configuration on every node, and run solevip reload on one node at a time", v, name)
 		}
 	}
 	id := raft.ServerID(joiner.ID)
@@ -131,9 +131,9 @@ func (m *Manager) remove(ctx context.Context, r *raft.Raft, limit time.Duration,
 	}
 	if name == m.cfg.Self {
 		if err := m.engine.HandOverToAny(ctx, r); err != nil {
-			return changeAnswer{}, reply.Nothing("%s leads and could not hand over: %v", name, err)
+			return changeAnswer{}, reply.Nothing("%s is the Raft leader and could not transfer leadership: %v", name, err)
 		}
-		return changeAnswer{}, reply.Nothing("%s led, and has handed over", name)
+		return changeAnswer{}, reply.Nothing("%s has just transferred Raft leadership", name)
 	}
 	if err := m.engine.Commit(ctx, limit, func() raft.Future { return r.RemoveServer(servers[at].ID, 0, limit) }); err != nil {
 		return changeAnswer{}, err
@@ -149,7 +149,7 @@ func (m *Manager) remove(ctx context.Context, r *raft.Raft, limit time.Duration,
 // election or after catching up.
 func (m *Manager) quorumWithout(ctx context.Context, r *raft.Raft, name string, left []string) error {
 	if len(left) == 0 {
-		return reply.Denied("without %s nobody would vote", name)
+		return reply.Denied("%s is the last voter", name)
 	}
 	ready, up, not := 0, 0, []string{}
 	for _, v := range left {
@@ -214,18 +214,18 @@ func (m *Manager) HandleAdmit(ctx context.Context, peer string, body json.RawMes
 		answer.Voter = true
 		return answer, nil
 	case at < 0 && former < 0:
-		return nil, reply.Denied("%s is no node of the ledger: it was not added yet, or was removed; take it in with solevip cluster add %s, on any node", peer, peer)
+		return nil, reply.Denied("%s is not in the cluster: it was not added yet, or was removed; run solevip cluster add %s on any node", peer, peer)
 	case at < 0:
 		if err := m.confirmDisk(ctx, peer, ask.ID); err != nil {
 			return nil, err
 		}
-		what, change = "new disk admitted without a vote", func() raft.Future { return r.AddNonvoter(id, raft.ServerAddress(id), 0, limit) }
+		what, change = "node with a new state directory added as a non-voter", func() raft.Future { return r.AddNonvoter(id, raft.ServerAddress(id), 0, limit) }
 	case ask.Applied+caughtUp < r.CommitIndex():
 		return answer, nil // the disk is still catching up
 	case former >= 0:
-		what, change = "former disk removed", func() raft.Future { return r.RemoveServer(servers[former].ID, 0, limit) }
+		what, change = "previous Raft id of the node removed", func() raft.Future { return r.RemoveServer(servers[former].ID, 0, limit) }
 	default:
-		what, change = "new disk given the vote", func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, limit) }
+		what, change = "node with a new state directory is now a voter", func() raft.Future { return r.AddVoter(id, raft.ServerAddress(id), 0, limit) }
 		answer.Voter = true
 	}
 	if err := m.engine.Commit(ctx, limit, change); err != nil {

@@ -115,7 +115,7 @@ func (m *Mesh) HelloAll(ctx context.Context) (map[string]hello.Answer, map[strin
 		wg.Go(func() {
 			a, err := m.helloBy(ctx, routing.Route{Leader: name})
 			if err == nil && a.Ledger != "" && a.Ledger == m.cfg.Left {
-				err = errors.New("it is still in the ledger that this node has left")
+				err = errors.New("the peer still uses the previous ledger")
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -197,7 +197,7 @@ func (m *Mesh) HelloNow(ctx context.Context, name string) (hello.Answer, error) 
 		select {
 		case a = <-got:
 		case <-limit:
-			return hello.Answer{}, errors.New("no result in time")
+			return hello.Answer{}, errors.New("timed out")
 		}
 		if a.err == nil {
 			break

@@ -161,7 +161,7 @@ func (m *Mesh) NotePaths(ctx context.Context, peers map[string]hello.Answer) {
 	m.book.Round(time.Now(), reports, to.Leader, leader.Paths)
 	if all := m.book.Problems(); len(all) > 0 && m.logLimit.Allow("paths") {
 		for _, p := range all {
-			m.cfg.Log.Warn("a connection between two nodes fails", "problem", p.String())
+			m.cfg.Log.Warn("a node can't connect to another node", "problem", p.String())
 		}
 	}
 }

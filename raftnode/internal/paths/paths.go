@@ -199,13 +199,13 @@ func faults(reports map[string]Report) map[fault][]string {
 func (f fault) explain(from []string, leader string) problem.Problem {
 	p := problem.Problem{
 		Code: problem.VoterUnreachable, Node: f.node, Device: f.address,
-		What:   fmt.Sprintf("%s runs, but can't be reached at %s from %s", f.node, f.address, strings.Join(from, " and ")),
-		Remedy: "check the firewalls, and its address in the file. For more, on " + from[0], Command: problem.Solevip("doctor"), RunOn: from[0],
+		What:   fmt.Sprintf("%s is running, but can't be reached at %s from %s", f.node, f.address, strings.Join(from, " and ")),
+		Remedy: "check the firewalls, and the node's address in the configuration; for details, on " + from[0], Command: problem.Solevip("doctor"), RunOn: from[0],
 	}
 	switch {
 	case f.former != "":
-		p.What += fmt.Sprintf("; its former address %s is used instead", f.former)
-		p.Remedy = fmt.Sprintf("correct the new one, or, if it is right, put the file on %s and run there", f.node)
+		p.What += fmt.Sprintf("; its previous address %s is used instead", f.former)
+		p.Remedy = fmt.Sprintf("correct the new address or, if it is right, copy the configuration to %s and run there", f.node)
 		p.Command, p.RunOn = problem.Solevip("reload"), f.node
 	case slices.Contains(from, leader):
 		p.What += ", so it doesn't count for the quorum"

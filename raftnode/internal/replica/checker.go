@@ -43,7 +43,7 @@ import (
 const AskEntry = "entry"
 
 // ErrDiverged means that this node's copy of the ledger is not the agreed one.
-var ErrDiverged = errors.New("this node's copy of the ledger differs from what the others agreed: one of the voters was put back to an older copy. Restart the daemon: it moves the copy away and takes a new one")
+var ErrDiverged = errors.New("this node's copy of the ledger differs from the majority's, because a voter's disk was rolled back. Restart the daemon to fetch a new copy")
 
 // Peers sends requests to the other nodes.
 type Peers interface {
@@ -88,7 +88,7 @@ func (c *Checker) Dispute(index uint64, with raft.ServerID) {
 	}
 	c.mu.Unlock()
 	if c.logLimit.Allow("dispute") {
-		c.cfg.Log.Error("this node's log of the ledger differs from a peer's: one of the voters was put back to an older copy. Asking the other voters which entry is right", "index", index, "target", raftconf.NodeOf(with))
+		c.cfg.Log.Error("this node's Raft log differs from a peer's, because a voter's disk was rolled back; checking with the other voters", "index", index, "target", raftconf.NodeOf(with))
 	}
 }
 
@@ -148,8 +148,8 @@ func (c *Checker) resolve(ctx context.Context, voters []raft.ServerID, peers map
 	}
 	return "", problem.Problem{
 		Code: problem.LedgerCopiesDiffer, Node: c.cfg.Self, Remedy: "start the other voters, with the same release",
-		What: fmt.Sprintf("entry %d of the ledger's log isn't the same on the leader and on a follower, and too few voters say which one they have. "+
-			"%s keeps its vote, and lets no group be taken while it leads", at, c.cfg.Self),
+		What: fmt.Sprintf("Raft log entry %d differs between the leader and a follower, and too few voters respond to decide which is right. "+
+			"%s keeps its vote, but allows no takeover while it is the Raft leader", at, c.cfg.Self),
 	}
 }
 
@@ -194,7 +194,7 @@ func (c *Checker) Outvoted(id raft.ServerID) bool {
 // leave fails the node, and makes its next start use an empty disk.
 func (c *Checker) leave(what string) {
 	if err := c.store.MarkDiverged(what); err != nil {
-		c.cfg.Log.Error("can't note that this disk is to be replaced: "+disk.MoveAway, "err", err)
+		c.cfg.Log.Error("could not mark this copy of the ledger for replacement: "+disk.MoveAway, "err", err)
 	}
 	c.state.Fail(fmt.Errorf("%w (%s)", ErrDiverged, what))
 }
@@ -205,9 +205,9 @@ func (c *Checker) setSplit(v comparison, open problem.Problem) {
 	if len(v.split) > 0 {
 		open = problem.Problem{
 			Code: problem.LedgerCopiesDiffer, Node: c.cfg.Self,
-			What: fmt.Sprintf("the ledger's copies on %s and on %s differ after entry %d, and too few voters answer to say which is right: no group is taken until they do",
+			What: fmt.Sprintf("the ledger's copies on %s and on %s differ after entry %d, and too few voters respond to decide which is right: takeovers are blocked until they do",
 				c.cfg.Self, strings.Join(v.split, ", "), v.index),
-			Remedy: "start the others, or, if they are lost for good, begin the ledger anew with solevip ledger import",
+			Remedy: "start the other voters or, if they are permanently lost, restore the ledger with solevip ledger import",
 		}
 	}
 	c.mu.Lock()

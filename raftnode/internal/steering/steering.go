@@ -132,7 +132,7 @@ func (s *Steerer) Run(ctx context.Context) {
 		last, notBefore = now, now.Add(wait+rand.N(wait/2))
 		wait = min(2*wait, maxBackoff)
 		err := s.Transfer(ctx, to)
-		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "the leader should not be a holder, whose crash would also force an election", "err", err)
+		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "this node holds a group, and a failover is faster if another node is the Raft leader", "err", err)
 	}
 }
 
@@ -185,7 +185,7 @@ func (s *Steerer) leaveSlowDisk(ctx context.Context, r *raft.Raft, asked map[str
 			continue
 		}
 		err := s.Transfer(ctx, name)
-		s.cfg.Log.Warn(handOverOutcome(err), "to", name, "reason", fmt.Sprintf("this node's disk took longer than %v for a write, which delays every lease", s.cfg.Slow), "err", err)
+		s.cfg.Log.Warn(handOverOutcome(err), "to", name, "reason", fmt.Sprintf("this node's disk took longer than %v for a write, which delays lease renewals", s.cfg.Slow), "err", err)
 		if err == nil || errors.Is(err, engine.ErrNotElected) {
 			asked[name] = time.Now()
 		}
@@ -194,7 +194,7 @@ func (s *Steerer) leaveSlowDisk(ctx context.Context, r *raft.Raft, asked map[str
 		}
 	}
 	if s.logLimit.Allow("slow disk") {
-		s.cfg.Log.Warn("this node's disk delays every lease, and no other node can lead", "slower_than", s.cfg.Slow)
+		s.cfg.Log.Warn("this node's slow disk delays lease renewals, and no other node can become Raft leader", "slower_than", s.cfg.Slow)
 	}
 }
 
@@ -229,7 +229,7 @@ func (s *Steerer) improveReach(ctx context.Context, r *raft.Raft) bool {
 			continue
 		}
 		err = s.Transfer(ctx, name)
-		s.cfg.Log.Warn(handOverOutcome(err), "to", name, "reason", "it reaches "+strings.Join(more, ", ")+", and this node doesn't", "err", err)
+		s.cfg.Log.Warn(handOverOutcome(err), "to", name, "reason", "the new leader can reach "+strings.Join(more, ", ")+", and this node can't", "err", err)
 		return true
 	}
 	return false
@@ -278,11 +278,11 @@ func (s *Steerer) CheckSuccessor(ctx context.Context, r *raft.Raft, name string)
 	case !voter:
 		return a, fmt.Errorf("%s doesn't vote", a.ID)
 	case a.LostEntries:
-		return a, fmt.Errorf("%w: %s was put back to an older copy", engine.ErrBehind, name)
+		return a, fmt.Errorf("%w: %s's disk was rolled back", engine.ErrBehind, name)
 	case a.Leaves && !s.stopping():
-		return a, fmt.Errorf("%w: %s is about to end", engine.ErrBehind, name)
+		return a, fmt.Errorf("%w: %s is shutting down", engine.ErrBehind, name)
 	case a.Leader != s.cfg.Self:
-		return a, fmt.Errorf("%w: %s doesn't follow this node", engine.ErrBehind, name)
+		return a, fmt.Errorf("%w: %s is not a Raft follower of this node", engine.ErrBehind, name)
 	case a.Last+maxLag < r.LastIndex():
 		return a, fmt.Errorf("%w: %s has the log up to %d of %d", engine.ErrBehind, name, a.Last, r.LastIndex())
 	case waited >= s.cfg.Heartbeat:
@@ -311,13 +311,13 @@ func (s *Steerer) Transfer(ctx context.Context, to string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("transfer leadership to %s: it doesn't vote", to)
+	return fmt.Errorf("transfer leadership to %s: not a voter", to)
 }
 
 // handOverOutcome returns the log message for the result of a hand-over.
 func handOverOutcome(err error) string {
 	if err != nil {
-		return "leadership not handed over"
+		return "could not transfer Raft leadership"
 	}
-	return "leadership handed over"
+	return "Raft leadership transferred"
 }

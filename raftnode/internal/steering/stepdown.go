@@ -49,7 +49,7 @@ func (s *Steerer) StepDown(ctx context.Context, limit time.Duration) {
 		last, cancel := context.WithTimeout(ctx, s.cfg.Heartbeat)
 		defer cancel()
 		err := s.engine.HandOverToAny(last, r)
-		s.cfg.Log.Debug(handOverOutcome(err), "reason", "this node ends", "err", err)
+		s.cfg.Log.Debug(handOverOutcome(err), "reason", "this node is shutting down", "err", err)
 	}
 }
 
@@ -97,7 +97,7 @@ func (s *Steerer) handOverToBest(ctx context.Context, r *raft.Raft, to map[strin
 			continue
 		}
 		err := s.Transfer(ctx, name)
-		s.cfg.Log.Debug(handOverOutcome(err), "to", name, "reason", "this node ends", "err", err)
+		s.cfg.Log.Debug(handOverOutcome(err), "to", name, "reason", "this node is shutting down", "err", err)
 		if !errors.Is(err, engine.ErrBehind) {
 			return !errors.Is(err, engine.ErrHandingOver)
 		}

@@ -60,7 +60,7 @@ func (r *relay) reserveDuringOverload(req *request) (release func(), _ error) {
 	if count.Add(1) > maxOverloadRelays {
 		release()
 		// The error names no pause, because the leader would give the node no grace period for it.
-		return nil, &wire.Error{Code: wire.Later, Text: "the leader is overloaded, and this arbiter relays no more to it"}
+		return nil, &wire.Error{Code: wire.Later, Text: "the Raft leader is overloaded, so this arbiter is not forwarding requests"}
 	}
 	return release, nil
 }

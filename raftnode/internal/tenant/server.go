@@ -100,7 +100,7 @@ func (s *Server) ServeRelayed(ctx context.Context, req wire.Request) (any, error
 		return nil, reply.Denied("request %q on behalf of no cluster: %v", req.Ask, err)
 	}
 	if !s.backend.Leads() {
-		return nil, reply.Nothing("%s doesn't lead", s.opt.Self)
+		return nil, reply.Nothing("%s is not the Raft leader", s.opt.Self)
 	}
 	r := newRequest(Caller{Node: body.Node, Tenant: body.Tenant})
 	if req.Ask != AskReadFor {

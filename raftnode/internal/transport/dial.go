@@ -102,7 +102,7 @@ func (p *Port) dialFormer(ctx context.Context, name, address string) (net.Conn, 
 	}
 	c, open := p.formerConns(name).Add(raw)
 	if !open {
-		return nil, errors.New("it has a new address")
+		return nil, errors.New("the peer has a new address")
 	}
 	return c, nil
 }
@@ -150,7 +150,7 @@ func (p *Port) open(ctx context.Context, kind byte, to, name string, connect con
 			return nil, err
 		}
 		if proved, err := cert.PeerName(tc.ConnectionState()); err != nil || proved != name {
-			return nil, errors.Join(fmt.Errorf("the certificate there is for node %q", proved), err)
+			return nil, errors.Join(fmt.Errorf("the peer's certificate is for node %q", proved), err)
 		}
 		t.Conn = tc
 	}

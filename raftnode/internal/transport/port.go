@@ -38,7 +38,7 @@ const kindRelay byte = 'T'
 const kindOther byte = 0
 
 // errProbe marks a connection that sent nothing, such as a port scan or a health check.
-var errProbe = errors.New("the connection closed before it said anything")
+var errProbe = errors.New("the peer closed the connection before the handshake")
 
 // Options configure a [Port].
 type Options struct {
@@ -194,7 +194,7 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) (kind byte, to string,
 	if p.opt.TLS != nil {
 		tc := tls.Server(in, p.tls)
 		if err := tc.HandshakeContext(ctx); err != nil {
-			return 0, "", who, nil, fmt.Errorf("no proof of identity: %w", p.opt.TLS.Explain(err))
+			return 0, "", who, nil, fmt.Errorf("authentication failed: %w", p.opt.TLS.Explain(err))
 		}
 		t.Conn, state = tc, tc.ConnectionState()
 	}
@@ -207,7 +207,7 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) (kind byte, to string,
 	}
 	var g wire.Greeting
 	if err := wire.Read(t, &g, wire.MaxGreeting); err != nil {
-		return 0, "", who, nil, fmt.Errorf("greeting: %w", err)
+		return 0, "", who, nil, fmt.Errorf("handshake: %w", err)
 	}
 	who, refused := p.identify(first[0], g, state)
 	w := wire.Welcome{Heartbeat: p.cfg.Heartbeat, Version: p.cfg.Version}
@@ -215,7 +215,7 @@ func (p *Port) welcome(ctx context.Context, raw net.Conn) (kind byte, to string,
 		w.Error = refused.Error()
 	}
 	if err := wire.Write(t, w, wire.MaxGreeting); err != nil {
-		return 0, "", who, nil, fmt.Errorf("greeting: %w", err)
+		return 0, "", who, nil, fmt.Errorf("handshake: %w", err)
 	}
 	if refused != nil {
 		return 0, "", who, nil, fmt.Errorf("from node %q: %w", g.From, refused)
@@ -261,17 +261,17 @@ func (p *Port) checkPeer(kind byte, g wire.Greeting, proved string) error {
 	case g.Cluster != p.cfg.Cluster:
 		return fmt.Errorf("%s is a node of cluster %q, not of %q", self, p.cfg.Cluster, g.Cluster)
 	case g.From == self || !slices.Contains(p.cfg.Others(), g.From):
-		return fmt.Errorf("%s's file lists no other node %q (it lists %v): use the same file on every node", self, g.From, p.cfg.Names())
+		return fmt.Errorf("%s's configuration lists no other node %q (it lists %v): use the same configuration on every node", self, g.From, p.cfg.Names())
 	case g.Ledger != "" && ledger != "" && g.Ledger != ledger:
 		return fmt.Errorf("%s is part of ledger %s, not of %s: one of the two nodes has the state of another cluster; move its state directory away", self, ledger, g.Ledger)
 	case outdated != nil:
 		return outdated
 	case kind == wire.KindRequest && g.To != self:
-		return fmt.Errorf("this is node %s, not %s: check the addresses in the file", self, g.To)
+		return fmt.Errorf("this is node %s, not %s: check the addresses in the configuration", self, g.To)
 	case kind == kindRelay && !slices.Contains(p.cfg.Others(), g.To):
-		return fmt.Errorf("%s's file lists no other node %q to relay to: use the same file on every node", self, g.To)
+		return fmt.Errorf("%s's configuration lists no other node %q to relay to: use the same configuration on every node", self, g.To)
 	case kind == wire.KindRaft && id == "":
-		return fmt.Errorf("%s takes no part in the ledger now", self)
+		return fmt.Errorf("%s is not taking part in the quorum now", self)
 	case kind == wire.KindRaft && g.To != id:
 		return fmt.Errorf("this is %s, not %s", id, g.To)
 	}
@@ -289,7 +289,7 @@ func (p *Port) checkTenant(g wire.Greeting, who tenant.Caller, certErr error) er
 	case g.Cluster != who.Tenant || g.From != who.Node:
 		return fmt.Errorf("the certificate is for node %q of cluster %q, not for %q of %q", who.Node, who.Tenant, g.From, g.Cluster)
 	case g.Ledger != "" && ledger != "" && g.Ledger != ledger:
-		return fmt.Errorf("%s is part of ledger %s, not of %s, where node %s of cluster %s has been: the arbiters were reinstalled, or these are the wrong arbiters", p.cfg.Self, ledger, g.Ledger, g.From, g.Cluster)
+		return fmt.Errorf("%s is part of ledger %s, not of %s, which node %s of cluster %s used before: the arbiters were reinstalled, or these are the wrong arbiters", p.cfg.Self, ledger, g.Ledger, g.From, g.Cluster)
 	}
 	return p.opt.Record(who.Tenant).KnownTo(who.Node, g.Version)
 }
