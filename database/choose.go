@@ -134,45 +134,45 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	m.takeOver.note(g)
 	switch {
 	case g.Data.Writer == "" && g.CutOff:
-		return nothing, "it stays as it is until the ledger answers"
+		return nothing, "no action until there is a quorum"
 	case g.Data.Writer == "":
-		return nothing, "nobody said yet which node has the data: solevip db init " + o.Group
+		return nothing, "no primary has been chosen yet; on the node that has the data, run solevip db init " + o.Group
 	case g.Data.IsDetached():
 		return chooseDetached(g, s)
 	case s.Up && s.Writable && !serves && g.adopts():
-		return nothing, "open as before db init, until this node has the group"
+		return nothing, "still writable as before db init; waiting to hold the group"
 	case s.Up && s.Writable && !serves:
-		return shut, "it accepts writes, and this node doesn't hold the group"
+		return shut, "the server is writable, but this node doesn't hold the group"
 	case s.Up && s.Writable && r.own.Lacks != "":
 		return shut, r.own.Lacks
 	case s.Up && s.Writable && r.breached && g.Failsafe:
-		return shut, g.Data.Partner + " may lack writes, and stays entitled to take over until the ledger answers"
+		return shut, g.Data.Partner + " may be missing writes, and can't be removed as the synchronous standby without a quorum"
 	case r.missed != "" && (serves || g.Data.Writer != g.Self) && !m.repeats(now, distrust):
 		return distrust, r.missed
 	case r.Stop.Ordered && !(s.Up && s.Writable): // a writer that hands over still needs its partner kept
 		return nothing, r.Stop.String()
 	case r.yields != "" && !(serves && s.Writable):
-		return nothing, "it leaves the group to " + g.Data.Partner + ", because " + r.yields
+		return nothing, "failing over to " + g.Data.Partner + ", because " + r.yields
 	case m.pauses(now) && !(serves && s.Writable && m.last != goAlone && g.Data.Partner != ""): // a partnership can always end
 		return nothing, ""
 	case g.Aside && !(s.Up && serves):
-		return nothing, "maintenance is on, so it is left alone"
+		return nothing, "no action during maintenance"
 	case !s.Up && (!serves || g.CutOff) && g.undecided():
-		return nothing, "it starts when it is known who writes next"
+		return nothing, "the server will be started once the next primary is known"
 	case !s.Up && s.Process == ProcessRuns && !(m.last == start && m.failed > 0):
-		return nothing, "it runs and doesn't answer, so solevip waits for it"
+		return nothing, "waiting for the server, which is running but not responding"
 	case !s.Up && serves && g.partnerIsComplete() && !g.side(g.Data.Partner).Up && g.side(g.Data.Partner).Reports && now-m.down < lateReport:
-		return nothing, "it starts unless " + g.Data.Partner + " answers in a moment"
+		return nothing, "the server will be restarted unless " + g.Data.Partner + " becomes ready to take over"
 	case !s.Up:
-		return start, "it doesn't answer, so solevip starts it"
+		return start, "the server is down, so solevip starts it"
 	case serves:
 		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:
-		return nothing, "it wrote last, and opens when its node holds the group"
+		return nothing, "this node was the last primary, and will be promoted once it holds the group"
 	}
 	what, why := m.replicate(now, g, s)
 	if what == follow && m.last == follow && !g.Sealed && g.mayRenew(r) && g.Data.Writer == m.takeOver.writer && now >= m.renewals.next {
-		return renew, "it takes a new copy, because it applied commits of the former writer that were never acknowledged"
+		return renew, "rebuilding, because this replica has unacknowledged commits of the previous primary"
 	}
 	return what, why
 }
@@ -192,7 +192,7 @@ func (m *memory) chore(now time.Duration, g Standing, r Report, serves bool) (st
 	case now < m.chores || !r.Up || r.Stop.Ordered || g.Data.Writer == "" || g.Data.IsDetached():
 		return nothing, ""
 	case g.unlisted(r, serves) && !g.CutOff:
-		return enrol, "the ledger lacks the id of this copy"
+		return enrol, "this data directory is not registered in the ledger yet"
 	case mendable != "" && !g.Aside && g.Data.Trusts(g.Self, r.Copy):
 		return mend, mendable
 	}
@@ -217,35 +217,35 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 	}
 	lonely := since(&m.lonely, now, silent)
 	candidate, answers := g.answering(r.Answering)
-	unfit := "no other node has all of its writes"
+	unfit := "no replica is acknowledging commits"
 	if answers {
 		unfit = g.whyNotPair(r.own, candidate)
 	}
 	switch {
 	case !r.Writable && g.CutOff:
-		return nothing, "it is closed, and opens when the ledger answers"
+		return nothing, "the server is read-only, and will be promoted once there is a quorum"
 	case !r.Writable:
-		return reopen, "it was closed, or restarted"
+		return reopen, "the primary was made read-only, or has restarted"
 	case g.Data.Writer != g.Self || g.Data.Epoch != g.Epoch:
-		return reopen, "the ledger doesn't know yet that it writes"
+		return reopen, "the ledger doesn't list this node as the primary yet"
 	case verdict.Level == proof.Broken:
 		return goAlone, verdict.Why
 	case paired && r.stuck:
-		return nothing, "no commit ends here, so " + g.Data.Partner + " stays the partner"
+		return nothing, "commits hang on the primary itself, so " + g.Data.Partner + " stays the synchronous standby"
 	case verdict.Level == proof.Silent && g.CutOff: // a command could be agreed long after its reason has passed
-		return nothing, verdict.Why + ", and this node can't go on alone without the ledger"
+		return nothing, verdict.Why + "; the primary can't switch to asynchronous commits without a quorum"
 	case verdict.Level == proof.Silent && !o.Never && lonely >= o.AloneAfter:
-		return goAlone, fmt.Sprintf("%s has not answered for %v", g.Data.Partner, lonely.Round(100*time.Millisecond))
+		return goAlone, fmt.Sprintf("%s has not acknowledged commits for %v", g.Data.Partner, lonely.Round(100*time.Millisecond))
 	case verdict.Level == proof.Silent || m.pauses(now):
 		return nothing, verdict.Why
 	case !paired && !r.Waits && o.Never && (m.last != rewait || unfit != ""): // a pairing sets the wait, too
-		return rewait, "alone_after is never, and its commits don't wait"
+		return rewait, "alone_after is never, but commits are asynchronous"
 	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
-		return pair, candidate.Node + " is there"
+		return pair, candidate.Node + " is connected and replicating"
 	case !paired && r.Waits && !o.Never && !g.CutOff:
-		return goAlone, "its commits wait for no partner"
+		return goAlone, "commits are waiting, but there is no synchronous standby"
 	case !paired:
-		return nothing, "alone: " + unfit
+		return nothing, "no synchronous standby: " + unfit
 	case !verdict.Whole():
 		return nothing, verdict.Why
 	}
@@ -255,13 +255,13 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 // whyNotPair says why a member whose server answers can't become the partner, or "".
 func (g Standing) whyNotPair(own proof.Facts, m Member) string {
 	if g.Sealed {
-		return "the ledger is sealed"
+		return "the ledger is sealed for a migration"
 	}
 	if g.CutOff {
-		return "the ledger doesn't answer"
+		return "there is no quorum"
 	}
 	if m.Life == "" || !m.Alive {
-		return "waiting for word of the server on " + m.Node
+		return "waiting for a report on the database server of " + m.Node
 	}
 	return proof.WhyNotPair(g.pair(own, m.Node))
 }
@@ -297,23 +297,23 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 	present := writer.Alive || writer.Promised && (restarted || follows && s.Connected && s.Acknowledges && g.Data.Partner == g.Self)
 	switch {
 	case !known:
-		return complain, g.Data.Writer + " wrote last, and isn't in this node's file"
+		return complain, g.Data.Writer + " was the last primary, but isn't in this node's configuration"
 	case !g.Holds || !present || g.side(writer.Node).Lacks != "":
-		return nothing, "waiting for " + writer.Node + ", which wrote last"
+		return nothing, "waiting for " + writer.Node + ", which was the last primary"
 	case !follows:
-		return follow, "it doesn't follow " + writer.Node
+		return follow, "not replicating from " + writer.Node
 	case !s.Acknowledges && g.isPartner(s.Copy):
-		return follow, "it doesn't acknowledge the commits of " + writer.Node + " yet"
+		return follow, "not the synchronous standby of " + writer.Node + " yet"
 	case s.Acknowledges != g.isPartner(s.Copy):
-		return follow, "another node is the writer's partner now"
+		return follow, "another node is the synchronous standby now"
 	case lost >= patience && g.Data.Partner == g.Self && g.side(writer.Node).Ails():
-		return nothing, "it stays as it is, because " + writer.Node + " takes no writes and may hand over"
+		return nothing, "no action, because " + writer.Node + " accepts no writes and a failover may follow"
 	case lost >= patience && g.Data.Partner == g.Self && writer.Outdated && !restarted:
-		return nothing, "it stays as it is until " + writer.Node + " reports on its server"
+		return nothing, "no action until " + writer.Node + " reports its database state"
 	case lost >= patience:
-		return follow, fmt.Sprintf("it has not received or applied anything for %v", lost.Round(time.Second))
+		return follow, fmt.Sprintf("replication has been interrupted for %v", lost.Round(time.Second))
 	}
-	return nothing, "follows " + writer.Node
+	return nothing, "replicating from " + writer.Node
 }
 
 func (g Standing) member(name string) (Member, bool) {

@@ -196,7 +196,7 @@ type Extra struct {
 }
 
 func (e *Extra) Error() string {
-	return fmt.Sprintf("it has transactions that the writer lacks (%s): %s", e.Positions, e.Detail)
+	return fmt.Sprintf("the server has errant transactions (%s): %s", e.Positions, e.Detail)
 }
 
 // ErrNotSetUp says that a server has no account for replication. It gets one from db init: the
@@ -205,4 +205,4 @@ var ErrNotSetUp = errors.New("this server has no account for replication yet; ru
 
 // ErrNotInForce says that [Server.Pair] has set the wait, and that the server hasn't applied it yet.
 // The wait stays set, so that a later Pair finds it in force.
-var ErrNotInForce = errors.New("commits begin to wait for the partner when the checkpoint under way has ended")
+var ErrNotInForce = errors.New("synchronous replication takes effect when the running checkpoint has finished")

@@ -17,15 +17,15 @@ type Detacher interface {
 }
 
 // ErrStillWaits refuses to detach a replica while the writer's commits would wait for it for ever.
-var ErrStillWaits = errors.New("the writer's commits still wait for this server: run solevip db detach on the writer first")
+var ErrStillWaits = errors.New("the primary's commits still wait for this server: run solevip db detach on the primary first")
 
 // chooseDetached is all that a keeper does with a detached database: it ends the writer's wait.
 // Otherwise commits would wait for ever once the partner's server is an ordinary one.
 func chooseDetached(g Standing, s State) (step, string) {
 	if g.Data.Writer == g.Self && s.Up && s.Waits {
-		return unpair, "it is detached, so its commits wait for no replica"
+		return unpair, "the database is detached, so commits must not wait for a standby"
 	}
-	return nothing, "detached, so it is left alone"
+	return nothing, "detached, so solevip doesn't manage the server"
 }
 
 // leavesAlone reports whether the database is detached. Then a move of the group does nothing to the
@@ -67,7 +67,7 @@ func OpenStep(s Server) Step {
 	return Step{Text: "make the server writable", Do: func(ctx context.Context) error {
 		switch state := AwaitAnswer(ctx, s); {
 		case !state.Up:
-			return errors.New("the server doesn't answer")
+			return errors.New("the database server is not responding")
 		case state.Writable: // the keeper opened it since the plan was made; Complete would close it
 			return nil
 		}

@@ -58,14 +58,14 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	f.Gap = f.Gap || s.problem(func(p Problem) bool { return p.Gap }) != ""
 	f.Unsure = arbiter.Brief(s.Unsure)
 	if now-k.report.At > lookOverdue {
-		f.Unsure = "its server was not looked at lately"
+		f.Unsure = "the check of the database server is overdue"
 	}
 	if g.Data.Writer == g.Self {
 		b := &k.beating
 		f.Data, f.Applied, f.Position = b.committed.Data, b.committed.Number, b.position
 		f.Waits, f.Beating, f.Unanswered = s.Waits, b.fresh(now) && b.committed.Epoch == g.Data.Epoch, b.unanswered
 		if b.failed != nil && !f.Beating {
-			f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("no heartbeat: "+b.failed.Error()))
+			f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+b.failed.Error()))
 		}
 		code, text := k.hindrance(now)
 		f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
@@ -80,7 +80,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	f.Advancing = r.since != 0 && !r.mayStand() && k.report.At-r.since < proof.Standstill-proof.Every/2 // looks come a second apart
 	f.Fed = s.Connected && k.vitals.advanced != 0 && now-k.vitals.advanced < proof.Standstill
 	if r.failed != nil {
-		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("its heartbeat can't be read: "+r.failed.Error()))
+		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat row can't be read: "+r.failed.Error()))
 	}
 	if i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Address == s.Source }); i >= 0 {
 		f.Source = g.Members[i].Node

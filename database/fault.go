@@ -36,7 +36,7 @@ func (k *Keeper) Fault() string {
 	case k.yield.why != "":
 		return k.yield.why
 	case k.recovery.why != "" && writer.Node != g.Self && writer.Alive && g.Holds:
-		return "it handed over because " + k.recovery.why + ", and its server has not recovered yet"
+		return "the node gave up the primary role because " + k.recovery.why + ", and has not recovered yet"
 	case r.Up || serves || k.onlyMissesLooks(now):
 		return ""
 	case writer.Node == g.Self && (g.undecided() || k.promoting):
@@ -63,7 +63,7 @@ func (k *Keeper) stopFault(now time.Duration) string {
 	succeeds := paired && partner.Alive && partner.Life == g.Data.Life
 	switch {
 	case k.serves == 0 || succeeds && r.Stop.Done:
-		return "its database server was stopped"
+		return "the database server was stopped"
 	case succeeds && !r.Up && now-k.memory.down >= max(endLimit, k.o.DownAfter):
 		return gone.String()
 	}

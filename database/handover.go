@@ -44,7 +44,7 @@ func (r *refusals) note(err error) {
 // refusal is [ErrKept] with its reason.
 type refusal struct{ why error }
 
-func (r refusal) Error() string   { return "the database stays open: " + r.why.Error() }
+func (r refusal) Error() string   { return "the primary was not demoted: " + r.why.Error() }
 func (r refusal) Unwrap() []error { return []error{ErrKept, r.why} }
 
 type beforeCloseKey struct{}
@@ -88,7 +88,7 @@ func (k *Keeper) handOver(ctx context.Context, h *handover) error {
 	case errors.Is(err, errNotServing):
 		err = demote(nil)
 	case h.forced():
-		k.o.Log.Warn("a stop can't wait any longer, so the database is closed", "group", k.o.Group, "reason", err)
+		k.o.Log.Warn("shutdown can't wait any longer; demoting the primary", "group", k.o.Group, "reason", err)
 		err = demote(h)
 	default:
 		err = refusal{err}
@@ -97,7 +97,7 @@ func (k *Keeper) handOver(ctx context.Context, h *handover) error {
 	k.refusals.note(err)
 	k.mu.Unlock()
 	if errors.Is(err, ErrKept) {
-		k.o.Log.Warn("the move is refused", "group", k.o.Group, "reason", err)
+		k.o.Log.Warn("switchover refused", "group", k.o.Group, "reason", err)
 		k.announce()
 	}
 	return err
@@ -128,9 +128,9 @@ func (h *handover) spares() error {
 	case k.serves == 0 || r.At == 0 || r.Up || r.Process != ProcessRuns || k.yield.decided:
 		return nil
 	case !k.standing.partnerIsAble():
-		return errors.New("its server doesn't answer, and no partner can take over")
+		return errors.New("the database server is not responding, and no standby can take over")
 	case k.vitals.stalled(now) < busyTime:
-		return errors.New("its server is too busy to answer, and may still commit")
+		return errors.New("the database server is too busy to respond, and may still be committing")
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (h *handover) close(ctx context.Context, epoch uint64) error {
 		return nil
 	}
 	if h.forced() { // a server that ends can't be closed
-		k.o.Log.Warn("a stop can't wait any longer, so clients are cut off", "group", k.o.Group, "reason", err)
+		k.o.Log.Warn("shutdown can't wait any longer; disconnecting clients", "group", k.o.Group, "reason", err)
 		last, cancel := context.WithTimeout(ctx, 2*killWithin)
 		defer cancel()
 		return k.shut(last)
@@ -206,5 +206,5 @@ func (h *handover) partnerSide() proof.Side {
 // whyBehind is the reason for a partner that has not applied something.
 func (h *handover) whyBehind(what string) error {
 	side := h.partnerSide()
-	return fmt.Errorf("%s has not applied %s: %s", side.Node, what, side.WhyBehind())
+	return fmt.Errorf("%s has not replayed %s: %s", side.Node, what, side.WhyBehind())
 }

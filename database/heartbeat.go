@@ -186,12 +186,12 @@ func (k *Keeper) beaten(h arbiter.Heartbeat, position, life string, err error) {
 		b.unanswered = true
 	case errors.Is(err, ErrNotLogged):
 		b.unlogged = now
-		k.miss("its commits are missing from its log")
+		k.miss("commits are missing from the primary's replication log")
 		k.again()
 	}
 	k.mu.Unlock()
 	if err != nil && first {
-		k.o.Log.Info("heartbeat not committed", "group", k.o.Group, "error", err)
+		k.o.Log.Info("heartbeat write failed", "group", k.o.Group, "error", err)
 	}
 	k.announce()
 }

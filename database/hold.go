@@ -144,10 +144,10 @@ func (h *holder) end() {
 	h.noteWaits(0, 0)
 	if h.guard.Holds() {
 		if err := h.guard.Discard(); err != nil {
-			h.log.Error("held answers can't be discarded, so they stay held back", "error", err)
+			h.log.Error("held replies to clients can't be discarded, and remain held", "error", err)
 			return
 		}
-		h.log.Warn("held answers are discarded, and the connections of their clients destroyed")
+		h.log.Warn("discarded the held replies to clients, and reset their connections")
 	}
 	h.held.Store(false)
 }
@@ -213,7 +213,7 @@ func (h *holder) adopt() (term uint64) {
 	if h.open && h.guard.Holds() {
 		h.machine, h.since = hold.Inherited(), now
 		h.held.Store(true)
-		h.log.Warn("answers to clients are still held back")
+		h.log.Warn("replies to clients are still held back")
 	}
 	return h.term
 }
@@ -223,7 +223,7 @@ func (h *holder) poll(ctx context.Context, pause bool) *hold.Sample {
 	if pause && !ticks(ctx, time.After(lookEvery)) || h.ledger() == hold.Detached {
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, progressWithin, errors.New("no answer in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, progressWithin, errors.New("no response in time"))
 	defer cancel()
 	p, err := h.meter.Progress(ctx)
 	if err != nil {
@@ -248,7 +248,7 @@ func (h *holder) step(term uint64, s *hold.Sample) bool {
 		h.failed = ""
 	case err.Error() != h.failed:
 		h.failed = err.Error()
-		h.log.Error("the guard can't hold or release answers to clients; retrying", "error", err)
+		h.log.Error("the firewall rules can't hold or release replies to clients; retrying", "error", err)
 	}
 	if s != nil || h.held.Load() { // a poll without an answer doesn't show that anybody still waits
 		h.noteWaits(h.machine.Waited(now))
@@ -271,12 +271,12 @@ func (h *holder) apply(now time.Duration, v hold.Verdict) error {
 			h.held.Store(h.guard.Holds())
 			return err
 		}
-		h.log.Warn("answers to clients are held back", "reason", v.String())
+		h.log.Warn("holding back replies to clients until the standby confirms their commits", "reason", v.String())
 	case v != hold.Held && held:
 		if err := h.guard.Release(); err != nil {
 			return err
 		}
-		h.log.Info("answers to clients are released", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
+		h.log.Info("released the held replies to clients", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
 	}
 	h.held.Store(v == hold.Held)
 	return nil

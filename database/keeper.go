@@ -207,7 +207,7 @@ func (k *Keeper) Report() Report {
 	r.Problems = append(slices.Clip(k.pointToQuotes(r.Problems)), k.vitalProblems(r.At)...)
 	r.Undecided = k.standing.undecided() && !k.starting && !k.opening && !k.standing.Aside
 	if g := k.standing; k.writerLacks { // nothing may advise a new copy
-		r.Failed, r.Extra, r.Doing = "", nil, "keep these data: "+g.Data.Writer+" may lack writes that they have"
+		r.Failed, r.Extra, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
 		for i, p := range r.Problems {
 			if p.Breaks {
 				r.Problems[i].Remedy, r.Problems[i].Command, r.Problems[i].Verb = "", "", ""

@@ -27,7 +27,7 @@ const (
 func LookAheadTime(limit time.Duration) time.Duration { return limit + flushTime + partnerTime }
 
 // errNotServing ends the look: the server is down or no longer the writer, so no client is spared.
-var errNotServing = errors.New("the server doesn't serve")
+var errNotServing = errors.New("the server is not an active primary")
 
 // lookAhead returns when the transactions that are open now have ended, and the partner has applied
 // all but a moment. It takes no turn, so the keeper still goes on alone if the partner dies.
@@ -39,10 +39,10 @@ func (h *handover) lookAhead(ctx context.Context) error {
 	writes, cutOff := k.writes(), k.standing.CutOff
 	k.mu.Unlock()
 	if writes && cutOff && !h.forced() {
-		return errors.New("the ledger doesn't answer")
+		return errors.New("there is no quorum")
 	}
 	if writes && !paired && h.rests && !h.forced() {
-		return errors.New("it has no partner")
+		return errors.New("there is no synchronous standby")
 	}
 	if h.mover == nil || !writes || !paired {
 		return nil
@@ -79,9 +79,9 @@ func (h *handover) interrupted() error {
 	case faulty || k.standing.Epoch != h.epoch || !r.Up && (r.Process == ProcessGone || r.Stop.Ordered):
 		return errNotServing
 	case !partner.Alive:
-		return fmt.Errorf("%s is silent", partner.Node)
+		return fmt.Errorf("%s is not responding", partner.Node)
 	case k.standing.Data.Partner != partner.Node:
-		return fmt.Errorf("%s is no longer the partner", partner.Node)
+		return fmt.Errorf("%s is no longer the synchronous standby", partner.Node)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (h *handover) flush(ctx context.Context, within time.Duration) {
 	defer cancel()
 	if server, can := h.k.o.Server.(Flusher); can && h.isFlushDue() {
 		if err := server.Flush(ctx); err != nil {
-			h.k.o.Log.Info("the server has not written its data out before the move", "group", h.k.o.Group, "error", err)
+			h.k.o.Log.Info("checkpoint before the switchover did not finish; continuing", "group", h.k.o.Group, "error", err)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (h *handover) awaitWork(ctx context.Context) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("its open transactions can't be listed: %w", err)
+		return fmt.Errorf("open transactions can't be listed: %w", err)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (h *handover) awaitPartner(ctx context.Context) error {
 	if watch, err := h.mover.WatchPartner(ctx, h.partner); err == nil {
 		h.watch = watch
 	} else {
-		h.k.o.Log.Info("the partner's server can't be asked, so the move waits for its daemon's reports", "group", h.k.o.Group, "error", err)
+		h.k.o.Log.Info("can't query the standby directly; the switchover uses the reports of solevip on that node", "group", h.k.o.Group, "error", err)
 	}
 	for rounds := 0; ; rounds++ {
 		number, committed := h.heartbeat(ctx)
@@ -220,12 +220,12 @@ func (h *handover) whyNoHeartbeat() error {
 	h.k.mu.Lock()
 	defer h.k.mu.Unlock()
 	if detail := h.k.report.Stall.Detail; detail != "" {
-		return errors.New("its commits wait for " + detail)
+		return errors.New("commits are blocked: " + detail)
 	}
 	if failed := h.k.beating.failed; failed != nil {
-		return fmt.Errorf("it commits no heartbeat: %w", failed)
+		return fmt.Errorf("it commits the heartbeat write failed: %w", failed)
 	}
-	return errors.New("it commits no heartbeat")
+	return errors.New("the heartbeat write does not commit")
 }
 
 // awaitReport waits until the partner's daemon reports a heartbeat as applied, and no backup.

@@ -43,7 +43,7 @@ func (k *Keeper) Promote(ctx context.Context, epoch uint64) error {
 }
 
 // ErrKept says that the server could not be closed in time, and goes on as before.
-var ErrKept = errors.New("the database could not be closed in time, and goes on")
+var ErrKept = errors.New("the primary could not be demoted in time, and remains writable")
 
 // Demote closes the server: after it no write is acknowledged. A planned move first waits for the
 // partner, for [LookAheadTime] at most, and then keeps clients waiting for about limit at most. If that

@@ -44,9 +44,9 @@ type Work struct {
 // Holds is the reason why a move is refused while the work lasts.
 func (w Work) Holds() error {
 	if w.Backup {
-		return errors.New("a move would end the backup that runs in " + w.Session)
+		return errors.New("a switchover would abort the backup running in " + w.Session)
 	}
-	return errors.New("the transaction in " + w.Session + " doesn't end")
+	return errors.New("the transaction in " + w.Session + " is still open")
 }
 
 // Flusher is a [Mover] whose close is shorter after work that it can do while it serves.

@@ -19,20 +19,20 @@ func (k *Keeper) open(ctx context.Context, epoch uint64) error {
 		err = k.verify(ctx, s)
 	}
 	if err != nil {
-		return fmt.Errorf("the database is not complete: %w", err)
+		return fmt.Errorf("the database is not ready for promotion: %w", err)
 	}
 	k.mu.Lock()
 	g, full := k.standing, k.report.FullDisk
 	k.mu.Unlock()
 	if err := k.canWrite(ctx, g, full); err != nil {
-		return fmt.Errorf("the database can't write, and another node has all its data: %w", err)
+		return fmt.Errorf("not promoting: the database's disk accepts no writes, and another node has all the data: %w", err)
 	}
 	swaps := k.swaps(ctx, g)
 	k.set(&k.swapping, swaps)
 	defer k.set(&k.swapping, false)
 	open := arbiter.Open{Group: k.o.Group, Boot: k.o.Boot, Epoch: epoch, Life: s.Life, Position: s.Position}
 	if err := k.o.Agree(ctx, open); err != nil {
-		return fmt.Errorf("the ledger does not let the database open: %w", err)
+		return fmt.Errorf("the ledger did not confirm the promotion: %w", err)
 	}
 	k.mu.Lock()
 	k.unopened = false

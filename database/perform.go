@@ -22,10 +22,10 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		log.Info("starting the database server")
 		err = k.withPrograms(ctx, k.start)
 	case shut:
-		log.Warn("closing the database server")
+		log.Warn("demoting the database server")
 		err = k.shut(ctx)
 	case reopen:
-		log.Info("opening the database server again")
+		log.Info("promoting the database server again")
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
 		log.Warn("synchronous standby lost; switching to asynchronous commits")
@@ -33,31 +33,31 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 			err = k.goAlone(ctx, g, false)
 		}
 	case rewait:
-		log.Warn("having commits wait again")
+		log.Warn("re-enabling synchronous replication")
 		if err = k.stillTheData(ctx, g); err == nil {
 			err = k.o.Server.Open(ctx, true)
 		}
 	case distrust:
-		log.Warn("writes may have been left out, so a new copy is needed")
+		log.Warn("replication may have skipped writes; the affected replicas need a rebuild")
 		err = k.distrust(ctx, g)
 	case enrol:
 		err = k.enrol(ctx)
 	case mend:
-		log.Warn("correcting the database server")
+		log.Warn("fixing a problem on the database server")
 		err = k.mend(ctx)
 	case unpair:
-		log.Info("ending the wait for a replica")
+		log.Info("disabling synchronous replication")
 		err = k.o.Server.Unpair(ctx)
 	case pair:
 		partner, _ := g.answering(k.Report().Answering)
-		log.Info("pairing", "partner", partner.Node)
+		log.Info("enabling synchronous replication", "partner", partner.Node)
 		err = k.pair(ctx, g, partner, pairWithin)
 	case follow:
 		writer, _ := g.member(g.Data.Writer)
-		log.Info("following the writer", "writer", writer.Node)
+		log.Info("starting replication from the primary", "writer", writer.Node)
 		err = k.withPrograms(ctx, func(ctx context.Context) error { return k.follow(ctx, g, writer.Peer) })
 	case renew:
-		log.Warn("taking a new copy", "writer", g.Data.Writer)
+		log.Warn("rebuilding this replica from the primary", "writer", g.Data.Writer)
 		err = k.withPrograms(ctx, func(ctx context.Context) error { return k.renew(ctx, g) })
 	}
 	k.done(what, k.keepQuote(err), log)

@@ -55,6 +55,6 @@ type Expected struct {
 
 // Errors of [Prover.CommitHeartbeat].
 var (
-	ErrNotLogged   = errors.New("the heartbeat was committed, and is not in the server's log")
-	ErrUnconfirmed = errors.New("the heartbeat's wait was ended before the partner answered")
+	ErrNotLogged   = errors.New("the heartbeat write was committed, but is not in the replication log")
+	ErrUnconfirmed = errors.New("the heartbeat write's wait was cancelled before the standby acknowledged it")
 )

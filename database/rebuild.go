@@ -59,11 +59,11 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 	})
 }
 
-var errRebuilding = errors.New("another copy is under way on this node; solevip db status shows how far it is")
+var errRebuilding = errors.New("another rebuild is running on this node; solevip db status shows its progress")
 
 // preparing is the phase before the first byte.
 func preparing(g Standing) string {
-	return g.Data.Writer + " prepares the copy (a checkpoint, or a local clone)"
+	return g.Data.Writer + " is preparing the base backup (a checkpoint, or a local clone)"
 }
 
 // copying prefers the work that has the turn to a copy that is only asked for.
@@ -117,7 +117,7 @@ func (k *Keeper) rebuild(ctx context.Context, began *Standing, replace func(cont
 }
 
 // ErrCopyNotTrusted says that a new copy is in place, and that the ledger refused to trust it.
-var ErrCopyNotTrusted = errors.New("the new copy is in place, but is not trusted")
+var ErrCopyNotTrusted = errors.New("the rebuild finished, but the ledger refused to register the new data")
 
 // trustNewCopy forgets what was known of the old data. The copy began when the group stood as g.
 func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) error {
@@ -131,7 +131,7 @@ func (k *Keeper) trustNewCopy(ctx context.Context, g Standing) error {
 	case arbiter.RefusedAs(err) != "":
 		return fmt.Errorf("%w: %w", ErrCopyNotTrusted, err)
 	case err != nil: // it is tried again
-		k.o.Log.Warn("the new copy is not trusted yet", "group", k.o.Group, "error", err)
+		k.o.Log.Warn("rebuilt data not registered in the ledger yet; retrying", "group", k.o.Group, "error", err)
 	}
 	return nil
 }

@@ -42,8 +42,8 @@ type Backup struct {
 
 // Reasons for which a backup is refused.
 var (
-	ErrOtherDatabase = errors.New("the backup is of another database than the writer's")
-	ErrNoAncestor    = errors.New("the backup has changes that the writer lacks: it is from an abandoned timeline")
+	ErrOtherDatabase = errors.New("the backup is of another database than the primary's")
+	ErrNoAncestor    = errors.New("the backup has changes that are not on the primary, from an abandoned timeline")
 	ErrTooOld        = errors.New("the backup is too old to catch up")
 )
 
@@ -86,7 +86,7 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 func (k *Keeper) readyForBackup(ctx context.Context) error {
 	switch g := k.stands(); {
 	case !g.KnowsCopies || g.Heartbeat.Number == 0:
-		return errors.New("the ledger has no heartbeat of the writer yet, so no backup can be compared with it")
+		return errors.New("the ledger has no heartbeat of the primary yet, so no backup can be compared with it")
 	case g.Data.CopyOf(g.Self) == arbiter.AnyCopy:
 		return k.o.Agree(ctx, k.trust(g, "", 0))
 	}
@@ -97,7 +97,7 @@ func (k *Keeper) readyForBackup(ctx context.Context) error {
 func (k *Keeper) whileWriter(ctx context.Context, writer string) error {
 	for ctx.Err() == nil {
 		if g := k.stands(); g.Data.Writer != writer || g.Epoch != 0 || g.Data.IsDetached() {
-			return fmt.Errorf("%s is no longer the writer", writer)
+			return fmt.Errorf("%s is no longer the primary", writer)
 		}
 		select {
 		case <-ctx.Done():
@@ -112,7 +112,7 @@ func (k *Keeper) identify(ctx context.Context, g Standing) error {
 	case err != nil:
 		return fmt.Errorf("the backup's heartbeat: %w", err)
 	case row.Data == "":
-		return fmt.Errorf("%w, or from before db init: it has no heartbeat", ErrOtherDatabase)
+		return fmt.Errorf("%w, or from before db init: the heartbeat row is missing", ErrOtherDatabase)
 	case row.Data != g.Heartbeat.Data:
 		return ErrOtherDatabase
 	}
@@ -131,7 +131,7 @@ const (
 func (k *Keeper) catchUp(ctx context.Context, writer Peer) error {
 	first, _ := k.prover.LastHeartbeat(ctx)
 	goal := k.stands().Heartbeat
-	gauge.Steps(ctx, "the backup catches up with "+writer.Node, goal.Number-min(first.Number, goal.Number))
+	gauge.Steps(ctx, "the restored backup is catching up with "+writer.Node, goal.Number-min(first.Number, goal.Number))
 	var position string
 	var failures int
 	for moved := k.o.Clock(); ; {
@@ -150,12 +150,12 @@ func (k *Keeper) catchUp(ctx context.Context, writer Peer) error {
 			} else if err == nil && arrived {
 				return nil
 			} else if err == nil && s.Source.IsValid() && !s.Applying {
-				err = errors.New(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), "it doesn't apply the writer's log"))
+				err = errors.New(cmp.Or(s.problem(func(p Problem) bool { return p.Breaks }), "replay of the primary's log is stopped"))
 			}
 			if moved = k.o.Clock(); err == nil {
 				failures = 0
 			} else if failures++; failures >= followTries || errors.Is(err, ErrTooOld) {
-				return fmt.Errorf("the backup can't follow %s: %w", writer.Node, err)
+				return fmt.Errorf("the restored backup can't replicate from %s: %w", writer.Node, err)
 			}
 		}
 		select {

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrStays is returned by an Undo that finds no reason to take its step back.
-var ErrStays = errors.New("the step stays")
+var ErrStays = errors.New("the step was not undone")
 
 // Step is one thing that a setup does. It can be shown before it is done.
 type Step struct {

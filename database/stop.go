@@ -16,5 +16,5 @@ type Stop struct {
 
 // String is the status line of a server that was stopped.
 func (s Stop) String() string {
-	return "the database server was stopped on purpose, and stays stopped; to start it: " + s.Undo
+	return "the database server was stopped by an operator, and stays stopped; to start it: " + s.Undo
 }

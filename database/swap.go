@@ -30,7 +30,7 @@ func (k *Keeper) swaps(ctx context.Context, g Standing) bool {
 	defer cancel()
 	err := server.PrepareSwap(ctx)
 	if err != nil {
-		k.o.Log.Info("the server opens without a partner", "group", k.o.Group, "reason", err)
+		k.o.Log.Info("promoting without a synchronous standby", "group", k.o.Group, "reason", err)
 	}
 	return err == nil
 }
@@ -55,16 +55,16 @@ func (k *Keeper) openPaired(ctx context.Context, epoch uint64, former string) er
 		return err
 	}
 	end := time.Now().Add(swapTime)
-	limit, cancel := context.WithDeadlineCause(ctx, end, errors.New(former+" doesn't follow yet"))
+	limit, cancel := context.WithDeadlineCause(ctx, end, errors.New(former+" is not replicating yet"))
 	defer cancel()
 	k.look(ctx) // a writer may have faults that a replica hasn't
 	g, partner, err := k.awaitFollower(limit, epoch, former)
 	if err == nil {
-		k.o.Log.Info("pairing", "group", k.o.Group, "reason", "the move is planned", "partner", partner.Node)
+		k.o.Log.Info("enabling synchronous replication", "group", k.o.Group, "reason", "switchover", "partner", partner.Node)
 		err = k.pair(ctx, g, partner, time.Until(end))
 	}
 	if err != nil {
-		k.o.Log.Info("the server opens without a partner", "group", k.o.Group, "reason", err)
+		k.o.Log.Info("promoting without a synchronous standby", "group", k.o.Group, "reason", err)
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func (k *Keeper) awaitFollower(ctx context.Context, epoch uint64, former string)
 		// A look in the middle of its step may show a fault that passes, so only these end the wait.
 		switch m, _ := g.member(former); {
 		case !m.Alive || m.Told.Note != "":
-			return g, Member{}, errors.New(former + " can't follow")
+			return g, Member{}, errors.New(former + " can't replicate")
 		case !k.told.await(ctx):
 			return g, Member{}, context.Cause(ctx)
 		case !own.Up || own.Breaks != "": // the end of the wait must not count as a missed look

@@ -141,13 +141,13 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 	writer, _ := g.member(g.Data.Writer)
 	switch gap := s.problem(func(p Problem) bool { return p.Gap }); {
 	case g.Data.Writer == "" || g.Data.Writer == g.Self:
-		return fmt.Errorf("%s is no replica", g.Self)
+		return fmt.Errorf("%s is not a replica", g.Self)
 	case gap != "":
 		return errors.New(gap)
 	case extra != nil:
 		return extra
 	case !s.Up || s.Source != writer.Address || !s.Connected:
-		return fmt.Errorf("its server doesn't follow %s", writer.Node)
+		return fmt.Errorf("the database server is not replicating from %s", writer.Node)
 	}
 	if err := g.whyNoCopy(); err != nil {
 		return err
@@ -159,13 +159,13 @@ func (k *Keeper) Vouch(ctx context.Context) error {
 func (g Standing) whyNoCopy() error {
 	switch writer := g.side(g.Data.Writer); {
 	case g.Sealed:
-		return fmt.Errorf("%w, and trusts no new copy: restart the daemons on the new ledger first", arbiter.ErrSealed)
+		return fmt.Errorf("%w, so no replica can be rebuilt: restart the daemons on the new ledger first", arbiter.ErrSealed)
 	case writer.Lacks != "":
 		return fmt.Errorf("%s; this node's data may be the only complete copy", writer.Lacks)
 	case writer.Up && !writer.Open && !writer.Trusted && g.Data.Epoch > 0: // it judges them only when it tries to open
-		return fmt.Errorf("the data on %s were replaced or restored, and it has not opened them; this node's data may be the only complete copy", writer.Node)
+		return fmt.Errorf("the data on %s were replaced or restored, and that server has not been promoted since; this node's data may be the only complete copy", writer.Node)
 	case writer.Gap && writer.Open:
-		return fmt.Errorf("%s: %s; a copy would fall behind unnoticed", writer.Node, writer.Breaks)
+		return fmt.Errorf("%s: %s; a rebuilt replica would miss writes unnoticed", writer.Node, writer.Breaks)
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (g Standing) lacksHeartbeat(row Heartbeat) string {
 	case row.Data != h.Data:
 		return fmt.Sprintf("the data on %s are empty, or of another database", g.Self)
 	case row.Number < h.Number:
-		return fmt.Sprintf("the data on %s lack the writes of about %d s", g.Self, h.Number-row.Number)
+		return fmt.Sprintf("the data on %s are missing about %d s of writes", g.Self, h.Number-row.Number)
 	}
 	return ""
 }
@@ -196,7 +196,7 @@ func (g Standing) lacks(row Heartbeat, id string) string {
 	case g.lacksHeartbeat(row) != "":
 		return g.lacksHeartbeat(row)
 	case id != "" && !g.Data.Trusts(g.Self, id) && !moved:
-		return fmt.Sprintf("the data on %s were replaced or restored, and may lack the last writes", g.Self)
+		return fmt.Sprintf("the data on %s were replaced or restored, and may be missing the last writes", g.Self)
 	}
 	return ""
 }
@@ -228,7 +228,7 @@ func (k *Keeper) verify(ctx context.Context, s State) error {
 // refuse notes why a server must stay closed, and returns that as an error.
 func (k *Keeper) refuse(s State, why string) error {
 	if !s.Up {
-		return errors.New("the server doesn't answer")
+		return errors.New("the database server is not responding")
 	}
 	k.mu.Lock()
 	k.lacking = lacking{why: why, life: s.Life, copy: s.Copy, serial: k.standing.Data.Serial}

@@ -40,9 +40,9 @@ func (a ailment) code() problem.Code {
 // String is a sentence about the writer's node.
 func (a ailment) String() string {
 	return [...]string{
-		"", "its heartbeat waits for a lock", "its heartbeat waits behind clients' work", "its heartbeat waits for the partner",
-		"its database commits wait for its storage", "its database commits hang in its server", "its database heartbeats fail",
-		"its database server doesn't open", "its database server doesn't answer", "its database server is down",
+		"", "the heartbeat write is waiting for a lock", "the heartbeat write is queued behind client transactions", "the heartbeat write is waiting for the synchronous standby",
+		"database commits are waiting for storage", "commits hang in the database server", "heartbeat writes to the database fail",
+		"the database server doesn't become writable", "the database server is not responding", "the database server is down",
 	}[a]
 }
 
@@ -190,7 +190,7 @@ func (k *Keeper) hindrance(now time.Duration) (problem.Code, string) {
 	}
 	code, text := a.code(), a.String()
 	if a.isOwn() && k.vitals.commitsEnd(now) {
-		code, text = problem.WritesHeldUp, "its heartbeat is late, while clients' commits end"
+		code, text = problem.WritesHeldUp, "the heartbeat write is slow; client commits still succeed"
 	}
 	if detail := k.report.Stall.Detail; detail != "" {
 		text += " (" + detail + ")"
@@ -208,17 +208,17 @@ func (k *Keeper) vitalProblems(now time.Duration) []Problem {
 		return nil
 	case !r.Up && r.Process == ProcessRuns && now-k.memory.down >= k.tolerance():
 		p := Problem{
-			Code: problem.ServerSilent, Text: "its server runs and doesn't answer; solevip doesn't kill it", Warns: true,
-			Remedy: "read its log: it may be recovering, or overloaded",
+			Code: problem.ServerSilent, Text: "the database server is running but not responding; solevip doesn't kill it", Warns: true,
+			Remedy: "read the server's log: the server may be recovering, or overloaded",
 		}
 		if k.kill != "" {
-			p.Remedy, p.Command = p.Remedy+". If it hangs, end it, and solevip starts it again", k.kill
+			p.Remedy, p.Command = p.Remedy+". If it hangs, kill it, and solevip starts it again", k.kill
 		}
 		return []Problem{p}
 	case code == "" || v.waiting == 0 || now-v.waiting < k.tolerance():
 		return nil
 	case code == problem.WritesHeldUp:
-		return []Problem{{Code: code, Text: text, Remedy: "nothing moves for that; wait, or end the session that is in the way", Warns: true}}
+		return []Problem{{Code: code, Text: text, Remedy: "this causes no failover; wait, or terminate the blocking session", Warns: true}}
 	}
-	return []Problem{{Code: code, Text: text, Remedy: "no partner can take over, so repair the disk or the server there", Warns: true}}
+	return []Problem{{Code: code, Text: text, Remedy: "no standby can take over, so repair the disk or the server there", Warns: true}}
 }

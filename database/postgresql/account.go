@@ -204,7 +204,7 @@ func (s *Server) mendAccount(ctx context.Context, c *session, f replstate.Facts)
 	if err := s.accept(ctx, c); err != nil || !s.hasOtherTLS(f) || f.Receiver["status"] != "streaming" {
 		return err
 	}
-	return s.receive(ctx, database.Peer{Node: "the writer", Address: f.Follows()}, strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix))
+	return s.receive(ctx, database.Peer{Node: "the primary", Address: f.Follows()}, strings.HasPrefix(f.Source["application_name"], standbys.PartnerPrefix))
 }
 
 // placePassword puts the password where the fewest copies have it, and returns the receiver's path.
@@ -218,7 +218,7 @@ func (s *Server) placePassword(ctx context.Context, c *session, password string)
 		return "", err
 	}
 	if err := s.writeBeside(ctx, c, datadir.PasswordLine(password)); err != nil {
-		s.o.Log.Info("the replication password stays in the data directory; a snapshot of that can log in", "err", err)
+		s.o.Log.Info("the replication password stays in the data directory; a server started from a snapshot of it can log in", "err", err)
 		return datadir.PasswordFile, nil
 	}
 	return s.data().OuterPasswordFile(s.o.Port), s.data().Owner().Remove(s.data().Path(datadir.PasswordFile))

@@ -38,9 +38,9 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	case err != nil:
 		return err
 	case theirs["standby"] != "f":
-		return fmt.Errorf("%s isn't open yet", writer.Node)
+		return fmt.Errorf("%s has not been promoted yet", writer.Node)
 	case theirs["id"] != here["id"]:
-		return &database.Extra{Positions: "all", Detail: "this is another database than the writer's, and needs a copy of it: solevip db rebuild"}
+		return &database.Extra{Positions: "all", Detail: "the system identifier differs from the primary's, so this server needs a rebuild: solevip db rebuild"}
 	}
 	if err := c.pauseArchive(ctx); err != nil {
 		return err
@@ -87,16 +87,16 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 func (l logs) giveUp(ctx context.Context, t *waldump.Tail) error {
 	log := l.s.o.Log.With("from", t.From, "to", t.To)
 	if len(t.Commits) == 0 {
-		log.Info("rewinding to the writer's log; no client's commit is removed")
+		log.Info("rewinding to the primary's timeline; no client commit is removed")
 		return nil
 	}
 	ctx, cancel := gauge.Patient(ctx)
 	defer cancel()
 	path, err := l.salvage().Save(ctx, t)
 	if err != nil {
-		return fmt.Errorf("it has %d commits that the writer lacks, and isn't rewound until they can be kept beside the data: %w", len(t.Commits), err)
+		return fmt.Errorf("the server has %d errant transactions, and isn't rewound until they can be saved beside the data directory: %w", len(t.Commits), err)
 	}
-	log.Warn("rewinding to the writer's log; the commits that it lacks are kept", "commits", len(t.Commits), "kept", path)
+	log.Warn("rewinding to the primary's timeline; errant transactions were saved", "commits", len(t.Commits), "kept", path)
 	return nil
 }
 
@@ -109,14 +109,14 @@ func (c *session) notedItsTimeline(ctx context.Context, writer database.Peer) er
 	ctx, cancel := context.WithTimeout(ctx, checkpointTime)
 	defer cancel()
 	gauge.Wait(ctx, "the rewind waits for a checkpoint on "+writer.Node)
-	defer gauge.Work(ctx, "the server prepares a rewind")
+	defer gauge.Work(ctx, "preparing for pg_rewind")
 	return poll.Until(ctx, func() (bool, error) {
 		r, err := c.Row(ctx, `SELECT CASE WHEN current_setting('server_version_num')::int >= 160000 THEN true ELSE
 			left(pg_walfile_name(pg_current_wal_lsn()), 8) = (SELECT lpad(upper(to_hex(timeline_id)), 8, '0') FROM pg_control_checkpoint()) END AS noted`)
 		if err != nil || r["noted"] == "t" {
 			return true, err
 		}
-		return false, fmt.Errorf("%s hasn't made a checkpoint since it opened", writer.Node)
+		return false, fmt.Errorf("%s has not completed a checkpoint since its promotion", writer.Node)
 	})
 }
 
@@ -125,8 +125,8 @@ func (c *session) notedItsTimeline(ctx context.Context, writer database.Peer) er
 func (c *session) stopAtItsEnd(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, checkpointTime)
 	defer cancel()
-	gauge.Wait(ctx, "the server writes its pages out before a rewind")
-	defer gauge.Work(ctx, "the server prepares a rewind")
+	gauge.Wait(ctx, "running a checkpoint before pg_rewind")
+	defer gauge.Work(ctx, "preparing for pg_rewind")
 	if err := c.Do(ctx, "CHECKPOINT"); err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 // A standby that paused for a limit ends instead, and its next start has the higher value.
 func (c *session) resume(ctx context.Context, f replstate.Facts) error {
 	if name := f.Target(); name != "" {
-		return fmt.Errorf("the standby is paused, and %s is set; remove that setting, and restart the server", name)
+		return fmt.Errorf("WAL replay is paused, and %s is set; remove that setting, and restart the server", name)
 	}
 	return c.Do(ctx, "SELECT pg_wal_replay_resume()")
 }
@@ -29,12 +29,12 @@ func (c *session) endReaders(ctx context.Context) error {
 	rows, err := c.Rows(ctx, `SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IS NOT NULL AND backend_type IN ('client backend', 'walsender')
 		AND application_name NOT IN ('solevip', '`+pgsql.HeartbeatSession+`') AND pid <> pg_backend_pid()`)
 	if len(rows) > 0 {
-		c.s.o.Log.Warn("ended the sessions on the standby, because a query blocks its replay", "sessions", len(rows))
+		c.s.o.Log.Warn("terminated the sessions on the standby, because a query blocks WAL replay", "sessions", len(rows))
 	}
 	return err
 }
 
-var errDelayed = errors.New("it follows when it has applied the log that it has, as late as its recovery_min_apply_delay says")
+var errDelayed = errors.New("the standby will reconnect after replaying its remaining WAL, which recovery_min_apply_delay holds back")
 
 func (c *session) suspendDelay(ctx context.Context) error {
 	if err := c.s.autoconf().Override(autoconf.NoDelay, true); err != nil {
@@ -81,5 +81,5 @@ func (c *session) unconnected(ctx context.Context, f replstate.Facts, waited tim
 			return true, err
 		}
 	}
-	return false, errors.New("the standby isn't connected; the server's log says why")
+	return false, errors.New("the standby is not streaming; see the PostgreSQL log")
 }

@@ -199,7 +199,7 @@ func (l logs) keepUnarchived(ctx context.Context, names ...string) error {
 	ctx, cancel := gauge.Patient(ctx)
 	defer cancel()
 	files := []salvage.File{salvage.Text(backlog.Readme,
-		"The archive did not take these WAL files. The present writer has their commits.\n"+
+		"The archive did not take these WAL files. The current primary has their commits.\n"+
 			"solevip retries archive_command, and deletes each file that the archive has.\n"+
 			"Without them the archive has a gap, which no restore can pass. Archive them by hand, or take a new base backup.\n")}
 	for _, name := range names {

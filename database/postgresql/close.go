@@ -67,7 +67,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		if r["partner"] == "t" {
 			stop.Partner = append(stop.Partner, s.kernel().Child(r["pid"]))
 		} else {
-			s.o.Log.Warn("the close disconnects a backup or a reader of the log", "name", r["name"])
+			s.o.Log.Warn("demotion disconnects a backup or another WAL receiver", "name", r["name"])
 		}
 	}
 	if err = stop.Run(ctx); err == nil && patient {
@@ -85,7 +85,7 @@ func (c *session) handOver(ctx context.Context) error {
 	}
 	last := append([]string{"SET LOCAL synchronous_commit = on", "SELECT pg_logical_emit_message(true, 'solevip', 'closing')"}, c.recordBacklog(ctx, true)...)
 	if err := c.Do(ctx, strings.Join(last, "; ")); err != nil {
-		return fmt.Errorf("the partner doesn't confirm the last commit: %w", err)
+		return fmt.Errorf("the synchronous standby doesn't confirm the last commit: %w", err)
 	}
 	return nil
 }
@@ -230,7 +230,7 @@ func (w partnerWatch) AwaitApplied(ctx context.Context) error {
 func (s *Server) Reopen(ctx context.Context) error {
 	return s.withFacts(ctx, func(c *session, f replstate.Facts) error {
 		if f.Standby() {
-			return errors.New("the server was started anew since it was closed")
+			return errors.New("the server has restarted since it was demoted")
 		}
 		return c.unbar(ctx)
 	})

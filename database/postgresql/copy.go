@@ -66,7 +66,7 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	result, err := proc.Run(ctx, command)
 	switch {
 	case out.Err != nil:
-		return fmt.Errorf("send the copy: %w", out.Err)
+		return fmt.Errorf("send the base backup: %w", out.Err)
 	case err != nil:
 		return fmt.Errorf("copy the data: %w", err)
 	case result.Code != 0:
@@ -99,7 +99,7 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 			err = s.recover(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("the server doesn't work with the copy, so it has its old data again: %w", err)
+			return fmt.Errorf("the server doesn't start with the base backup, so the old data were restored: %w", err)
 		}
 		return nil
 	})
@@ -109,7 +109,7 @@ func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 func (s *Server) replace(ctx context.Context, fill func() error, start func(context.Context) error) error {
 	swap := s.exchange()
 	if s.runs() && database.AwaitAnswer(ctx, s).Writable {
-		return errors.New("this server takes writes; its data aren't replaced")
+		return errors.New("this server is writable, so its data aren't replaced")
 	}
 	if err := swap.Begin(); err != nil {
 		return err
@@ -131,23 +131,23 @@ func (s *Server) replace(ctx context.Context, fill func() error, start func(cont
 		err = start(ctx)
 	}
 	if err == nil {
-		gauge.Wait(ctx, "the old data are put aside")
+		gauge.Wait(ctx, "moving the old data aside")
 		if err := cmp.Or(swap.Forget(), swap.MoveKeptOut()); err != nil {
 			s.o.Log.Warn("the old data stay inside the data directory", "err", err)
 		}
 		return nil
 	}
-	gauge.Wait(ctx, "the old data come back")
+	gauge.Wait(ctx, "restoring the old data")
 	return errors.Join(err, s.takeBack(context.WithoutCancel(ctx), swap, ruined))
 }
 
 // stepAside stops the server, and gives its own files to the new data.
 func (s *Server) stepAside(ctx context.Context, swap local.Exchange) error {
-	gauge.Wait(ctx, "the copy is written to the disk")
+	gauge.Wait(ctx, "syncing the base backup to disk")
 	if err := swap.Claim(); err != nil {
 		return err
 	}
-	gauge.Wait(ctx, "the server stops, and the copy takes the place of its data")
+	gauge.Wait(ctx, "stopping the server and replacing its data directory")
 	if !s.isEmpty(ctx) {
 		if err := swap.KeepOld(); err != nil {
 			return err
@@ -191,7 +191,7 @@ func (s *Server) takeBack(ctx context.Context, swap local.Exchange, ruined bool)
 
 // recover starts the server with data that have just come. Its work on the disks counts as an advance.
 func (s *Server) recover(ctx context.Context) error {
-	gauge.Work(ctx, "the server recovers with the new data")
+	gauge.Work(ctx, "the server is recovering with the new data")
 	defer gauge.Watch(ctx, s.diskWork)()
 	return s.Start(ctx, database.Replica)
 }

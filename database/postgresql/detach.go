@@ -47,12 +47,12 @@ func (s *Server) Detach(ctx context.Context, writer bool) ([]database.Step, erro
 	}
 	if len(set) > 0 || opens {
 		steps = append(steps, database.Step{
-			Text: "reset what solevip set of " + strings.Join(resetAtDetach, ", ") + ": commits wait for no standby",
+			Text: "reset solevip's values of " + strings.Join(resetAtDetach, ", ") + ": commits become asynchronous",
 			Do:   s.with((*session).resetSettings),
 		})
 	}
 	if strings.Contains(f.Settings["primary_conninfo"], standbys.PartnerPrefix) && !writer {
-		steps = append(steps, database.Step{Text: "connect to the writer as a plain standby, not as its partner", Do: s.with((*session).endPartnership)})
+		steps = append(steps, database.Step{Text: "connect to the primary as an asynchronous standby", Do: s.with((*session).endPartnership)})
 	}
 	slot, err := c.Row(ctx, "SELECT slot_name "+slots.FromOwn)
 	if err != nil {

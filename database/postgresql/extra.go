@@ -22,17 +22,17 @@ import (
 func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f replstate.Facts) error {
 	switch {
 	case !t.Known:
-		return errors.New("its log can't be matched with the writer's, so nothing says where the two parted")
+		return errors.New("the WAL can't be matched with the primary's, so the point of divergence is unknown")
 	case len(t.Commits) == 0:
 		return nil
 	case t.AfterRestart:
-		return errors.New("the server was started again after the two logs parted, perhaps without solevip, and wrote")
+		return errors.New("the server was restarted after the timelines diverged, perhaps without solevip, and accepted writes")
 	case f.Note.With != "":
 		return l.waitedForWriter(ctx, t, f)
 	case l.tookOverAt(ctx, t.From): // a standby doesn't know whom its source waited for
 		return nil
 	}
-	return errors.New("nothing shows that these commits waited for the present writer; if they didn't wait, clients rely on them")
+	return errors.New("these commits may have been asynchronous, so clients may rely on them")
 }
 
 // waitedForWriter says why a former writer's note doesn't cover its tail, or nil.
@@ -43,11 +43,11 @@ func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f replstate.
 	}
 	switch {
 	case !strings.Contains(f.Settings["synchronous_standby_names"], f.Note.With):
-		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the partner, clients rely on them")
+		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the synchronous standby, clients rely on them")
 	case f.Note.With != writer.Life:
-		return errors.New("the writer isn't the partner for which commits waited")
+		return errors.New("the current primary was not the synchronous standby for these commits")
 	case t.From < f.Note.Since:
-		return errors.New("some are older than the pair, so clients may have been told of them")
+		return errors.New("some were committed before synchronous replication began, so clients may rely on them")
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ const extraRows = 20 // that db extra shows
 // extra describes the tail.
 func (l logs) extra(ctx context.Context, t *waldump.Tail, why error) error {
 	if !t.Known {
-		return &database.Extra{Positions: "up to " + t.To.String(), Detail: why.Error() + "; a copy of the writer's data settles that: solevip db rebuild"}
+		return &database.Extra{Positions: "up to " + t.To.String(), Detail: why.Error() + "; to replace the data with the primary's: solevip db rebuild"}
 	}
 	var rows, tables []string
 	for row, err := range l.salvage().Rows(ctx, t) {
@@ -100,7 +100,7 @@ func (s *Server) recordFork() {
 	}
 	forks = append(forks[max(0, len(forks)+1-mostForks):], fork)
 	if err := s.data().Write(forksFile, strings.Join(forks, "\n")+"\n"); err != nil {
-		s.o.Log.Warn("place of the take-over not recorded; a third member may need a new copy", "err", err)
+		s.o.Log.Warn("failover LSN not recorded; a third member may need a rebuild", "err", err)
 	}
 }
 

@@ -67,7 +67,7 @@ func (c *session) commitHeartbeat(ctx context.Context, h database.Heartbeat) (st
 		return "", err
 	}
 	if before["standby"] == "t" {
-		return "", errors.New("the server is closed")
+		return "", errors.New("the server is in recovery")
 	}
 	insists := slices.Contains(replstate.SyncLevels, before["level"])
 	if !insists {
@@ -128,7 +128,7 @@ func (s *Server) HasReceived(ctx context.Context, position string) (has bool, er
 	timeline, err1 := strconv.ParseUint(first, 16, 32)
 	at, err2 := wal.ParseLSN(second)
 	if err1 != nil || err2 != nil {
-		return false, fmt.Errorf("%q is no place of a heartbeat", position)
+		return false, fmt.Errorf("%q is not a valid heartbeat position", position)
 	}
 	err = s.quietly(ctx, func(c *session) error {
 		r, err := c.Row(ctx, fmt.Sprintf(`SELECT pg_is_in_recovery() AND greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '%s'

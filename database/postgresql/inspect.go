@@ -185,7 +185,7 @@ func (s *Server) watchAge(ctx context.Context, b database.Backup, command string
 			number, since = now, time.Now()
 		} else if time.Since(since) > lackingTime && b.Describe(ctx, &o) == nil && number < o.Oldest {
 			if name := o.fileOf(number); !s.archiveHas(ctx, command, name) && restored.WaitsFor(s.processes()) == number {
-				fail(fmt.Errorf("%w: the writer no longer has the log file %s, and no restore_command finds it", database.ErrTooOld, name))
+				fail(fmt.Errorf("%w: the primary no longer has the WAL file %s, and no restore_command finds it", database.ErrTooOld, name))
 			}
 			since = time.Now()
 		}

@@ -18,7 +18,7 @@ import (
 // the archive: see [autoconf.NoArchive].
 func (s *Server) OverrideLimits(ctx context.Context) error {
 	if err := s.isolateStart(ctx); err != nil {
-		s.o.Log.Warn("the server may read from its archive before it is compared with the writer", "err", err)
+		s.o.Log.Warn("the server may read from its archive before it is compared with the primary", "err", err)
 	}
 	if err := s.limits().Write(nil); err != nil { // a start that failed may have left some
 		return err
@@ -90,7 +90,7 @@ func (s *Server) lowerLimits(ctx context.Context, wait bool) error {
 	if err := os.Remove(s.data().Path(limits.OverrideFile)); err != nil {
 		return err
 	}
-	s.o.Log.Warn("restarts the server once, to bring lowered settings into force")
+	s.o.Log.Warn("restarting the server once to apply lowered settings")
 	s.lowering.Store(true)
 	defer s.lowering.Store(false)
 	if err := s.stop(ctx); err != nil {

@@ -27,7 +27,7 @@ type logs struct {
 // sample is how much is compared, in bytes.
 const sample = 512
 
-var errPurged = errors.New("the writer no longer has the log that this server needs, so it needs a new copy: solevip db rebuild")
+var errPurged = errors.New("the primary no longer has the WAL that this server needs; rebuild the server: solevip db rebuild")
 
 // ownLog finds the timelines of this server's log. The server must have applied all that it has.
 func (s *Server) ownLog(ctx context.Context, here *session, f replstate.Facts) (l logs, err error) {
@@ -122,7 +122,7 @@ func (l logs) readTail(ctx context.Context, from wal.LSN) (*waldump.Tail, error)
 	heartbeat := waldump.Table{Database: r["oid"], File: r["file"]}
 	t, err := l.own.Tail(ctx, from, heartbeat)
 	if errors.Is(err, localwal.ErrUnreadable) { // it may have applied another server's records from an archive
-		l.s.o.Log.Warn("the commits that the writer lacks can't be listed", "err", err)
+		l.s.o.Log.Warn("errant transactions can't be listed", "err", err)
 		return &waldump.Tail{To: l.own.End}, nil
 	}
 	return t, err

@@ -59,23 +59,23 @@ func (s *Server) look(ctx context.Context) database.State {
 		case s.data().RewindUnfinished():
 			return s.down(errRuined)
 		}
-		return s.down(errors.New("it doesn't run"))
+		return s.down(errors.New("the server is not running"))
 	}
 	if s.ctx.Err() == nil && s.logins.Due() {
 		s.tending.Go(func() { s.logins.Run(s.ctx) })
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no answer within a second"))
+	ctx, cancel := context.WithTimeoutCause(ctx, lookTime, errors.New("no response within a second"))
 	defer cancel()
 	switch {
 	case s.crashed():
-		return s.down(errors.New("one of its processes has crashed"))
+		return s.down(errors.New("a server process has crashed"))
 	case s.kernel().Stopped():
-		return s.hangs("a signal has stopped its postmaster")
+		return s.hangs("a signal has stopped the postmaster")
 	case s.logins.Hangs():
-		return s.hangs("its postmaster accepts no connection")
+		return s.hangs("the postmaster accepts no connections")
 	case s.kernel().Stopping():
 		s.makeWay(ctx)
-		return s.hangs("it is shutting down")
+		return s.hangs("the server is shutting down")
 	}
 	s.tend()
 	state, err := s.looks.next(ctx, s)
@@ -137,7 +137,7 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 		state.Answering, state.Unsure = a.Addresses(), s.doubt.Reason(a, f.Note.Doubt)
 		state.Problems = append(state.Problems, a.Problems()...)
 		for _, slot := range slots.Abandoned(f, a) {
-			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the partner's former slot " + slot + " keeps the log for nobody", Mendable: true})
+			state.Problems = append(state.Problems, database.Problem{Code: problem.SlotKeepsLog, Text: "the standby's previous slot " + slot + " is unused and retains WAL", Mendable: true})
 		}
 	}
 	if err != nil {
@@ -152,13 +152,13 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 }
 
 func (s *Server) hangs(why string) database.State {
-	state := s.down(errors.New(why + ", so nobody can log in"))
+	state := s.down(errors.New(why + ", so no client can log in"))
 	state.Hangs = state.Process == database.ProcessRuns
 	return state
 }
 
 func (s *Server) down(err error) database.State {
-	p := database.Problem{Code: problem.ServerDown, Text: "PostgreSQL doesn't answer: " + err.Error(), Warns: true}
+	p := database.Problem{Code: problem.ServerDown, Text: "PostgreSQL is not responding: " + err.Error(), Warns: true}
 	return database.State{Lag: -1, Process: s.process(), Problems: []database.Problem{p}}
 }
 
@@ -234,7 +234,7 @@ func (l *looks) begin(s *Server) *examination {
 	l.running = e
 	s.tending.Go(func() {
 		defer close(e.done)
-		ctx, cancel := context.WithTimeoutCause(s.ctx, examineTime, errors.New("no answer in time"))
+		ctx, cancel := context.WithTimeoutCause(s.ctx, examineTime, errors.New("no response in time"))
 		defer cancel()
 		stamp := s.stamp()
 		e.state, e.err = s.examine(ctx)
@@ -259,6 +259,6 @@ func (l *looks) late(s *Server, err error) (database.State, error) {
 		return database.State{}, err
 	}
 	state := l.state
-	state.Problems, state.Unsure = slices.Clone(state.Problems), "its server answers slowly"
+	state.Problems, state.Unsure = slices.Clone(state.Problems), "the database server responds slowly"
 	return state, nil
 }

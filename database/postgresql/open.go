@@ -74,7 +74,7 @@ func (c *session) settle(ctx context.Context, also func(replstate.Facts) bool) (
 		case f.IdlesShort():
 			c.s.torn.SearchAgain(ctx, c, c.s.kernel(), f)
 		}
-		return err != nil, errors.Join(err, fmt.Errorf("the standby still applies what it has, and is at %s of %s", f.Server["at"], f.Server["received"]))
+		return err != nil, errors.Join(err, fmt.Errorf("the standby is still replaying WAL, and is at %s of %s", f.Server["at"], f.Server["received"]))
 	})
 	return f, err
 }
@@ -103,7 +103,7 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		return err
 	}
 	if f.Standby() && (f.Receiver != nil || !f.Settled()) {
-		return fmt.Errorf("the standby still receives, or has applied %s of %s", f.Server["at"], f.Server["received"])
+		return fmt.Errorf("the standby is still streaming, or has only replayed up to %s of %s", f.Server["at"], f.Server["received"])
 	}
 	n, fill := f.Note.Unpaired(), func() error { return nil }
 	if f.Standby() {
@@ -134,15 +134,15 @@ func (s *Server) Open(ctx context.Context, wait bool) error {
 		return err
 	}
 	if _, err := slots.Reserve(ctx, c, slots.Away); err != nil {
-		s.o.Log.Warn("no replication slot for the former writer; it may need a new copy", "err", err)
+		s.o.Log.Warn("no replication slot for the previous primary; it may need a rebuild", "err", err)
 	}
 	if err := c.promote(ctx); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
-		return errors.Join(fmt.Errorf("the server didn't open, so it was killed: %w", err), s.Kill(ctx))
+		return errors.Join(fmt.Errorf("the promotion did not finish, so the server was killed: %w", err), s.Kill(ctx))
 	}
 	if err := errors.Join(fill(), c.resumeArchive(ctx)); err != nil {
-		s.o.Log.Warn("the server is open, and its restore_command is still off", "err", err)
+		s.o.Log.Warn("the server was promoted, but its restore_command is still off", "err", err)
 	}
 	s.checkpoint()
 	return s.lowerLimits(ctx, wait)
@@ -165,7 +165,7 @@ func (c *session) meetArchive(ctx context.Context, f replstate.Facts, n *datadir
 		}
 	}
 	if err != nil {
-		c.s.o.Log.Warn("the former writer's unarchived WAL files are left to that server", "err", err)
+		c.s.o.Log.Warn("the previous primary's unarchived WAL files are left to that server", "err", err)
 	}
 	return fill
 }
@@ -203,7 +203,7 @@ func (s *Server) checkpoint() {
 			err = errors.Join(err, c.Do(ctx, "CHECKPOINT"))
 		}
 		if err != nil {
-			s.o.Log.Debug("no checkpoint after the server opened", "err", err)
+			s.o.Log.Debug("no checkpoint after the promotion", "err", err)
 		}
 	})
 }

@@ -124,7 +124,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		return err
 	}
 	if err := c.Do(ctx, "SET LOCAL synchronous_commit = on; SELECT pg_logical_emit_message(true, 'solevip', 'paired')"); err != nil {
-		return fmt.Errorf("write that proves the partner complete: %w", err)
+		return fmt.Errorf("test write to the synchronous standby: %w", err)
 	}
 	since, err := c.end(ctx)
 	if err != nil {
@@ -138,7 +138,7 @@ func (s *Server) Pair(ctx context.Context, partner database.Peer) error {
 		return err
 	}
 	if r.Received < since {
-		return fmt.Errorf("another standby answers under the name of %s, which has received %v of %v", partner.Node, r.Received, since)
+		return fmt.Errorf("another standby is connected under the name of %s, which has received %v of %v", partner.Node, r.Received, since)
 	}
 	s.dropIdleSlots(ctx, c)
 	n := s.data().Note().Unpaired()
@@ -179,7 +179,7 @@ func (c *session) nameOf(ctx context.Context, there *session, partner database.P
 			return true, err
 		}
 		if who = r.Name; !strings.HasPrefix(who, standbys.PartnerPrefix) {
-			return false, fmt.Errorf("partner %s doesn't receive, or isn't connected as the partner", partner.Node)
+			return false, fmt.Errorf("%s is not streaming, or isn't connected as the synchronous standby", partner.Node)
 		}
 		return standbys.HasFlushed(ctx, c, who, 0)
 	})

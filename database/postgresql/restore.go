@@ -117,12 +117,12 @@ func (c *session) factsAtRest(ctx context.Context) (f replstate.Facts, err error
 	return f, err
 }
 
-var errRestoreHangs = errors.New("restore_command doesn't end")
+var errRestoreHangs = errors.New("restore_command hangs")
 
 // restartWithoutArchive ends such a run. To kill the command would end the server, too. The standby
 // keeps what it has received, and counts as up meanwhile.
 func (s *Server) restartWithoutArchive(ctx context.Context) error {
-	s.o.Log.Warn("restarting the standby, because its restore_command doesn't end")
+	s.o.Log.Warn("restarting the standby, because its restore_command hangs")
 	s.lowering.Store(true)
 	defer s.lowering.Store(false)
 	stop := s.shutdown()

@@ -23,11 +23,11 @@ import (
 // bring the writer's.
 var own = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 
-var errRuined = errors.New("its data were being taken back to the writer's, and that broke off: they need a new copy: solevip db rebuild")
+var errRuined = errors.New("pg_rewind was interrupted, so the server needs a rebuild: solevip db rebuild")
 
-var errRewinding = errors.New("its data are being taken back to the writer's")
+var errRewinding = errors.New("pg_rewind is running")
 
-var errNotRewound = errors.New("its data can't be taken back to the writer's, so they need a new copy: solevip db rebuild")
+var errNotRewound = errors.New("pg_rewind can't rewind the data, so the server needs a rebuild: solevip db rebuild")
 
 // rewind takes the data back to where their log and the writer's parted, and starts the server with
 // them.
@@ -89,7 +89,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 	}
 	// An idle writer sends the last of that only with its next commit.
 	if err := there.Do(ctx, "SET LOCAL synchronous_commit = local; SELECT pg_logical_emit_message(true, 'solevip', 'rewound')"); err != nil {
-		s.o.Log.Debug("no commit on the writer after the rewind", "err", err)
+		s.o.Log.Debug("no commit on the primary after the rewind", "err", err)
 	}
 	return s.recover(ctx)
 }
@@ -98,7 +98,7 @@ func (l logs) rewind(ctx context.Context, writer database.Peer) error {
 func (l logs) mayRewind(ctx context.Context) error {
 	swap := l.s.exchange()
 	if swap.OnTrial { // the old data are still inside
-		return &database.Extra{Positions: l.own.End.String(), Detail: "the backup has left the writer's timeline"}
+		return &database.Extra{Positions: l.own.End.String(), Detail: "the backup has left the primary's timeline"}
 	}
 	rows, err := l.there.Rows(ctx, "SELECT oid, spcname, pg_tablespace_location(oid) AS dir FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')")
 	swap.ShareLostAndFound()
@@ -109,7 +109,7 @@ func (l logs) mayRewind(ctx context.Context) error {
 // timeline of the last checkpoint. It does nothing if the writer's has the same number, and before
 // version 16 it misreads a server that has left that timeline. A new timeline mends both.
 func (l logs) rehearse(ctx context.Context, command proc.Command, password string) error {
-	gauge.Work(ctx, "the server prepares a rewind")
+	gauge.Work(ctx, "preparing for pg_rewind")
 	defer gauge.Watch(ctx, l.s.diskWork)()
 	c, err := l.s.programs.Control(ctx)
 	if err != nil {

@@ -39,7 +39,7 @@ func (s *Server) rename(ctx context.Context, c *session, a standbys.Connected) e
 		return nil
 	}
 	for _, one := range a.Impostors {
-		s.o.Log.Warn("a standby that is no member has the partner's name; the partner gets a new one", "address", one.From, "name", one.Name)
+		s.o.Log.Warn("a standby outside the cluster uses the synchronous standby's application_name; renaming the synchronous standby", "address", one.From, "name", one.Name)
 	}
 	if err := c.await(ctx, names...); err != nil || len(a.Impostors) == 0 {
 		return err
@@ -155,7 +155,7 @@ func (s *Server) nameUse(ctx context.Context, source netip.AddrPort, life, who s
 
 // onWriter runs ask over the kept connection to the primary.
 func (s *Server) onWriter(ctx context.Context, source netip.AddrPort, ask func(there *session) error) error {
-	there, err := s.visit(ctx, "", database.Peer{Node: "the writer", Address: source})
+	there, err := s.visit(ctx, "", database.Peer{Node: "the primary", Address: source})
 	if err != nil {
 		return err
 	}

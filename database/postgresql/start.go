@@ -71,7 +71,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 	// A crashed server ends by itself, and one that has just been started writes its pid file.
 	err := poll.Until(ctx, func() (bool, error) {
 		if s.crashed() || s.lingers() || !s.postmaster().Runs() && s.kernel().Process() == database.ProcessRuns {
-			return false, errors.New("a process of the server is starting or ending")
+			return false, errors.New("a process of the server is starting or exiting")
 		}
 		return true, nil
 	})
@@ -104,7 +104,7 @@ func (s *Server) prepare(ctx context.Context, role database.Role) error {
 		return err
 	}
 	if err := s.exchange().Mend(); err != nil {
-		return fmt.Errorf("bring back the data that were being replaced: %w", err)
+		return fmt.Errorf("restore the data that were being replaced: %w", err)
 	}
 	if s.data().RewindUnfinished() {
 		return errRuined
@@ -144,7 +144,7 @@ func (s *Server) launch(ctx context.Context) error {
 		runs := s.postmaster().Runs()
 		seen = seen || runs
 		if !runs && (seen || time.Since(since) > 10*time.Second) {
-			return true, errors.New("the server ended while it started; its log says why")
+			return true, errors.New("the server exited during startup; see the PostgreSQL log")
 		}
 		return false, errors.New("the server doesn't listen yet")
 	})
@@ -155,7 +155,7 @@ func (s *Server) answers(ctx context.Context) error {
 	// Each refused login costs the starting server a process, and a line in its log.
 	poll.Briefly(ctx, time.Second, func() (bool, error) { return !s.kernel().Starting(), nil })
 	return poll.Until(ctx, func() (bool, error) {
-		brief, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("no answer within a second"))
+		brief, cancel := context.WithTimeoutCause(ctx, time.Second, errors.New("no response within a second"))
 		defer cancel()
 		c, err := s.session(brief) // a slow login goes on, and serves a later round
 		if err == nil {
@@ -165,7 +165,7 @@ func (s *Server) answers(ctx context.Context) error {
 		} else if settings.LacksLocale(err) { // no waiting mends that
 			return true, fmt.Errorf("%w; install the locales that its databases need", err)
 		} else if !s.postmaster().Runs() {
-			return true, errors.New("the server ended while it started; its log says why")
+			return true, errors.New("the server exited during startup; see the PostgreSQL log")
 		}
 		return err == nil, err
 	})

@@ -74,7 +74,7 @@ func (c Case) down() cause {
 	managed := in.Data.Writer != "" && !in.Data.IsDetached()
 	switch {
 	case c.Unread:
-		return cause{Problem: problem.Problem{Code: problem.DatabaseUnreported, What: "the ledger has not been read since the start"}}
+		return cause{Problem: problem.Problem{Code: problem.DatabaseUnreported, What: "the ledger has not been read since the daemon started"}}
 	case managed && writer.Lacks != "":
 		return cause{Problem: c.Outdated(writer)}
 	case !c.held():
@@ -96,7 +96,7 @@ func (c Case) down() cause {
 	case !c.unusable(holder).IsZero():
 		return cause{Problem: c.unusable(holder)}
 	case !holder.Open:
-		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's server is closed")), restartTime}
+		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only")), restartTime}
 	case !managed || holder.NoProver || holder.Beating && in.Writes():
 		return cause{}
 	case holder.Waits && (!holder.Answered || holder.Unanswered) && holder.HindranceCode != problem.WritesHang:
@@ -114,9 +114,9 @@ func (s Side) commits() bool {
 
 // hanging is the problem of an open writer that commits no heartbeat, and waits for nobody.
 func (c Case) hanging(writer Side) problem.Problem {
-	what := fmt.Sprintf("writes hang on %s's server", writer.Node)
+	what := fmt.Sprintf("writes hang on %s's database server", writer.Node)
 	if !c.committed(writer) {
-		what = writer.Node + "'s server is open, and has committed no heartbeat yet"
+		what = writer.Node + " was promoted, but has not committed a heartbeat write yet"
 	}
 	return c.lookAt(problem.WritesHang, writer.Node, with(what, cmp.Or(writer.Unsure, writer.Hindrance)))
 }
@@ -149,23 +149,23 @@ func (c Case) unheld() cause {
 	case next.Reports && (next.FullDisk != "" || next.Stopped):
 		return cause{Problem: c.unusable(next)}
 	}
-	return cause{Problem: problem.Problem{Code: problem.DatabaseSettling, What: "no database server is open yet"}}
+	return cause{Problem: problem.Problem{Code: problem.DatabaseSettling, What: "no database server has been promoted yet"}}
 }
 
 // waiting is the problem of a writer whose commits get no answer.
 func (c Case) waiting(writer Side) problem.Problem {
 	if _, cutOff := c.Newer[writer.Node]; cutOff { // the partner's report is old
 		partner := c.group().Data.Partner
-		what := fmt.Sprintf("commits on %s wait for %s, which doesn't answer; %[1]s can't go on alone without the ledger", writer.Node, cmp.Or(partner, "a replica"))
+		what := fmt.Sprintf("commits on %s wait for %s, which is not responding; %[1]s can't switch to asynchronous commits without a quorum", writer.Node, cmp.Or(partner, "a replica"))
 		return c.lookAt(problem.CommitsWait, cmp.Or(partner, writer.Node), what)
 	}
 	_, why := c.successor()
 	p := why.Problem
 	if p.IsZero() || p.Code == problem.CommitsWait {
 		partner := c.group().Data.Partner
-		return c.lookAt(problem.CommitsWait, partner, fmt.Sprintf("commits on %s wait for %s, which doesn't answer", writer.Node, partner))
+		return c.lookAt(problem.CommitsWait, partner, fmt.Sprintf("commits on %s wait for %s, which is not responding", writer.Node, partner))
 	}
-	p.What = fmt.Sprintf("commits on %s wait for a partner, and %s", writer.Node, p.What)
+	p.What = fmt.Sprintf("commits on %s wait for a synchronous standby, but %s", writer.Node, p.What)
 	return p
 }
 
@@ -191,7 +191,7 @@ func (c Case) successor() (node string, why cause) {
 	case verdict.Level == Proved && c.group().Writes() && c.Side(data.Writer).Open:
 		return partner.Node, cause{}
 	case verdict.Level == Proved: // by the ledger's word alone
-		return "", cause{c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s server is closed"), PairingTime}
+		return "", cause{c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s database server is read-only"), PairingTime}
 	case verdict.Code == problem.FencePathBroken:
 		return partner.Node, cause{Problem: problem.Problem{
 			Code: verdict.Code, Node: data.Writer, What: fmt.Sprintf("%s can't fence %s", partner.Node, data.Writer),
@@ -200,7 +200,7 @@ func (c Case) successor() (node string, why cause) {
 	case verdict.Level == Complete:
 		return partner.Node, cause{Problem: problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why}}
 	case verdict.Code == problem.NoPartner: // the ledger refuses its partner only for another life
-		return "", cause{c.lookAt(problem.ServerRestarted, partner.Node, partner.Node+"'s server has restarted"), PairingTime}
+		return "", cause{c.lookAt(problem.ServerRestarted, partner.Node, partner.Node+"'s database server has restarted"), PairingTime}
 	default:
 		return "", c.explain(verdict.Reason)
 	}
@@ -231,7 +231,7 @@ func (c Case) unpaired(writer, replica Side) cause {
 	if why := (Pair{Writer: writer, Partner: replica}).unpairable(); why.found() {
 		return c.explain(why)
 	}
-	return cause{c.lookAt(problem.NoPartner, writer.Node, c.noted(writer, "%s's server has no partner yet")), PairingTime}
+	return cause{c.lookAt(problem.NoPartner, writer.Node, c.noted(writer, "%s has no synchronous standby yet")), PairingTime}
 }
 
 // unable is why a replica can't be the partner, whatever the writer does.
@@ -239,15 +239,15 @@ func (c Case) unable(s Side) cause {
 	data := c.group().Data
 	switch told, _ := c.Record.Nodes[s.Node].Server(c.Group); {
 	case c.Record.Nodes[s.Node].Fenced:
-		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is off", Remedy: "find out why it was fenced, then switch it on"}}
+		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is powered off", Remedy: "find out why it was fenced, then power it on"}}
 	case c.gone(s.Node):
-		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is silent", Remedy: "check the machine, and start its daemon"}}
+		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is not responding", Remedy: "check the machine, and start solevip there"}}
 	case s.FullDisk != "" || s.Stopped:
 		return cause{Problem: c.unusable(s)}
 	case s.NotSetUp:
-		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" has no copy yet")}
+		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}
 	case data.IsOrdinary(s.Node):
-		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s server is detached")}
+		return cause{Problem: c.NeedsCopy(s.Node, s.Node+"'s database server is detached")}
 	case s.Extra || !s.Reports && problem.ServerHasExtra(told.Note):
 		return cause{Problem: c.HasExtra(s.Node)}
 	case told.Life == "" && c.starting(s):
@@ -255,7 +255,7 @@ func (c Case) unable(s Side) cause {
 	case !s.Answers(told):
 		return cause{c.serverDown(s), restartTime}
 	case !s.Trusted && data.CopyOf(s.Node) == "" && s.Applied == 0:
-		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" has no copy yet")}
+		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}
 	}
 	return cause{}
 }

@@ -129,7 +129,7 @@ func (p Pair) unpairable() Reason {
 	case !r.Reports:
 		return Reason{}
 	case !r.seen():
-		return because(problem.DatabaseUnreported, r.Node, "waiting for word of the server on %s", r.Node)
+		return because(problem.DatabaseUnreported, r.Node, "waiting for a report on the database server of %s", r.Node)
 	case r.FullDisk != "": // commits would soon wait for it
 		return Reason{problem.DiskFull, r.Node, FullDisk(r.Node, r.FullDisk).What}
 	}
@@ -167,12 +167,12 @@ func (s Side) broken() Reason {
 
 // stale is the reason for a daemon that was not heard lately.
 func (s Side) stale() Reason {
-	return because(problem.DatabaseUnreported, s.Node, "there is no fresh report from %s", s.Node)
+	return because(problem.DatabaseUnreported, s.Node, "%s has not reported its database state recently", s.Node)
 }
 
 // Untrusted is the reason for a copy that the ledger doesn't trust.
 func Untrusted(node string) string {
-	return node + " needs a new copy: solevip did not make this one, or it may have missed writes"
+	return node + " needs a rebuild: its data were not cloned by solevip, or may be missing writes"
 }
 
 // breach is positive knowledge that a take-over could lose a write.
@@ -183,11 +183,11 @@ func (p Pair) breach() Reason {
 	case !p.current(w) || !w.Open:
 		return Reason{}
 	case !w.Waits:
-		return because(problem.CommitsDontWait, w.Node, "the commits of %s don't wait for %s as solevip set it", w.Node, r.Node)
+		return because(problem.CommitsDontWait, w.Node, "commits on %s don't wait for %s: the synchronous replication settings were changed", w.Node, r.Node)
 	case w.Stranger != "":
 		return because(problem.Stranger, w.Node, "a replica at %s acknowledges commits in place of %s", w.Stranger, r.Node)
 	case p.current(r) && !p.Outdated && r.Unsure == "" && w.Beating && w.Applied > r.Received+maxUnreceived:
-		return because(problem.NotReceiving, r.Node, "%s has not received %d heartbeats that were acknowledged", r.Node, w.Applied-r.Received)
+		return because(problem.NotReceiving, r.Node, "%s has not received the last %d s of acknowledged commits", r.Node, w.Applied-r.Received)
 	}
 	return Reason{}
 }
@@ -198,7 +198,7 @@ func (p Pair) silence() Reason {
 	case !w.seen() || !w.Open:
 		return Reason{}
 	case !w.Answered || w.Unanswered:
-		return because(problem.CommitsWait, r.Node, "%s doesn't answer; commits wait for it", r.Node)
+		return because(problem.CommitsWait, r.Node, "commits wait for the synchronous standby %s, which is not responding", r.Node)
 	case p.current(r) && (r.Source != w.Node || !r.Receiving):
 		return p.unlinked()
 	}
@@ -209,9 +209,9 @@ func (p Pair) silence() Reason {
 func (p Pair) unlinked() Reason {
 	switch w, r := p.Writer, p.Partner; {
 	case r.Source != w.Node || !r.Receiving:
-		return because(problem.NotReceiving, r.Node, "%s doesn't receive from %s", r.Node, w.Node)
+		return because(problem.NotReceiving, r.Node, "%s is not replicating from %s", r.Node, w.Node)
 	case !r.Acknowledges:
-		return because(problem.NotReceiving, r.Node, "%s doesn't acknowledge the commits of %s", r.Node, w.Node)
+		return because(problem.NotReceiving, r.Node, "%s replicates from %s, but not synchronously", r.Node, w.Node)
 	}
 	return Reason{}
 }
@@ -227,21 +227,21 @@ func (p Pair) doubt() Reason {
 	case r.Life != p.Life:
 		return because(problem.ServerRestarted, r.Node, "the database server of %s has restarted", r.Node)
 	case !w.Open:
-		return because(problem.ServerClosed, w.Node, "the database server of %s is closed", w.Node)
+		return because(problem.ServerClosed, w.Node, "the database server of %s is read-only", w.Node)
 	case !w.Beating && w.Hindrance != "":
 		return because(w.HindranceCode, w.Node, "%s: %s", w.Node, w.Hindrance)
 	case !w.Beating && w.Committing:
-		return because(problem.WritesHeldUp, w.Node, "the heartbeat of %s is late, while clients' commits end", w.Node)
+		return because(problem.WritesHeldUp, w.Node, "%s's heartbeat write is slow; client commits still succeed", w.Node)
 	case !w.Beating:
-		return because(problem.WritesHang, w.Node, "%s commits no heartbeat", w.Node)
+		return because(problem.WritesHang, w.Node, "the heartbeat write on %s does not commit", w.Node)
 	case p.unlinked().found():
 		return p.unlinked()
 	case !r.Applying:
-		return because(problem.NotApplying, r.Node, "%s applies nothing", r.Node)
+		return because(problem.NotApplying, r.Node, "replay is stopped on %s", r.Node)
 	case r.Applied == 0 || r.Data != w.Data:
-		return because(problem.NotApplying, r.Node, "%s has applied no heartbeat of %s yet", r.Node, w.Node)
+		return because(problem.NotApplying, r.Node, "%s has not replayed a heartbeat write from %s yet", r.Node, w.Node)
 	case !r.Advancing || w.Applied > r.Applied+MaxLag:
-		return because(problem.Behind, r.Node, "%s's server is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
+		return because(problem.Behind, r.Node, "replay on %s is %d s behind", r.Node, max(w.Applied, r.Applied+1)-r.Applied)
 	}
 	return Reason{}
 }
@@ -252,11 +252,11 @@ func (p Pair) unseen(s Side) Reason {
 	case !s.Fresh:
 		return s.stale()
 	case !s.Reports:
-		return because(problem.DatabaseUnreported, s.Node, "%s reports no heartbeats: its daemon is starting, or is of an older release", s.Node)
+		return because(problem.DatabaseUnreported, s.Node, "%s does not report its replication state: solevip there is starting, or is an older release", s.Node)
 	case !s.Up:
-		return because(problem.ServerDown, s.Node, "the database server of %s doesn't answer", s.Node)
+		return because(problem.ServerDown, s.Node, "the database server of %s is not responding", s.Node)
 	case s.Serial != p.Serial:
-		return because(problem.Unconfirmed, s.Node, "%s has not confirmed the pairing yet", s.Node)
+		return because(problem.Unconfirmed, s.Node, "%s has not confirmed synchronous replication yet", s.Node)
 	case s.Unsure != "":
 		return because(problem.Unconfirmed, s.Node, "%s: %s", s.Node, s.Unsure)
 	}

@@ -24,7 +24,7 @@ func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Sid
 	facts, reports := Parse(told.Facts)
 	trusted := data.Trusts(node, told.Copy)
 	if told.Copy == "" && !trusted && data.CopyOf(node) != "" { // that ends no partnership, and proves none
-		trusted, facts.Unsure = true, "the id of its copy isn't known"
+		trusted, facts.Unsure = true, "the data directory has not been identified yet"
 	}
 	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: trusted}
 }
@@ -78,11 +78,11 @@ func (k Known) Verdict(node string) Verdict {
 	case serves:
 		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
 	case k.Record.Sealed(): // the writer may go on by another ledger
-		return Verdict{Unproved, Reason{problem.LedgerSealed, "", "the ledger is sealed, so no node takes over"}}
+		return Verdict{Unproved, Reason{problem.LedgerSealed, "", "the ledger is sealed for a migration, so no node takes over"}}
 	case !k.Fresh(node): // it is gone as well; or this node is cut off, and its record is old
 		return Verdict{Unproved, side.stale()}
 	case side.Reports && !side.Up: // its life outlasts a few missed looks
-		return Verdict{Unproved, because(problem.ServerDown, node, "the database server of %s doesn't answer", node)}
+		return Verdict{Unproved, because(problem.ServerDown, node, "the database server of %s is not responding", node)}
 	case side.seen() && side.Breaks != "":
 		return Verdict{Broken, side.broken()}
 	}

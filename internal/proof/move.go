@@ -39,7 +39,7 @@ func (k Known) unprovable(node string) bool {
 
 // EndsBackup is the reason against a move to a replica that reports a backup.
 func (s Side) EndsBackup() string {
-	return "a move would end the backup that runs on " + s.Node + ", in " + s.Backup
+	return "a switchover would abort the backup running on " + s.Node + ", in " + s.Backup
 }
 
 // Upcoming is the number of a heartbeat that the writer has not committed yet: the one after the
@@ -55,21 +55,21 @@ func (k Known) Upcoming(node string) uint64 {
 func (s Side) WhyBehind() string {
 	switch {
 	case !s.seen():
-		return "its server doesn't answer"
+		return "the standby's database server is not responding"
 	case s.Breaks != "" || s.Unsure != "":
 		return cmp.Or(s.Breaks, s.Unsure)
 	case !s.Receiving:
-		return "it receives nothing"
+		return "replication is disconnected"
 	case !s.Applying:
-		return "its applier is stopped"
+		return "replay is stopped"
 	}
-	return "its applier is busy with earlier writes, or waits for a session"
+	return "replay is busy with earlier writes, or blocked by a session"
 }
 
 // awaits says what a server that is about to open waits for, or "".
 func (s Side) awaits() string {
 	if s.Unsure == "" && s.Source != "" && s.Applying {
-		return "it applies what it has received"
+		return "still replaying the received log"
 	}
 	return s.Unsure
 }

@@ -22,11 +22,11 @@ func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
 }
 
 func (c Case) serverDown(s Side) problem.Problem {
-	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's server is down"))
+	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's database server is down"))
 	if s.Runs {
-		p.What = c.noted(s, "%s's server is down: it runs, and doesn't answer")
+		p.What = c.noted(s, "%s's database server is down: the process is running but not responding")
 	}
-	p.Remedy = "read the server's log, and on " + s.Node
+	p.Remedy = "read the database server's log; for details, on " + s.Node
 	return p
 }
 
@@ -34,7 +34,7 @@ func (c Case) unopened() problem.Problem {
 	holder := c.Side(c.group().Holder.Node)
 	p := c.serverDown(holder)
 	if holder.Up {
-		p.Code, p.What = problem.ServerClosed, with(holder.Node+"'s server has not opened yet", cmp.Or(c.note(holder), holder.awaits()))
+		p.Code, p.What = problem.ServerClosed, with(holder.Node+"'s database server has not been promoted yet", cmp.Or(c.note(holder), holder.awaits()))
 	}
 	return p
 }
@@ -53,15 +53,15 @@ func (c Case) Advised(p problem.Problem) problem.Problem {
 }
 
 func (c Case) unreported(s Side) problem.Problem {
-	return c.lookAt(problem.DatabaseUnreported, s.Node, s.Node+" has not reported on its server yet")
+	return c.lookAt(problem.DatabaseUnreported, s.Node, s.Node+" has not reported its database state yet")
 }
 
 // Unnamed is the problem of a ledger that names no writer.
 func (c Case) Unnamed() problem.Problem {
 	if former := c.group().Data.Former; former != "" {
 		return problem.Problem{
-			Code: problem.WriterUnknown, What: fmt.Sprintf("the ledger comes from a backup, by which %s wrote last, and others may have written since", former),
-			Remedy: "name the node with the newest data: " + c.acceptLoss(),
+			Code: problem.WriterUnknown, What: fmt.Sprintf("the ledger was restored from a backup in which %s was the primary, but another node may have been promoted since", former),
+			Remedy: "choose the node with the newest data: " + c.acceptLoss(),
 		}
 	}
 	// The command has no place to run, so it isn't one to paste: on the wrong node it names an empty database.
@@ -79,22 +79,22 @@ func (c Case) acceptLoss() string {
 // Outdated is the problem of a writer whose data lack acknowledged writes.
 func (c Case) Outdated(s Side) problem.Problem {
 	return problem.Problem{
-		Code: problem.DatabaseOutdated, Node: s.Node, What: s.Lacks + ", so its server stays closed",
-		Remedy: "bring the newest data back, or name the node with the best: " + c.acceptLoss(),
+		Code: problem.DatabaseOutdated, Node: s.Node, What: s.Lacks + ", so that server is not promoted",
+		Remedy: "restore the newest data, or choose the node with the best remaining data: " + c.acceptLoss(),
 	}
 }
 
 func (c Case) writerGone() problem.Problem {
-	data, state := c.group().Data, "silent"
+	data, state := c.group().Data, "not responding"
 	if c.Record.Nodes[data.Writer].Fenced {
-		state = "off"
+		state = "powered off"
 	}
 	p := problem.Problem{
-		Code: problem.DatabaseWriterGone, Node: data.Writer, What: fmt.Sprintf("only %s has all writes, and it is %s", data.Writer, state),
+		Code: problem.DatabaseWriterGone, Node: data.Writer, What: fmt.Sprintf("only %s has all committed writes, and that node is %s", data.Writer, state),
 		Remedy: fmt.Sprintf("bring %s back; if its data are lost for good: %s", data.Writer, c.acceptLoss()),
 	}
 	if data.Partner != "" && c.gone(data.Partner) {
-		p.What = fmt.Sprintf("only %s and %s have all writes, and both are off or silent", data.Writer, data.Partner)
+		p.What = fmt.Sprintf("only %s and %s have all committed writes, and both are powered off or not responding", data.Writer, data.Partner)
 	}
 	return p
 }
@@ -107,14 +107,14 @@ func (c Case) NeedsCopy(node, what string) problem.Problem {
 // HasExtra is the problem of a replica that can't follow the writer.
 func (c Case) HasExtra(node string) problem.Problem {
 	return problem.Problem{
-		Code: problem.ExtraTransactions, Node: node, What: node + " has transactions that the writer lacks, so it doesn't follow it",
-		Remedy:  problem.Solevip("db", "rebuild", c.Name) + " gives them up; to see them first, on " + node,
+		Code: problem.ExtraTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
+		Remedy:  problem.Solevip("db", "rebuild", c.Name) + " discards them; to see them first, on " + node,
 		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
 	}
 }
 
 // MakeRoom is the remedy for a full disk.
-const MakeRoom = "make room there, but delete none of the server's logs by hand"
+const MakeRoom = "free some space, but don't delete WAL or binary logs by hand"
 
 // FullDisk is the problem of a server that has no room left in a directory.
 func FullDisk(node, dir string) problem.Problem {
@@ -127,7 +127,7 @@ func FullDisk(node, dir string) problem.Problem {
 // Stopped is the problem of a server that an operator has stopped. Start is the command that ends that.
 func Stopped(node, start string) problem.Problem {
 	return problem.Problem{
-		Code: problem.ServerStopped, Node: node, What: node + ": the database server was stopped on purpose, and stays stopped",
+		Code: problem.ServerStopped, Node: node, What: node + ": the database server was stopped by an operator, and stays stopped",
 		Remedy: "to start it", Command: start, RunOn: node,
 	}
 }

@@ -170,11 +170,11 @@ var namesOtherFile = regexp.MustCompile(`^include(_if_exists|_dir)? |[ ,]@`)
 // Obstacle says what an operator must do if the primary's file can't be adopted, or returns "".
 func Obstacle(set database.Setting) string {
 	if slices.Contains(set.Rules, brokenRule) {
-		return "mend the writer's file, and run db init again"
+		return "fix the file on the primary, and run db init again"
 	}
 	for _, line := range ruleLines(set.File) {
 		if namesOtherFile.MatchString(line) {
-			return "the writer's file includes other files; copy them all yourself, and reload the server"
+			return "the primary's file includes other files; copy them all yourself, and reload the server"
 		}
 	}
 	return ""
@@ -193,7 +193,7 @@ func (a Rules) Replace(files []File) (text string, do func(context.Context, pgsq
 	now := time.Now()
 	var texts []string
 	for _, f := range files {
-		texts = append(texts, fmt.Sprintf("replace %s by the writer's, and keep the old file as %s", f.Path, filepath.Base(backupOf(f.Path, now))))
+		texts = append(texts, fmt.Sprintf("replace %s by the primary's, and keep the old file as %s", f.Path, filepath.Base(backupOf(f.Path, now))))
 	}
 	return strings.Join(texts, "; "), func(ctx context.Context, c pgsql.Querier) error {
 		var old []File
@@ -213,7 +213,7 @@ func (a Rules) Replace(files []File) (text string, do func(context.Context, pgsq
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
-		return errors.Join(fmt.Errorf("the writer's access rules don't work here, so the old ones stay; --keep-settings skips this step: %w", err), a.load(ctx, c, old))
+		return errors.Join(fmt.Errorf("the primary's access rules don't work here, so the old ones stay; --keep-settings skips this step: %w", err), a.load(ctx, c, old))
 	}
 }
 

@@ -87,18 +87,18 @@ func Gap(data string) (first, last string) {
 
 // Problems says what keeps files out of the archive.
 func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []database.Problem) {
-	const remedy = "the server's log says why; correct archive_command or archive_library, or their storage"
+	const remedy = "see the PostgreSQL log; correct archive_command or archive_library, or their storage"
 	switch {
 	case a.Failing != "" && a.Waited >= failsAfter:
 		out = append(out, database.Problem{Code: problem.ArchiverFails, Text: "the archiver fails on " + a.Failing + ", so the WAL archive falls behind", Remedy: remedy, Warns: true})
 	case a.Waited >= hangsAfter:
-		out = append(out, database.Problem{Code: problem.ArchiverFails, Text: "the archiver doesn't get on, so the WAL archive falls behind", Remedy: remedy, Warns: true})
+		out = append(out, database.Problem{Code: problem.ArchiverFails, Text: "the archiver makes no progress, so the WAL archive falls behind", Remedy: remedy, Warns: true})
 	}
 	kept := Kept(data)
 	if len(kept) > 0 {
 		out = append(out, database.Problem{
 			Code: problem.ArchiveGap, Warns: true,
-			Text:   fmt.Sprintf("the WAL archive may have a gap: it did not take the files in %s; solevip retries archive_command", filepath.Dir(kept[0])),
+			Text:   fmt.Sprintf("the WAL archive may have a gap: archiving failed for the files in %s; solevip retries archive_command", filepath.Dir(kept[0])),
 			Remedy: "compare them with the archive and add them by hand, or take a new base backup; then delete that folder",
 		})
 	}
@@ -106,8 +106,8 @@ func (w *Watch) Problems(now time.Time, data string, a Archiver) (out []database
 	if first != "" {
 		out = append(out, database.Problem{
 			Code: problem.ArchiveGap, Warns: true,
-			Text:    fmt.Sprintf("the WAL archive may have a gap from %s to %s: the former writer had not archived them, and this server lacks them", first, last),
-			Remedy:  "bring the former writer back, or take a new base backup; then",
+			Text:    fmt.Sprintf("the WAL archive may have a gap from %s to %s: the previous primary had not archived them, and this server doesn't have them", first, last),
+			Remedy:  "bring the previous primary back, or take a new base backup; then",
 			Command: problem.Command("rm", filepath.Join(data, GapFile)),
 		})
 	}

@@ -47,7 +47,7 @@ func (h Header) Write(to io.Writer) error {
 // Fits fails unless the data are for the server of a directory.
 func (h Header) Fits(data string) error {
 	if version, err := local.OwnerOf(data).ReadFile(filepath.Join(data, "PG_VERSION")); err == nil && string(version) != h.Version+"\n" {
-		return fmt.Errorf("the copy is of PostgreSQL %s, and this server is another version", h.Version)
+		return fmt.Errorf("the base backup is of PostgreSQL %s, and this server is another version", h.Version)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func Unpack(ctx context.Context, swap local.Exchange, from io.Reader) error {
 		}
 		i := slices.IndexFunc(h.Spaces, func(s local.Space) bool { return s.ID == id })
 		if i < 0 {
-			return errors.New("a tablespace was created just as the copy began; try again")
+			return errors.New("a tablespace was created just as the base backup began; try again")
 		}
 		if err := into(swap.Staged(h.Spaces[i])); err != nil {
 			return err

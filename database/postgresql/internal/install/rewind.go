@@ -20,14 +20,14 @@ var rewindMessage = regexp.MustCompile(`^pg_rewind: `)
 // RunRewind runs a pg_rewind command with one more option, and reports its progress. The password
 // is masked in errors.
 func RunRewind(ctx context.Context, command proc.Command, password, option string) error {
-	gauge.Work(ctx, "pg_rewind compares the data with the writer's")
+	gauge.Work(ctx, "pg_rewind compares the data with the primary's")
 	copies := false
 	command.Args = append([]string{option}, command.Args...)
 	command.Tee = &tool.Lines{Each: func(line string) {
 		if m := copiedLine.FindStringSubmatch(line); m != nil {
 			done, _ := strconv.ParseUint(m[1], 10, 64)
 			if total, _ := strconv.ParseUint(m[2], 10, 64); !copies {
-				gauge.Count(ctx, "pg_rewind copies from the writer", total<<10)
+				gauge.Count(ctx, "pg_rewind copies from the primary", total<<10)
 			}
 			copies = true
 			gauge.Reach(ctx, done<<10)

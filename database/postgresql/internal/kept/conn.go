@@ -49,7 +49,7 @@ func Spare(ctx context.Context, config *pgconn.Config) (*Conn, error) {
 	config.RuntimeParams["replication"] = "database"
 	c, err := Ordinary(ctx, config)
 	if e, refused := errors.AsType[*pgconn.PgError](err); refused { // the driver's text lists its attempts with TLS, too
-		return nil, fmt.Errorf("its connections are used up, and it refuses one for replication: %w", e)
+		return nil, fmt.Errorf("the server has no free connection, and refuses a replication connection too: %w", e)
 	} else if err != nil {
 		return nil, err
 	}

@@ -158,7 +158,7 @@ func (l *Lane) begin(login Login) {
 	a := &attempt{began: time.Now()}
 	l.last = a
 	l.work.Go(func() {
-		ctx, cancel := context.WithTimeoutCause(l.ctx, LoginTime, errors.New("the login gets no answer"))
+		ctx, cancel := context.WithTimeoutCause(l.ctx, LoginTime, errors.New("the login gets no response"))
 		defer cancel()
 		c, err := login(ctx)
 		l.keep(c, func() { a.ended, a.err = true, err })

@@ -81,7 +81,7 @@ func (l Log) Sample(path string, from, to wal.LSN) (string, error) {
 }
 
 // ErrUnreadable says that pg_waldump ran, and could not read the WAL to its end.
-var ErrUnreadable = errors.New("pg_waldump can't read this server's log to its end")
+var ErrUnreadable = errors.New("pg_waldump can't read this server's WAL to its end")
 
 // Dump has pg_waldump list the WAL from a position to its end. That program reads only one
 // timeline, so it gets links that give all segments the name of the last timeline.

@@ -66,18 +66,18 @@ func (s Standby) Problems(overdue bool) (out []database.Problem) {
 	if missing := s.Missing(); len(missing) > 0 {
 		remedy, passes := s.whyMissing()
 		out = append(out, database.Problem{
-			Code: problem.SlotNotCopied, Text: "it has no copy of these logical replication slots, so a move loses them: " + strings.Join(missing, ", "),
+			Code: problem.SlotNotCopied, Text: "these logical replication slots are not synchronized to the standby, so a switchover or failover loses them: " + strings.Join(missing, ", "),
 			Remedy: remedy, Warns: overdue || !passes, LostByMove: true,
 		})
 	}
 	if len(s.Changes())+len(s.superseded()) > 0 {
-		out = append(out, database.Problem{Code: problem.SlotNotCopied, Text: "it isn't set up yet to copy the writer's logical replication slots", Mendable: true})
+		out = append(out, database.Problem{Code: problem.SlotNotCopied, Text: "the standby isn't set up yet to synchronize the primary's logical replication slots", Mendable: true})
 	}
 	for _, name := range named(s.Slots, func(own Slot) bool { return !own.Synced && !own.Active }) {
 		if !slices.Contains(s.superseded(), name) {
 			out = append(out, database.Problem{
-				Code: problem.SlotKeepsLog, Text: "nobody reads its logical replication slot " + name + ", which keeps log and old rows",
-				Remedy: "if it is left from a move, run there: SELECT pg_drop_replication_slot(" + quote(name) + ")",
+				Code: problem.SlotKeepsLog, Text: "no consumer reads the logical replication slot " + name + ", which retains WAL and dead rows",
+				Remedy: "if the slot is left over from a switchover or failover, run there: SELECT pg_drop_replication_slot(" + quote(name) + ")",
 			})
 		}
 	}
@@ -90,9 +90,9 @@ func (s Standby) whyMissing() (remedy string, passes bool) {
 	case len(off) > 0:
 		return "set " + strings.Join(off, " and ") + " to on there, and reload the server", false
 	case s.settings[ownSlot].value == "":
-		return "it needs a slot of its own on the writer: limit max_slot_wal_keep_size there, leave room in max_replication_slots, and restart this server", false
+		return "the standby needs a slot of its own on the primary: limit max_slot_wal_keep_size there, leave room in max_replication_slots, and restart this server", false
 	}
-	return "a copy is ready within 30 s after the slot's consumer has advanced; the server's log says what it waits for", true
+	return "a slot is synchronized within 30 s after its consumer has advanced; see the PostgreSQL log", true
 }
 
 // Replace puts copies of the writer's slots in the place of the superseded ones. A new copy is only

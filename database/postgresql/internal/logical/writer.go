@@ -30,7 +30,7 @@ func (w Writer) Problems() (out []database.Problem) {
 		})
 	}
 	if len(w.Changes()) > 0 {
-		out = append(out, database.Problem{Code: problem.SlotNotCopied, Text: gate + " doesn't follow the partner yet", Mendable: true})
+		out = append(out, database.Problem{Code: problem.SlotNotCopied, Text: gate + " doesn't name the synchronous standby's slot yet", Mendable: true})
 	}
 	return out
 }

@@ -126,13 +126,13 @@ func (p *Probe) Problems(full bool) (out []database.Problem) {
 	defer p.mu.Unlock()
 	if p.slowFor >= slowEnough || p.pending() && time.Since(p.began) >= slowEnough {
 		out = append(out, database.Problem{
-			Code: problem.LoginsSlow, Text: "logins take more than a second; open sessions go on",
+			Code: problem.LoginsSlow, Text: "logins take more than a second; existing sessions still work",
 			Remedy: "lower the load, or let clients keep their connections in a pool", Warns: true,
 		})
 	}
 	if p.refusals >= refusedEnough {
 		out = append(out, database.Problem{
-			Code: problem.LoginsRefused, Text: "solevip can't log in any more, and has only the connections that it keeps",
+			Code: problem.LoginsRefused, Text: "solevip can't log in any more, and has only its existing connections",
 			Remedy: "read the server's log, and check its socket and pg_hba.conf", Warns: true,
 		})
 	}
@@ -141,7 +141,7 @@ func (p *Probe) Problems(full bool) (out []database.Problem) {
 	}
 	if time.Since(p.fullAt) < fullLasts {
 		out = append(out, database.Problem{
-			Code: problem.ConnectionsFull, Text: "all connections for clients are in use; open sessions go on",
+			Code: problem.ConnectionsFull, Text: "all connections for clients are in use; existing sessions still work",
 			Remedy: "make the clients' pools smaller, or raise max_connections", Warns: true,
 		})
 	}

@@ -71,7 +71,7 @@ func (e Endpoint) TryLogin(ctx context.Context) error {
 func (e Endpoint) Dial(ctx context.Context, name string, as func(context.Context, *pgconn.Config) (*kept.Conn, error)) (*Session, error) {
 	config, err := pgconn.ParseConfig("host=/ sslmode=disable")
 	if err != nil {
-		return nil, errors.New("the environment has settings for it that can't be used")
+		return nil, errors.New("the environment has PG* variables that can't be used")
 	}
 	config.Host, config.Port, config.User, config.Password, config.Database = e.Dir, e.Port, e.User, e.Password, name
 	config.RuntimeParams, config.Fallbacks = parameters, nil
@@ -101,7 +101,7 @@ func ConnectPeer(ctx context.Context, user, password string, at netip.AddrPort, 
 	// The login doesn't send the password itself, with or without TLS.
 	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s dbname=postgres sslmode=prefer", at.Addr(), at.Port(), user) + tls)
 	if err != nil {
-		return nil, fmt.Errorf("its address or a file of replication_tls can't be used: %w", err)
+		return nil, fmt.Errorf("the server's address or a file of replication_tls can't be used: %w", err)
 	}
 	config.Password, config.RuntimeParams = password, parameters
 	config.DialFunc = kept.Dialer.DialContext

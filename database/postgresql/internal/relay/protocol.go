@@ -118,7 +118,7 @@ func (t *talk) copyIn(ctx context.Context, text string) error {
 			}
 			return err
 		default:
-			return errors.Join(errors.New("the list broke off"), err)
+			return errors.Join(errors.New("the file list was cut short"), err)
 		}
 	}
 }

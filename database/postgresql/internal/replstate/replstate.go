@@ -125,7 +125,7 @@ func (f Facts) WaitProblems() []database.Problem {
 	if f.Settings["synchronous_standby_names"] != "" || f.Activity["waiting"] == "0" {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "commits wait for no partner until a checkpoint ends, so solevip ends each wait", Mendable: true}}
+	return []database.Problem{{Code: problem.BeingMended, Text: "commits still wait for a standby until the running checkpoint finishes, so solevip cancels each wait", Mendable: true}}
 }
 
 // Rewindable reports whether pg_rewind can find the pages that changed.
@@ -190,17 +190,17 @@ func (f Facts) AwaitsDelay() bool {
 // obstacle says why a standby doesn't apply what it receives. A failover removes each of these
 // obstacles, so none of them can lose a write.
 func (f Facts) obstacle() (p database.Problem, is bool) {
-	const text = "the standby receives, and doesn't apply what it receives: "
+	const text = "the standby receives WAL but doesn't replay it: "
 	switch {
 	case f.Server["paused"] == "t" && f.Target() != "":
-		return database.Problem{Code: problem.NotApplying, Text: text + "it has reached its " + f.Target()}, true
+		return database.Problem{Code: problem.NotApplying, Text: text + "replay has reached " + f.Target()}, true
 	case f.Server["paused"] == "t":
-		return database.Problem{Code: problem.NotApplying, Text: text + "it was paused, or a limit such as max_connections is lower than the writer's", Remedy: "SELECT pg_wal_replay_resume()"}, true
+		return database.Problem{Code: problem.NotApplying, Text: text + "replay was paused by pg_wal_replay_pause(), or a limit such as max_connections is lower than the primary's", Remedy: "SELECT pg_wal_replay_resume()"}, true
 	case f.Activity["blocked"] == "t" && f.Settings["max_standby_streaming_delay"] == "-1":
 		return database.Problem{
 			Code:   problem.NotApplying,
-			Text:   text + "a query is in its way, and max_standby_streaming_delay is -1",
-			Remedy: "end the query, or ALTER SYSTEM SET max_standby_streaming_delay = '30s'; SELECT pg_reload_conf()", Warns: true,
+			Text:   text + "a query blocks replay, and max_standby_streaming_delay is -1",
+			Remedy: "cancel the query, or ALTER SYSTEM SET max_standby_streaming_delay = '30s'; SELECT pg_reload_conf()", Warns: true,
 		}, true
 	}
 	return p, false
@@ -211,11 +211,11 @@ func (f Facts) obstacle() (p database.Problem, is bool) {
 func (f Facts) applierWaits() string {
 	switch {
 	case f.Activity["blocked"] == "t":
-		return "its applier waits for a query to end"
+		return "WAL replay is blocked by a query"
 	case f.Activity["startup"] == "RestoreCommand":
-		return "its applier waits for restore_command"
+		return "WAL replay is waiting for restore_command"
 	case !f.Follows().IsValid() && !f.applied():
-		return "it still applies the log that it has received"
+		return "still replaying the received WAL"
 	}
 	return ""
 }
@@ -228,14 +228,14 @@ func (f Facts) StandbyProblems() (out []database.Problem) {
 	if f.Delayed() {
 		out = append(out, database.Problem{
 			Code:   problem.Behind,
-			Text:   "recovery_min_apply_delay is " + f.Settings["recovery_min_apply_delay"] + " ms: a delayed standby is no partner, and never takes over",
-			Remedy: "for a partner, ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
+			Text:   "recovery_min_apply_delay is " + f.Settings["recovery_min_apply_delay"] + " ms: a delayed standby can't be synchronous, and never takes over",
+			Remedy: "to allow failover, ALTER SYSTEM SET recovery_min_apply_delay = 0; SELECT pg_reload_conf()", Breaks: true,
 		})
 	}
 	if name := f.Target(); name != "" {
 		out = append(out, database.Problem{
 			Code:   problem.NotApplying,
-			Text:   name + " is set: the standby applies nothing beyond that",
+			Text:   name + " is set: the standby replays nothing beyond that",
 			Remedy: "remove " + name + " from its settings, and restart the server", Breaks: true,
 		})
 	}

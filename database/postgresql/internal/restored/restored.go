@@ -46,7 +46,7 @@ func Ready(swap local.Exchange, version string, spaces []local.Space) (b Backup,
 			return err
 		}
 		if text, _ := dir.ReadFile("PG_VERSION"); strings.TrimSpace(string(text)) != version {
-			return fmt.Errorf("the backup is not of PostgreSQL %s, as the writer is", version)
+			return fmt.Errorf("the backup is not of PostgreSQL %s, as the primary is", version)
 		}
 		control, err := dir.ReadFile("global/pg_control")
 		if len(control) < 8 {
@@ -94,7 +94,7 @@ func attach(swap local.Exchange, dir *os.Root, spaces []local.Space) error {
 	for _, id := range ids {
 		i := slices.IndexFunc(spaces, func(s local.Space) bool { return s.ID == id })
 		if i < 0 {
-			return fmt.Errorf("the backup has the tablespace %s, which the writer doesn't have; take a newer backup", id)
+			return fmt.Errorf("the backup has the tablespace %s, which the primary doesn't have; take a newer backup", id)
 		}
 		if entries, _ := os.ReadDir(swap.Staged(spaces[i])); len(entries) == 0 {
 			return fmt.Errorf("rebuild_command must put the tablespace %s into $SOLEVIP_TABLESPACES/%[1]s", spaces[i].Name)

@@ -41,7 +41,7 @@ func (s Commits) Save(ctx context.Context, t *waldump.Tail) (string, error) {
 }
 
 func (s Commits) writeRows(ctx context.Context, t *waldump.Tail, to io.Writer) error {
-	fmt.Fprintf(to, "# This server had committed %d transactions that the writer lacks, from %s to %s on timeline %d.\n", len(t.Commits), t.From, t.To, s.WAL.History.At(t.To))
+	fmt.Fprintf(to, "# This server had committed %d errant transactions, from %s to %s on timeline %d.\n", len(t.Commits), t.From, t.To, s.WAL.History.At(t.To))
 	fmt.Fprintln(to, "# A client whose wait was cancelled, as by a time-out, may take its transaction for committed.")
 	fmt.Fprintln(to, "# Below are the rows that they wrote, as DATABASE.SCHEMA.TABLE (VALUES), and the places of those that they deleted.")
 	fmt.Fprintln(to, "# DDL and prepared transactions are only in records.txt and in the WAL files.")
@@ -131,7 +131,7 @@ func (s Commits) rowsOf(ctx context.Context, at waldump.Table, writes []waldump.
 	}
 	label := r["datname"] + "." + found["name"]
 	if found["unsafe"] == "t" {
-		yield(Row{label, label + ": its rows are only in the log's files, because a query would run a function of an index or of statistics as the superuser"})
+		yield(Row{label, label + ": its rows are only in the WAL files, because a query would run a function of an index or of statistics as the superuser"})
 		return nil
 	}
 	writers := map[string][]string{} // by block

@@ -76,7 +76,7 @@ func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.
 		if !slices.Contains(replstate.SyncLevels, r["value"]) {
 			who := cmp.Or(r["who"], "all roles")
 			set = append(set, exemption{r["setrole"], r["setdatabase"], who})
-			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the partner: synchronous_commit", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})
+			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the synchronous standby: synchronous_commit", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})
 		}
 	}
 	for one, p := range e.update(all[0][0]["now"], set) {
@@ -91,7 +91,7 @@ func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.
 		default:
 			out = append(out, database.Problem{
 				Code:   problem.CommitsDontWait,
-				Text:   fmt.Sprintf("%s sessions of %s still have its former synchronous_commit, and don't wait for the partner", r["n"], one.who),
+				Text:   fmt.Sprintf("%s sessions of %s still have the previous synchronous_commit, and don't wait for the synchronous standby", r["n"], one.who),
 				Remedy: "SELECT pg_terminate_backend(unnest('{" + r["pids"] + "}'::int[]))", Breaks: !f.Standby(), Warns: true,
 			})
 		}

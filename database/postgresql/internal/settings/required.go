@@ -45,12 +45,12 @@ const (
 
 var rules = []rule{
 	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can ruin the data", effect: breaks},
-	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can ruin the data, and a former writer can't come back without a new copy", effect: warns},
-	{name: "synchronous_commit", fine: replstate.SyncLevels, want: "on", why: "commits don't wait until the partner has them on its disk", effect: breaksWriter, mendable: true},
+	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can ruin the data, and a previous primary can't rejoin without a rebuild", effect: warns},
+	{name: "synchronous_commit", fine: replstate.SyncLevels, want: "on", why: "commits don't wait until the synchronous standby has them on its disk", effect: breaksWriter, mendable: true},
 	{name: "wal_level", fine: []string{"replica", "logical"}, want: "replica", why: "nothing can be replicated", effect: breaks, restart: true},
-	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a closed server doesn't answer", effect: warns, restart: true},
+	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a standby accepts no connections", effect: warns, restart: true},
 	{name: "restart_after_crash", fine: []string{"off"}, want: "off",
-		why: "when one of its processes crashes, the server opens again by itself, and shows commits that the partner may lack"},
+		why: "after a backend crash the server becomes writable again by itself, and shows commits that may be missing on the standby"},
 }
 
 func (r rule) remedy() string {
@@ -76,11 +76,11 @@ func Problems(f replstate.Facts) []database.Problem {
 		}
 	}
 	if !f.Rewindable() {
-		add(problem.UnsafeSetting, "ALTER SYSTEM SET wal_log_hints = on, and restart the server", "wal_log_hints is off, and so are checksums: a former writer can't come back without a new copy")
+		add(problem.UnsafeSetting, "ALTER SYSTEM SET wal_log_hints = on, and restart the server", "wal_log_hints is off, and so are checksums: a previous primary can't rejoin without a rebuild")
 	}
 	if mb, _ := strconv.Atoi(f.Settings["wal_keep_size"]); mb < LeastWAL {
 		add(problem.LogKeptBriefly, fmt.Sprintf("ALTER SYSTEM SET wal_keep_size = '%dMB'; SELECT pg_reload_conf()", KeepWAL),
-			"wal_keep_size is %d MB: a standby that is away for a moment needs a new copy", mb)
+			"wal_keep_size is %d MB: a standby that is away for a moment needs a rebuild", mb)
 	}
 	return out
 }
@@ -170,9 +170,9 @@ func FileProblems(ctx context.Context, c pgsql.Querier, f replstate.Facts) ([]da
 	switch {
 	case first["blocks"] != "t":
 	case f.Standby():
-		p.Text, p.Breaks = p.Text+", and can neither follow nor open", true
+		p.Text, p.Breaks = p.Text+", and can't change its primary or be promoted", true
 	default:
-		p.Text += ", and can't go on alone or take a new partner"
+		p.Text += ", and can't drop or change its synchronous standby"
 	}
 	return []database.Problem{p}, nil
 }

@@ -68,7 +68,7 @@ func (s Fast) Run(ctx context.Context) error {
 		}
 		switch {
 		case !clean.IsZero() && now.Sub(clean) > archiverTime:
-			return true, s.quit(ctx, known(), "the archiver doesn't end")
+			return true, s.quit(ctx, known(), "the archiver doesn't exit")
 		case s.Within > 0 && now.Sub(began) > s.Within:
 			return true, s.quit(ctx, known(), "the shutdown takes too long")
 		}
@@ -99,7 +99,7 @@ func (s Fast) dismissReaders(all []local.Process) {
 // quit is the immediate shutdown. The archiver ignores it while its command runs, and the command
 // may ignore it, too.
 func (s Fast) quit(ctx context.Context, all []local.Process, why string) error {
-	s.Log.Warn("ending the server by an immediate shutdown", "reason", why)
+	s.Log.Warn("stopping the server with an immediate shutdown", "reason", why)
 	if err := s.signal(syscall.SIGQUIT); err != nil {
 		return err
 	}
@@ -117,4 +117,4 @@ func (s Fast) quit(ctx context.Context, all []local.Process, why string) error {
 	})
 }
 
-var errRuns = errors.New("the server hasn't ended yet")
+var errRuns = errors.New("the server hasn't stopped yet")

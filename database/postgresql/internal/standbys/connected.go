@@ -79,23 +79,23 @@ func (a Connected) ShouldAwait() []string {
 	return a.awaited
 }
 
-const outsiderRemedy = "stop it, or take application_name out of its primary_conninfo and reset its primary_slot_name"
+const outsiderRemedy = "stop that standby, or take application_name out of its primary_conninfo and reset its primary_slot_name"
 
 // Problems reports standbys that are no members, and a partner that needs a new name.
 func (a Connected) Problems() (out []database.Problem) {
 	for _, one := range a.Impostors {
 		out = append(out, database.Problem{
 			Code: problem.Stranger,
-			Text: fmt.Sprintf("%v acknowledges commits under the partner's name, and is no member", one), Remedy: outsiderRemedy,
+			Text: fmt.Sprintf("%v acknowledges commits under the synchronous standby's name, but is not a member", one), Remedy: outsiderRemedy,
 			// A partner that streams gets those commits a moment later.
 			Breaks: one.streaming && len(a.Addresses()) == 0, Warns: true, Mendable: true,
 		})
 	}
 	for _, one := range a.outsiders {
-		out = append(out, database.Problem{Code: problem.Stranger, Text: fmt.Sprintf("%v has a partner's name, and is no member; commits don't wait for it", one), Remedy: outsiderRemedy})
+		out = append(out, database.Problem{Code: problem.Stranger, Text: fmt.Sprintf("%v uses a synchronous standby's application_name, but is not a member; commits don't wait for it", one), Remedy: outsiderRemedy})
 	}
 	if len(a.Impostors) == 0 && !slices.Equal(a.ShouldAwait(), a.awaited) {
-		out = append(out, database.Problem{Code: problem.BeingMended, Text: "the partner is getting a name that its older backups don't have", Mendable: true})
+		out = append(out, database.Problem{Code: problem.BeingMended, Text: "the synchronous standby is getting a new application_name, which its older backups don't have", Mendable: true})
 	}
 	return out
 }
@@ -112,11 +112,11 @@ func (d *Doubt) Reason(a Connected, doubt wal.LSN) string {
 	}
 	switch {
 	case len(a.Impostors) > 0:
-		return fmt.Sprintf("%v acknowledges commits under the partner's name", a.Impostors[0])
+		return fmt.Sprintf("%v acknowledges commits under the synchronous standby's name", a.Impostors[0])
 	case len(a.undecided) > 0:
-		return fmt.Sprintf("%v acknowledges commits, and isn't known to be the partner yet", a.undecided[0])
+		return fmt.Sprintf("%v acknowledges commits, and isn't known to be the synchronous standby yet", a.undecided[0])
 	case doubt != 0 && d.dispelled.Load() != uint64(doubt):
-		return "another standby may have acknowledged commits that the partner hasn't confirmed yet"
+		return "another standby may have acknowledged commits that the synchronous standby hasn't confirmed yet"
 	}
 	return ""
 }

@@ -98,7 +98,7 @@ func HasFlushed(ctx context.Context, c pgsql.Querier, who string, at wal.LSN) (b
 	}
 	has, err := wal.ParseLSN(rows[0]["has"])
 	if err != nil || has < at {
-		return false, fmt.Errorf("the partner has received %s of %s", rows[0]["has"], at)
+		return false, fmt.Errorf("the synchronous standby has received %s of %s", rows[0]["has"], at)
 	}
 	return true, nil
 }

@@ -76,6 +76,6 @@ func (w *Watch) Explain(swap local.Exchange, problems []database.Problem) []data
 	if !found {
 		return problems
 	}
-	text := "the standby can't apply the writer's CREATE TABLESPACE: " + p.What
+	text := "the standby can't replay the primary's CREATE TABLESPACE: " + p.What
 	return append([]database.Problem{{Code: p.Code, Text: text, Remedy: p.Remedy, Command: p.Command, Warns: true}}, problems...)
 }

@@ -25,7 +25,7 @@ const PageSize = 8192
 func ParseLSN(text string) (LSN, error) {
 	var high, low uint32
 	if _, err := fmt.Sscanf(text, "%X/%X", &high, &low); err != nil {
-		return 0, fmt.Errorf("%q is no place in the log", text)
+		return 0, fmt.Errorf("%q is not a valid LSN", text)
 	}
 	return LSN(high)<<32 | LSN(low), nil
 }
