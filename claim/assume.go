@@ -22,6 +22,6 @@ func (f *facts) assume() Action {
 	n := f.rec.Nodes[f.group.Suspect.Node]
 	return f.clearSuspect(arbiter.Clear{
 		Evidence: arbiter.WatchdogAssumed, Seen: n.Beat,
-		Detail: fmt.Sprintf("its beat stands at %d, and its watchdog takes %v", n.Beat, n.Watchdog.Timeout()),
+		Detail: fmt.Sprintf("no lease renewal since number %d, and the watchdog's timeout is %v", n.Beat, n.Watchdog.Timeout()),
 	})
 }

@@ -18,29 +18,29 @@ func (m *Machine) challenge(now time.Duration) (Action, reason) {
 	take, unavailable := m.request()
 	switch {
 	case now < m.takeAt:
-		return nil, m.withTrouble(because(problem.ReasonBackingOff, "letting other nodes try for a while"))
+		return nil, m.withTrouble(because(problem.ReasonBackingOff, "letting other nodes try to take over first"))
 	case unavailable.given():
 		return nil, unavailable
 	case take.From != "" && now < m.silentAt():
-		return nil, becausef(problem.ReasonHeldElsewhere, "%s has it as %s, and renews", cmp.Or(g.Holder.Node, g.Suspect.Node), take.From)
+		return nil, becausef(problem.ReasonHeldElsewhere, "%s holds the group under the name %s, and renews its lease", cmp.Or(g.Holder.Node, g.Suspect.Node), take.From)
 	case !g.Holder.IsZero() && now < m.silentAt() && !m.rec.Up(m.cfg.Group):
-		return nil, becausef(problem.ReasonClaimedElsewhere, "%s claims it and renews", g.Holder.Node)
+		return nil, becausef(problem.ReasonClaimedElsewhere, "%s is taking over the group", g.Holder.Node)
 	case !g.Holder.IsZero() && now < m.silentAt():
-		return nil, because(problem.ReasonHeldElsewhere, g.Holder.Node+" holds it and renews")
+		return nil, because(problem.ReasonHeldElsewhere, g.Holder.Node+" holds the group and renews its lease")
 	case m.rec.HeirsOf(g).Exclude(m.cfg.Self.Node):
 		return nil, reasonOf(WhyNoHeir(m.rec, g, m.cfg.Self.Node))
 	case now < m.heldBack && m.shotNeeded():
 		return nil, because(problem.Maintenance, m.maintenance())
 	case g.Next != "" && g.Next != m.cfg.Self.Node && now < at:
-		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", which it was moved to")
+		return nil, because(problem.ReasonMoving, "waiting for "+g.Next+", the target of the switchover")
 	case now < at && ahead > 0:
-		return nil, because(problem.ReasonOutranked, "free; a node with a higher priority comes first")
+		return nil, because(problem.ReasonOutranked, "no active holder; a node with a higher priority comes first")
 	case now < at || now < m.keptUntil():
-		return nil, because(problem.ReasonLeaseRuns, "free; waiting until its former holder's lease is certainly over")
+		return nil, because(problem.ReasonLeaseRuns, "no active holder; waiting for the previous holder's lease to expire")
 	case m.underFire(now):
-		return nil, because(problem.ReasonBeingFenced, "this node is being fenced for a former boot of it")
+		return nil, because(problem.ReasonBeingFenced, "this node is being fenced, because its previous boot is not confirmed stopped")
 	case now < m.shotBy:
-		return nil, because(problem.ReasonBeingFenced, "a fence of this node was called off just now")
+		return nil, because(problem.ReasonBeingFenced, "fencing of this node was cancelled just now; waiting in case the power-off still arrives")
 	case g.Epoch == 0 && m.cfg.Asks && !m.strangers.alone(now, take.Addresses):
 		return m.strangers.listen(now, m.cfg.Group, take.Addresses)
 	case m.unheld && now < m.strangers.foreign:
@@ -60,29 +60,29 @@ func (m *Machine) whyNot(now time.Duration) reason {
 	case !m.seen:
 		return awaitingLedger
 	case !m.rec.Current(m.cfg.Self):
-		return because(problem.ReasonNotRegistered, "this boot may not act: it is not registered yet, or was declared dead")
+		return because(problem.ReasonNotRegistered, "this node has not registered with the cluster since it booted, or was declared dead")
 	case m.rec.Sealed() && m.rec.Up(m.cfg.Group) && now < m.silentAt():
-		return because(problem.LedgerSealed, m.group.Holder.Node+" holds it; this node takes nothing, because the ledger is sealed")
+		return because(problem.LedgerSealed, m.group.Holder.Node+" holds the group; this node can't take over while the ledger is sealed")
 	case m.rec.Sealed():
 		return reasonOf(m.rec.SealProblem())
 	case m.rec.Nodes[m.cfg.Self.Node].Barred:
-		return because(problem.NodeBarred, "this node was fenced and came back").then("it holds nothing until", problem.Solevip("fence", "unfence", self))
+		return because(problem.NodeBarred, "this node was fenced and came back").then("to let it hold groups again", problem.Solevip("fence", "unfence", self))
 	case m.rec.Absent() != "":
 		return reasonOf(m.rec.AbsenceProblem())
 	case m.cycledBy() != "":
-		return because(problem.ReasonBeingFenced, m.cycledBy()+" switches this machine off and on again, to prove that its former boot is over")
+		return because(problem.ReasonBeingFenced, m.cycledBy()+" is power-cycling this node, to confirm that its previous boot has stopped")
 	case m.whyNoData().given():
 		return m.withTrouble(m.whyNoData())
 	case m.spared(now).given():
 		return m.withTrouble(m.spared(now))
 	case m.suspectedBefore():
-		return m.withTrouble(becausef(problem.ReasonFormerBoot, "a former boot of %s may still have it up elsewhere", self).then(m.orElse(), confirm(self)))
+		return m.withTrouble(becausef(problem.ReasonFormerBoot, "%s has rebooted, but its previous boot may still run on another host with the VIP", self).then(m.orElse(), confirm(self)))
 	case m.from.Suspect.Node == self:
-		return m.withTrouble(because(problem.ReasonSuspected, "this machine is the suspect: it must release the group, or another node must take it over"))
+		return m.withTrouble(because(problem.ReasonSuspected, "this node is the previous holder, and is not confirmed stopped: it must release the group, or another node must take over"))
 	case m.service != demoted:
 		return because(problem.ReasonStopping, "the promote hook of an earlier epoch has not ended yet")
 	case m.formerName() != "":
-		return m.withTrouble(because(problem.ReasonReleasing, "this node is still releasing it under its former name "+m.formerName()))
+		return m.withTrouble(because(problem.ReasonReleasing, "this node is still releasing the group under its previous name "+m.formerName()))
 	}
 	return reason{}
 }

@@ -118,7 +118,7 @@ func (s *Session) Mute(c arbiter.Command) bool {
 func (s *Session) whyCopied() problem.Problem {
 	return problem.Problem{
 		Code: problem.NodeCopied, Node: s.self.Node,
-		What:   fmt.Sprintf("another daemon beats as this boot of %s: the machine, or its state directory, was copied", s.self.Node),
+		What:   fmt.Sprintf("a second daemon is renewing the lease of %s: the machine, or its state directory, was cloned", s.self.Node),
 		Remedy: "stop one of the two, then restart solevip",
 	}
 }

@@ -213,7 +213,7 @@ func (c *Cycler) abandon(s Situation, node string) (a Action, due bool) {
 	}
 	return Propose{arbiter.Cycled{
 		Boot: c.Self, Target: node, Seen: s.Record.Nodes[node].Cycle.Serial, End: arbiter.CycleAbandoned,
-		Rival: arbiter.Rival{Boot: f.By, Beat: s.Record.Nodes[f.By.Node].Beat}, Detail: f.By.Node + " fell silent before the power cycle had a result",
+		Rival: arbiter.Rival{Boot: f.By, Beat: s.Record.Nodes[f.By.Node].Beat}, Detail: f.By.Node + " stopped responding before the power cycle had a result",
 	}}, true
 }
 
@@ -249,7 +249,7 @@ func (c *Cycler) report(s Situation) Action {
 	case last == e.beat:
 		return Propose{arbiter.Witness{Boot: c.Self, Target: e.Suspect, Seen: e.beat, Method: e.Method, Detail: e.Detail}}
 	default:
-		e.Off, e.Outcome, e.Detail = false, "unknown", fmt.Sprintf("the device says off, and %s went on beating", node)
+		e.Off, e.Outcome, e.Detail = false, "unknown", fmt.Sprintf("the fence device reports off, but %s kept renewing its lease", node)
 		e.Causes = problem.ListFenceCauses(problem.NewFenceCause(0, e.Method, problem.FenceFalseOff, ""))
 	}
 	causes := s.Record.CausesToRecord(e.Causes)

@@ -22,9 +22,9 @@ func (f *facts) whyNoData() reason {
 	case !known && !f.cfg.Database:
 		return reason{}
 	case !f.rec.KnowsData():
-		return because(problem.ReasonAwaitingUpgrade, "its database waits until every node is upgraded")
+		return because(problem.ReasonAwaitingUpgrade, "the database can't be promoted until solevip is upgraded on every node")
 	case !f.cfg.Database && !f.rec.Groups[name].Data.IsDetached():
-		return because(problem.OtherFile, "there is a database behind it, and this node's file has none")
+		return because(problem.OtherFile, "the group has a database, but this node's configuration has none")
 	}
 	if err := f.rec.MayWrite(name, f.cfg.Self.Node, f.life); err != nil {
 		return reasonOf(problem.Of(err, problem.MayLackWrites))
@@ -64,11 +64,11 @@ func (f *facts) movesInVain() bool {
 func (f *facts) orElse() string {
 	if data := f.from.Data; data.Known() && (data.Partner == "" || !f.maySucceed(data.Partner)) {
 		if WhyNoCycle(f.rec, f.cfg.Self.Node) == "" {
-			return "wait until another member switches this machine off and on, or, if no other copy of it runs"
+			return "wait until another member power-cycles this node, or, if no other instance of this machine is running"
 		}
-		return "if it is certainly off"
+		return "if the previous boot has certainly stopped"
 	}
-	return "wait until another node fences it, or"
+	return "wait until another member fences this node, or"
 }
 
 // maySucceed reports whether another node may have the group's database, as far as it told of its server.

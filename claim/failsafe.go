@@ -143,7 +143,7 @@ func (f *Failsafe) Answered(now time.Duration, a AskHeir, answer Promise, err er
 	case answer.Refusal != "":
 		h.trouble = answer.Refusal
 	case answer.Boot != known && !answer.Boot.Follows(known):
-		h.trouble = "it is another boot than the one in the ledger"
+		h.trouble = "the member has rebooted since it last registered"
 	default:
 		h.promised, h.trouble = a.Sent, ""
 	}

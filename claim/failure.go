@@ -86,11 +86,11 @@ func (m *Machine) Failures() (start, stop problem.Failure) {
 func (m *Machine) whyUnclean() string {
 	switch {
 	case m.leavesOpen():
-		return "its file has no database any more, so nothing closed the server"
+		return "the database was removed from the configuration, so the server was not demoted"
 	case m.failedDemote.Err != nil:
 		return m.failed.demote.newest.Past()
 	case m.stuck != "":
 		return m.stuck + " of a hook was killed, but hangs in the kernel"
 	}
-	return "its service was not demoted"
+	return "the service was not demoted"
 }

@@ -23,20 +23,20 @@ func WhySpared(r arbiter.Record, group arbiter.Group, self string, silent bool) 
 		return problem.Problem{}
 	case r.Awaits(group):
 		return problem.Problem{
-			Code: problem.NodeAwaited, Node: node, What: node + " ran when this ledger was begun anew, and may have released this before",
-			Remedy: "start its daemon; if it has no power", Command: confirm(node),
+			Code: problem.NodeAwaited, Node: node, What: node + " has not registered since the ledger was restored or moved, and may have released the group before that",
+			Remedy: "start solevip on " + node + "; if it is powered off", Command: confirm(node),
 		}
 	case silent || !r.Outlived(group.Suspect):
 		return problem.Problem{}
 	}
 	p := problem.Problem{
-		Code: problem.FormerDaemon, Node: node, Remedy: "boot " + node + " anew",
-		What: node + " runs, so it is not fenced, but a former daemon of it may still have this up where the new one can't see it",
+		Code: problem.FormerDaemon, Node: node, Remedy: "reboot " + node,
+		What: node + " is running, so it is not fenced, but its previous solevip daemon may have left the VIP or services up where the new daemon can't see them",
 	}
 	if !group.Accept.Takes(arbiter.OperatorAttested) {
 		return p
 	}
-	p.Remedy, p.Command = p.Remedy+", or see that nothing of that daemon is left; then", confirm(node, "--former")
+	p.Remedy, p.Command = p.Remedy+", or check that nothing of the previous daemon is left; then", confirm(node, "--former")
 	if node == self && !r.Answers() {
 		p.Remedy += ", on another node"
 	}
@@ -67,7 +67,7 @@ func (f *facts) spared(now time.Duration) reason {
 		patience += f.takeover(s.Node)
 	}
 	if !silent && f.rec.Answers() && is.Follows(s) && now < f.suspectAt+patience {
-		return becausef(problem.ReasonSuspectMayRelease, "%s renews, and takes down what its former daemon had up", s.Node)
+		return becausef(problem.ReasonSuspectMayRelease, "%s is responding, and is cleaning up after its previous daemon", s.Node)
 	}
 	return reasonOf(WhySpared(f.rec, g, f.cfg.Self.Node, silent))
 }

@@ -40,15 +40,15 @@ func (s *Shared) Promise(now time.Duration, r arbiter.Record, req PromiseRequest
 	case r.Era() != req.Era:
 		return "the ledger was restored or moved"
 	case !r.Current(req.Boot):
-		return "the ledger has another boot of " + node + ", or has this one as dead"
+		return node + " has registered again after a reboot, or was declared dead"
 	case p.At == p.Began && p.Node.Beat < req.Beat: // it never beat in this ledger, which may be a backup
-		return "the ledger here is older than that of " + node
+		return "the member's ledger is older than that of " + node
 	case fenced:
 		return node + " is being fenced"
 	case held < req.Up && p.Node.Beat >= req.Beat: // our record has all its takes
 		return node + " has a group up that it no longer holds"
 	case s.Outage.outlasts(now, p, ttl, margin) && now >= p.ExpiresAt(ttl, margin): // a late request
-		return "the lease of " + node + " is over"
+		return "the lease of " + node + " has expired"
 	case held+suspected > req.Up && s.Outage.outlasts(now, p, ttl, margin):
 		return "a group of " + node + " is down, and can fail over"
 	}
@@ -131,10 +131,10 @@ func WhyNoHeir(r arbiter.Record, g arbiter.Group, node string) problem.Problem {
 	holder := cmp.Or(g.Holder.Node, g.Suspect.Node)
 	p := problem.Problem{
 		Code: problem.ReasonNoHeir, Node: holder, Remedy: "if " + holder + " is certainly off", Command: confirm(holder),
-		What: holder + " may hold it without the ledger, which only " + strings.Join(heirs.Names(), " or ") + " can know",
+		What: holder + " may still hold the group in failsafe mode, which only " + strings.Join(heirs.Names(), " or ") + " can rule out",
 	}
 	if !g.Accept.Takes(arbiter.OperatorAttested) {
-		p.Remedy, p.Command = "to cut its power", problem.Solevip("fence", "off", holder, "--force")
+		p.Remedy, p.Command = "to power off "+holder, problem.Solevip("fence", "off", holder, "--force")
 	}
 	return p
 }

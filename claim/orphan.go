@@ -22,11 +22,11 @@ func (s *Session) Forgotten(now time.Duration, pursued func(arbiter.Fence) bool)
 		if f.State != arbiter.FenceOpen || f.By != s.self || pursued(f) {
 			continue
 		}
-		why := "not pursued any more: the suspect became harmless, or the fencer lost its epoch, was restarted, or has no such group in its file"
+		why := "fencing abandoned: the target was confirmed stopped, or the fencing node lost the lease, was restarted, or no longer has the group configured"
 		if f.Operator != "" {
-			why = "the answer to the order was lost; no fence was tried"
+			why = "the ledger's reply to the fence request was lost; fencing was not attempted"
 		} else if f.Group == "" {
-			why = "the result of the power cycle could not be agreed in time"
+			why = "the result of the power cycle could not be recorded in the ledger in time"
 		}
 		out = append(out, arbiter.Report{Boot: s.self, Target: f.Target, Group: f.Group, Epoch: f.Epoch, Outcome: "unknown", Detail: why})
 		s.closeAt = now + Beat(s.ttl) // by then there is an answer, or none will come

@@ -25,10 +25,10 @@ func (f *facts) awaitsProbe(now time.Duration) reason {
 		case report == arbiter.Stray && !silent:
 			return becausef(problem.ReasonAwaitingProbe, "waiting until %s has stopped the services that run there", name)
 		case report == arbiter.Stray && f.cfg.Protection == arbiter.ProtectFence:
-			return becausef(problem.ReasonAwaitingProbe, "its services ran on %s when that node fell silent", name).ifOff(name)
+			return becausef(problem.ReasonAwaitingProbe, "the group's services were running on %s when that node stopped responding", name).ifOff(name)
 		case report == arbiter.Probing && !silent,
 			f.cfg.Services && pulse.At == pulse.Began && f.expected(name, now): // its report may be of any age
-			return becausef(problem.ReasonAwaitingProbe, "waiting until %s has seen the services stopped", name)
+			return becausef(problem.ReasonAwaitingProbe, "waiting for %s to confirm that the services are stopped there", name)
 		}
 	}
 	return reason{}

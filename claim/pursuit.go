@@ -40,17 +40,17 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	case !leased && now < known.heldBack:
 		return nil, because(problem.Maintenance, known.maintenance())
 	case !leased && known.mayRelease(now):
-		return nil, becausef(problem.ReasonSuspectMayRelease, "%s beats, and may still release it by itself; it is fenced if it doesn't", suspect.Node)
+		return nil, becausef(problem.ReasonSuspectMayRelease, "%s is responding, and will be fenced unless it releases the group", suspect.Node)
 	case known.spared(now).given():
 		return nil, known.withTrouble(known.spared(now))
 	case !leased && now < known.heardBy():
-		return nil, becausef(problem.ReasonSuspectMayReconnect, "the ledger was unavailable until now; waiting to see whether %s beats", suspect.Node)
+		return nil, becausef(problem.ReasonSuspectMayReconnect, "the ledger was unavailable until now; waiting to see whether %s renews its lease", suspect.Node)
 	case !leased && now < known.reconnectedBy():
-		return nil, becausef(problem.ReasonSuspectMayReconnect, "%s may still be reconnecting to the ledger; it is fenced if it stays silent", suspect.Node)
+		return nil, becausef(problem.ReasonSuspectMayReconnect, "%s may still be reconnecting to the ledger, and will be fenced unless it responds", suspect.Node)
 	case known.sparesReturned(now).given():
 		return nil, known.sparesReturned(now)
 	case !p.may(now, known, owns) && now >= known.heldBack:
-		return nil, becausef(problem.ReasonAwaitingLedger, "waiting for a beat to be agreed before %s is dealt with", suspect.Node)
+		return nil, becausef(problem.ReasonAwaitingLedger, "waiting for this node's lease renewal before taking over from %s", suspect.Node)
 	case leased && free:
 		return known.clearSuspect(arbiter.Clear{Evidence: arbiter.Expired}), becausef(problem.ReasonAwaitingLedger, "the lease of %s expired", suspect.Node)
 	case leased || p.proof != nil:
@@ -69,7 +69,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 		return Propose{arbiter.Intent{
 			Group: known.cfg.Group, Boot: known.cfg.Self, Epoch: group.Epoch, Suspect: suspect, Restore: known.cutsRunningWriter(now, suspect),
 			Rival: arbiter.Rival{Boot: other.By, Beat: known.rec.Nodes[other.By.Node].Beat},
-		}}, because(problem.ReasonFencing, "announcing the fence of "+suspect.Node)
+		}}, because(problem.ReasonFencing, "preparing to fence "+suspect.Node)
 	case now-known.renewedAt > 2*Beat(known.cfg.TTL): // the intent was the first thing to be agreed after a pause
 		return nil, awaitingLedger
 	}
@@ -147,5 +147,5 @@ func (p *pursuit) yields(now time.Duration, known *facts, e Fenced) string {
 	if e.Off || p.misses%maxMisses != 0 || !other || !known.mine() || known.group.Suspect != e.Suspect {
 		return ""
 	}
-	return fmt.Sprintf("fencing %s failed %d times here (%s), so another member tries", e.Suspect.Node, p.misses, p.failure)
+	return fmt.Sprintf("fencing %s failed %d times (%s), so another member tries", e.Suspect.Node, p.misses, p.failure)
 }

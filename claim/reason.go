@@ -31,11 +31,13 @@ func (r reason) then(remedy, command string) reason {
 }
 
 // ifOff adds the next step for a node that can't be proved off.
-func (r reason) ifOff(node string) reason { return r.then("if it is certainly off", confirm(node)) }
+func (r reason) ifOff(node string) reason {
+	return r.then("if "+node+" is certainly off", confirm(node))
+}
 
 // ifFormerOff adds the next step for a node that is back, while its former boot is a suspect.
 func (r reason) ifFormerOff(node string) reason {
-	return r.then("if what ran as "+node+" before is certainly off", confirm(node))
+	return r.then("if the previous boot of "+node+" has certainly stopped", confirm(node))
 }
 
 func (r reason) problem() problem.Problem {
@@ -55,7 +57,7 @@ func confirm(words ...string) string { return "solevip fence confirm " + problem
 // The reasons that several rules give.
 var (
 	awaitingLedger = because(problem.ReasonAwaitingLedger, "waiting for the ledger")
-	binding        = because(problem.ReasonBinding, "bringing the addresses up")
-	asking         = because(problem.ReasonAsking, "asking for it")
-	checkingLink   = because(problem.ReasonCheckingLink, "no holder seen since this daemon started; checking whether the addresses are up outside of the ledger")
+	binding        = because(problem.ReasonBinding, "bringing up the VIP")
+	asking         = because(problem.ReasonAsking, "acquiring the lease")
+	checkingLink   = because(problem.ReasonCheckingLink, "no holder seen since this daemon started; checking whether another host has the VIP")
 )

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // leaves reports whether this epoch is being given up, or should be.
@@ -60,6 +61,9 @@ func (m *Machine) release() Action {
 // explained adds to a release what people want to know, as far as the ledger's version has room.
 func (m *Machine) explained(r arbiter.Release) arbiter.Release {
 	why, unclean := m.tenure.why, ""
+	if to := m.tenure.movedTo(r.Epoch); to != "" && !m.rec.KnowsUnclean() {
+		why = problem.LegacyMovePrefix + to
+	}
 	if start := m.failed.start; start.epoch == r.Epoch && !start.newest.IsZero() {
 		why = start.newest.Past()
 	}
@@ -81,15 +85,15 @@ func (m *Machine) explained(r arbiter.Release) arbiter.Release {
 func (m *Machine) whyLost(now time.Duration) string {
 	switch {
 	case m.underFormerName():
-		return "this node had it as " + m.fromName
+		return "the group was renamed from " + m.fromName
 	case m.mine() && m.addresses.elsewhere(&m.facts):
-		return "other groups have the addresses that this node's file gives it"
+		return "the group's configured VIPs belong to other groups"
 	case !m.mine() && !m.group.Holder.IsZero():
-		return fmt.Sprintf("%s holds it at epoch %d", m.group.Holder.Node, m.group.Epoch)
+		return fmt.Sprintf("%s holds the group at epoch %d", m.group.Holder.Node, m.group.Epoch)
 	case !m.mine() && m.group.Suspect == m.cfg.Self:
-		return "this node is its suspect"
+		return m.cfg.Self.Node + " no longer holds the group, and is not confirmed stopped"
 	case !m.mine():
-		return "nobody holds it"
+		return "no node holds the group"
 	case !m.want:
 		return m.why.String()
 	case m.tenure.dropped == m.group.Epoch:
@@ -97,15 +101,15 @@ func (m *Machine) whyLost(now time.Duration) string {
 	case m.lacksData() != "":
 		return m.lacksData()
 	case now >= m.tenure.until-m.cfg.Margin:
-		return "the lease's deadline: no beat was agreed in time"
+		return "the lease could not be renewed in time"
 	case m.group.Next != "" && m.group.Next != m.cfg.Self.Node:
-		return "it moves to " + m.group.Next
+		return "switchover to " + m.group.Next
 	case m.pursuit.running && now < m.heldBack:
 		return m.maintenance()
 	case m.pursuit.running && m.sparesReturned(now).given():
 		return m.sparesReturned(now).String()
 	case m.pursuit.running && m.clear():
-		return "the suspect is harmless by now: " + string(m.group.Evidence)
+		return "the previous holder is now confirmed stopped: " + string(m.group.Evidence)
 	}
-	return cmp.Or(m.trouble.what, "the cause has passed, but a hand-over that has begun is finished")
+	return cmp.Or(m.trouble.what, "the cause has passed, but the demotion had already begun")
 }

@@ -28,7 +28,7 @@ func (f *facts) sparesReturned(now time.Duration) reason {
 		return reason{}
 	}
 	if name, holds := f.cfg.Shared.indexOf(f.rec).firstHeld[back]; holds {
-		return becausef(problem.ReasonFormerBoot, "%s is back and holds %s, so its power is not cut", back.Node, name).ifFormerOff(back.Node)
+		return becausef(problem.ReasonFormerBoot, "%s is back and holds %s, so it is not fenced", back.Node, name).ifFormerOff(back.Node)
 	}
 	for _, shot := range f.rec.Fences { // the oldest first
 		switch {
@@ -36,7 +36,7 @@ func (f *facts) sparesReturned(now time.Duration) reason {
 		case shot.By == f.cfg.Self && shot.Target.Node == back.Node:
 			return reason{}
 		case shot.By == back && shot.Target.Node == f.cfg.Self.Node:
-			return becausef(problem.ReasonBeingFenced, "%s is back, and fences this node for a former boot of it", back.Node)
+			return becausef(problem.ReasonBeingFenced, "%s is back, and is fencing this node, whose previous boot is not confirmed stopped", back.Node)
 		}
 	}
 	return reason{}

@@ -116,7 +116,7 @@ func (s *Session) observe(now time.Duration, r arbiter.Record) {
 	case n.Fenced && n.Boot.Kernel == s.self.Kernel:
 		if r.Buried(s.self) { // and not another container of the same kernel
 			s.end = problem.Problem{
-				Code: problem.DeclaredDead, Node: s.self.Node, What: "this boot of " + s.self.Node + " was declared dead", Remedy: "restart the machine",
+				Code: problem.DeclaredDead, Node: s.self.Node, What: s.self.Node + " was declared dead, but is still running", Remedy: "reboot " + s.self.Node,
 			}
 		}
 	}
@@ -198,7 +198,7 @@ func (s *Session) decide(now time.Duration) (Action, reason) {
 		s.proposing = true
 		return Propose{s.beat()}, registered
 	case s.mayBeCopy() && now < s.listens():
-		return nil, because(problem.ReasonNotRegistered, "checking that no copy of this machine is running")
+		return nil, because(problem.ReasonNotRegistered, "checking that no clone of this machine is running")
 	case s.mustWatch() && now < s.pulse.SilentAt(s.ttl, s.margin):
 		return nil, becausef(problem.ReasonNotRegistered, "checking that no other machine is running as %s", s.self.Node)
 	}

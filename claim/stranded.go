@@ -15,19 +15,19 @@ func WhyNoCycle(r arbiter.Record, node string) string {
 	_, open := r.OpenCycle(node)
 	switch {
 	case !r.KnowsCycles():
-		return "it is not power-cycled before every node is upgraded"
+		return node + " is not power-cycled before every node is upgraded"
 	case r.Sealed():
-		return "it is not power-cycled by a sealed ledger"
+		return node + " is not power-cycled while the ledger is sealed"
 	case r.Involves(n.Boot):
-		return "it holds another group, so it is not power-cycled"
+		return node + " holds another group, so it is not power-cycled"
 	case r.Maintenance.On:
-		return "it is not power-cycled during the maintenance"
+		return node + " is not power-cycled during the maintenance"
 	case n.Standby != "":
-		return "it is not power-cycled while it is on standby"
+		return node + " is not power-cycled while it is out of service"
 	case r.RunsOrdinary(node):
-		return "its detached database server may have clients, so it is not power-cycled"
+		return node + " is not power-cycled, because its detached database server may have clients"
 	case r.Involves(n.Cycle.Suspect) && !open:
-		return "its one power cycle proved nothing"
+		return "the one automatic power cycle did not confirm a power-off"
 	}
 	return ""
 }
@@ -47,20 +47,20 @@ func WhyStranded(r arbiter.Record, g arbiter.Group, writer Pulse, now, ttl, marg
 	why := WhyNoCycle(r, node)
 	switch f, failed := lastFailure(r, writer.Node.Boot); {
 	case failed && why == "":
-		why = fmt.Sprintf("its power cycle failed (%s)", f.Detail)
+		why = fmt.Sprintf("the power cycle failed (%s)", f.Detail)
 	case why != "":
 	case open || now < writer.Began+cycleWaits*TakeoverFrom(writer.Node, ttl, margin):
 		return problem.Problem{}
 	default:
-		why = "no member has power-cycled it: that takes another member with a device that can switch it off and on, and a quorum without it"
+		why = fmt.Sprintf("no member has power-cycled %[1]s: that needs a fence device that can power it off and on, and a quorum without %[1]s", node)
 	}
 	p := problem.Problem{
 		Code: problem.WriterStranded, Node: node,
-		What:   fmt.Sprintf("%s wrote last and is back, but its former boot may still run on another host, and %s", node, why),
-		Remedy: "switch it off until another member has read that, then on again",
+		What:   fmt.Sprintf("%s was the last primary and has rebooted, but its previous boot may still run on another host, and %s", node, why),
+		Remedy: "power off " + node + ", wait until another member has confirmed that, then power it on",
 	}
 	if g.Accept.Takes(arbiter.OperatorAttested) {
-		p.Remedy, p.Command = "if no other copy of "+node+" runs", confirm(node)
+		p.Remedy, p.Command = "if no other instance of "+node+" is running", confirm(node)
 	}
 	return p
 }

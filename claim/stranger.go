@@ -35,7 +35,7 @@ func (Ask) action()    {}
 func (Defend) action() {}
 
 func (a Ask) String() string    { return "ask the link who has " + a.Group }
-func (a Defend) String() string { return "announce again: a stranger has " + a.Group }
+func (a Defend) String() string { return "announce again: another host has " + a.Group }
 
 // Answered says that a stranger was heard.
 type Answered struct{ Stranger }
@@ -202,7 +202,7 @@ func (s *strangers) listen(now time.Duration, group, addresses string) (Action, 
 		return Ask{group}, checkingLink
 	}
 	if x := s.inTheWay(addresses); x != nil && x.sure() {
-		return nil, becausef(problem.ReasonAddressTaken, "another machine has %s, so it is not claimed; the ledger has no earlier holder of it", x.Address)
+		return nil, becausef(problem.ReasonAddressTaken, "another host already has %s, so the group's first start waits", x.Address)
 	}
 	return nil, checkingLink
 }

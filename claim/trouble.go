@@ -6,7 +6,7 @@ type trouble struct {
 	ofDemote bool // a demotion that succeeds mends it
 }
 
-func kernelTrouble(err error) trouble { return trouble{what: "the kernel: " + err.Error()} }
+func kernelTrouble(err error) trouble { return trouble{what: "kernel error: " + err.Error()} }
 
 // trouble says why a promotion failed.
 func (e Promoted) trouble() trouble {
@@ -14,7 +14,7 @@ func (e Promoted) trouble() trouble {
 		return trouble{what: e.failure().Past()}
 	}
 	if e.Database {
-		return trouble{what: "the database server was not opened: " + e.Err.Error()}
+		return trouble{what: "promoting the database server failed: " + e.Err.Error()}
 	}
 	return trouble{what: "the promote hook failed: " + e.Err.Error()}
 }
@@ -25,7 +25,7 @@ func (e Demoted) trouble() trouble {
 		return trouble{what: e.failure().Past(), ofDemote: true}
 	}
 	if e.Database {
-		return trouble{what: "the database server was not closed: " + e.Err.Error(), ofDemote: true}
+		return trouble{what: "demoting the database server failed: " + e.Err.Error(), ofDemote: true}
 	}
 	return trouble{what: "the demote hook failed: " + e.Err.Error(), ofDemote: true}
 }
@@ -33,10 +33,10 @@ func (e Demoted) trouble() trouble {
 // retry says what follows a demotion that failed.
 func (e Demoted) retry() string {
 	if e.Item {
-		return "trying again to stop it"
+		return "retrying the stop"
 	}
 	if e.Database {
-		return "trying again to close it"
+		return "retrying the demotion"
 	}
 	return "retrying the demote hook"
 }

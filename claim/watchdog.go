@@ -153,9 +153,9 @@ func (w *Watchdog) decide(now time.Duration) (Action, reason) {
 	case w.open && w.mayStop():
 		return CloseWatchdog{}, because(problem.ReasonWatchdogIdle, "stopping")
 	case w.open && w.need.Hung != "":
-		return nil, becausef(problem.ReasonWatchdogStarved, "not fed: %s does not come down, so this machine is to be reset", w.need.Hung)
+		return nil, becausef(problem.ReasonWatchdogStarved, "not fed: group %s does not stop, so this machine will be reset", w.need.Hung)
 	case w.open && !w.mayFeed(now):
-		return nil, because(problem.ReasonWatchdogStarved, "not fed: no beat was agreed in time")
+		return nil, because(problem.ReasonWatchdogStarved, "not fed: the lease could not be renewed in time")
 	case w.open && !waits && now >= w.feedAt():
 		return FeedWatchdog{}, because(problem.ReasonWatchdogArmed, "armed")
 	case w.open:

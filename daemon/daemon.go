@@ -47,7 +47,7 @@ func New(o Options) (*Daemon, error) {
 	publisher := history.NewPublisher(o.PublishEvery, o.ShortHistory, failures)
 	former, err := rundir.ReadReloadState(o.RunDir, o.Boot, o.Clock(), o.TTL)
 	if err != nil {
-		log.Warn("hand-over file of the former process not read", "error", err)
+		log.Warn("could not read the previous daemon's reload state", "error", err)
 	}
 	var notifier *alert.Notifier
 	if o.Notify != nil {
@@ -156,6 +156,6 @@ func unbindAfterPanic(k Kernel, groups []string, log *slog.Logger) {
 		return
 	}
 	if err := k.Unbind(groups...); err != nil {
-		log.Error("addresses not taken down after a panic; the kernel removes them when the permit ends", "error", err)
+		log.Error("could not take down the VIPs after a panic; the kernel removes them when the lease expires", "error", err)
 	}
 }

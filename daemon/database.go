@@ -50,7 +50,7 @@ func (g *group) addKeeper(o *Options, client *ledger.Client, changed func()) {
 		k.Inherit(in.Epoch)
 	}
 	if missed, ok := rundir.Missed(o.RunDir, g.o.Name).Read(); ok {
-		g.db.missed = cmp.Or(missed, "writes may have been left out")
+		g.db.missed = cmp.Or(missed, "replicas may be missing writes")
 		k.Recall(g.db.missed)
 	}
 	g.keeper = k
@@ -91,7 +91,7 @@ func (g *group) saveMissed(runDir string, sealed bool, log *slog.Logger) {
 		g.db.missed, err = missed, rundir.Missed(runDir, g.o.Name).Write(missed)
 	}
 	if err != nil {
-		log.Error("missed writes are not noted for the new ledger; after the move run solevip db rebuild on each replica", "group", g.o.Name, "error", err)
+		log.Error("could not record that replicas are missing writes; after the ledger's move, run solevip db rebuild on each replica", "group", g.o.Name, "error", err)
 	}
 }
 
@@ -185,7 +185,7 @@ func (g *group) closeDatabase(ctx context.Context, keeper *database.Keeper, why 
 func (g *group) refuseClients(log *slog.Logger) {
 	if db := g.o.Database; db != nil && db.Refuse != nil {
 		if err := db.Refuse(); err != nil {
-			log.Warn("clients' connections were not reset, and may wait for a time-out", "group", g.o.Name, "error", err)
+			log.Warn("could not reset client connections; clients may wait for a timeout", "group", g.o.Name, "error", err)
 		}
 	}
 }

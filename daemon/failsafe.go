@@ -79,11 +79,11 @@ func (fs *failsafe) report(now time.Duration) {
 	fs.logged = is
 	switch {
 	case is.Holds && !was.Holds:
-		fs.log.Warn("holding without the ledger, by the other members' promises; no failover is possible")
+		fs.log.Warn("failsafe mode: no quorum, but the VIPs stay up while all other members confirm; no failover is possible")
 	case !is.Asking && is.Missing != "" && (was.Asking || was.Missing == ""):
-		fs.log.Error("the lease has ended: the ledger is away, and a member gave no promise", "member", is.Missing)
+		fs.log.Error("lease expired: no quorum, and a member gave no failsafe confirmation", "member", is.Missing)
 	case was.Holds && !is.Holds:
-		fs.log.Info("no longer holding without the ledger")
+		fs.log.Info("failsafe mode has ended")
 	}
 }
 
@@ -97,7 +97,7 @@ func (fs *failsafe) reportPromise(now time.Duration, req claim.PromiseRequest) {
 		fs.loggedBeats = map[string]uint64{}
 	}
 	fs.loggedBeats[holder] = req.Beat
-	fs.log.Warn("a member has lost the ledger, and renews by this node's promises; leave this daemon running", "member", holder)
+	fs.log.Warn("a member is in failsafe mode, and needs this node's confirmations to keep its VIPs; leave this daemon running", "member", holder)
 }
 
 // promise answers another holder's request.
@@ -105,7 +105,7 @@ func (fs *failsafe) promise(now time.Duration, req claim.PromiseRequest) claim.P
 	answer := claim.Promise{Boot: fs.o.Boot}
 	switch {
 	case fs.o.AskHeir == nil || fs.session == nil:
-		answer.Refusal = "failsafe is off in its file"
+		answer.Refusal = "failsafe is off in the member's configuration"
 	case fs.session.End() != "": // another daemon may act in its name
 		answer.Refusal = fs.session.End()
 	default:

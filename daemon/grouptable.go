@@ -221,7 +221,7 @@ func (t *groupTable) observeOthers(cl *snapshot.Cluster, was arbiter.Record, p *
 func (t *groupTable) surveyed(now time.Duration, moved []string, unreachable map[string][]api.Problem, log *slog.Logger) {
 	for _, name := range moved {
 		if g := t.byName[name]; g != nil && g.machine.View().Up {
-			log.Info("announcing the addresses again: their interface changed, or the gateway has not learnt where they are", "group", name)
+			log.Info("announcing the VIPs again: their interface changed, or the gateway has not learnt where they are", "group", name)
 			g.bursts.Start(now)
 			t.reschedule(g)
 		}
@@ -294,7 +294,7 @@ func (t *groupTable) keepOnly(kept []string, log *slog.Logger) {
 		if g.inherited() == nil || up[g.o.Name] {
 			continue
 		}
-		log.Info("an earlier process of this boot held it, but the addresses are not up any more", "group", g.o.Name, "epoch", g.inherited().Epoch)
+		log.Info("the previous daemon held the group, but the VIPs are no longer up", "group", g.o.Name, "epoch", g.inherited().Epoch)
 		g.inheritNothing()
 	}
 }
@@ -319,7 +319,7 @@ func (t *groupTable) limitInherited(now time.Duration, k Kernel, log *slog.Logge
 		errorOf := kernelq.ErrorsOf(k.Bind(permits...))
 		for _, p := range permits {
 			if err := errorOf(p.Group()); err != nil {
-				log.Warn("cannot keep the addresses that an earlier process left up", "group", p.Group(), "error", err)
+				log.Warn("cannot keep the VIPs that the previous daemon left up", "group", p.Group(), "error", err)
 				over = append(over, p.Group())
 			}
 		}
@@ -328,7 +328,7 @@ func (t *groupTable) limitInherited(now time.Duration, k Kernel, log *slog.Logge
 		return nil
 	}
 	if err := k.Unbind(over...); err != nil {
-		return fmt.Errorf("addresses that an earlier process left up: %w", err)
+		return fmt.Errorf("VIPs that the previous daemon left up: %w", err)
 	}
 	for _, name := range over {
 		t.byName[name].inheritNothing()
@@ -362,7 +362,7 @@ func (t *groupTable) unrenewed() (ends time.Duration, waits bool) {
 // operators' fences.
 func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) string {
 	if len(orders) > 0 {
-		return orders[0].Node + " is being fenced on an operator's order"
+		return orders[0].Node + " is being fenced at an operator's request"
 	}
 	for _, g := range t.all {
 		is := g.machine.View()
@@ -373,9 +373,9 @@ func (t *groupTable) pendingWork(cl *snapshot.Cluster, orders []arbiter.Boot) st
 		case g.services.state.Busy != "":
 			return g.o.Name + " is not in a stable state: " + g.services.state.Busy
 		case g.tasks.posts > 0:
-			return "the post hook of " + g.o.Name + " runs"
+			return "the post hook of " + g.o.Name + " is running"
 		case is.Up && g.protected() && cl.Renewal.Asking: // a new process would not know its heirs
-			return g.o.Name + " is held without the ledger"
+			return g.o.Name + " is in failsafe mode"
 		case is.Up && left < cl.TTL*3/4:
 			return fmt.Sprintf("the lease of %s has only %v left of %v", g.o.Name, left.Round(time.Millisecond), cl.TTL)
 		}

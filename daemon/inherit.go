@@ -24,7 +24,7 @@ func (o *Options) inheritance(now time.Duration, g Group, log *slog.Logger) *cla
 		return nil
 	}
 	if err != nil {
-		log.Warn("group file of the former process not read", "group", g.Name, "error", err)
+		log.Warn("could not read the previous daemon's group file", "group", g.Name, "error", err)
 		return nil
 	}
 	if !f.Keeps(o.Boot, now+o.Margin) {
@@ -75,7 +75,7 @@ func leftovers(o Options) []Group {
 		}
 		if h := f.Left.Demote; h.Path != "" {
 			if err := h.Check(); err != nil { // a demote that fails would have this node fenced
-				o.Log.Warn("a former process left a group that is not in the file, and it can't be demoted", "group", f.Group, "error", err)
+				o.Log.Warn("can't demote a group that the previous daemon held and that is no longer configured", "group", f.Group, "error", err)
 				continue
 			}
 		}

@@ -137,14 +137,14 @@ func (ls *listener) linkChanged(now time.Duration, link Link, source netip.Addr,
 			case err == nil && was == nil:
 				ls.stepper.route(now, r, vrrp.Readdressed{Address: source})
 			case err == nil:
-				ls.log.Info("adverts are sent and heard", "group", g.o.Name, "vrid", r.fsm.VRID(), "from", source)
+				ls.log.Info("VRRP adverts are sent and received", "group", g.o.Name, "vrid", r.fsm.VRID(), "from", source)
 				ls.stepper.route(now, r, vrrp.Readdressed{Address: source})
 				if g.unfit.IsZero() && !ls.stepper.stopping {
 					ls.stepper.route(now, r, vrrp.Started{})
 				}
 			case was == nil:
 				r.linkErrAt = now
-				ls.log.Warn("adverts are neither sent nor heard", "group", g.o.Name, "vrid", r.fsm.VRID(), "error", err)
+				ls.log.Warn("VRRP adverts can't be sent or received", "group", g.o.Name, "vrid", r.fsm.VRID(), "error", err)
 				if r.fsm.State() != vrrp.Active {
 					ls.stepper.route(now, r, vrrp.Stopped{})
 				}
@@ -164,7 +164,7 @@ func (ls *listener) linkFailed(now time.Duration, link Link, err error) {
 				continue
 			}
 			ls.stepper.alarm(g, api.Problem{
-				Code: problem.AdvertSocket, What: fmt.Sprintf("adverts for virtual router %d are not heard any more on %s (%v)", r.fsm.VRID(), ls.o.Node, err),
+				Code: problem.AdvertSocket, What: fmt.Sprintf("adverts for virtual router %d are no longer received on %s (%v)", r.fsm.VRID(), ls.o.Node, err),
 				Remedy: "to reopen the socket", Command: problem.Solevip("reload"), RunOn: ls.o.Node,
 			})
 			r.deaf = true

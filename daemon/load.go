@@ -102,7 +102,7 @@ func (ld *loader) dropLeftovers(now time.Duration) {
 		if !g.leftover || !g.machine.Idle() || ld.o.answersFor(ld.ledger.Record().Groups[g.o.Name].Suspect) {
 			continue
 		}
-		ld.log.Info("gave back a group that a former process held and the file no longer has", "group", g.o.Name)
+		ld.log.Info("released a group that the previous daemon held and that is no longer configured", "group", g.o.Name)
 		ld.groups.remove(g)
 		if g.protected() {
 			delete(ld.session.Groups, g.o.Name)

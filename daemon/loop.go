@@ -66,13 +66,13 @@ func (l *eventLoop) run(ctx context.Context) error {
 	defer l.mailbox.Close()
 	if l.former != nil { // the reload state is only true until this process acts
 		if err := rundir.RemoveReloadState(l.o.RunDir); err != nil {
-			return fmt.Errorf("hand-over file of the former process: %w", err)
+			return fmt.Errorf("reload state of the previous daemon: %w", err)
 		}
 	}
 	if l.o.Kernel != nil {
 		kept, err := l.o.Kernel.Sweep(l.groups.inherited())
 		if err != nil {
-			return fmt.Errorf("sweep of leftovers: %w", err)
+			return fmt.Errorf("removing leftover VIPs: %w", err)
 		}
 		if l.former == nil {
 			l.groups.keepOnly(kept, l.log)
@@ -316,7 +316,7 @@ func (l *eventLoop) finish() error {
 		errorOf := kernelq.ErrorsOf(l.o.Kernel.Unbind(up...))
 		for _, group := range up {
 			if err := errorOf(group); err != nil {
-				errs = append(errs, fmt.Errorf("unbind of %s at the end: %w", group, err))
+				errs = append(errs, fmt.Errorf("taking down the VIPs of %s at shutdown: %w", group, err))
 			}
 		}
 	}

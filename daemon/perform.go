@@ -39,11 +39,11 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 	case claim.Revive:
 		s.fencer.Revive(a, g.machine.MayRevive, func(now time.Duration, e claim.Event) { s.step(now, g, e) })
 	case claim.CallOff:
-		g.tasks.stopFence(fmt.Errorf("epoch %d lost the right to fence", g.last.Group.Epoch))
+		g.tasks.stopFence(fmt.Errorf("fencing for epoch %d is no longer needed or allowed", g.last.Group.Epoch))
 	case claim.Promote:
 		s.promote(now, g, a)
 	case claim.Cancel:
-		g.tasks.stopHook(fmt.Errorf("epoch %d is lost or given up", g.last.Group.Epoch))
+		g.tasks.stopHook(fmt.Errorf("the lease for epoch %d was lost or released", g.last.Group.Epoch))
 	case claim.Demote:
 		s.demote(now, g, a)
 	case claim.Stop:

@@ -39,9 +39,9 @@ func (pc *powerControl) tendCycles(now time.Duration) {
 	case claim.Propose:
 		pc.proposer.propose(a.Command, func(now time.Duration, p claim.Proposed) {
 			if p.Err == nil {
-				pc.log.Info("agreed", "command", p.Command.String())
+				pc.log.Info("ledger updated", "command", p.Command.String())
 			} else {
-				pc.log.Debug("not agreed", "command", p.Command.String(), "error", p.Err)
+				pc.log.Debug("ledger update failed", "command", p.Command.String(), "error", p.Err)
 			}
 			done(now, p)
 		})

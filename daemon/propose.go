@@ -30,7 +30,7 @@ type proposer struct {
 
 // errMute answers a proposal in the name of a boot that another daemon may be using. See
 // [claim.Session.Mute].
-var errMute = fmt.Errorf("another daemon may act as this boot: %w", arbiter.ErrNotProposed)
+var errMute = fmt.Errorf("a second daemon may be running as this node: %w", arbiter.ErrNotProposed)
 
 // propose sends a command to the ledger as a task, and calls done in the loop. The clock is read
 // before the command is sent, because a grant counts from then.
@@ -39,7 +39,7 @@ func (pr *proposer) propose(c arbiter.Command, done func(time.Duration, claim.Pr
 	mute := pr.session.Mute(c)
 	pr.mailbox.Go(func(ctx context.Context) {
 		limit := pr.o.timeoutOf(c)
-		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the ledger did not answer within %v", limit))
+		ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the ledger did not respond within %v", limit))
 		defer cancel()
 		sent := pr.o.Clock()
 		r, err := arbiter.Record{}, errMute

@@ -41,7 +41,7 @@ type reload struct {
 // [Daemon.Run] returns these errors when it leaves all groups up for the next process of this boot.
 var (
 	ErrLeft     = errors.New("replaced by a new process") // as [Daemon.Leave] asked
-	ErrUnagreed = errors.New("with it no beat was agreed in time: check its addresses of nodes, arbiters or etcd, and its certificates")
+	ErrUnagreed = errors.New("the lease could not be renewed with the new configuration: check its addresses of nodes, arbiters or etcd, and its certificates")
 )
 
 // leaving is a request to end with everything left up.
@@ -101,7 +101,7 @@ func (rl *reload) leave(ctx context.Context, keep []string) error {
 	case unprepared != nil:
 		return unwritable(rl.o.RunDir, unprepared)
 	}
-	return &api.Error{What: why + "; a reload does not interrupt that", Hint: "ask again when it is over; see solevip status"}
+	return &api.Error{What: why + "; a reload does not interrupt that", Hint: "try again when it is over; see solevip status"}
 }
 
 // refusal is why a reload is not worth waiting for, or nil. An outage of the ledger may last for hours.
@@ -112,8 +112,8 @@ func (rl *reload) refusal(now time.Duration) error {
 	for _, g := range rl.groups.all {
 		if g.protected() && g.machine.View().Up {
 			return &api.Error{
-				What: g.o.Name + " is held without the ledger, and a reload or a restart would take it down",
-				Hint: "ask again when the ledger is back; see solevip status",
+				What: g.o.Name + " is in failsafe mode, and a reload or a restart would take it down",
+				Hint: "try again when the ledger is back; see solevip status",
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func unwritable(runDir string, err error) error {
 	}
 	return &api.Error{
 		What: fmt.Sprintf("the run directory can't be written, so the next process would run hooks again: %v", err),
-		Hint: fmt.Sprintf("nothing has changed; make room in %s (see df %[1]s), or make it writable, and ask again", runDir),
+		Hint: fmt.Sprintf("nothing has changed; make room in %s (see df %[1]s), or make it writable, and try again", runDir),
 	}
 }
 
@@ -181,7 +181,7 @@ func (rl *reload) isPrepared(now time.Duration, l *leaving) bool {
 	if was := l.prepared; was != nil && now < time.Duration(was.Clock)+rl.o.TTL/4 && reflect.DeepEqual(was.Groups, is.Groups) {
 		return true
 	}
-	l.why = "the hand-over is being written"
+	l.why = "the reload state is being written"
 	if l.preparing {
 		return false
 	}
@@ -239,10 +239,10 @@ func (rl *reload) leaveUp() error {
 	if rl.workers.files != nil {
 		h := rl.groups.reloadState(rl.stepper.cluster(rl.o.Clock()), rl.notifier)
 		if err := h.Commit(rl.o.RunDir, errors.Is(rl.exit, ErrLeft)); err != nil {
-			rl.log.Warn("hand-over file not written; hooks may run again", "error", err)
+			rl.log.Warn("could not write the reload state; hooks may run again", "error", err)
 		}
 	}
-	rl.log.Info("leaves everything up", "reason", rl.exit)
+	rl.log.Info("exiting, and leaving the VIPs and services up for the next daemon", "reason", rl.exit)
 	return rl.exit
 }
 
@@ -262,7 +262,7 @@ func (rl *reload) dropUnpermitted() {
 	}
 	rl.workers.kernel.Wait()
 	if err := rl.o.Kernel.Unbind(over...); err != nil {
-		rl.log.Error("addresses whose lease has ended were not taken down; the next process tries again", "error", err)
+		rl.log.Error("could not take down VIPs whose lease has expired; the next daemon tries again", "error", err)
 	}
 }
 

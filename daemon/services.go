@@ -35,7 +35,7 @@ type services struct {
 func formerServices(o *Options, g Group, log *slog.Logger) (sv services) {
 	var err error
 	if sv.former, err = rundir.ReadStarted(o.RunDir, g.Name, o.Boot); err != nil {
-		log.Warn("the former process's list of started services was not read; only those in the file are stopped", "group", g.Name, "error", err)
+		log.Warn("could not read the previous daemon's list of started services; only the configured ones are stopped", "group", g.Name, "error", err)
 	}
 	if sv.former != nil && sv.former.HasItems() {
 		sv.formerEpoch = max(1, sv.former.Epoch) // a node that never held the group knows none

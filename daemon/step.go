@@ -80,14 +80,14 @@ func (s *stepper) startGroup(now time.Duration, g *group) {
 		s.routeAll(now, g, vrrp.Started{})
 	}
 	if in := g.inherited(); in != nil {
-		s.log.Info("keeping the addresses that an earlier process of this boot had up", "group", g.o.Name, "epoch", in.Epoch)
+		s.log.Info("keeping the VIPs that the previous daemon left up", "group", g.o.Name, "epoch", in.Epoch)
 		s.routeAll(now, g, vrrp.Granted{})
 		g.bursts.Resume(now)
 		if g.o.Protection == arbiter.ProtectVRRP {
 			for _, r := range g.routers {
 				r.wants = true
 			}
-			s.step(now, g, claim.Wanted{Up: true, Why: "an earlier process was active"})
+			s.step(now, g, claim.Wanted{Up: true, Why: "the previous daemon was the active router"})
 		}
 	}
 	s.step(now, g, claim.Ticked{})
@@ -111,7 +111,7 @@ func (s *stepper) stepSession(now time.Duration, e claim.Event) {
 				s.o.Observer.Beat(outcomeOfBeat(p.Err), now-p.Sent)
 			}
 			if p.Err != nil {
-				s.log.Debug("not agreed", "command", p.Command, "error", p.Err)
+				s.log.Debug("ledger update failed", "command", p.Command, "error", p.Err)
 			} else {
 				s.renewed(now, p)
 			}
@@ -119,7 +119,7 @@ func (s *stepper) stepSession(now time.Duration, e claim.Event) {
 		})
 	}
 	if end := s.session.End(); end != was {
-		s.log.Error("this node has stopped holding and claiming groups", "reason", end)
+		s.log.Error("this node can no longer hold or take over groups", "reason", end)
 		if s.session.Copied() {
 			s.o.disown(s.log)
 		}
@@ -220,7 +220,7 @@ func (s *stepper) assess(now time.Duration, g *group) {
 	for i, r := range g.routers {
 		base := g.o.Instances[i].Router.Priority
 		if p := health.Priority(base, facts.Checks.Delta); base != vrrp.PriorityOwner && p != r.fsm.Priority() {
-			s.log.Info("priority", "group", g.o.Name, "vrid", r.fsm.VRID(), "was", r.fsm.Priority(), "is", p)
+			s.log.Info("VRRP priority changed", "group", g.o.Name, "vrid", r.fsm.VRID(), "was", r.fsm.Priority(), "is", p)
 			s.route(now, r, vrrp.Reprioritised{Priority: p})
 		}
 	}
@@ -263,7 +263,7 @@ func (s *stepper) startRunner(now time.Duration, g *group) {
 func (s *stepper) runnerChanged(now time.Duration, g *group, is runner.State) {
 	for _, name := range g.services.update(is) {
 		s.alarm(g, api.Problem{
-			Code: problem.ServiceStray, Device: name, What: name + " was found active on " + s.o.Node + " while that was a backup",
+			Code: problem.ServiceStray, Device: name, What: name + " was found running on " + s.o.Node + ", which did not hold the group",
 			Remedy: "find out what started it there",
 		})
 	}
@@ -339,7 +339,7 @@ func (s *stepper) forceClaim(now time.Duration, name string, limit time.Duration
 	if g == nil || !g.snapshot(s.cluster(now)).HeldOffByConflict() {
 		return false
 	}
-	s.log.Warn("an operator forces the claim although another machine has its addresses", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
+	s.log.Warn("an operator forces the takeover although another host has the VIP", "group", name, "strangers", fmt.Sprint(g.machine.Strangers()))
 	s.step(now, g, claim.Insisted{Until: now + limit})
 	return true
 }

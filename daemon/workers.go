@@ -56,7 +56,7 @@ func surveying(k Kernel, log *slog.Logger, deliver func(moved []string, unreacha
 	return func() {
 		moved, unreachable, err := surveyOf(k)
 		if err != nil {
-			log.Warn("can't find out whether clients reach the addresses", "error", err)
+			log.Warn("can't check whether clients can reach the VIPs", "error", err)
 			return
 		}
 		if len(moved)+len(unreachable) > 0 || hadUnreachable {

@@ -27,7 +27,7 @@ var (
 	// ErrRefused: the target had it and doesn't want it. It is not tried again.
 	ErrRefused = errors.New("refused")
 	// ErrNobody: nobody takes it at present, which is no failure.
-	ErrNobody = errors.New("nobody listens")
+	ErrNobody = errors.New("no reader is connected")
 )
 
 // Later is a failure after which the target itself said when to come again.

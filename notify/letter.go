@@ -35,7 +35,7 @@ func Letter(events []Event, missed int) (subject, body string) {
 	if missed > 0 {
 		fmt.Fprintf(&b, "\n%d earlier events could not be sent.\n", missed)
 	}
-	fmt.Fprintf(&b, "\nTold by %s; times are UTC by its clock. See there: solevip status\n", chief.Node)
+	fmt.Fprintf(&b, "\nSent by %s; times are UTC by its clock. For details, run there: solevip status\n", chief.Node)
 	return cut(subject, longestSubject), b.String()
 }
 

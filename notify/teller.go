@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Teller turns facts into events: what is new about them, each once. It belongs to one goroutine.
@@ -77,15 +78,15 @@ func (e Event) roleText(node string) string {
 	}
 	switch {
 	case e.tookOver(node):
-		return fmt.Sprintf("%s holds %s%s; before it, %s: %s", node, e.Group, epoch, e.Previous, e.Evidence)
+		return fmt.Sprintf("%s holds %s%s; the previous holder %s %s", node, e.Group, epoch, e.Previous, problem.EvidenceWords(e.Evidence))
 	case e.Role == Holder:
 		return fmt.Sprintf("%s holds %s%s", node, e.Group, epoch)
 	case e.Role == Claiming:
-		return fmt.Sprintf("%s is claiming %s%s: %s", node, e.Group, epoch, e.Reason)
+		return fmt.Sprintf("%s is taking over %s%s: %s", node, e.Group, epoch, e.Reason)
 	case e.Role == Stopped:
-		return fmt.Sprintf("%s has no daemon on %s any more: it ended", e.Group, node)
+		return fmt.Sprintf("%s can't hold %s: solevip has stopped there", node, e.Group)
 	case e.Role == Fault:
-		return fmt.Sprintf("%s may not hold %s: %s", node, e.Group, e.Reason)
+		return fmt.Sprintf("%s can't hold %s: %s", node, e.Group, e.Reason)
 	}
 	return fmt.Sprintf("%s is a backup for %s%s: %s", node, e.Group, epoch, e.Reason)
 }
@@ -137,15 +138,15 @@ func fenceEvent(f api.Fence) Event {
 	switch {
 	case f.State == "lifted":
 		e.Outcome = "lifted"
-		e.Text = fmt.Sprintf("%s may hold groups again, says %s", f.Target, by)
+		e.Text = fmt.Sprintf("%s allowed %s to hold groups again", by, f.Target)
 	case f.State == "off" && f.Evidence == "operator-attested":
-		e.Text = fmt.Sprintf("%s is off, says %s", f.Target, by)
+		e.Text = fmt.Sprintf("%s confirmed that %s is off", by, f.Target)
 	case f.State == "off":
-		e.Text = fmt.Sprintf("%s fenced %s%s: its power is verified off", by, f.Target, method)
+		e.Text = fmt.Sprintf("%s fenced %s%s: confirmed powered off", by, f.Target, method)
 	case f.State == "on":
-		e.Text = fmt.Sprintf("%s switched %s on again%s", by, f.Target, method)
+		e.Text = fmt.Sprintf("%s powered %s on again%s", by, f.Target, method)
 	case f.State == "left-off":
-		e.Text = fmt.Sprintf("%s could not switch %s on again%s: it stays off: %s", by, f.Target, method, f.Detail)
+		e.Text = fmt.Sprintf("%s could not power %s on again%s, so the node stays off: %s", by, f.Target, method, f.Detail)
 	default:
 		e.Text = fmt.Sprintf("%s could not fence %s%s (%s): %s", by, f.Target, method, f.Outcome, f.Detail)
 	}
@@ -167,7 +168,7 @@ func (t *Teller) Unprotected(at time.Time, group string, why []string) []Event {
 	case is == was:
 		return nil
 	case is == "":
-		return []Event{t.event(at, Event{Kind: Protected, Group: group, Text: fmt.Sprintf("%s is protected again: every fence path works from %s", group, t.node)})}
+		return []Event{t.event(at, Event{Kind: Protected, Group: group, Text: fmt.Sprintf("%s is protected again: %s can fence every other member", group, t.node)})}
 	}
 	return []Event{t.event(at, Event{Kind: Unprotected, Group: group, Reason: is, Text: fmt.Sprintf("%s is unprotected: %s", group, is)})}
 }
@@ -180,8 +181,8 @@ func (t *Teller) Alarm(at time.Time, group, text string) Event {
 // Maintenance tells that shots are held back, or no longer.
 func (t *Teller) Maintenance(at time.Time, on bool, operator, reason string, length time.Duration) Event {
 	e := Event{Kind: Maintenance, On: on, Operator: operator, Reason: reason}
-	if e.Text = "the maintenance is over: " + operator; on {
-		e.Text = fmt.Sprintf("maintenance for %v by %s (%s): nobody is fenced", length, operator, reason)
+	if e.Text = "the maintenance is over (ended by " + operator + ")"; on {
+		e.Text = fmt.Sprintf("maintenance for %v by %s (%s): automatic fencing is paused", length, operator, reason)
 	}
 	return t.event(at, e)
 }
@@ -193,7 +194,7 @@ func (t *Teller) Quorum(at time.Time, reached bool, problem string) []Event {
 	switch {
 	case was && !reached:
 		t.lost = true
-		text := t.node + " has no quorum: it claims nothing, and keeps a group only with the promises of all other members"
+		text := t.node + " has no quorum, so it can't take over, and can keep its VIPs only in failsafe mode"
 		if problem != "" {
 			text += ": " + problem
 		}
@@ -215,7 +216,7 @@ func (t *Teller) Stopped(at time.Time) []Event {
 	var out []Event
 	for _, name := range names {
 		g := t.groups[name]
-		g.Role, g.Blocked, g.Reason = Stopped, "", "the daemon ended"
+		g.Role, g.Blocked, g.Reason = Stopped, "", "the daemon stopped"
 		out = append(out, t.Group(at, g)...)
 	}
 	return out

@@ -39,7 +39,7 @@ func (a Auth) check() error {
 	case len(a.Text) > authLen:
 		return fmt.Errorf("a password of %d bytes: at most %d go into an advert", len(a.Text), authLen)
 	case len(a.Text) > 0 && a.Text[len(a.Text)-1] == 0:
-		return errors.New("a password that ends in a zero byte can't be told from a shorter one")
+		return errors.New("a password that ends in a zero byte can't be distinguished from a shorter one")
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func (m *Machine) started() {
 	switch {
 	case m.leaving:
 		m.leaving = false
-		m.why = "started again before the addresses were down"
+		m.why = "started again before the VIPs were down"
 		m.do(Want{m.why})
 	case m.state != Init:
 	case m.priority == PriorityOwner:
@@ -161,7 +161,7 @@ func (m *Machine) stopped() {
 	switch {
 	case m.state == Active && !m.leaving:
 		m.leaving = true
-		m.why = "stopped; adverts go on until the addresses are down"
+		m.why = "stopped; adverts go on until the VIPs are down"
 		m.do(Unwant{"stopped"})
 	case m.state == Waiting:
 		m.do(Unwant{"stopped"})
@@ -247,9 +247,9 @@ func (m *Machine) silence() string {
 	p, ago := m.last.Advert.Priority, (m.now - m.lastAt).Round(time.Millisecond)
 	switch {
 	case !m.anyone:
-		return fmt.Sprintf("master down: nothing heard for %v", m.downInterval().Round(time.Millisecond))
+		return fmt.Sprintf("master down: no advert received for %v", m.downInterval().Round(time.Millisecond))
 	case p == PriorityReleased:
-		return fmt.Sprintf("%v gave up (priority 0)", m.last.From)
+		return fmt.Sprintf("%v resigned (priority 0)", m.last.From)
 	case m.lesser && m.now-m.lastAt < m.downInterval():
 		return fmt.Sprintf("%v is active at priority %d, below ours (%d): preempting", m.last.From, p, m.priority)
 	}

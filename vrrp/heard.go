@@ -37,7 +37,7 @@ func (m *Machine) heardInBackup(e Heard) {
 	case e.Advert.Priority == PriorityReleased && m.cfg.Protected && m.asked && m.now < m.askedAt+m.cfg.Interval:
 		m.due = min(m.due, m.askedAt+m.cfg.Interval) // it has been looked up a moment ago: a forger must not have it done all the time
 	case e.Advert.Priority == PriorityReleased && m.cfg.Protected:
-		m.ask(fmt.Sprintf("%v gave up (priority 0)", e.From))
+		m.ask(fmt.Sprintf("%v resigned (priority 0)", e.From))
 	case e.Advert.Priority == PriorityReleased:
 		m.arm(m.skew())
 	case m.follows(e.Advert.Priority):
@@ -79,9 +79,9 @@ func (m *Machine) heardInActive(e Heard) {
 		}
 	case p == m.priority && e.From == m.cfg.Address:
 		// To answer would be answered.
-		m.alarm(twinRouter, e.From, "another router adverts with our address %v at our priority %d", e.From, p)
+		m.alarm(twinRouter, e.From, "another router advertises with our address %v at our priority %d", e.From, p)
 	case higher && m.cfg.Protected:
-		m.alarm(foreignRouter, e.From, "%v adverts this group at priority %d while we hold it (at %d): ignored", e.From, p, m.priority)
+		m.alarm(foreignRouter, e.From, "%v advertises this group at priority %d while we hold it (at %d): ignored", e.From, p, m.priority)
 	case higher || m.late():
 		why := activeRouter(e)
 		m.owing = false
@@ -92,7 +92,7 @@ func (m *Machine) heardInActive(e Heard) {
 		m.retreat(why)
 	default:
 		if m.cfg.Protected {
-			m.alarm(foreignRouter, e.From, "%v adverts this group at priority %d while we hold it (at %d): answered", e.From, p, m.priority)
+			m.alarm(foreignRouter, e.From, "%v advertises this group at priority %d while we hold it (at %d): answered", e.From, p, m.priority)
 		}
 		m.answer() // Adver_Timer runs on
 	}
@@ -154,7 +154,7 @@ const (
 
 // problemOf has the code and the remedy of each kind.
 var problemOf = [...]problem.Problem{
-	foreignRouter: {Code: problem.ForeignRouter, Remedy: "find out who it is"},
+	foreignRouter: {Code: problem.ForeignRouter, Remedy: "find out which host that is"},
 	twinRouter:    {Code: problem.TwinRouter},
 	otherRouter:   {Code: problem.AdvertMisrouted},
 }

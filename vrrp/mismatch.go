@@ -74,7 +74,7 @@ func (m *Machine) compare(t trait, e Heard) (differs string, fatal bool) {
 	case t == interval && a.Interval != c.Interval && c.Version == V2:
 		return both("the interval", a.Interval, c.Interval) + ", and in VRRPv2 they have to agree", true
 	case t == interval && a.Interval != c.Interval:
-		return both("the interval", a.Interval, c.Interval) + "; the active router's counts", false
+		return both("the interval", a.Interval, c.Interval) + "; the active router's interval is used", false
 	case t == firstAddress && !c.AnyFirst && !a.LinkLocalFirst():
 		return fmt.Sprintf("the first address there is %v, which is not link-local (RFC 9568 section 5.2.9)", a.Addresses[0]), true
 	case t == addresses && !sameAddresses(a.Addresses, c.Addresses):

@@ -107,7 +107,7 @@ func (w *Watchdog) Open() (Info, error) {
 	}
 	err = fmt.Errorf("watchdog %s: %w", w.path, err)
 	if stopping := stop(f); stopping != nil {
-		err = fmt.Errorf("%w; and it may reset this machine, for it was not stopped: %w", err, stopping)
+		err = fmt.Errorf("%w; the watchdog could not be stopped, and may reset this machine: %w", err, stopping)
 	}
 	return Info{}, err
 }
@@ -123,7 +123,7 @@ func (w *Watchdog) canOpen() (nowayout bool, err error) {
 	if _, err := fmt.Sscan(least, &seconds); !known || err != nil || time.Duration(seconds)*time.Second > w.timeout {
 		return true, problem.Problem{
 			Code: problem.WatchdogUnstoppable,
-			What: fmt.Sprintf("watchdog %s: its driver can't stop it again (nowayout), and does not say that it can take as little as %v (min_timeout %q): it is not armed",
+			What: fmt.Sprintf("watchdog %s: its driver can't stop it again (nowayout), and does not report that it supports a timeout of %v (min_timeout %q): it is not armed",
 				w.path, w.timeout, least),
 			Remedy: "load the driver with nowayout=0",
 		}
@@ -147,7 +147,7 @@ func opening(path string, err error) error {
 func (w *Watchdog) prepare(f file, nowayout bool) (Info, error) {
 	s, err := f.support()
 	if err != nil {
-		return Info{}, fmt.Errorf("is no watchdog, or says nothing of itself: %w", err)
+		return Info{}, fmt.Errorf("not a watchdog, or the driver does not identify itself: %w", err)
 	}
 	if s.alarmOnly {
 		return Info{}, fmt.Errorf("%s raises an alarm and resets nothing", s.identity)
@@ -161,7 +161,7 @@ func (w *Watchdog) prepare(f file, nowayout bool) (Info, error) {
 	took := time.Duration(seconds) * time.Second
 	switch {
 	case err != nil:
-		return Info{}, fmt.Errorf("%s does not say after how long it resets the machine: %w", s.identity, err)
+		return Info{}, fmt.Errorf("%s does not report its timeout: %w", s.identity, err)
 	case took <= 0 || took > w.timeout:
 		return Info{}, fmt.Errorf("%s resets the machine after %v, and not after %v as asked: write a longer watchdog.timeout, and a ttl of at least twice that", s.identity, took, w.timeout)
 	}

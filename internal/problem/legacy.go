@@ -80,10 +80,13 @@ func ServerAnswers(note string) bool { return note == NoteExtra || note == NoteD
 // ServerHasExtra reports whether an older node's note means that its server can't follow the writer.
 func ServerHasExtra(note string) bool { return note == NoteExtra }
 
+// LegacyMovePrefix and the target node are the reason of a switchover in a ledger of version 2.
+const LegacyMovePrefix = "it moves to "
+
 // LegacyMove reads the reason of a release in a ledger of version 2: the node that a planned move
 // was for, or "", and why the release was dirty, if it says so.
 func LegacyMove(why string) (to, unclean string) {
-	rest, planned := strings.CutPrefix(why, "it moves to ")
+	rest, planned := strings.CutPrefix(why, LegacyMovePrefix)
 	if !planned {
 		return "", ""
 	}

@@ -81,7 +81,7 @@ func (o *Office) Problems() []problem.Problem {
 		if r.trouble != "" {
 			out = append(out, problem.Problem{
 				Code: problem.NotificationFailed, Device: r.Target.Name(),
-				What: fmt.Sprintf("notifications don't reach %s: %s", r.Target.Name(), r.trouble), Remedy: "repair the target, or correct it in the file",
+				What: fmt.Sprintf("notifications don't reach %s: %s", r.Target.Name(), r.trouble), Remedy: "repair the target, or correct it in the configuration",
 			})
 		}
 		r.mu.Unlock()
@@ -94,13 +94,13 @@ func (o *Office) Close(ctx context.Context) {
 	for _, r := range o.routes {
 		r.close()
 	}
-	stop := context.AfterFunc(ctx, func() { o.end(fmt.Errorf("the daemon ends: %w", context.Cause(ctx))) })
+	stop := context.AfterFunc(ctx, func() { o.end(fmt.Errorf("the daemon is stopping: %w", context.Cause(ctx))) })
 	defer stop()
 	o.running.Wait()
 	o.end(nil)
 	for _, r := range o.routes {
 		if n := r.left(); n > 0 {
-			r.log.Warn("ended before everything was sent", "untold", n)
+			r.log.Warn("stopped before all notifications were sent", "untold", n)
 		}
 	}
 }

@@ -262,11 +262,11 @@ func (c *Conn) inspect(m message) (vrrp.Heard, *drop) {
 		_, d := out(Elsewhere, fmt.Sprintf("sent to %v", p.dst))
 		return r, d
 	case c.ours(p.src):
-		return out(OwnSource, "it comes from an address of our own: a loop, or an address that is used twice")
+		return out(OwnSource, "the source is an address of this node: a loop, or an address that is used twice")
 	case unicast && !c.opts.AnySource && !slices.Contains(c.opts.Peers, p.src):
-		return out(NotPeer, "it is not a configured peer")
+		return out(NotPeer, "the sender is not a configured peer")
 	case p.ttl < least:
-		return out(WrongTTL, fmt.Sprintf("ttl %d: it was routed farther than is allowed (%d is required)", p.ttl, least))
+		return out(WrongTTL, fmt.Sprintf("ttl %d: the advert was routed farther than is allowed (%d is required)", p.ttl, least))
 	}
 	if e, ok := parseEcho(p.payload); ok {
 		c.handleEcho(e, p.src)

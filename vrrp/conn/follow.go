@@ -119,7 +119,7 @@ func (f *Follower) leave() {
 		return
 	}
 	if err := f.conn.Close(); err != nil {
-		f.asked.Log.Debug("former VRRP socket not closed", "interface", f.asked.Interface, "error", err)
+		f.asked.Log.Debug("previous VRRP socket not closed", "interface", f.asked.Interface, "error", err)
 	}
 	f.past = f.past.and(f.conn.Stats())
 	f.conn = nil

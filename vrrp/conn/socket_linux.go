@@ -29,7 +29,7 @@ func prepare(fd int, o Options) error {
 		level, all = unix.IPPROTO_IPV6, unix.IPV6_MULTICAST_ALL
 	}
 	if err := unix.SetsockoptInt(fd, level, all, 0); err != nil {
-		return fmt.Errorf("take no groups of others: %w", err)
+		return fmt.Errorf("limit the socket to its own multicast groups: %w", err)
 	}
 	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receive) == nil {
 		return nil

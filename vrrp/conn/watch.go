@@ -20,7 +20,7 @@ func Watch(ctx context.Context, log *slog.Logger, virtual func(netip.Addr) bool,
 	}
 	reports, err := openReports()
 	if err != nil {
-		log.Warn("the kernel doesn't tell of changed interfaces; they are looked at now and then", "error", err)
+		log.Warn("can't subscribe to interface changes; polling instead", "error", err)
 	}
 	poke() // what happened before went unseen
 	ended := make(chan struct{})

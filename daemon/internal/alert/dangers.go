@@ -42,17 +42,17 @@ func (l *DangerLog) unprotected(group string, nodes []snapshot.Node) (reasons []
 const unprotectedKind, blockedKind = "unprotected", "blocked"
 
 // contestedKind is an address conflict.
-const contestedKind = "contested"
+const contestedKind = "in an address conflict"
 
 // unreachableKind is an address that is up, but that clients can't reach.
-const unreachableKind = "out of reach"
+const unreachableKind = "unreachable for clients"
 
 // databaseKind is a danger to the data behind a group.
 const databaseKind = "at risk of losing writes"
 
 // strainedKind is a database server that turns clients away or keeps them waiting, and loses
 // nothing.
-const strainedKind = "hard to reach for clients"
+const strainedKind = "refusing or delaying clients"
 
 // strains are the problems of that kind.
 var strains = []problem.Code{problem.ConnectionsFull, problem.LoginsSlow, problem.LoginsRefused, problem.WritesHeldUp}
@@ -159,9 +159,9 @@ func (x danger) String() string {
 // allClear says that the last danger of this kind has ended.
 func (x danger) allClear() string {
 	if x.kind == serverDownKind {
-		return fmt.Sprintf("this node's database server of group %s answers again", x.group)
+		return fmt.Sprintf("this node's database server of group %s is responding again", x.group)
 	}
-	return x.String() + " no more"
+	return fmt.Sprintf("group %s is no longer %s", x.group, x.kind)
 }
 
 // general is the danger without its cause.
@@ -202,7 +202,7 @@ func (is dangers) report(was dangers, log *slog.Logger, n *Notifier) dangers {
 			}
 			cleared[x.general()] = true
 		case x.node != why:
-			log.Info(x.String()+" still, but not because of this target", "target", x.node)
+			log.Info(fmt.Sprintf("group %s is still %s, but no longer because of %s", x.group, x.kind, x.node), "target", x.node)
 		}
 	}
 	for x, why := range is {

@@ -141,13 +141,13 @@ func (n *Notifier) Poll(cl *snapshot.Cluster, groups iter.Seq[string], found *Da
 		n.send(n.events.Quorum(time.Now(), cl.Health.Quorum, cl.Health.WhyNoQuorum())...)
 	}
 	if n.holds && !cl.Renewal.Asking && !cl.Renews(cl.Self) {
-		why := cmp.Or(cl.Renewal.Missing, "no promise came in time")
-		n.Alarm("", cl.Self+" no longer holds without the ledger, and has its protected groups down: "+why)
+		why := cmp.Or(cl.Renewal.Missing, "no failsafe confirmation came in time")
+		n.Alarm("", cl.Self+" could not stay in failsafe mode, and has taken down its protected groups: "+why)
 	}
 	n.holds = cl.Renewal.Holds && len(cl.Record.HeldBy(cl.Boot)) > 0
 	if ended != n.ended {
 		n.ended = ended
-		n.send(n.events.Alarm(time.Now(), "", cl.Self+" has stopped holding and claiming groups: "+ended.String()))
+		n.send(n.events.Alarm(time.Now(), "", cl.Self+" can no longer hold or take over groups: "+ended.String()))
 	}
 }
 

@@ -245,7 +245,7 @@ func otherFile(found []string, self, node string) api.Problem {
 	}
 	return api.Problem{
 		Code: problem.OtherFile, Node: node,
-		What:   fmt.Sprintf("%s was started with another file than %s: %s%s", node, self, strings.Join(found, "; "), more),
-		Remedy: "use the same file on every node, and on one after the other", Command: problem.Solevip("reload"),
+		What:   fmt.Sprintf("the configuration of %s differs from that of %s: %s%s", node, self, strings.Join(found, "; "), more),
+		Remedy: "copy the same configuration file to every node, then run on each in turn", Command: problem.Solevip("reload"),
 	}
 }

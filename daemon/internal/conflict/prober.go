@@ -69,7 +69,7 @@ func (p *Prober) Run(ctx context.Context) {
 		p.groups = nil
 		p.mu.Unlock()
 		if err := p.network.Ask(groups...); err != nil { // a link may be down; its check reports that
-			p.log.Debug("some requests for the addresses (ARP, neighbour solicitation) were not sent", "error", err)
+			p.log.Debug("could not send some duplicate address probes (ARP, neighbour solicitation)", "error", err)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (p *Prober) Listen(ctx context.Context, deliver func(group string, s claim.
 		if ctx.Err() != nil {
 			return
 		}
-		p.log.Warn("can't find out whether other machines have the addresses; trying again", "error", err)
+		p.log.Warn("can't check whether other hosts have the VIPs; trying again", "error", err)
 		sysclock.Sleep(ctx, retryPause)
 	}
 }

@@ -100,7 +100,7 @@ func (d *Devices) Check(ctx context.Context, plan *fence.Plan, req fence.Shot) [
 	for i, h := range checks {
 		if wasOff[h.Level] && isOff[h.Level] {
 			checks[i].Err = fmt.Errorf("%w: the device controls another machine, or reports a wrong state",
-				api.Problem{Code: problem.FenceFalseOff, What: "it says off, and " + req.Target + " is running"})
+				api.Problem{Code: problem.FenceFalseOff, What: "the fence device reports off, but " + req.Target + " is running"})
 		}
 	}
 	return checks

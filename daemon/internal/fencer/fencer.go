@@ -80,14 +80,14 @@ func (f *Fencer) Fence(a claim.Fence, permitted Permission, done Done) context.C
 		case err != nil:
 			return err
 		case !intent.Stands(r):
-			return fmt.Errorf("%v is not the suspect of epoch %d of %s any more", a.Suspect, a.Epoch, a.Group)
+			return fmt.Errorf("%v no longer needs fencing for epoch %d of %s", a.Suspect, a.Epoch, a.Group)
 		}
 		may, err := mailbox.Ask(ctx, f.mailbox, permitted)
 		switch {
 		case err != nil:
 			return err
 		case !may:
-			return fmt.Errorf("epoch %d of %s is not ours any more, or its lease ran out", a.Epoch, a.Group)
+			return fmt.Errorf("the fencing node no longer has the lease for epoch %d of %s", a.Epoch, a.Group)
 		}
 		return nil
 	}
@@ -115,7 +115,7 @@ func (f *Fencer) Revive(a claim.Revive, permitted Permission, done Done) {
 	authorize := func() error {
 		may, err := mailbox.Ask(f.mailbox.Context(), f.mailbox, permitted)
 		if err == nil && !may {
-			err = fmt.Errorf("%s is not up here any more, or %s came back", a.Group, a.Suspect.Node)
+			err = fmt.Errorf("%s is no longer up on the fencing node, or %s came back", a.Group, a.Suspect.Node)
 		}
 		return err
 	}
@@ -135,7 +135,7 @@ func (f *Fencer) ReadPower(a claim.ReadPower, done Done) {
 
 // CutPower performs the first half of a power cycle.
 func (f *Fencer) CutPower(a claim.CutPower, permitted Permission, done Done) {
-	f.log.Warn("power-cycling the last writer of a database once, to prove that its former boot is over", "target", a.Cycle.Target.Node)
+	f.log.Warn("power-cycling the last primary once, to confirm that its previous boot has stopped", "target", a.Cycle.Target.Node)
 	f.start(a.Cycle.Target, done, func(ctx context.Context, plan *fence.Plan, req fence.Shot) claim.Event {
 		began := time.Now()
 		cut := fence.Cut(ctx, plan, req, func() error { return f.mayCut(ctx, a.Cycle, permitted) }, f.deviceLog)
@@ -172,7 +172,7 @@ func (f *Fencer) mayCut(ctx context.Context, cycle arbiter.Cycle, permitted Perm
 	}
 	may, err := mailbox.Ask(ctx, f.mailbox, permitted)
 	if err == nil && !may {
-		err = errors.New("the beats of this node are not agreed")
+		err = errors.New("the fencing node can't renew its lease")
 	}
 	return err
 }
@@ -182,7 +182,7 @@ func (f *Fencer) mayCut(ctx context.Context, cycle arbiter.Cycle, permitted Perm
 func (f *Fencer) mayRestore(ctx context.Context, node string, permitted Permission) error {
 	may, err := mailbox.Ask(ctx, f.mailbox, permitted)
 	if err == nil && !may {
-		err = fmt.Errorf("%s is being fenced, or was switched on by another node", node)
+		err = fmt.Errorf("%s is being fenced, or was powered on by another node", node)
 	}
 	return err
 }
@@ -229,7 +229,7 @@ func (f *Fencer) ReadAhead(cl *snapshot.Cluster, wouldFence func(arbiter.Boot) b
 		req := f.devices.Request(fence.Shot{Target: n.Name, Boot: silent.Boot.String(), Node: f.devices.Self}, cl.Record).SilentSince(silent.Beat)
 		f.mailbox.Go(func(ctx context.Context) {
 			if fence.ReadAhead(ctx, f.devices.Plans[req.Target], req) {
-				f.deviceLog.Info("the fence device of a silent holder reads off; a fence will read it again", "target", req.Target)
+				f.deviceLog.Info("the holder is not responding, and its fence device reports off; fencing will check again", "target", req.Target)
 			}
 		})
 	}
@@ -270,9 +270,9 @@ func (f *Fencer) setPath(node string, is snapshot.FencePath) {
 	f.paths[node] = is
 	switch {
 	case is.Fault != nil && was.Fault == nil:
-		f.log.Error("no fence path works", "target", node, "reason", is.Fault)
+		f.log.Error("can't fence a node: none of its fence devices works", "target", node, "reason", is.Fault)
 	case is.Fault == nil && was.Fault != nil:
-		f.log.Info("a fence path works again", "target", node)
+		f.log.Info("a fence device works again", "target", node)
 	}
 }
 

@@ -74,7 +74,7 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 		f.mailbox.Post(func(time.Duration) { delete(f.orders, o.Target) })
 		return orderResult{refused: ledger.Explain(err)}
 	}
-	f.log.Warn("an operator orders a fence", "target", o.Target.Node, "operator", o.Operator, "reason", o.Reason, "force", o.Force)
+	f.log.Warn("fencing at an operator's request", "target", o.Target.Node, "operator", o.Operator, "reason", o.Reason, "force", o.Force)
 	req := f.devices.Request(fence.Shot{Target: o.Target.Node, Boot: o.Target.String(), Node: f.devices.Self}, f.devices.Client.Newest())
 	authorize := func() error {
 		r, err := f.devices.Client.Read(ctx)
@@ -82,7 +82,7 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 			return err
 		}
 		if !o.Stands(r) {
-			return errors.New("the order is not open any more")
+			return errors.New("the fence request is no longer pending")
 		}
 		return nil
 	}
@@ -103,7 +103,7 @@ func (f *Fencer) carryOut(ctx, operator context.Context, plan *fence.Plan, o arb
 // that proof, and the node's entry must not have changed since.
 func (f *Fencer) powerOn(ctx context.Context, plan *fence.Plan, req fence.Shot, o arbiter.Order, off fence.Result) *fence.Revived {
 	if !off.Commanded {
-		return &fence.Revived{Err: errors.New("it was off before the fence began, so it stays off")}
+		return &fence.Revived{Err: errors.New("the node was off before fencing began, so it stays off")}
 	}
 	authorize := func() error {
 		r, err := f.devices.Client.Read(ctx)
@@ -112,7 +112,7 @@ func (f *Fencer) powerOn(ctx context.Context, plan *fence.Plan, req fence.Shot, 
 		}
 		entry, proved := r.ProvedOff(o.Boot, o.Target)
 		if n := r.Nodes[o.Target.Node]; !proved || entry.Operator != o.Operator || n.Boot != o.Target || !n.Fenced {
-			return errors.New("the ledger does not have it on record as proved off by this order")
+			return errors.New("the ledger has no record that this request powered the node off")
 		}
 		return nil
 	}
@@ -146,11 +146,11 @@ func (c orderResult) answer(node string) (api.FenceOffAnswer, error) {
 	a := api.FenceOffAnswer{Node: node, Outcome: c.off.Outcome.String(), Method: c.off.Method, Detail: c.off.Detail, TookMS: c.took.Milliseconds()}
 	switch {
 	case c.off.Err != nil:
-		return a, &api.Error{What: fmt.Sprintf("%s is not proved off (%s): %v", node, a.Outcome, c.off.Err), Hint: "see solevip fence status; if it is certainly off: solevip fence confirm " + node}
+		return a, &api.Error{What: fmt.Sprintf("%s is not confirmed powered off (%s): %v", node, a.Outcome, c.off.Err), Hint: "see solevip fence status; if " + node + " is certainly off: solevip fence confirm " + node}
 	case c.on == nil:
 		return a, nil
 	case c.on.Err != nil:
-		return a, &api.Error{What: fmt.Sprintf("%s was proved off and is not on again: %v", node, c.on.Err), Hint: "switch it on by the device's own tool"}
+		return a, &api.Error{What: fmt.Sprintf("%s was powered off, but not powered on again: %v", node, c.on.Err), Hint: "power on " + node + " with the fence device's own tool"}
 	}
 	a.Then, a.ThenDetail = "on", c.on.Detail
 	return a, nil

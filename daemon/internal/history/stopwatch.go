@@ -185,7 +185,7 @@ func (s sighting) whyLeft(node string) string {
 	case s.released(node) && to != "":
 		why, unclean = "switchover to "+to, cmp.Or(unclean, alsoFailed)
 	case s.released(node):
-		why = cmp.Or(g.Why, node+" released it")
+		why = cmp.Or(g.Why, node+" released the group")
 	case !g.Holder.IsZero():
 		why = node + " stopped responding"
 	case !g.Suspect.IsZero() || g.Evidence == arbiter.NewBoot:

@@ -101,7 +101,7 @@ func whyRefused() string {
 	caps := [2]unix.CapUserData{}
 	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &caps[0])
 	if err == nil && caps[0].Effective&(1<<unix.CAP_SYS_NICE) == 0 {
-		return "give it CAP_SYS_NICE, or LimitRTPRIO=" + strconv.Itoa(realTimePriority)
+		return "give the daemon CAP_SYS_NICE, or LimitRTPRIO=" + strconv.Itoa(realTimePriority)
 	}
-	return "its control group has no share of real time, or RestrictRealtime or a container forbids it; where beats are late, give it a higher CPUWeight"
+	return "the daemon's control group has no real-time budget, or RestrictRealtime or a container forbids it; if lease renewals are late, raise CPUWeight"
 }

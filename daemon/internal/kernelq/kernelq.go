@@ -181,10 +181,10 @@ func (q *Queue) do(ctx context.Context, jobs []job) {
 	case reconcileJob:
 		mended, err := q.kernel.Reconcile()
 		for _, m := range mended {
-			q.log.Warn("repaired kernel state that did not match the permit", "mended", m)
+			q.log.Warn("repaired VIPs, routes or firewall rules that did not match the lease", "mended", m)
 		}
 		if err != nil {
-			q.log.Error("reconcile failed", "error", err)
+			q.log.Error("could not check or repair the VIPs, routes and firewall rules", "error", err)
 		}
 		q.survey()
 	case surveyJob:
@@ -206,7 +206,7 @@ func (q *Queue) announce(ctx context.Context, groups []string, repeat int) {
 		}
 	}
 	if first != nil {
-		q.log.Warn("announcement failed", "error", first)
+		q.log.Warn("could not announce the VIP (gratuitous ARP or neighbour advertisement)", "error", first)
 	}
 }
 

@@ -66,7 +66,7 @@ func (c *Client) Newest() arbiter.Record {
 
 // within ends a request after limit, or when the daemon ends.
 func (c *Client) within(ctx context.Context, limit time.Duration) (context.Context, func()) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the ledger did not answer within %v", limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the ledger did not respond within %v", limit))
 	stop := context.AfterFunc(c.ctx, cancel)
 	return ctx, func() { stop(); cancel() }
 }
@@ -130,7 +130,7 @@ func (c *Client) Conclude(ctx context.Context, command arbiter.Command) {
 		if err == nil || arbiter.RefusedAs(err) != "" || ctx.Err() != nil {
 			return
 		}
-		c.log.Warn("the outcome of a fence is not agreed yet", "command", command.String(), "error", err)
+		c.log.Warn("the fencing result is not recorded in the ledger yet", "command", command.String(), "error", err)
 		sysclock.Sleep(ctx, c.ttl)
 	}
 }
@@ -152,7 +152,7 @@ func (c *Client) Refresh(ctx context.Context) {
 // was not refused may have been agreed.
 func Explain(err error) error {
 	if refused, ok := errors.AsType[*arbiter.Refusal](err); ok {
-		return &api.Error{What: "the ledger refused: " + refused.Detail, Hint: "look again with solevip status"}
+		return &api.Error{What: "the ledger refused: " + refused.Detail, Hint: "check solevip status"}
 	}
 	if errors.Is(err, arbiter.ErrNotProposed) {
 		return &api.Error{
@@ -161,8 +161,8 @@ func Explain(err error) error {
 		}
 	}
 	return &api.Error{
-		What: fmt.Sprintf("the ledger gave no answer, so the outcome is unknown: %v", err),
-		Hint: "solevip status shows the result; without a quorum nothing can be agreed",
+		What: fmt.Sprintf("the ledger did not respond, so the outcome is unknown: %v", err),
+		Hint: "solevip status shows the result; without a quorum nothing can be changed",
 	}
 }
 

@@ -81,9 +81,9 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	t.state.Health = is
 	switch {
 	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
-		log.Warn("no quorum: no group is claimed, and held addresses stay up only while all members answer each other", "problem", is.WhyNoQuorum())
+		log.Warn("no quorum: this node can't take over, and keeps its VIPs only while all other members respond (failsafe mode)", "problem", is.WhyNoQuorum())
 	case was.Quorum && !is.Quorum:
-		log.Warn("no quorum: no group is claimed, and held addresses go down when the lease ends", "problem", is.WhyNoQuorum())
+		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", is.WhyNoQuorum())
 	case is.Quorum && (!was.Quorum || was.Leader != is.Leader):
 		log.Info("quorum", "leader", is.Leader)
 	}
@@ -106,7 +106,7 @@ func (m *MaintenanceTimer) See(now time.Duration, is arbiter.Maintenance, log *s
 	}
 	switch {
 	case is.On:
-		log.Warn("maintenance: nobody is fenced", "operator", is.Operator, "reason", is.Reason, "for", is.For())
+		log.Warn("maintenance: automatic fencing is paused", "operator", is.Operator, "reason", is.Reason, "for", is.For())
 	case m.state.Entry.Serial != 0: // else it ended before this daemon began
 		log.Warn("the maintenance is over", "operator", is.Operator)
 	}
@@ -122,7 +122,7 @@ func (m *MaintenanceTimer) Expire(now time.Duration, self string) (end arbiter.M
 		return end, false
 	}
 	m.ending = true
-	return arbiter.Maintain{Node: self, Seen: m.state.Entry.Serial, Operator: "the end of its time"}, true
+	return arbiter.Maintain{Node: self, Seen: m.state.Entry.Serial, Operator: "timeout"}, true
 }
 
 // Answered notes that the proposal of the end has finished, with whatever result.

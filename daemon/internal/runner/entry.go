@@ -221,13 +221,13 @@ func (e *entry) call(ctx context.Context, action func(context.Context) error, li
 }
 
 var stateWords = map[service.State]string{
-	service.Stopped: "it has stopped", service.Running: "it still runs", service.Failed: "it has failed",
-	service.Changing: "it is still starting or stopping", service.Invalid: "it can't run here",
+	service.Stopped: "the service has stopped", service.Running: "the service is still running", service.Failed: "the service has failed",
+	service.Changing: "the service is still starting or stopping", service.Invalid: "the service can't run on the node",
 }
 
 // describe puts a look into words.
 func describe(r service.Result) string {
-	return cmp.Or(r.Why, stateWords[r.State], "its state is unknown")
+	return cmp.Or(r.Why, stateWords[r.State], "the service's state is unknown")
 }
 
 // recentRestarts counts the restarts within the window, and forgets the others.

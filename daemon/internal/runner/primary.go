@@ -79,7 +79,7 @@ func (p *primary) demote(ctx context.Context, f hook.Facts) error {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		p.o.Log.Warn("the former demote hook was deleted, so its service is not stopped", "group", p.o.Group, "hook", p.started.Demote.Path)
+		p.o.Log.Warn("the previous demote hook was deleted, so its service is not stopped", "group", p.o.Group, "hook", p.started.Demote.Path)
 	}
 	return p.o.Hook(ctx, p.o.Demote, "demote", f)
 }

@@ -145,7 +145,7 @@ func (r *Runner) awaitProbes(ctx context.Context) {
 	}
 }
 
-var errNoLease = errors.New("the lease has ended")
+var errNoLease = errors.New("the lease has expired")
 
 // mayStart is asked right before each start, because the process may have been paused.
 func (r *Runner) mayStart() error {
@@ -243,7 +243,7 @@ func (r *Runner) save() {
 	}
 	err := r.o.Save(is)
 	if err != nil && !r.unsaved {
-		r.o.Log.Warn("the list of started services was not written; a later process stops only those in its file", "group", r.o.Group, "error", err)
+		r.o.Log.Warn("could not write the list of started services; after a restart the daemon stops only the configured ones", "group", r.o.Group, "error", err)
 	}
 	if r.unsaved = err != nil; err == nil {
 		r.saved = is

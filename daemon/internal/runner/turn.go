@@ -22,7 +22,7 @@ func newTurn() *turn {
 	return &turn{taken: make(chan struct{}, 1), wake: make(chan struct{}, 1), newest: Conditions{Passive: true}}
 }
 
-var errMoves = errors.New("the group moves")
+var errMoves = errors.New("the group is being started or stopped")
 
 // seize takes the turn for a move.
 func (t *turn) seize() {

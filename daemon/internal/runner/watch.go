@@ -115,7 +115,7 @@ func (r *Runner) forgetRemoved(ctx context.Context) {
 	}
 }
 
-const inMaintenance = "a maintenance is on"
+const inMaintenance = "maintenance mode is on"
 
 // stopDead begins the restart of the first item that has died: it stops that one and those below.
 // It reports whether the list may be started.
@@ -146,7 +146,7 @@ func (r *Runner) stopDead(ctx context.Context, c Conditions) bool {
 	case e.known == service.Invalid:
 		r.waits = "a restart would not help, and no other member can take the group"
 	default:
-		e.log.Warn("restarting the service, and those below it", "reason", e.lastError)
+		e.log.Warn("restarting the service, and those listed after it", "reason", e.lastError)
 		e.restarts = append(e.restarts, now)
 		err := r.list[i:].stop(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -169,7 +169,7 @@ func (r *Runner) carriesPrimary(from int) bool {
 
 func (r *Runner) giveUp(why string) {
 	r.gaveUp = why
-	r.o.Log.Error("giving the group up for a service", "group", r.o.Group, "reason", why)
+	r.o.Log.Error("releasing the group, because a service has failed", "group", r.o.Group, "reason", why)
 }
 
 // startMissing starts the items below the addresses, and those that were stopped for a restart. It
@@ -186,7 +186,7 @@ func (r *Runner) startMissing(ctx context.Context) bool {
 		case c.Blocked != "":
 			r.waits = c.Blocked
 		case r.o.Clock() < r.retryAt && !c.Successor:
-			r.waits = "it is started again after a pause, because no other member can take the group"
+			r.waits = "the service is restarted after a pause, because no other member can take the group"
 		case e.start(ctx, r.mayStart) == nil:
 			r.retryAt = 0
 			continue
@@ -211,7 +211,7 @@ func (r *Runner) startAdded(ctx context.Context) {
 		case !runs && c.Passive:
 			r.waits = inMaintenance
 		case !runs && c.OtherFile != "":
-			r.waits = fmt.Sprintf("%s has other services in its file; reload it with the same file", c.OtherFile)
+			r.waits = fmt.Sprintf("%s has different services configured; reload it with the same configuration", c.OtherFile)
 		case !runs && c.Blocked != "":
 			r.waits = c.Blocked
 		case r.add(ctx, e):
