@@ -223,7 +223,7 @@ func (h *handover) whyNoHeartbeat() error {
 		return errors.New("commits are blocked: " + detail)
 	}
 	if failed := h.k.beating.failed; failed != nil {
-		return fmt.Errorf("it commits the heartbeat write failed: %w", failed)
+		return fmt.Errorf("the heartbeat write failed: %w", failed)
 	}
 	return errors.New("the heartbeat write does not commit")
 }
