@@ -13,7 +13,8 @@ var (
 )
 
 // HasHeading reports whether a link such as "docs/install.md#firewalls" leads to a heading, by the
-// anchor that GitHub gives it. A link to a whole document does not.
+// anchor that GitHub gives it, or by the one that a renamed heading keeps for published links. A
+// link to a whole document does not.
 func HasHeading(t *testing.T, link string) bool {
 	t.Helper()
 	name, anchor, _ := strings.Cut(link, "#")
@@ -23,5 +24,5 @@ func HasHeading(t *testing.T, link string) bool {
 			return true
 		}
 	}
-	return false
+	return strings.Contains(prose, `<a id="`+anchor+`"></a>`+"\n\n#")
 }

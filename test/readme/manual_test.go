@@ -26,3 +26,21 @@ func TestChangelogHasNumberedVersions(t *testing.T) {
 		}
 	}
 }
+
+// TestTroubleshootingNamesItsCodes lets an operator search that page for a code from the status.
+func TestTroubleshootingNamesItsCodes(t *testing.T) {
+	texts, sections := documents(t), map[string]string{}
+	for _, section := range strings.Split(texts["docs/troubleshooting.md"], "\n## ")[1:] {
+		sections[headings("## " + section)[0]] = section
+	}
+	problems, _, _ := strings.Cut(texts["docs/problems.md"], "\n## States\n")
+	rows := regexp.MustCompile(`(?m)^- \[(.*?)\]\(troubleshooting\.md#(.*?)\)`).FindAllStringSubmatch(problems, -1)
+	if len(rows) == 0 {
+		t.Fatal("docs/problems.md links no code to troubleshooting.md")
+	}
+	for _, row := range rows {
+		if code, anchor := row[1], row[2]; !strings.Contains(sections[anchor], code) {
+			t.Errorf("docs/troubleshooting.md#%s doesn't name %s", anchor, code)
+		}
+	}
+}
