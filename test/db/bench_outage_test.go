@@ -31,7 +31,7 @@ type span string
 const (
 	noWrite       span = "no write"       // the longest time between two writes of any clients
 	slowestClient span = "slowest client" // the longest time between two writes of one client
-	noPartner     span = "without a partner"
+	noPartner     span = "without a standby"
 	leaseWait     span = "the lease's wait"
 	fenceTime     span = "the fence"
 	afterFence    span = "the rest"

@@ -104,13 +104,13 @@ var compared = []struct {
 }{
 	{"planned switchover, median", plannedMove, 0, math.MaxInt, 50},
 	{"the first three switchovers, the worst", plannedMove, 0, 3, 100},
-	{"the writer's server is killed", serverKilled, 0, math.MaxInt, 50},
-	{"the writer's server hangs", serverHangs, 0, math.MaxInt, 50},
-	{"the writer's power is cut", machineCrashes, 0, 1, 50},
-	{"the old writer returns, and must take over again", machineCrashes, 1, 2, 50},
-	{"the writer is cut off, its clients still connected", writerIsolated, 0, math.MaxInt, 50},
-	{"the partner's power is cut", partnerCrashes, 0, math.MaxInt, 50},
-	{"the link is cut, and 3 s later the writer's power", linkThenPower, 0, math.MaxInt, 50},
+	{"the primary's server is killed", serverKilled, 0, math.MaxInt, 50},
+	{"the primary's server hangs", serverHangs, 0, math.MaxInt, 50},
+	{"the primary's power is cut", machineCrashes, 0, 1, 50},
+	{"the old primary returns, and must take over again", machineCrashes, 1, 2, 50},
+	{"the primary is cut off, its clients still connected", writerIsolated, 0, math.MaxInt, 50},
+	{"the standby's power is cut", partnerCrashes, 0, math.MaxInt, 50},
+	{"the link is cut, and 3 s later the primary's power", linkThenPower, 0, math.MaxInt, 50},
 }
 
 // table compares the managers, and notes the range of the ratios among the goals.

@@ -144,8 +144,8 @@ func (c *column) switchovers(all samples) {
 	c.below("planned switchover: no write, p99", "< 1 s", figures.Percentile(all[noWrite], 99), time.Second)
 	c.below("planned switchover: slowest client, median", medianGoal, all.median(slowestClient), median)
 	c.below("planned switchover: slowest client, p99", "< 1 s", figures.Percentile(all[slowestClient], 99), time.Second)
-	c.below("without a partner after it: median", aloneGoal, all.median(noPartner), alone)
-	c.below("without a partner after it: longest", aloneGoal, figures.Percentile(all[noPartner], 100), alone)
+	c.below("without a standby after it: median", aloneGoal, all.median(noPartner), alone)
+	c.below("without a standby after it: longest", aloneGoal, figures.Percentile(all[noPartner], 100), alone)
 }
 
 // outages notes the medians of a fault.

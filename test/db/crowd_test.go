@@ -82,7 +82,7 @@ func writerGoesAloneWhileFull(b *bed, writer, partner string) {
 	b.mustDo(writer, "CREATE USER greedy", "GRANT ALL ON *.* TO greedy")
 	epoch, limit := b.epoch(writer), b.mustDo(writer, askLimit)
 	leave := b.crowd(writer, "greedy")
-	b.tells(writer, "connections are used up")
+	b.tells(writer, "has reached max_connections")
 	b.mustAsk(writer, "reload")
 	b.must(b.PowerOff(partner))
 	b.unpaired(writer, "without its partner")

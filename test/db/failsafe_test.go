@@ -106,7 +106,7 @@ func (b *bed) undisturbed(writer, partner string, fault func()) {
 	}
 	events, err := b.Timeline(b.judge.Report(from, now()))
 	b.must(err)
-	harm := regexp.MustCompile(`power off|standby lost|pairing|following the writer|ing the database server`)
+	harm := regexp.MustCompile(`power off|standby lost|abling synchronous replication|starting replication|(ing|problem on) the database server`)
 	for _, e := range events {
 		if e.At.After(from) && harm.MatchString(e.Text) {
 			b.t.Errorf("%s: %s", e.Who, e.Text)
@@ -185,7 +185,7 @@ func partnerStopsMeanwhile(b *bed, writer, partner string) {
 	b.tells(writer, heldWithoutLedger)
 	b.signalServer(partner, syscall.SIGSTOP)
 	b.still(5*ttl, "without partner and ledger")
-	b.tells(writer, writer+" can't go on alone without the ledger")
+	b.tells(writer, writer+" can't switch to asynchronous commits without a quorum")
 	b.must(b.StartLedger())
 	b.stays(writer, "with the ledger back")
 	b.signalServer(partner, syscall.SIGCONT)

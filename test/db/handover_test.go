@@ -105,7 +105,7 @@ func (b *bed) block(writer, partner string) (conn *sql.Conn, end func()) {
 
 func blockedPartnerIsRefused(b *bed, writer, partner string) {
 	lock, end := b.block(writer, partner)
-	const why = "its applier waits for"
+	why := b.replayIsBlocked()
 	b.refusedUnnoticed("arb", why, "switchover", group, "--to", partner) // before any report shows the lock
 	b.refusedUnnoticed(partner, why, "switchover", group, "--dry-run")
 	b.refusedUnnoticed(writer, why, "switchover", group, "--force")
@@ -121,8 +121,8 @@ func blockedPartnerIsRefused(b *bed, writer, partner string) {
 
 func standbyWaitsForPartner(b *bed, writer, partner string) {
 	_, end := b.block(writer, partner)
-	b.refusedUnnoticed("arb", "its applier waits for", "node", "standby", writer, "--reason", "new disks", "--yes")
-	b.tells(partner, "still serves "+group)
+	b.refusedUnnoticed("arb", b.replayIsBlocked(), "node", "standby", writer, "--reason", "new disks", "--yes")
+	b.tells(partner, "still the primary of "+group)
 	b.stays(writer, "on standby, while the partner is blocked")
 	end()
 	b.catchesUp(writer, partner)
@@ -132,7 +132,7 @@ func standbyWaitsForPartner(b *bed, writer, partner string) {
 
 func lockedInstanceIsRefused(b *bed, writer, partner string) {
 	lock, end := b.sit(b.local(partner), "LOCK INSTANCE FOR BACKUP")
-	b.refusedUnnoticed(writer, "would end the backup that runs on "+partner, "switchover", group)
+	b.refusedUnnoticed(writer, "would abort the backup running on "+partner, "switchover", group)
 	if !b.lives(lock) {
 		b.t.Error("the backup was ended")
 	}
@@ -294,7 +294,7 @@ func partnerIsBlockedLate(b *bed, writer, partner string) {
 	defer end()
 	_, err := commit()
 	b.must(err)
-	b.reopens(writer, refusal, partner+" has not applied the last writes")
+	b.reopens(writer, refusal, partner+" has not replayed the last writes")
 	if !b.lives(lock) {
 		b.t.Error("the session on the partner was ended for a switchover")
 	}
@@ -341,7 +341,15 @@ func (b *bed) takeOverEnds(session *sql.Conn, partner string) {
 	if b.lives(session) {
 		b.t.Error("the session with the lock is still there")
 	}
-	if log, _ := os.ReadFile(b.Log(partner)); !strings.Contains(string(log), "ending a session that blocks the take-over") {
+	if log, _ := os.ReadFile(b.Log(partner)); !strings.Contains(string(log), "terminating a session that blocks the promotion") {
 		b.t.Error("the log doesn't name the session")
 	}
+}
+
+// replayIsBlocked is how a refusal describes a standby after blockApplier.
+func (b *bed) replayIsBlocked() string {
+	if b.isPostgreSQL() {
+		return "WAL replay is blocked by a query"
+	}
+	return "SQL thread is waiting for"
 }

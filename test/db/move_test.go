@@ -37,7 +37,7 @@ func TestTheLedgerMoves(t *testing.T) {
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "sealed, then a backup", befall: func(b *bed, writer, partner string) {
 		export := b.mustAsk("arb", "ledger", "export", "--seal", "--yes-i-mean", "lab")
 		b.halt("arb")
-		if said := b.importOn("arb", export); !strings.Contains(said, "keeps its writer, "+writer) {
+		if said := b.importOn("arb", export); !strings.Contains(said, "keeps its primary, "+writer) {
 			b.t.Fatalf("the import says:\n%s", said)
 		}
 		b.must(b.Respawn("arb"))
@@ -58,7 +58,7 @@ func TestTheLedgerMoves(t *testing.T) {
 			b.must(b.Respawn(node))
 			b.succeeds("arb", "cluster", "add", node)
 		}
-		b.tells(writer, "the ledger comes from a backup")
+		b.tells(writer, "the ledger was restored from a backup")
 		b.succeeds(writer, "db", "accept-loss", "db", "--to", writer, "--reason", "it wrote last")
 		b.whole()
 	}})

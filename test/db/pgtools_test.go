@@ -199,7 +199,7 @@ func failsOverPastObstacles(b *bed, writer, partner string) {
 	b.whole()
 	defer b.begin(writer, blockApplier)()
 	b.say(partner, meetBlock)
-	b.tells(writer, "waits for a query")
+	b.tells(writer, "blocked by a query")
 	b.must(b.PowerOff(partner))
 	b.takenBy(writer)
 }
@@ -211,7 +211,7 @@ func keepsDelay(b *bed, writer, partner string) {
 	applied := b.lastHeartbeat(partner)
 	b.must(b.PowerOff(partner))
 	b.must(b.PowerOn(partner))
-	b.tells(partner, "as late as its recovery_min_apply_delay says")
+	b.tells(partner, "which recovery_min_apply_delay holds back")
 	b.noSwitchover(writer, partner, "to a delayed standby")
 	if delay, err := b.do(partner, "SELECT current_setting('recovery_min_apply_delay')"); delay != "1h" || b.lastHeartbeat(partner) > applied {
 		b.t.Errorf("the delay is %q, %v, or the standby has applied commits early", delay, err)

@@ -217,15 +217,15 @@ func commandFails(b *bed, writer, partner string) {
 	_ = slow.Wait() // it was killed
 	b.hasOldData(partner, mark)
 
-	b.rebuilds(partner, "a copy of the data of "+writer, "--from-writer")
+	b.rebuilds(partner, "rebuilt from a base backup of "+writer, "--from-writer")
 	b.restoreBy(good)
-	b.rebuilds(partner, "a backup that has caught up")
+	b.rebuilds(partner, "rebuilt from your backup")
 
 	b.t.Log("a take-over doesn't wait for the command")
 	b.restoreBy("exec sleep 1000")
 	waits := b.On(b.t.Context(), partner, b.Binary, "db", "rebuild", group, "--run-dir", b.RunDir(partner))
 	b.must(waits.Start())
-	b.tells(partner, "rebuild_command restores")
+	b.tells(partner, "restoring the backup with rebuild_command")
 	b.must(b.PowerOff(writer))
 	b.takenBy(partner)
 	if waits.Wait() == nil {
@@ -251,7 +251,7 @@ func backupIsUnfit(b *bed, writer, partner string) {
 		other = `cp -r ` + seeds[e.port()].dir + `/. "$SOLEVIP_TARGET"`
 		coldCopy() // its tail is only prepared, and a start without the binary log rolls that back
 		b.restoreBy(abandoned)
-		b.rebuilds(partner, "caught up")
+		b.rebuilds(partner, "rebuilt from your backup")
 		there, have := b.rows(partner), b.rows(writer)
 		for id, n := range there {
 			if have[id] != n {
@@ -264,7 +264,7 @@ func backupIsUnfit(b *bed, writer, partner string) {
 		abandoned = b.takeBackup(partner)
 		b.mustAsk(writer, "maintenance", "off")
 		b.restoreBy(old)
-		b.rebuilds(partner, "caught up")
+		b.rebuilds(partner, "rebuilt from your backup")
 	default:
 		_, err := b.do(partner, "SET sql_log_bin = 0", "CREATE TABLE shop.copied AS SELECT * FROM solevip.heartbeat")
 		b.must(err)
@@ -277,7 +277,7 @@ func backupIsUnfit(b *bed, writer, partner string) {
 		abandoned = b.takeBackup(partner)
 		b.mustAsk(writer, "maintenance", "off")
 		b.restoreBy(old)
-		b.rebuilds(partner, "caught up")
+		b.rebuilds(partner, "rebuilt from your backup")
 	}
 	b.refusesBackup(partner, other, "another database")
 	b.refusesBackup(partner, abandoned, "abandoned timeline")
@@ -289,7 +289,7 @@ func backupIsUnfit(b *bed, writer, partner string) {
 		b.archives(writer, b.say(writer, rotateLog))
 		b.say(writer, purgeLogs)
 	}
-	b.rebuilds(partner, "caught up")
+	b.rebuilds(partner, "rebuilt from your backup")
 	if archives {
 		if command, _ := b.do(partner, "SELECT current_setting('restore_command')"); command != "" {
 			b.t.Errorf("the backup's restore_command stays: %s", command)
@@ -300,7 +300,7 @@ func backupIsUnfit(b *bed, writer, partner string) {
 	}
 	b.refusesBackup(partner, old, "too old to catch up")
 	if b.restoreBy(b.takeBackup(writer)); archives {
-		b.rebuilds(partner, "caught up")
+		b.rebuilds(partner, "rebuilt from your backup")
 	}
 }
 
@@ -323,10 +323,10 @@ func backupPredatesGap(b *bed, writer, partner string) {
 		return b.command(partner, "db", "rebuild", group, "--from-writer") == nil
 	})
 	b.whole()
-	b.refusesBackup(partner, old, "before a gap")
+	b.refusesBackup(partner, old, "predates a gap")
 	b.whole()
 	b.restoreBy(b.takeBackup(writer))
-	b.rebuilds(partner, "caught up")
+	b.rebuilds(partner, "rebuilt from your backup")
 }
 
 // TestTablespaces has the rows in a tablespace, the log behind a link, and a link to a certificate.
@@ -351,8 +351,8 @@ func TestTablespaces(t *testing.T) {
 		good := b.takeBackup(writer)
 		b.refusesBackup(partner, good+"; exit 1", "rebuild_command failed")
 		b.restoreBy(good)
-		b.rebuilds(partner, "caught up")
-		b.rebuilds(partner, "a copy of the data", "--from-writer")
+		b.rebuilds(partner, "rebuilt from your backup")
+		b.rebuilds(partner, "rebuilt from a base backup", "--from-writer")
 		for range 2 {
 			oldWriterHasTail(b, writer, partner)
 			writer, partner = partner, writer

@@ -137,6 +137,6 @@ func (b *bed) returnsTooLate(writer, partner string) (follows bool) {
 		b.whole()
 		return true
 	}
-	b.tells(writer, "new copy")
+	b.tells(writer, "db rebuild")
 	return false
 }

@@ -267,7 +267,7 @@ var scenarios = []scenario{
 		b.must(b.PowerOn(partner))
 		b.flows("with the source back")
 		if err != nil && !follows {
-			b.tells(writer, "new copy")
+			b.tells(writer, "db rebuild")
 			b.mustAsk(writer, "db", "rebuild", group)
 		}
 	}},

@@ -115,7 +115,7 @@ func (b *bed) saysUp(writer string) {
 func writerIsLocked(b *bed, writer, partner string) {
 	check := b.untouched(writer)
 	release := b.begin(writer, lockHeartbeat)
-	b.tells(writer, "waits for a lock")
+	b.tells(writer, "waiting for a lock")
 	time.Sleep(tolerance)
 	b.saysUp(writer)
 	if d := b.standing("arb"); d.Partner != partner {

@@ -118,7 +118,7 @@ func (s *site) saveRuleset() {
 	s.reboot(node)
 	s.hold(node)
 	s.expectClosed(node)
-	if now := s.run(node, flags); now != owned || !strings.Contains(s.journal(node, "-b", "--unit=solevip"), "saved copy of the guard") {
+	if now := s.run(node, flags); now != owned || !strings.Contains(s.journal(node, "-b", "--unit=solevip"), "saved copy of the nftables guard") {
 		s.t.Errorf("the loaded copy was not replaced; owned before: %s, now: %s", owned, now)
 	}
 

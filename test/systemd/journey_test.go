@@ -157,7 +157,7 @@ func (s *site) stopWhileDown() {
 	s.await("the server has ended", func() error { return s.onAll([]string{node}, "systemctl is-active "+unit+" | grep -x inactive") })
 	s.run(node, "systemctl stop "+unit+"; systemctl start solevip")
 	s.await("the daemon knows the ledger", func() error { return s.onAll([]string{node}, "solevip db role orders") })
-	s.await("the stop is reported", func() error { return s.onAll([]string{node}, "solevip db status | grep 'stopped on purpose'") })
+	s.await("the stop is reported", func() error { return s.onAll([]string{node}, "solevip db status | grep 'stopped by an operator'") })
 	s.run(node, "systemctl is-active "+unit+" | grep -x inactive; systemctl start "+unit)
 }
 
