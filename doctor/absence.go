@@ -211,7 +211,7 @@ func (o Other) silent(n api.Machine) Finding {
 	case o.Contact == NotTried: // this node needs no path to it
 		level = Warning
 	default:
-		p.What += ", and is unreachable"
+		p.What += ", and its machine is unreachable"
 	}
 	return o.line(level, p)
 }

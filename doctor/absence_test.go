@@ -57,24 +57,24 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 		want    []string
 	}{
 		{"proved off, with its device gone, too", after(api.Fence{State: "off", Group: "db"}), NoAnswer, broken, true,
-			[]string{"problem peer db2: db2 was fenced off, and is not back (by db1: it stopped responding); find out why it failed, then switch the machine on"}},
+			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by db1: the node stopped responding); find out why the node failed, then power it on"}},
 		{"proved off for a reason", after(api.Fence{State: "off", Group: "db", Reason: "the demote hook failed"}), NoAnswer, off, true,
-			[]string{"problem peer db2: db2 was fenced off, and is not back (by db1: the demote hook failed); switch the machine on, and mend the cause"}},
+			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by db1: the demote hook failed); power the node on, and fix the cause"}},
 		{"confirmed by an operator", after(api.Fence{State: "off", Operator: "ann", Reason: "pulled the plug"}), NotTried, Fence{}, true,
-			[]string{"problem peer db2: db2 was fenced off, and is not back (by operator ann: pulled the plug)..."}},
-		{"fenced, and booted since", fenced, NobodyListens, on, true, []string{"warning peer db2: was fenced, and is on again; no daemon runs there..."}},
-		{"silent is not off", silent, NoAnswer, on, true, []string{"problem peer db2: db2 is silent, and answers on no path; check that the machine is up..."}},
-		{"silent, and the device says off", silent, NoAnswer, off, true, []string{"problem peer db2: db2 is silent, and its fence device says that it is off..."}},
-		{"a broken device is a fault of its own", silent, NoAnswer, broken, true, []string{"problem peer db2: db2 is silent...", "problem fence db2: no level..."}},
-		{"never seen", seenFrom(api.Machine{BeatAgeMS: -1}), NoAnswer, on, true, []string{"problem peer db2: db2 has never joined the cluster, and answers on no path..."}},
+			[]string{"problem peer db2: db2 was fenced (powered off) and has not rejoined (by operator ann: pulled the plug)..."}},
+		{"fenced, and booted since", fenced, NobodyListens, on, true, []string{"warning peer db2: was fenced, and is powered on again; the daemon is not running:..."}},
+		{"silent is not off", silent, NoAnswer, on, true, []string{"problem peer db2: db2 is not responding, and its machine is unreachable; check that the machine is up..."}},
+		{"silent, and the device says off", silent, NoAnswer, off, true, []string{"problem peer db2: db2 is not responding, and its fence device reports power off..."}},
+		{"a broken device is a fault of its own", silent, NoAnswer, broken, true, []string{"problem peer db2: db2 is not responding...", "problem fence db2: no fencing level..."}},
+		{"never seen", seenFrom(api.Machine{BeatAgeMS: -1}), NoAnswer, on, true, []string{"problem peer db2: db2 has never joined the cluster, and its machine is unreachable..."}},
 		{"stopped", silent, NobodyListens, on, true,
-			[]string{"warning peer db2: no daemon runs there: nobody listens at 10.0.0.6:7420; start it there: systemctl start solevip"}},
-		{"stopped, with the ledger elsewhere", silent, MachineAnswers, on, true, []string{"warning peer db2: its machine is up, but its daemon is silent..."}},
-		{"frozen", silent, PortAccepts, on, true, []string{"problem peer db2: is silent: its daemon accepts connections, but does not answer..."}},
+			[]string{"warning peer db2: the daemon is not running: nothing listens at 10.0.0.6:7420; start the daemon: systemctl start solevip"}},
+		{"stopped, with the ledger elsewhere", silent, MachineAnswers, on, true, []string{"warning peer db2: the machine is up, but the daemon is not responding..."}},
+		{"frozen", silent, PortAccepts, on, true, []string{"problem peer db2: the daemon accepts connections, but is not responding..."}},
 		{"on standby, and switched off", seenFrom(api.Machine{Silent: true, Standby: "ann: disks"}), NoAnswer, off, true,
-			[]string{"warning peer db2: db2 is on standby (ann: disks), and is silent; when the work is done, start the machine and its daemon, then: solevip node online db2"}},
-		{"without a quorum, the ledger is old news", stale, NoAnswer, on, false, []string{"problem peer db2: answers on no path, and this node can't read the reason..."}},
-		{"without a daemon, the device tells", api.Status{}, NoAnswer, off, false, []string{"problem peer db2: answers on no path, and its fence device says that it is off..."}},
+			[]string{"warning peer db2: db2 is out of service (ann: disks), and is not responding; when the work is done, start the machine and its daemon, then: solevip node online db2"}},
+		{"without a quorum, the ledger is old news", stale, NoAnswer, on, false, []string{"problem peer db2: is unreachable, and this node can't read the ledger to find..."}},
+		{"without a daemon, the device tells", api.Status{}, NoAnswer, off, false, []string{"problem peer db2: is unreachable, and its fence device reports power off..."}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			got := Other{Name: "db2", Contact: row.contact, Refuses: "10.0.0.6:7420", Paths: deadPaths(false), Fence: row.fence}.Judge(row.status)
@@ -88,7 +88,7 @@ func TestANodeThatIsAwayIsOneFinding(t *testing.T) {
 
 func TestOnlyANodeThatRunsHasItsPathsBlamed(t *testing.T) {
 	paths := append(deadPaths(true), Callback{Peer: "db2"}.Judge())
-	blamed := []string{"problem peer db2: its daemon runs, but can't be reached...", "problem peer db2: can't be reached for copies...", "problem adverts db2: db2 runs, but..."}
+	blamed := []string{"problem peer db2: the daemon is running, but can't be reached...", "problem peer db2: can't be reached for copies...", "problem adverts db2: db2 runs, but..."}
 	judge := func(db2 api.Machine, c Contact) Standing {
 		return Other{Name: "db2", Contact: c, Paths: paths}.Judge(seenFrom(db2))
 	}
@@ -98,8 +98,8 @@ func TestOnlyANodeThatRunsHasItsPathsBlamed(t *testing.T) {
 	if got.Excused || got.Gone || got.Summary != "" {
 		t.Errorf("a node that beats: %+v", got)
 	}
-	says(t, judge(api.Machine{Standby: "ann"}, DaemonAnswers).Findings, append([]string{"warning peer db2: db2 is on standby..."}, blamed...)...)
-	says(t, judge(api.Machine{Silent: true}, DaemonAnswers).Findings, append([]string{"warning peer db2: its daemon answers, but does not beat..."}, blamed...)...)
+	says(t, judge(api.Machine{Standby: "ann"}, DaemonAnswers).Findings, append([]string{"warning peer db2: db2 is out of service..."}, blamed...)...)
+	says(t, judge(api.Machine{Silent: true}, DaemonAnswers).Findings, append([]string{"warning peer db2: the daemon responds, but does not renew..."}, blamed...)...)
 }
 
 func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
@@ -132,7 +132,7 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 		s.Problems = []api.Problem{off, own(verdict.CannotFence("db1", "db2", "dead"), "a"), own(api.Problem{Code: problem.FenceUnverified, Node: "db2", What: "test it"}, "")}
 		others := []Standing{Other{Name: "db2", Contact: NoAnswer}.Judge(s)}
 		says(t, Cluster(s, "1", nil, others), daemon, "warning group a: a is up on db1; no failover is possible: see peer db2")
-		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced off, and is not back; find out...")
+		says(t, Daemon(s, "1", nil)[:2], daemon, "warning group a: a is up on db1; no failover is possible: db2 was fenced (powered off) and has not rejoined; find out...")
 	})
 	t.Run("a fence path is a problem only where it is needed", func(t *testing.T) {
 		broken := verdict.CannotFence("db2", "db1", "dead")
@@ -150,7 +150,7 @@ func TestVerdictsAndProblemsAreSaidOnce(t *testing.T) {
 		s := with(well, api.Verdict{State: api.StateUnknown, Cause: api.Problem{Code: problem.NoQuorum, Node: "db1"}}, "a")
 		s.Quorum, s.Problems = false, []api.Problem{own(lost, ""), own(ends, "")}
 		s.Certificates = []api.Certificate{{Section: ends.Device, Warning: ends.String(), Problem: ends}}
-		says(t, Daemon(s, "1", nil), "problem daemon: has no quorum: nothing is claimed, and a holder needs the promises of all other members; etcd doesn't answer; start it...")
+		says(t, Daemon(s, "1", nil), "problem daemon: has no quorum: no failover is possible, and a holder keeps its groups only in failsafe mode, while all other members respond; etcd doesn't answer; start it...")
 		if got := Certificates(s.Certificates); got[0].Code != ends.Code || got[0].Remedy != ends.Remedy {
 			t.Errorf("got %+v", got)
 		}

@@ -21,9 +21,9 @@ User=solevip-arbiter
 		node           Node
 		want           string
 	}{
-		{"as shipped", "", "", Node{}, "ok service: solevip-arbiter.service is as it should be"},
+		{"as shipped", "", "", Node{}, "ok service: solevip-arbiter.service is set up correctly"},
 		{"not at boot", "=enabled", "=disabled", Node{}, "warning service: the daemon isn't started at boot (UnitFileState is disabled); systemctl enable solevip-arbiter"},
-		{"a rule of both units", "Restart=always", "Restart=no", Node{}, "warning service: a daemon that ends isn't started again..."},
+		{"a rule of both units", "Restart=always", "Restart=no", Node{}, "warning service: the daemon isn't restarted after a crash..."},
 		{"enabled while the members' unit ran", "slice/solevip-arbiter", "slice/solevip", Node{}, "warning service: the daemon was started by the members' unit, so it still runs as root..."},
 		{"on a member", "", "", Node{Member: true}, "problem service: solevip-arbiter.service is enabled on a member..."},
 	} {

@@ -68,7 +68,7 @@ func says(t *testing.T, found []Finding, want ...string) {
 }
 
 func TestAddresses(t *testing.T) {
-	up, there := "ok interface eth0: is up", "ok address 10.0.0.5: this is db1, by eth0"
+	up, there := "ok interface eth0: is up", "ok address 10.0.0.5: is the address of db1, on eth0"
 	for _, row := range []struct {
 		name  string
 		alter func(*Machine, *Node)
@@ -79,16 +79,16 @@ func TestAddresses(t *testing.T) {
 			[]string{"problem address 10.0.0.6: is the address of db1, and on no interface of this machine; correct cluster.nodes.db1.address; or give this node's name with --node", up}},
 		{"no cable where that moves nothing", func(m *Machine, n *Node) {
 			m.Links[1].Fault, n.Untracked = errors.New("interface eth0 is down"), []string{"eth0"}
-		}, []string{there, "warning interface eth0: interface eth0 is down; it is not tracked, so no group moves for that; ..."}},
+		}, []string{there, "warning interface eth0: interface eth0 is down; the interface is not tracked, so this causes no failover; ..."}},
 		{"no cable for the adverts", func(m *Machine, n *Node) {
 			m.Links, n.Tracked = append(m.Links, Link{Name: "eth1", Fault: errors.New("interface eth1 is down")}), []string{"eth1", "eth0"}
 		}, []string{there, up, "problem interface eth1: interface eth1 is down; ..."}},
-		{"a test on loopback", func(_ *Machine, n *Node) { n.Address = netip.MustParseAddr("127.0.0.3") }, []string{"ok address 127.0.0.3: this is db1, by lo", up}},
+		{"a test on loopback", func(_ *Machine, n *Node) { n.Address = netip.MustParseAddr("127.0.0.3") }, []string{"ok address 127.0.0.3: is the address of db1, on lo", up}},
 		{"no cable", func(m *Machine, _ *Node) { m.Links[1].Fault = errors.New("interface eth0 has no carrier") },
 			[]string{there, "problem interface eth0: interface eth0 has no carrier; ..."}},
 		{"the address is in the machine's own configuration", func(m *Machine, _ *Node) {
 			m.Links[1].Addresses = append(m.Links[1].Addresses, netip.PrefixFrom(vip4, 24))
-		}, []string{there, up, "problem address 10.0.0.100: is on eth0, and no daemon is here to take it away; ..."}},
+		}, []string{there, up, "problem address 10.0.0.100: is up on eth0, and no daemon is running to take it down; ..."}},
 		{"the daemon has it up", func(m *Machine, _ *Node) {
 			m.Daemon, m.Links[1].Addresses = true, append(m.Links[1].Addresses, netip.PrefixFrom(vip4, 32))
 		}, []string{there, up}},
@@ -116,7 +116,7 @@ func TestSettings(t *testing.T) {
 		four   = "proc/sys/net/ipv4/conf/"
 		routes = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n"
 	)
-	fine := "ok sysctl eth0: nothing keeps its addresses from being reached"
+	fine := "ok sysctl eth0: no setting blocks the VIPs"
 	for _, row := range []struct {
 		name  string
 		files map[string]string
@@ -125,16 +125,16 @@ func TestSettings(t *testing.T) {
 	}{
 		{"nothing is known", nil, nil, fine},
 		{"no answers", map[string]string{four + "all/arp_ignore": "8\n", four + "eth0/arp_ignore": "0"}, nil,
-			"problem sysctl eth0: the kernel answers no question for an address there (arp_ignore is 8); sysctl -w net.ipv4.conf.eth0.arp_ignore=0, and write it into /etc/sysctl.d"},
+			"problem sysctl eth0: the kernel answers no ARP request on this interface (arp_ignore is 8); sysctl -w net.ipv4.conf.eth0.arp_ignore=0, and write it into /etc/sysctl.d"},
 		{"answers in subnets of the interface, of which one has the address", map[string]string{four + "eth0/arp_ignore": "2"}, nil, fine},
 		{"answers in subnets of the interface, and the address is in none", map[string]string{four + "eth0/arp_ignore": "2"},
-			func(m *Machine, _ *Node) { m.Links[1].Addresses = nil }, "problem sysctl eth0: the kernel answers only who is in a subnet..."},
+			func(m *Machine, _ *Node) { m.Links[1].Addresses = nil }, "problem sysctl eth0: the kernel answers ARP requests only within..."},
 		{"strict, and the way back is by the interface", map[string]string{four + "eth0/rp_filter": "1", "proc/net/route": routes + "eth0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000\t0\t0\t0\n"}, nil, fine},
 		{"strict, and the way back is by another", map[string]string{four + "eth0/rp_filter": "1", "proc/net/route": routes + "eth1\t00000000\t0100000A\t0003\t0\t0\t0\t00000000\t0\t0\t0\n"}, nil,
-			"warning sysctl eth0: who asks from behind a router is not heard, as the way back is by another interface (rp_filter is 1); sysctl -w net.ipv4.conf.eth0.rp_filter=2, and write it into /etc/sysctl.d"},
+			"warning sysctl eth0: packets from clients behind a router are dropped, because the return route uses another interface (rp_filter is 1); sysctl -w net.ipv4.conf.eth0.rp_filter=2, and write it into /etc/sysctl.d"},
 		{"loose for all counts more than strict for one", map[string]string{four + "eth0/rp_filter": "1", four + "all/rp_filter": "2", "proc/net/route": routes + "eth1\t00000000\t0100000A\t0003\t0\t0\t0\t00000000\t0\t0\t0\n"}, nil, fine},
 		{"a subnet that would go with its first address", map[string]string{four + "eth0/promote_secondaries": "0", four + "all/promote_secondaries": "0"},
-			func(_ *Machine, n *Node) { n.Virtual[0].KeepPrefix = true }, "warning sysctl eth0: an address with keep_prefix that goes may take others of its subnet along..."},
+			func(_ *Machine, n *Node) { n.Virtual[0].KeepPrefix = true }, "warning sysctl eth0: taking down a VIP with keep_prefix may remove other addresses of its subnet..."},
 		{"bound alone nothing goes with it", map[string]string{four + "eth0/promote_secondaries": "0"}, nil, fine},
 		{"no IPv6", map[string]string{"proc/sys/net/ipv6/conf/eth0/disable_ipv6": "1"}, nil, "problem sysctl eth0: IPv6 is turned off there..."},
 		{"a link of its own has settings of its own", map[string]string{four + "eth0/arp_ignore": "8"}, func(_ *Machine, n *Node) { n.Virtual[0].Above = true }, fine},
@@ -155,7 +155,7 @@ func TestSettings(t *testing.T) {
 }
 
 func TestManagers(t *testing.T) {
-	alone := "ok programs: nothing else that runs here moves addresses"
+	alone := "ok programs: no other VIP manager is running"
 	here := map[string]string{"proc/self/ns/net": "-> net:[1]"}
 	program := func(pid, name, space, command string) map[string]string {
 		return map[string]string{"proc/" + pid + "/comm": name + "\n", "proc/" + pid + "/ns/net": "-> net:[" + space + "]", "proc/" + pid + "/cmdline": strings.ReplaceAll(command, " ", "\x00")}
@@ -175,27 +175,27 @@ func TestManagers(t *testing.T) {
 	}{
 		{"nobody else", []map[string]string{program("1", "systemd", "1", "init")}, nil, []string{alone}},
 		{"keepalived with other addresses", []map[string]string{program("7", "keepalived", "1", "keepalived -D"), {keepalivedFile: "virtual_ipaddress {\n 10.0.0.101/24\n}"}}, nil,
-			[]string{"warning program keepalived: moves addresses, too (pid 7); see that it has none of this node's, and none of its virtual routers"}},
+			[]string{"warning program keepalived: also manages VIPs (pid 7); check that the program uses none of this node's VIPs and VRRP router ids"}},
 		{"keepalived with the same address", []map[string]string{program("7", "keepalived", "1", "keepalived -D"), {keepalivedFile: "virtual_ipaddress {\n 10.0.0.100/24\n}"}}, nil,
 			[]string{"problem program keepalived: has 10.0.0.100, too (/etc/keepalived/keepalived.conf); ..."}},
 		{"keepalived in a container", []map[string]string{program("7", "keepalived", "2", "keepalived -D")}, nil, []string{alone}},
 		{"a daemon that was asked elsewhere", []map[string]string{program("7", "solevip", "1", "/usr/sbin/solevip run -c x"), program("8", "solevip", "1", "solevip doctor")}, nil,
-			[]string{"warning program solevip: a daemon runs (pid 7), and not in the run directory that was asked; name its --run-dir; if that was deleted, restart the daemon"}},
+			[]string{"warning program solevip: a daemon is running (pid 7), but with a different run directory; name its --run-dir; if that was deleted, restart the daemon"}},
 		{"the daemon", []map[string]string{program("7", "solevip", "1", "/usr/sbin/solevip run -c x")}, func(m *Machine, _ *Node) { m.Daemon = true }, []string{alone}},
 		{"the daemon in real time", []map[string]string{program("7", "solevip", "1", "/usr/sbin/solevip run -c x"), {"proc/7/stat": "7 (a) b) S" + strings.Repeat(" 0", 36) + " 10 2 0\n"}}, func(m *Machine, _ *Node) { m.Daemon = true }, []string{alone}},
 		{"the daemon without real time", []map[string]string{program("7", "solevip", "1", "/usr/sbin/solevip run -c x"), {"proc/7/stat": "7 (a) b) S" + strings.Repeat(" 1", 36) + " 0 0 1\n"}}, func(m *Machine, _ *Node) { m.Daemon = true },
-			[]string{alone, "warning priority: the daemon has no real-time priority: on a busy machine it may renew too late; give it CAP_SYS_NICE..."}},
+			[]string{alone, "warning priority: the daemon has no real-time priority: on a busy machine it may renew its lease too late; give the daemon CAP_SYS_NICE..."}},
 		{"networkd that removes what others configured", []map[string]string{networkd(link, "[Network]\nAddress=10.0.0.5/24\n")}, nil,
-			[]string{alone, "warning interface eth0: systemd-networkd takes away what it didn't configure whenever it is started or reloaded, as by an update; write KeepConfiguration=yes below [Network] into /etc/systemd/network/10-netplan-eth0.network.d/solevip.conf, and then: networkctl reload"}},
+			[]string{alone, "warning interface eth0: systemd-networkd removes addresses that it didn't configure whenever it is started or reloaded, as by an update; write KeepConfiguration=yes below [Network] into /etc/systemd/network/10-netplan-eth0.network.d/solevip.conf, and then: networkctl reload"}},
 		{"networkd that keeps only what lasts for ever, unlike an address with a deadline", []map[string]string{networkd(link, "[Network]\nKeepConfiguration=static\n")}, nil,
-			[]string{alone, "warning interface eth0: systemd-networkd takes away..."}},
+			[]string{alone, "warning interface eth0: systemd-networkd removes addresses..."}},
 		{"networkd that leaves it alone", []map[string]string{networkd(link, "[Network]\n"), {"etc/systemd/network/10-netplan-eth0.network.d/a.conf": "# by us\n[Network]\nKeepConfiguration=yes\n"}}, nil,
-			[]string{alone, "ok interface eth0: systemd-networkd leaves alone what it didn't configure"}},
+			[]string{alone, "ok interface eth0: systemd-networkd keeps addresses that it didn't configure"}},
 		{"networkd with another interface", []map[string]string{networkd("ADMIN_STATE=unmanaged\n", "")}, nil, []string{alone}},
-		{"rules that move, and networkd", []map[string]string{program("7", "systemd-network", "1", "systemd-networkd")}, rules, []string{alone, "warning rules: systemd-networkd removes those that it didn't make..."}},
+		{"rules that move, and networkd", []map[string]string{program("7", "systemd-network", "1", "systemd-networkd")}, rules, []string{alone, "warning rules: systemd-networkd removes routing rules that it didn't..."}},
 		{"rules that networkd leaves alone", []map[string]string{program("7", "systemd-network", "1", "systemd-networkd"), {"usr/lib/systemd/networkd.conf": "[Network]\nManageForeignRoutingPolicyRules=no\n"}}, rules, []string{alone}},
 		{"networkd that ran once", []map[string]string{{"run/systemd/netif/links/2": link}}, nil, []string{alone}},
-		{"NetworkManager", []map[string]string{program("7", "NetworkManager", "1", "NetworkManager"), {"run/NetworkManager/devices/2": "[device]\nmanaged=true\n"}}, nil, []string{alone, "ok interface eth0: NetworkManager takes away..."}},
+		{"NetworkManager", []map[string]string{program("7", "NetworkManager", "1", "NetworkManager"), {"run/NetworkManager/devices/2": "[device]\nmanaged=true\n"}}, nil, []string{alone, "ok interface eth0: NetworkManager removes addresses..."}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			files := map[string]string{}
@@ -214,7 +214,7 @@ func TestManagers(t *testing.T) {
 }
 
 func TestPowerKey(t *testing.T) {
-	const systemd, bad = "run/systemd/system/x", "warning power button: begins an orderly shutdown (HandlePowerKey is poweroff), which takes too long for a fence by a BMC that presses it, or for ever; ..."
+	const systemd, bad = "run/systemd/system/x", "warning power button: begins an orderly shutdown (HandlePowerKey is poweroff), which can delay or block fencing by a BMC that presses the button; ..."
 	for _, row := range []struct {
 		name  string
 		files map[string]string
@@ -255,13 +255,13 @@ func TestUnit(t *testing.T) {
 		stop           time.Duration
 		want           []string
 	}{
-		{"as shipped", "", "", 33 * time.Second, []string{"ok service: solevip.service is as it should be"}},
+		{"as shipped", "", "", 33 * time.Second, []string{"ok service: solevip.service is set up correctly"}},
 		{"none", "LoadState=loaded", "LoadState=not-found", 0, []string{"warning service: there is no unit solevip.service..."}},
-		{"systemd's defaults", "KillMode=process", "KillMode=control-group", 0, []string{"warning service: what a hook has started, a database perhaps, is killed with the daemon (KillMode is control-group); write KillMode=process, as packaging/solevip.service does"}},
-		{"a long stop that the daemon can announce", "TimeoutStop", "NotifyAccess=main\nTimeoutStop", time.Hour, []string{"ok service: solevip.service is as it should be"}},
+		{"systemd's defaults", "KillMode=process", "KillMode=control-group", 0, []string{"warning service: processes that a hook has started, such as a database, are killed with the daemon (KillMode is control-group); write KillMode=process, as packaging/solevip.service does"}},
+		{"a long stop that the daemon can announce", "TimeoutStop", "NotifyAccess=main\nTimeoutStop", time.Hour, []string{"ok service: solevip.service is set up correctly"}},
 		{"demote hooks that take longer", "", "", 2 * time.Minute, []string{"warning service: the daemon is killed before it has stopped and released its groups (TimeoutStopUSec is 1min 30s); write TimeoutStopSec=121"}},
 		{"not at boot", "UnitFileState=enabled", "UnitFileState=disabled", 0, []string{"warning service: the daemon isn't started at boot (UnitFileState is disabled); systemctl enable solevip"}},
-		{"no limit", "1min 30s", "infinity", 2 * time.Minute, []string{"ok service: solevip.service is as it should be"}},
+		{"no limit", "1min 30s", "infinity", 2 * time.Minute, []string{"ok service: solevip.service is set up correctly"}},
 		{"a kernel that has no real time for services", "UnitFileState=enabled", "UnitFileState=enabled\nExecMainStatus=214", 0, []string{"warning service: this kernel lets systemd give no real-time priority, so the daemon is never started (ExecMainStatus is 214); remove CPUSchedulingPolicy..."}},
 		{"a user without rights", "User=", "User=solevip", 0, []string{
 			"problem service: the daemon may not change the network (AmbientCapabilities lacks cap_net_admin); add CAP_NET_ADMIN to it",
@@ -293,8 +293,8 @@ func TestFirewall(t *testing.T) {
 	}
 	const (
 		fine   = "unknown firewall: not seen to pass in both directions: VRRP and TCP port 7420..."
-		noVRRP = "warning firewall: chain input of table inet filter drops what no rule lets in, and none speaks of VRRP; let IP protocol 112 in from the other members"
-		noPort = "warning firewall: chain input of table inet filter drops what no rule lets in, and none speaks of TCP port 7420; let TCP port 7420 in from the other nodes"
+		noVRRP = "warning firewall: chain input of table inet filter drops packets by default, and no rule accepts VRRP; let IP protocol 112 in from the other members"
+		noPort = "warning firewall: chain input of table inet filter drops packets by default, and no rule accepts TCP port 7420; let TCP port 7420 in from the other nodes"
 	)
 	for _, row := range []struct {
 		name, rules string
@@ -331,15 +331,15 @@ func TestDisk(t *testing.T) {
 		alter func(*Disk)
 		want  []string
 	}{
-		{"as it should be", func(*Disk) {}, []string{free, "ok disk: a write that must last takes 2ms, at worst 3ms"}},
-		{"one slow write", func(d *Disk) { d.Commits[0] = time.Second }, []string{free, "warning disk: a write that must last takes 3ms, at worst 1s; 250ms is too slow..."}},
-		{"slow", func(d *Disk) { d.Commits = []time.Duration{time.Second} }, []string{free, "problem disk: a write that must last takes 1s, at worst 1s; ..."}},
+		{"as it should be", func(*Disk) {}, []string{free, "ok disk: a write with fsync takes 2ms, at worst 3ms"}},
+		{"one slow write", func(d *Disk) { d.Commits[0] = time.Second }, []string{free, "warning disk: a write with fsync takes 3ms, at worst 1s; 250ms is too slow..."}},
+		{"slow", func(d *Disk) { d.Commits = []time.Duration{time.Second} }, []string{free, "problem disk: a write with fsync takes 1s, at worst 1s; ..."}},
 		{"the ledger is kept elsewhere", func(d *Disk) { d.Commits = nil }, []string{free}},
 		{"nearly full", func(d *Disk) { d.Free, d.Commits = 100<<20, nil }, []string{"warning disk: 100 MiB are free for /s; ..."}},
 		{"full", func(d *Disk) { d.Free, d.Commits = 1<<20, nil }, []string{"problem disk: 1 MiB are free for /s; ..."}},
 		{"in memory", func(d *Disk) { d.InMemory, d.Commits = true, nil }, []string{"warning disk: /s is in memory..."}},
-		{"not tried", func(d *Disk) { d.Err = errors.New("permission denied") }, []string{free, "unknown disk: how fast it is: permission denied"}},
-		{"not seen", func(d *Disk) { *d = Disk{Err: errors.New("permission denied")} }, []string{"unknown disk: how fast it is: permission denied"}},
+		{"not tried", func(d *Disk) { d.Err = errors.New("permission denied") }, []string{free, "unknown disk: can't measure the write latency: permission denied"}},
+		{"not seen", func(d *Disk) { *d = Disk{Err: errors.New("permission denied")} }, []string{"unknown disk: can't measure the write latency: permission denied"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			d := Disk{Dir: "/s", Free: 2 << 30, Commits: append([]time.Duration{}, fast...), Slow: 250 * time.Millisecond}
@@ -368,20 +368,20 @@ func TestWhatWasAsked(t *testing.T) {
 		Watchdog("/dev/watchdog", nil),
 		Watchdog("/dev/watchdog", api.Problem{What: "another program has it", Remedy: "give it another device"}),
 	},
-		"ok clock: its rate is right (20 ppm)",
-		"warning clock: is being set right fast (-80000 ppm)...",
-		"unknown clock: can't tell whether it is being corrected: no",
-		"ok kernel: has what the guard needs, and nobody else can remove it",
-		"ok kernel: has what the guard needs; before Linux 6.9...",
-		"unknown kernel: can't tell whether it has what the guard needs: permission denied; ask as root",
+		"ok clock: runs at the right rate (20 ppm)",
+		"warning clock: is being slewed quickly (-80000 ppm)...",
+		"unknown clock: can't check whether the clock is being slewed: no",
+		"ok kernel: supports the nftables rules that guard the VIPs, and no other program can remove them",
+		"ok kernel: supports the nftables rules that guard the...",
+		"unknown kernel: can't check for nftables support: permission denied; run as root",
 		"problem kernel: no fib; ...",
-		"ok peer db2: answers at 10.0.0.6:7420, and the two know each other",
-		"warning peer db2: no daemon runs there: nobody listens at 10.0.0.6:7420; start it",
-		"problem peer db2: connect to db2: i/o timeout; see that the machine is up, that 10.0.0.6:7420 is its address, and that no firewall drops the port",
+		"ok peer db2: responds at 10.0.0.6:7420, and accepts this node",
+		"warning peer db2: the daemon is not running: nothing listens at 10.0.0.6:7420; start the daemon",
+		"problem peer db2: connect to db2: i/o timeout; check that the machine is up, that 10.0.0.6:7420 is its address, and that no firewall drops the port",
 		"problem peer db2: the certificate of db2 ended; renew it",
 		"ok fence db2: ipmi 10.1.0.6 says on",
-		"warning fence db2: only some of its devices work: ipmi 10.1.0.6 fails: no answer, script /x says on; ...",
-		"problem fence db2: no level of its devices works: ipmi 10.1.0.6 fails: no answer; ...",
+		"warning fence db2: only some of the fence devices work: ipmi 10.1.0.6 fails: no answer, script /x says on; ...",
+		"problem fence db2: no fencing level works: ipmi 10.1.0.6 fails: no answer; ...",
 		"ok watchdog /dev/watchdog: can be armed",
 		"problem watchdog /dev/watchdog: another program has it; give it another device",
 	)
@@ -393,7 +393,7 @@ func TestDaemon(t *testing.T) {
 	}
 	const path = "no fence path to db2 works (dead); repair it, then: solevip fence test db2"
 	s := api.Status{Node: "db1", Version: "1", Quorum: true, Leader: "arb", Groups: []api.Group{group("mysql")}}
-	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1; quorum, ledger led by arb", "ok file: no node is known to have been started with another one")
+	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1; quorum, ledger led by arb", "ok file: no node is known to run with a different configuration")
 
 	s.Groups = []api.Group{group("mysql", path), group("mail", path), {Name: "nfs", Protection: "fence", Blocked: "db2 is not proved off; mend it"}}
 	s.Certificates = []api.Certificate{{Section: "cluster.tls", Warning: "it ends; renew it"}}
@@ -409,7 +409,7 @@ func TestDaemon(t *testing.T) {
 		"warning daemon: db2 was started with another file than this node: ledger.ttl is 3s here and 4s on db2; use the same file",
 	)
 	says(t, Certificates(s.Certificates), "warning certificate cluster.tls: it ends; renew it")
-	says(t, Certificates([]api.Certificate{{Section: "cluster.tls", Ends: "2028-01-01T00:00:00Z"}}), "ok certificate cluster.tls: is good until 2028-01-01T00:00:00Z")
+	says(t, Certificates([]api.Certificate{{Section: "cluster.tls", Ends: "2028-01-01T00:00:00Z"}}), "ok certificate cluster.tls: is valid until 2028-01-01T00:00:00Z")
 
 	s = api.Status{Node: "db1", Version: "1", Groups: []api.Group{group("mysql")}}
 	says(t, Daemon(s, "1", nil), "problem daemon: has no quorum...")

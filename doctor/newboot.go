@@ -18,19 +18,22 @@ type NewBoot struct {
 func (n NewBoot) Judge() []Finding {
 	const about = "machine"
 	groups := strings.Join(n.Undecided, ", ")
-	after := "so a reboot doesn't count as fencing: after a crash, the failover of " + groups +
-		" waits until another member has confirmed this machine powered off, or has powered it off (a database's last primary is then powered on again)"
+	after := "so a reboot doesn't prove that the old system has stopped: after a crash of this node, the failover of " + groups + " always waits for fencing"
+	choice := func(safe string) string {
+		return "to keep that and end this warning, set accept: [released, power-off-verified, operator-attested] in group " + groups +
+			"; add new-boot to that list, so that a reboot counts as fencing, only if " + safe
+	}
 	switch {
 	case len(n.Undecided)+len(n.Decided) == 0:
 		return nil
 	case len(n.Undecided) == 0:
 		return []Finding{passed(about, "each group's accept key decides whether a reboot counts as fencing")}
 	case n.Virtual:
-		return []Finding{fault(Warning, problem.NewBootUndecided, about, "is a virtual machine, and a hypervisor could start a second instance while the first still runs, "+after,
-			"write accept for "+groups+": with new-boot if the hypervisor never does that, or proves the old host off first, else without")}
+		return []Finding{fault(Warning, problem.NewBootUndecided, about, "is a virtual machine, which a hypervisor could start on a second host while it still runs, "+after,
+			choice("the hypervisor never runs two instances"))}
 	case !n.Known:
 		return []Finding{fault(Warning, problem.NewBootUndecided, about, "has no unique, readable hardware UUID, "+after,
-			"write accept for "+groups+": with new-boot if nobody starts another machine as this node while it may run")}
+			choice("two machines never run as this node"))}
 	}
 	return []Finding{passed(about, "has a unique hardware UUID, so a reboot counts as fencing")}
 }

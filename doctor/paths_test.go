@@ -59,8 +59,8 @@ func TestGroupsThatServeNobody(t *testing.T) {
 		{Name: "e", Held: true, Database: &api.Database{Warnings: []string{"no partner"}}},
 		{Name: "of other nodes", Protection: "vrrp"},
 	}}
-	says(t, service(s), "problem group a and 1 more: is held by no node: promote failed", "warning group c: can't be held by this node now: check nginx is bad",
-		"problem group d: same VRID; change it", "warning group e: its database: no partner")
+	says(t, service(s), "problem group a and 1 more: is held by no node: promote failed", "warning group c: this node can't take over now: check nginx is bad",
+		"problem group d: same VRID; change it", "warning group e: database: no partner")
 }
 
 func TestPlatform(t *testing.T) {

@@ -18,7 +18,7 @@ func TestContested(t *testing.T) {
 	s.Warnings = s.Dangers()
 	says(t, Daemon(s, "1", nil),
 		"ok daemon: runs as db1",
-		"problem group web: another machine has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), too, and clients reach one or the other; it has 1 more of the cluster's; take the address away there",
-		"problem group mail: another machine has 10.0.0.102 (MAC address 02:00:00:00:00:98, on eth0), so it is not claimed; take the address away there, or claim it nevertheless: solevip switchover mail --force",
+		"problem group web: another host has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), too, and clients reach one or the other; that host has 1 more of the cluster's VIPs; remove the VIP from that host",
+		"problem group mail: another host has 10.0.0.102 (MAC address 02:00:00:00:00:98, on eth0), so the VIP is not brought up; remove the VIP from that host, or bring it up anyway: solevip switchover mail --force",
 	)
 }

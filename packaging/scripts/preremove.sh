@@ -11,9 +11,9 @@ for file in /etc/systemd/system/*.service.d/solevip.conf; do
 done
 if [ -n "$found" ]; then
 	cat >&2 <<'END'
-solevip: hint: nothing was stopped. Give the server back first, on every member, while the cluster still runs:
+solevip: hint: nothing was stopped. Detach the server first, on every member, while the cluster still runs:
     solevip db detach GROUP        (solevip db status names the group)
-  If there is no quorum any more, this leaves a server that starts closed (read-only):
+  If there is no quorum any more, this leaves a server that starts read-only:
     1. systemctl stop UNIT         (the database's unit, named in the path above)
     2. systemctl disable --now solevip
     3. PostgreSQL only: touch standby.signal in its data directory, as the user postgres

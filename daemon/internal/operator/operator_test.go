@@ -28,8 +28,8 @@ func TestASwitchoverIsPlannedFromWhatIsKnown(t *testing.T) {
 		{"to the next member", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")}, "", "db2"},
 		{"to the named one", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")}, "db3", "db3"},
 		{"to a stranger", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")}, "db4", "not a member"},
-		{"of a group that nobody holds", arbiter.Group{}, "", "is not held"},
-		{"while it moves", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Next: "db2"}, "db1", "on its way"},
+		{"of a group that nobody holds", arbiter.Group{}, "", "no node holds"},
+		{"while it moves", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Next: "db2"}, "db1", "is in progress"},
 	} {
 		snap := snapshottest.New(tt.group)
 		m, err := planMove(snap.Cluster, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: tt.to})
@@ -63,7 +63,7 @@ func TestAnOrderIsRefusedWhereItMustBeAMistake(t *testing.T) {
 		begun []arbiter.Boot
 		want  string // part of the refusal
 	}{
-		{"a holder that is well", api.FenceOffRequest{Node: "db2"}, nil, "holds db and is well"},
+		{"a holder that is well", api.FenceOffRequest{Node: "db2"}, nil, "holds db and is healthy"},
 		{"a holder that is well, by force", api.FenceOffRequest{Node: "db2", Force: true}, nil, ""},
 		{"a node that holds nothing", api.FenceOffRequest{Node: "db3"}, nil, ""},
 		{"one that is being shot", api.FenceOffRequest{Node: "db3"}, []arbiter.Boot{snapshottest.Boot("db3")}, "is being fenced"},
@@ -79,7 +79,7 @@ func TestAnOrderIsRefusedWhereItMustBeAMistake(t *testing.T) {
 // A node of an older release does not say why its release was dirty.
 func TestAHolderThatReleasedIsNotSaidToHaveFallenSilent(t *testing.T) {
 	from := arbiter.Group{Epoch: 3, Holder: snapshottest.Boot("db1")}
-	for why, want := range map[string]string{"it moves to db2": "it could not stop the group", "": "it stopped responding"} {
+	for why, want := range map[string]string{"it moves to db2": "the group could not be stopped", "": "db1 stopped responding"} {
 		after := arbiter.Group{Epoch: 4, Holder: snapshottest.Boot("db2"), Previous: "db1", Why: why, Evidence: arbiter.PowerOffVerified}
 		r := arbiter.Record{Version: 2, Groups: map[string]arbiter.Group{"db": after}}
 		p := progress{move: move{from: from, to: "db2"}, group: "db"}
@@ -138,7 +138,7 @@ func TestAClaimThatWasNotForcedIsNotAwaited(t *testing.T) {
 		snap := snapshottest.New(arbiter.Group{})
 		snap.Group("db").Conflicts = []api.Stranger{{}}
 		q := Moves{Self: "db1", Loop: fixedLoop{snap: snap}, Client: ledger.NewClient(t.Context(), nil, time.Minute, nil, nil)}
-		if _, err := q.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", Force: true}); err == nil || !strings.Contains(err.Error(), "is not held") {
+		if _, err := q.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", Force: true}); err == nil || !strings.Contains(err.Error(), "no node holds") {
 			t.Errorf("returned %v", err)
 		}
 	})

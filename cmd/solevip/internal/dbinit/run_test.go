@@ -57,7 +57,7 @@ func TestRun(t *testing.T) {
 	}{
 		"a slow step has progress lines": {
 			steps: func(d *diary) []database.Step { return []database.Step{d.step("a", 12*time.Second, nil)} },
-			did:   "a", takes: 12 * time.Second, talk: "  1. begins: a\n  1. still at it after 5s\n  1. still at it after 10s\n",
+			did:   "a", takes: 12 * time.Second, talk: "  1. begins: a\n  1. still running after 5s\n  1. still running after 10s\n",
 		},
 		"a step that hangs is ended, and taken back": {
 			steps: func(d *diary) []database.Step { return []database.Step{d.step("a", 0, nil), d.step("b", forever, nil)} },
@@ -73,7 +73,7 @@ func TestRun(t *testing.T) {
 			steps: func(d *diary) []database.Step {
 				return []database.Step{with(d.step("restart", 3*time.Minute, nil), restart), d.step("b", 0, nil)}
 			},
-			interruptAfter: time.Second, did: "restart", err: "before step 2", talk: "is finished first", takes: 3 * time.Minute,
+			interruptAfter: time.Second, did: "restart", err: "before step 2", talk: "finishing this step first", takes: 3 * time.Minute,
 		},
 		"an interrupt lets a short step end, and takes it back": {
 			steps: func(d *diary) []database.Step {
@@ -109,7 +109,7 @@ func TestRun(t *testing.T) {
 				var out, talk strings.Builder
 				began := time.Now()
 				err := Runner{&out, &talk}.Run(ctx, row.steps(&d))
-				if (err == nil) != (row.err == "") || err != nil && (!strings.Contains(err.Error(), row.err) || strings.Contains(err.Error(), "taken back")) {
+				if (err == nil) != (row.err == "") || err != nil && (!strings.Contains(err.Error(), row.err) || strings.Contains(err.Error(), "rolled back")) {
 					t.Errorf("error %v, want %q", err, row.err)
 				}
 				if did := strings.Join(d.did, ", "); did != row.did || time.Since(began) != row.takes {

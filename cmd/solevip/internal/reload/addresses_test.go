@@ -29,10 +29,10 @@ func TestAReloadTriesTheAddressesThatItChanges(t *testing.T) {
 		"the node listens at both":            {db2, network{was: Greeted, will: Greeted}, "", ""},
 		"the node has moved":                  {db2, network{will: Greeted}, "", ""},
 		"the node is reloaded later":          {db2, network{was: Greeted, will: Closed}, "", "db2 doesn't listen at 10.0.0.16:7420 yet"},
-		"the node is down":                    {db2, nil, "", "db2 answers neither at 10.0.0.16:7420 nor at 10.0.0.6:7420"},
-		"a dead address":                      {db2, network{was: Greeted}, "nothing answers at 10.0.0.16:7420, and db2 still answers at 10.0.0.6:7420", ""},
-		"a dead address, and no daemon":       {db2, network{was: Closed}, "nothing answers at 10.0.0.16:7420", ""},
-		"another node's address":              {db2, network{was: Greeted, will: WrongPeer}, "something else than db2 answers at 10.0.0.16:7420", ""},
+		"the node is down":                    {db2, nil, "", "db2 responds neither at 10.0.0.16:7420 nor at 10.0.0.6:7420"},
+		"a dead address":                      {db2, network{was: Greeted}, "nothing responds at 10.0.0.16:7420, and db2 still responds at 10.0.0.6:7420", ""},
+		"a dead address, and no daemon":       {db2, network{was: Closed}, "nothing responds at 10.0.0.16:7420", ""},
+		"another node's address":              {db2, network{was: Greeted, will: WrongPeer}, "a host other than db2 responds at 10.0.0.16:7420", ""},
 		"this machine's second address":       {[]string{"10.0.0.5", "10.0.0.15"}, nil, "", ""},
 		"an address that this machine lacks":  {[]string{"10.0.0.5", "10.0.0.51"}, nil, "10.0.0.51 isn't on this machine", ""},
 		"a port that nobody has": {port, network{was: Greeted, "10.0.0.6:7421": Closed, "10.0.0.7:7421": Closed},
@@ -49,7 +49,7 @@ func TestAReloadTriesTheAddressesThatItChanges(t *testing.T) {
 }
 
 func TestANewAddressForUnicastAdvertsIsWarnedOfWhereTheyDecide(t *testing.T) {
-	for vrid, want := range map[string]string{"vrid: 50": "", "vrid: 52": "members with different files all become active"} {
+	for vrid, want := range map[string]string{"vrid: 50": "", "vrid: 52": "members with different configurations all become active"} {
 		text := strings.Replace(runs, vrid, vrid+", unicast: true", 1)
 		next := parse(t, strings.Replace(text, "10.0.0.5", "10.0.0.15", 1))
 		_, warnings := TryAddresses("solevip.yaml", "db1", InForce{Known: true, Conf: parse(t, text)}, next, network{})
@@ -61,7 +61,7 @@ func TestANewAddressAmongUnicastPeersIsWarnedOf(t *testing.T) {
 	with := func(keys string) config.Config {
 		return parse(t, strings.Replace(runs, "vrid: 52", "vrid: 52, unicast: true, "+keys, 1))
 	}
-	const split = "members with different files all become active"
+	const split = "members with different configurations all become active"
 	is := InForce{Known: true, Conf: with("unicast_peers: [10.0.0.5, 10.0.0.6]")}
 	for keys, want := range map[string]string{
 		"unicast_peers: [10.0.0.6, 10.0.0.5]":                "",

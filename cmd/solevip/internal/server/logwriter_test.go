@@ -64,7 +64,7 @@ func TestLogDoesNotHoldUpTheEnd(t *testing.T) {
 		w := newLogWriter(blocked(read))
 		fmt.Fprintln(w, "a line")
 		time.Sleep(logStallWarning)
-		if text := w.trouble(); !strings.HasPrefix(text, "nobody has read the log since 2000-01-01 ") {
+		if text := w.trouble(); !strings.HasPrefix(text, "the daemon's log output has not been read since 2000-01-01 ") {
 			t.Errorf("the status says %q", text)
 		}
 		if err := w.Close(); err == nil {
@@ -114,8 +114,8 @@ func TestLogGoesOnWhenItCanBeWrittenAgain(t *testing.T) {
 		fault error
 		says  string
 	}{
-		{"its reader has ended", 0, syscall.EPIPE, "(broken pipe); the program that read it has ended"},
-		{"the disk is full in the middle of a line", 14, syscall.ENOSPC, "(no space left on device); make room on its disk"},
+		{"its reader has ended", 0, syscall.EPIPE, "(broken pipe); the program that read the log has exited"},
+		{"the disk is full in the middle of a line", 14, syscall.ENOSPC, "(no space left on device); free some space on the log's disk"},
 		{"the file may not grow", 14, syscall.EFBIG, "(file too large); shorten the file"},
 		{"the terminal is gone", 0, syscall.EIO, "(input/output error); see where"},
 	} {
@@ -140,7 +140,7 @@ func TestLogGoesOnWhenItCanBeWrittenAgain(t *testing.T) {
 				if got := problem.Texts(o.Inspect()); len(got) != 1 {
 					t.Errorf("it still warns of %q", got)
 				}
-				want := fmt.Sprintf("the first line\nsolevip: the log stood still for 1h0m0s before the line above: %v\nthe second line\n", row.fault)
+				want := fmt.Sprintf("the first line\nsolevip: logging was blocked for 1h0m0s before the line above: %v\nthe second line\n", row.fault)
 				if got := to.String(); strings.Replace(got, "1h0m1s", "1h0m0s", 1) != want {
 					t.Errorf("the log has\n%swant\n%s", got, want)
 				}
