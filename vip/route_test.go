@@ -248,8 +248,8 @@ func TestWayOptionsTellEveryMistake(t *testing.T) {
 	}
 	err := o.check()
 	for _, want := range []string{
-		"10.0.0.1/8 via 10.99.0.2: the destination", "the next hop and the source must be", "leads nowhere", "needs a next hop or", "group web: routes or rules of a group",
-		"is of one family", "needs a table and a priority",
+		"10.0.0.1/8 via 10.99.0.2: the destination", "the next hop and the source must be", "takes no next hop", "needs a next hop or", "group web: routes or rules of a group",
+		"can't mix IPv4 and IPv6", "needs a table and a priority",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in: %v", want, err)

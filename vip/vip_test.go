@@ -45,7 +45,7 @@ func TestOptionsTellEveryMistake(t *testing.T) {
 				"a": {at("127.0.0.1/8", "lo"), at("224.0.0.1/32", "eth0"), at("::ffff:10.0.0.1/128", "eth0"), at("", "eth0"), at("10.0.0.1/24", "")},
 				"b": {},
 			}},
-			want: []string{"127.0.0.1/8: a virtual address", "224.0.0.1/32: a virtual address", "write it as 10.0.0.1", "invalid Prefix", `interface ""`},
+			want: []string{"127.0.0.1/8: a VIP", "224.0.0.1/32: a VIP", "write it as 10.0.0.1", "invalid Prefix", `interface ""`},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -18,7 +18,7 @@ func TestServerWithoutSafeTLSIsCalledThat(t *testing.T) {
 		want   string // empty: it will do
 	}{
 		"TLS 1.0":           {&tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS10}, "nothing newer than TLS 1.1"},
-		"RSA key exchange":  {&tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_GCM_SHA256}}, "RSA key exchange only"},
+		"RSA key exchange":  {&tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_GCM_SHA256}}, "only RSA key exchange"},
 		"TLS 1.2 otherwise": {&tls.Config{MaxVersion: tls.VersionTLS12}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

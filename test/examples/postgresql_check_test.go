@@ -45,7 +45,7 @@ func TestPostgreSQLHealthCheck(t *testing.T) {
 	ask(options{Query: "SELECT 's3cr3t'::text::int"}, "SQLSTATE 22P02")
 	ask(options{Query: "SELEKT"}, "syntax error")
 	ask(options{DSN: "user=s3cr3t password=s3cr3t"}, "does not exist")
-	ask(options{DSN: "password='s3cr3t"}, "no connection string")
+	ask(options{DSN: "password='s3cr3t"}, "not a connection string")
 	p.as("pg_ctl", "-D", p.data("a"), "stop", "-m", "immediate")
 	ask(options{}, "failed to connect")
 }

@@ -175,9 +175,9 @@ func TestPostgreSQLIncompleteStandbyIsNotPromoted(t *testing.T) {
 	if b, err := os.ReadFile(p.dir + "/arguments"); err != nil || strings.Contains(string(b), "secret") {
 		t.Errorf("pg_isready was called with %s, %v", b, err)
 	}
-	p.refuses("b", "check", "does not follow the primary")
+	p.refuses("b", "check", "is not replicating from the primary")
 	p.stops("a")
-	p.refuses("b", "promote", "lacks writes of the last primary")
+	p.refuses("b", "promote", "is missing transactions of the last primary")
 	p.eventually("b", writable, "f")
 
 	// Somebody accepts the loss. The former primary has what this one never got.
@@ -191,7 +191,7 @@ func TestPostgreSQLIncompleteStandbyIsNotPromoted(t *testing.T) {
 
 	// What the check says of a server that is not what its node is.
 	p.write("a.json", "{\n  \"holder\": \"a\",\n  \"up\": true\n}\n")
-	p.refuses("a", "check", "read-only, but has the address")
+	p.refuses("a", "check", "read-only, but has the VIP")
 	p.as("pg_ctl", "-D", p.data("a"), "promote")
 	p.hook("a", "check", 0)
 	p.write("a.json", "{\n  \"holder\": \"b\",\n  \"up\": false\n}\n")
@@ -204,5 +204,5 @@ func TestPostgreSQLIncompleteStandbyIsNotPromoted(t *testing.T) {
 	p.as("psql", "-q", "-h", p.socket("a"), "-d", "template1", "-c", "ALTER DATABASE postgres ALLOW_CONNECTIONS false")
 	p.hook("a", "check", 0)
 	p.stops("a")
-	p.refuses("a", "check", "does not answer")
+	p.refuses("a", "check", "is not responding")
 }

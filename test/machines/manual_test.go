@@ -95,7 +95,7 @@ func (c cluster) extendFile(lines string) {
 		var out string
 		c.eventually(func() error {
 			// On a busy host, systemd may answer later than check waits. A user is told to try again.
-			if out = c.sh(node, "exec 2>&1\n"+check); strings.Contains(out, "no answer came in time") {
+			if out = c.sh(node, "exec 2>&1\n"+check); strings.Contains(out, "timed out") {
 				return fmt.Errorf("check on %s:\n%s", node, out)
 			}
 			return nil

@@ -61,7 +61,7 @@ func TestDoctorTriesTheFirewall(t *testing.T) {
 		t.Fatal(out)
 	}
 	doctor("db2", `^problem +firewall .*against VRRP`, `^problem +firewall .*tcp dport 7420`, `^problem +peer db1 +can't connect to this node`)
-	doctor("db1", `^problem +adverts db2 +db2 runs, but`, `^problem +peer db2 +its daemon runs, but`, `^unknown +firewall`)
+	doctor("db1", `^problem +adverts db2 +db2 runs, but`, `^problem +peer db2 +the daemon is running, but`, `^unknown +firewall`)
 }
 
 // saysOf runs doctor, and wants a single line about another node, and none about a firewall. The
@@ -96,12 +96,12 @@ func TestDoctorKnowsTheLedger(t *testing.T) {
 				holder, backup = backup, holder
 			}
 			c.stopDaemon(backup) // it still counts as beating when doctor begins
-			c.saysOf(holder, backup, `^warning +peer .*(no daemon runs there|its machine is up).* systemctl start solevip  # on `+backup+`$`)
+			c.saysOf(holder, backup, `^warning +peer .*(the daemon is not running|the machine is up).* systemctl start solevip  # on `+backup+`$`)
 			c.must(c.Start(backup))
 			c.whole()
 			c.must(c.PowerOff(holder))
 			c.answers(backup)
-			c.saysOf(backup, holder, `^problem +peer .* was fenced off, and is not back \(by `+backup+`: it stopped responding\)`)
+			c.saysOf(backup, holder, `^problem +peer .* was fenced \(powered off\) and has not rejoined \(by `+backup+`: the node stopped responding\)`)
 		})
 	}
 }
@@ -127,9 +127,9 @@ func TestDoctorTriesEachPathOfAdverts(t *testing.T) {
 	r.start("lb1")
 	r.start("lb2")
 	r.prints("lb2", "doctor", `passed on eth0 by multicast$`, `passed on eth0 by unicast$`, `passed on eth0 by multicast over IPv6$`,
-		`^ok +firewall`, `^ok +addresses +.*answer`, `^0 problems`)
+		`^ok +firewall`, `^ok +addresses +.*respond`, `^0 problems`)
 	r.must(r.in("lb1", "nft", "table arp port { chain c { type filter hook output priority 0; arp saddr ip 192.0.2.10 drop; }; }"))
-	r.prints("lb2", "doctor", `^problem +address 192.0.2.10 +lb1 holds it, but nobody answers`)
+	r.prints("lb2", "doctor", `^problem +address 192.0.2.10 +lb1 holds this VIP, but no ARP or NDP reply`)
 	r.must(r.in("lb1", "nft", firewall("output", "ip daddr 224.0.0.0/4 drop")))
 	r.prints("lb1", "doctor", `^problem +adverts lb2 +can't be sent on eth0 by multicast:`, `passed on eth0 by unicast$`, `^unknown +firewall`)
 	r.prints("lb1", "status", `adverts of virtual router 51 can't be sent`)
@@ -151,7 +151,7 @@ groups:
   mail: {protection: vrrp, instances: [{interface: eth0, vrid: 51, addresses: [192.0.2.11/24, 198.51.100.9/24]}]}
 `)
 	const astray = `198.51.100.9 would be on eth0, which has 192.0.2.2/24`
-	r.prints("lb2", "doctor", `^problem +group mail +192.0.2.1 is of another cluster`, `^problem +address 192.0.2.11 +another machine has it`,
+	r.prints("lb2", "doctor", `^problem +group mail +192.0.2.1 belongs to another cluster`, `^problem +address 192.0.2.11 +another host has this VIP`,
 		`^problem +group mail +`+astray, `^warning +adverts lb1`)
 	commandPrints(t, r.ns("lb2"), []string{"check", r.file, "--run-dir", t.TempDir()}, `^warning: .*groups.mail: `+astray)
 }

@@ -43,7 +43,7 @@ func TestFailsafeOutlivesTheLedger(t *testing.T) {
 // reloadAndRestart does what an operator may try during an outage of the ledger.
 func (p *couple) reloadAndRestart() {
 	p.t.Helper()
-	if err := p.reload(p.first); err == nil || !strings.Contains(err.Error(), "held without the ledger") {
+	if err := p.reload(p.first); err == nil || !strings.Contains(err.Error(), "is in failsafe mode") {
 		p.t.Errorf("the holder's reload is not refused for the ledger: %v", err)
 	}
 	p.must(p.reload(p.heir))

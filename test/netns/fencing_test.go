@@ -150,7 +150,7 @@ func TestBMCThatLies(t *testing.T) {
 		t.Fatalf("%s is off: the BMC did not lie", holder)
 	}
 
-	const alarm = "was declared dead; restart the machine"
+	const alarm = "was declared dead, but is still running; reboot"
 	c.must(c.Thaw(holder))
 	c.says(holder, func(s api.Status) bool {
 		return slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, alarm) })

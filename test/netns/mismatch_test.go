@@ -38,8 +38,8 @@ func TestUnicastBesideMulticast(t *testing.T) {
 	r.write(strings.Replace(modeFile, "UNICAST", "false", 1))
 	r.start("lb2")
 	for node, want := range map[string]string{
-		"lb1": "configured otherwise on 192.0.2.2: the mode is multicast there and unicast here",
-		"lb2": "configured otherwise on 192.0.2.1: the mode is unicast there and multicast here",
+		"lb1": "configured differently on 192.0.2.2: the mode is multicast there and unicast here",
+		"lb2": "configured differently on 192.0.2.1: the mode is unicast there and multicast here",
 	} {
 		r.eventually(node+" says: "+want, func() bool { return strings.Contains(strings.Join(r.warnings(node), "\n"), want) })
 	}

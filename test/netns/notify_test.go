@@ -122,7 +122,7 @@ func TestEverybodyIsNotified(t *testing.T) {
 	c.wrote(filepath.Join(safe, "script."+r.Holder), r.Holder+" backup mine 1")
 	c.wrote(filepath.Join(safe, "keepalived."+r.Heir), "is master\nINSTANCE VI_1 MASTER")
 	c.wrote(filepath.Join(safe, "keepalived."+r.Holder), "INSTANCE VI_1 BACKUP")
-	c.mailed(mail, r.Heir+" holds db (epoch 2); before it, "+r.Holder+": released")
+	c.mailed(mail, r.Heir+" holds db (epoch 2); the previous holder "+r.Holder+" released the group")
 
 	r = c.play(lab.Crash, 0)
 	hook.has(t, "the webhook", r.Heir+" fence off 3 power-off-verified")

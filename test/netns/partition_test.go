@@ -19,7 +19,7 @@ func TestVRRPFirewalled(t *testing.T) {
 	before, backup := c.epoch("db1"), lab.Other(c.holder())
 	r := c.play(lab.Firewalled, 6*time.Second) // keepalived needs 3.6 s to go wrong
 	c.nothingMoved(r.Report, r.Holder, before)
-	if why := strings.Join(c.status(backup).Warnings, "\n"); !strings.Contains(why, "adverts are not heard") {
+	if why := strings.Join(c.status(backup).Warnings, "\n"); !strings.Contains(why, "VRRP adverts don't reach") {
 		t.Errorf("the backup doesn't say why nothing moves: %q", why)
 	}
 }

@@ -67,7 +67,7 @@ func TestReload(t *testing.T) {
 				t.Errorf("reload of a file with two mistakes: %v", err)
 			}
 			s := c.says(holder, func(s api.Status) bool { return len(s.Configuration.Refused) > 1 })
-			if warnings := strings.Join(s.Warnings, "\n"); !strings.Contains(warnings, "is not in force as it is now") {
+			if warnings := strings.Join(s.Warnings, "\n"); !strings.Contains(warnings, "still uses the previous configuration") {
 				t.Errorf("warnings: %s", warnings)
 			}
 			c.unmoved("reload of a wrong file, "+protection, from, holder, epoch)
@@ -106,7 +106,7 @@ func TestReloadOfAFileThatCutsTheNodeOff(t *testing.T) {
 	} {
 		from := time.Now()
 		c.edit(change[0], change[1])
-		if err := c.reload(holder); err == nil || !strings.Contains(err.Error(), "was not put into force; the daemon goes on as before") {
+		if err := c.reload(holder); err == nil || !strings.Contains(err.Error(), "was not applied; the daemon keeps its previous configuration") {
 			t.Errorf("reload with %s: %v", what, err)
 		}
 		c.edit(change[1], change[0])
@@ -124,7 +124,7 @@ func TestReloadWithAnotherAddressForTheHolder(t *testing.T) {
 	epoch, from := c.epoch(holder), time.Now()
 	me, _ := lab.NodeNamed(holder)
 	c.edit(me.Addr.String(), "10.77.0.98")
-	if err := c.reload("arb"); err == nil || !strings.Contains(err.Error(), "nothing answers at 10.77.0.98:7420") {
+	if err := c.reload("arb"); err == nil || !strings.Contains(err.Error(), "nothing responds at 10.77.0.98:7420") {
 		t.Errorf("reload with an address that no machine has: %v", err)
 	}
 	c.edit("10.77.0.98", "10.77.0.99")

@@ -132,7 +132,7 @@ func TestServicesThatDoNotStopAreFenced(t *testing.T) {
 	t.Parallel()
 	for _, f := range []struct{ name, script, why, begins string }{
 		{"agent", "touch own/cache-stop-fails", "the stop was spoiled", aStops + ", A stop cache+disk, "},
-		{"mount", "cd files; sleep 1h 3<$DISK >/dev/null 2>&1 &", "stayed busy: sleep (process", aStops + ", B"},
+		{"mount", "cd files; sleep 1h 3<$DISK >/dev/null 2>&1 &", "still busy: sleep (process", aStops + ", B"},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()

@@ -70,7 +70,7 @@ func TestAGroupThatStaysDownNeedsAHuman(t *testing.T) {
 			r.start()
 			r.await("the status has a task with the cause", func() bool {
 				head, _, _ := strings.Cut(r.status(), "\n\n")
-				return strings.Contains(head, row.cause) && strings.Contains(head, "One thing needs a human")
+				return strings.Contains(head, row.cause) && strings.Contains(head, "1 problem needs attention")
 			})
 		})
 	}

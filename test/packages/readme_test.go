@@ -28,7 +28,7 @@ func TestFromNothingToAProtectedAddress(t *testing.T) {
 	s.boot("db2", "10.0.0.6", "10.1.0.6")
 	s.boot("arb", "10.0.0.7", "")
 	s.followREADME(dist)
-	s.eventually(`ssh root@arb solevip status | grep -A 1 '^✓ orders is up on db.; db. can take over' | grep 'Nothing needs a human'`)
+	s.eventually(`ssh root@arb solevip status | grep -A 1 '^✓ orders is up on db.; db. can take over' | grep 'Nothing needs attention'`)
 	s.eventually(`ssh root@arb solevip history | grep 'switchover to db'`)
 
 	// On a terminal, status has colours, and switchover asks.

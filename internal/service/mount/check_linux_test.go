@@ -44,7 +44,7 @@ func TestCheck(t *testing.T) {
 	}{
 		{name: "all is well", kind: "ext4", script: `echo "/dev/other /other ext4 defaults" >/etc/fstab`},
 		{name: "on the holder", kind: "ext4", script: `mount $DEV mnt`},
-		{name: "NFS", device: "server:/export", refuses: true, what: "no path of a block device"},
+		{name: "NFS", device: "server:/export", refuses: true, what: "not the path of a block device"},
 		{name: "an image", device: "$DIR/image", refuses: true, what: "is not a block device"},
 		{name: "a bind mount", options: "ro,bind", refuses: true, what: "option bind"},
 		{name: "the whole disk", device: "$DISK", script: `mkdir x; mount $DEV x`, refuses: true, what: "has partitions"},
@@ -52,7 +52,7 @@ func TestCheck(t *testing.T) {
 		{name: "a link to the system", path: "link", script: `ln -s /var/lib link`, refuses: true, what: "would hide"},
 		{name: "no device", device: "UUID=1234", what: "doesn't exist"},
 		{name: "a wrong type", kind: "xfs", what: "has ext4, not xfs"},
-		{name: "an empty disk", script: `wipefs -a $DEV`, what: "no file system"},
+		{name: "an empty disk", script: `wipefs -a $DEV`, what: "not a file system"},
 		{name: "swap", script: `mkswap $DEV`, what: "has swap"},
 		{name: "hidden files", script: `touch mnt/f`, what: "will hide"},
 		{name: "fstab by label", script: `printf '%s\n' 'LABEL=my\040disk /old ext4 nofail' >/etc/fstab`, what: "/etc/fstab mounts"},

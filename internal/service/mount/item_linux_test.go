@@ -134,9 +134,9 @@ func TestADeviceThatTurnsOutWrongFailsNoStop(t *testing.T) {
 	b.restart()
 	b.looks(service.Stopped, service.Stopped, "")
 	b.sh("mkdir late")
-	b.fails(b.item.Start, "no block device")
+	b.fails(b.item.Start, "not a block device")
 	b.stop()
-	b.looks(service.Stopped, service.Invalid, "no block device")
+	b.looks(service.Stopped, service.Invalid, "not a block device")
 }
 
 func TestAFailedStartSaysWhyAndStops(t *testing.T) {
@@ -243,7 +243,7 @@ func TestAnUnmountThatHangsIsNotStopped(t *testing.T) {
 	san.sh(`fsfreeze -f "$MNT"`)
 	defer thaw(san.spec.Name)
 	b.looks(service.Running, service.Running, "")
-	b.fails(b.item.Stop, "doesn't answer")
+	b.fails(b.item.Stop, "is not responding")
 	if r := b.item.Look(b.within(100*time.Millisecond), service.Stopped); r.State != service.Unknown {
 		t.Errorf("look: %+v", r)
 	}

@@ -142,7 +142,7 @@ func TestNoOtherUnitPullsItIn(t *testing.T) {
 	r := newRig(t, "pulled.service", "pulled.service", sleeper, "pulled.socket", "[Socket]\nListenFIFO=/run/pulled\nTriggerLimitIntervalSec=1h",
 		"puller.service", sleeper+"[Unit]\nRequires=pulled.service\nAfter=pulled.service")
 	r.sh("systemctl start puller pulled.socket")
-	r.contains(fmt.Sprint(Check(t.Context(), r.name)), "pulled.socket tries to start it")
+	r.contains(fmt.Sprint(Check(t.Context(), r.name)), "pulled.socket tries to start the unit")
 	if found := Check(t.Context(), r.name, "pulled.socket"); found != nil {
 		t.Errorf("with its socket in the list: %v", found)
 	}
@@ -158,7 +158,7 @@ func TestAnAliasThatComesAndGoes(t *testing.T) {
 	r.sh("systemctl enable real")
 	r.refusesStartByHand("real")
 	r.contains(fmt.Sprint(Check(t.Context(), r.name)), "write real.service")
-	r.contains(fmt.Sprint(Check(t.Context(), r.name, "real.service")), "the same unit")
+	r.contains(fmt.Sprint(Check(t.Context(), r.name, "real.service")), "the unit is the same as")
 	r.start()
 	r.sh("systemctl disable real")
 	r.must(r.reload(r.name))
