@@ -40,7 +40,7 @@ func TestWithoutLedgerCommitsWaitForThePartner(t *testing.T) {
 		withoutLedger(t, open, serving, func(t *testing.T, b *proving) {
 			b.shows(func(s *State) { s.Answering = nil })
 			want(t, b.after(10*time.Minute))
-			if doing := b.Report().Doing; b.Fault() != "" || b.Ails() || !strings.Contains(doing, "without the ledger") {
+			if doing := b.Report().Doing; b.Fault() != "" || b.Ails() || !strings.Contains(doing, "without a quorum") {
 				t.Errorf("fault %q, ails %v, doing %q", b.Fault(), b.Ails(), doing)
 			}
 			steps := []string{"ledger: arbiter.Alone", "server: unpair"}

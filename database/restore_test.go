@@ -57,8 +57,8 @@ func TestABackupIsTrustedOnlyOnceItHasCaughtUp(t *testing.T) {
 		"it is of another database":     {"E", nil, catchesUp, "another database"},
 		"it has what the writer lacks":  {"D", &Extra{}, catchesUp, "abandoned timeline"},
 		"the writer refuses it":         {"D", errors.New("refused"), catchesUp, "refused"},
-		"the log gets a gap meanwhile":  {"D", nil, record(func(d *arbiter.Data) { d.Distrusts++ }), "not trusted"},
-		"another node writes meanwhile": {"D", nil, record(func(d *arbiter.Data) { d.Writer = "db3" }), "no longer the writer"},
+		"the log gets a gap meanwhile":  {"D", nil, record(func(d *arbiter.Data) { d.Distrusts++ }), "refused to register"},
+		"another node writes meanwhile": {"D", nil, record(func(d *arbiter.Data) { d.Writer = "db3" }), "no longer the primary"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProving(t, time.Second, State{Up: true, Life: "life1"}, Standing{Data: arbiter.Data{Writer: "db2", Epoch: 3}})

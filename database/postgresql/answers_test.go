@@ -118,7 +118,7 @@ func TestACopyOfThePartner(t *testing.T) {
 	must(t, x.data().WritePassword(password))
 	must(t, x.autoconf().Configure(autoconf.Set("primary_conninfo", conninfo(a.peer, source["application_name"]))))
 	must(t, x.Start(x.ctx(), database.Replica))
-	s := a.sees("the copy is found", func(s database.State) bool { return named(s, "under the partner's name").Breaks })
+	s := a.sees("the copy is found", func(s database.State) bool { return named(s, "under the synchronous standby's name").Breaks })
 	if len(s.Answering) > 0 || s.Unsure == "" {
 		t.Errorf("with a copy in the partner's place: %+v", s)
 	}
@@ -134,8 +134,8 @@ func TestACopyOfThePartner(t *testing.T) {
 
 	t.Log("a standby beside the partner, under its new name, drives it nowhere")
 	x.do("ALTER SYSTEM SET primary_slot_name = ''", "ALTER SYSTEM SET primary_conninfo = "+pgsql.Quote(conninfo(a.peer, b.ownName())), "SELECT pg_reload_conf()")
-	s = a.sees("the copy is found", func(s database.State) bool { return named(s, "under the partner's name").Mendable })
-	if named(s, "under the partner's name").Breaks || len(s.Answering) != 1 || s.Unsure == "" {
+	s = a.sees("the copy is found", func(s database.State) bool { return named(s, "under the synchronous standby's name").Mendable })
+	if named(s, "under the synchronous standby's name").Breaks || len(s.Answering) != 1 || s.Unsure == "" {
 		t.Errorf("with a copy beside the partner: %+v", s)
 	}
 	settles(a, b)

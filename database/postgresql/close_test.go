@@ -85,7 +85,7 @@ func TestPatientClose(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(a.ctx(), 3*time.Second)
 	defer cancel()
-	if err := a.Close(ctx, true); err == nil || !strings.Contains(err.Error(), "doesn't end") {
+	if err := a.Close(ctx, true); err == nil || !strings.Contains(err.Error(), "is still open") {
 		t.Errorf("closed, though a write goes on: %v", err)
 	}
 	must(t, a.Reopen(a.ctx()))

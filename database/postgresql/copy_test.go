@@ -58,7 +58,7 @@ func TestCopy(t *testing.T) {
 	orders := a.shop(3)
 	orders.more(100)
 	for _, cut := range []int64{100, 12 << 20} {
-		if err := a.copyTo(b, cut); err == nil || !strings.Contains(err.Error(), "broke") && cut > 200 {
+		if err := a.copyTo(b, cut); err == nil || !strings.Contains(err.Error(), "was interrupted") && cut > 200 {
 			t.Errorf("a copy of %d bytes: %v", cut, err)
 		}
 		if b.get("SELECT who FROM public.orders WHERE id = 1000000") != "old" {
@@ -68,11 +68,11 @@ func TestCopy(t *testing.T) {
 	if left, _ := filepath.Glob(b.dir + "/data/.solevip*"); left != nil {
 		t.Errorf("broken copies stay: %v", left)
 	}
-	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "takes writes") {
+	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "is writable") {
 		t.Errorf("the writer's data are replaced: %v", err)
 	}
 	a.holdUp(2 * lookTime)
-	if err := a.Replace(a.ctx(), strings.NewReader("")); err == nil || !strings.Contains(err.Error(), "takes writes") {
+	if err := a.Replace(a.ctx(), strings.NewReader("")); err == nil || !strings.Contains(err.Error(), "is writable") {
 		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}
 	life := b.look().Life

@@ -97,7 +97,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	if syscall.Mount("none", salvage.PartialDir(a.data()), "tmpfs", syscall.MS_RDONLY, "") == nil { // no permission stops root
 		err := a.Follow(a.ctx(), b.peer, false)
 		must(t, syscall.Unmount(salvage.PartialDir(a.data()), 0))
-		if err == nil || !strings.Contains(err.Error(), "can be kept") || a.get("SELECT min(id) FROM public.orders") != "1001" {
+		if err == nil || !strings.Contains(err.Error(), "can be saved") || a.get("SELECT min(id) FROM public.orders") != "1001" {
 			t.Fatalf("it follows with %v", err)
 		}
 	}

@@ -94,7 +94,7 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	_, err = reader.Exec(b.ctx(), "BEGIN; SELECT FROM orders").ReadAll()
 	must(t, err)
 	a.do("TRUNCATE public.orders")
-	stands("a query is in its way")
+	stands("a query blocks replay")
 	must(t, reader.Close(b.ctx()))
 	b.sees("it applies again", func(s database.State) bool { return s.Applying })
 
@@ -105,7 +105,7 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	a.do("SELECT pg_create_restore_point('here')", "INSERT INTO public.orders VALUES (1, 'later')")
-	stands("has reached its recovery_target_name")
+	stands("has reached recovery_target_name")
 	brief, cancel := context.WithTimeout(b.ctx(), 10*time.Second)
 	defer cancel()
 	if err := b.Follow(brief, a.peer, true); err == nil || b.change().Writable {

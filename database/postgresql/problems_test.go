@@ -75,7 +75,7 @@ func TestSetup(t *testing.T) {
 		"ALTER SYSTEM SET fsync = 'on'; ALTER SYSTEM SET restart_after_crash = 'off'; ALTER SYSTEM SET wal_log_hints = 'on'; " +
 			"ALTER SYSTEM SET listen_addresses = '*'; ALTER SYSTEM SET max_slot_wal_keep_size = 'LIMIT'; " +
 			"ALTER SYSTEM SET wal_receiver_timeout = '10s'; ALTER SYSTEM SET wal_retrieve_retry_interval = '500ms'",
-		"restart the server, for wal_log_hints, listen_addresses: its clients are cut off",
+		"restart the server, for wal_log_hints, listen_addresses: its clients are disconnected",
 		"create the schema solevip, and the account solevip_replica with REPLICATION, pg_monitor, and the functions that pg_rewind needs",
 	}
 	if a.get("current_setting('data_checksums')") == "on" { // the default from 18 on; a rewind needs no more

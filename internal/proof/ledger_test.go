@@ -47,9 +47,9 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 		why           string
 	}{
 		"all is well":             {func(*cluster) {}, Proved, Proved, ""},
-		"the writer is alone":     {alone, Broken, Broken, "db2 may lack writes"},
+		"the writer is alone":     {alone, Broken, Broken, "may be missing transactions"},
 		"it is alone for a cause": {func(c *cluster) { alone(c); c.Writer.Breaks = "no log" }, Broken, Broken, "db1: no log"},
-		"the copy isn't trusted":  {func(c *cluster) { alone(c); c.group.Data.Copies = "db1=db1" }, Broken, Broken, "needs a new copy"},
+		"the copy isn't trusted":  {func(c *cluster) { alone(c); c.group.Data.Copies = "db1=db1" }, Broken, Broken, "needs a rebuild"},
 		"the partner is behind":   {func(c *cluster) { c.Partner.Applied = 60 }, Unproved, Unproved, "40 s behind"},
 		"it is on standby":        {func(c *cluster) { c.Obstacle = "standby" }, Complete, Complete, "standby"},
 		"the partner has restarted right after the pairing": {
@@ -59,20 +59,20 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 			func(c *cluster) { c.dead, c.Partner.Receiving, c.Partner.Advancing = true, false, false }, Proved, Proved, "",
 		},
 		"so does that of a server which is closed":   {func(c *cluster) { c.Writer.Open = false }, Proved, Proved, ""},
-		"a writer that misses a look proves nothing": {func(c *cluster) { c.Writer.Facts = Facts{} }, Unproved, Complete, "db1 doesn't answer"},
+		"a writer that misses a look proves nothing": {func(c *cluster) { c.Writer.Facts = Facts{} }, Unproved, Complete, "db1 is not responding"},
 		"unless it knows that it can't apply": {
 			func(c *cluster) { c.dead, c.Partner.Breaks = true, "it can't apply" }, Broken, Broken, "can't apply",
 		},
 		"or lacks a heartbeat":                   {func(c *cluster) { c.dead, c.Partner.Lacks = true, "it lacks 3 s" }, Broken, Broken, "lacks 3 s"},
-		"a node that is cut off entitles nobody": {func(c *cluster) { c.cutOff = true }, Unproved, Unproved, "no fresh report"},
+		"a node that is cut off entitles nobody": {func(c *cluster) { c.cutOff = true }, Unproved, Unproved, "has not reported"},
 		"not even itself, though it sees its own server": {
-			func(c *cluster) { c.cutOff, c.unsent = true, true }, Unproved, Unproved, "no fresh report",
+			func(c *cluster) { c.cutOff, c.unsent = true, true }, Unproved, Unproved, "has not reported",
 		},
 		"a partner of an older release gets a planned move": {
 			func(c *cluster) { c.knows, c.Partner.Reports = 2, false }, Unproved, Complete, "older release",
 		},
 		"so does that of a writer which is being stopped": {
-			func(c *cluster) { c.stopped, c.Writer.Beating = true, false }, Unproved, Complete, "no heartbeat",
+			func(c *cluster) { c.stopped, c.Writer.Beating = true, false }, Unproved, Complete, "does not commit",
 		},
 		"a slot that the move would lose refuses only a switchover": {
 			func(c *cluster) { c.Partner.Loses = "it has no copy of a slot" }, Proved, Unproved, "",
