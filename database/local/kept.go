@@ -61,7 +61,7 @@ func IsOldData(path string) bool { return oldData.MatchString(path) }
 func describeKept(path string) string {
 	switch {
 	case IsOldData(path):
-		return "the data directory from before a rebuild"
+		return "old data directory that a rebuild replaced"
 	case strings.HasSuffix(path, logsSuffix):
 		return "binary logs of the old data"
 	case filepath.Ext(path) == ".binlog":

@@ -78,9 +78,9 @@ func TestASpaceThatCannotBeHereIsNamed(t *testing.T) {
 	e := Exchange{Data: root + "/data", Spaces: "spaces"}
 	put(t, "", e.Data+"/control", root+"/taken/V15/rows", root+"/small/other")
 	for says, s := range map[string]Space{
-		"is missing on this node":       {Dir: root + "/missing"},
-		"no part of this server's data": {Dir: root + "/taken"},
-		"MB beside the old data":        {Dir: root + "/small", Bytes: 1 << 60},
+		"is missing on this node":        {Dir: root + "/missing"},
+		"not part of this server's data": {Dir: root + "/taken"},
+		"MB in addition to the old data": {Dir: root + "/small", Bytes: 1 << 60},
 	} {
 		if err := e.Prepare(Layout{Spaces: []Space{s}, Prefix: "V15"}); err == nil || !strings.Contains(err.Error(), says) || e.Pending() {
 			t.Errorf("%v, want %q", err, says)

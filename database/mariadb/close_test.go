@@ -252,7 +252,7 @@ func TestHangingServer(t *testing.T) {
 	began := time.Now()
 	for range 3 {
 		state := a.Look(a.ctx())
-		if state.Up || !strings.Contains(text(state), "doesn't answer") {
+		if state.Up || !strings.Contains(text(state), "is not responding") {
 			t.Errorf("%+v", state)
 		}
 	}
@@ -268,7 +268,7 @@ func TestHangingServer(t *testing.T) {
 	if a.host.Find() != (process{}) {
 		t.Error("the server runs")
 	}
-	if state := a.Look(a.ctx()); state.Up || !strings.Contains(text(state), "doesn't run") {
+	if state := a.Look(a.ctx()); state.Up || !strings.Contains(text(state), "is not running") {
 		t.Errorf("%+v", state)
 	}
 	must(t, a.Kill(a.ctx())) // again

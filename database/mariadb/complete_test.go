@@ -75,7 +75,7 @@ func TestLife(t *testing.T) {
 	orders.more(1)
 	must(t, a.Kill(a.ctx()))
 	b.do("STOP SLAVE IO_THREAD")
-	if _, err := b.Complete(b.ctx()); err == nil || !strings.Contains(err.Error(), "stopped as a whole") {
+	if _, err := b.Complete(b.ctx()); err == nil || !strings.Contains(err.Error(), "both replication threads were stopped") {
 		t.Errorf("complete after both threads were stopped: %v", err)
 	}
 	b.do("START SLAVE SQL_THREAD")

@@ -78,7 +78,7 @@ func TestCopy(t *testing.T) {
 	must(t, os.WriteFile(b.dir+"/data/server.pem", []byte("its own"), 0o600))
 
 	for _, cut := range []int64{100, 12 << 20} {
-		if err := a.copyTo(b, cut); err == nil || !strings.Contains(err.Error(), "broke") && cut > 200 {
+		if err := a.copyTo(b, cut); err == nil || !strings.Contains(err.Error(), "was interrupted") && cut > 200 {
 			t.Errorf("a copy of %d bytes: %v", cut, err)
 		}
 		if b.get("SELECT who FROM shop.orders WHERE id = 1000000") != "old" {
@@ -88,12 +88,12 @@ func TestCopy(t *testing.T) {
 	if left, _ := filepath.Glob(b.dir + "/data/.solevip*"); left != nil {
 		t.Errorf("broken copies stay: %v", left)
 	}
-	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "takes writes") {
+	if err := a.copyTo(a, 0); err == nil || !strings.Contains(err.Error(), "is writable") {
 		t.Errorf("the writer's data are replaced: %v", err)
 	}
 	// Server.Replace first waits for a session, which would hide the missed look.
 	receive := func() error { return errors.New("it takes a copy") }
-	if err := a.host.Replace(a.ctx(), pausedServer{a.Server, a.hang()}, a.exchange(), a.host.IsEmpty, receive); err == nil || !strings.Contains(err.Error(), "takes writes") {
+	if err := a.host.Replace(a.ctx(), pausedServer{a.Server, a.hang()}, a.exchange(), a.host.IsEmpty, receive); err == nil || !strings.Contains(err.Error(), "is writable") {
 		t.Errorf("the data of a writer that misses a look are replaced: %v", err)
 	}
 

@@ -46,12 +46,12 @@ func TestWhatAReplicaLeavesOut(t *testing.T) {
 		{"STOP SLAVE; SET GLOBAL replicate_events_marked_for_skip = FILTER_ON_SLAVE", "marked_for_skip", "SET GLOBAL replicate_events_marked_for_skip = REPLICATE; START SLAVE", gap},
 		{stop + "SET GLOBAL sql_slave_skip_counter = 1", "sql_slave_skip_counter is 1", "SET GLOBAL sql_slave_skip_counter = 0" + start, gap},
 		{"STOP SLAVE; CHANGE MASTER TO IGNORE_DOMAIN_IDS = (7)", "ignore_domain_ids is 7", "CHANGE MASTER TO IGNORE_DOMAIN_IDS = (); START SLAVE", gap},
-		{"STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 60", "60 s late", "CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", breaks},
-		{"CHANGE MASTER 'other' TO MASTER_HOST = '127.0.0.1', MASTER_PORT = " + b.get("SELECT @@port") + "; START SLAVE 'other' SQL_THREAD", "also follows", "STOP SLAVE 'other'; RESET SLAVE 'other' ALL", breaks},
+		{"STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 60", "delayed by 60 s", "CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE", breaks},
+		{"CHANGE MASTER 'other' TO MASTER_HOST = '127.0.0.1', MASTER_PORT = " + b.get("SELECT @@port") + "; START SLAVE 'other' SQL_THREAD", "also replicates from", "STOP SLAVE 'other'; RESET SLAVE 'other' ALL", breaks},
 		{stop + "START SLAVE SQL_THREAD UNTIL MASTER_LOG_FILE = 'binlog.000009', MASTER_LOG_POS = 4", "UNTIL", "", mendable},
-		{"STOP SLAVE SQL_THREAD", "applier was stopped", "", database.Problem{Mendable: true}},
+		{"STOP SLAVE SQL_THREAD", "SQL thread was stopped", "", database.Problem{Mendable: true}},
 		{"SET GLOBAL slave_exec_mode = IDEMPOTENT, sync_binlog = 0", "IDEMPOTENT", "", mendable},
-		{"SET GLOBAL rpl_semi_sync_master_enabled = ON", "a replica of its own", "", mendable},
+		{"SET GLOBAL rpl_semi_sync_master_enabled = ON", "as only a primary should", "", mendable},
 	} {
 		life := b.look().Life
 		a.beat(0)
@@ -134,7 +134,7 @@ func TestWhatALogLeavesOut(t *testing.T) {
 
 	must(t, os.Mkdir(a.o.Data+"/binlog.~rec~", 0o700)) // the server needs that name for each new log
 	a.client("root").Exec("FLUSH BINARY LOGS")
-	isGap("switched its binary log off")
+	isGap("turned its binary log off")
 	if _, err := a.CommitHeartbeat(a.ctx(), database.Heartbeat{Number: 1}); !errors.Is(err, database.ErrNotLogged) {
 		t.Errorf("a heartbeat without a log: %v", err)
 	}

@@ -38,7 +38,7 @@ func TestExtraTransactions(t *testing.T) {
 		if strings.Contains(fmt.Sprintf("%v %+v", err, *extra), "administrator") || !strings.Contains(extra.Detail, "1 transaction, with changes in shop.orders;") {
 			t.Errorf("everybody reads: %v", err)
 		}
-		_, file, _ := strings.Cut(extra.Detail, "all of it is in ")
+		_, file, _ := strings.Cut(extra.Detail, "saved in full in ")
 		if all, err := os.ReadFile(file); !strings.Contains(string(all), "@2='administrator'") || strings.Contains(string(all), "@2='a'") {
 			t.Errorf("%v: %s", err, all)
 		}
@@ -80,7 +80,7 @@ func TestLogsThatAreGone(t *testing.T) {
 	orders.more(5)
 	must(t, b.Start(b.ctx(), database.Replica))
 	for range 2 {
-		if err := b.Follow(b.ctx(), a.peer, true); err == nil || !strings.Contains(err.Error(), "a new copy is needed") {
+		if err := b.Follow(b.ctx(), a.peer, true); err == nil || !strings.Contains(err.Error(), "rebuild the replica") {
 			t.Errorf("it follows without the logs: %v", err)
 		}
 	}
@@ -102,7 +102,7 @@ func TestOneOfTwoReplicas(t *testing.T) {
 
 	must(t, c.Follow(c.ctx(), a.peer, true))
 	a.await("two acknowledge", func() bool { return len(a.look().Answering) == 2 })
-	if found := text(a.look()); !strings.Contains(found, "2 replicas acknowledge commits") {
+	if found := text(a.look()); !strings.Contains(found, "2 semi-sync replicas acknowledge commits") {
 		t.Errorf("problems: %s", found)
 	}
 	ctx, cancel := context.WithTimeout(a.ctx(), time.Second)

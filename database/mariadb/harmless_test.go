@@ -41,7 +41,7 @@ func TestHarmlessTransactions(t *testing.T) {
 		n.do(statements...)
 		writer.beat(beat)
 		n.await("the applier stops", func() bool { return !n.look().Applying })
-		return n.problem("can't apply")
+		return n.problem("SQL thread failed")
 	}
 	life := b.look().Life
 	if p := stopsAt(b, a, 1, "ANALYZE TABLE shop.orders", "FLUSH BINARY LOGS", "OPTIMIZE TABLE shop.orders", "FLUSH PRIVILEGES"); !p.Breaks || !p.Mendable {
@@ -85,7 +85,7 @@ func TestHarmlessTransactions(t *testing.T) {
 	a.awaitSound()
 
 	stopsAt(a, b, 5, "ANALYZE TABLE shop.orders", "UPDATE shop.orders SET who = 'a'", "FLUSH PRIVILEGES")
-	if err := a.Mend(a.ctx()); !errors.Is(err, errHarmful) || a.problem("can't apply").Mendable {
+	if err := a.Mend(a.ctx()); !errors.Is(err, errHarmful) || a.problem("SQL thread failed").Mendable {
 		t.Errorf("mended after a write on the replica: %v", err)
 	}
 

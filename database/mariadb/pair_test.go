@@ -284,7 +284,7 @@ func (n *node) look() (state database.State) {
 	n.t.Helper()
 	n.await("it says how it stands", func() bool {
 		state = n.Look(n.ctx())
-		return state.Up && !strings.Contains(text(state), "no answer within")
+		return state.Up && !strings.Contains(text(state), "no response within")
 	})
 	return state
 }

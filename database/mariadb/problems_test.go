@@ -23,12 +23,12 @@ func TestProblems(t *testing.T) {
 	}{
 		{"SET GLOBAL rpl_semi_sync_master_timeout = 1000", "rpl_semi_sync_master_timeout is 1000 ms", "SET GLOBAL rpl_semi_sync_master_timeout = 31536000000", true},
 		{"SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_COMMIT", "wait_point is AFTER_COMMIT", "SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC", true},
-		{"SET GLOBAL rpl_semi_sync_master_wait_no_slave = OFF", "stop waiting when the replica leaves", "SET GLOBAL rpl_semi_sync_master_wait_no_slave = ON", true},
+		{"SET GLOBAL rpl_semi_sync_master_wait_no_slave = OFF", "asynchronous when the replica disconnects", "SET GLOBAL rpl_semi_sync_master_wait_no_slave = ON", true},
 		{"SET GLOBAL gtid_strict_mode = OFF", "gtid_strict_mode is OFF", "SET GLOBAL gtid_strict_mode = ON", true},
 		{"SET GLOBAL sync_binlog = 0", "sync_binlog is 0", "SET GLOBAL sync_binlog = 1", true},
 		{"SET GLOBAL innodb_flush_log_at_trx_commit = 2", "innodb_flush_log_at_trx_commit is 2", "SET GLOBAL innodb_flush_log_at_trx_commit = 1", true},
 		{"SET GLOBAL slave_exec_mode = IDEMPOTENT", "slave_exec_mode is IDEMPOTENT", "SET GLOBAL slave_exec_mode = STRICT", true},
-		{"SET GLOBAL binlog_expire_logs_seconds = 3600", "deleted after 1h0m0s", "SET GLOBAL binlog_expire_logs_seconds = 0", false},
+		{"SET GLOBAL binlog_expire_logs_seconds = 3600", "expire after 1h0m0s", "SET GLOBAL binlog_expire_logs_seconds = 0", false},
 		{"CREATE TABLE shop.old (id INT) ENGINE = MyISAM", "shop.old (MyISAM)", "ALTER TABLE shop.old ENGINE = InnoDB", false},
 		{"CREATE TABLE shop.aria (id INT) ENGINE = Aria", "shop.aria (Aria)", "ALTER TABLE shop.aria ENGINE = InnoDB", false},
 		{"GRANT SUPER ON *.* TO boss@'%'", "'boss'@'%'", "REVOKE SUPER ON *.* FROM boss@'%'", false},
@@ -48,7 +48,7 @@ func TestProblems(t *testing.T) {
 		}
 	}
 	a.do("CREATE EVENT shop.tick ON SCHEDULE EVERY 1 DAY DO SELECT 1", "ALTER EVENT shop.tick DISABLE ON SLAVE", "INSERT INTO solevip.event VALUES ('', ''), ('shop', 'tick')")
-	if found := text(a.surveyed()); !strings.Contains(found, "events don't run on this writer: `shop`.`tick` -> ALTER EVENT") {
+	if found := text(a.surveyed()); !strings.Contains(found, "events are disabled on the primary: `shop`.`tick` -> ALTER EVENT") {
 		t.Errorf("an event that doesn't run: %s", found)
 	}
 	b.do("STOP SLAVE", "SET GLOBAL replicate_ignore_db = 'shop'", "START SLAVE")
@@ -56,7 +56,7 @@ func TestProblems(t *testing.T) {
 		t.Errorf("a replica that leaves something out: %s", found)
 	}
 	b.do("SET GLOBAL rpl_semi_sync_master_enabled = ON")
-	if found := text(b.look()); !strings.Contains(found, "waits for a replica of its own") {
+	if found := text(b.look()); !strings.Contains(found, "as only a primary should") {
 		t.Errorf("a replica that waits: %s", found)
 	}
 }

@@ -35,7 +35,7 @@ func TestFailover(t *testing.T) {
 	if <-waiting == nil {
 		t.Fatal("a commit was acknowledged that the partner lacks")
 	}
-	fails(t, b.Open(b.ctx, false), "still follows")
+	fails(t, b.Open(b.ctx, false), "still replicating")
 	b.do("STOP REPLICA")
 	fails(t, b.Open(b.ctx, false), "hasn't applied")
 	if b.look().Life != life {
@@ -214,7 +214,7 @@ func TestSwitchover(t *testing.T) {
 		next.do("DELETE FROM shop.ticks")
 		next.pairWith(former)
 		next.await("the event runs here", func() bool { return next.get("SELECT COUNT(*) FROM shop.ticks WHERE server = @@server_uuid") != "0" })
-		fails(t, former.Reopen(former.ctx), "follows another")
+		fails(t, former.Reopen(former.ctx), "became a replica")
 	}
 }
 
@@ -321,7 +321,7 @@ func TestThirdReplica(t *testing.T) {
 	must(t, third.Follow(third.ctx, a.peer, false))
 	must(t, a.Pair(a.ctx, b.peer))
 	must(t, third.Follow(third.ctx, a.peer, true))
-	a.await("it is noticed", func() bool { return strings.Contains(fmt.Sprint(a.look().Problems), "several replicas") })
+	a.await("it is noticed", func() bool { return strings.Contains(fmt.Sprint(a.look().Problems), "several semi-sync replicas") })
 	brief, cancel := context.WithTimeout(a.ctx, time.Second)
 	defer cancel()
 	if a.Pair(brief, b.peer) == nil {

@@ -88,7 +88,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 		{a, "SET GLOBAL sync_binlog = 0", "sync_binlog", false, false, ""},
 		{a, "SET GLOBAL binlog_error_action = IGNORE_ERROR", "binlog_error_action", false, false, ""},
 		{b, "SET GLOBAL replica_exec_mode = IDEMPOTENT", "replica_exec_mode", true, true, ""},
-		{b, "STOP REPLICA SQL_THREAD", "applier", false, false, ""},
+		{b, "STOP REPLICA SQL_THREAD", "SQL thread was stopped", false, false, ""},
 		{b, stop + "START REPLICA SQL_THREAD UNTIL SQL_BEFORE_GTIDS = '" + position + "0'", "UNTIL", false, false, ""},
 		{b, "STOP REPLICA; CHANGE REPLICATION SOURCE TO SOURCE_USER = 'byhand', SOURCE_PASSWORD = 'x'" + start, "by hand", true, false, ""},
 		{b, stop + "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 60" + start, "SOURCE_DELAY", true, false, stop + "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0" + start},
@@ -145,7 +145,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 	b.await("it is passed", func() bool { return b.hasAllOf(a) })
 	must(t, b.Kill(b.ctx))
 	must(t, b.Start(b.ctx, database.Replica))
-	if p := b.problem("as by a filter"); !p.Gap {
+	if p := b.problem("by a replication filter"); !p.Gap {
 		t.Errorf("%+v", p)
 	}
 	b.gaps = gaps{}
@@ -158,7 +158,7 @@ func TestFaultsShowAtOnce(t *testing.T) {
 		t.Error("it is well")
 	}
 	b.await("it breaks the promise", func() bool { return b.look().Unsure == "" })
-	if p := b.problem("writer lacks"); !p.Breaks {
+	if p := b.problem("errant transactions"); !p.Breaks {
 		t.Errorf("%+v", p)
 	}
 
@@ -239,7 +239,7 @@ func TestStrangers(t *testing.T) {
 	t.Log("the partner takes its place back from a copy with its UUID")
 	must(t, a.replace(a.ctx, a.last, b.uuidText()))
 	b.await("it was displaced", func() bool { return !b.look().Connected })
-	if p := b.problem("copy of this server"); !p.Mendable || slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Breaks }) {
+	if p := b.problem("clone of this replica"); !p.Mendable || slices.ContainsFunc(b.look().Problems, func(p database.Problem) bool { return p.Breaks }) {
 		t.Errorf("%+v", b.look())
 	}
 	must(t, b.Mend(b.ctx))

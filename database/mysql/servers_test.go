@@ -229,7 +229,7 @@ func (n *node) look() (s database.State) {
 	n.t.Helper()
 	n.await("it answers", func() bool {
 		s = n.Look(n.ctx)
-		return s.Up && !strings.Contains(fmt.Sprint(s.Problems), "isn't known")
+		return s.Up && !strings.Contains(fmt.Sprint(s.Problems), "could not be read completely")
 	})
 	return s
 }
