@@ -66,7 +66,7 @@ func TestABlankAtTheEndOfAPasswordIsDoubted(t *testing.T) {
 	dir, text := machine(t)
 	for saved, want := range map[string]string{
 		"hunter2 \n":          "the password begins or ends with a blank; remove it, unless it is meant",
-		"hunter\u00a02\n":     "the password has a no-break space in it; type it anew, unless it is meant",
+		"hunter\u00a02\n":     "the password has a no-break space in it; retype it, unless that is intended",
 		"“hunter2”\n":         "the password stands in quotes, which are part of it; remove them, unless they are meant",
 		"hunter2 is a word\n": "",
 	} {

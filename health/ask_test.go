@@ -15,7 +15,7 @@ func (f probeFunc) Probe(ctx context.Context) error { return f(ctx) }
 
 // Each probe is replaced by one that takes its time and doesn't notice the limit, as in a system call.
 func TestWhatALateAnswerIsWorth(t *testing.T) {
-	const late = "no answer within 200ms"
+	const late = "no response within 200ms"
 	for _, row := range []struct {
 		name  string
 		probe Probe

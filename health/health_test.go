@@ -62,7 +62,7 @@ func TestACheckAsksAtOnceAndThenAtEveryInterval(t *testing.T) {
 func TestAnAnswerThatIsLateIsBad(t *testing.T) {
 	a := &answers{list: []error{nil}, takes: time.Hour}
 	told := play(t, a, Options{Name: "x", Interval: time.Second, Timeout: 1500 * time.Millisecond, Rise: 1, Fall: 1}, 3*time.Second)
-	if diff := cmp.Diff([]string{"1.5s bad no answer within 1.5s"}, told); diff != "" {
+	if diff := cmp.Diff([]string{"1.5s bad no response within 1.5s"}, told); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -48,7 +48,7 @@ func TestNeighbourAnswers(t *testing.T) {
 		{"ping nobody", Ping{Address: at("192.0.2.3")}, "192.0.2.3"},
 		{"ping without a way", Ping{Address: at("198.51.100.1")}, "ping 198.51.100.1"},
 		{"ARP", ARP{at("192.0.2.2"), "eth0"}, ""},
-		{"ARP of nobody", ARP{at("192.0.2.3"), "eth0"}, "192.0.2.3 doesn't answer on eth0"},
+		{"ARP of nobody", ARP{at("192.0.2.3"), "eth0"}, "192.0.2.3 is not responding to ARP on eth0"},
 		{"ARP on no interface", ARP{at("192.0.2.2"), "eth7"}, "interface eth7"},
 	} {
 		t.Run(r.name, func(t *testing.T) {

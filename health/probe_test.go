@@ -106,7 +106,7 @@ func TestCertificates(t *testing.T) {
 	want(t, TLS{Address: at, Name: "example.net", Roots: roots}, "certificate")
 	soon := func() time.Time { return s.Certificate().NotAfter.Add(-24 * time.Hour) }
 	want(t, TLS{Address: at, Name: "example.com", Roots: roots, Now: soon, ValidFor: 23 * time.Hour}, "")
-	want(t, TLS{Address: at, Name: "example.com", Roots: roots, Now: soon, ValidFor: 25 * time.Hour}, "ends on")
+	want(t, TLS{Address: at, Name: "example.com", Roots: roots, Now: soon, ValidFor: 25 * time.Hour}, "expires on")
 	late := func() time.Time { return s.Certificate().NotAfter.Add(time.Hour) }
 	want(t, TLS{Address: at, Name: "example.com", Roots: roots, Now: late}, "expired")
 }

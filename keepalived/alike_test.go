@@ -26,7 +26,7 @@ func TestNodesThatDiffer(t *testing.T) {
 		{"nopreempt beside MASTER has no effect", vi("A", "eth0", "1", "192.0.2.1", "state MASTER\npriority 101\nnopreempt"),
 			vi("A", "eth0", "1", "192.0.2.1", ""), "preempt: true", "", "ignores nopreempt beside state MASTER"},
 		{"and the other's has none at the lower priority", vi("A", "eth0", "1", "192.0.2.1", "state MASTER\npriority 100\nnopreempt"),
-			vi("A", "eth0", "1", "192.0.2.1", "priority 90\nnopreempt"), "preempt: true", "", "two.conf:1: changed: nopreempt: A: it has no effect"},
+			vi("A", "eth0", "1", "192.0.2.1", "priority 90\nnopreempt"), "preempt: true", "", "two.conf:1: changed: nopreempt: A: has no effect"},
 		{"but it counts at the higher", vi("A", "eth0", "1", "192.0.2.1", "state MASTER\npriority 90\nnopreempt"),
 			vi("A", "eth0", "1", "192.0.2.1", "priority 100\nnopreempt"), "", "preempt: true", ""},
 		{"a list without peers is multicast", vi("A", "eth0", "1", "192.0.2.1", "unicast_src_ip 192.0.2.8\nunicast_peer {\n}"),

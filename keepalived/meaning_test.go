@@ -85,7 +85,7 @@ func TestMeaning(t *testing.T) {
 		{"nb_get_retry of a TCP check", server("192.0.2.1", "TCP_CHECK {\nnb_get_retry 3\n}"), "fall: 2", "dropped: nb_get_retry"},
 		{"and of an HTTP check", server("192.0.2.1", "HTTP_GET {\nnb_get_retry 3\nurl {\npath /\n}\n}"), "fall: 4", "mapped: nb_get_retry"},
 		{"servers with a length", server("192.0.2.1/24", ""), `addresses: ["192.0.2.1:80"]`, ""},
-		{"a no-break space in a command", script("script \"/x a\u00a0b\""), `args: ["a\u00a0b"]`, "x.conf:2: changed: script: it has a no-break or other special space (U+00A0)"},
+		{"a no-break space in a command", script("script \"/x a\u00a0b\""), `args: ["a\u00a0b"]`, "x.conf:2: changed: script: the line has a no-break or other special space (U+00A0)"},
 		{"and before a keyword", vi("A", "eth0", "1", "192.0.2.1", "\u00a0priority 7"), "priority: {x: 7}", "may ignore the line"},
 		{"a character without a width", script("script /x\u200b"), "", "invisible character (U+200B)"},
 		{"typographic quotes", script("script \u201c/x a\u201d"), "", "typographic quote"},

@@ -20,7 +20,7 @@ func TestScriptsKeepTheirLimitsAndRoutesTheirTracking(t *testing.T) {
 		"a reader":                  {"global_defs {\nnotify_fifo /f\nnotify_fifo_script /x\n}\n" + instance(""), "reader:", "in the foreground"},
 		"a route with no_track":     {route("10.9.0.0/16 dev eth1 no_track"), "interface: eth1, optional: true}", "set as soon as it can be"},
 		"a route without a dev":     {route("10.9.0.0/16 via 10.0.0.1"), "via: 10.0.0.1, optional: true}", ""},
-		"a tracked route":           {route("10.9.0.0/16 dev eth1"), "interface: eth1}", "hands over when eth1 loses its carrier"},
+		"a tracked route":           {route("10.9.0.0/16 dev eth1"), "interface: eth1}", "fails over when eth1 loses its carrier"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			res, err := Import([]Source{{Path: "/x.conf"}}, memory(map[string]string{"/x.conf": x.conf}))

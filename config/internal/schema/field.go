@@ -29,7 +29,7 @@ type field struct {
 	low, high string // the range, or ""
 	required  bool
 	file      bool // the text is the path of a file
-	plain     bool // a text that may be written as a number, or as true or false
+	plain     bool // a text that may be written as a number
 	verbatim  bool
 	bare      bool
 }

@@ -125,25 +125,34 @@ func (d *decoder) prefix(n *yaml.Node, path string) (any, bool) {
 	return v, true
 }
 
+// booleans has the spellings of a boolean, in lower case. Ansible's templates write True, and YAML
+// 1.1 also has yes and on. The key's type decides whether such a word is a boolean or a text.
+var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
+
 func (d *decoder) boolean(n *yaml.Node, path string) (any, bool) {
-	switch n.Value {
-	case "true", "false":
-		if n.Tag != "!!bool" {
-			d.rep.Error(path, "is a text", "remove the quotes")
-		}
-		return n.Value == "true", true
+	word := strings.ToLower(n.Value)
+	v, known := booleans[word]
+	if !known {
+		d.rep.Error(path, fmt.Sprintf("%q is not true or false", n.Value), "write true or false")
+		return word == "y", word == "y" || word == "n"
 	}
-	d.rep.Error(path, fmt.Sprintf("%q is not true or false", n.Value), "write true or false")
-	meant := strings.ToLower(n.Value)
-	yes := slices.Contains([]string{"true", "yes", "on", "y"}, meant)
-	return yes, yes || slices.Contains([]string{"false", "no", "off", "n"}, meant)
+	if n.Style != 0 && n.Tag != "!!bool" {
+		d.rep.Error(path, "is a text", "remove the quotes")
+	}
+	return v, true
 }
 
 // text reads a string. Its messages do not repeat free text, which may be a misplaced secret.
 func (d *decoder) text(n *yaml.Node, f field, path string) (any, bool) {
 	item := strings.HasSuffix(path, "]")
+	on, isBoolean := booleans[strings.ToLower(n.Value)]
 	switch {
-	case n.Tag != "!!str" && !f.plain:
+	// A tool that reads YAML 1.1 turns the choices on and off into booleans.
+	case isBoolean && on && slices.Contains(f.words, "on"):
+		return "on", true
+	case isBoolean && !on && slices.Contains(f.words, "off"):
+		return "off", true
+	case n.Tag != "!!str" && n.Tag != "!!bool" && !f.plain:
 		hint := "put it in quotes"
 		if len(f.words) > 0 {
 			hint = "write one of: " + strings.Join(f.words, ", ")

@@ -9,7 +9,7 @@
 //	required:"true"         a mapping without this key is refused
 //	range:"1-255"           the least and the greatest value of a number or a duration
 //	oneof:"red green"       the allowed words
-//	plain:"true"            a text that may also be written as a number, or as true or false
+//	plain:"true"            a text that may also be written as a number
 //	verbatim:"true"         a mapping whose values stay as typed, even empty or on several lines
 //	file:"true"             a path, for the reference; a key that ends in _file needs no tag
 //	short:"path"            a bare value stands for a mapping with this one key

@@ -105,3 +105,37 @@ func TestNamesIgnoreMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestTheKeyDecidesWhetherAWordIsABoolean(t *testing.T) {
+	type lamp struct {
+		Lit bool `mapstructure:"lit"`
+	}
+	type room struct {
+		Open    bool              `mapstructure:"open"`
+		Heated  *bool             `mapstructure:"heated"`
+		Lamp    lamp              `mapstructure:"lamp" short:"lit"`
+		Fan     string            `mapstructure:"fan" oneof:"auto on off"`
+		Name    string            `mapstructure:"name"`
+		Guests  []string          `mapstructure:"guests"`
+		Options map[string]string `mapstructure:"options" entry:"OPTION" plain:"true"`
+	}
+	decode := func(text string) (room, []report.Entry) {
+		var rep report.Report
+		r, _ := Decode[room](&rep, []byte(text), Hints{})
+		return r, rep.Entries(report.Error)
+	}
+	for fan, words := range map[string]string{"on": "true True TRUE yes Yes YES yEs on On ON", "off": "false False FALSE no No NO off Off OFF"} {
+		for word := range strings.FieldsSeq(words) {
+			got, errs := decode(strings.ReplaceAll("{open: X, heated: X, lamp: X, fan: X, name: X, guests: [X], options: {X: X}}", "X", word))
+			on := fan == "on"
+			if want := (room{on, &on, lamp{on}, fan, word, []string{word}, map[string]string{word: word}}); len(errs) > 0 || !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: got %+v, want %+v; %v", word, got, want, errs)
+			}
+		}
+	}
+	for _, word := range []string{"y", "N", "1", "0", "maybe", `"True"`, "'no'", "!!str yes"} {
+		if _, errs := decode("open: " + word); len(errs) != 1 {
+			t.Errorf("%s: got %v, want one error", word, errs)
+		}
+	}
+}

@@ -8,16 +8,16 @@ cluster:
   nodes:
     db1: {address: 10.0.0.5}
     db2: {address: 10.0.0.6}
-    arb: {address: 10.0.0.7, role: arbiter}    # votes, never holds an address
+    arb: {address: 10.0.0.7, role: arbiter}    # votes, never holds a VIP
 
 ledger:
-  ttl: 3s                          # a silent holder is given this long
+  ttl: 3s                          # failover begins this long after the last lease renewal
 
-fencing:                           # how to cut each member's power
+fencing:                           # how to power off each member
   db1:
     levels:
       - - ipmi: {address: 10.1.0.5, username: fence, password_file: /etc/solevip/db1.pass}
-      - - webhook:                 # tried when the BMC doesn't answer
+      - - webhook:                 # tried when the BMC doesn't respond
             url: https://pdu.example.net/outlet/5/{action}
             headers_file: /etc/solevip/pdu.headers
             status: {url: "https://pdu.example.net/outlet/5", off: outlet.state = off}
@@ -27,7 +27,7 @@ fencing:                           # how to cut each member's power
 
 groups:
   mysql:
-    protection: fence              # no claim without proof that the former holder is off
+    protection: fence              # take over only once the previous holder is confirmed off
     priority: {db1: 200, db2: 100}
     instances:
       - {interface: eth0, vrid: 50, addresses: [10.0.0.100/24]}
