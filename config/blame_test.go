@@ -31,7 +31,7 @@ groups:
 	for _, x := range []struct{ name, file, right, wrong string }{
 		{"protection in capitals", plain, "protection: vrrp", "protection: VRRP"},
 		{"a protection that nobody knows", plain, "protection: vrrp", "protection: none"},
-		{"yes for true", plain, "preempt: true", "preempt: yes"},
+		{"y for true", plain, "preempt: true", "preempt: y"},
 		{"true as a text", plain, "preempt: true", `preempt: "true"`},
 		{"no truth at all", plain, "preempt: true", "preempt: perhaps"},
 		{"a duration without a unit", plain, "advert_interval: 1s", "advert_interval: 1"},
@@ -39,7 +39,7 @@ groups:
 		{"a ttl without a unit", leased, "ttl: 20s", "ttl: 20"},
 		{"a ttl that is none", leased, "ttl: 20s", "ttl: long"},
 		{"a role that is misspelt", leased, "role: arbiter", "role: arbitre"},
-		{"insecure in words", leased, "insecure: true", "insecure: yes"},
+		{"insecure in words", leased, "insecure: true", "insecure: y"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			if _, err := Parse("c.yaml", []byte(x.file), Options{}); err != nil {

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/config/internal/report"
+	"github.com/solevip/solevip/config/internal/schema"
 	"github.com/solevip/solevip/config/internal/validate"
 )
 
@@ -46,6 +48,8 @@ type Check struct {
 	// Weight 0 makes a bad check a fault. A positive weight is added to the priority while the
 	// check is good, and a negative one while it is bad. Weights need protection vrrp.
 	Weight int `mapstructure:"weight" default:"0" range:"-253-253"`
+	// Follows names the program that chooses the primary, for a script that passes only there.
+	Follows string `mapstructure:"follows" json:",omitempty" hint:"write follows: Sentinel"`
 }
 
 func (c Check) kinds() checkKinds {
@@ -145,7 +149,26 @@ func validateCheck(rep *report.Report, g *Group, c *Check, p string) {
 	if c.Reverse && !reversible {
 		rep.Error(p+".reverse", "only script, interface, process, ping, arp, and file without a weight, can be reversed", "remove it; of a file, write the opposite weight")
 	}
+	validateFollows(rep, c, p)
 	c.kinds().validate(rep, p)
+}
+
+var managerName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9 ._-]{0,31}$`)
+
+// validateFollows validates a script that checks for the primary of another program.
+func validateFollows(rep *report.Report, c *Check, p string) {
+	s, plain := c.Script, !c.Reverse && !c.HolderOnly && c.Weight == 0
+	switch {
+	case c.Follows == "" && plain && s != nil && strings.HasSuffix(s.Path, "/sentinel.sh") && len(s.Args) >= 2:
+		rep.Warn(p, "without follows, a healthy Redis replica is reported as a fault", "install this release's sentinel.sh, and add follows: Sentinel to the check")
+	case c.Follows == "":
+	case s == nil:
+		rep.Error(p+".follows", "is only for a script", "remove it: an http check recognises Patroni's replicas by itself")
+	case !managerName.MatchString(c.Follows) || schema.IsBoolean(c.Follows):
+		rep.Error(p+".follows", "is not the name of a program", "name the program that chooses the primary in up to 32 characters, such as follows: Sentinel")
+	case !plain:
+		rep.Error(p+".follows", "can't be combined with reverse, holder_only or weight", "remove those: the check must run on every member, and pass only on the primary")
+	}
 }
 
 // validateCheckNodes validates the keys that say where a check runs.

@@ -63,6 +63,9 @@ func (p HTTP) Probe(ctx context.Context) error {
 	}
 	defer res.Body.Close()
 	if !p.allows(res.StatusCode) {
+		if err := patroniRefusal(res); err != nil {
+			return err
+		}
 		return fmt.Errorf("HTTP status %d %s", res.StatusCode, http.StatusText(res.StatusCode)) // the server's own words may repeat the URL
 	}
 	return p.checkBody(res)

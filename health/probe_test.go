@@ -120,7 +120,7 @@ func TestFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "number")
 	p := File{path}
 	want(t, p, "") // not there
-	for text, wrong := range map[string]string{"0\n": "", " 7 \n": "says 7", "": "doesn't hold", "seven": "doesn't hold", "255": "doesn't hold", "-3": "says -3"} {
+	for text, wrong := range map[string]string{"0\n": "", " 7 \n": "contains 7", "": "doesn't contain", "seven": "doesn't contain", "255": "doesn't contain", "-3": "contains -3"} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,9 @@ type Script struct {
 	Args []string
 	Env  []string // beside [proc.Env]'s
 	User proc.User
+	// Follows names the program that chooses the primary, if the script checks for the primary.
+	// Exit status 10 then reports a healthy replica; see [Standing.Manager].
+	Follows string
 }
 
 func (s Script) Probe(ctx context.Context) error {
@@ -36,6 +39,8 @@ func (s Script) run(ctx context.Context) (int, error) {
 	switch {
 	case err != nil:
 		return 0, err
+	case res.Code == replicaExitStatus && s.Follows != "":
+		return res.Code, replica{s.Follows}
 	case res.Code != 0 && res.LastLine() != "":
 		return res.Code, no("%s: exit status %d: %s", s.Path, res.Code, res.LastLine())
 	case res.Code != 0:

@@ -25,6 +25,9 @@ type Standing struct {
 	Count  int    // how often the weight counts while the check is good; 1 for most
 	Why    string // the last bad answer; "" while good
 	Fatal  bool   // it is a fault, whatever the weight
+	// Manager is set while the check is bad only because the server is a healthy replica. It names
+	// the program that could promote the server, such as Patroni.
+	Manager string
 }
 
 // Fault reports whether the node must not hold the group because of this check. One that has found nothing out yet
@@ -58,6 +61,8 @@ type Tracker struct {
 	o   Options
 	now Standing
 	run int // answers in a row that speak against the state
+
+	failures int // answers in a row that are neither good nor a healthy replica's
 }
 
 // NewTracker is a tracker that has heard nothing.
@@ -84,11 +89,16 @@ func (t *Tracker) Answer(count int, err error) (Standing, bool) {
 			t.now.State, t.run = answer, 0
 		}
 	}
+	r, isReplica := errors.AsType[replica](err)
+	if t.failures++; err == nil || isReplica {
+		t.failures = 0
+	}
 	switch {
 	case t.now.State == Good:
-		t.now.Why = ""
+		t.now.Why, t.now.Manager = "", ""
+	case t.now.Manager != "" && t.failures < t.o.Fall: // a replica, too, may miss an answer
 	case err != nil:
-		t.now.Why = err.Error()
+		t.now.Why, t.now.Manager = err.Error(), r.manager
 	}
 	t.now.Fatal = t.now.State == Bad && errors.As(err, &fatal{})
 	return t.now, t.now != was
@@ -99,15 +109,18 @@ type Total struct {
 	Fault string // why the node must not hold the group; "" when it may
 	Wait  string // what hasn't been found out yet, of checks that could be a fault
 	Delta int    // to be added to the priority
+	// Manager is [Standing.Manager] if being a replica is the only fault.
+	Manager string
 }
 
-// Sum adds up standings. The first fault, in the order of the file, is the one that is told.
+// Sum adds up standings. The first fault, in the order of the file, is reported. Being a replica
+// comes last.
 func Sum(all []Standing) Total {
 	var t Total
 	for _, s := range all {
 		t.Delta += s.delta()
-		if s.Fault() && t.Fault == "" {
-			t.Fault = fmt.Sprintf("check %s: %s", s.Name, s.Why)
+		if s.Fault() && (t.Fault == "" || t.Manager != "") {
+			t.Fault, t.Manager = fmt.Sprintf("check %s: %s", s.Name, s.Why), s.Manager
 		}
 		if s.Weight == 0 && s.State == Unknown && t.Wait == "" {
 			t.Wait = fmt.Sprintf("check %s has no result yet", s.Name)

@@ -1,10 +1,10 @@
 # Imported from keepalived: testdata/state/a.conf
 # and testdata/state/b.conf
-# The same file goes to every node. See it with: solevip check -c FILE
+# The same file goes to every node. Check it with: solevip check -c FILE
 #
-# The groups are what they were: VRRP alone, and two nodes can hold an address at once. To raise one to fence,
-# so that this never happens, take the # from the lines below in which a key follows it at once, fill in what
-# they need, and remove the lines that they stand for. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
+# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
+# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
 cluster:
   #name: OWNED
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}
@@ -22,7 +22,7 @@ groups:
     protection: vrrp
     #protection: fence           # instead of the line above, and without preempt, preempt_delay and weights
     priority: {a: 255, b: 254}
-    #priority: {a: 254, b: 254}           # instead of the line above: where a ledger says whose the addresses are, nobody owns them
+    #priority: {a: 254, b: 254}           # instead of the line above: a protected group has no address owner (255)
     preempt: true
     start_delay: 20s
     instances:

@@ -1,9 +1,9 @@
 # Imported from keepalived: testdata/unicast/keepalived.conf
-# The same file goes to every node. See it with: solevip check -c FILE
+# The same file goes to every node. Check it with: solevip check -c FILE
 #
-# The groups are what they were: VRRP alone, and two nodes can hold an address at once. To raise one to fence,
-# so that this never happens, take the # from the lines below in which a key follows it at once, fill in what
-# they need, and remove the lines that they stand for. Certificates come from solevip cert init and solevip cert issue NODE.
+# As in keepalived, the groups use VRRP only, so two nodes can have a VIP at once. To prevent that with fencing,
+# uncomment the lines below that have no space after the #, fill in their values, and remove the lines that
+# they replace. Certificates come from solevip cert init and solevip cert issue NODE.
 cluster:
   #name: FRONT
   #tls: {ca: /etc/solevip/ca.crt, cert: "/etc/solevip/{node}.crt", key: "/etc/solevip/{node}.key"}

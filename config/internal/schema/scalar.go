@@ -129,6 +129,12 @@ func (d *decoder) prefix(n *yaml.Node, path string) (any, bool) {
 // 1.1 also has yes and on. The key's type decides whether such a word is a boolean or a text.
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
+// IsBoolean reports whether a word is a spelling of true or false.
+func IsBoolean(word string) bool {
+	_, is := booleans[strings.ToLower(word)]
+	return is
+}
+
 func (d *decoder) boolean(n *yaml.Node, path string) (any, bool) {
 	word := strings.ToLower(n.Value)
 	v, known := booleans[word]

@@ -120,6 +120,7 @@ groups:
       - tcp: {address: "127.0.0.1:3306"}
       - {name: standby, postgresql: {dsn_file: /etc/solevip/mysql.dsn, read_only: "on", query: SELECT true, expect: t}}
       - postgresql: {dsn_env: MYSQL_DSN}
+      - {name: primary, script: {path: /etc/solevip/sentinel.sh}, follows: Sentinel}
   nfs:
     protection: lease
     instances:

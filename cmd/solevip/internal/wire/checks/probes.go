@@ -22,7 +22,9 @@ import (
 func groupProbe(node, group string, c config.Check) (health.Probe, error) {
 	switch {
 	case c.Script != nil:
-		return scriptProbe(*c.Script, []string{"SOLEVIP_GROUP=" + group, "SOLEVIP_NODE=" + node})
+		p, err := scriptProbe(*c.Script, []string{"SOLEVIP_GROUP=" + group, "SOLEVIP_NODE=" + node})
+		p.Follows = c.Follows
+		return p, err
 	case c.TCP != nil:
 		return health.TCP{Address: c.TCP.Address}, nil
 	case c.HTTP != nil:
