@@ -125,7 +125,7 @@ func TestOnlyTheNamedMembersAskAndAnswer(t *testing.T) {
 		"in another node's name":       {asker: db1, heir: db2, as: "db3", want: `for node "db1", not for "db3"`},
 		"an unlisted node asks":        {asker: db3, heir: db2, as: "db3", want: `no other member "db3"`},
 		"another node answers":         {asker: db1, heir: db3, want: `for node "db3"`},
-		"another authority answers":    {asker: db1, heir: twin.node("db2"), want: "different authorities"},
+		"another authority answers":    {asker: db1, heir: twin.node("db2"), want: "different certificate authorities"},
 		"another authority asks":       {asker: trusting(twin.node("db1")), heir: db2, want: " "},
 		"another cluster's file asks":  {asker: db1, heir: db2, cluster: "shop", want: `belongs to cluster "orders"`},
 		"another cluster asks":         {asker: trusting(shop1), heir: trusting(db2), want: " "},

@@ -50,11 +50,11 @@ func TestComplete(t *testing.T) {
 			s.Nodes[0].Silent = true
 			judge(s, 0, api.StateNoFailover, verdict.Silent("db1"))
 			judge(s, 1, api.StateNoFailover, verdict.Silent("db1"))
-		}, []string{`node-silent [] by "": db1 is silent`}},
+		}, []string{`node-silent [] by "": db1 is not responding`}},
 		"a silent arbiter is not also a missing vote": {func(s *api.Status) {
 			s.Nodes[2].Silent = true
 			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.NoSpareVote, Node: "arb", What: "no spare vote", Remedy: "start it"})
-		}, []string{`node-silent [] by "": arb is silent`}},
+		}, []string{`node-silent [] by "": arb is not responding`}},
 		"a voter that is not reached is not also a missing vote": {func(s *api.Status) {
 			s.Problems = []api.Problem{{Code: problem.VoterUnreachable, Node: "arb", What: "arb is not reached"}}
 			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.NoSpareVote, Node: "db2", What: "no majority", Remedy: "see why"})
@@ -138,7 +138,7 @@ func TestAGroupGetsItsOwnProblemsAndTheClusters(t *testing.T) {
 	judge(&s, 0, api.StateDown, promoteFails("a", "db2", "the hook fails"))
 	judge(&s, 1, api.StateDown, promoteFails("b", "db2", "the hook fails"))
 	s.Problems = Complete(s)
-	const silent = `node-silent [] by "": arb is silent`
+	const silent = `node-silent [] by "": arb is not responding`
 	for group, want := range map[string][]string{"b": {`promote-failed [b] by "": the hook fails`, silent}, "c": {`other [c] by "": only c`, silent}} {
 		if diff := cmp.Diff(want, brief(For(s, group))); diff != "" {
 			t.Errorf("%s:\n%s", group, diff)

@@ -147,7 +147,7 @@ func TestAnActiveItemIsInvalidOnlyOnceItIsSeenStopped(t *testing.T) {
 	s := scripted(t, nil)
 	s.starts()
 	s.on("monitor", "exit 5")
-	s.finds(service.Running, service.Unknown, "may still run")
+	s.finds(service.Running, service.Unknown, "may still be running")
 	s.on("monitor", "[ $OCF_RESKEY_CRM_meta_interval = 0 ] && exit 7; exit 5")
 	s.finds(service.Running, service.Invalid, "not installed")
 	must(t, os.Remove(pathOf("own")))

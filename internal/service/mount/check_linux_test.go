@@ -52,7 +52,7 @@ func TestCheck(t *testing.T) {
 		{name: "a link to the system", path: "link", script: `ln -s /var/lib link`, refuses: true, what: "would hide"},
 		{name: "no device", device: "UUID=1234", what: "doesn't exist"},
 		{name: "a wrong type", kind: "xfs", what: "has ext4, not xfs"},
-		{name: "an empty disk", script: `wipefs -a $DEV`, what: "not a file system"},
+		{name: "an empty disk", script: `wipefs -a $DEV`, what: "no file system"},
 		{name: "swap", script: `mkswap $DEV`, what: "has swap"},
 		{name: "hidden files", script: `touch mnt/f`, what: "will hide"},
 		{name: "fstab by label", script: `printf '%s\n' 'LABEL=my\040disk /old ext4 nofail' >/etc/fstab`, what: "/etc/fstab mounts"},
