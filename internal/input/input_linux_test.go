@@ -32,7 +32,7 @@ func TestPipesAndDevices(t *testing.T) {
 		want           string
 	}{
 		{written, long, long, `"text" <nil>`},
-		{pipe(), short, long, "nobody writes to it"},
+		{pipe(), short, long, "no process writes to it"},
 		{silent, long, short, "its data did not end within 10ms"},
 		{"/dev/zero", long, long, "too large: the limit is 1 MiB"},
 	} {
