@@ -189,6 +189,8 @@ type Group struct {
 	ReasonParts Problem `json:"reason_parts,omitzero"`
 	// Verdict says whether it is up, and whether it would survive the failure of its holder.
 	Verdict Verdict `json:"verdict,omitzero"`
+	// Candidates has the forecast for each member, first choice first. An older daemon gives none.
+	Candidates []Candidate `json:"candidates,omitempty"`
 }
 
 // Same reports whether two views of a group are alike in all that people are notified of.
@@ -320,6 +322,8 @@ type SwitchoverAnswer struct {
 	Evidence string `json:"evidence,omitempty"`
 	// Unclean says what failed when From stopped the group; "" if nothing did.
 	Unclean string `json:"unclean,omitempty"`
+	// Warning is set by a dry run: why To may fail to serve the group, although it would be tried.
+	Warning Problem `json:"warning,omitzero"`
 }
 
 // ConfirmRequest is an operator's word that a node is dead.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,8 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
-	"github.com/solevip/solevip/cmd/solevip/internal/outage"
+	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/outage"
 )
 
 // proofTime is how long a command waits for the proof that a database's partner is complete, as a
@@ -37,11 +39,26 @@ func (f *client) foresee(ctx context.Context, change outage.Change) (api.Status,
 	}
 }
 
-// goingDown are the groups that a change would leave without a holder. If the daemon doesn't answer,
+// goingDown are the groups that a change may leave without a holder. If the daemon doesn't answer,
 // the request that follows reports that.
 func (f *client) goingDown(ctx context.Context, change outage.Change) []outage.Move {
 	_, moves, _ := f.foresee(ctx, change)
-	return slices.DeleteFunc(moves, func(m outage.Move) bool { return !m.Down })
+	return slices.DeleteFunc(moves, func(m outage.Move) bool { return !m.Warns() })
+}
+
+// membership returns the members of each group in a configuration.
+func membership(conf config.Config) *outage.File {
+	file := outage.NewFile()
+	for _, g := range conf.Groups {
+		var vips []netip.Addr
+		for _, in := range g.Instances {
+			for _, a := range in.All() {
+				vips = append(vips, a.Prefix.Addr())
+			}
+		}
+		file.Add(g.Name, g.Members, vips...)
+	}
+	return file
 }
 
 func addYesFlag(c *cobra.Command) *bool {
@@ -69,20 +86,33 @@ func (f *client) confirmOutage(c *cobra.Command, down []outage.Move, yes bool) e
 
 // warnOfOutage writes a line for each reason why groups go down.
 func warnOfOutage(w io.Writer, down []outage.Move) {
-	var reasons []string
-	byReason := map[string][]outage.Move{}
+	type cause struct{ why, to, doubt string }
+	var causes []cause
+	byCause := map[cause][]outage.Move{}
 	for _, m := range down {
 		if m.Waits {
 			fmt.Fprintf(w, "solevip: warning: %s stays on %s until the synchronous standby is ready: %s\n", m.Group.Name, m.Group.Holder, m.Why)
 			continue
 		}
-		if byReason[m.Why] == nil {
-			reasons = append(reasons, m.Why)
+		c := cause{m.Why, m.To, m.Doubt.What}
+		if byCause[c] == nil {
+			causes = append(causes, c)
 		}
-		byReason[m.Why] = append(byReason[m.Why], m)
+		byCause[c] = append(byCause[c], m)
 	}
-	for _, why := range reasons {
-		fmt.Fprintf(w, "solevip: warning: no node would hold %s, so the VIP would go down: %s\n", groupNames(byReason[why]), why)
+	for _, c := range causes {
+		if names := groupNames(byCause[c]); c.doubt != "" {
+			warnOfDoubt(w, names, c.to, c.doubt)
+		} else {
+			fmt.Fprintf(w, "solevip: warning: no node would hold %s, so the VIP would go down: %s\n", names, c.why)
+		}
+	}
+}
+
+// warnOfDoubt writes why a member may fail to serve the groups that move to it. why may be "".
+func warnOfDoubt(w io.Writer, groups, to, why string) {
+	if why != "" {
+		fmt.Fprintf(w, "solevip: warning: %s may fail to take over %s, so the VIP may go down: %s\n", to, groups, why)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
-	"github.com/solevip/solevip/cmd/solevip/internal/outage"
 	"github.com/solevip/solevip/config"
+	"github.com/solevip/solevip/internal/outage"
 )
 
 const reloadUsage = `reload makes the daemon read its configuration again, and switch to an upgraded binary. The VIPs
@@ -73,5 +73,5 @@ func (f *client) goingDownByReload(ctx context.Context) []outage.Move {
 	if err != nil {
 		return nil
 	}
-	return f.goingDown(ctx, outage.Change{Node: s.Node, File: outage.FileOf(conf)})
+	return f.goingDown(ctx, outage.Change{Node: s.Node, File: membership(conf)})
 }

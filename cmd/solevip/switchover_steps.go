@@ -19,11 +19,11 @@ import (
 
 // followServices prepares this command for the move of a group's services, if it has some. It ignores
 // errors, because the switchover reports them itself.
-func (f *client) followServices(c *cobra.Command, group string) (finish func()) {
-	if s, _ := f.api().Status(c.Context()); len(groupIn(s, group).Services) > 0 {
+func (f *client) followServices(c *cobra.Command, g api.Group) (finish func()) {
+	if len(g.Services) > 0 {
 		f.outliveShell()
 		if !f.json() {
-			return printSteps(c.Context(), f.api(), c.ErrOrStderr(), groupIn(s, group))
+			return printSteps(c.Context(), f.api(), c.ErrOrStderr(), g)
 		}
 	}
 	return func() {}

@@ -60,6 +60,23 @@ func MayNotOpen(group, node string, refusal error) Cause {
 	return Cause{Problem: p}
 }
 
+// Asynchronous is the cause for a replica that is not the synchronous standby, which may be "".
+func Asynchronous(group, node, standby string) Cause {
+	p := problem.Problem{
+		Code: problem.MayLackWrites, Group: group, Node: node, What: node + " is not the synchronous standby",
+		Remedy: "to see the state of each server", Command: problem.Solevip("db", "status", group),
+	}
+	if standby != "" {
+		p.Remedy, p.Command = "only the synchronous standby can be promoted", problem.Solevip("switchover", group, "--to", standby)
+	}
+	return Cause{Problem: p}
+}
+
+// Sealed is the problem of a ledger that gives no group to another node.
+func Sealed() problem.Problem {
+	return problem.Problem{Code: problem.LedgerSealed, What: "the ledger is sealed for a migration, so no node takes over"}
+}
+
 func noQuorum(self string) Cause {
 	return Cause{Problem: problem.Problem{
 		Code: problem.NoQuorum, Node: self, What: self + " has no quorum",

@@ -46,7 +46,7 @@ func (c *Cluster) whyDown(g *Group) Cause {
 // candidates returns the first member that could hold a group now, or else what is in each one's way.
 func (c *Cluster) candidates(g *Group) (able string, obstacles []obstacle) {
 	for _, m := range g.Members {
-		o := c.againstHolding(g, m)
+		o := c.Nodes[m.Name].againstHolding(g, m)
 		if m.Name == g.Suspect && o.stage != stagePresence && o.stage != stageFailure {
 			o = againstSuspect(g, m)
 		}

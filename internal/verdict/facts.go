@@ -2,8 +2,8 @@
 // its holder.
 //
 // It is pure, and its facts come from the ledger, so every node that reaches the ledger gives the same
-// answer. "Ready" needs a positive fact for each thing that a take-over needs. The verdict is for
-// people: no rule reads it.
+// answer. "Ready" needs a positive fact for each thing that a take-over needs. The same conditions
+// give the [Forecast] for each member, which commands, tables and warnings read. No safety rule does.
 package verdict
 
 import "github.com/solevip/solevip/internal/problem"
@@ -55,6 +55,7 @@ type Group struct {
 	Deaf    bool     // and this node does not hear its adverts
 	Fence   bool     // a take-over needs proof that the holder is off
 	Watched bool     // the holder's armed watchdog is such proof
+	Readers bool     // it is the read-only VIP of a database
 	Members []Member // first choice first
 
 	Holder, Suspect, Next string
@@ -89,6 +90,14 @@ type Member struct {
 	Contest   problem.Problem // its report that another machine has an address of the group
 	// FitOnceAlone says that it is unfit only while the holder lives, as a writer is for its readers' addresses.
 	FitOnceAlone bool
+	// Asynchronous says that another member is the synchronous standby.
+	Asynchronous bool
+	// Resting says that it is unfit because it pauses after the failed start in Failure.
+	Resting bool
+	// HandoverData takes the place of Data in a planned move, which waits until the member has
+	// replayed everything. Synchronous says that the primary keeps the group while that lasts.
+	HandoverData Cause
+	Synchronous  bool
 }
 
 // Cause is a problem, and whether it can be expected to end by itself.

@@ -12,7 +12,8 @@ import (
 type stage int
 
 const (
-	stagePresence stage = iota + 1
+	stageReplica stage = iota + 1 // no fault, so any other member's obstacle comes first
+	stagePresence
 	stageOperator
 	stageData
 	stageFitness
@@ -30,9 +31,9 @@ type obstacle struct {
 	failure problem.Failure
 }
 
-// againstHolding is why a member could not hold a group that was free.
-func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
-	n := c.Nodes[m.Name]
+// againstHolding is why a member could not hold a group that was free. Every forecast is built on
+// this one list of conditions.
+func (n Node) againstHolding(g *Group, m Member) obstacle {
 	switch unfit := n.Unfit[g.Name]; {
 	case n.Presence == IsFenced:
 		return obstacle{stage: stagePresence, Cause: Cause{Problem: Fenced(m.Name, n.FencedFor)}}
@@ -50,10 +51,14 @@ func (c *Cluster) againstHolding(g *Group, m Member) obstacle {
 		return obstacle{stage: stageOperator, Cause: otherFile(m.Name)}
 	case !m.NoHeir.IsZero():
 		return obstacle{stage: stageOperator, Cause: Cause{Problem: m.NoHeir}}
+	case m.Asynchronous:
+		return obstacle{stage: stageReplica, Cause: Asynchronous(g.Name, m.Name, "")}
 	case !m.Data.IsZero():
 		return obstacle{stage: stageData, Cause: m.Data}
 	case !m.Service.IsZero():
 		return obstacle{stage: stageFitness, Cause: m.Service}
+	case m.Resting: // one cause, and the failure has the remedy
+		return failed(g, m)
 	case unfit != "" && !m.FitOnceAlone:
 		return obstacle{stage: stageFitness, unfit: unfit, Cause: Cause{Problem: unfitFor(g.Name, unfit, m.Name)}}
 	case !m.Failure.IsZero():
@@ -69,7 +74,7 @@ func failed(g *Group, m Member) obstacle {
 
 // againstTakeOver is why a member would not get a group if its holder crashed now.
 func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
-	if o := c.againstHolding(g, m); !o.IsZero() || g.VRRP {
+	if o := c.Nodes[m.Name].againstHolding(g, m); !o.IsZero() || g.VRRP {
 		return o
 	}
 	if o := c.againstClaiming(g, m); !o.IsZero() {

@@ -71,7 +71,7 @@ func (c *Cluster) ofVRRP(g *Group) api.Verdict {
 	self := slices.IndexFunc(g.Members, func(m Member) bool { return m.Name == c.Self })
 	var own obstacle
 	if self >= 0 {
-		own = c.againstHolding(g, g.Members[self])
+		own = c.Nodes[c.Self].againstHolding(g, g.Members[self])
 	}
 	switch {
 	case !g.Held && g.Services.Step != "":

@@ -23,7 +23,6 @@ var cmdArea = area{
 		parts + "journal":                  {why: leaf},
 		parts + "keyrules":                 {may: []string{"config"}, why: part},
 		parts + "lineage":                  {may: []string{"arbiter", "arbiter/etcd", "config", "durable", "raftnode"}, why: part},
-		parts + "outage":                   {may: []string{"api", "config"}, why: part},
 		parts + "perm":                     {may: []string{parts + "app", "config", "proc"}, why: part},
 		parts + "reload":                   {may: []string{"api", "arbiter", parts + "app", parts + "hint", parts + "keyrules", parts + "perm", "config", "daemon", "hook", "internal/service", "proc"}, why: part},
 		parts + "scaffold":                 {may: []string{"cert", parts + "app", parts + "cli", parts + "hint", parts + "perm", parts + "wire/certs", parts + "wire/fencing", "config", "internal/dbkind"}, why: part},

@@ -32,7 +32,7 @@ var daemonArea = area{
 			why: "it works the fence devices, and asks others whether it may",
 		},
 		"daemon/internal/fitness": {
-			may: []string{"arbiter", "daemon/internal/snapshot", "health", "internal/proof", "vrrp"},
+			may: []string{"arbiter", "daemon/internal/snapshot", "health", "internal/proof", "internal/verdict", "vrrp"},
 			why: "it computes from a snapshot, and has no effects",
 		},
 		"daemon/internal/history": {
@@ -54,7 +54,7 @@ var daemonArea = area{
 		},
 		"daemon/internal/mailbox": {why: leaf},
 		"daemon/internal/operator": {
-			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof", "internal/service"},
+			may: []string{"api", "arbiter", "claim", "daemon/internal/fencer", "daemon/internal/fitness", "daemon/internal/history", "daemon/internal/ledger", "daemon/internal/mailbox", "daemon/internal/rundir", "daemon/internal/snapshot", "daemon/internal/status", "daemon/internal/sysclock", "database", "fence", "internal/private", "internal/proof", "internal/service", "internal/verdict"},
 			why: "it sees the loop's state only as snapshots",
 		},
 		"daemon/internal/runner": {

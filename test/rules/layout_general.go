@@ -14,6 +14,7 @@ var generalArea = area{
 		"signals":  {why: "whatever it imported would be initialised before it, and it must be among the first"},
 
 		"internal/problem":   {why: "every part may import it, so it imports none"},
+		"internal/outage":    {may: []string{"api", "internal/verdict"}, why: "it is pure: what a command would do to the groups in a status"},
 		"internal/tasks":     {may: []string{"api", "internal/verdict"}, why: "it is pure: one list of problems from a status"},
 		"internal/hold":      {why: "it is pure: when answers to clients are held back"},
 		"internal/batch":     {why: leaf},

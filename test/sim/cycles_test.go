@@ -233,7 +233,7 @@ func refusesOn(w *World) {
 	if w.awaits("the writer is off", func() bool { return !writer.powered }) {
 		writer.bmc.mood = bmcRefuses
 		w.runTo(w.now + recovery)
-		w.allSay("if it is off, switch it on", w.anyone(writer).n)
+		w.allSay("if the node is off, power it on", w.anyone(writer).n)
 		writer.bmc.heal()
 		w.comesBack(1)
 	}

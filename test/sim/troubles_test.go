@@ -157,7 +157,11 @@ const noticed = 85 * time.Second
 func lastingTroubles(w *World) {
 	w.storm()
 	w.runTo(w.plan.Storm + recovery) // the operators go home
-	var some []string
+	w.endure(w.someTroubles()...)
+}
+
+// someTroubles chooses up to three troubles.
+func (w *World) someTroubles() (some []string) {
 	for range w.plan.Seed % 4 {
 		from := troubles
 		if w.plan.hasServices() && w.chance(70) {
@@ -165,20 +169,31 @@ func lastingTroubles(w *World) {
 		}
 		some = append(some, oneOf(w, slices.Sorted(maps.Keys(from))...))
 	}
-	w.endure(some...)
+	return some
 }
 
 // lasting is one trouble in a calm world.
 func lasting(trouble string) func(*World) {
 	return func(w *World) {
-		w.calm = true
-		w.runTo(15 * time.Second)
+		w.startCalm()
 		w.endure(trouble)
 	}
 }
 
+// startCalm starts the cluster without any fault.
+func (w *World) startCalm() {
+	w.calm = true
+	w.runTo(15 * time.Second)
+}
+
 // endure lets troubles happen and last, and then judges the verdicts.
 func (w *World) endure(some ...string) {
+	w.suffer(some...)
+	w.judgeVerdicts()
+}
+
+// suffer lets troubles happen, and last until every node has noticed them.
+func (w *World) suffer(some ...string) {
 	w.plan.StaysOff = true
 	for _, trouble := range some {
 		n, group := w.members()[w.rng.IntN(w.plan.Members)], w.groups[w.rng.IntN(len(w.groups))]
@@ -192,7 +207,6 @@ func (w *World) endure(some ...string) {
 		w.runCounting(w.between(time.Second, 15*time.Second))
 	}
 	w.runCounting(noticed)
-	w.judgeVerdicts()
 }
 
 // runCounting lets time pass, in which a fence may cost the ledger a voter.

@@ -70,6 +70,9 @@ func (w *World) judgeVerdicts() {
 		w.runTo(w.now + newsTime)
 		said = w.statuses()
 	}
+	for _, s := range said {
+		w.checkCandidates(s)
+	}
 	for _, group := range w.groups {
 		w.judgeNow(group, said)
 	}
@@ -179,8 +182,8 @@ func (w *World) servedOn(group string) *Node {
 // takeOverTime is granted for a take-over that needs no second attempt of a member.
 const takeOverTime = 40 * time.Second
 
-// survivesCrash crashes a group's holder, and reports whether another node takes over.
-func (w *World) survivesCrash(group string) bool {
+// clearHiddenFaults repairs the faults of a group that have not shown yet.
+func (w *World) clearHiddenFaults(group string) {
 	for _, n := range w.members() {
 		if p := n.process; p != nil && !p.failedToPromote[group] {
 			n.promotesFail = false // no status can know of a hook that never ran
@@ -191,6 +194,11 @@ func (w *World) survivesCrash(group string) bool {
 			}
 		}
 	}
+}
+
+// survivesCrash crashes a group's holder, and reports whether another node takes over.
+func (w *World) survivesCrash(group string) bool {
+	w.clearHiddenFaults(group)
 	holder := w.servedOn(group)
 	w.plan.StaysOff = true
 	holder.halt("the holder crashes, to test the verdict")

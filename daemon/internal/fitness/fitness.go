@@ -2,7 +2,7 @@
 // did db2 not take over?". If db2 was fit, the answer is in claim/rule.go.
 //
 // [Assess] judges the local node. The daemon withdraws an unfit node from the group, and sends the
-// reason to the other nodes with its beats. [Obstacle] and [ForMove] judge any node by those beats.
+// reason to the other nodes with its beats. Package verdict makes the forecast from them.
 // The package runs no checks and keeps no state.
 package fitness
 
@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/health"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/verdict"
 	"github.com/solevip/solevip/vrrp"
 )
 
@@ -128,19 +129,14 @@ func FailsReaders(s snapshot.Server, maxLag time.Duration) bool {
 	return !r.Serves && (!r.Up || !r.Connected || maxLag > 0 && (!r.Applying || r.Lag > maxLag))
 }
 
-// Obstacle returns why any node would not take a group over, whatever its data, or "".
+// Obstacle is [verdict.Node.Ineligible] for a node's entry in the ledger, or "".
 func Obstacle(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
-	switch unfit := cl.Record.Nodes[node].WhyUnfit(g.Name); {
-	case cl.Record.Sealed():
-		return "the ledger is sealed, so no node takes over"
-	case Standby(cl.Record, node) != "":
-		return Standby(cl.Record, node)
-	case unfit != "":
-		return node + ": " + unfit
-	case cl.Record.Nodes[node].Barred:
-		return fmt.Sprintf("%s was fenced, and can't take over until you run: solevip fence unfence %[1]s", node)
+	if cl.Record.Sealed() {
+		return verdict.Sealed().What
 	}
-	return ""
+	n := cl.Record.Nodes[node]
+	facts := verdict.Node{Standby: n.Standby, Barred: n.Barred, Unfit: map[string]string{g.Name: n.WhyUnfit(g.Name)}}
+	return facts.Ineligible(node, g.Name).What
 }
 
 // Successors names the other members that would take a group if the local node gave it up.
@@ -152,24 +148,6 @@ func Successors(cl *snapshot.Cluster, g *snapshot.Group) (names []string) {
 		}
 	}
 	return names
-}
-
-// ForMove returns why a node can't be the target of a switchover, as far as the local node knows,
-// or "".
-func ForMove(cl *snapshot.Cluster, g *snapshot.Group, node string) string {
-	if why := Standby(cl.Record, node); why != "" {
-		return why
-	}
-	if cl.Record.Nodes[node].Barred {
-		return node + " was fenced, and can't take over until you run: solevip fence unfence " + node
-	}
-	if verdict := DataForMove(cl, g, node); !verdict.Whole() {
-		return verdict.Why
-	}
-	if node == cl.Self {
-		return g.Unfit.What
-	}
-	return cl.Record.Nodes[node].WhyUnfit(g.Name)
 }
 
 // DataForMove is the verdict on a node's data for a planned move.

@@ -19,7 +19,7 @@ func TestAssess(t *testing.T) {
 	cut := func(state vrrp.State, tolerated time.Duration) []snapshot.Router {
 		return []snapshot.Router{{VRID: 7, State: state, LinkErr: errors.New("gone"), DownInterval: tolerated}}
 	}
-	const noLink = "virtual router 7 can neither send adverts nor hear them: gone"
+	const noLink = "virtual router 7 can't send or receive VRRP adverts: gone"
 	for _, tt := range []struct {
 		name          string
 		facts         Facts
@@ -35,10 +35,10 @@ func TestAssess(t *testing.T) {
 		{"a backup has lost its link", Facts{Routers: cut(vrrp.Waiting, time.Second)}, "", noLink, problem.NodeUnfit},
 		{"an active router has just lost it", Facts{Routers: cut(vrrp.Active, time.Second)}, "", "", ""},
 		{"and it does not come back", Facts{Routers: cut(vrrp.Active, 0)}, "", noLink, problem.NodeUnfit},
-		{"a standby comes before a check", Facts{Checks: bad}, "ann", "db1 is on standby (ann)", problem.NodeOnStandby},
-		{"a hook hangs", Facts{StuckHook: "sh"}, "ann", "killed sh of a hook hangs in the kernel", problem.ReasonHookHangs},
-		{"the next file drops it", Facts{Dropped: true, Checks: bad}, "", "the new file does not give it to db1", problem.ReasonNotAMember},
-		{"the file never had it", Facts{Leftover: true, Dropped: true}, "", "the file does not give it to db1", problem.ReasonNotAMember},
+		{"a standby comes before a check", Facts{Checks: bad}, "ann", "db1 is out of service (ann)", problem.NodeOnStandby},
+		{"a hook hangs", Facts{StuckHook: "sh"}, "ann", "sh of a hook was killed, but hangs in the kernel", problem.ReasonHookHangs},
+		{"the next file drops it", Facts{Dropped: true, Checks: bad}, "", "db1 is not a member of the group in the new configuration", problem.ReasonNotAMember},
+		{"the file never had it", Facts{Leftover: true, Dropped: true}, "", "db1 is not a member of the group in the configuration", problem.ReasonNotAMember},
 	} {
 		cl := snapshottest.New(arbiter.Group{}).Cluster
 		cl.Record.Nodes["db1"] = arbiter.Node{Standby: tt.standby}
@@ -55,13 +55,13 @@ func TestReadersGoToThePartner(t *testing.T) {
 		standby string // of the partner
 		want    map[string]string
 	}{
-		"nobody said": {want: map[string]string{"db1": "nobody said yet which node has the data of orders", "db2": "nobody said yet which node has the data of orders"}},
-		"paired":      {data: arbiter.Data{Writer: "db1", Partner: "db2"}, want: map[string]string{"db1": "db2 serves the readers of orders", "db2": ""}},
-		"alone":       {data: arbiter.Data{Writer: "db1"}, want: map[string]string{"db1": "", "db2": "db1 serves the readers of orders"}},
-		"its partner is on standby": {data: arbiter.Data{Writer: "db1", Partner: "db2"}, standby: "ann: new disks",
-			want: map[string]string{"db1": "", "db2": "db1 serves the readers of orders"}},
+		"nobody said": {want: map[string]string{"db1": "no primary has been chosen for orders yet", "db2": "no primary has been chosen for orders yet"}},
+		"paired":      {data: arbiter.Data{Writer: "db1", Partner: "db2"}, want: map[string]string{"db1": "db2 serves the read-only clients of orders", "db2": ""}},
+		"alone":       {data: arbiter.Data{Writer: "db1"}, want: map[string]string{"db1": "", "db2": "db1 serves the read-only clients of orders"}},
+		"its partner is out of service": {data: arbiter.Data{Writer: "db1", Partner: "db2"}, standby: "ann: new disks",
+			want: map[string]string{"db1": "", "db2": "db1 serves the read-only clients of orders"}},
 		"its partner is silent": {data: arbiter.Data{Writer: "db1", Partner: "db2"}, silent: true,
-			want: map[string]string{"db1": "", "db2": "db1 serves the readers of orders"}},
+			want: map[string]string{"db1": "", "db2": "db1 serves the read-only clients of orders"}},
 	} {
 		for node, want := range row.want {
 			record := arbiter.Record{Index: 1, Groups: map[string]arbiter.Group{"orders": {Data: row.data}}, Nodes: map[string]arbiter.Node{"db2": {Boot: arbiter.Boot{Node: "db2"}, Standby: row.standby}}}

@@ -17,6 +17,7 @@ import (
 	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/verdict"
 )
 
 // Moves serves the requests that move groups between healthy nodes.
@@ -41,7 +42,7 @@ func (q *Moves) Switchover(ctx context.Context, req api.SwitchoverRequest) (api.
 		err = q.rehearse(ctx, req.Group, p)
 	}
 	if req.DryRun {
-		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch}, err
+		return api.SwitchoverAnswer{Group: req.Group, From: p.from.Holder.Node, To: p.to, Epoch: p.from.Epoch, Warning: p.warning}, err
 	}
 	if a, contested, err := q.claimContested(ctx, req); contested || err != nil {
 		return a, err
@@ -92,39 +93,70 @@ type move struct {
 	limit time.Duration
 	// unproved says that it is refused for want of a proof that may yet come.
 	unproved bool
-	writer   proof.Side // the holder's database server, when the move was planned
-	services bool       // the group has some
+	writer   proof.Side  // the holder's database server, when the move was planned
+	services bool        // the group has some
+	warning  api.Problem // an obstacle that does not refuse the move
 }
 
 // planMove checks a request, and chooses its target.
-func planMove(cl *snapshot.Cluster, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
+func planMove(snap *snapshot.Snapshot, g *snapshot.Group, req api.SwitchoverRequest) (move, error) {
+	cl := snap.Cluster
 	if g.Config.Protection != arbiter.ProtectVRRP {
 		in := cl.Record.Groups[g.LedgerName]
 		if err := refuseIfCutOff(cl, in.Holder.Node, req.To); err != nil {
 			return move{from: in}, err
 		}
 	}
-	from, to, err := chooseTarget(cl, g, req.To)
-	unproved := err == nil && fitness.DataForMove(cl, g, to).Level == proof.Unproved
-	if why := fitness.ForMove(cl, g, to); err == nil && why != "" && !req.Force && to != from.Holder.Node {
-		refusal := &api.Error{
-			What: fmt.Sprintf("%s can't take over %s: %s", to, g.Name, why),
-			Hint: "fix that first, or add --force: if the target still can't take over, another node does",
-		}
-		if err = refusal; unproved {
-			refusal.Hint = askAgain(g.Name)
-		}
+	forecast := status.Forecast(snap, g)
+	from, to, err := chooseTarget(cl, g, forecast, req.To)
+	m := move{
+		from: from, to: to, limit: switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime,
+		writer: fitness.Proof(cl, g).Side(from.Holder.Node), services: len(g.Config.Services) > 0,
+	}
+	if err != nil || to == from.Holder.Node {
+		return m, err
 	}
 	// The holder would stop the services, and no member would start them. So --force does not apply.
-	if why := status.StartBlocked(cl, g); !why.IsZero() && to != "" && to != from.Holder.Node {
-		err, unproved = &api.Error{What: fmt.Sprintf("%s can't move: %s", g.Name, why.What), Hint: why.Advice()}, why.Passing
+	if why := status.StartBlocked(cl, g); !why.IsZero() {
+		m.unproved = why.Passing
+		return m, &api.Error{What: fmt.Sprintf("%s can't move: %s", g.Name, why.What), Hint: why.Advice()}
 	}
-	return move{from, to, switchoverTime + g.Config.PromoteTime + g.Config.HandOverTime, unproved, fitness.Proof(cl, g).Side(from.Holder.Node), len(g.Config.Services) > 0}, err
+	if why := forecast[to].Refusal; !why.IsZero() && !req.Force {
+		m.unproved = why.Passing
+		return m, refusedTarget(g.Name, to, why)
+	}
+	m.warning = forecast[to].HandoverObstacle
+	return m, nil
+}
+
+// refusedTarget is the error of a switchover to a member that the forecast rules out.
+func refusedTarget(group, to string, why verdict.Cause) error {
+	hint := why.Advice()
+	switch {
+	case why.Passing:
+		hint = askAgain(group)
+	case why.Code == problem.NodeUnfit:
+		hint = "fix that first, or add --force: if the target still can't take over, another node does"
+	}
+	return &api.Error{What: fmt.Sprintf("%s can't take over %s: %s", to, group, why.What), Hint: hint}
+}
+
+// preference orders the targets of a switchover before their priorities do: the higher, the better.
+func preference(f verdict.Forecast) int {
+	switch {
+	case f.Refusal.IsZero() && f.Handover == api.HandoverPossible:
+		return 3
+	case f.Refusal.IsZero():
+		return 2
+	case f.Handover == api.HandoverDelayed:
+		return 1
+	}
+	return 0
 }
 
 // chooseTarget returns the named node, or else the other living member with the highest priority.
 // Members that can't take the group come last.
-func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, to string) (arbiter.Group, string, error) {
+func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, forecast map[string]verdict.Forecast, to string) (arbiter.Group, string, error) {
 	from := cl.Record.Groups[g.Name]
 	alive := func(name string) bool {
 		p, ok := cl.Pulses[name]
@@ -142,10 +174,7 @@ func chooseTarget(cl *snapshot.Cluster, g *snapshot.Group, to string) (arbiter.G
 		best := -1
 		for _, n := range cl.Nodes {
 			p, member := g.Config.Priority[n.Name]
-			rank := int(p)
-			if fitness.ForMove(cl, g, n.Name) == "" {
-				rank += 1 << 8
-			}
+			rank := preference(forecast[n.Name])<<8 + int(p)
 			if member && n.Name != from.Holder.Node && alive(n.Name) && rank > best {
 				to, best = n.Name, rank
 			}
@@ -177,15 +206,25 @@ const proofTime = 5 * time.Second
 // planWhenProved plans a move. It waits up to [proofTime] if only the proof of the target's data is
 // missing, or a member's first probe of the services.
 func (q *Moves) planWhenProved(ctx context.Context, req api.SwitchoverRequest) (move, error) {
-	type plan struct {
-		move    move
-		refused error
+	for end := time.Now().Add(proofTime); ; {
+		snap, err := q.Loop.Snapshot(ctx)
+		if err != nil {
+			return move{}, err
+		}
+		g := snap.Group(req.Group)
+		if g == nil {
+			return move{}, noSuchGroup(req.Group)
+		}
+		p, err := planMove(snap, g, req)
+		if !p.unproved || time.Now().After(end) {
+			return p, err
+		}
+		select {
+		case <-time.After(50 * time.Millisecond):
+		case <-ctx.Done():
+			return p, err
+		}
 	}
-	p, err := poll(ctx, q.Loop, req.Group, proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (plan, bool) {
-		p, err := planMove(cl, g, req)
-		return plan{p, err}, err == nil || !p.unproved
-	})
-	return p.move, cmp.Or(err, p.refused)
 }
 
 // rehearse makes the check that the holder would make before it closes its database, but from the
@@ -206,10 +245,10 @@ func (q *Moves) rehearse(ctx context.Context, group string, p move) error {
 		return nil
 	}
 	why, err := poll(ctx, q.Loop, group, 2*proofTime, func(cl *snapshot.Cluster, g *snapshot.Group) (string, bool) {
-		verdict, side := fitness.DataForMove(cl, g, p.to), fitness.Proof(cl, g).Side(p.to)
+		data, side := fitness.DataForMove(cl, g, p.to), fitness.Proof(cl, g).Side(p.to)
 		switch {
-		case !verdict.Whole():
-			return verdict.Why, false
+		case !data.Whole():
+			return data.Why, false
 		case side.Applied < number:
 			return p.to + " has not replayed the latest writes in time: " + side.WhyBehind(), false
 		}

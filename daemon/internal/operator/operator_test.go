@@ -32,7 +32,7 @@ func TestASwitchoverIsPlannedFromWhatIsKnown(t *testing.T) {
 		{"while it moves", arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1"), Next: "db2"}, "db1", "is in progress"},
 	} {
 		snap := snapshottest.New(tt.group)
-		m, err := planMove(snap.Cluster, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: tt.to})
+		m, err := planMove(snap, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: tt.to})
 		if got := m.to; err == nil && got != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %q, %v", tt.name, got, err)
 		}
@@ -158,7 +158,7 @@ func TestAThirdMembersProbeRefusesEvenAForcedMove(t *testing.T) {
 	for probe, awaited := range map[arbiter.Probe]bool{arbiter.Stray: false, arbiter.Probing: true} {
 		snap := snapshottest.New(arbiter.Group{Epoch: 1, Holder: snapshottest.Boot("db1")})
 		snap.Cluster.Record.Nodes["db3"] = arbiter.Node{Probes: arbiter.Probes(map[string]arbiter.Probe{"db": probe})}
-		m, err := planMove(snap.Cluster, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: "db2", Force: true})
+		m, err := planMove(snap, snap.Group("db"), api.SwitchoverRequest{Group: "db", To: "db2", Force: true})
 		if err == nil || !strings.Contains(err.Error(), "db3") || m.unproved != awaited {
 			t.Errorf("%s: %v; awaited: %v", probe, err, m.unproved)
 		}
@@ -196,7 +196,7 @@ func TestNoLossIsAcceptedWhileAPromiseToTheWriterRuns(t *testing.T) {
 func TestNoRequestIsJudgedByAnUnreadLedger(t *testing.T) {
 	snap := snapshottest.New(arbiter.Group{})
 	snap.Cluster.Known, snap.Cluster.Record = false, arbiter.Record{}
-	_, moved := planMove(snap.Cluster, snap.Group("db"), api.SwitchoverRequest{Group: "db"})
+	_, moved := planMove(snap, snap.Group("db"), api.SwitchoverRequest{Group: "db"})
 	_, ordered := planOrder(snap.Cluster, api.FenceOffRequest{Node: "db2"}, nil)
 	if !errors.Is(moved, errUnread) || !errors.Is(ordered, errUnread) {
 		t.Errorf("switchover: %v; fence off: %v", moved, ordered)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
-	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -75,9 +75,9 @@ func (p *progress) complete(snap *snapshot.Snapshot) {
 	case cl.Silent(p.move.to):
 		p.declined = "the node stopped responding"
 	case cl.Record.Groups[p.group].Epoch > p.move.from.Epoch+1:
-		p.declined = cmp.Or(snap.Failures[p.move.to][p.group].First().Past(), fitness.ForMove(cl, g, p.move.to))
+		p.declined = cmp.Or(snap.Failures[p.move.to][p.group].First().Past(), status.Forecast(snap, g)[p.move.to].Refusal.What)
 	default:
-		p.declined = fitness.ForMove(cl, g, p.move.to)
+		p.declined = status.Forecast(snap, g)[p.move.to].Refusal.What
 	}
 }
 

@@ -51,18 +51,6 @@ func dataSuccessor(cl *snapshot.Cluster, g *snapshot.Group) (node string, why pr
 	return g.Proof.Successor(cl.Now, DatabaseCase(cl, g))
 }
 
-// noFailover says why no node could take a group from its silent writer, or "".
-func noFailover(cl *snapshot.Cluster, writer string) string {
-	left := slices.DeleteFunc(slices.Clone(cl.Health.Voters), func(voter string) bool { return voter == writer || cl.Silent(voter) })
-	switch {
-	case cl.Record.Maintenance.On:
-		return "maintenance is on"
-	case len(cl.Health.Voters) > 0 && 2*len(left) <= len(cl.Health.Voters):
-		return fmt.Sprintf("without %s there would be no quorum", writer)
-	}
-	return ""
-}
-
 // databaseStatus is nil for a group without a database.
 func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Problem) *api.Database {
 	in := cl.Record.Groups[g.LedgerName]
@@ -73,9 +61,6 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 		Writer: in.Data.Writer, Since: wallTime(in.Data.At), Partner: in.Data.Partner, Entrusted: in.Data.Entrusted, Fork: in.Data.Fork(cl.Self),
 		DetachedBy: in.Data.DetachedBy, Restored: in.Data.Known() && in.Data.Writer == "",
 		Unopened: in.Data.Writer != "" && in.Data.Epoch == 0, Unread: unread(cl, in.Data),
-	}
-	if in.Writes() && in.Data.Partner != "" && !cl.Silent(in.Data.Writer) {
-		s.NoFailover = noFailover(cl, in.Data.Writer)
 	}
 	s.NoWrites = dataDown(cl, g)
 	s.Named = s.Unopened || s.Partner == "" && in.Data.GivenUp > 0 && in.Data.Epoch == in.Data.GivenUp+1

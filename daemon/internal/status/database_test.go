@@ -81,7 +81,7 @@ func TestAServersProblemHasANextStep(t *testing.T) {
 		{Code: problem.DiskFull, Text: "full", Remedy: "make room", Warns: true},
 	}
 	want := []string{
-		"db1: no answer; read the server's log, and on db1: solevip db status db",
+		"db1: no answer; read the database server's log; for details, on db1: solevip db status db",
 		"db1: unread; for details, on db1: solevip db status db",
 		"db1: full; make room",
 	}
@@ -108,7 +108,7 @@ func TestTheVerdictOnReadersHeedsTheServers(t *testing.T) {
 			*s = api.Group{}
 			cl.Record.Groups["db"] = arbiter.Group{Epoch: 1, Data: arbiter.Data{Writer: "db3", Epoch: 1}}
 			writer, replica := cl.Record.Nodes["db3"], cl.Record.Nodes["db2"]
-			writer.Fenced, replica.Unfit = true, arbiter.Unfit(map[string]string{"readers": "db3 serves the readers of db"})
+			writer.Fenced, replica.Unfit = true, arbiter.Unfit(map[string]string{"readers": "db3 serves the read-only clients of db"})
 			cl.Record.Nodes["db3"], cl.Record.Nodes["db2"] = writer, replica
 		}, api.StateDown, problem.DatabaseWriterGone},
 	} {
@@ -117,12 +117,12 @@ func TestTheVerdictOnReadersHeedsTheServers(t *testing.T) {
 		db.Config.Members = []string{"db1", "db2"}
 		readers := snapshottest.Group("readers", arbiter.ProtectLease, "db1", "db2")
 		readers.Config.Reads = "db"
-		readers.Unfit.What = "another node serves the readers of db"
+		readers.Unfit.What = "another node serves the read-only clients of db"
 		snap = snapshot.New(cl, db, readers)
 		s := api.Group{Holder: "db2", Held: true}
 		snapshottest.Beat(cl, time.Second, "db1", "db2")
 		row.change(cl, &s)
-		if got := newJudge(snap, true).verdict(readers, &s); got.State != row.state || got.Cause.Code != row.code || got.Passing {
+		if got, _ := newJudge(snap, true).forecast(readers, &s); got.State != row.state || got.Cause.Code != row.code || got.Passing {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -84,7 +84,7 @@ func TestVerdictsAndTasksOfServices(t *testing.T) {
 		"it has died":  {(*site).die, "✕ db is down: nfs has failed on db2 (killed)", problem.ServiceDown, "journalctl -eu nfs"},
 		"it has died under vrrp": {
 			func(s *site) { s.vrrp(); s.die() }, "✕ db is down: nfs has failed on db2", problem.ServiceDown, "journalctl -eu nfs"},
-		"adverts prove no service": {func(s *site) { s.vrrp(); delete(s.Services, "db2") }, "? db is up on db2; VRRP does not tell", "", ""},
+		"adverts prove no service": {func(s *site) { s.vrrp(); delete(s.Services, "db2") }, "? db is up on db2; VRRP does not show", "", ""},
 		"a first start after an old error": {
 			func(s *site) { s.die(); s.nfs("db2").Action = service.Starting }, "✕ db is down: db2 is starting nfs", problem.UnderWay, "solevip status db"},
 		"it was stopped in a maintenance": {
@@ -92,24 +92,24 @@ func TestVerdictsAndTasksOfServices(t *testing.T) {
 				s.die()
 				s.Maintenance = snapshot.Maintenance{Entry: arbiter.Maintenance{On: true}, Until: time.Hour}
 			},
-			"✕ db is down: nfs doesn't run on db2, and is not restarted", problem.ServiceDown, "solevip maintenance off"},
+			"✕ db is down: nfs is not running on db2, and is not restarted", problem.ServiceDown, "solevip maintenance off"},
 		"the holder can't tell":    {func(s *site) { s.nfs("db2").State = service.Unknown }, "? can't tell", problem.ServiceUnknown, "journalctl -eu nfs"},
 		"a third member lacks it":  {func(s *site) { s.nfs("db3").State = service.Invalid }, ready, problem.ServiceInvalid, "solevip check"},
-		"a third member probes":    {func(s *site) { s.probe(arbiter.Probing) }, alone + "db3 is still probing", problem.UnderWay, "solevip status db"},
+		"a third member probes":    {func(s *site) { s.probe(arbiter.Probing) }, alone + "db3 is still checking", problem.UnderWay, "solevip status db"},
 		"it fell silent meanwhile": {func(s *site) { s.probe(arbiter.Probing); s.silence() }, ready, "", ""},
-		"a stray":                  {func(s *site) { s.probe(arbiter.Stray) }, alone + "nfs is active on db3", problem.ServiceStray, "journalctl -eu nfs"},
+		"a stray":                  {func(s *site) { s.probe(arbiter.Stray) }, alone + "nfs is running on db3", problem.ServiceStray, "journalctl -eu nfs"},
 		"a stray that stays, and its alarm": {func(s *site) {
 			s.probe(arbiter.Stray)
 			s.nfs("db3").StopFailed, s.local.Alarms = true, []api.Problem{{Code: problem.ServiceStray, Group: "db", Node: "db3"}}
-		}, alone + "the stray nfs does not stop on db3", problem.ServiceStuck, "solevip fence off db3"},
+		}, alone + "nfs does not stop on db3", problem.ServiceStuck, "solevip fence off db3"},
 		"a stray on a silent node": {
-			func(s *site) { s.probe(arbiter.Stray); s.silence() }, alone + "db3 fell silent", problem.ServiceStuck, "solevip fence confirm db3"},
+			func(s *site) { s.probe(arbiter.Stray); s.silence() }, alone + "db3 stopped responding", problem.ServiceStuck, "solevip fence confirm db3"},
 		"a stray on a fenced node": {func(s *site) { s.probe(arbiter.Stray); s.fence(); s.silence() }, ready, "", ""},
 		"the backups' files lack it": {func(s *site) {
 			delete(s.Services, "db1")
 			s.silence()
 			s.change("db2", func(n *arbiter.Node, _ *service.Report) { n.Shared = "other" })
-		}, alone + "db1 has another file", "", ""},
+		}, alone + "db1 has a different configuration", "", ""},
 		"a changed item": {func(s *site) { s.nfs("db2").Pending = service.Changed }, ready, problem.ServicePending, "solevip switchover db"},
 		"an added item fails": {
 			func(s *site) { s.nfs("db2").Pending, s.nfs("db2").State = service.Added, service.Invalid }, ready, problem.ServiceAdded, "journalctl -eu nfs"},

@@ -118,8 +118,8 @@ func noQuorumWithout(cl *snapshot.Cluster) (out []string) {
 	return out
 }
 
-// verdict judges a group. s is its status, complete but for the verdict.
-func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
+// forecast judges a group. s is its status, complete but for the verdict.
+func (j *judge) forecast(g *snapshot.Group, s *api.Group) (api.Verdict, []verdict.Forecast) {
 	in := j.cl.Record.Groups[g.LedgerName]
 	facts := verdict.Group{
 		Name: g.Name, VRRP: g.Config.Protection == arbiter.ProtectVRRP, Holder: s.Holder, Suspect: s.Suspect, Next: s.Next, Held: s.Held,
@@ -127,6 +127,7 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 		Fence:   g.Config.Protection == arbiter.ProtectFence || in.Protection == arbiter.ProtectFence,
 		Watched: in.Accept.Takes(arbiter.WatchdogAssumed) && g.Config.Accept.Takes(arbiter.WatchdogAssumed) && j.cl.Record.Nodes[s.Holder].Watchdog.Proves(),
 		Broken:  dataCause(dataDown(j.cl, g)),
+		Readers: g.Config.Reads != "",
 		Members: slices.Grow(j.members[:0], len(g.Config.Members)),
 	}
 	if of := j.snap.Group(g.Config.Reads); of != nil && s.Held {
@@ -143,12 +144,11 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 	}
 	for _, name := range g.Config.Members {
 		m := verdict.Member{Name: name, Failure: j.snap.Failures[name][g.Name].First(), OtherFile: j.files[name].Withholds(g.Name, name)}
-		// A member rests after a failed start. That is one cause, and the failure has the remedy.
-		if unfit := j.cluster.Nodes[name].Unfit; m.Failure.Step == problem.StepStart && unfit[g.Name] == arbiter.Brief(m.Failure.Detail) {
-			delete(unfit, g.Name)
-		}
+		unfit := j.cluster.Nodes[name].Unfit[g.Name]
+		m.Resting = m.Failure.Step == problem.StepStart && unfit == arbiter.Brief(m.Failure.Detail)
 		m.Contest, m.NoHeir = j.conflicts[nodeGroup{name, g.Name}], noHeir(j.cl, in, name)
 		j.addData(&m, g, s)
+		j.addHandoverData(&m, g)
 		if p, is := j.lacks[nodeGroup{name, g.Name}]; is {
 			m.Doubt = verdict.Cause{Problem: p}
 		}
@@ -156,7 +156,7 @@ func (j *judge) verdict(g *snapshot.Group, s *api.Group) api.Verdict {
 	}
 	addServices(j.snap, g, &facts)
 	j.members = facts.Members
-	return j.cluster.Of(&facts)
+	return j.cluster.Forecast(&facts)
 }
 
 // addData adds why a member's data keep it from taking over.
@@ -169,6 +169,7 @@ func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
 		return
 	}
 	name := g.LedgerName
+	standby := j.cl.Record.Groups[name].Data.Partner
 	reported, _ := j.cl.Record.Nodes[m.Name].Server(name)
 	refusal := j.cl.Record.MayWrite(name, m.Name, reported.Life)
 	if refusal != nil {
@@ -176,6 +177,8 @@ func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
 	}
 	switch successor, why := dataSuccessor(j.cl, g); {
 	case !s.Held:
+	case standby != "" && m.Name != standby:
+		m.Asynchronous = true
 	case m.Name == successor:
 		m.Doubt = dataCause(why)
 	case successor == "":

@@ -1,18 +1,16 @@
 // Package outage says what becomes of groups when an operator takes a node away: which node takes
 // each, or why none would. Dry runs show its answer, and commands warn by it.
 //
-// It judges a status, and asks nobody. The ledger alone decides who really takes a group.
+// It reads the forecast in a status. The ledger alone decides who really takes a group.
 package outage
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/problem"
 )
 
 // Change is what a command does to a node.
@@ -29,6 +27,8 @@ type Move struct {
 	Group api.Group
 	To    string // the node that takes it; "" when none would
 	Why   string // why none would
+	// Doubt is why To may fail to serve the group, or zero.
+	Doubt api.Problem
 	// Down says that the group is up now, and would not be afterwards.
 	Down bool
 	// Unheard says that the answer counts on a node which has not beaten since the question was
@@ -39,6 +39,9 @@ type Move struct {
 	// Waits says that a writer on standby serves on until a partner is ready.
 	Waits bool
 }
+
+// Warns reports whether the operator must be warned before the change.
+func (m Move) Warns() bool { return m.Down || !m.Doubt.IsZero() }
 
 // Plan lists the groups that a change takes from their holders. The status was taken some time
 // after the question was asked; a beat of that time is fresh proof of life.
@@ -84,22 +87,20 @@ type planner struct {
 func (p planner) loses(g api.Group) bool {
 	node := p.change.Node
 	unnamed := g.Holder == "" && !slices.Contains(p.members(g), p.Node) || g.Holder != "" && node != p.Node && !slices.Contains(p.members(g), g.Holder)
-	holds := g.Holder == node || g.Protection == vrrp && unnamed && p.whyNot(g, node) == ""
+	holds := g.Holder == node || g.Protection == vrrp && unnamed && p.candidate(g, node).Handover != api.HandoverImpossible
 	return (holds || p.isNext(g)) && !p.keeps(g)
 }
 
 // standsBy reports whether the node could take a group that is free, or that another member holds.
 func (p planner) standsBy(g api.Group) bool {
-	node, d := p.change.Node, g.Database
+	node := p.change.Node
 	switch {
 	case g.Holder == node, g.Holder != "" && !slices.Contains(p.members(g), g.Holder):
 		return false
-	case g.Protection != vrrp && (p.Sealed || !p.Quorum):
-		return false
-	case d != nil && d.Writer != node && d.Partner != node:
+	case g.Protection != vrrp && !p.Quorum:
 		return false
 	}
-	return p.whyNot(g, node) == ""
+	return p.candidate(g, node).Handover != api.HandoverImpossible
 }
 
 // isNext reports whether the node could take a group whose holder is gone, or is handing it over.
@@ -145,9 +146,6 @@ func (p planner) move(g api.Group) Move {
 	if p.Sealed && g.Protection != vrrp {
 		return Move{Group: g, Why: "the ledger is sealed for a migration"}
 	}
-	if why := g.Verdict.Cause; why.Code == problem.ServiceStray || why.Code == problem.ServiceStuck {
-		return Move{Group: g, Why: why.What}
-	}
 	m, members := Move{Group: g}, p.members(g)
 	if file := p.change.File; file != nil {
 		if members = file.members(g); len(members) == 0 {
@@ -159,46 +157,42 @@ func (p planner) move(g api.Group) Move {
 		if node == p.change.Node {
 			continue
 		}
-		why := p.whyNot(g, node)
-		if why == "" {
-			why = whyNoData(g.Database, node)
-			m.Unproved = m.Unproved || why != "" && g.Database.Partner == node
-		}
-		if why == "" {
+		switch c := p.candidate(g, node); {
+		case c.Handover == api.HandoverPossible:
 			return Move{Group: g, To: node, Unheard: !p.isHeard(node)}
+		case c.Handover == api.HandoverDoubtful && m.To == "":
+			m.To, m.Doubt, m.Unheard = node, c.HandoverObstacle, !p.isHeard(node)
+		default:
+			m.Unproved = m.Unproved || c.Handover == api.HandoverDelayed
+			reasons = append(reasons, c.HandoverObstacle.What)
 		}
-		reasons = append(reasons, why)
 	}
-	m.Why = cmp.Or(strings.Join(reasons, "; "), "the group has no other member")
+	if m.To == "" {
+		m.Why = cmp.Or(strings.Join(slices.Compact(reasons), "; "), "the group has no other member")
+	}
 	return m
 }
 
-// whyNot says why a member can't take a group, whatever its data, or "".
-func (p planner) whyNot(g api.Group, node string) string {
-	n := p.machine(node)
-	unfit := n.Unfit[g.Name]
-	if node == p.Node && g.Role == "fault" {
-		unfit = g.Reason
+// candidate returns the daemon's forecast for a member. It adds only what the daemon can't know: the
+// change, and how long the command has waited for the member.
+func (p planner) candidate(g api.Group, node string) api.Candidate {
+	all := g.Candidates
+	if all == nil {
+		all = p.olderCandidates(g)
 	}
+	i := slices.IndexFunc(all, func(c api.Candidate) bool { return c.Node == node })
+	c := api.Candidate{Node: node, Handover: api.HandoverImpossible}
 	switch dead := p.whyDead(node); {
-	case !slices.Contains(p.members(g), node):
-		return node + " is a member only in the new configuration, so it must be reloaded first"
+	case i < 0:
+		c.HandoverObstacle.What = node + " is a member only in the new configuration, so it must be reloaded first"
 	case dead != "":
-		return dead
-	case n.Failsafe && g.Protection != vrrp:
-		return node + " has no quorum"
-	case n.Standby != "":
-		return node + " is out of service"
-	case n.Barred && g.Protection != vrrp:
-		return node + " waits for solevip fence unfence " + node
-	case g.KeptFor != "" && g.KeptFor != node:
-		return "the database is detached, so " + node + " can't take over"
-	case g.Reads != "": // a member is unfit for as long as another one serves the readers
-		return p.whyNoReaders(g.Reads, node)
-	case unfit != "":
-		return node + " is not eligible: " + unfit
+		c.HandoverObstacle.What = dead
+	case p.change.Off && all[i].CanTakeOver: // a power cut causes a failover, which waits for nothing
+		c.Handover = api.HandoverPossible
+	default:
+		return all[i]
 	}
-	return ""
+	return c
 }
 
 // whyDead says why a node counts as dead, or "". Without a quorum no beats are seen, and backup
@@ -215,31 +209,6 @@ func (p planner) whyDead(node string) string {
 		return node + " has never renewed its lease"
 	case n.Silent || p.waited >= patience && !p.isHeard(node):
 		return node + " is not responding"
-	}
-	return ""
-}
-
-// whyNoData says why a node's database server may not take over, or "".
-func whyNoData(d *api.Database, node string) string {
-	if d == nil || d.Writer == node {
-		return ""
-	}
-	i := slices.IndexFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == node })
-	switch {
-	case i < 0 || d.Partner != node:
-		return node + " is not the synchronous standby"
-	case !d.Nodes[i].Complete && !d.Nodes[i].MayTakeOver: // an earlier release reports only the second
-		return fmt.Sprintf("the database on %s can't take over: %s", node, cmp.Or(d.Nodes[i].Why, "see solevip db status"))
-	}
-	return ""
-}
-
-// whyNoReaders says why a node can't serve the readers of a group's database, or "".
-func (p planner) whyNoReaders(group, node string) string {
-	for _, g := range p.Groups {
-		if d := g.Database; g.Name == group && d != nil && d.Writer != node && d.Partner != node {
-			return node + " is not the primary or the synchronous standby of " + group
-		}
 	}
 	return ""
 }

@@ -4,7 +4,6 @@ import (
 	"net/netip"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/config"
 )
 
 // File is who may hold which group by a configuration that is not in force yet.
@@ -13,18 +12,15 @@ type File struct {
 	byAddress map[netip.Addr][]string
 }
 
-// FileOf reads the members of each group.
-func FileOf(conf config.Config) *File {
-	f := &File{map[string][]string{}, map[netip.Addr][]string{}}
-	for _, g := range conf.Groups {
-		f.byName[g.Name] = g.Members
-		for _, in := range g.Instances {
-			for _, a := range in.All() {
-				f.byAddress[a.Prefix.Addr()] = g.Members
-			}
-		}
+// NewFile returns a configuration without groups.
+func NewFile() *File { return &File{map[string][]string{}, map[netip.Addr][]string{}} }
+
+// Add records a group's members and VIPs.
+func (f *File) Add(group string, members []string, vips ...netip.Addr) {
+	f.byName[group] = members
+	for _, vip := range vips {
+		f.byAddress[vip] = members
 	}
-	return f
 }
 
 // members are those that the file gives a group, which it may have renamed.

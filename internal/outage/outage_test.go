@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/config"
 )
 
 // cluster is the status on db1, which holds the group db, with ways to spoil it.
@@ -35,8 +34,8 @@ func (c *cluster) database(partner string, complete bool) {
 }
 
 func (c *cluster) reload(name, address string, members ...string) {
-	in := config.Instance{Addresses: []config.Address{{Prefix: netip.MustParsePrefix(address)}}}
-	c.change.File = FileOf(config.Config{Groups: []config.Group{{Name: name, Members: members, Instances: []config.Instance{in}}}})
+	c.change.File = NewFile()
+	c.change.File.Add(name, members, netip.MustParsePrefix(address).Addr())
 }
 
 func (c *cluster) readers(holder string) {
@@ -66,31 +65,31 @@ func TestPlan(t *testing.T) {
 	}{
 		"all is well":           {func(C) {}, "db -> db2"},
 		"a backup leaves":       {func(c C) { c.change.Node = "db2" }, ""},
-		"the peer is dead":      {func(c C) { c.db2.Silent = true }, "db -> db2 is silent (down)"},
-		"it never ran":          {func(c C) { c.db2.BeatAgeMS = -1 }, "db -> db2 has never beaten (down)"},
+		"the peer is dead":      {func(c C) { c.db2.Silent = true }, "db -> db2 is not responding (down)"},
+		"it never ran":          {func(c C) { c.db2.BeatAgeMS = -1 }, "db -> db2 has never renewed its lease (down)"},
 		"it was fenced":         {func(c C) { c.db2.Fenced = true }, "db -> db2 was fenced, or confirmed dead (down)"},
-		"it is on standby":      {func(c C) { c.db2.Standby = "ann" }, "db -> db2 is on standby (down)"},
-		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 can't take it: check disk: full (down)"},
-		"it is barred":          {func(c C) { c.db2.Barred = true }, "db -> db2 waits for solevip fence unfence db2 (down)"},
-		"it is no member":       {func(c C) { c.db.Members = []string{"db1"} }, "db -> it has no other member (down)"},
+		"it is out of service":  {func(c C) { c.db2.Standby = "ann" }, "db -> db2 is out of service (ann) (down)"},
+		"it is unhealthy":       {func(c C) { c.db2.Unfit = sick }, "db -> db2 is not eligible: check disk: full (down)"},
+		"it is barred":          {func(c C) { c.db2.Barred = true }, "db -> db2 has rejoined after being fenced, and needs an operator's approval to take over (down)"},
+		"it is no member":       {func(c C) { c.db.Members = []string{"db1"} }, "db -> the group has no other member (down)"},
 		"an old daemon":         {func(c C) { c.db.Members = nil }, "db -> db2"},
 		"its beat is not fresh": {func(c C) { c.db2.BeatAgeMS = 300 }, "db -> db2 (unheard)"},
-		"nor does one come":     {func(c C) { c.db2.BeatAgeMS, c.waited = 21000, patience }, "db -> db2 is silent (down)"},
+		"nor does one come":     {func(c C) { c.db2.BeatAgeMS, c.waited = 21000, patience }, "db -> db2 is not responding (down)"},
 		"the peer that is asked is unhealthy": {
-			func(c C) { c.Node, c.db.Role, c.db.Reason = "db2", "fault", "link down" }, "db -> db2 can't take it: link down (down)"},
+			func(c C) { c.Node, c.db.Role, c.db.Reason = "db2", "fault", "link down" }, "db -> db2 is not eligible: link down (down)"},
 		"a third member has a stray": {
 			func(c C) { c.db.Verdict.Cause = api.Problem{Code: "service-stray", What: "nfs is active"} }, "db -> nfs is active (down)"},
 		"a third member is well": {
 			func(c C) { c.db2.Silent, c.db.Members = true, []string{"db1", "db2", "arb"} }, "db -> arb"},
 		"the holder is dead already": {
-			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is on standby"},
+			func(c C) { c.Node, c.Nodes[0].Silent, c.db2.Standby = "arb", true, "ann" }, "db -> db2 is out of service (ann)"},
 
 		"the holder is still handing over": {
-			func(c C) { c.change.Node, c.Nodes[0].Standby = "db2", "ann" }, "db -> db1 is on standby (down)"},
+			func(c C) { c.change.Node, c.Nodes[0].Standby = "db2", "ann" }, "db -> db1 is out of service (ann) (down)"},
 		"it has released the group": {
-			func(c C) { c.change.Node, c.Nodes[0].Standby, c.db.Holder = "db2", "ann", "" }, "db -> db1 is on standby (down)"},
+			func(c C) { c.change.Node, c.Nodes[0].Standby, c.db.Holder = "db2", "ann", "" }, "db -> db1 is out of service (ann) (down)"},
 		"the backup of a dead holder leaves": {
-			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent = "arb", "db2", true }, "db -> db1 is silent (down)"},
+			func(c C) { c.Node, c.change.Node, c.Nodes[0].Silent = "arb", "db2", true }, "db -> db1 is not responding (down)"},
 		"the holder may have just died": {
 			func(c C) { c.Node, c.change.Node, c.Nodes[0].BeatAgeMS = "arb", "db2", 300 }, "db -> db1 (unheard)"},
 		"a backup that could not take over leaves": {
@@ -105,15 +104,15 @@ func TestPlan(t *testing.T) {
 		"a partner, by an old daemon": {
 			func(c C) { c.database("db2", false); c.db.Database.Nodes[1].MayTakeOver = true }, "db -> db2"},
 
-		"a sealed ledger": {func(c C) { c.Sealed = true }, "db -> the ledger is sealed for a move (down)"},
-		"a rename in it":  {func(c C) { c.Sealed = true; c.reload("orders", "10.0.0.1/24", "db1") }, "db -> the ledger is sealed for a move (down)"},
+		"a sealed ledger": {func(c C) { c.Sealed = true }, "db -> the ledger is sealed for a migration (down)"},
+		"a rename in it":  {func(c C) { c.Sealed = true; c.reload("orders", "10.0.0.1/24", "db1") }, "db -> the ledger is sealed for a migration (down)"},
 
 		"a partner":           {func(c C) { c.database("db2", true) }, "db -> db2"},
-		"a lone writer":       {func(c C) { c.database("", false) }, "db -> db2 is not the database's partner (down)"},
+		"a lone writer":       {func(c C) { c.database("", false) }, "db -> db2 is not the synchronous standby (down)"},
 		"an unproved partner": {func(c C) { c.database("db2", false) }, "db -> the database on db2 can't take over: it lags (waits)"},
 		"and a power cut": {
 			func(c C) { c.database("db2", false); c.change.Off = true }, "db -> the database on db2 can't take over: it lags (down)"},
-		"a detached database": {func(c C) { c.db.KeptFor = "db1" }, "db -> its database is detached, so db2 may not take it (down)"},
+		"a detached database": {func(c C) { c.db.KeptFor = "db1" }, "db -> the database is detached, so db2 can't take over (down)"},
 		"readers go to the writer": {
 			func(c C) {
 				c.database("db2", true)
@@ -122,29 +121,29 @@ func TestPlan(t *testing.T) {
 			}, "readers -> db1"},
 		"the readers of a lone writer": {
 			func(c C) { c.database("", false); c.readers("db1") },
-			"db -> db2 is not the database's partner (down), readers -> db2 is neither the writer nor the partner of db (down)"},
+			"db -> db2 is not the synchronous standby (down), readers -> db2 is not the synchronous standby (down)"},
 
-		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Unfit = "vrrp", sick }, "db -> db2 can't take it: check disk: full (down)"},
+		"vrrp, and the peer is unhealthy": {func(c C) { c.db.Protection, c.db2.Unfit = "vrrp", sick }, "db -> db2 is not eligible: check disk: full (down)"},
 		"vrrp bars nobody":                {func(c C) { c.db.Protection, c.db2.Barred = "vrrp", true }, "db -> db2"},
 		"vrrp, with adverts from an unknown address": {
-			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Standby = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is on standby (down)"},
+			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Standby = "db2", "vrrp", "10.1.0.5", "ann" }, "db -> db2 is out of service (ann) (down)"},
 		"vrrp, asked on the arbiter": {
-			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Silent = "arb", "vrrp", "", true }, "db -> db2 is silent (down)"},
+			func(c C) { c.Node, c.db.Protection, c.db.Holder, c.db2.Silent = "arb", "vrrp", "", true }, "db -> db2 is not responding (down)"},
 
 		"the arbiter is cut":         {func(c C) { c.change = Change{Node: "arb", Off: true} }, ""},
 		"with the peer unheard":      {func(c C) { c.change, c.db2.BeatAgeMS = Change{Node: "arb", Off: true}, 300 }, "db -> db1 (unheard)"},
-		"with the peer dead":         {func(c C) { c.change, c.db2.Silent = Change{Node: "arb", Off: true}, true }, "db -> without arb the ledger has no quorum (down)"},
+		"with the peer dead":         {func(c C) { c.change, c.db2.Silent = Change{Node: "arb", Off: true}, true }, "db -> without arb there would be no quorum (down)"},
 		"the dead peer is cut":       {func(c C) { c.change, c.db2.Silent = Change{Node: "db2", Off: true}, true }, ""},
-		"the holder and the arbiter": {func(c C) { c.change.Off, c.arb.Silent = true, true }, "db -> without db1 the ledger has no quorum (down)"},
+		"the holder and the arbiter": {func(c C) { c.change.Off, c.arb.Silent = true, true }, "db -> without db1 there would be no quorum (down)"},
 		"a standby keeps its vote":   {func(c C) { c.arb.Silent = true }, "db -> db2"},
 		"the ledger is elsewhere":    {func(c C) { c.change.Off, c.Nodes[0].Voter, c.arb.Silent = true, nil, true }, "db -> db2"},
 
 		"a reload keeps it":        {func(c C) { c.db2.Silent = true; c.reload("db", "10.0.0.2/24", "db1") }, ""},
 		"it renames the group":     {func(c C) { c.db2.Silent = true; c.reload("orders", "10.0.0.1/25", "db1", "db2") }, ""},
 		"it hands the group over":  {func(c C) { c.reload("db", "10.0.0.1/24", "db2") }, "db -> db2"},
-		"to a dead peer":           {func(c C) { c.db2.Silent = true; c.reload("db", "10.0.0.1/24", "db2") }, "db -> db2 is silent (down)"},
-		"to a new member":          {func(c C) { c.reload("db", "10.0.0.1/24", "db3") }, "db -> db3 is a member only by the new file, so it must be reloaded first (down)"},
-		"it has the group no more": {func(c C) { c.reload("web", "10.0.0.9/24", "db1", "db2") }, "db -> no group of the new file has its addresses (down)"},
+		"to a dead peer":           {func(c C) { c.db2.Silent = true; c.reload("db", "10.0.0.1/24", "db2") }, "db -> db2 is not responding (down)"},
+		"to a new member":          {func(c C) { c.reload("db", "10.0.0.1/24", "db3") }, "db -> db3 is a member only in the new configuration, so it must be reloaded first (down)"},
+		"it has the group no more": {func(c C) { c.reload("web", "10.0.0.9/24", "db1", "db2") }, "db -> the new configuration has no group with these VIPs (down)"},
 		"without a ledger no peer counts as dead": {
 			func(c C) {
 				c.Quorum, c.db.Protection, c.db2.BeatAgeMS = false, "vrrp", -1
@@ -161,7 +160,21 @@ func TestPlan(t *testing.T) {
 func TestANodeThatHoldsWithoutTheLedgerTakesNothing(t *testing.T) {
 	c := newCluster()
 	c.db2.Failsafe, c.db2.BeatAgeMS = true, 60_000
-	if m := Plan(*c.Status, c.change, 0)[0]; !m.Down || m.Unheard || m.Why != "db2 doesn't reach the ledger" {
+	if m := Plan(*c.Status, c.change, 0)[0]; !m.Down || m.Unheard || m.Why != "db2 has no quorum" {
 		t.Errorf("%+v", m)
+	}
+}
+
+func TestThePublishedForecastDecides(t *testing.T) {
+	failed := api.Problem{Code: "promote-failed", What: "the promote hook fails on db2"}
+	c := newCluster()
+	c.db.Candidates = []api.Candidate{{Node: "db1"}, {Node: "db2", Handover: api.HandoverDoubtful, HandoverObstacle: failed}}
+	if m := Plan(*c.Status, c.change, 0)[0]; m.To != "db2" || m.Down || m.Doubt != failed || !m.Warns() {
+		t.Errorf("with a failed start: %+v", m)
+	}
+	c.db.Members = append(c.db.Members, "arb")
+	c.db.Candidates = append(c.db.Candidates, api.Candidate{Node: "arb", Handover: api.HandoverPossible})
+	if m := Plan(*c.Status, c.change, 0)[0]; m.To != "arb" || m.Warns() {
+		t.Errorf("with a healthy third member: %+v", m)
 	}
 }

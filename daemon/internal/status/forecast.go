@@ -1,0 +1,62 @@
+package status
+
+import (
+	"cmp"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon/internal/fitness"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+// Forecast returns the forecast for each member of a group, by name. The status shows the same one.
+func Forecast(snap *snapshot.Snapshot, g *snapshot.Group) map[string]verdict.Forecast {
+	_, all := newJudge(snap, snap.Cluster.Health.Quorum).group(g, nil)
+	byName := map[string]verdict.Forecast{}
+	for _, f := range all {
+		byName[f.Node] = f
+	}
+	return byName
+}
+
+// addHandoverData adds why a member's data rule out a planned move to it.
+func (j *judge) addHandoverData(m *verdict.Member, g *snapshot.Group) {
+	db := cmp.Or(j.snap.Group(g.Config.Reads), g)
+	data := j.cl.Record.Groups[db.LedgerName].Data
+	if m.Name != data.Writer && m.Name != data.Partner && (data.Partner != "" || db != g) {
+		m.HandoverData = verdict.Asynchronous(db.Name, m.Name, data.Partner)
+		return
+	}
+	if v := fitness.DataForMove(j.cl, g, m.Name); !v.Whole() {
+		m.Synchronous = m.Name == data.Partner
+		m.HandoverData = verdict.Cause{Passing: v.Level == proof.Unproved, Problem: problem.Problem{
+			Code: v.Code, Group: g.Name, Node: cmp.Or(v.Node, m.Name), What: v.Why,
+			Remedy: "to see the state of each server", Command: problem.Solevip("db", "status", g.Name),
+		}}
+	}
+}
+
+// applyForecast makes the older fields of a database agree with the forecast. An obstacle of the
+// synchronous standby itself clears MayTakeOver; one of the cluster is NoFailover.
+func applyForecast(s *api.Group) {
+	d := s.Database
+	if d == nil || s.Verdict.State != api.StateNoFailover {
+		return
+	}
+	for _, c := range s.Candidates {
+		if c.Node != d.Partner {
+			continue
+		}
+		for i := range d.Nodes {
+			switch n := &d.Nodes[i]; {
+			case n.Node != c.Node:
+			case n.MayTakeOver && c.HandoverObstacle == c.Obstacle:
+				n.MayTakeOver, n.Why = false, c.Obstacle.What
+			case n.MayTakeOver:
+				d.NoFailover = c.Obstacle.What
+			}
+		}
+	}
+}
