@@ -96,7 +96,7 @@ func TestARestoredLedgerTrustsNobodysData(t *testing.T) {
 	}
 	r := Restored(backup, "db")
 	for _, node := range []string{"a", "b"} {
-		if err := r.MayWrite("db", node, "b1"); err == nil || !strings.Contains(err.Error(), "by which a wrote last") {
+		if err := r.MayWrite("db", node, "b1"); err == nil || !strings.Contains(err.Error(), "in which a was the primary") {
 			t.Errorf("%s may write: %v", node, err)
 		}
 	}

@@ -232,7 +232,7 @@ func TestLoadChecksThatTheFilesBelongTogether(t *testing.T) {
 	}
 	for _, row := range []struct{ name, ca, cert, key, want string }{
 		{"another node's key", a.CA, a.Cert, b.Key, "private key does not match"},
-		{"another authority", filepath.Join(elsewhere, AuthorityCert), a.Cert, a.Key, "is not good under"},
+		{"another authority", filepath.Join(elsewhere, AuthorityCert), a.Cert, a.Key, "can't be verified with"},
 		{"the authority as a node", a.CA, a.CA, filepath.Join(dir, AuthorityKey), "carries no node name"},
 		{"no certificate", a.CA, filepath.Join(dir, "none.crt"), a.Key, "no such file"},
 		{"a key as authority", a.Key, a.Cert, a.Key, "holds no certificate"},

@@ -30,9 +30,9 @@ func TestACertificateIsToldOfBeforeItEnds(t *testing.T) {
 		want     []string      // nothing: no warning
 	}{
 		{"there is time", 61 * day, 3000 * day, nil},
-		{"the node's ends in two months", 59*day + time.Hour, 3000 * day, []string{"the certificate of db1 (", "db1.crt) ends on " + on(59*day+time.Hour) + ", in 59 days; " + node}},
-		{"the node's ends today", time.Hour, 3000 * day, []string{"ends within a day, on "}},
-		{"the authority's ends before", 50 * day, 40*day + time.Hour, []string{`the certificate of the authority "solevip orders" (`, "ca.crt) ends on ", "in 40 days; run solevip cert init --renew beside ca.key, put ca.crt on every node"}},
+		{"the node's ends in two months", 59*day + time.Hour, 3000 * day, []string{"the certificate of db1 (", "db1.crt) expires on " + on(59*day+time.Hour) + ", in 59 days; " + node}},
+		{"the node's ends today", time.Hour, 3000 * day, []string{"expires within a day, on "}},
+		{"the authority's ends before", 50 * day, 40*day + time.Hour, []string{`the certificate of the authority "solevip orders" (`, "ca.crt) expires on ", "in 40 days; run solevip cert init --renew beside ca.key, put ca.crt on every node"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			dir := authorityIn(t)
@@ -87,7 +87,7 @@ func TestARenewalEndsTheWarning(t *testing.T) {
 		t.Errorf("at once: %s", got)
 	}
 	x.since = x.since.Add(-2 * settled)
-	if got := x.End().Warning(time.Now()); !strings.Contains(got, "the new certificate is not used, and the one before ends on ") || !strings.Contains(got, "db1.key") {
+	if got := x.End().Warning(time.Now()); !strings.Contains(got, "the new certificate can't be used, and the previous one expires on ") || !strings.Contains(got, "db1.key") {
 		t.Errorf("later: %q", got)
 	}
 }
@@ -101,8 +101,8 @@ func TestAHandshakeSaysWhichCertificateIsOver(t *testing.T) {
 		left time.Duration
 		want string
 	}{
-		{"over", -3 * day, "the certificate of db1 ended on "},
-		{"not begun", 800 * day, "the certificate of db1 begins on "},
+		{"over", -3 * day, "the certificate of db1 expired on "},
+		{"not begun", 800 * day, "the certificate of db1 is not valid before "},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			// db1 was started long ago, with what was good then.

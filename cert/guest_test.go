@@ -94,7 +94,7 @@ func TestWhoIsNoGuestAndNoHost(t *testing.T) {
 	if name, _, serverErr := handshake(t, asPeer, host.Server, "arb1"); serverErr == nil {
 		t.Errorf("a guest passed for node %q", name)
 	}
-	if _, err := Load(guest.files.CA, guest.files.Cert, guest.files.Key); err == nil || !strings.Contains(err.Error(), "guest's") {
+	if _, err := Load(guest.files.CA, guest.files.Cert, guest.files.Key); err == nil || !strings.Contains(err.Error(), "belongs to another cluster") {
 		t.Errorf("a guest's certificate loaded as a node's: %v", err)
 	}
 	if f := host.files; f.Cert != "" {

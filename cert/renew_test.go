@@ -66,7 +66,7 @@ func TestWhatCannotBeRenewed(t *testing.T) {
 	for _, row := range []struct{ name, cluster, node, want string }{
 		{"one that was never made", "", "db1", "leave --renew out"},
 		{"a guest that was never admitted", "shop", "db1", "leave --renew out"},
-		{"the authority", "", "ca", `is that of "solevip orders"`},
+		{"the authority", "", "ca", `belongs to "solevip orders"`},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			if _, err := Renew(dir, row.cluster, row.node); err == nil || !strings.Contains(err.Error(), row.want) {

@@ -58,10 +58,10 @@ func TestACheckOfARealDeviceHasItsCode(t *testing.T) {
 	}{
 		{hook(plain.URL + "/login"), problem.FenceLoginRefused, "wrong user name"},
 		{hook(plain.URL + "/missing"), problem.FenceRequestRefused, "answer 404"},
-		{hook(plain.URL + "/odd"), problem.FenceUnclear, "it says neither"},
-		{hook(secure.URL + "/odd"), problem.FenceUntrusted, "its certificate"},
+		{hook(plain.URL + "/odd"), problem.FenceUnclear, "the device reports an unknown power state"},
+		{hook(secure.URL + "/odd"), problem.FenceUntrusted, "the device's certificate"},
 		{hook(gone.URL), problem.FenceNoAnswer, "no answer"},
-		{built(redfish.New(redfish.Options{Address: secure.Listener.Addr().String(), Username: "u", Password: "p"})), problem.FenceUntrusted, "its certificate"},
+		{built(redfish.New(redfish.Options{Address: secure.Listener.Addr().String(), Username: "u", Password: "p"})), problem.FenceUntrusted, "the device's certificate"},
 		{program("echo no answer; exit 1", 0o700), problem.FenceProgramFailed, "exit status 1: no answer"}, // its words are not ours
 		{program("exit 0", 0o600), problem.FenceUnusable, ""},
 	} {
@@ -102,8 +102,8 @@ func TestEachLevelOfAFailedFenceHasItsCause(t *testing.T) {
 		want := []fence.Cause{
 			{Level: 1, Device: "dead", Code: problem.FenceNoAnswer, What: "no answer"},
 			{Level: 2, Device: "read-only", Code: problem.FenceLoginRefused, What: "wrong user name, password or rights"},
-			{Level: 3, Device: "deaf", Code: problem.FenceStillOn, What: "it says on"},
-			{Level: 4, Device: "stuck", Code: problem.FenceStillOn, What: "it says on"},
+			{Level: 3, Device: "deaf", Code: problem.FenceStillOn, What: "the power is still on"},
+			{Level: 4, Device: "stuck", Code: problem.FenceStillOn, What: "the power is still on"},
 			{Level: 5, Device: "odd; level 9: x", Code: problem.FenceDeviceError, What: "has no free session"},
 		}
 		if got := run(nil); !slices.Equal(got, want) {

@@ -84,7 +84,7 @@ func TestAMistypedAddressCostsNoVote(t *testing.T) {
 					c.renews("a", 1, func() {})
 					c.counts()
 				}
-				c.warns("a runs, but can't be reached at " + address + " from arb and b; its former address a:7420 is used instead")
+				c.warns("a is running, but can't be reached at " + address + " from arb and b; its previous address a:7420 is used instead")
 				c.reload("arb", "a", "a:7420")
 				c.reload("b", "a", "a:7420")
 				c.warns("")

@@ -78,7 +78,7 @@ func take(r arbiter.Record, name string) arbiter.Take {
 }
 
 // mayBeACopy is the hint for whoever cloned a machine.
-const mayBeACopy = "If arb runs on another machine as well, this one is a copy: stop it"
+const mayBeACopy = "If arb runs on another machine as well, stop the clone"
 
 // The arbiter alone knows, beside the holder, that the group was taken. With its disk put back it
 // would give the same epoch to the other node.
@@ -95,10 +95,10 @@ func TestAVoterThatForgotDoesNotVote(t *testing.T) {
 		c.net.Heal()
 
 		c.until("the arbiter says what it waits for", 10*time.Second, func() bool {
-			return strings.Contains(c.nodes["arb"].Status().Problem, "So arb doesn't vote until a answers; start the daemon there")
+			return strings.Contains(c.nodes["arb"].Status().Problem, "so arb doesn't vote until a responds; start the daemon there")
 		})
 		c.until("so does the other node", 10*time.Second, func() bool {
-			return strings.Contains(c.nodes["b"].Status().Problem, "arb: arb's disk was put back to an older copy")
+			return strings.Contains(c.nodes["b"].Status().Problem, "arb: arb's disk was rolled back")
 		})
 		if s := c.nodes["arb"].Status().Strangers; !strings.Contains(strings.Join(s, " "), mayBeACopy) {
 			t.Errorf("nothing says that it may be a copy: %q", s)
@@ -130,7 +130,7 @@ func TestAVoterThatForgotComesBackByItself(t *testing.T) {
 		c.until("it votes", 10*time.Second, func() bool { s := c.nodes["arb"].Status(); return s.Admitted && s.Quorum && s.Problem == "" })
 		for _, name := range []string{"a", "arb"} {
 			c.until(name+" says so", 5*time.Second, func() bool {
-				return strings.Contains(strings.Join(c.nodes[name].Status().Strangers, " "), "arb's disk was put back to an older copy, or lost writes, as was noticed at 00:00:")
+				return strings.Contains(strings.Join(c.nodes[name].Status().Strangers, " "), "arb's disk was rolled back or lost writes (detected at 00:00:")
 			})
 		}
 		if s := c.nodes["arb"].Status().Strangers; strings.Contains(strings.Join(s, " "), mayBeACopy) {

@@ -160,7 +160,7 @@ func TestFilesThatDifferFormNoLedger(t *testing.T) {
 		c.peers = append(c.peers, Peer{Name: "d", Address: "d:7420"})
 		c.start("c")
 		time.Sleep(10 * time.Second)
-		if s := c.nodes["a"].Status(); s.Ledger != "" || !strings.Contains(s.Problem, "use the same file on every node") {
+		if s := c.nodes["a"].Status(); s.Ledger != "" || !strings.Contains(s.Problem, "use the same configuration on every node") {
 			t.Errorf("a: %+v", s)
 		}
 	})
@@ -182,7 +182,7 @@ func TestALostDiskIsReadmittedAndDoesNotVoteBefore(t *testing.T) {
 		c.start(lost)
 		time.Sleep(20 * time.Second)
 		s := c.nodes[lost].Status()
-		if s.State != Lost || s.Admitted || s.Quorum || !strings.Contains(s.Problem, "another disk") {
+		if s.State != Lost || s.Admitted || s.Quorum || !strings.Contains(s.Problem, "a different state directory") {
 			t.Errorf("without a majority of the others: %+v", s)
 		}
 		if r, err := c.try(arbiter.Beat{Boot: boot(leader)}, time.Second); err == nil {
@@ -358,7 +358,7 @@ func TestProblemsHaveCodesAndNameAPeerOnce(t *testing.T) {
 		if len(s.Problems) != 1 || s.Problems[0].Code != problem.NoQuorum || s.Problems[0].String() != s.Problem || s.Problems[0].Remedy == "" {
 			t.Fatalf("%#v", s.Problems)
 		}
-		if what := s.Problems[0].What; !strings.HasPrefix(what, "the ledger has no leader (b: ") || strings.Contains(what, " to b") {
+		if what := s.Problems[0].What; !strings.HasPrefix(what, "no quorum: the ledger has no leader (b: ") || strings.Contains(what, " to b") {
 			t.Error(what)
 		}
 	})
@@ -377,7 +377,7 @@ func TestNoConnectionErrorIsShownOfAPeerThatAnswers(t *testing.T) {
 		c.until("a waits for b", 5*time.Second, func() bool { return strings.Contains(c.nodes["a"].Status().Problem, "waiting for b (b: ") })
 		c.net.Heal()
 		time.Sleep(5 * time.Second)
-		if all := c.nodes["a"].Status().Problems; len(all) != 1 || all[0].Code != problem.LedgerNotFormed || !strings.Contains(all[0].What, "b answers") {
+		if all := c.nodes["a"].Status().Problems; len(all) != 1 || all[0].Code != problem.LedgerNotFormed || !strings.Contains(all[0].What, "b is reachable") {
 			t.Errorf("%#v", all)
 		}
 	})

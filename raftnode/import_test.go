@@ -38,7 +38,7 @@ func TestAnImportedLedgerActsWithAMajorityOfTheFile(t *testing.T) {
 	virtual(t, func(t *testing.T, c *cluster) {
 		backup := imported(t, c)
 		time.Sleep(20 * time.Second)
-		if s := c.nodes["a"].Status(); s.State != Leader || s.Quorum || !strings.Contains(s.Problem, "agrees to nothing until 2 of the file's nodes vote in it") {
+		if s := c.nodes["a"].Status(); s.State != Leader || s.Quorum || !strings.Contains(s.Problem, "accepts no changes until 2 of the configured nodes have joined") {
 			t.Errorf("alone: %+v", s)
 		}
 		if _, err := c.try(arbiter.Register{Boot: boot("a")}, 5*time.Second); err == nil {

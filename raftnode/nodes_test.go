@@ -50,7 +50,7 @@ func (a alarm) WithAttrs(with []slog.Attr) slog.Handler { return alarm{a.Handler
 func (a alarm) Handle(ctx context.Context, r slog.Record) error {
 	text := r.Message
 	r.Attrs(func(x slog.Attr) bool { text += " " + x.Value.String(); return true })
-	if strings.Contains(text, "put back") || strings.Contains(r.Message, "replicas of the ledger differ") {
+	if strings.Contains(text, "rolled back") || strings.Contains(text, "put back") || strings.Contains(r.Message, "replicas of the ledger differ") {
 		a.c.forgot.Store(true)
 		if !a.c.forgets.Load() {
 			a.c.t.Errorf("false alarm: %s", text)

@@ -117,17 +117,17 @@ func (c walled) takesPart(name string) {
 }
 
 func TestAHolderRenewsByAnyPathThatIsLeft(t *testing.T) {
-	const closed = "a runs, but can't be reached at a:7420 from arb and b, so it doesn't count for the quorum"
+	const closed = "a is running, but can't be reached at a:7420 from arb and b, so it doesn't count for the quorum"
 	for name, row := range map[string]struct {
 		fault   func(walled)
 		warning string
 		calm    bool // no election is needed
 	}{
 		"nobody can connect to it":          {func(c walled) { c.close("a") }, closed, true},
-		"it can't connect to the leader":    {func(c walled) { c.drop("a", "arb") }, "arb runs, but can't be reached at arb:7420 from a; check", true},
+		"it can't connect to the leader":    {func(c walled) { c.drop("a", "arb") }, "arb is running, but can't be reached at arb:7420 from a; check", true},
 		"it can connect to a follower only": {func(c walled) { c.close("a"); c.part("a", "arb") }, closed, true},
-		"its link to the leader is cut":     {func(c walled) { c.part("a", "arb") }, "runs, but can't be reached at", false},
-		"nobody can connect to the leader":  {func(c walled) { c.close("arb") }, "arb runs, but can't be reached at arb:7420 from a and b, so", false},
+		"its link to the leader is cut":     {func(c walled) { c.part("a", "arb") }, "is running, but can't be reached at", false},
+		"nobody can connect to the leader":  {func(c walled) { c.close("arb") }, "arb is running, but can't be reached at arb:7420 from a and b, so", false},
 		"the leader hands over meanwhile": {func(c walled) {
 			c.close("a")
 			_ = c.nodes["arb"].TransferLeadership(c.t.Context(), "b")

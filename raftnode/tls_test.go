@@ -154,7 +154,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		{"TLS 1.2", old, wire.KindRequest, good, "version"},
 		{"no TLS at all", nil, wire.KindRequest, good, anyError},
 		{"another node's name", client(c.tls["c"]), wire.KindRequest, good, `the certificate is for node "c", not for "b"`},
-		{"a node of this authority that the file doesn't list", client(stranger), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "stranger" }), "use the same file"},
+		{"a node of this authority that the file doesn't list", client(stranger), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "stranger" }), "use the same configuration"},
 		{"this node itself", client(c.tls["a"]), wire.KindRequest, with(func(g *wire.Greeting) { g.From = "a" }), "lists no other node"},
 		{"another cluster", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Cluster = "billing" }), `not of "billing"`},
 		{"another ledger", client(c.tls["b"]), wire.KindRequest, with(func(g *wire.Greeting) { g.Ledger = "0000" }), "state of another cluster"},
@@ -226,7 +226,7 @@ func TestACertificateThatIsOverIsToldWithTheRemedy(t *testing.T) {
 		t.Error("b was let in")
 	}
 	c.until("told in the log of a", 10*time.Second, func() bool {
-		return strings.Contains(log.String(), "no proof of identity: the certificate of b ended on ") && strings.Contains(log.String(), remedy)
+		return strings.Contains(log.String(), "authentication failed: the certificate of b expired on ") && strings.Contains(log.String(), remedy)
 	})
 }
 

@@ -52,7 +52,7 @@ func TestAnAbsentMemberIsAWarning(t *testing.T) {
 	e.kill(m)
 	unlisted := open("b", slices.DeleteFunc(e.endpoints(), func(u string) bool { return u == url })) // it never saw that member
 	for _, l := range []*Ledger{listed, unlisted} {
-		e.warns(l, "member "+m.name, url, "doesn't answer", "2 of 3", "the next failure")
+		e.warns(l, "member "+m.name, url, "is not responding", "2 of 3", "etcd loses quorum if one more fails")
 		e.seated(l, m.name)
 	}
 	e.start(m)
@@ -124,11 +124,11 @@ func TestWhatIsSaidOfMembers(t *testing.T) {
 	}{
 		{"one slow answer", "abc", []string{"a"}, ""},
 		{"slow answers now and then", "abc", []string{"a", "", "a"}, ""},
-		{"one of three", "abc", []string{"a", "a"}, "member a (a) doesn't answer; 2 of 3 members are left, so the next failure"},
+		{"one of three", "abc", []string{"a", "a"}, "member a (a) is not responding; 2 of 3 members are left, so etcd loses quorum if one more fails"},
 		{"one of five", "abcde", []string{"a", "a"}, "4 of 5 members are left, so etcd can lose 1 more"},
-		{"two of three", "abc", []string{"ab", "ab"}, "only 1 of 3 members are reached"},
-		{"a learner has no vote", "abcL", []string{"L", "L"}, "member L (L) doesn't answer; see"},
-		{"an endpoint of no member", "abc", []string{"x", "x"}, "endpoint x doesn't answer; start its member, or correct"},
+		{"two of three", "abc", []string{"ab", "ab"}, "only 1 of 3 members are reachable"},
+		{"a learner has no vote", "abcL", []string{"L", "L"}, "member L (L) is not responding; see"},
+		{"an endpoint of no member", "abc", []string{"x", "x"}, "endpoint x is not responding; start that etcd member, or correct"},
 	} {
 		r := roster{ids: map[string]uint64{}, misses: map[string]int{}}
 		for _, name := range row.members {
@@ -228,7 +228,7 @@ func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
 	o.Endpoints, o.User, o.Password, o.surveyEvery = []string{d.url}, "solevip", "secret", quickSurveys
 	l := opened(t, o)
 	must(t, l, arbiter.Register{Boot: arbitertest.Boot("a")})
-	e.warns(l, "denies this user its status", "quota", "version", "3.6.12")
+	e.warns(l, "denies status requests from this user", "quota", "version", "3.6.12")
 
 	// A request was not answered, so the member is in doubt until it gives a sign of life.
 	link := l.ends.links[0]
@@ -239,7 +239,7 @@ func TestAnEtcdThatDeniesItsStatus(t *testing.T) {
 	if more := d.logins.Load() - logins; more > 3 { // a busy machine may cost some
 		t.Errorf("%d logins in ten surveys", more)
 	}
-	e.until("no member to be missed", func(context.Context) bool { return !hasWarning(l, "doesn't answer") })
+	e.until("no member to be missed", func(context.Context) bool { return !hasWarning(l, "is not responding") })
 
 	e.until("full", func(ctx context.Context) bool {
 		c, err := link.open(ctx)

@@ -21,7 +21,7 @@ func TestOptionsAreCheckedAllAtOnce(t *testing.T) {
 		"https without a CA":             {func(o *Options) { o.Endpoints = []string{"https://10.0.0.5:2379"} }, []string{"needs a CA"}},
 		"http with certificates":         {func(o *Options) { o.TLS = &TLS{} }, []string{"must be https"}},
 		"a user without a password":      {func(o *Options) { o.User = "solevip" }, []string{"belong together"}},
-		"a ttl that no beat can keep":    {func(o *Options) { o.TTL = 200 * time.Millisecond }, []string{"400ms is the least"}},
+		"a ttl that no beat can keep":    {func(o *Options) { o.TTL = 200 * time.Millisecond }, []string{"the minimum is 400ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := sound

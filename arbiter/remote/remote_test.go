@@ -125,13 +125,13 @@ func TestAClusterCannotReachAnothersSpace(t *testing.T) {
 			{"it reads on behalf of the other cluster", bank.Client, wire.KindGuest, as("bank", "db1"), readFor, "denied"},
 			{"it asks who the arbiters are", bank.Client, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: wire.AskHello}, "denied"},
 			{"it wants to become an arbiter", bank.Client, wire.KindGuest, as("bank", "db1"), wire.Request{ID: 1, Ask: wire.AskReadmit}, "denied"},
-			{"it comes as a node of the arbiters", bank.Client, wire.KindRequest, node, onBehalf, "guest's"},
-			{"it comes as a Raft stream", bank.Client, wire.KindRaft, node, release, "guest's"},
+			{"it comes as a node of the arbiters", bank.Client, wire.KindRequest, node, onBehalf, "belongs to another cluster"},
+			{"it comes as a Raft stream", bank.Client, wire.KindRaft, node, release, "belongs to another cluster"},
 			{"its certificate names no cluster", plain, wire.KindGuest, as("shop", "db1"), release, "names no cluster"},
 			{"its certificate is of another authority", trusting, wire.KindGuest, as("shop", "db1"), release, anyError},
 			{"it has no certificate", none, wire.KindGuest, as("shop", "db1"), release, anyError},
 			{"it acts in another node's name", bank.Client, wire.KindGuest, as("bank", "db1"),
-				wire.Request{ID: 1, Ask: wire.AskPropose, Body: body(t, wire.Proposal{Command: arbiter.Encode(arbiter.Register{Boot: boot("db2")})})}, "as itself"},
+				wire.Request{ID: 1, Ask: wire.AskPropose, Body: body(t, wire.Proposal{Command: arbiter.Encode(arbiter.Register{Boot: boot("db2")})})}, "on behalf of another node"},
 		} {
 			if r, err := call(t, q, row.conf, row.kind, row.g, row.req); err == nil || !strings.Contains(err.Error(), row.want) {
 				t.Errorf("%s: got %s, %v; want %q", row.name, r.Body, err, row.want)
@@ -256,7 +256,7 @@ func TestANodeThatTheLeaderDoesNotReach(t *testing.T) {
 				return false
 			}
 		})
-		if s := l.Status(); !s.Quorum || s.Leader != leader || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "is not reached") {
+		if s := l.Status(); !s.Quorum || s.Leader != leader || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "is unreachable") {
 			t.Errorf("status %+v", s)
 		}
 		if got, want := read(t, l).Nodes["db2"].Boot, boot("db2"); got != want {
@@ -320,7 +320,7 @@ func TestAnArbiterWhoseCertificateIsOverIsToldWithTheRemedy(t *testing.T) {
 	}
 	l := open(t, o)
 	until(t, "told", func() bool {
-		return strings.Contains(fmt.Sprint(l.Status().Warnings), "the certificate of arb1 ended on ") && strings.Contains(fmt.Sprint(l.Status().Warnings), "run solevip cert issue arb1 --renew")
+		return strings.Contains(fmt.Sprint(l.Status().Warnings), "the certificate of arb1 expired on ") && strings.Contains(fmt.Sprint(l.Status().Warnings), "run solevip cert issue arb1 --renew")
 	})
 }
 

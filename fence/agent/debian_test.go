@@ -242,7 +242,7 @@ func TestOptionsThatHypervisorsNeed(t *testing.T) {
 		{"fence_pve", "pve_node", ""},
 		{"fence_vmware_rest", "", "option ssl: is missing: the password goes over the network in plain text"},
 		{"fence_vmware_rest", "ssl", ""},
-		{"fence_vmware_rest", "ssl_insecure", "option ssl_insecure: lets whoever is on the way forge"},
+		{"fence_vmware_rest", "ssl_insecure", "option ssl_insecure: lets an attacker on the network fake"},
 	} {
 		o := Options{Values: map[string]string{"ip": "10.1.0.9", "username": "fence", "plug": "1"}}
 		if row.given != "" {
@@ -274,7 +274,7 @@ func TestRedfishAgent(t *testing.T) {
 		Values:  map[string]string{"ip": host, "ipport": port, "username": redfishbmc.Username, "ssl_insecure": "1", "power_wait": "0"},
 		Secrets: map[string]string{"password": redfishbmc.Password},
 	}
-	if _, err := New(m, o); err == nil || !strings.Contains(err.Error(), "option systems_uri: is missing: without it the last system of the BMC is shot") {
+	if _, err := New(m, o); err == nil || !strings.Contains(err.Error(), "option systems_uri: is missing: without this option the agent powers off the BMC's last system") {
 		t.Errorf("a guess among systems: %v", err)
 	}
 	o.Values["systems_uri"] = redfishbmc.Systems + "/2"
@@ -302,17 +302,17 @@ func TestEveryAgentOfThePackage(t *testing.T) {
 		}
 	}
 	want := map[string]string{
-		"fence_brocade":    "/usr/sbin/fence_brocade cuts a node off its storage or network, not its power: its addresses may stay up",
-		"fence_cisco_mds":  "/usr/sbin/fence_cisco_mds cuts a node off its storage or network, not its power: its addresses may stay up",
-		"fence_ifmib":      "/usr/sbin/fence_ifmib cuts a node off its storage or network, not its power: its addresses may stay up",
-		"fence_sanbox2":    "/usr/sbin/fence_sanbox2 cuts a node off its storage or network, not its power: its addresses may stay up",
-		"fence_ovh":        "/usr/sbin/fence_ovh has no action status: nothing would prove that the power is off",
-		"fence_rcd_serial": "/usr/sbin/fence_rcd_serial has no action off: a reboot is no proof",
-		"fence_zvmip":      "/usr/sbin/fence_zvmip proves no power off: missing_as_off is its default, and a machine that the device can't see would count as off",
+		"fence_brocade":    "/usr/sbin/fence_brocade disconnects a node from its storage or network without powering it off, so its VIPs may stay up",
+		"fence_cisco_mds":  "/usr/sbin/fence_cisco_mds disconnects a node from its storage or network without powering it off, so its VIPs may stay up",
+		"fence_ifmib":      "/usr/sbin/fence_ifmib disconnects a node from its storage or network without powering it off, so its VIPs may stay up",
+		"fence_sanbox2":    "/usr/sbin/fence_sanbox2 disconnects a node from its storage or network without powering it off, so its VIPs may stay up",
+		"fence_ovh":        "/usr/sbin/fence_ovh has no action status: a power-off can't be verified",
+		"fence_rcd_serial": "/usr/sbin/fence_rcd_serial has no action off: a reboot can't be verified",
+		"fence_zvmip":      "/usr/sbin/fence_zvmip can't confirm a power-off: missing_as_off is its default, and a machine that the device can't see would count as off",
 	}
 	for name, why := range notPower {
 		if _, err := os.Stat("/usr/sbin/" + name); err == nil {
-			want[name] = name + " proves no power off: " + why
+			want[name] = name + " can't confirm a power-off: " + why
 		}
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -34,16 +34,16 @@ func TestOptionsAgainstMetadata(t *testing.T) {
 		{"a wrong secret isn't shown", "ip=10.1.0.5 ipport!=s3cret", []string{`option ipport: isn't a number; see man fence_test`}},
 		{"not a choice", "ip=10.1.0.5 method=soft", []string{`option method: "soft" isn't one of onoff, cycle; see man fence_test`}},
 		{"a line break", "ip=10.1.0.5\naction=on", []string{"option ip: has a line break or another control character; write it on one line"}},
-		{"a secret and not", "ip=10.1.0.5 password=x password!=x", []string{"option password: is here, and as a secret, too; keep the secret"}},
-		{"our action", "ip=10.1.0.5 action=reboot", []string{"option action: isn't for the file to say: off and status are asked for as they are needed; remove it"}},
-		{"the old name of the action", "ip=10.1.0.5 option=off", []string{"option option: isn't for the file to say: it is obsolete for action, and off and status are asked for as they are needed; remove it"}},
-		{"nothing at all", "ip=10.1.0.5 version=1", []string{"option version: isn't for the file to say: with it the agent does nothing, and says that all went well; remove it"}},
-		{"power cycle", "ip=10.1.0.5 method=Cycle", []string{"option method: would fake proof: a power cycle succeeds while the machine runs; write onoff, or remove it"}},
-		{"missing as off", "ip=10.1.0.5 missing_as_off=1", []string{"option missing_as_off: would fake proof: a machine that the device can't see would count as off; remove it"}},
-		{"missing as off, denied, which some agents take for set", "ip=10.1.0.5 missing_as_off=0", []string{"option missing_as_off: would fake proof: a machine that the device can't see would count as off; remove it"}},
-		{"the network for the power", "ip=10.1.0.5 network_fencing=1", []string{"option network_fencing: would fake proof: a machine whose network is cut would count as off while it runs; remove it"}},
+		{"a secret and not", "ip=10.1.0.5 password=x password!=x", []string{"option password: is set both as an option and as a secret; keep the secret"}},
+		{"our action", "ip=10.1.0.5 action=reboot", []string{"option action: can't be set in the configuration: solevip chooses the action itself; remove it"}},
+		{"the old name of the action", "ip=10.1.0.5 option=off", []string{"option option: can't be set in the configuration: this is an obsolete name for action, and solevip chooses the action itself; remove it"}},
+		{"nothing at all", "ip=10.1.0.5 version=1", []string{"option version: can't be set in the configuration: with this option the agent does nothing, and reports success; remove it"}},
+		{"power cycle", "ip=10.1.0.5 method=Cycle", []string{"option method: could falsely confirm a power-off: a power cycle succeeds while the machine runs; write onoff, or remove it"}},
+		{"missing as off", "ip=10.1.0.5 missing_as_off=1", []string{"option missing_as_off: could falsely confirm a power-off: a machine that the device can't see would count as off; remove it"}},
+		{"missing as off, denied, which some agents take for set", "ip=10.1.0.5 missing_as_off=0", []string{"option missing_as_off: could falsely confirm a power-off: a machine that the device can't see would count as off; remove it"}},
+		{"the network for the power", "ip=10.1.0.5 network_fencing=1", []string{"option network_fencing: could falsely confirm a power-off: a machine whose network is cut would count as off while it runs; remove it"}},
 		{"secrets in a file", "ip=10.1.0.5 debug_file=/tmp/x", []string{"option debug_file: writes the passwords into a file; remove it; try the agent by hand instead"}},
-		{"no check of the certificate", "ip=10.1.0.5 ssl_insecure=1", []string{"doubt: option ssl_insecure: lets whoever is on the way forge that a node is off; remove it where the device has a certificate that can be checked"}},
+		{"no check of the certificate", "ip=10.1.0.5 ssl_insecure=1", []string{"doubt: option ssl_insecure: lets an attacker on the network fake a power-off; remove it where the device has a certificate that can be checked"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			o := Options{Values: map[string]string{}, Secrets: map[string]string{}}
@@ -154,7 +154,7 @@ func TestAgentThatCanOnlyCut(t *testing.T) {
 		t.Errorf("on: %v", err)
 	}
 	o.On = true
-	if _, err := New(m, o); err == nil || !strings.Contains(err.Error(), "has no action on, as then: on wants it") {
+	if _, err := New(m, o); err == nil || !strings.Contains(err.Error(), "has no action on, which then: on needs") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -162,14 +162,14 @@ func TestAgentThatCanOnlyCut(t *testing.T) {
 func TestAgentsThatProveNothing(t *testing.T) {
 	action := func(old, with string) string { return strings.Replace(frame, old, with, 1) }
 	for _, row := range []struct{ name, metadata, says string }{
-		{"fabric", action(`<action name="on"/>`, `<action name="on" automatic="1"/>`), "storage or network, not its power"},
-		{"fabric of the node's own", action(`<action name="on"/>`, `<action name="on" on_target="1"/>`), "storage or network, not its power"},
-		{"no off", action(`<action name="off"/>`, ""), "a reboot is no proof"},
-		{"no status", action(`<action name="status"/>`, ""), "nothing would prove that the power is off"},
+		{"fabric", action(`<action name="on"/>`, `<action name="on" automatic="1"/>`), "storage or network without powering it off"},
+		{"fabric of the node's own", action(`<action name="on"/>`, `<action name="on" on_target="1"/>`), "storage or network without powering it off"},
+		{"no off", action(`<action name="off"/>`, ""), "a reboot can't be verified"},
+		{"no status", action(`<action name="status"/>`, ""), "a power-off can't be verified"},
 		{"fakes by default", action(`<parameter name="missing_as_off" required="0"><content type="boolean"/>`, `<parameter name="missing_as_off" required="0"><content type="boolean" default="1"/>`), "missing_as_off is its default"},
-		{"not an agent", "hello", "it isn't a fence agent"},
-		{"half a document", frame[:300], "it isn't a fence agent"},
-		{"broken XML", action("</parameters>", ""), "its XML"},
+		{"not an agent", "hello", "not a fence agent"},
+		{"half a document", frame[:300], "not a fence agent"},
+		{"broken XML", action("</parameters>", ""), "invalid XML"},
 		{"endless", strings.Repeat(" ", 70000) + frame, "more than 65536 bytes"},
 	} {
 		if _, err := Read(t.Context(), program(t, row.metadata, "exit 0")); err == nil || !strings.Contains(err.Error(), row.says) {
@@ -196,14 +196,14 @@ func TestAgentsThatProveNothing(t *testing.T) {
 func TestWhatAnAgentsOffIsWorth(t *testing.T) {
 	called := func(name string) string { return strings.Replace(frame, "fence_test", name, 1) }
 	for _, row := range []struct{ name, file, metadata, says string }{
-		{"one that says off to errors", "fence_virsh", "fence_virsh", "may say off without knowing it: every answer but running"},
-		{"one without a better device", "fence_lpar", "fence_lpar", "or be ready to look at the machine"},
+		{"one that says off to errors", "fence_virsh", "fence_virsh", "may report a running machine as off: every answer but running"},
+		{"one without a better device", "fence_lpar", "fence_lpar", "or be ready to check the machine by hand"},
 		{"one with a better device", "fence_redfish", "fence_redfish", "better use a redfish device"},
 		{"one that can be believed", "fence_ipmilan", "fence_ipmilan", ""},
 		{"a link to one that can be believed", "fence_ipmilan", "fence_of_a_vendor", ""},
-		{"one that nobody has looked at", "fence_new", "fence_new", "solevip doesn't know the agent"},
+		{"one that nobody has looked at", "fence_new", "fence_new", "solevip doesn't know this agent"},
 		{"a script around a bad one", "fence_ours", "fence_virsh", "every answer but running"},
-		{"a script around a good one", "fence_ours", "fence_ipmilan", "solevip doesn't know the agent"},
+		{"a script around a good one", "fence_ours", "fence_ipmilan", "solevip doesn't know this agent"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			path := program(t, called(row.metadata), "exit 0")
@@ -234,7 +234,7 @@ func TestWhatAnAgentsOffIsWorth(t *testing.T) {
 			}
 		})
 	}
-	if _, err := Read(t.Context(), program(t, called("fence_aws_vpc_net"), "exit 0")); err == nil || !strings.Contains(err.Error(), "proves no power off") {
+	if _, err := Read(t.Context(), program(t, called("fence_aws_vpc_net"), "exit 0")); err == nil || !strings.Contains(err.Error(), "can't confirm a power-off") {
 		t.Errorf("an agent that cuts a network: %v", err)
 	}
 }

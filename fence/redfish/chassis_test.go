@@ -131,7 +131,7 @@ func TestChainAwaitsTheChassis(t *testing.T) {
 				r = run(t, d)
 			}
 			switch {
-			case never && (r.Outcome != fence.NotOff || !strings.Contains(r.Detail, "system 1 says Off, and its chassis chassis says On")):
+			case never && (r.Outcome != fence.NotOff || !strings.Contains(r.Detail, "system 1 reports Off, but its chassis chassis reports On")):
 				t.Errorf("got %+v", r)
 			case !never && (r.Outcome != fence.Off || time.Since(began) < lag):
 				t.Errorf("got %+v after %v", r, time.Since(began))

@@ -142,7 +142,7 @@ func TestTheRightSystemOfSeveral(t *testing.T) {
 		{"by UUID in capitals", Options{UUID: strings.ToUpper(uuid1)}, "1", ""},
 		{"by id", Options{System: "1"}, "1", ""},
 		{"by both", Options{System: "2", UUID: uuid2}, "2", ""},
-		{"by nothing", Options{}, "", "has 2: 1, 2; say which, by system or uuid"},
+		{"by nothing", Options{}, "", "has 2: 1, 2; choose one with system or uuid"},
 		{"an id that isn't there", Options{System: "3"}, "", `no system "3", only 1, 2`},
 		{"a UUID that isn't there", Options{UUID: strings.Replace(uuid1, "4c", "5c", 1)}, "", "0 of 1, 2 have the UUID 5c4c4544"},
 		{"id and UUID of different ones", Options{System: "1", UUID: uuid2}, "", "want " + uuid2},
@@ -325,7 +325,7 @@ func TestOldTLSIsNoSilence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Status(t.Context(), shot); err == nil || errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "too old for TLS") {
+	if _, err := d.Status(t.Context(), shot); err == nil || errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "TLS is too old") {
 		t.Error(err)
 	}
 }
@@ -369,10 +369,10 @@ func TestTrust(t *testing.T) {
 
 func TestAnswersThatAreNoneOfOurs(t *testing.T) {
 	for name, row := range map[string]struct{ body, says string }{
-		"not JSON":      {"<html>login</html>", "isn't the JSON"},
+		"not JSON":      {"<html>login</html>", "unexpected JSON"},
 		"endless":       {strings.Repeat(" ", bodyLimit+1), "more than 1048576 bytes"},
 		"no systems":    {`{"Members": []}`, "the BMC has no system"},
-		"another shape": {`{"Members": "none"}`, "isn't the JSON"},
+		"another shape": {`{"Members": "none"}`, "unexpected JSON"},
 	} {
 		m := alone(t)
 		m.Will(func(w http.ResponseWriter, _ *http.Request) bool { fmt.Fprint(w, row.body); return true })

@@ -51,7 +51,7 @@ func TestTheOwnAddressIsConfirmedWhenAllPeersUseIt(t *testing.T) {
 }
 
 func TestOnlyARunningNodeIsCalledUnreachable(t *testing.T) {
-	const fromA = "c runs, but can't be reached at c:1 from a"
+	const fromA = "c is running, but can't be reached at c:1 from a"
 	fails := Path{Address: "c:1", Fails: true}
 	for name, row := range map[string]struct {
 		fromB   Path
