@@ -310,6 +310,8 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 		return nothing, "no action, because " + writer.Node + " accepts no writes and a failover may follow"
 	case lost >= patience && g.Data.Partner == g.Self && writer.Outdated && !restarted:
 		return nothing, "no action until " + writer.Node + " reports its database state"
+	case lost >= patience && s.Connected && s.Replay.Blocked != "":
+		return follow, s.Replay.Blocked
 	case lost >= patience:
 		return follow, fmt.Sprintf("replication has been interrupted for %v", lost.Round(time.Second))
 	}

@@ -104,6 +104,7 @@ type State struct {
 	Source    netip.AddrPort
 	Connected bool
 	Applying  bool
+	Replay    Replay
 	// Acknowledges says that its source may wait for it: see [Server.Follow].
 	Acknowledges bool
 	// Lag is how far it is behind its source, or negative where that isn't known.

@@ -64,7 +64,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 		b := &k.beating
 		f.Data, f.Applied, f.Position = b.committed.Data, b.committed.Number, b.position
 		f.Waits, f.Beating, f.Unanswered = s.Waits, b.fresh(now) && b.committed.Epoch == g.Data.Epoch, b.unanswered
-		if b.failed != nil && !f.Beating {
+		if timedOut := b.fails() && k.vitals.ailment == behindLock; b.failed != nil && !f.Beating && !timedOut {
 			f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat write failed: "+b.failed.Error()))
 		}
 		code, text := k.hindrance(now)
@@ -82,6 +82,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	if r.failed != nil {
 		f.Unsure = cmp.Or(f.Unsure, arbiter.Brief("the heartbeat row can't be read: "+r.failed.Error()))
 	}
+	f.ReplayBlocked, f.SmallBacklog = k.replayBlocked(now, f), s.Replay.SmallBacklog
 	if i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Address == s.Source }); i >= 0 {
 		f.Source = g.Members[i].Node
 	}

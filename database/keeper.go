@@ -118,6 +118,8 @@ type Keeper struct {
 	recovery  recovery
 	kill      string // see [Killable]; only while the server is silent
 
+	blockedAt time.Duration // when a look last found replay blocked
+
 	lookedAt uint64 // the serial of the ledger's record when the report's look began
 	copyID   string // the last that a look knew
 	beating  beating

@@ -91,6 +91,9 @@ func (k *Keeper) noteProof(now time.Duration, s State, read reading) {
 	k.copyID = cmp.Or(s.Copy, k.copyID)
 	k.report.made.note(s.Copy)
 	k.reading.update(now, read)
+	if s.Replay.Blocked != "" {
+		k.blockedAt = now
+	}
 	k.noteGap(now, s)
 	if k.lacking.outdated(s, k.standing.Data.Serial) {
 		k.lacking = lacking{}

@@ -119,7 +119,7 @@ func (h *handover) isFlushDue() bool {
 	k, now := h.k, h.k.o.Clock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if r := k.refusals; r.why != "" && (!k.standing.partnerIsReady() || r.flushed != 0 && now-r.flushed < flushPause) {
+	if r := k.refusals; r.why != "" && (!k.standing.partnerKeepsUp() || r.flushed != 0 && now-r.flushed < flushPause) {
 		return false
 	}
 	k.refusals.flushed = now

@@ -69,8 +69,13 @@ func (g Standing) partnerIsAble() bool {
 	return g.partnerIsComplete() && (!p.Reports || p.Up && p.Breaks == "" && p.FullDisk == "" && !p.Stopped)
 }
 
-// partnerIsReady reports whether the partner could take writes within moments.
+// partnerIsReady reports whether the partner could take writes soon after a failover begins.
 func (g Standing) partnerIsReady() bool {
+	return g.partnerKeepsUp() || g.partnerIsAble() && g.side(g.Data.Partner).CatchesUp(g.Heartbeat.Number)
+}
+
+// partnerKeepsUp reports whether the partner could take writes within moments.
+func (g Standing) partnerKeepsUp() bool {
 	p := g.side(g.Data.Partner)
 	return g.partnerIsAble() && (!p.Reports || p.Applying && g.Heartbeat.Number <= p.Applied+proof.MaxLag)
 }

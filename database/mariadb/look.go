@@ -77,6 +77,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	} else {
 		s.watchApplier(ctx, &state, f, log)
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
+		state.Replay = mysqlbase.Replay(f.replica, f.threads, f.replica.paused())
 	}
 	state.Problems = slices.Concat(state.Problems, log.problems(f), s.problems(f), s.host.AccountProblems(ctx, state), s.unitProblems(), s.exchange().Kept())
 	state.Problems = append(state.Problems, s.host.LoginProblems(f.set, f.counts, f.threads)...)

@@ -65,6 +65,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	doubt, unconfirmed := s.weigh(was, whole)
 	uncompared, errant := s.errant(whole)
 	state.Unsure = cmp.Or(doubt, uncompared, mysqlbase.BlockedApplier(whole.threads))
+	state.Replay = mysqlbase.Replay(whole.replica, whole.threads, !state.Applying && whole.applierPauses())
 	state.Problems = slices.Concat(s.gaps.problems(whole), s.problems(whole), unconfirmed, errant, s.lastStranger(), s.host.AccountProblems(ctx, state), s.host.UnitProblems(), s.exchange().Kept())
 	state.Problems = append(state.Problems, s.host.LoginProblems(f.set, whole.counts, whole.threads)...)
 	return state

@@ -21,6 +21,11 @@ func (c *session) resume(ctx context.Context, f replstate.Facts) error {
 	if name := f.Target(); name != "" {
 		return fmt.Errorf("WAL replay is paused, and %s is set; remove that setting, and restart the server", name)
 	}
+	if c.s.limits().Suffice(ctx, f.Settings) {
+		c.s.o.Log.Warn("resuming WAL replay, which was paused by pg_wal_replay_pause()")
+	} else {
+		c.s.o.Log.Warn("resuming paused WAL replay; the standby restarts if a limit such as max_connections is lower than the primary's")
+	}
 	return c.Do(ctx, "SELECT pg_wal_replay_resume()")
 }
 

@@ -122,6 +122,9 @@ func (s *Server) examine(ctx context.Context) (database.State, error) {
 	}
 	s.endsAtCrash.Store(life)
 	state := f.State()
+	if f.Server["paused"] == "t" && !s.limits().Suffice(ctx, f.Settings) {
+		state.Replay.Blocked = ""
+	}
 	state.Problems, err = s.problems(ctx, c, f)
 	state.Problems = append(state.Problems, s.accountProblems(ctx, c, f)...)
 	if !f.Standby() {

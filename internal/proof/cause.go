@@ -188,7 +188,7 @@ func (c Case) successor() (node string, why cause) {
 		return "", why
 	}
 	switch verdict := c.Verdict(partner.Node); {
-	case verdict.Level == Proved && c.group().Writes() && c.Side(data.Writer).Open:
+	case verdict.Level == Proved && c.group().Writes() && (c.Side(data.Writer).Open || c.Side(data.Writer).legacy):
 		return partner.Node, cause{}
 	case verdict.Level == Proved: // by the ledger's word alone
 		return "", cause{c.lookAt(problem.ServerClosed, data.Writer, data.Writer+"'s database server is read-only"), PairingTime}

@@ -62,6 +62,11 @@ type Facts struct {
 	Fed          bool   `json:"fed,omitempty"`       // its log has grown within [Standstill]
 	Received     uint64 `json:"received,omitempty"`  // the newest heartbeat in its log
 
+	// ReplayBlocked is an obstacle to replay that a promotion removes. If it is set, Unsure has no
+	// other cause. SmallBacklog says that the received log can be replayed within [CatchUpTime].
+	ReplayBlocked string `json:"replay_blocked,omitempty"`
+	SmallBacklog  bool   `json:"small_backlog,omitempty"`
+
 	// Loses is what a move here would lose beside writes. It only keeps a switchover away.
 	Loses string `json:"loses,omitempty"`
 	// For planned moves. Refusals counts those that this daemon has called off, and Refused is why it

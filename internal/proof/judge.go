@@ -38,6 +38,9 @@ type Side struct {
 	Life string
 	// Trusted says that the ledger trusts its copy of the data.
 	Trusted bool
+
+	legacy bool   // its daemon is alive, and of a release that reports no facts
+	note   string // how the last step on its server failed
 }
 
 // Pair is a writer, and the replica that is its partner or could be.
@@ -75,7 +78,7 @@ func (l Level) String() string {
 	return [...]string{"unproved", "silent", "broken", "complete", "proved"}[l]
 }
 
-// Verdict is a level, and the reason unless that is [Proved].
+// Verdict is a level, and its reason. With [Proved] the reason is a warning, or zero.
 type Verdict struct {
 	Level Level
 	Reason

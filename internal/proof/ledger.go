@@ -24,9 +24,9 @@ func SideOf(node string, told arbiter.Served, data arbiter.Data, fresh bool) Sid
 	facts, reports := Parse(told.Facts)
 	trusted := data.Trusts(node, told.Copy)
 	if told.Copy == "" && !trusted && data.CopyOf(node) != "" { // that ends no partnership, and proves none
-		trusted, facts.Unsure = true, "the data directory has not been identified yet"
+		trusted, facts.ReplayBlocked, facts.Unsure = true, "", "the data directory has not been identified yet"
 	}
-	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: trusted}
+	return Side{Node: node, Facts: facts, Reports: reports, Fresh: fresh, Life: told.Life, Trusted: trusted, note: told.Note}
 }
 
 // Remembering returns a Known that parses each report once. It is for one goroutine and one record.
@@ -55,13 +55,18 @@ func (k Known) side(node string) Side {
 	if !newer {
 		told, _ = k.Record.Nodes[node].Server(k.Group)
 	}
-	return SideOf(node, told, k.Record.Groups[k.Group].Data, newer || k.Fresh(node))
+	s := SideOf(node, told, k.Record.Groups[k.Group].Data, newer || k.Fresh(node))
+	n, known := k.Record.Nodes[node]
+	s.legacy = known && !s.Reports && n.Knows < withFacts && !n.Fenced && k.Alive(node)
+	return s
 }
 
 // Verdict says whether a node may take the database. The ledger says who is entitled. While the
 // writer serves, the partner also needs fresh proof. Once it is gone nothing can be proved any more,
 // and the ledger's word stands unless the partner knows better.
-func (k Known) Verdict(node string) Verdict {
+func (k Known) Verdict(node string) Verdict { return k.verdict(node, judgeFailover) }
+
+func (k Known) verdict(node string, judge func(Pair) Verdict) Verdict {
 	in := k.Record.Groups[k.Group]
 	side, writer := k.Side(node), k.Side(in.Data.Writer)
 	managed := in.Data.Writer != "" && !in.Data.IsDetached()
@@ -76,7 +81,7 @@ func (k Known) Verdict(node string) Verdict {
 	case node == writer.Node:
 		return Verdict{Level: Proved}
 	case serves:
-		return Judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
+		return judge(Pair{Writer: writer, Partner: side, Serial: in.Data.Serial, Life: in.Data.Life, Obstacle: k.Obstacle(node)})
 	case k.Record.Sealed(): // the writer may go on by another ledger
 		return Verdict{Unproved, Reason{problem.LedgerSealed, "", "the ledger is sealed for a migration, so no node takes over"}}
 	case !k.Fresh(node): // it is gone as well; or this node is cut off, and its record is old

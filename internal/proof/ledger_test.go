@@ -69,7 +69,7 @@ func TestTheLedgerAndTheProofTogether(t *testing.T) {
 			func(c *cluster) { c.cutOff, c.unsent = true, true }, Unproved, Unproved, "has not reported",
 		},
 		"a partner of an older release gets a planned move": {
-			func(c *cluster) { c.knows, c.Partner.Reports = 2, false }, Unproved, Complete, "older release",
+			func(c *cluster) { c.knows, c.Partner.Reports = 2, false }, Proved, Complete, "older solevip release",
 		},
 		"so does that of a writer which is being stopped": {
 			func(c *cluster) { c.stopped, c.Writer.Beating = true, false }, Unproved, Complete, "does not commit",

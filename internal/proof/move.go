@@ -10,7 +10,7 @@ import (
 // that is being stopped, or doesn't answer, commits no heartbeat. Then the ledger's word is all that
 // there is.
 func (k Known) ForMove(node string) Verdict {
-	verdict := k.Verdict(node)
+	verdict := k.verdict(node, Judge)
 	switch side := k.Side(node); {
 	case verdict.Level == Unproved && k.unprovable(node):
 		return Verdict{Level: Complete}

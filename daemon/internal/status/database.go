@@ -105,6 +105,9 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 		MayTakeOver: verdict.Level == proof.Proved, Complete: verdict.Whole(), Why: verdict.Why, Note: reported.Note,
 		Untrusted: name != data.Writer && !side.Trusted, Outdated: side.Lacks != "", Received: max(side.Received, side.Applied), Applied: side.Applied,
 	}
+	if n.MayTakeOver {
+		n.Why = "" // see failoverWarnings
+	}
 	switch {
 	case cl.Record.Nodes[name].Fenced:
 		n.Off, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
@@ -133,6 +136,17 @@ func databaseProblems(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Proble
 		out = append(out, OfGroup(g.Name, "database of "+g.Name, p))
 	}
 	return out
+}
+
+// failoverWarnings are about a standby that can take over nevertheless. Every node derives them from
+// the ledger, so they are not published, and raise no alarm.
+func failoverWarnings(cl *snapshot.Cluster, g *snapshot.Group) []api.Problem {
+	if g.HasDatabase {
+		if p := DatabaseCase(cl, g).Warning(); !p.IsZero() {
+			return []api.Problem{OfGroup(g.Name, "database of "+g.Name, p)}
+		}
+	}
+	return nil
 }
 
 // DatabaseWarnings say what could lose writes, or keeps this node's server out of service. They are
@@ -166,7 +180,8 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 		out = append(out, c.HasExtra(self))
 	}
 	for _, p := range r.Problems {
-		if p.Breaks || p.Warns {
+		inVerdict := p.Code == problem.NotApplying && r.Replay.Blocked != "" && in.Data.Partner == self
+		if p.Breaks || p.Warns && !inVerdict {
 			out = append(out, c.Advised(serverProblem(self, p)))
 		}
 	}

@@ -133,7 +133,7 @@ func Few(names []string) string {
 }
 
 // BlockedApplier says which lock a replica's applier waits for, such as a backup's, or "". The
-// server still calls such an applier running, and a take-over would wait for it.
+// server still calls such an applier running.
 func BlockedApplier(threads []map[string]string) string {
 	for _, t := range threads {
 		if lock, waits := strings.CutPrefix(t["state"], "Waiting for "); waits && t["user"] == "system user" && strings.HasSuffix(lock, " lock") {

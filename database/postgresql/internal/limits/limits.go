@@ -86,9 +86,7 @@ func (o Overrides) Shortfalls(ctx context.Context) (out []Shortfall, err error) 
 		return nil, err
 	}
 	for i, l := range limits {
-		_, rest, _ := strings.Cut(control, "\n"+l.label+" setting:")
-		rest, _, _ = strings.Cut(rest, "\n")
-		needed, err1 := strconv.Atoi(strings.TrimSpace(rest))
+		needed, err1 := neededIn(control, l.label)
 		configured, err2 := strconv.Atoi(strings.TrimSpace(values[i]))
 		if err := cmp.Or(err1, err2); err != nil {
 			return nil, fmt.Errorf("value of %s: %w", l.name, err)
@@ -98,6 +96,26 @@ func (o Overrides) Shortfalls(ctx context.Context) (out []Shortfall, err error) 
 		}
 	}
 	return out, nil
+}
+
+// Suffice reports whether a running standby's settings are known to be high enough. PostgreSQL
+// pauses replay when one is not, and shuts down when replay is resumed.
+func (o Overrides) Suffice(ctx context.Context, running map[string]string) bool {
+	control, _ := o.programs.Output(ctx, "pg_controldata", string(o.dir))
+	for _, l := range limits {
+		needed, err := neededIn(control, l.label)
+		if value, _ := strconv.Atoi(running[l.name]); err != nil || value < needed {
+			return false
+		}
+	}
+	return true
+}
+
+// neededIn reads a limit from the output of pg_controldata.
+func neededIn(control, label string) (int, error) {
+	_, rest, _ := strings.Cut(control, "\n"+label+" setting:")
+	rest, _, _ = strings.Cut(rest, "\n")
+	return strconv.Atoi(strings.TrimSpace(rest))
 }
 
 // Write replaces the marked lines at the end of the settings file. The last line for a setting

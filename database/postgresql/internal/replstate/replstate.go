@@ -47,7 +47,8 @@ SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'dat
 	FROM pg_settings WHERE name LIKE 'recovery_target%' OR name IN ('server_version', 'synchronous_standby_names', 'primary_conninfo', 'synchronous_commit', 'fsync',
 	'full_page_writes', 'wal_level', 'wal_log_hints', 'data_checksums', 'max_slot_wal_keep_size', 'wal_keep_size', 'restart_after_crash',
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
-	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode');
+	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode',
+	'max_connections', 'max_worker_processes', 'max_prepared_transactions', 'max_locks_per_transaction');
 SELECT status, conninfo FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
@@ -89,7 +90,7 @@ func (f Facts) State() database.State {
 	out.Source, out.Received = f.Follows(), f.Server["received"]
 	out.Connected = f.Receiver["status"] == "streaming"
 	_, stands := f.obstacle()
-	out.Unsure = f.applierWaits()
+	out.Unsure, out.Replay = f.applierWaits(), f.replay()
 	out.Applying, out.Acknowledges = !stands, f.acknowledges()
 	if seconds, err := strconv.ParseFloat(f.Server["behind"], 64); err == nil && out.Connected {
 		out.Lag = time.Duration(seconds * float64(time.Second))
@@ -218,6 +219,23 @@ func (f Facts) applierWaits() string {
 		return "still replaying the received WAL"
 	}
 	return ""
+}
+
+// smallBacklog is how much WAL a standby replays within half a minute, even on slow disks.
+const smallBacklog = 256 << 20
+
+// replay says what a promotion would find. The caller must rule out a pause for a limit.
+func (f Facts) replay() (r database.Replay) {
+	switch {
+	case f.Activity["blocked"] == "t":
+		r.Blocked = f.applierWaits()
+	case f.Server["paused"] == "t" && f.Target() == "":
+		r.Blocked = "WAL replay was paused by pg_wal_replay_pause()"
+	}
+	at, err1 := wal.ParseLSN(f.Server["at"])
+	received, err2 := wal.ParseLSN(f.Server["received"])
+	r.SmallBacklog = err1 == nil && err2 == nil && received <= at+smallBacklog
+	return r
 }
 
 // StandbyProblems reports a standby that is paused, blocked, delayed, or has a recovery target.

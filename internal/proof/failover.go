@@ -1,0 +1,104 @@
+package proof
+
+import (
+	"time"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// A switchover must not terminate sessions or keep clients waiting, so it needs the full proof of
+// [Judge]. A failover needs less, because promotion terminates the sessions that block replay, and
+// restarts a paused replay. This file lists what does not prevent a failover. Each rule replaces
+// only the facts that it accounts for, so [Judge] still finds any other fault.
+
+// CatchUpTime is how long a prompt failover may spend on the backlog of a blocked replay.
+const CatchUpTime = 30 * time.Second
+
+// judgeFailover is [Judge] for an unplanned failover.
+func judgeFailover(p Pair) Verdict {
+	strict := Judge(p)
+	if strict.Level != Unproved {
+		return strict
+	}
+	var warning Reason
+	switch w, r := p.Writer, p.Partner; {
+	case w.legacy || r.legacy:
+		p, warning = p.withLedgerFacts()
+	case r.CatchesUp(w.Applied):
+		p, warning = p.withReplayResumed()
+	case r.ReplayBlocked != "":
+		if resumed, _ := p.withReplayResumed(); Judge(resumed).Whole() {
+			return Verdict{Unproved, because(problem.Behind, r.Node, "%s: %s, and the backlog is too large for a prompt failover", r.Node, r.ReplayBlocked)}
+		}
+	}
+	switch verdict := Judge(p.withHeartbeatExcused()); verdict.Level {
+	case Proved:
+		return Verdict{Proved, warning}
+	case Broken, Silent: // only reported facts may lead to these levels
+		return Verdict{Unproved, verdict.Reason}
+	default:
+		return verdict
+	}
+}
+
+// CatchesUp reports whether a promotion would unblock this standby's replay, and reach a heartbeat
+// within [CatchUpTime]. It assumes that the standby replays at least as fast as the primary wrote.
+func (s Side) CatchesUp(heartbeat uint64) bool {
+	return s.ReplayBlocked != "" && s.Applied > 0 && (s.SmallBacklog || heartbeat <= s.Applied+uint64(CatchUpTime/Every))
+}
+
+// withReplayResumed returns the pair as it is once the standby has replayed all that it received.
+func (p Pair) withReplayResumed() (Pair, Reason) {
+	r := &p.Partner
+	r.Unsure, r.Applying, r.Advancing, r.Applied = "", true, true, max(r.Applied, r.Received)
+	return p, because(problem.Behind, r.Node, "%s: %s; failover still works, but a switchover is refused", r.Node, r.ReplayBlocked)
+}
+
+// withHeartbeatExcused accounts for a heartbeat that waits for a client, such as a backup on the
+// primary. The standby must have the last heartbeat, and be receiving any commits that followed it.
+// The primary warns of that wait itself.
+func (p Pair) withHeartbeatExcused() Pair {
+	w, r := &p.Writer, &p.Partner
+	if !w.Beating && w.commits() && w.Applied > 0 && r.Applied >= w.Applied && r.SmallBacklog && (!w.Committing || r.Fed) {
+		w.Beating, r.Advancing = true, true
+	}
+	return p
+}
+
+// withLedgerFacts fills in the facts that a release without heartbeats doesn't report. The ledger
+// names a standby only while commits wait for it, and such a release reports a server's life only
+// while the server is up.
+func (p Pair) withLedgerFacts() (Pair, Reason) {
+	w, r := &p.Writer, &p.Partner
+	older := w.Node
+	if w.legacy {
+		w.Reports, w.Fresh = true, true
+		w.Facts = Facts{Serial: p.Serial, Up: w.Life != "", Unsure: w.note, Open: true, Waits: true, Answered: true, Beating: true, Applied: 1}
+	}
+	if r.legacy {
+		older, r.Reports, r.Fresh = r.Node, true, true
+		r.Facts = Facts{Serial: p.Serial, Up: r.Life != "", Unsure: r.note, Source: w.Node, Receiving: true, Acknowledges: true, Applying: true}
+	}
+	r.Data, r.Applied, r.Received, r.Advancing = w.Data, w.Applied, w.Applied, true
+	return p, because(problem.OtherRelease, older, "%s runs an older solevip release; failover works, but replication lag is not checked", older)
+}
+
+// Warning is what an operator should know about a standby that can take over, or zero.
+func (c Case) Warning() problem.Problem {
+	partner := c.group().Data.Partner
+	if partner == "" {
+		return problem.Problem{}
+	}
+	verdict := c.Verdict(partner)
+	if verdict.Level != Proved || !verdict.found() {
+		return problem.Problem{}
+	}
+	remedy := "wait, or terminate the query or backup on " + verdict.Node
+	switch {
+	case verdict.Code == problem.OtherRelease:
+		remedy = "upgrade solevip on " + verdict.Node
+	case c.Side(partner).Unsure == "": // no session blocks replay
+		return c.lookAt(verdict.Code, verdict.Node, verdict.Why)
+	}
+	return problem.Problem{Code: verdict.Code, Node: verdict.Node, What: verdict.Why, Remedy: remedy}
+}

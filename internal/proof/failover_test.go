@@ -1,0 +1,97 @@
+package proof
+
+import (
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+func blockReplay(p *Pair) {
+	r := &p.Partner
+	r.ReplayBlocked, r.Unsure, r.Advancing, r.Applied = "a query", "a query", false, 80
+}
+
+func blockHeartbeat(p *Pair) {
+	p.Writer.Beating, p.Writer.HindranceCode, p.Writer.Hindrance = false, problem.WritesHeldUp, "a lock"
+	p.Partner.Applied, p.Partner.Advancing, p.Partner.SmallBacklog = 100, false, true
+}
+
+func TestWhatPreventsAFailover(t *testing.T) {
+	for name, row := range map[string]struct {
+		first, then    func(*Pair)
+		cause, warning problem.Code
+	}{
+		"a query blocks replay":        {blockReplay, func(*Pair) {}, "", problem.Behind},
+		"replay is paused":             {blockReplay, func(p *Pair) { p.Partner.Applying, p.Partner.Unsure = false, "" }, "", problem.Behind},
+		"an old, small backlog":        {blockReplay, func(p *Pair) { p.Partner.Applied, p.Partner.SmallBacklog = 1, true }, "", problem.Behind},
+		"an old, large backlog":        {blockReplay, func(p *Pair) { p.Partner.Applied = 69 }, problem.Behind, ""},
+		"blocked, and missing commits": {blockReplay, func(p *Pair) { p.Partner.Received = 80 }, problem.NotReceiving, ""},
+		"blocked, and unable to fence": {blockReplay, func(p *Pair) { p.Partner.Obstacle = "no device" }, problem.FencePathBroken, ""},
+		"blocked, and broken":          {blockReplay, func(p *Pair) { p.Partner.Breaks = "an error" }, problem.UnsafeSetting, ""},
+		"stalled for no known cause":   {blockReplay, func(p *Pair) { p.Partner.ReplayBlocked, p.Partner.Unsure, p.Partner.SmallBacklog = "", "", true }, problem.Behind, ""},
+
+		"a backup locks the primary":    {blockHeartbeat, func(*Pair) {}, "", ""},
+		"other commits arrive":          {blockHeartbeat, func(p *Pair) { p.Writer.Committing, p.Partner.Fed = true, true }, "", ""},
+		"other commits don't arrive":    {blockHeartbeat, func(p *Pair) { p.Writer.Committing = true }, problem.WritesHeldUp, ""},
+		"the last heartbeat is missing": {blockHeartbeat, func(p *Pair) { p.Partner.Applied-- }, problem.WritesHeldUp, ""},
+		"a large commit followed it":    {blockHeartbeat, func(p *Pair) { p.Partner.SmallBacklog = false }, problem.WritesHeldUp, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, w := serving(), Watch{}
+			row.first(&s.Pair)
+			row.then(&s.Pair)
+			c := s.seen()
+			w.Note(0, c)
+			if _, why := w.Successor(time.Minute, c); why.Code != row.cause || c.Warning().Code != row.warning {
+				t.Errorf("the cause is %q (%v), and the warning %q", why.Code, why, c.Warning())
+			}
+			if c.ForMove("db2").Whole() {
+				t.Error("a switchover is allowed")
+			}
+		})
+	}
+}
+
+func TestNoOtherFaultIsExcused(t *testing.T) {
+	for _, s := range scenarios {
+		p := well()
+		p.Partner.SmallBacklog = true
+		if s.change(&p); judgeFailover(p) != Judge(p) {
+			t.Errorf("%s: %+v", s.name, judgeFailover(p))
+		}
+	}
+}
+
+func TestFailoverDuringAnUpgrade(t *testing.T) {
+	for name, row := range map[string]struct {
+		upgraded string
+		change   func(*site)
+		possible bool
+	}{
+		"only the arbiter is upgraded":    {"", func(*site) {}, true},
+		"the primary is upgraded":         {"db1", func(*site) {}, true},
+		"the standby is upgraded":         {"db2", func(s *site) { s.Partner.Data, s.Partner.Applied, s.Partner.Advancing = "", 0, false }, true},
+		"there is no synchronous standby": {"", (*site).alone, false},
+		"the standby has restarted":       {"", func(s *site) { s.Partner.Life = "second" }, false},
+		"the standby is not responding":   {"", func(s *site) { s.silent = []string{"db2"} }, false},
+		"a step has failed":               {"", func(s *site) { s.note = "an error" }, false},
+		"the standby is out of service":   {"", func(s *site) { s.Obstacle = "out of service" }, false},
+		"the standby doesn't replay":      {"db2", func(s *site) { s.Partner.Applying = false }, false},
+		"the standby is disconnected":     {"db2", func(s *site) { s.Partner.Receiving = false }, false},
+		"commits don't wait":              {"db1", func(s *site) { s.Writer.Waits = false }, false},
+	} {
+		s := serving()
+		row.change(&s)
+		current := s.seen().Record.Nodes
+		s.older = true
+		c := s.seen()
+		if row.upgraded != "" {
+			c.Record.Nodes[row.upgraded] = current[row.upgraded]
+		}
+		_, why := Watch{}.Successor(0, c)
+		if warning := c.Warning(); why.IsZero() != row.possible || (warning.Code == problem.OtherRelease && warning.Node != row.upgraded) != row.possible {
+			t.Errorf("%s: the cause is %q, and the warning %q", name, why, warning)
+		}
+	}
+}
