@@ -264,7 +264,7 @@ func TestNobodyThere(t *testing.T) {
 func TestDaemonThatEndsMeanwhile(t *testing.T) {
 	dir := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	_, err := api.NewClient(dir).Switchover(t.Context(), api.SwitchoverRequest{Group: "mysql"})
-	if e, ok := errors.AsType[*api.Error](err); !ok || !strings.Contains(e.What, "ended before it answered") || e.Hint == "" {
+	if e, ok := errors.AsType[*api.Error](err); !ok || !strings.Contains(e.What, "exited before it answered") || e.Hint == "" {
 		t.Errorf("said %v", err)
 	}
 }

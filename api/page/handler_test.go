@@ -128,7 +128,7 @@ func TestDaemonThatHangsLeavesNoOldTruth(t *testing.T) {
 		if took := time.Since(began); took > patience {
 			t.Errorf("it took %v to say so", took)
 		}
-		if w := ask(t, h, http.MethodGet, "/v1/status"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "it hangs") {
+		if w := ask(t, h, http.MethodGet, "/v1/status"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "timed out") {
 			t.Errorf("%d: %s", w.Code, w.Body)
 		}
 	})

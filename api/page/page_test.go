@@ -260,7 +260,7 @@ func TestNothingNeedsAHumanOnlyWhereAllIsGreen(t *testing.T) {
 	} {
 		s := orders()
 		spoil(&s)
-		if human := Summarize(completed(s), three).Human; human.Class == "yes" || human.Text == "Nothing needs a human" {
+		if human := Summarize(completed(s), three).Human; human.Class == "yes" || human.Text == "Nothing needs attention" {
 			t.Errorf("%s: %v", name, human)
 		}
 	}

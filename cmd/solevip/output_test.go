@@ -17,9 +17,9 @@ func TestErrorsComeWithWhatHelps(t *testing.T) {
 		want string
 	}{
 		"nobody listens":           {fmt.Errorf("%w at a socket", api.ErrNoDaemon), startHint(app.SystemdRuns())},
-		"a frozen daemon":          {fmt.Errorf("%w: no answer", api.ErrHangs), "restart it"},
-		"the socket is root's":     {fmt.Errorf("%w (%w)", api.ErrNoDaemon, fs.ErrPermission), "ask as root"},
-		"run by an ordinary user":  {fmt.Errorf("mkdir /var/lib/solevip: %w", fs.ErrPermission), "run it as root"},
+		"a frozen daemon":          {fmt.Errorf("%w: no answer", api.ErrHangs), "restart the daemon"},
+		"the socket is root's":     {fmt.Errorf("%w (%w)", api.ErrNoDaemon, fs.ErrPermission), "run this command as root; members of group solevip"},
+		"run by an ordinary user":  {fmt.Errorf("mkdir /var/lib/solevip: %w", fs.ErrPermission), "run this command as root"},
 		"the daemon's own hint":    {&api.Error{What: "no", Hint: "look there"}, "look there"},
 		"what explains itself":     {errors.New("no"), ""},
 		"the daemon knows no hint": {&api.Error{What: "no"}, ""},
@@ -31,7 +31,7 @@ func TestErrorsComeWithWhatHelps(t *testing.T) {
 }
 
 func TestTheHintStartsTheDaemonAsThisMachineDoes(t *testing.T) {
-	for systemd, want := range map[bool]string{true: "start it with systemctl start solevip,", false: "start it with solevip run,"} {
+	for systemd, want := range map[bool]string{true: "start the daemon with systemctl start solevip,", false: "start the daemon with solevip run,"} {
 		if got := startHint(systemd); !strings.HasPrefix(got, want) {
 			t.Errorf("systemd %v: %q, want %q", systemd, got, want)
 		}

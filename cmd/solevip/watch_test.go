@@ -82,7 +82,7 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 		"✕ mysql is down: db1 has claimed it",
 		"mysql: not held, holder db1 (not up), epoch 7; db1 is claiming: promoting",
 		"fence of db2 by db1 for mysql epoch 7: off, power-off-verified (ipmi)",
-		"fence of db1 by db2 for mysql epoch 6: begins",
+		"fence of db1 by db2 for mysql epoch 6: in progress",
 		"✓ mysql is up on db1; db2 can take over",
 		"mysql: held, holder db1, epoch 7; db1 is holder: holding",
 		"mysql moved from db2 to db1, down for 4.0 s: db2 stopped responding",
@@ -90,7 +90,7 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 	if got := strings.Join(lines, "\n"); got != strings.Join(want, "\n") {
 		t.Errorf("got:\n%s", got)
 	}
-	if said := talk.String(); !strings.Contains(said, "no solevip daemon answers any more") || !strings.HasSuffix(said, "the daemon answers again\n") {
+	if said := talk.String(); !strings.Contains(said, "no solevip daemon answers any more") || !strings.HasSuffix(said, "the daemon is responding again\n") {
 		t.Errorf("said %q", said)
 	}
 }
