@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
-	"github.com/solevip/solevip/internal/outage"
+	planner "github.com/solevip/solevip/internal/outage"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -123,15 +123,15 @@ func (w *World) checkSwitchover(group string) {
 }
 
 // planStandby returns what node standby would say of a group.
-func (w *World) planStandby(n *Node, group string) outage.Move {
+func (w *World) planStandby(n *Node, group string) planner.Move {
 	for _, s := range w.statuses() {
-		for _, m := range outage.Plan(s, outage.Change{Node: n.name}, w.plan.TTL) {
+		for _, m := range planner.Plan(s, planner.Change{Node: n.name}, w.plan.TTL) {
 			if s.Node == n.name && plain(m.Group.Name) == group {
 				return m
 			}
 		}
 	}
-	return outage.Move{}
+	return planner.Move{}
 }
 
 func (w *World) requestSwitchover(n *Node, group string, dryRun bool) (answer api.SwitchoverAnswer, err error) {
