@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -92,6 +93,7 @@ func (w *World) checkStandby(group string) {
 	}
 	m := w.planStandby(holder, group)
 	w.clearHiddenFaults(group)
+	holder.repairStops()
 	refused := w.command(holder, func(ctx context.Context, p *Process) error {
 		return p.Standby(ctx, api.StandbyRequest{Node: holder.name, On: true, Operator: "ann", Reason: "patches"})
 	})
@@ -114,12 +116,18 @@ func (w *World) checkSwitchover(group string) {
 	}
 	dry, refused := w.requestSwitchover(holder, group, true)
 	w.clearHiddenFaults(group)
+	holder.repairStops()
 	switch done, err := w.requestSwitchover(holder, group, false); {
 	case refused != nil && err == nil:
 		w.fail("forecast", "a dry run was refused (%v), and %s moved to %s", refused, group, done.To)
 	case refused == nil && dry.Warning.IsZero() && (err != nil || done.To != dry.To):
 		w.fail("forecast", "a dry run named %s without a warning, and %s moved to %q: %v", dry.To, group, done.To, err)
 	}
+}
+
+// repairStops lets the services of a holder stop. No forecast can know of a stop that never ran.
+func (n *Node) repairStops() {
+	maps.DeleteFunc(n.moods, func(_ string, mood itemMood) bool { return mood == stopFails })
 }
 
 // planStandby returns what node standby would say of a group.

@@ -361,7 +361,7 @@ func (d *diary) Handle(_ context.Context, r slog.Record) error {
 		text += " " + a.String()
 		return true
 	})
-	if r.Message == "this node has stopped holding and claiming groups" {
+	if r.Message == "this node can no longer hold or take over groups" {
 		d.p.tell("log", func() { d.p.ended = text })
 	}
 	d.p.n.w.log("%s:   %s%s", d.p.n.name, text, d.with)

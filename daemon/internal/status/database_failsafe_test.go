@@ -26,7 +26,7 @@ func TestWithoutLedgerOnlyTheWriterKnowsOfItsCommits(t *testing.T) {
 	if p := after(proof.Facts{Up: true, Open: true, Waits: true, Answered: true, Beating: true}); !p.IsZero() || len(databaseProblems(cl, g)) > 0 {
 		t.Errorf("while commits end: %v, %v", p, databaseProblems(cl, g))
 	}
-	if p := after(proof.Facts{Up: true, Open: true, Waits: true}); p.Code != problem.CommitsWait || !strings.Contains(p.What, "without the ledger") {
+	if p := after(proof.Facts{Up: true, Open: true, Waits: true}); p.Code != problem.CommitsWait || !strings.Contains(p.What, "without a quorum") {
 		t.Errorf("while commits wait: %v (%s)", p, p.Code)
 	}
 

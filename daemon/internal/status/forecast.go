@@ -4,8 +4,10 @@ import (
 	"cmp"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 	"github.com/solevip/solevip/internal/verdict"
@@ -19,6 +21,22 @@ func Forecast(snap *snapshot.Snapshot, g *snapshot.Group) map[string]verdict.For
 		byName[f.Node] = f
 	}
 	return byName
+}
+
+// group returns the status of one group, and the forecast for its members.
+func (j *judge) group(g *snapshot.Group, drift []database.Problem) (api.Group, []verdict.Forecast) {
+	s := groupStatus(j.cl, g, j.cluster.Quorum)
+	if g.Config.Protection == arbiter.ProtectVRRP && j.snap.Services[s.Holder][g.Name].Down != "" {
+		s.Held = false // its adverts go on
+	}
+	if j.cluster.Nodes[s.Holder].Failsafe && heldByPromises(j.cl, g, s.Holder) {
+		s.Held, s.Failsafe = true, true
+	}
+	s.Database = databaseStatus(j.cl, g, drift)
+	v, forecast := j.forecast(g, &s)
+	s.Verdict, s.Candidates = v, verdict.Candidates(forecast)
+	applyForecast(&s)
+	return s, forecast
 }
 
 // addHandoverData adds why a member's data rule out a planned move to it.

@@ -12,7 +12,6 @@ import (
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/internal/problem"
-	"github.com/solevip/solevip/internal/verdict"
 )
 
 // A group's reason reaches the status in three steps, all in this file:
@@ -31,22 +30,6 @@ func Groups(snap *snapshot.Snapshot, quorum bool, drift map[string][]database.Pr
 			}
 		}
 	}
-}
-
-// group returns the status of one group, and the forecast for its members.
-func (j *judge) group(g *snapshot.Group, drift []database.Problem) (api.Group, []verdict.Forecast) {
-	s := groupStatus(j.cl, g, j.cluster.Quorum)
-	if g.Config.Protection == arbiter.ProtectVRRP && j.snap.Services[s.Holder][g.Name].Down != "" {
-		s.Held = false // its adverts go on
-	}
-	if j.cluster.Nodes[s.Holder].Failsafe && heldByPromises(j.cl, g, s.Holder) {
-		s.Held, s.Failsafe = true, true
-	}
-	s.Database = databaseStatus(j.cl, g, drift)
-	v, forecast := j.forecast(g, &s)
-	s.Verdict, s.Candidates = v, verdict.Candidates(forecast)
-	applyForecast(&s)
-	return s, forecast
 }
 
 // Role returns this node's role in a group, and the reason for it.
