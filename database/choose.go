@@ -151,6 +151,8 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 		return distrust, r.missed
 	case r.Stop.Ordered && !(s.Up && s.Writable): // a writer that hands over still needs its partner kept
 		return nothing, r.Stop.String()
+	case s.LockedOut:
+		return nothing, "the server is left as it is until solevip can log in"
 	case r.yields != "" && !(serves && s.Writable):
 		return nothing, "failing over to " + g.Data.Partner + ", because " + r.yields
 	case m.pauses(now) && !(serves && s.Writable && m.last != goAlone && g.Data.Partner != ""): // a partnership can always end

@@ -45,6 +45,7 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 	f.FullDisk, f.Stopped, f.Start, f.NoProver = arbiter.Brief(s.FullDisk), k.report.Stop.Ordered, k.report.Stop.Undo, k.prover == nil
 	f.Extra, f.NotSetUp = k.report.Extra != nil, k.report.NotSetUp && k.report.Failed != ""
 	f.Refusals, f.Refused, f.Backup = k.refusals.count, k.refusals.why, arbiter.Brief(s.Backup)
+	f.LockedOut = s.LockedOut || s.Writable && isLoginError(k.beating.failed)
 	if !s.Up {
 		f.Runs = s.Process == ProcessRuns
 		return f

@@ -33,6 +33,8 @@ func (k *Keeper) Fault() string {
 		return k.lacking.why
 	case r.Stop.Ordered:
 		return k.stopFault(now)
+	case r.LockedOut && !serves:
+		return loginRefused
 	case k.yield.why != "":
 		return k.yield.why
 	case k.recovery.why != "" && writer.Node != g.Self && writer.Alive && g.Holds:

@@ -125,6 +125,8 @@ func (h *handover) spares() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch r := k.report; {
+	case k.serves != 0 && r.LockedOut && !k.yield.decided:
+		return errors.New(loginRefused + " to demote it; check database.password_file")
 	case k.serves == 0 || r.At == 0 || r.Up || r.Process != ProcessRuns || k.yield.decided:
 		return nil
 	case !k.standing.partnerIsAble():

@@ -34,7 +34,7 @@ func (b *beating) sameServer(s State) bool { return b.life != "" && b.life == s.
 
 // fails reports whether the server could not commit the newest heartbeat.
 func (b *beating) fails() bool {
-	return b.failed != nil && !errors.Is(b.failed, ErrUnconfirmed) && !errors.Is(b.failed, ErrNotLogged)
+	return b.failed != nil && !errors.Is(b.failed, ErrUnconfirmed) && !errors.Is(b.failed, ErrNotLogged) && !isLoginError(b.failed)
 }
 
 // underWay is how long the heartbeat under way has taken.

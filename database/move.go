@@ -83,8 +83,10 @@ func (k *Keeper) demote(ctx context.Context, limit time.Duration, move *handover
 	k.mu.Lock()
 	epoch, unopened := k.serves, k.unopened
 	k.serves, k.unopened = 0, false
-	yields, recovers := k.yield.decided, !k.report.Up && k.report.Process == ProcessRuns
-	if k.report.At != 0 && !k.report.Up { // it hangs, and is killed in the end: the outage needn't be longer
+	yields, recovers := k.yield.decided, !k.report.Up && k.report.Process == ProcessRuns || k.report.LockedOut
+	if k.report.LockedOut { // it can't be drained, but may have time to shut down
+		planned = false
+	} else if k.report.At != 0 && !k.report.Up { // it hangs, and is killed in the end: the outage needn't be longer
 		limit, planned = min(limit, lookEvery), false
 	}
 	k.mu.Unlock()

@@ -159,6 +159,9 @@ func (k *Keeper) noteAilment(now time.Duration) {
 	if now-k.report.At > lookOverdue { // a look can hang on the server's disk
 		s = State{Process: ProcessRuns}
 	}
+	if s.LockedOut { // the server has responded, so an earlier stall is over
+		v.ailing = 0
+	}
 	// The partner may see commits end on a server that is too busy for looks. Its word is that old.
 	m, _ := g.member(g.Data.Partner)
 	if !s.Up && !s.Hangs && k.serves != 0 && g.witnessFails(v.fed) {

@@ -170,7 +170,7 @@ func (s *Server) blocked(f facts, err error) database.State {
 	}
 	state.Unsure = "the server's state could not be read completely: " + err.Error()
 	state.Problems = []database.Problem{{Code: problem.Unconfirmed, Text: state.Unsure}}
-	if state.Waits {
+	if state.Waits && !mysqlbase.Rejected(err) {
 		state.Problems[0].Remedy = blockedLogins
 	}
 	state.Problems = append(state.Problems, s.host.LoginProblems(nil, nil, nil)...)

@@ -36,7 +36,11 @@ func (s *Server) Close(ctx context.Context, patient bool) error {
 
 func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 	c, err := s.session(ctx)
-	if err != nil {
+	if _, rejected := errors.AsType[*database.LoginError](err); rejected && !patient && s.postmaster().Runs() {
+		stop := s.shutdown() // a signal needs no login
+		stop.Within = lastCheckpointTime
+		return stop.Run(ctx)
+	} else if err != nil {
 		return err
 	}
 	defer c.Close()

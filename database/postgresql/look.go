@@ -1,6 +1,7 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,6 +84,10 @@ func (s *Server) look(ctx context.Context) database.State {
 		return state
 	}
 	if state = s.down(err); state.Process == database.ProcessRuns && s.watch.LockedOut() && !s.logins.Overdue() {
+		rejected, _ := errors.AsType[*database.LoginError](err)
+		if rejected = cmp.Or(rejected, s.logins.Rejection()); rejected != nil { // this login may only be slow
+			return rejected.State()
+		}
 		state.Process, state.Problems = database.ProcessUnknown, append(state.Problems, s.logins.Problems(kept.Full(err))...)
 	}
 	return state

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/database/local"
 	"github.com/solevip/solevip/database/postgresql/internal/pgsql"
 	"github.com/solevip/solevip/database/postgresql/internal/replstate"
+	"github.com/solevip/solevip/database/postgresql/internal/role"
 	"github.com/solevip/solevip/database/postgresql/internal/settings"
 	"github.com/solevip/solevip/database/postgresql/internal/slots"
 	"github.com/solevip/solevip/internal/problem"
@@ -61,8 +62,16 @@ func (s *Server) surveyed(ctx context.Context, c *session, f replstate.Facts) []
 		return old.found
 	}
 	found, err := slots.Problems(ctx, c, f)
-	if err != nil {
+	lacksConnect, err2 := role.LacksConnect(ctx, c)
+	if err != nil || err2 != nil {
 		return old.found
+	}
+	if lacksConnect && !f.Standby() {
+		found = append(found, database.Problem{
+			Code:   problem.ReplicationAccount,
+			Text:   "the role " + role.Name + " has no CONNECT privilege on the database postgres, so no standby can rejoin",
+			Remedy: "to grant it", Verb: "init", Warns: true,
+		})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

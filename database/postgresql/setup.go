@@ -53,6 +53,11 @@ func (s *Server) Setup(ctx context.Context, p database.Plan) ([]database.Step, e
 	if err != nil {
 		return nil, err
 	}
+	if len(account) == 0 && !f.Standby() { // a new password comes with all grants
+		if account, err = s.grantSteps(ctx, c); err != nil {
+			return nil, err
+		}
+	}
 	if p.Managed || f.Standby() {
 		return slices.Concat(setup.Lasting(dropIn), access, s.settings(ctx, p, f), account), nil
 	}
@@ -84,6 +89,17 @@ func (s *Server) accountSteps(ctx context.Context, c *session, p database.Plan) 
 	}
 	create := func(c *session, ctx context.Context) error { return s.createAccount(ctx, c, shared) }
 	return []database.Step{{Text: text, Do: s.with(create)}}, role.CheckSchemaOwner(ctx, c)
+}
+
+// grantSteps repairs a role that can't log in. The commit must not wait for the standby, which may
+// need the grant to connect.
+func (s *Server) grantSteps(ctx context.Context, c *session) ([]database.Step, error) {
+	if lacks, err := role.LacksConnect(ctx, c); !lacks {
+		return nil, err
+	}
+	return []database.Step{{Text: role.GrantConnect, Do: s.with(func(c *session, ctx context.Context) error {
+		return c.Do(ctx, "SET LOCAL synchronous_commit = local; "+role.GrantConnect)
+	})}}, nil
 }
 
 // postponed says why the password can't leave its table yet.

@@ -95,6 +95,8 @@ func (c Case) down() cause {
 		return cause{}
 	case !c.unusable(holder).IsZero():
 		return cause{Problem: c.unusable(holder)}
+	case holder.LockedOut:
+		return cause{Problem: LockedOut(holder.Node)}
 	case !holder.Open:
 		return cause{c.lookAt(problem.ServerClosed, holder.Node, c.noted(holder, "%s's database server is read-only")), restartTime}
 	case !managed || holder.NoProver || holder.Beating && in.Writes():
@@ -146,7 +148,7 @@ func (c Case) unheld() cause {
 		return cause{Problem: c.Unnamed()}
 	case c.gone(next.Node):
 		return cause{Problem: c.writerGone()}
-	case next.Reports && (next.FullDisk != "" || next.Stopped):
+	case next.Reports && (next.FullDisk != "" || next.Stopped || next.LockedOut && !next.Up):
 		return cause{Problem: c.unusable(next)}
 	}
 	return cause{Problem: problem.Problem{Code: problem.DatabaseSettling, What: "no database server has been promoted yet"}}
@@ -242,7 +244,7 @@ func (c Case) unable(s Side) cause {
 		return cause{Problem: problem.Problem{Code: problem.NodeFenced, Node: s.Node, What: s.Node + " is powered off", Remedy: "find out why it was fenced, then power it on"}}
 	case c.gone(s.Node):
 		return cause{Problem: problem.Problem{Code: problem.NodeSilent, Node: s.Node, What: s.Node + " is not responding", Remedy: "check the machine, and start solevip there"}}
-	case s.FullDisk != "" || s.Stopped:
+	case s.FullDisk != "" || s.Stopped || s.LockedOut && !s.Up:
 		return cause{Problem: c.unusable(s)}
 	case s.NotSetUp:
 		return cause{Problem: c.NeedsCopy(s.Node, s.Node+" is not set up as a replica yet")}

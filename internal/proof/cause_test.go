@@ -93,6 +93,8 @@ func TestWhyADatabaseTakesNoWrites(t *testing.T) {
 		"the report may be from before boot": {func(s *site) { s.unseen = []string{"db1"} }, problem.DatabaseUnreported, "db1", false},
 		"the daemon has not looked yet":      {func(s *site) { s.Writer = Side{Node: "db1"} }, problem.DatabaseUnreported, "db1", false},
 		"the server has crashed":             {func(s *site) { s.crash(&s.Writer) }, problem.ServerDown, "db1's database server is down", false},
+		"the server rejects the login":       {func(s *site) { s.crash(&s.Writer); s.Writer.LockedOut = true }, problem.LoginsRefused, "db1 is running", false},
+		"the heartbeat can't log in":         {func(s *site) { s.Writer.Beating, s.Writer.LockedOut = false, true }, problem.LoginsRefused, "db1 is running", false},
 		"the server is being stopped":        {func(s *site) { s.Writer.Stopped = true }, problem.ServerStopped, "by an operator", true},
 		"the server was stopped":             {func(s *site) { s.crash(&s.Writer); s.Writer.Stopped = true }, problem.ServerStopped, "by an operator", false},
 		"the server has restarted":           {func(s *site) { s.Writer.Open = false }, problem.ServerClosed, "db1's database server is read-only", true},

@@ -141,7 +141,7 @@ func (p Pair) unpairable() Reason {
 
 // Ails reports whether a writer says that its own server or storage takes no writes.
 func (s Side) Ails() bool {
-	return s.Reports && (!s.Up || !s.Open || s.HindranceCode == problem.WritesHang)
+	return s.Reports && !s.LockedOut && (!s.Up || !s.Open || s.HindranceCode == problem.WritesHang)
 }
 
 // seen reports whether the facts are fresh ones of a server that answers.
@@ -166,6 +166,14 @@ func fault(w, r Side) Reason {
 // broken is the reason for a server with a problem that breaks the promise.
 func (s Side) broken() Reason {
 	return Reason{cmp.Or(s.BreaksCode, problem.UnsafeSetting), s.Node, s.Node + ": " + s.Breaks}
+}
+
+// notUp is the reason for a server that its daemon can't query.
+func (s Side) notUp() Reason {
+	if s.LockedOut {
+		return Reason{problem.LoginsRefused, s.Node, LockedOut(s.Node).What}
+	}
+	return because(problem.ServerDown, s.Node, "the database server of %s is not responding", s.Node)
 }
 
 // stale is the reason for a daemon that was not heard lately.
@@ -257,7 +265,7 @@ func (p Pair) unseen(s Side) Reason {
 	case !s.Reports:
 		return because(problem.DatabaseUnreported, s.Node, "%s does not report its replication state: solevip there is starting, or is an older release", s.Node)
 	case !s.Up:
-		return because(problem.ServerDown, s.Node, "the database server of %s is not responding", s.Node)
+		return s.notUp()
 	case s.Serial != p.Serial:
 		return because(problem.Unconfirmed, s.Node, "%s has not confirmed synchronous replication yet", s.Node)
 	case s.Unsure != "":

@@ -76,6 +76,8 @@ func (k Known) verdict(node string, judge func(Pair) Verdict) Verdict {
 		return Verdict{Broken, Reason{problem.DatabaseOutdated, node, side.Lacks}}
 	case managed && err != nil && fault(writer, side).found(): // that says more than the ledger
 		return Verdict{Broken, fault(writer, side)}
+	case managed && err != nil && side.LockedOut && node == in.Data.Partner:
+		return Verdict{Broken, side.notUp()}
 	case err != nil:
 		return Verdict{Broken, Reason{problem.NoPartner, node, err.Error()}}
 	case node == writer.Node:
@@ -87,7 +89,7 @@ func (k Known) verdict(node string, judge func(Pair) Verdict) Verdict {
 	case !k.Fresh(node): // it is gone as well; or this node is cut off, and its record is old
 		return Verdict{Unproved, side.stale()}
 	case side.Reports && !side.Up: // its life outlasts a few missed looks
-		return Verdict{Unproved, because(problem.ServerDown, node, "the database server of %s is not responding", node)}
+		return Verdict{Unproved, side.notUp()}
 	case side.seen() && side.Breaks != "":
 		return Verdict{Broken, side.broken()}
 	}

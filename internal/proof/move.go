@@ -28,6 +28,9 @@ func (k Known) writer() Side { return k.Side(k.Record.Groups[k.Group].Data.Write
 // ending reports whether the writer is being stopped, or doesn't answer.
 func (k Known) ending() bool {
 	writer := k.writer()
+	if writer.LockedOut && !writer.Up { // it may serve, and a move would have to kill it
+		return false
+	}
 	return writer.Reports && !writer.Up || k.Record.NewestHeartbeat(k.Group).Last
 }
 

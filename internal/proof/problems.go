@@ -22,6 +22,9 @@ func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
 }
 
 func (c Case) serverDown(s Side) problem.Problem {
+	if s.LockedOut {
+		return LockedOut(s.Node)
+	}
 	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's database server is down"))
 	if s.Runs {
 		p.What = c.noted(s, "%s's database server is down: the process is running but not responding")
@@ -110,6 +113,17 @@ func (c Case) HasExtra(node string) problem.Problem {
 		Code: problem.ExtraTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
 		Remedy:  problem.Solevip("db", "rebuild", c.Name) + " discards them; to see them first, on " + node,
 		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
+	}
+}
+
+// FixLogin is the remedy for a rejected login. It leads up to solevip reload.
+const FixLogin = "allow that login again, or put the current password into the file named by database.password_file, then"
+
+// LockedOut is the problem of a server whose state is unknown because it rejects solevip's login.
+func LockedOut(node string) problem.Problem {
+	return problem.Problem{
+		Code: problem.LoginsRefused, Node: node, What: "the database server of " + node + " is running, but refuses solevip's login",
+		Remedy: FixLogin, Command: problem.Solevip("reload"), RunOn: node,
 	}
 }
 

@@ -38,7 +38,7 @@ func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 		return because(api.StateUnknown, "", awaited(g.Holder))
 	case !g.Held || holder != IsAlive:
 		return because(api.StateDown, "", c.whyDown(g))
-	case g.Broken.Code == problem.DatabaseUnreported:
+	case g.Broken.Code == problem.DatabaseUnreported || g.Broken.Code == problem.LoginsRefused:
 		return because(api.StateUnknown, "", g.Broken)
 	case !g.Broken.IsZero():
 		return because(api.StateDown, "", g.Broken)

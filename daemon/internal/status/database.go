@@ -115,6 +115,8 @@ func databaseNode(cl *snapshot.Cluster, g *snapshot.Group, name string) api.Data
 		n.Unknown, n.Up, n.MayTakeOver, n.Note = true, false, false, ""
 	case !c.Heard(name):
 		n.Unknown, n.Up, n.Note = true, false, ""
+	case side.LockedOut && !side.Up:
+		n.Unknown, n.Note = true, ""
 	case side.FullDisk != "" && name != data.Writer && n.MayTakeOver:
 		n.MayTakeOver, n.Why = false, proof.FullDisk(name, side.FullDisk).What
 	}

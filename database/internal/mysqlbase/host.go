@@ -64,6 +64,7 @@ type Host struct {
 	remotes remotes
 	meter   meter
 	stalls  stalls
+	login   loginCheck
 
 	onTrial   atomic.Bool // see [local.Exchange.OnTrial]
 	unmarked  atomic.Bool // a gap is not recorded yet

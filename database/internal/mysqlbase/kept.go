@@ -215,6 +215,12 @@ func (k *kept) add(began time.Time, widen bool) {
 	k.fill(0)
 }
 
+func (k *kept) isEmpty() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(k.idle)+k.busy == 0
+}
+
 func (k *kept) takeIdle() (idle []*link) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

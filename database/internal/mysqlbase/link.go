@@ -58,7 +58,7 @@ func (h *Host) connectHere(ctx context.Context) (l *link, socket net.Conn, err e
 		return socket, err
 	}
 	l, err = h.connect(ctx, c)
-	return l, socket, err
+	return l, socket, h.login.record(err)
 }
 
 // logIn makes a connection to be kept.

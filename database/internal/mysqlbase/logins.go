@@ -21,6 +21,7 @@ const (
 // runs calls it.
 func (h *Host) Keep() {
 	h.kept.tend()
+	h.checkLogin()
 	h.remotes.closeIdle(spareLasts)
 	if h.raised() != (raise{}) {
 		h.putBackSoon()
@@ -41,6 +42,7 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 	failed := h.kept.failed
 	slow = slow || time.Since(h.kept.slowAt) < warningLasts || h.kept.loginLasts()
 	h.kept.mu.Unlock()
+	rejected, _ := h.login.rejection()
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,7 +61,9 @@ func (h *Host) LoginProblems(set, counts map[string]string, threads []map[string
 			Remedy: "check the machine's load and DNS (skip_name_resolve avoids DNS lookups)",
 		})
 	}
-	if Refused(failed) && !IsFull(failed) {
+	if rejected != nil {
+		out = append(out, rejected.Problem())
+	} else if Refused(failed) && !IsFull(failed) && !Rejected(failed) {
 		out = append(out, database.Problem{
 			Code: problem.LoginsRefused, Text: fmt.Sprintf("the server refuses new logins of solevip with error %d", number(failed)), Warns: true,
 			Remedy: "check the account " + h.o.User + ", and the keys username and password_file",

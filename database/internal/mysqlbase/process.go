@@ -80,6 +80,8 @@ func (h *Host) Down(why error) database.State {
 		state.Process = database.ProcessGone
 	} else if h.Exiting() {
 		state.Hangs, state.Exiting = true, true
+	} else if rejected, age := h.login.rejection(); rejected != nil && age < rejectionLasts && h.kept.isEmpty() {
+		return rejected.State()
 	} else if Refused(why) { // it is alive, and only keeps solevip out
 		state.Process = database.ProcessUnknown
 	}

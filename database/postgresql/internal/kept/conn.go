@@ -33,6 +33,18 @@ func Full(err error) bool {
 	return ok && e.Code == "53300"
 }
 
+// Rejection returns the server's error if a login failed because of its role, its password, a rule
+// of pg_hba.conf or its right to the database, and otherwise nil.
+func Rejection(err error) *pgconn.PgError {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		switch e.Code {
+		case "28000", "28P01", "42501", "55000":
+			return e
+		}
+	}
+	return nil
+}
+
 // Connect logs in. Where the ordinary connections are used up, it takes one of replication.
 func Connect(ctx context.Context, config *pgconn.Config) (*Conn, error) {
 	c, err := Ordinary(ctx, config)

@@ -126,7 +126,7 @@ func (l *Lane) next(came time.Time, login Login) (c *Conn, changed <-chan struct
 			l.begin(login)
 		}
 		return c, nil, nil
-	case err != nil && (!Full(err) || l.lent+l.stuck == 0):
+	case err != nil && (!turnedAway(err) || l.lent+l.stuck == 0):
 		return nil, nil, err
 	case err == nil && l.stuck < mostStuck && (l.lent+l.stuck == 0 || time.Since(came) >= turnTime):
 		l.begin(login)
@@ -223,9 +223,12 @@ func (l *Lane) Tend(login Login) {
 }
 
 // Outside reports whether the lane has no connection at all, and only because its login is still
-// under way or found the server full. Then nothing is known of the server's health.
+// under way or was turned away. Then nothing is known of the server's health.
 func (l *Lane) Outside() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.idle == nil && l.lent+l.stuck == 0 && l.last != nil && (!l.last.ended || Full(l.last.err))
+	return l.idle == nil && l.lent+l.stuck == 0 && l.last != nil && (!l.last.ended || turnedAway(l.last.err))
 }
+
+// turnedAway reports whether a login failed although existing connections may still work.
+func turnedAway(err error) bool { return Full(err) || Rejection(err) != nil }

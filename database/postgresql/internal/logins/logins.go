@@ -38,7 +38,8 @@ type Probe struct {
 	began, ended time.Time // of the newest login; ended is zero while that is under way
 	slowFor      time.Duration
 	refusals     int
-	fullAt       time.Time // when a look last found the connections used up
+	rejected     *database.LoginError // nil unless the last login was rejected
+	fullAt       time.Time            // when a look last found the connections used up
 }
 
 // Due reports whether it is time for a login. Then the caller must call [Probe.Run].
@@ -67,6 +68,7 @@ func (p *Probe) Run(ctx context.Context) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ended = time.Now()
+	p.rejected, _ = errors.AsType[*database.LoginError](err)
 	if took := p.ended.Sub(p.began); took >= slow {
 		p.slowFor += took
 	} else {
@@ -117,7 +119,14 @@ func (p *Probe) Hangs() bool {
 func (p *Probe) Overdue() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.refusals > 0 && p.slowFor >= kept.LoginTime
+	return p.refusals > 0 && p.rejected == nil && p.slowFor >= kept.LoginTime
+}
+
+// Rejection returns the server's rejection of the last login, or nil.
+func (p *Probe) Rejection() *database.LoginError {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.rejected
 }
 
 // Problems are the warnings about a server that answers on the connections that it has.
@@ -130,7 +139,9 @@ func (p *Probe) Problems(full bool) (out []database.Problem) {
 			Remedy: "lower the load, or let clients keep their connections in a pool", Warns: true,
 		})
 	}
-	if p.refusals >= refusedEnough {
+	if p.rejected != nil {
+		out = append(out, p.rejected.Problem())
+	} else if p.refusals >= refusedEnough {
 		out = append(out, database.Problem{
 			Code: problem.LoginsRefused, Text: "solevip can't log in any more, and has only its existing connections",
 			Remedy: "read the server's log, and check its socket and pg_hba.conf", Warns: true,

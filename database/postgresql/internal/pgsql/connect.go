@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/postgresql/internal/kept"
 	"github.com/solevip/solevip/database/postgresql/internal/postmaster"
 )
@@ -77,7 +78,9 @@ func (e Endpoint) Dial(ctx context.Context, name string, as func(context.Context
 	config.RuntimeParams, config.Fallbacks = parameters, nil
 	config.DialFunc = func(ctx context.Context, _, path string) (net.Conn, error) { return dialAs(ctx, e.UID, path) }
 	conn, err := as(ctx, config)
-	if err != nil {
+	if rejected := kept.Rejection(err); rejected != nil {
+		return nil, &database.LoginError{Message: rejected.Message, Err: err}
+	} else if err != nil {
 		return nil, because(ctx, err)
 	}
 	// A signal cancels a query at once. A cancel request would have to wait like a login.

@@ -39,7 +39,7 @@ func (p *Pool) Idle() *Session {
 func (p *Pool) Warm() { p.conns.Tend(p.login) }
 
 // LockedOut reports whether the pool has no connection only because its login is still under way,
-// or found the server full. That says nothing about the server's health.
+// or was turned away. That says nothing about the server's health.
 func (p *Pool) LockedOut() bool { return p.conns.Outside() }
 
 // Drain closes the connection unless it is in use.

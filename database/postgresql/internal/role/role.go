@@ -21,9 +21,19 @@ const Name = hba.Account
 
 // Grants give the role its privileges. pg_rewind reads the primary's files with these functions.
 var Grants = []string{
+	GrantConnect,
 	"GRANT pg_monitor TO " + Name,
 	"GRANT EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text), " +
 		"pg_read_binary_file(text, bigint, bigint, boolean) TO " + Name,
+}
+
+// GrantConnect lets the role log in where that right was revoked from PUBLIC.
+const GrantConnect = "GRANT CONNECT ON DATABASE postgres TO " + Name
+
+// LacksConnect reports whether the role exists, and needs [GrantConnect] to log in.
+func LacksConnect(ctx context.Context, c pgsql.Querier) (bool, error) {
+	r, err := c.Row(ctx, "SELECT rolname FROM pg_roles WHERE NOT has_database_privilege(oid, 'postgres', 'CONNECT') AND rolname = "+pgsql.Quote(Name))
+	return r != nil, err
 }
 
 // PasswordInTable returns the password from the table of an earlier release, or "" if it is kept

@@ -1,0 +1,35 @@
+package database
+
+import (
+	"errors"
+
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// LoginError says that the local server has rejected solevip's account or password. The server has
+// responded, so this is never a reason to restart it or to fail over.
+type LoginError struct {
+	Message string // the server's own, which must not change from one attempt to the next
+	Err     error
+}
+
+const loginRefused = "solevip can't log in to the database server"
+
+func (e *LoginError) Error() string { return loginRefused + ": " + e.Message }
+func (e *LoginError) Unwrap() error { return e.Err }
+
+// Problem is the warning for the operator.
+func (e *LoginError) Problem() Problem {
+	return Problem{Code: problem.LoginsRefused, Text: e.Error(), Remedy: proof.FixLogin, Command: problem.Solevip("reload"), Warns: true}
+}
+
+// State is all that is known of the server when no earlier connection is left.
+func (e *LoginError) State() State {
+	return State{Lag: -1, LockedOut: true, Problems: []Problem{e.Problem()}}
+}
+
+func isLoginError(err error) bool {
+	_, is := errors.AsType[*LoginError](err)
+	return is
+}

@@ -1,0 +1,51 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/solevip/solevip/internal/problem"
+)
+
+var errRejected = &LoginError{Message: "access denied"}
+
+func TestAPrimaryThatRejectsTheLoginIsLeftRunning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		for range 2 { // two missed checks that are a minute apart are not one stall
+			b.stalls(func(s *State) { *s = State{Process: ProcessRuns} })
+			want(t, b.after(lookEvery))
+			b.prover.becomes(errRejected.State(), Stop{})
+			want(t, b.after(time.Minute))
+		}
+		if why := b.Fault(); why != "" || !b.warns(problem.LoginsRefused) || b.warns(problem.ServerSilent) || !b.told().LockedOut {
+			t.Errorf("the fault is %q, and the problems are %v", why, b.Report().Problems)
+		}
+		if err := b.Demote(t.Context(), time.Second, true); !errors.Is(err, ErrKept) {
+			t.Errorf("a switchover ends with %v", err)
+		}
+		want(t, b.after(lookEvery))
+		b.prover.becomes(State{Process: ProcessGone}, Stop{})
+		if b.after(lookEvery); b.Fault() == "" {
+			t.Error("a crash causes no failover")
+		}
+	})
+}
+
+func TestAHeartbeatThatCannotLogInCausesNoFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newProving(t, 5*time.Second, open, serving)
+		b.partnerSays(ready, nil)
+		b.after(1100 * time.Millisecond)
+		b.prover.set(func() { b.prover.commit = func(context.Context) error { return errRejected } })
+		want(t, b.after(time.Minute))
+		if why := b.Fault(); why != "" || !b.told().LockedOut {
+			t.Errorf("the fault is %q, and the facts are %+v", why, b.told())
+		}
+	})
+}
