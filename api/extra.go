@@ -2,7 +2,7 @@ package api
 
 import (
 	"context"
-	"net/http"
+	"errors"
 )
 
 // ExtraNode is a [Node] that shows the rows and statements which its status leaves out. Only the
@@ -26,29 +26,12 @@ type ExtraAnswer struct {
 
 const extraPath = "/v1/database/extra"
 
-func extraRoute(mux *http.ServeMux, n ExtraNode) {
-	mux.HandleFunc("POST "+extraPath, func(w http.ResponseWriter, r *http.Request) {
-		req, err := body[ExtraRequest](w, r)
-		if err != nil {
-			answer(w, nil, err)
-			return
-		}
-		a, err := n.Extra(r.Context(), req)
-		answer(w, a, err)
-	})
-}
-
 // Extra asks for the rows and statements that the status leaves out. An older daemon has them in its
 // status, so its answer is empty.
 func (c *Client) Extra(ctx context.Context, r ExtraRequest) (ExtraAnswer, error) {
-	ctx, cancel := c.attended(ctx)
-	defer cancel()
-	resp, err := c.do(ctx, http.MethodPost, extraPath, r)
-	if err != nil {
-		return ExtraAnswer{}, err
+	a, err := askOptional[ExtraAnswer](ctx, c, extraPath, r)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return a, nil
 	}
-	if resp.StatusCode == http.StatusNotFound {
-		return ExtraAnswer{}, resp.Body.Close()
-	}
-	return decode[ExtraAnswer](c, resp)
+	return a, err
 }

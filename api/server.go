@@ -126,7 +126,10 @@ func Handler(n Node) http.Handler {
 		vouchRoutes(mux, v)
 	}
 	if e, ok := n.(ExtraNode); ok {
-		extraRoute(mux, e)
+		postRoute(mux, extraPath, e.Extra)
+	}
+	if d, ok := n.(DatabaseChecker); ok {
+		databaseCheckRoutes(mux, d)
 	}
 	if d, ok := n.(DatabaseNodes); ok {
 		databaseRoutes(mux, d)
@@ -141,6 +144,18 @@ func Handler(n Node) http.Handler {
 		answer(w, a, err)
 	})
 	return mux
+}
+
+// postRoute serves a request that has a body and an answer.
+func postRoute[Request, Answer any](mux *http.ServeMux, path string, do func(context.Context, Request) (Answer, error)) {
+	mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
+		var a Answer
+		req, err := body[Request](w, r)
+		if err == nil {
+			a, err = do(r.Context(), req)
+		}
+		answer(w, a, err)
+	})
 }
 
 func body[T any](w http.ResponseWriter, r *http.Request) (T, error) {

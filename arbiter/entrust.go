@@ -27,6 +27,11 @@ func (c Entrust) String() string {
 	return fmt.Sprintf("assign the primary of %s epoch %d to %s for %s", c.Group, c.Epoch, c.To, c.Operator)
 }
 
+// AfterFence predicts the result of [Apply] once the group's holder has been fenced.
+func (c Entrust) AfterFence(r Record) (Record, error) {
+	return Apply(r.dead(r.Groups[c.Group].Holder, PowerOffVerified), c)
+}
+
 func (c Entrust) apply(r Record) (Record, error) {
 	g := r.Groups[c.Group]
 	to := r.Nodes[c.To]

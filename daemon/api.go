@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -34,6 +35,15 @@ func (d *Daemon) LedgerInForce(ctx context.Context) (int, error) {
 // that the request names.
 func (d *Daemon) Promise(ctx context.Context, req claim.PromiseRequest) (claim.Promise, error) {
 	return mailbox.Ask(ctx, d.mailbox, func(now time.Duration) claim.Promise { return d.failsafe.promise(now, req) })
+}
+
+// CheckFailsafe returns nil if this node is known to be able to confirm failsafe mode for another
+// member. It confirms nothing.
+func (d *Daemon) CheckFailsafe(ctx context.Context, member string) error {
+	obstacle, err := mailbox.Ask(ctx, d.mailbox, func(now time.Duration) error {
+		return operator.CheckFailsafe(d.ledger.Snapshot(now), member)
+	})
+	return cmp.Or(err, obstacle)
 }
 
 // Refuse shows in the status why the configuration file was refused. An empty list clears that.
@@ -92,6 +102,16 @@ func (d *Daemon) Entrust(ctx context.Context, req api.EntrustRequest) error {
 // Rebuild replaces this node's copy of a group's data.
 func (d *Daemon) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
 	return d.requests.databases.Rebuild(ctx, req)
+}
+
+// CheckEntrust implements [api.DatabaseChecker].
+func (d *Daemon) CheckEntrust(ctx context.Context, req api.EntrustRequest) error {
+	return d.requests.databases.CheckEntrust(ctx, req)
+}
+
+// CheckRebuild implements [api.DatabaseChecker].
+func (d *Daemon) CheckRebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildCheck, error) {
+	return d.requests.databases.CheckRebuild(ctx, req)
 }
 
 // Vouch makes the ledger trust this node's copy of a group's data as it is.

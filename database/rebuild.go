@@ -37,7 +37,7 @@ func (k *Keeper) RebuildFrom(ctx context.Context, get func() (io.ReadCloser, err
 	defer k.rebuilding.Unlock()
 	defer k.asking.Clear()
 	gauge.Wait(gauge.With(ctx, &k.asking), preparing(k.stands()))
-	if writer := k.stands().side(k.stands().Data.Writer); writer.Gap && writer.Lacks == "" {
+	if k.stands().gapMayEnd() {
 		if err := k.endGap(ctx, get); err != nil {
 			return err
 		}
@@ -69,6 +69,12 @@ func preparing(g Standing) string {
 // copying prefers the work that has the turn to a copy that is only asked for.
 func (k *Keeper) copying() Copying { return Copying(cmp.Or(k.gauge.Read(), k.asking.Read())) }
 
+// gapMayEnd reports whether [Keeper.endGap] is worth an attempt.
+func (g Standing) gapMayEnd() bool {
+	writer := g.side(g.Data.Writer)
+	return writer.Gap && writer.Lacks == ""
+}
+
 // endGap begins a copy and throws it away. That ends the gap of a log that was reset. The copy itself
 // is of no use: it lacks whatever was left out after its beginning.
 func (k *Keeper) endGap(ctx context.Context, get func() (io.ReadCloser, error)) error {
@@ -93,16 +99,7 @@ func (k *Keeper) rebuild(ctx context.Context, began *Standing, replace func(cont
 		return err
 	}
 	defer k.give()
-	k.mu.Lock()
-	g, serves := k.standing, k.serves != 0
-	k.mu.Unlock()
-	if g.Data.IsDetached() {
-		return errors.New("the database is detached")
-	}
-	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
-		return fmt.Errorf("%s has the authoritative data, so it cannot be rebuilt", g.Self)
-	}
-	if err := g.whyNoCopy(); err != nil {
+	if err := cmp.Or(k.checkReplica(), k.stands().whyNoCopy()); err != nil {
 		return err
 	}
 	err := k.withPrograms(ctx, func(ctx context.Context) error {
@@ -114,6 +111,47 @@ func (k *Keeper) rebuild(ctx context.Context, began *Standing, replace func(cont
 		return k.keepQuote(err)
 	}
 	return k.trustNewCopy(ctx, *began)
+}
+
+// checkReplica refuses to rebuild a server that is not a managed replica.
+func (k *Keeper) checkReplica() error {
+	k.mu.Lock()
+	g, serves := k.standing, k.serves != 0
+	k.mu.Unlock()
+	if g.Data.IsDetached() {
+		return errors.New("the database is detached")
+	}
+	if serves || g.Data.Writer == g.Self || g.Data.Writer == "" {
+		return fmt.Errorf("%s is the primary, so it cannot be rebuilt", g.Self)
+	}
+	return nil
+}
+
+// ReplaceChecker is a [Server] that can check a rebuild in advance.
+type ReplaceChecker interface {
+	// CheckReplace returns the directory that [Server.Replace] would replace, or the setting of this
+	// server that prevents it. It changes nothing.
+	CheckReplace(ctx context.Context) (dataDir string, err error)
+}
+
+// CheckRebuild returns the error with which [Keeper.RebuildFrom], or for a backup [Keeper.Restore],
+// would refuse before the transfer. It changes nothing. The directory is "" if it is unknown.
+func (k *Keeper) CheckRebuild(ctx context.Context, backup bool) (dataDir string, err error) {
+	if !k.rebuilding.TryLock() {
+		return "", errRebuilding
+	}
+	k.rebuilding.Unlock()
+	switch g := k.stands(); {
+	case backup:
+		err = cmp.Or(g.whyNoCopy(), g.checkHeartbeatKnown())
+	case g.Sealed || !g.gapMayEnd():
+		err = g.whyNoCopy()
+	}
+	err = cmp.Or(k.checkReplica(), err)
+	if server, can := k.o.Server.(ReplaceChecker); can && err == nil {
+		return server.CheckReplace(ctx)
+	}
+	return "", err
 }
 
 // ErrCopyNotTrusted says that a new copy is in place, and that the ledger refused to trust it.

@@ -84,11 +84,16 @@ func (k *Keeper) Restore(ctx context.Context, c RestoreCommand, describe func(ct
 
 // readyForBackup makes sure that a backup can be proved, and that nobody trusts it before that.
 func (k *Keeper) readyForBackup(ctx context.Context) error {
-	switch g := k.stands(); {
-	case !g.KnowsCopies || g.Heartbeat.Number == 0:
+	g := k.stands()
+	if err := g.checkHeartbeatKnown(); err != nil || g.Data.CopyOf(g.Self) != arbiter.AnyCopy {
+		return err
+	}
+	return k.o.Agree(ctx, k.trust(g, "", 0))
+}
+
+func (g Standing) checkHeartbeatKnown() error {
+	if !g.KnowsCopies || g.Heartbeat.Number == 0 {
 		return errors.New("the ledger has no heartbeat of the primary yet, so no backup can be compared with it")
-	case g.Data.CopyOf(g.Self) == arbiter.AnyCopy:
-		return k.o.Agree(ctx, k.trust(g, "", 0))
 	}
 	return nil
 }

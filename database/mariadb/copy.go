@@ -117,6 +117,11 @@ func (s *Server) exchange() local.Exchange {
 	return local.Exchange{Data: s.o.Data, Vital: "mysql", Hidden: "#sql-", OnTrial: s.host.OnTrial(), Index: s.index(), Own: []string{indexNote, "*.pem", "*.crt", "*.key", "*.flag"}}
 }
 
+// CheckReplace implements [database.ReplaceChecker].
+func (s *Server) CheckReplace(ctx context.Context) (string, error) {
+	return s.o.Data, s.host.FitsCopy(ctx)
+}
+
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 	return s.replaceData(ctx, from, s.host.IsEmpty)

@@ -91,6 +91,9 @@ func (s *Server) sendSpaces(ctx context.Context, version string, to io.Writer) e
 	return nil
 }
 
+// CheckReplace implements [database.ReplaceChecker].
+func (s *Server) CheckReplace(context.Context) (string, error) { return s.o.Data, nil }
+
 // Replace implements [database.Server].
 func (s *Server) Replace(ctx context.Context, from io.Reader) error {
 	return s.replace(ctx, func() error { return basebackup.Unpack(ctx, s.exchange(), from) }, func(ctx context.Context) error {

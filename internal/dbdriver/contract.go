@@ -133,6 +133,9 @@ type Driver interface {
 	// Replace installs such a stream, and starts the server read-only. The old data stay until the
 	// copy is complete, and come back if it is not.
 	Replace(ctx context.Context, from io.Reader) error
+	// CheckReplace returns the data directory, or the setting of this server for which Replace and
+	// Restore would refuse. It is no step.
+	CheckReplace(ctx context.Context) (dataDir string, err error)
 	// Received returns how many bytes of a copy under way are on this node's disk.
 	Received() uint64
 	// Describe returns, on the primary, what a backup must match. Restore gets it as JSON. It may
@@ -238,6 +241,7 @@ var _ interface {
 	database.Meter
 	database.Mover
 	database.Prover
+	database.ReplaceChecker
 	database.Restorer
 	database.Stoppable
 	account.Admitter

@@ -55,7 +55,7 @@ func (c *Client) Close() { c.conns.Close() }
 
 // Ask returns a member's promise or refusal, which that member gave after this call began.
 func (c *Client) Ask(ctx context.Context, node string, r claim.PromiseRequest) (claim.Promise, error) {
-	a, err := c.call(ctx, node, &r)
+	a, err := c.call(ctx, node, request{Ask: &r})
 	if err != nil {
 		return claim.Promise{}, err
 	}
@@ -69,11 +69,21 @@ func (c *Client) Ask(ctx context.Context, node string, r claim.PromiseRequest) (
 // established connection outlives a closed firewall and an expired certificate. The next request
 // uses that connection.
 func (c *Client) Probe(ctx context.Context, node string) error {
-	_, err := c.call(ctx, node, nil)
+	_, err := c.call(ctx, node, request{})
 	return err
 }
 
-func (c *Client) call(ctx context.Context, node string, ask *claim.PromiseRequest) (a answer, err error) {
+// Check is [Client.Probe], and also returns why the member is not known to be ready for a request.
+// That is "" only if the member says that it is ready.
+func (c *Client) Check(ctx context.Context, node string) (obstacle string, _ error) {
+	a, err := c.call(ctx, node, request{Check: true})
+	if err != nil || a.Ready {
+		return "", err
+	}
+	return cmp.Or(printable.Shorten(a.Obstacle, maxText), node+" runs an older release, which can't report that"), nil
+}
+
+func (c *Client) call(ctx context.Context, node string, req request) (a answer, err error) {
 	p := c.peers[node]
 	if p == nil {
 		return a, fmt.Errorf("the configuration lists no other member %q", node)
@@ -82,9 +92,9 @@ func (c *Client) call(ctx context.Context, node string, ask *claim.PromiseReques
 	if p.pending.Add(1) >= maxConns {
 		return a, errors.New("too many requests are unanswered")
 	}
-	req := request{ID: c.lastID.Add(1), Cluster: c.opt.Cluster, Ask: ask}
+	req.ID, req.Cluster = c.lastID.Add(1), c.opt.Cluster
 	var conn net.Conn
-	if ask != nil {
+	if req.Ask != nil {
 		conn = p.swap(nil)
 	}
 	if conn != nil {

@@ -7,6 +7,7 @@
 package promise
 
 import (
+	"context"
 	"crypto/tls"
 	"net/netip"
 	"time"
@@ -34,6 +35,8 @@ type Options struct {
 	Cluster string
 	Peers   map[string]netip.AddrPort // the other members
 	TLS     *cert.TLS
+	// Check answers a member's [Client.Check]. It may be nil.
+	Check func(ctx context.Context, member string) error
 }
 
 func (o Options) tlsConfig() *tls.Config {
@@ -44,12 +47,16 @@ func (o Options) tlsConfig() *tls.Config {
 
 type request struct {
 	ID      uint64                `json:"id"`
-	Cluster string                `json:"cluster"`       // one authority may serve several
-	Ask     *claim.PromiseRequest `json:"ask,omitempty"` // nil for a probe
+	Cluster string                `json:"cluster"`         // one authority may serve several
+	Ask     *claim.PromiseRequest `json:"ask,omitempty"`   // nil for a probe
+	Check   bool                  `json:"check,omitempty"` // see [Client.Check]
 }
 
 type answer struct {
 	ID      uint64        `json:"id"`
 	Error   string        `json:"error,omitempty"`
 	Promise claim.Promise `json:"promise,omitzero"`
+	// Ready and Obstacle answer a check. An older release sets neither.
+	Ready    bool   `json:"ready,omitempty"`
+	Obstacle string `json:"obstacle,omitempty"`
 }

@@ -301,3 +301,27 @@ func TestGarbageAndIdleConnectionsLockNobodyOut(t *testing.T) {
 	must(client(t, db1, ln).Ask(t.Context(), "db2", fromDB1))
 	closed("the oldest", conns[0])
 }
+
+func TestACheckPassesOnlyIfTheMemberSaysSo(t *testing.T) {
+	db1, db2 := pair(t)
+	for want, check := range map[string]func(context.Context, string) error{
+		"":                  func(context.Context, string) error { return nil },
+		"no renewal by db1": func(_ context.Context, member string) error { return errors.New("no renewal by " + member) },
+
+		"db2 runs an older release, which can't report that": nil,
+	} {
+		ln := listen(t)
+		o := options(db2, "db1", ln)
+		o.Check = check
+		server := NewServer(o, func(context.Context, claim.PromiseRequest) (claim.Promise, error) {
+			t.Error("a check asked for a promise")
+			return byDB2, nil
+		})
+		var wg sync.WaitGroup
+		wg.Go(func() { server.Serve(t.Context(), ln) })
+		t.Cleanup(wg.Wait)
+		if got := must(client(t, db1, ln).Check(t.Context(), "db2")); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

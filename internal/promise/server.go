@@ -104,6 +104,8 @@ func (s *Server) ServeConn(ctx context.Context, conn *tls.Conn) {
 		a := answer{ID: req.ID}
 		if p, err := s.answer(ctx, from, req); err != nil {
 			a.Error = printable.Shorten(err.Error(), maxText)
+		} else if req.Check && s.opt.Check != nil {
+			a.Ready, a.Obstacle = s.check(ctx, from)
 		} else {
 			a.Promise = p
 		}
@@ -111,6 +113,15 @@ func (s *Server) ServeConn(ctx context.Context, conn *tls.Conn) {
 			return
 		}
 	}
+}
+
+func (s *Server) check(ctx context.Context, from string) (ready bool, obstacle string) {
+	ctx, cancel := context.WithTimeout(ctx, serverLimit)
+	defer cancel()
+	if err := s.opt.Check(ctx, from); err != nil {
+		return false, printable.Shorten(err.Error(), maxText)
+	}
+	return true, ""
 }
 
 func (s *Server) answer(ctx context.Context, from string, req request) (none claim.Promise, _ error) {

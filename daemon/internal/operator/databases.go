@@ -123,6 +123,21 @@ func (q *Databases) Entrust(ctx context.Context, req api.EntrustRequest) error {
 	return nil
 }
 
+// CheckEntrust returns the error with which [Databases.Entrust] would refuse. It changes nothing.
+func (q *Databases) CheckEntrust(ctx context.Context, req api.EntrustRequest) error {
+	c, silent, err := q.prepareEntrust(ctx, req)
+	switch {
+	case err != nil:
+	case !q.Client.HasLedger():
+		err = &api.Error{What: "no group of this cluster has a database", Hint: "see solevip status"}
+	case silent != "":
+		_, err = q.Fences.Off(ctx, api.FenceOffRequest{Node: silent, Operator: req.Operator, Reason: req.Reason, DryRun: true})
+	default:
+		err = q.Client.Try(ctx, c)
+	}
+	return err
+}
+
 // prepareEntrust returns the command for a request, and the writer that must be fenced first, if
 // any.
 func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) (c arbiter.Entrust, silent string, err error) {
@@ -131,7 +146,12 @@ func (q *Databases) prepareEntrust(ctx context.Context, req api.EntrustRequest) 
 		return c, "", err
 	}
 	c, err = planEntrust(cl, g, req)
-	return c, silentWriter(cl, c.Group), err
+	if silent = silentWriter(cl, c.Group); err == nil && silent != "" {
+		if _, refused := c.AfterFence(cl.Record); refused != nil { // the fence would be in vain
+			err = ledger.Explain(refused)
+		}
+	}
+	return c, silent, err
 }
 
 // silentWriter returns the node that the ledger has as the open writer if it is silent, or else "".
@@ -179,13 +199,12 @@ func awaitsCopy(cl *snapshot.Cluster, g *snapshot.Group, node string) bool {
 	return g.Config.CopyIDs && reported.Life == "" && reported.Copy == ""
 }
 
-// Rebuild replaces this node's copy of a group's data by one of the writer's.
-func (q *Databases) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
+// planRebuild chooses the source of a rebuild.
+func (q *Databases) planRebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
 	cl, g, err := q.withServer(ctx, req.Group)
 	if err != nil {
 		return api.RebuildAnswer{}, err
 	}
-	server := q.Servers[req.Group]
 	writer := cl.Record.Groups[g.LedgerName].Data.Writer
 	switch writer {
 	case "":
@@ -193,16 +212,41 @@ func (q *Databases) Rebuild(ctx context.Context, req api.RebuildRequest) (api.Re
 	case cl.Self:
 		return api.RebuildAnswer{}, &api.Error{What: fmt.Sprintf("%s is the primary, so it cannot be rebuilt", cl.Self), Hint: "run the command on the replica that needs the rebuild"}
 	}
+	_, can := q.Copies.(originGetter)
+	return api.RebuildAnswer{From: writer, Backup: can && q.Servers[req.Group].Backup != nil && !req.FromWriter}, nil
+}
+
+// CheckRebuild makes the checks with which [Databases.Rebuild] begins. It changes nothing.
+func (q *Databases) CheckRebuild(ctx context.Context, req api.RebuildRequest) (c api.RebuildCheck, _ error) {
+	a, err := q.planRebuild(ctx, req)
+	if err != nil {
+		return c, err
+	}
+	server := q.Servers[req.Group]
+	if a.Backup {
+		c.Command = server.Backup.Path
+	}
+	if c.DataDirectory, err = server.Keeper.CheckRebuild(ctx, a.Backup); err != nil {
+		return c, &api.Error{What: fmt.Sprintf("%s can't be rebuilt: %v", q.Self, err), Hint: "nothing was changed; see " + problem.Solevip("db", "status", req.Group)}
+	}
+	return c, nil
+}
+
+// Rebuild replaces this node's copy of a group's data by one of the writer's.
+func (q *Databases) Rebuild(ctx context.Context, req api.RebuildRequest) (api.RebuildAnswer, error) {
+	a, err := q.planRebuild(ctx, req)
+	if err != nil {
+		return a, err
+	}
+	server := q.Servers[req.Group]
 	hint := "the old data is unchanged; fix the cause and run the command again"
-	peers, can := q.Copies.(originGetter)
-	a := api.RebuildAnswer{From: writer, Backup: can && server.Backup != nil && !req.FromWriter}
 	if a.Backup {
 		hint += ", or copy from the primary: " + problem.Solevip("db", "rebuild", req.Group, "--from-writer")
 		err = server.Keeper.Restore(ctx, *server.Backup, func(ctx context.Context, node string, into any) error {
-			return peers.GetOrigin(ctx, node, req.Group, into)
+			return q.Copies.(originGetter).GetOrigin(ctx, node, req.Group, into)
 		})
 	} else {
-		err = server.Keeper.RebuildFrom(ctx, func() (io.ReadCloser, error) { return q.Copies.Get(ctx, writer, req.Group) })
+		err = server.Keeper.RebuildFrom(ctx, func() (io.ReadCloser, error) { return q.Copies.Get(ctx, a.From, req.Group) })
 	}
 	if err != nil {
 		q.Log.Warn("database rebuild failed", "group", req.Group, "error", err)

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
@@ -34,6 +35,24 @@ func refuseIfCutOff(cl *snapshot.Cluster, nodes ...string) error {
 				Hint: "nothing was changed; solevip doctor on " + node + " shows why the ledger is unreachable",
 			}
 		}
+	}
+	return nil
+}
+
+// CheckFailsafe returns nil if this node has seen all that it needs to confirm failsafe mode for a
+// member, and the ledger lets the member rely on that.
+func CheckFailsafe(cl *snapshot.Cluster, member string) error {
+	n, pulse := cl.Record.Nodes[member], cl.Pulses[member]
+	switch {
+	case !cl.Record.Current(cl.Boot):
+		return fmt.Errorf("%s has not joined the cluster since its daemon started", cl.Self)
+	case n.Fenced:
+		return fmt.Errorf("%s was fenced", member)
+	case cl.Promised(member):
+	case pulse.At == pulse.Began || cl.Silent(member):
+		return fmt.Errorf("%s has seen no recent lease renewal by %s", cl.Self, member)
+	case !slices.Contains(n.Heirs.Names(), cl.Self):
+		return fmt.Errorf("the lease of %s does not list %s for failsafe mode yet", member, cl.Self)
 	}
 	return nil
 }

@@ -47,9 +47,10 @@ func (f Failsafe) String() string {
 
 // heirTrial is the result of probing an heir.
 type heirTrial struct {
-	name    string
-	failure api.Problem
-	untried bool // the findings about certificates say why
+	name     string
+	failure  api.Problem
+	obstacle string // why an heir that answers is not known to be ready
+	untried  bool   // the findings about certificates say why
 }
 
 func (e *clusterExam) tryHeirs(ctx context.Context) []heirTrial {
@@ -57,8 +58,8 @@ func (e *clusterExam) tryHeirs(ctx context.Context) []heirTrial {
 		return nil
 	}
 	all := inParallel(e.conf.Heirs(e.node), func(heir string) heirTrial {
-		failure, err := failsafe.Try(ctx, e.conf, e.node, heir)
-		return heirTrial{heir, failure, err != nil}
+		failure, obstacle, err := failsafe.Try(ctx, e.conf, e.node, heir)
+		return heirTrial{heir, failure, obstacle, err != nil}
 	})
 	return slices.DeleteFunc(all, func(h heirTrial) bool { return h.untried })
 }
@@ -70,8 +71,12 @@ func (e *clusterExam) judgeHeirs(t *trials) (found []doctor.Finding) {
 		covered := failsafe.Explained(e.status, h.name) || slices.ContainsFunc(t.peers, func(g greeting) bool { return g.node && g.Name == h.name && g.Err != nil })
 		older := e.status.Upgrade != nil && slices.Contains(e.status.Upgrade.WaitsFor, h.name)
 		switch about := "failsafe " + h.name; {
+		case h.obstacle != "":
+			found = append(found, doctor.Of(doctor.Unknown, about, api.Problem{
+				Code: problem.NotChecked, Node: h.name, What: "responds, but is not known to be ready for failsafe mode: " + h.obstacle,
+			}))
 		case h.failure.IsZero():
-			found = append(found, doctor.Finding{Level: doctor.OK, About: about, Node: h.name, What: "responds to failsafe requests"})
+			found = append(found, doctor.Finding{Level: doctor.OK, About: about, Node: h.name, What: "is ready to confirm failsafe mode if this node loses the quorum"})
 		case !covered && !older && doctor.Beats(e.status, h.name):
 			found = append(found, doctor.Of(doctor.Warning, about, h.failure))
 		}

@@ -55,12 +55,13 @@ func Start(env *startup.Env, store *certs.Store, o *daemon.Options, asked func()
 		return nil
 	}
 	p := &Port{env: env, log: env.Log.With("component", "failsafe"), asked: asked, attached: make(chan struct{})}
+	opt.Check = p.check
 	p.client, p.server = promise.NewClient(opt), promise.NewServer(opt, p.answer)
 	env.OnStop("failsafe connections", func() error { p.client.Close(); return nil })
 	o.AskHeir = p.client.Ask
 	for _, heir := range conf.Heirs(env.Node) {
 		p.probers = append(p.probers, &prober{heir: heir, ttl: conf.Timing.TTL, log: p.log, probe: func(ctx context.Context) api.Problem {
-			return probe(ctx, p.client, conf, env.Node, heir)
+			return probe(ctx, p.client.Probe, conf, env.Node, heir)
 		}})
 	}
 	startup.AddProblems(o, p.problems)
@@ -120,6 +121,15 @@ func (p *Port) answer(ctx context.Context, r claim.PromiseRequest) (claim.Promis
 		return p.daemon.Promise(ctx, r)
 	case <-ctx.Done():
 		return claim.Promise{}, fmt.Errorf("the daemon of %s is still starting", p.env.Node)
+	}
+}
+
+func (p *Port) check(ctx context.Context, member string) error {
+	select {
+	case <-p.attached:
+		return p.daemon.CheckFailsafe(ctx, member)
+	default:
+		return fmt.Errorf("the daemon of %s is still starting", p.env.Node)
 	}
 }
 

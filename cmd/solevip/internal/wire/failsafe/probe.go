@@ -30,22 +30,26 @@ const (
 	failuresToReport = 3
 )
 
-// Try probes a node's heir once, without a daemon. The problem is zero if the heir answers. An error
-// means that the node's certificate can't be used.
-func Try(ctx context.Context, conf config.Config, node, heir string) (api.Problem, error) {
+// Try probes a node's heir once, without a daemon. The failure is zero if the heir answers; for the
+// obstacle see [promise.Client.Check]. An error means that the node's certificate can't be used.
+func Try(ctx context.Context, conf config.Config, node, heir string) (failure api.Problem, obstacle string, _ error) {
 	o, err := options(conf, node, certs.NewStore(startup.Offline(conf, node, app.Paths{})))
 	if err != nil {
-		return api.Problem{}, err
+		return api.Problem{}, "", err
 	}
 	c := promise.NewClient(o)
 	defer c.Close()
-	return probe(ctx, c, conf, node, heir), nil
+	failure = probe(ctx, func(ctx context.Context, heir string) (err error) {
+		obstacle, err = c.Check(ctx, heir)
+		return err
+	}, conf, node, heir)
+	return failure, obstacle, nil
 }
 
-func probe(ctx context.Context, c *promise.Client, conf config.Config, node, heir string) api.Problem {
+func probe(ctx context.Context, send func(context.Context, string) error, conf config.Config, node, heir string) api.Problem {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	err := c.Probe(ctx, heir)
+	err := send(ctx, heir)
 	if err == nil {
 		return api.Problem{}
 	}
