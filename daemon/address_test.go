@@ -35,7 +35,7 @@ func TestStatusKnowsAGroupByItsFormerName(t *testing.T) {
 		c.want("holder", g.Holder, "db1")
 		c.want("held", g.Held, true)
 		c.want("exit code", s.ExitCode(), api.ExitHeld)
-		c.want("reason", g.Reason, "db1 has it as db, and renews")
+		c.want("reason", g.Reason, "db1 holds the group under the name db, and renews its lease")
 	})
 }
 

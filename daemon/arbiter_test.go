@@ -35,7 +35,7 @@ func TestArbiterShowsAndMovesAndHoldsNothing(t *testing.T) {
 		c.want("up", g.Up, false)
 		c.want("exit code", s.ExitCode(), 0)
 		_, err = d.FenceTest(t.Context(), api.FenceTestRequest{Node: "db1", Operator: "ann"})
-		c.says(err, "arb only votes", "ask on a member")
+		c.says(err, "arb is an arbiter", "run the command on a member")
 		c.machine["arb"] = &machine{name: "arb", kernel: newKernel(c.tape, "arb", c.clock), running: &running{Daemon: d}}
 		if a, err := c.switchover("arb", "db2"); err != nil || a.To != "db2" {
 			t.Errorf("%v, %v", a, err)

@@ -82,7 +82,7 @@ func TestAStartThatFailsEverywhereIsShownSteadilyOnEveryNode(t *testing.T) {
 		broken.Store(true)
 		began, asked := time.Now(), c.now()
 		_, err := c.switchover("arb", "db2")
-		c.says(err, "db2 did not take db: the promote hook failed", "bad directive", "no node has it up yet")
+		c.says(err, "db2 did not take over db: the promote hook failed", "bad directive", "not up on any node yet")
 		c.about("the switchover", (c.now() - asked).Milliseconds(), 2*time.Second, commits)
 
 		proposals, epoch := c.tape.count("ledger db2: publish"), c.db("arb").Epoch
@@ -122,9 +122,9 @@ func TestAnAddressThatCanNotBeBoundIsALastError(t *testing.T) {
 		c.failKernel("db2", "bind")
 		c.publishing()
 		_, err := c.switchover("db1", "db2")
-		c.says(err, "db2 did not take db: binding the address failed", "no such device")
+		c.says(err, "db2 did not take over db: bringing up the VIP failed", "no such device")
 		time.Sleep(time.Second)
-		c.want("failures", c.failsOn("db1", problem.PromoteFailed, "binding the address fails on db2"), "db2")
+		c.want("failures", c.failsOn("db1", problem.PromoteFailed, "bringing up the VIP fails on db2"), "db2")
 	})
 }
 
@@ -159,7 +159,7 @@ func TestTheReasonOfADirtyReleaseOutlivesItsNode(t *testing.T) {
 		defer c.publishingWithArbiter()()
 		a, err := c.switchover("arb", "db2")
 		c.want("error", err, nil)
-		c.want("cost", a.Cost(), "the move cost db1 its power: it was fenced, because "+busyUnmount)
+		c.want("cost", a.Cost(), "db1 was fenced (powered off) during the switchover, because "+busyUnmount)
 		for _, node := range []string{"db2", "arb"} {
 			c.want("history", c.lastChange(node, 2).Why, "switchover to db2; on db1, "+busyUnmount)
 			c.want("the fence's reason", c.status(node).Fences[0].Reason, busyUnmount)
@@ -179,7 +179,7 @@ func TestAStopThatSucceedsLaterCostsNoPower(t *testing.T) {
 		}()
 		time.Sleep(2 * time.Second)
 		c.want("failures meanwhile", c.failsOn("db2", problem.DemoteFailed, "target is busy"), "db1")
-		c.want("cost", (<-answer).Cost(), "the move was held up on db1, because "+busyUnmount)
+		c.want("cost", (<-answer).Cost(), "the switchover was delayed on db1, because "+busyUnmount)
 		time.Sleep(2 * time.Second)
 		c.want("failures afterwards", c.failsOn("db2", problem.DemoteFailed, ""), "")
 
@@ -198,7 +198,7 @@ func TestAFenceHasTheLastErrorOfANodeThatMadeNoRelease(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.publishing()
 		c.failKernel("db1", "unbind")
-		const why = "removing the address failed: no such device"
+		const why = "taking down the VIP failed: no such device"
 		_, err := c.switchover("db2", "db2")
 		c.says(err, "was not done", why)
 		c.kill("db1")
@@ -291,6 +291,6 @@ func TestASwitchoverEndsSoonWhenItsTargetDies(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 		c.kill("db2")
-		c.says(<-failed, "db2 did not take db: it stopped responding")
+		c.says(<-failed, "db2 did not take over db: the node stopped responding")
 	})
 }

@@ -41,7 +41,7 @@ func TestACopyBesideItsOriginalDoesNothing(t *testing.T) {
 		c.want("up on db1", c.upOn("db1"), true)
 		c.want("epoch", c.db("db2").Epoch, uint64(1))
 		c.want("times that the copy gave its boot up", disowned.Load(), int32(1))
-		if told := strings.Join(c.status("copy").Warnings, "\n"); !strings.Contains(told, "was copied") {
+		if told := strings.Join(c.status("copy").Warnings, "\n"); !strings.Contains(told, "was cloned") {
 			t.Errorf("the copy says %q", told)
 		}
 		if err := c.stop("copy"); err != nil {
@@ -115,7 +115,7 @@ func TestAVirtualMachineThatIsStartedElsewhere(t *testing.T) {
 		c.await("db2 binds db", 2*takeover)
 		fences := c.ledger.record().Fences
 		c.want("the record", fences[len(fences)-1].Detail, "only its former boot: pulled the plug of its old host")
-		c.says(back.FenceConfirm(t.Context(), word), "no group waits for a former boot of db1")
+		c.says(back.FenceConfirm(t.Context(), word), "no group waits for a previous boot of db1")
 		if err := c.stop("copy"); err != nil {
 			t.Error(err)
 		}

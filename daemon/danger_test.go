@@ -16,7 +16,7 @@ import (
 // taped writes warnings, and what ends them, to the tape.
 func taped(c *cluster) *slog.Logger {
 	return slog.New(slog.NewTextHandler(lines(func(text string) {
-		if strings.Contains(text, " is unprotected") || strings.Contains(text, " is blocked") || strings.Contains(text, "the maintenance is over") {
+		if strings.Contains(text, ` unprotected"`) || strings.Contains(text, ` blocked"`) || strings.Contains(text, "the maintenance is over") {
 			_, text, _ = strings.Cut(text, "level=")
 			c.tape.add("logged %s", text)
 		}
@@ -37,7 +37,7 @@ func TestUnprotectedIsLoggedOncePerChange(t *testing.T) {
 		c.awaitFrom(0, `logged WARN msg="group db is unprotected" component=daemon target=db1`, c.now())
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
 		time.Sleep(2 * time.Minute)
-		c.awaitFrom(0, `logged INFO msg="group db is unprotected no more" component=daemon target=db1`, c.now())
+		c.awaitFrom(0, `logged INFO msg="group db is no longer unprotected" component=daemon target=db1`, c.now())
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerUnknown })
 		time.Sleep(2 * time.Minute)
 		c.want("warnings", c.tape.count("logged WARN"), 2)
@@ -53,15 +53,15 @@ func TestBlockedIsShownUntilThereIsEvidence(t *testing.T) {
 		c.kill("db1")
 		time.Sleep(time.Minute) // retries come and go meanwhile
 		g := c.db("db2")
-		c.says(errors.New(g.Blocked), "db1 is not proved off", "no route to host", "solevip fence confirm db1")
-		c.says(errors.New(strings.Join(c.status("db2").Warnings, "; ")), "group db is blocked: db1 is not proved off")
+		c.says(errors.New(g.Blocked), "fencing of db1 failed, so the node may still be running", "no route to host", "solevip fence confirm db1")
+		c.says(errors.New(strings.Join(c.status("db2").Warnings, "; ")), "group db is blocked: fencing of db1 failed, so the node may still be running")
 		c.want("warnings of the block", c.tape.count(`logged WARN msg="group db is blocked"`), 1)
 		c.want("held", g.Held, false)
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
 		c.await("db2 binds db epoch 2", time.Minute)
 		time.Sleep(2 * time.Second)
 		c.want("blocked", c.db("db2").Blocked, "")
-		c.want("ends of the block", c.tape.count(`logged INFO msg="group db is blocked no more"`), 1)
+		c.want("ends of the block", c.tape.count(`logged INFO msg="group db is no longer blocked"`), 1)
 	})
 }
 

@@ -12,7 +12,7 @@ func TestADryRunFencesNobody(t *testing.T) {
 		c.held()
 		off := api.FenceOffRequest{Node: "db1", Operator: "ann", Reason: "dry run", DryRun: true}
 		_, err := c.machine["db2"].running.FenceOff(t.Context(), off)
-		c.says(err, "db1 holds db and is well")
+		c.says(err, "db1 holds db and is healthy")
 		off.Force = true
 		_, err = c.machine["db2"].running.FenceOff(t.Context(), off)
 		c.want("with force", err, nil)

@@ -70,7 +70,7 @@ func TestInterfaceGoesAndComes(t *testing.T) {
 				c.want("up on db2", c.upOn("db2"), true)
 				s := c.db("db1")
 				c.want("role of db1", s.Role, "fault")
-				if !strings.Contains(s.Reason, "neither send adverts nor hear them: there is no such interface") {
+				if !strings.Contains(s.Reason, "can't send or receive VRRP adverts: there is no such interface") {
 					t.Errorf("reason %q", s.Reason)
 				}
 				lost.find()

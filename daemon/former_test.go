@@ -178,7 +178,7 @@ func TestANodeIsNotShotForAFormerDaemonInAnotherNamespace(t *testing.T) {
 		c.want("demotions", c.tape.count("db1 demote"), 0)
 		c.want("complaints", c.tape.count("db1 notifies blocked"), 1)
 		for _, node := range []string{"db1", "db2"} {
-			if got := told(c, node); strings.Count(got, "boot db1 anew") != 2 || strings.Count(got, "solevip fence confirm db1 --former") != 2 {
+			if got := told(c, node); strings.Count(got, "reboot db1") != 2 || strings.Count(got, "solevip fence confirm db1 --former") != 2 {
 				c.t.Errorf("%s says %q", node, got)
 			}
 		}

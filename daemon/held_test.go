@@ -39,7 +39,7 @@ func TestGroupIsNotHeldWhileItsHolderPromotes(t *testing.T) {
 		c.await("db1 promote db", 2*takeover)
 		time.Sleep(10 * time.Second)
 		c.want("while it promotes", c.seen(), "db1 false 2, db1 false 2")
-		c.want("reason", c.db("db2").Reason, "db1 claims it and renews")
+		c.want("reason", c.db("db2").Reason, "db1 is taking over the group")
 		c.want("warnings of adverts that are not heard", len(c.status("db2").Warnings), 0)
 		c.await("db1 announces db", time.Minute)
 		time.Sleep(beat / 2) // the news don't wait for the next beat

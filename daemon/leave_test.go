@@ -115,7 +115,7 @@ func TestADaemonLeavesWhenNothingIsUnderWay(t *testing.T) {
 			t.Errorf("while the promote hook runs: %v", err)
 		}
 		c.await("db1 announces db", time.Second)
-		if err := c.leave("db1", time.Second, "db"); err == nil || !strings.Contains(err.Error(), "the post hook of db runs") {
+		if err := c.leave("db1", time.Second, "db"); err == nil || !strings.Contains(err.Error(), "the post hook of db is running") {
 			t.Errorf("while the post hook runs: %v", err)
 		}
 		if err := c.leave("db1", 3*time.Second, "db"); err != nil {

@@ -128,7 +128,7 @@ func TestANodeGivesBackWhatWasMergedIntoAPeersGroup(t *testing.T) {
 		}
 		c.start("db2")
 		time.Sleep(takeover)
-		c.want("reason", c.db("db2").Reason, "holding, without 10.0.0.100, which db1 has as db; if it is certainly off: solevip fence confirm db1")
+		c.want("reason", c.db("db2").Reason, "holding, without 10.0.0.100, which db1 has in group db; if db1 is certainly off: solevip fence confirm db1")
 		from := c.now()
 		c.start("db1")
 		released := c.awaitFrom(from, "ledger db1: release db", takeover)
@@ -193,7 +193,7 @@ func TestAGroupWhoseHookIsGoneIsNotGivenBack(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.want("shots", c.tape.count("db2 shoots"), 0)
 		c.want("releases", c.tape.count("ledger db1: release"), 0)
-		if told := strings.Join(c.status("db1").Warnings, "\n"); !strings.Contains(told, "former settings in the file and run solevip reload") {
+		if told := strings.Join(c.status("db1").Warnings, "\n"); !strings.Contains(told, "previous configuration and run solevip reload") {
 			t.Errorf("nothing says what helps: %s", told)
 		}
 		file(1)

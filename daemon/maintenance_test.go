@@ -26,7 +26,7 @@ func TestMaintenanceHoldsShotsBackForItsTime(t *testing.T) {
 		began := c.now()
 		s := c.status("db2")
 		c.want("operator", s.Maintenance.Operator+" on "+s.Maintenance.By, "ann on db2")
-		c.says(errors.New(strings.Join(s.Warnings, "; ")), "maintenance by ann (new switches)")
+		c.says(errors.New(strings.Join(s.Warnings, "; ")), "turned on by ann (new switches)")
 		c.kill("db1")
 		time.Sleep(50 * time.Second)
 		c.want("shots", c.tape.count("db2 shoots"), 0)
@@ -98,7 +98,7 @@ func TestMaintenanceWarnsOfAHolderThatIsDeadAlready(t *testing.T) {
 		c.kill("db1")
 		time.Sleep(takeover * 2 / 3)
 		c.want("before its lease has ended", warning().String(),
-			"db1 does not beat, and had db, which no other node takes over during the maintenance; to let it be fenced: solevip maintenance off")
+			"db1 is not responding, and held db, which no other node takes over during the maintenance; to allow fencing: solevip maintenance off")
 		time.Sleep(2 * takeover)
 		c.want("long after", warning().Node, "db1")
 	})

@@ -58,6 +58,6 @@ func TestChangesOfTheCluster(t *testing.T) {
 		_, err = ask(votes{err: errors.New("db3 is not up")}, api.ClusterAdd, "db3")
 		c.says(err, "db3 is not up", "running the command again does no harm")
 		_, err = ask(nil, api.ClusterAdd, "db3")
-		c.says(err, "no votes to give", "remote arbiters", "etcdctl member")
+		c.says(err, "can't change the voters", "remote arbiters", "etcdctl member")
 	})
 }

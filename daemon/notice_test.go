@@ -48,7 +48,7 @@ func TestSwitchoverIsNotifiedByBoth(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.notified("the start",
 			"db1 notifies backup: db1 is a backup for db",
-			"db1 notifies claiming: db1 is claiming db (epoch 1)",
+			"db1 notifies claiming: db1 is taking over db (epoch 1)",
 			"db1 notifies holder: db1 holds db (epoch 1)",
 			"db2 notifies backup: db2 is a backup for db",
 		)
@@ -57,18 +57,18 @@ func TestSwitchoverIsNotifiedByBoth(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second) // beats change nothing that anybody is told
 		c.notified("the switchover",
-			"db1 notifies backup: db1 is a backup for db (epoch 1): releasing: it moves to db2",
-			"db2 notifies claiming: db2 is claiming db (epoch 2)",
-			"db2 notifies holder: db2 holds db (epoch 2); before it, db1: released",
+			"db1 notifies backup: db1 is a backup for db (epoch 1): releasing: switchover to db2",
+			"db2 notifies claiming: db2 is taking over db (epoch 2)",
+			"db2 notifies holder: db2 holds db (epoch 2); the previous holder db1 released the group",
 		)
 		if err := c.stop("db2"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
 		c.notified("the end",
-			"db2 notifies stopped: db has no daemon on db2 any more: it ended",
-			"db1 notifies claiming: db1 is claiming db (epoch 3)",
-			"db1 notifies holder: db1 holds db (epoch 3); before it, db2: released",
+			"db2 notifies stopped: db2 can't hold db: solevip has stopped there",
+			"db1 notifies claiming: db1 is taking over db (epoch 3)",
+			"db1 notifies holder: db1 holds db (epoch 3); the previous holder db2 released the group",
 		)
 	})
 }
@@ -80,25 +80,25 @@ func TestFenceAndBlockAreNotifiedOnce(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.notices = len(c.tape.ordered("db1 notifies", "db2 notifies")) - 1
 		c.notified("the fence path",
-			"db2 notifies unprotected: db is unprotected: no fence path to db1 works (bmc db1: no route to host); repair the fence device, then: solevip fence test db1")
+			"db2 notifies unprotected: db is unprotected: no fence device of db1 works (bmc db1: no route to host); repair the fence device, then: solevip fence test db1")
 		c.kill("db1")
 		time.Sleep(5 * time.Minute) // it is tried again and again
 		c.notified("the fence that fails",
-			"db2 notifies claiming: db2 is claiming db (epoch 2)",
+			"db2 notifies claiming: db2 is taking over db (epoch 2)",
 			"db2 notifies fence: db2 could not fence db1 by bmc db1 (unknown): level 1: bmc db1 status: no route to host",
-			"db2 notifies blocked: db is blocked: db1 is not proved off (bmc db1: no route to host); repair the fence device, or, if db1 is certainly off: solevip fence confirm db1",
+			"db2 notifies blocked: db is blocked: fencing of db1 failed, so the node may still be running (bmc db1: no route to host); repair the fence device, or, if you are sure that db1 is powered off: solevip fence confirm db1",
 		)
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
 		c.await("db2 binds db epoch 2", time.Minute)
 		time.Sleep(2 * time.Minute)
-		protected := "db2 notifies protected: db is protected again: every fence path works from db2"
+		protected := "db2 notifies protected: db is protected again: db2 can fence every other member"
 		got := c.newNotices()
 		others := slices.DeleteFunc(slices.Clone(got), func(n string) bool { return n == protected })
 		c.want("notices that the path works, by the check each minute, before or after the fence", len(got)-len(others), 1)
 		c.compare("the fence that works", others, []string{
-			"db2 notifies fence: db2 fenced db1 by bmc db1: its power is verified off",
+			"db2 notifies fence: db2 fenced db1 by bmc db1: confirmed powered off",
 			"db2 notifies unblocked: db is no longer blocked",
-			"db2 notifies holder: db2 holds db (epoch 2); before it, db1: power-off-verified",
+			"db2 notifies holder: db2 holds db (epoch 2); the previous holder db1 is confirmed powered off",
 		})
 	})
 }
@@ -110,16 +110,16 @@ func TestFaultIsNotified(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.notified("the start: what no check has answered about is no fault",
 			"db1 notifies backup: db1 is a backup for db",
-			"db1 notifies claiming: db1 is claiming db (epoch 1)",
+			"db1 notifies claiming: db1 is taking over db (epoch 1)",
 			"db1 notifies holder: db1 holds db (epoch 1)",
 			"db2 notifies backup: db2 is a backup for db",
 		)
 		services["db1"].set(errors.New("connection refused"))
 		time.Sleep(10 * time.Second)
 		c.notified("the fault",
-			"db1 notifies fault: db1 may not hold db: releasing: check service: connection refused",
-			"db2 notifies claiming: db2 is claiming db (epoch 2)",
-			"db2 notifies holder: db2 holds db (epoch 2); before it, db1: released",
+			"db1 notifies fault: db1 can't hold db: releasing: check service: connection refused",
+			"db2 notifies claiming: db2 is taking over db (epoch 2)",
+			"db2 notifies holder: db2 holds db (epoch 2); the previous holder db1 released the group",
 		)
 	})
 }
@@ -133,9 +133,9 @@ func TestMaintenanceIsNotified(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(50 * time.Second)
-		c.notified("the maintenance", "db2 notifies maintenance: maintenance for 1m0s by ann (new switches): nobody is fenced")
+		c.notified("the maintenance", "db2 notifies maintenance: maintenance for 1m0s by ann (new switches): automatic fencing is paused")
 		time.Sleep(50 * time.Second)
-		const over = " notifies maintenance: the maintenance is over: the end of its time"
+		const over = " notifies maintenance: the maintenance is over (ended by timeout)"
 		c.want("ends, by whoever saw it first", c.tape.count("db1"+over)+c.tape.count("db2"+over), 1)
 		if err := c.maintenance(time.Hour); err != nil {
 			t.Fatal(err)
@@ -158,14 +158,14 @@ func TestVRRPIsNotifiedToo(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.notified("the start",
 			"db1 notifies backup: db1 is a backup for db",
-			"db1 notifies claiming: db1 is claiming db (epoch 1)",
+			"db1 notifies claiming: db1 is taking over db (epoch 1)",
 			"db1 notifies holder: db1 holds db (epoch 1)",
 			"db2 notifies backup: db2 is a backup for db",
 		)
 		c.kill("db1")
 		time.Sleep(10 * time.Second)
 		c.notified("a crash",
-			"db2 notifies claiming: db2 is claiming db (epoch 1)",
+			"db2 notifies claiming: db2 is taking over db (epoch 1)",
 			"db2 notifies holder: db2 holds db (epoch 1)",
 		)
 	})
@@ -200,7 +200,7 @@ func TestAVerdictIsNotifiedOnceAndHasItsAllClear(t *testing.T) {
 		time.Sleep(time.Minute)
 		after("a device that both nodes know of", "verdict from db2: no-failover: db is up on db1; no failover is possible: db2 can't fence db1")
 		c.kill("db1")
-		after("a fence that fails", "verdict from db2: down: db is down: db1 is not proved off")
+		after("a fence that fails", "verdict from db2: down: db is down: fencing of db1 failed, so the node may still be running")
 	})
 }
 
@@ -212,6 +212,6 @@ func TestANodeThatIsNoMemberLeavesAVerdictToTheFirstNode(t *testing.T) {
 		}
 		c.held()
 		time.Sleep(time.Minute)
-		c.compare("the verdict", c.tape.ordered("verdict from"), []string{"verdict from db1: no-failover: db is up on db1; no failover is possible: db1 is its only member"})
+		c.compare("the verdict", c.tape.ordered("verdict from"), []string{"verdict from db1: no-failover: db is up on db1; no failover is possible: db1 is the group's only member"})
 	})
 }

@@ -45,8 +45,8 @@ func TestAProblemKeepsItsCodeOnTheOtherNodeUntilItsDaemonEnds(t *testing.T) {
 		c.held()
 		time.Sleep(2 * ttl)
 		want := api.Problem{
-			Code: problem.FileRefused, Node: "db2", ReportedBy: "db2", Remedy: "correct it, then", Command: "solevip reload", RunOn: "db2",
-			What: "on db2, solevip.yaml is not in force as it is now, but as it was before: ttl: too short; write 1s",
+			Code: problem.FileRefused, Node: "db2", ReportedBy: "db2", Remedy: "correct the configuration, then", Command: "solevip reload", RunOn: "db2",
+			What: "db2 could not reload solevip.yaml, and still uses the previous configuration: ttl: too short; write 1s",
 		}
 		c.want("its own", slices.Contains(c.status("db2").Problems, want), true)
 		c.want("published", slices.Contains(c.status("db1").Nodes[1].Findings.Problems, want), true)
@@ -95,7 +95,7 @@ func TestEveryNodeSoonKnowsWhatAMemberFoundOfAFenceDevice(t *testing.T) {
 			test()
 			time.Sleep(ttl / 2)
 			c.want("verdict", c.status("arb").Groups[0].Verdict.Cause.Code, problem.FencePathBroken)
-			c.says(c.problemOf("arb", problem.FencePathBroken), "no fence path to db1 works (bmc db1: ")
+			c.says(c.problemOf("arb", problem.FencePathBroken), "no fence device of db1 works (bmc db1: ")
 			says("uuid-1")
 			test()
 			time.Sleep(ttl / 2)
@@ -118,7 +118,7 @@ func TestAMemberThatLacksAnAddressIsNoSuccessor(t *testing.T) {
 			}
 		}
 		c.replace("db1")
-		verdicts("! db is up on db1; no failover is possible: the file of db2 does not give the group the address 10.0.0.101")
+		verdicts("! db is up on db1; no failover is possible: the configuration of db2 is missing the VIP 10.0.0.101")
 		c.replace("db2")
 		verdicts("✓ db is up on db1; db2 can take over")
 

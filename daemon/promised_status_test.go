@@ -71,7 +71,7 @@ func TestAHoldThatEndsIsAnAlarmAndOnlyThenAnOutage(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.heldByPromises("db1", "db2").Store(nil)
 		time.Sleep(2 * ttl)
-		c.compare("the alarms", c.tape.ordered("db1 notifies alarm", "db2 notifies alarm"), []string{"db1 notifies alarm: db1 no longer holds without the ledger"})
+		c.compare("the alarms", c.tape.ordered("db1 notifies alarm", "db2 notifies alarm"), []string{"db1 notifies alarm: db1 could not stay in failsafe mode"})
 		c.want("the status says why", slices.ContainsFunc(c.status("db1").Problems, func(p api.Problem) bool { return p.Code == problem.PromiseMissed }), true)
 		for _, node := range []string{"db1", "db2"} {
 			c.want("the exit code", c.status(node).ExitCode(), api.ExitCantTell)
@@ -90,7 +90,7 @@ func TestNoCommandTakesAPromisedHolderForDead(t *testing.T) {
 		c.heldByPromises("db1")
 		ctx, began := t.Context(), c.now()
 		refused := func(what string, err error) {
-			if err == nil || !strings.Contains(err.Error(), "without the ledger") {
+			if err == nil || !strings.Contains(err.Error(), "in failsafe mode") {
 				t.Errorf("%s: %v", what, err)
 			}
 		}

@@ -73,7 +73,7 @@ func TestSwitchoverIsRefused(t *testing.T) {
 		c.kill("db2")
 		time.Sleep(2 * takeover)
 		_, err = c.switchover("db1", "db2")
-		c.says(err, "db2 does not beat", "start its daemon")
+		c.says(err, "db2 is not responding", "start its daemon")
 		_, err = c.switchover("db1", "")
 		c.says(err, "no other member of group db is alive")
 		c.want("next", c.db("db1").Next, "")
@@ -103,7 +103,7 @@ func TestSwitchoverToAFencedBootSaysThatItIsToReboot(t *testing.T) {
 		c.start("db2")
 		time.Sleep(takeover)
 		_, err := c.switchover("db1", "db2")
-		c.says(err, "this boot of db2 was fenced", "reboot db2")
+		c.says(err, "db2 was fenced, or confirmed dead", "reboot db2")
 	})
 }
 
@@ -202,7 +202,7 @@ func TestConfirm(t *testing.T) {
 	t.Run("is refused after a beat", func(t *testing.T) {
 		story(t, func(t *testing.T, c *cluster) {
 			c.held()
-			c.says(confirm(c, "db1"), "db1 shows signs of life", "its beat was seen")
+			c.says(confirm(c, "db1"), "db1 shows signs of life", "the last lease renewal was")
 		})
 	})
 	t.Run("is refused after an advert", func(t *testing.T) {
@@ -211,7 +211,7 @@ func TestConfirm(t *testing.T) {
 			time.Sleep(takeover)
 			c.machine["db2"].running.links[0].inbox <- heard{advert, c.machine["db1"].address}
 			synctest.Wait()
-			c.says(confirm(c, "db1"), "signs of life", "its advert for db was heard from 10.0.0.1")
+			c.says(confirm(c, "db1"), "signs of life", "a VRRP advert for db was heard from 10.0.0.1")
 		})
 	})
 	t.Run("is refused after an advert for its group from an unknown address", func(t *testing.T) {
@@ -220,7 +220,7 @@ func TestConfirm(t *testing.T) {
 			time.Sleep(takeover)
 			c.machine["db2"].running.links[0].inbox <- heard{advert, c.machine["db1"].address.Next().Next()}
 			synctest.Wait()
-			c.says(confirm(c, "db1"), "signs of life", "10.0.0.3", "find out who sends them")
+			c.says(confirm(c, "db1"), "signs of life", "10.0.0.3", "find the sender")
 			time.Sleep(takeover) // it falls silent: no dead end
 			c.machine["db1"].kernel.forget()
 			if err := confirm(c, "db1"); err != nil {
@@ -240,7 +240,7 @@ func TestConfirm(t *testing.T) {
 			}
 			c.says(ignoring("10.0.0.9"), "add --ignore-adverts-from 10.0.0.3")
 			db2.links[0].inbox <- heard{advert, db1}
-			c.says(ignoring("10.0.0.1,10.0.0.3"), "its advert for db was heard from 10.0.0.1")
+			c.says(ignoring("10.0.0.1,10.0.0.3"), "a VRRP advert for db was heard from 10.0.0.1")
 			time.Sleep(takeover)
 			c.machine["db1"].kernel.forget()
 			if err := ignoring("10.0.0.3"); err != nil {
@@ -255,7 +255,7 @@ func TestConfirm(t *testing.T) {
 			stuck(c)
 			time.Sleep(takeover)
 			c.answers["db1"] = true
-			c.says(confirm(c, "db1"), "signs of life", "answers at the cluster port")
+			c.says(confirm(c, "db1"), "signs of life", "responds on the cluster port")
 		})
 	})
 	t.Run("is refused for a node that nobody knows", func(t *testing.T) {
@@ -316,7 +316,7 @@ func TestDeviceOfAnotherMachineShootsNobody(t *testing.T) {
 		says("uuid-1")
 		c.held()
 		time.Sleep(time.Minute)
-		c.says(warnings(), "nobody has checked that the fence devices of db1 cut db1", "solevip fence test db1")
+		c.says(warnings(), "the fence devices of db1 have not been verified", "solevip fence test db1")
 		recorded, problem := test(false)
 		c.want("recorded", recorded+problem, "recorded")
 		recorded, problem = test(false)
@@ -327,7 +327,7 @@ func TestDeviceOfAnotherMachineShootsNobody(t *testing.T) {
 		says("uuid-2") // its address is another machine's now
 		time.Sleep(time.Minute)
 		c.says(warnings(), "group db is unprotected", "may cut another machine", "uuid-1", "uuid-2")
-		c.says(errors.New(strings.Join(c.status("db2").Groups[0].Unprotected, "; ")), "no fence path to db1 works")
+		c.says(errors.New(strings.Join(c.status("db2").Groups[0].Unprotected, "; ")), "no fence device of db1 works")
 		_, problem = test(false)
 		c.says(errors.New(problem), "may cut another machine")
 		c.kill("db1")
@@ -367,11 +367,11 @@ func TestExchangedDevicesShootNobody(t *testing.T) {
 		says(c, other)
 		c.held()
 		time.Sleep(time.Second)
-		c.says(errors.New(strings.Join(c.status("db2").Warnings, "; ")), "group db is unprotected", "it cuts db2, not db1", "fencing.db1")
+		c.says(errors.New(strings.Join(c.status("db2").Warnings, "; ")), "group db is unprotected", "the fence device controls db2, not db1", "fencing.db1")
 		c.kill("db1")
 		time.Sleep(5 * takeover)
 		c.want("shots", c.tape.count("db2 shoots"), 0)
-		c.says(errors.New(test(t, c).Error), "it cuts db2, not db1")
+		c.says(errors.New(test(t, c).Error), "the fence device controls db2, not db1")
 
 		says(c, itself) // corrected
 		c.await("db2 binds db epoch 2", time.Minute)
@@ -414,7 +414,7 @@ func TestTwoNodesDontShareABMC(t *testing.T) {
 		time.Sleep(time.Second)
 		second := test("db2", "db1")
 		c.want("recorded", second.Recorded, "not recorded")
-		c.says(errors.New(second.Error), "4c4c4544", "bmc db2 of db2", "address of that machine")
+		c.says(errors.New(second.Error), "4c4c4544", "bmc db2 of db2", "the address isn't that machine's")
 		c.want("db1's devices in the ledger", len(c.ledger.record().Devices["db1"]), 0)
 	})
 }
@@ -575,12 +575,12 @@ func TestForeignAdvertRaisesOneAlarmAndChangesNothing(t *testing.T) {
 		c.want("up", c.upOn("db1"), true)
 		var alarms int
 		for _, w := range c.status("db1").Warnings {
-			if strings.Contains(w, "10.0.0.3 adverts this group at priority 254") {
+			if strings.Contains(w, "10.0.0.3 advertises this group at priority 254") {
 				alarms++
 			}
 		}
 		c.want("alarms in the status", alarms, 1)
-		c.want("alarms that are notified", c.tape.count("db1 notifies alarm: group db: 10.0.0.3 adverts this group at priority 254"), 1)
+		c.want("alarms that are notified", c.tape.count("db1 notifies alarm: group db: 10.0.0.3 advertises this group at priority 254"), 1)
 		time.Sleep(6 * time.Minute)
 		if w := c.status("db1").Warnings; len(w) > 0 {
 			t.Errorf("long after: %q", w)
@@ -595,8 +595,8 @@ func TestVRRPCutMovesNothing(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.want("times that it came up", len(c.machine["db1"].kernel.history()), 1)
 		c.want("shots", c.tape.count("db2 shoots"), 0)
-		c.want("reason", c.db("db2").Reason, "db1 holds it and renews")
-		if w := strings.Join(c.status("db2").Warnings, "\n"); !strings.Contains(w, "db1 renews, but its VRRP adverts are not heard on db2") {
+		c.want("reason", c.db("db2").Reason, "db1 holds the group and renews its lease")
+		if w := strings.Join(c.status("db2").Warnings, "\n"); !strings.Contains(w, "db1 renews its lease and keeps the VIP, but its VRRP adverts don't reach db2") {
 			t.Errorf("the status doesn't say why nothing moves: %q", w)
 		}
 		c.want("warnings of the holder", len(c.status("db1").Warnings), 0)
@@ -610,19 +610,19 @@ func TestDeviceThatIsOffWhileItsNodeRunsProvesNothing(t *testing.T) {
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power, b.says = fence.PowerOff, "uuid-1" })
 		c.held()
 		time.Sleep(2 * ttl)
-		c.says(errors.New(strings.Join(c.status("db2").Warnings, "; ")), "group db is unprotected", "it says off, and db1 is running")
+		c.says(errors.New(strings.Join(c.status("db2").Warnings, "; ")), "group db is unprotected", "the fence device reports off, but db1 is running")
 		checks, err := c.machine["db2"].running.FenceTest(t.Context(), api.FenceTestRequest{Node: "db1", Operator: "ann"})
 		if err != nil || len(checks) != 1 {
 			t.Fatalf("%v, %v", checks, err)
 		}
-		c.says(errors.New(checks[0].Error), "it says off, and db1 is running")
+		c.says(errors.New(checks[0].Error), "the fence device reports off, but db1 is running")
 		c.want("recorded", len(c.ledger.record().Devices["db1"]), 0)
 
 		// Nor does it prove anything when db1 falls silent: an operator, or the right outlet, ends that.
 		c.kill("db1")
 		time.Sleep(time.Minute)
 		c.want("db2 up", c.upOn("db2"), false)
-		c.says(errors.New(c.db("db2").Reason), "said off while the node was running")
+		c.says(errors.New(c.db("db2").Reason), "reported power off while the node was running")
 		c.machine["db1"].bmc.set(func(b *bmc) { b.power = fence.PowerOn })
 		c.await("db2 binds db epoch", time.Minute)
 	})
@@ -650,7 +650,7 @@ func TestFenceTestDuringAFenceSaysSo(t *testing.T) {
 		c.kill("db1")
 		c.await("db2 shoots db1", 2*takeover)
 		_, err := c.machine["db2"].running.FenceTest(t.Context(), api.FenceTestRequest{Node: "db1", Operator: "ann"})
-		c.says(err, "db1 is being fenced", "ask again")
+		c.says(err, "db1 is being fenced", "try again")
 		c.want("unprotected", len(c.db("db2").Unprotected), 0)
 	})
 }
@@ -763,9 +763,9 @@ func TestADetachThatIsHalfDoneIsReported(t *testing.T) {
 		}
 		c.want("a warning", warns("db1", "detached") || warns("db2", "detached"), false)
 		servers["db1"].writable.Store(false) // it restarted, and its unit still has it start closed
-		c.want("a closed writer is reported", warns("db1", "takes no writes"), true)
+		c.want("a closed writer is reported", warns("db1", "accepts no writes"), true)
 		servers["db2"].writable.Store(true)
-		c.want("a second writer is reported", warns("db2", "although db1 is the writer"), true)
+		c.want("a second writer is reported", warns("db2", "although db1 is the primary"), true)
 		c.kill("db1")
 		delete(servers, "db1")
 		c.start("db1")

@@ -70,7 +70,7 @@ func TestMachineThatWasOffIsLeftOff(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.want("switched on", c.tape.count("db2 switches"), 0)
 		_, err := c.powerCycle("db2", "db1")
-		c.says(err, "declared dead before")
+		c.says(err, "has already been fenced")
 	})
 }
 
@@ -96,11 +96,11 @@ func TestOperatorsPowerCycle(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.want("outcome", a.Outcome+" then "+a.Then, "off then on")
-		got := c.tape.ordered("db1 shoots", "ledger db1: clear", "db1 switches", "ledger db1: revive")
+		got := c.tape.ordered("db1 shoots", "ledger db1: clear", "db1 switches", "ledger db1: power")
 		for i := range got {
 			got[i] = strings.Join(strings.Fields(got[i])[:3], " ")
 		}
-		if diff := cmp.Diff([]string{"db1 shoots db2", "ledger db1: clear", "db1 switches db2", "ledger db1: revive"}, got); diff != "" {
+		if diff := cmp.Diff([]string{"db1 shoots db2", "ledger db1: clear", "db1 switches db2", "ledger db1: power"}, got); diff != "" {
 			t.Error(diff)
 		}
 		c.want("history", c.lastFence("db1"), "on on db2 db1  ann")
@@ -113,7 +113,7 @@ func TestPowerCycleNeedsDevicesThatSwitchOn(t *testing.T) {
 		c.onlyOff = true
 		c.held()
 		_, err := c.powerCycle("db1", "db2")
-		c.says(err, "db2 could not be switched on again", "bmc db2: this device can't switch on", "solevip fence off db2")
+		c.says(err, "db2 could not be powered on again", "bmc db2: this fence device can't power a node on", "solevip fence off db2")
 		c.want("shots", c.tape.count("db1 shoots"), 0)
 	})
 }

@@ -126,7 +126,7 @@ func TestAMoveWhoseStopCannotBeProvedNeedsForce(t *testing.T) {
 		}
 		for _, on := range []string{"db1", "db2"} {
 			_, err := c.switchover(on, "db2")
-			c.says(err, "the probe of upper fails on db1 (a typo)", "db1 would be fenced", "solevip switchover db --force")
+			c.says(err, "the status check of upper fails on db1 (a typo)", "db1 would be fenced", "solevip switchover db --force")
 			c.says(standby(on, "db1", true), "db1 would be fenced")
 			_, err = c.switchover(on, "db1")
 			c.want("a switchover to the holder", err, nil)
@@ -154,7 +154,7 @@ func TestNoSwitchoverToAMemberWhoseFileLacksAnItem(t *testing.T) {
 		c.held()
 		time.Sleep(5 * time.Second)
 		_, err := c.switchover("db1", "")
-		c.says(err, "db2 has another file, and does not report lower", "solevip reload")
+		c.says(err, "db2 has a different configuration, and does not report lower", "solevip reload")
 		stale = ""
 		c.replace("db2")
 		time.Sleep(5 * time.Second)

@@ -114,16 +114,16 @@ func TestStrangerAtTheFirstClaim(t *testing.T) {
 		if !slices.Equal(g.Contested, theStranger) {
 			t.Errorf("contested by %v", g.Contested)
 		}
-		says := "group db is contested: another machine has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), so it is not claimed"
+		says := "group db has an address conflict: another host has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), so the VIP is not brought up"
 		if w := strings.Join(c.status("db1").Warnings, "\n"); !strings.Contains(w, says) {
 			t.Errorf("warnings: %s", w)
 		}
-		c.want("notifications", c.tape.count("db1 notifies alarm: group db is contested"), 1)
-		c.want("verdict", g.Headline(), "✕ db is down: another machine has one of its addresses, so it is not claimed")
+		c.want("notifications", c.tape.count("db1 notifies alarm: group db has an address conflict"), 1)
+		c.want("verdict", g.Headline(), "✕ db is down: another host already uses the VIP, so solevip does not bring it up")
 		c.want("it ends by itself", g.Verdict.Passing, false)
 		c.want("told to wait", c.problemOf("db1", problem.UnderWay), api.Problem{})
 		_, err := c.machine["db2"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", To: "db1", Force: true})
-		if err == nil || !strings.Contains(err.Error(), "only on the node that is to claim it") {
+		if err == nil || !strings.Contains(err.Error(), "only on the node that is to take the group") {
 			t.Errorf("asked of the other node: %v", err)
 		}
 		a, err := c.machine["db1"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", Force: true})
@@ -134,7 +134,7 @@ func TestStrangerAtTheFirstClaim(t *testing.T) {
 		c.want("binds on its word", c.tape.count("db1 binds db epoch 1"), 1)
 		time.Sleep(time.Minute)
 		c.want("contested still", len(c.db("db1").Contested), 1)
-		c.want("lines of db1 when it began", len(log.about(`level=WARN msg="group db is contested"`)), 2) // and one of db2
+		c.want("lines of db1 when it began", len(log.about(`level=WARN msg="group db has an address conflict"`)), 2) // and one of db2
 	})
 }
 
@@ -214,9 +214,9 @@ func TestStrangerWhileHolding(t *testing.T) {
 				link.set(false)
 				time.Sleep(time.Minute)
 				c.want("contested when it is over", len(c.db("db1").Contested), 0)
-				c.want("lines at the beginning", len(log.about(`level=WARN msg="group db is contested"`)), 1)
-				c.want("lines at the end", len(log.about(`level=INFO msg="group db is contested no more"`)), 1)
-				c.want("other lines", len(log.about("stranger"))+len(log.about("ask the link")), 0)
+				c.want("lines at the beginning", len(log.about(`level=WARN msg="group db has an address conflict"`)), 1)
+				c.want("lines at the end", len(log.about(`level=INFO msg="group db no longer has an address conflict"`)), 1)
+				c.want("other lines", len(log.about("announce again"))+len(log.about("ask the link")), 0)
 			})
 		})
 	}

@@ -22,9 +22,9 @@ func TestAGroupIsNotMovedToANodeThatCanNotTakeIt(t *testing.T) {
 		time.Sleep(time.Second + beat)
 		for _, on := range []string{"db1", "db2"} {
 			_, err := c.switchover(on, "db2")
-			c.says(err, "db2 can't take db", "no server at 127.0.0.1:3306", "--force")
+			c.says(err, "db2 can't take over db", "no server at 127.0.0.1:3306", "--force")
 			_, err = c.switchover(on, "")
-			c.says(err, "db2 can't take db")
+			c.says(err, "db2 can't take over db")
 		}
 		c.want("demotions", c.tape.count("db1 demote"), 0)
 
@@ -44,7 +44,7 @@ func TestAMoveByForceComesBackAtOnce(t *testing.T) {
 		time.Sleep(time.Second + beat)
 		began := c.now()
 		_, err := c.machine["db1"].running.Switchover(t.Context(), api.SwitchoverRequest{Group: "db", To: "db2", Force: true})
-		c.says(err, "db2 did not take db", "no server at 127.0.0.1:3306", "db1 has it now, at epoch 2")
+		c.says(err, "db2 did not take over db", "no server at 127.0.0.1:3306", "db1 holds the group now, at epoch 2")
 		if took := c.now() - began; took > 200*time.Millisecond {
 			t.Errorf("it was back after %v", took)
 		}
@@ -63,7 +63,7 @@ func TestASwitchoverTellsThatThePromoteHookFailed(t *testing.T) {
 		c.held()
 		for _, on := range []string{"db1", "db2"} {
 			a, err := c.switchover(on, "db2")
-			c.says(err, "db2 did not take db", "the promote hook failed", "the data directory is damaged", "db1 has it now")
+			c.says(err, "db2 did not take over db", "the promote hook failed", "the data directory is damaged", "db1 holds the group now")
 			c.want("holder in the answer", a.To, "db1")
 			time.Sleep(time.Minute)
 		}

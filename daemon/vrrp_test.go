@@ -167,7 +167,7 @@ func TestDeafLinkIsNotSilence(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.want("binds on db2", c.tape.count("db2 binds"), 0)
 		s := c.status("db2")
-		c.says(errors.New(strings.Join(s.Warnings, "; ")), "not heard any more", "network is down", "solevip reload")
+		c.says(errors.New(strings.Join(s.Warnings, "; ")), "no longer received", "network is down", "solevip reload")
 		synctest.Wait()
 	})
 }
@@ -209,7 +209,7 @@ func TestForeignClaimIsAnswered(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 				synctest.Wait()
-				c.want("lines of the log", strings.Count(log.String(), "another router is active, too"), 1)
+				c.want("lines of the log", strings.Count(log.String(), "another VRRP router is active, too"), 1)
 			})
 		})
 	}
@@ -230,8 +230,8 @@ func TestAMismatchIsShownWhileItLasts(t *testing.T) {
 			}
 		}
 		shown := func() bool {
-			const want = "group db, virtual router 50, configured otherwise on 10.0.0.1: the addresses differ: only there 10.0.0.101; only here 10.0.0.100" +
-				" (as db2 sees it); give both routers the same settings"
+			const want = "group db: virtual router 50 is configured differently on 10.0.0.1: the addresses differ: only there 10.0.0.101; only here 10.0.0.100" +
+				" (seen by db2); give both routers the same settings"
 			return slices.Contains(c.status("db2").Warnings, want)
 		}
 		speak(5 * time.Minute)
@@ -241,7 +241,7 @@ func TestAMismatchIsShownWhileItLasts(t *testing.T) {
 		speak(2 * time.Second)
 		c.want("shown, put right", shown(), false)
 		synctest.Wait()
-		c.want("lines when it began", strings.Count(log.String(), `level=WARN msg="another router is configured otherwise"`), 1)
+		c.want("lines when it began", strings.Count(log.String(), `level=WARN msg="another VRRP router has different settings"`), 1)
 		c.want("lines when it ended", strings.Count(log.String(), `level=INFO msg="the configuration mismatch with another router has ended"`), 1)
 	})
 }

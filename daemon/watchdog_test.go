@@ -270,12 +270,12 @@ func TestASoftWatchdogIsNoEvidence(t *testing.T) {
 		c.watched()
 		c.machine["db1"].dog.set(func(d *dog) { d.dev = claim.Device{Name: "Software Watchdog", Timeout: dogTime, Stops: true} })
 		c.held()
-		c.says(errors.New(strings.Join(c.status("db1").Warnings, "; ")), "Software Watchdog", "never evidence")
-		c.says(errors.New(strings.Join(c.db("db2").Unprotected, "; ")), "no fence path to db1 works")
+		c.says(errors.New(strings.Join(c.status("db1").Warnings, "; ")), "Software Watchdog", "can't replace fencing")
+		c.says(errors.New(strings.Join(c.db("db2").Unprotected, "; ")), "no fence device of db1 works")
 		c.kill("db1")
 		time.Sleep(time.Minute)
 		c.want("claims", c.tape.count("db2 promote"), 0)
-		c.says(errors.New(c.db("db2").Blocked), "db1 is not proved off")
+		c.says(errors.New(c.db("db2").Blocked), "fencing of db1 failed, so the node may still be running")
 	})
 }
 

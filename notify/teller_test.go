@@ -51,7 +51,7 @@ func fence(state, outcome string, at int) api.Fence {
 
 func TestTeller(t *testing.T) {
 	s := newStory()
-	backup := api.Group{Role: Backup, Epoch: 7, Holder: "db1", Reason: "db1 holds it and renews"}
+	backup := api.Group{Role: Backup, Epoch: 7, Holder: "db1", Reason: "db1 holds the group and renews its lease"}
 	s.told("the first look at the ledger: what is there is old", s.Ended(s.at, []api.Fence{fence("failed", "unknown", 1)}))
 	s.told("no quorum yet: none was lost", s.Quorum(s.at, false, ""))
 	s.told("a quorum: as it should be", s.Quorum(s.at, true, ""))
@@ -158,7 +158,7 @@ func TestLineFitsIntoAPipe(t *testing.T) {
 
 func TestLetter(t *testing.T) {
 	s := newStory()
-	s.group("begins", api.Group{Role: Backup, Epoch: 7, Holder: "db1", Reason: "db1 holds it and renews"})
+	s.group("begins", api.Group{Role: Backup, Epoch: 7, Holder: "db1", Reason: "db1 holds the group and renews its lease"})
 	s.told("", s.Unprotected(s.at, "mysql", []string{"no fence path to db1 works (ipmi: no answer)"}))
 	s.group("takes over", api.Group{Role: Holder, Epoch: 8, Holder: "db2", Previous: "db1", Evidence: "released", Reason: "holding"})
 	var b strings.Builder

@@ -211,10 +211,10 @@ func TestWhatIsNotArmed(t *testing.T) {
 		{"a driver with a longer shortest time", func(m *machine) { m.least = 2 }, "after 2s, and not after 1s"},
 		{"a timeout that can't be set", func(m *machine) { m.says.setTimeout = false }, "after 30s, and not after 1s"},
 		{"a timeout that is refused", func(m *machine) { m.refuses = true }, "does not take a timeout of 1s: invalid argument"},
-		{"a timeout that can't be read", func(m *machine) { m.unreadable = true }, "does not say after how long"},
+		{"a timeout that can't be read", func(m *machine) { m.unreadable = true }, "does not report its timeout"},
 		{"no timeout at all", func(m *machine) { m.says.setTimeout, m.seconds = false, 0 }, "after 0s, and not after 1s"},
 		{"an alarm", func(m *machine) { m.says.alarmOnly = true }, "resets nothing"},
-		{"no watchdog", func(m *machine) { m.mute = true }, "is no watchdog"},
+		{"no watchdog", func(m *machine) { m.mute = true }, "not a watchdog"},
 		{"one that can't be fed", func(m *machine) { m.broken = true }, "feed iTCO_wdt: input/output error"},
 		{"another program's", func(m *machine) { m.opened = true }, "another program has it"},
 	} {
@@ -289,7 +289,7 @@ func TestTheSystemRefusesWhatIsNoWatchdog(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		tier.Skip(t, tier.Inapplicable, "watchdogs need Linux")
 	}
-	if _, err := New("/dev/null", time.Second).Open(); !errors.Is(err, syscall.ENOTTY) || !strings.Contains(err.Error(), "is no watchdog") {
+	if _, err := New("/dev/null", time.Second).Open(); !errors.Is(err, syscall.ENOTTY) || !strings.Contains(err.Error(), "not a watchdog") {
 		t.Errorf("/dev/null: %v", err)
 	}
 	if _, err := New("/dev/no-such-watchdog", time.Second).Open(); !errors.Is(err, fs.ErrNotExist) {

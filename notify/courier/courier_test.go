@@ -166,7 +166,7 @@ func TestFailuresAreRepeatedInOrderAndLoggedOnce(t *testing.T) {
 		o.Tell(role("a", 1))
 		o.Tell(role("a", 2))
 		time.Sleep(time.Second)
-		if got := strings.Join(o.Troubles(), "; "); got != "notifications don't reach test: connection refused; repair the target, or correct it in the file" {
+		if got := strings.Join(o.Troubles(), "; "); got != "notifications don't reach test: connection refused; repair the target, or correct it in the configuration" {
 			t.Errorf("troubles: %q", got)
 		}
 		time.Sleep(time.Minute)
@@ -198,7 +198,7 @@ func TestEndDeliversWhatWaits(t *testing.T) {
 			t.Errorf("told %q after %v", mail.lines(), took)
 		}
 		o.Tell(role("a", 3)) // too late, and harmless
-		if !strings.Contains(log.String(), "the daemon ends") {
+		if !strings.Contains(log.String(), "the daemon is stopping") {
 			t.Errorf("the log doesn't tell that the dead target was left:\n%s", &log)
 		}
 	})

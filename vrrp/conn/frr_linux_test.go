@@ -44,7 +44,7 @@ func TestFRR(t *testing.T) {
 
 			better.stop(t)
 			us.await(t, "granted")
-			if why := us.asked(); !strings.Contains(why, "gave up (priority 0)") {
+			if why := us.asked(); !strings.Contains(why, "resigned (priority 0)") {
 				t.Errorf("took over because %q", why)
 			}
 

@@ -52,7 +52,7 @@ var neighbours = []neighbour{
 	{"IPv6", every(interval), conn.Options{IPv6: true}, "version 3\n advert_int 0.8"},
 	{"IPv6 unicast", every(interval), conn.Options{IPv6: true, Source: global2, Peers: []netip.Addr{global1}},
 		"version 3\n advert_int 0.8\n unicast_ttl 255\n " + unicast6},
-	{"IPv6 unicast with the kernel's hop limit, which keepalived leaves as it is", every(interval),
+	{"IPv6 unicast with the kernel's hop limit, which keepalived leaves in group it is", every(interval),
 		conn.Options{IPv6: true, Source: global2, Peers: []netip.Addr{global1}, MinTTL: map[netip.Addr]uint8{global1: 64}},
 		"version 3\n advert_int 0.8\n " + unicast6},
 	{"IPv6 in another group", every(interval), conn.Options{IPv6: true, Group: netip.MustParseAddr("ff02::7512")},
@@ -107,7 +107,7 @@ func TestKeepalived(t *testing.T) {
 
 			better.stop(t)
 			us.await(t, "granted")
-			if why := us.asked(); !strings.Contains(why, "gave up (priority 0)") {
+			if why := us.asked(); !strings.Contains(why, "resigned (priority 0)") {
 				t.Errorf("took over because %q", why)
 			}
 

@@ -42,7 +42,7 @@ func (l *DangerLog) unprotected(group string, nodes []snapshot.Node) (reasons []
 const unprotectedKind, blockedKind = "unprotected", "blocked"
 
 // contestedKind is an address conflict.
-const contestedKind = "in an address conflict"
+const contestedKind = "contested"
 
 // unreachableKind is an address that is up, but that clients can't reach.
 const unreachableKind = "unreachable for clients"
@@ -150,7 +150,10 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 }
 
 func (x danger) String() string {
-	if x.kind == serverDownKind {
+	switch x.kind {
+	case contestedKind:
+		return fmt.Sprintf("group %s has an address conflict", x.group)
+	case serverDownKind:
 		return fmt.Sprintf("this node's database server of group %s is down", x.group)
 	}
 	return fmt.Sprintf("group %s is %s", x.group, x.kind)
@@ -158,7 +161,10 @@ func (x danger) String() string {
 
 // allClear says that the last danger of this kind has ended.
 func (x danger) allClear() string {
-	if x.kind == serverDownKind {
+	switch x.kind {
+	case contestedKind:
+		return fmt.Sprintf("group %s no longer has an address conflict", x.group)
+	case serverDownKind:
 		return fmt.Sprintf("this node's database server of group %s is responding again", x.group)
 	}
 	return fmt.Sprintf("group %s is no longer %s", x.group, x.kind)
@@ -202,7 +208,7 @@ func (is dangers) report(was dangers, log *slog.Logger, n *Notifier) dangers {
 			}
 			cleared[x.general()] = true
 		case x.node != why:
-			log.Info(fmt.Sprintf("group %s is still %s, but no longer because of %s", x.group, x.kind, x.node), "target", x.node)
+			log.Info(x.String()+", but no longer because of "+x.node, "target", x.node)
 		}
 	}
 	for x, why := range is {

@@ -29,7 +29,7 @@ func TestDangersAreLoggedWhenTheyBeginAndEnd(t *testing.T) {
 		{"nothing is wrong", nil, nil, ""},
 		{"one lasts", dangers{lasts: "still no proof"}, dangers{lasts: "no proof"}, ""},
 		{"one begins", before, dangers{lasts: "no proof"}, `"group web is unprotected" target=db2 reason="no device"`},
-		{"one ends", dangers{lasts: "no proof"}, before, `"group web is unprotected no more"`},
+		{"one ends", dangers{lasts: "no proof"}, before, `"group web is no longer unprotected"`},
 	} {
 		out.Reset()
 		tt.is.report(tt.was, log, nil)
@@ -58,12 +58,12 @@ func TestThereIsNoFalseAllClear(t *testing.T) {
 		{"its reason changes", of(databaseKind, "b"), `WARN msg="group db is at risk of losing writes" reason=b`},
 		{"the server goes down", of(serverDownKind, "refused"), `WARN msg="this node's database server of group db is down" reason=refused`},
 		{"its error changes", of(serverDownKind, "no socket"), ""},
-		{"it is back, and not mended", of(databaseKind, "b"), "answers again"},
+		{"it is back, and not mended", of(databaseKind, "b"), "is responding again"},
 		{"a second risk", of(databaseKind, "b", "c"), "reason=c"},
-		{"both are mended", nil, "at risk of losing writes no more"},
+		{"both are mended", nil, "no longer at risk of losing writes"},
 		{"one peer can't be fenced", dangers{db2: "x"}, "target=db2"},
 		{"two can't", dangers{db2: "x", db3: "x"}, "target=db3"},
-		{"one of them is mended", dangers{db3: "x"}, `unprotected still, but not because of this target" target=db2`},
+		{"one of them is mended", dangers{db3: "x"}, `is unprotected, but no longer because of db2" target=db2`},
 	} {
 		var out bytes.Buffer
 		was = step.is.report(was, slog.New(slog.NewTextHandler(&out, nil)), nil)
@@ -117,18 +117,18 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		{"one node has the only copy", 0, alone, up, ""},
 		{"the partner may not take over", 0, restarted, up, ""},
 		{"the writer has booted again", 0, rebooted, up, ""},
-		{"it has a partner", 0, paired, up, "losing writes no more"},
+		{"it has a partner", 0, paired, up, "no longer at risk of losing writes"},
 		{"a restart begins", 0, paired, stopping, ""},
 		{"the server is down for it", 0, paired, down, ""},
 		{"and back", restartTime - 1, paired, up, ""},
 		{"it is down again", time.Minute, paired, down, ""},
 		{"and stays so", restartTime, paired, down, "is down"},
-		{"it is back", 0, paired, up, "answers again"},
+		{"it is back", 0, paired, up, "is responding again"},
 		{"the writer's server crashes", 0, paired, crashed, "is down"},
 		{"the group leaves it", 0, alone, down, ""},
-		{"it is back once more", 0, alone, up, "answers again"},
-		{"its connections are used up", 0, paired, full, `"group db is hard to reach for clients"`},
-		{"and free again", 0, paired, up, "hard to reach for clients no more"},
+		{"it is back once more", 0, alone, up, "is responding again"},
+		{"its connections are used up", 0, paired, full, `"group db is refusing or delaying clients"`},
+		{"and free again", 0, paired, up, "no longer refusing or delaying clients"},
 		{"a setting is unsafe", 0, paired, unsafe, "fsync is off"},
 		{"a detach mends nothing", 0, detached, unsafe, ""},
 	} {

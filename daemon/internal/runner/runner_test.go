@@ -54,7 +54,7 @@ func TestARefusedMoveLeavesTheListRunning(t *testing.T) {
 }
 
 func TestAFailedStartStopsOnlyWhatItHasTouched(t *testing.T) {
-	for want, fault := range map[string]error{"a: exit status 1": errExit, "a: it has stopped": nil, "a: timed out after 20s": errHangs} {
+	for want, fault := range map[string]error{"a: exit status 1": errExit, "a: the service has stopped": nil, "a: timed out after 20s": errHangs} {
 		play(t, "", func(n *node) {
 			n.withDatabase("/disk a b | c", new(""))
 			n.fail("start a", fault)
@@ -90,7 +90,7 @@ func TestOnlyALookProvesAStop(t *testing.T) {
 		n.withDatabase("/disk a | b", new(""))
 		n.hold()
 		n.fail("stop b", nil)
-		n.want("error", n.give().Err, "b: it still runs")
+		n.want("error", n.give().Err, "b: the service is still running")
 		n.did("stop b, close, demote down, unbind")
 
 		n.mend()
@@ -216,7 +216,7 @@ func TestNothingIsPromotedAfterAStartHasOutlastedTheLease(t *testing.T) {
 		n.withDatabase("a |", new(""))
 		n.fail("start a", errHangs)
 		time.AfterFunc(time.Second, func() { n.set("a", service.Running) })
-		n.want("error", n.take().Err, "the lease has ended")
+		n.want("error", n.take().Err, "the lease has expired")
 		n.did("start a")
 	})
 }
