@@ -93,3 +93,22 @@ func (m *Machine) MayRevive(now time.Duration) bool {
 // Strangers lists the machines outside of the cluster that have the group's addresses, as of the
 // last step.
 func (m *Machine) Strangers() []Stranger { return m.strangers.sure() }
+
+// Leaving is why a node gives a group up, for people.
+type Leaving struct {
+	Reason string
+	To     string       // the target, if it is a switchover
+	Code   problem.Code // of the last [Wanted], if that is the cause
+}
+
+// WhyLeaving explains the [Cancel], [Demote], [Unbind] or release of the last step.
+func (m *Machine) WhyLeaving() Leaving {
+	why := Leaving{Reason: m.whyLost(m.now)}
+	if m.mine() {
+		why.To = m.tenure.movedTo(m.group.Epoch)
+	}
+	if !m.want {
+		why.Code = m.why.code
+	}
+	return why
+}

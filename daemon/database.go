@@ -180,6 +180,18 @@ func (g *group) closeDatabase(ctx context.Context, keeper *database.Keeper, why 
 	return kept, err
 }
 
+// databaseStage returns a function that logs a successful promotion or demotion, and passes its
+// error on. The keeper does neither to a detached server.
+func (g *group) databaseStage(r arbiter.Record, done string, log *slog.Logger) func(began time.Time, err error) error {
+	detached := r.Groups[g.nameIn(r)].Data.IsDetached()
+	return func(began time.Time, err error) error {
+		if err == nil && !detached {
+			log.Info(cmp.Or(g.o.Database.Product, "database")+" "+done, "group", g.o.Name, "took", time.Since(began).Round(time.Millisecond))
+		}
+		return err
+	}
+}
+
 // refuseClients resets the clients' connections. That only shortens the outage, so the move goes on
 // if it fails.
 func (g *group) refuseClients(log *slog.Logger) {

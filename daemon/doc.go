@@ -24,6 +24,7 @@
 //
 //   - snapshot defines copies of the loop's state. fitness, status, alert and operator read those.
 //   - runner, ledger, fencer, feeder, kernelq, announce, conflict and rundir perform its effects.
+//   - grouplog logs the stages of a takeover or a release.
 //   - history and confdiff prepare what a node publishes about itself.
 //   - mailbox, timerheap and sysclock are the loop's inbox, timers and clock.
 //   - host and identity serve the process before the loop exists.

@@ -10,6 +10,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/conflict"
+	"github.com/solevip/solevip/daemon/internal/grouplog"
 	"github.com/solevip/solevip/daemon/internal/ledger"
 	"github.com/solevip/solevip/daemon/internal/mailbox"
 	"github.com/solevip/solevip/daemon/internal/rundir"
@@ -82,6 +83,7 @@ func (ld *loader) addGroup(now time.Duration, o Group) *group {
 		}
 	}
 	g := newGroup(now, o, c)
+	g.log = grouplog.New(ld.log, o.Name, g.static)
 	g.answersFor, g.services = ld.o.answersFor, sv
 	if o.Database != nil && o.Member {
 		g.db.addresses = ld.o.addressesOf(o.Database)

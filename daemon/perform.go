@@ -28,10 +28,14 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 		return
 	}
 	g.logDecision(now, a, s.log)
+	if _, bind := a.(claim.Bind); !bind { // every renewal has one
+		g.log.Action(s.cluster(now), g.machine, a)
+	}
 	switch a := a.(type) {
 	case claim.Propose:
 		s.proposer.propose(s.failures.Annotate(s.ledger.Record(), a.Command), func(now time.Duration, p claim.Proposed) {
 			g.logRefusal(p, s.log)
+			g.log.Answered(p)
 			s.step(now, g, p)
 		})
 	case claim.Fence:
@@ -88,7 +92,11 @@ func (s *stepper) perform(now time.Duration, g *group, a claim.Action) {
 func (s *stepper) promote(now time.Duration, g *group, a claim.Promote) {
 	m := runner.Move{Facts: g.hookFacts(now, a, s.o)}
 	if keeper := s.groups.keeperToMove(s.cluster(now), g, s.o.RunDir); keeper != nil {
-		m.Open = func(ctx context.Context) error { return keeper.Promote(ctx, a.Permit.Epoch()) }
+		logged := g.databaseStage(s.ledger.Record(), "promoted to primary", s.log)
+		m.Open = func(ctx context.Context) error {
+			began := time.Now()
+			return logged(began, keeper.Promote(ctx, a.Permit.Epoch()))
+		}
 	}
 	s.informRunner(now, g)
 	ctx, stop := context.WithCancelCause(s.mailbox.Context())
@@ -108,8 +116,11 @@ func (s *stepper) demote(now time.Duration, g *group, a claim.Demote) {
 		why = failing
 	}
 	if keeper := s.groups.keeperToMove(s.cluster(now), g, s.o.RunDir); keeper != nil {
+		logged := g.databaseStage(s.ledger.Record(), "demoted", s.log)
 		m.Close = func(ctx context.Context, before func()) (bool, error) {
-			return g.closeDatabase(ctx, keeper, why, before)
+			began := time.Now()
+			kept, err := g.closeDatabase(ctx, keeper, why, before)
+			return kept, logged(began, err)
 		}
 	}
 	s.move(s.mailbox.Context(), g, func(ctx context.Context) runner.Outcome {
@@ -152,13 +163,8 @@ func (s *stepper) runPost(now time.Duration, g *group) {
 	g.tasks.posts++
 	facts := g.hookFacts(now, claim.Announce{Permit: permit}, s.o)
 	s.mailbox.Go(func(ctx context.Context) {
-		err := s.o.runHook(ctx, g.o.Post, "post", facts, s.log)
-		s.mailbox.Post(func(time.Duration) {
-			g.tasks.posts--
-			if err != nil {
-				s.log.Warn("post hook failed", "group", g.o.Name, "error", err)
-			}
-		})
+		_ = s.o.runHook(ctx, g.o.Post, "post", facts, s.log) // a failure is only logged
+		s.mailbox.Post(func(time.Duration) { g.tasks.posts-- })
 	})
 }
 
@@ -262,9 +268,6 @@ func (s *stepper) routeAll(now time.Duration, g *group, e vrrp.Event) {
 	}
 }
 
-// askedPause is the least time between two "asks the ledger" lines above the debug level.
-const askedPause = 10 * time.Second
-
 // wanted handles a virtual router that wants to be active, or no longer does. Without a ledger, the
 // group comes up when all of its routers want that. In a protected group this is only a hint to
 // read the ledger, and grants nothing.
@@ -273,16 +276,13 @@ func (s *stepper) wanted(now time.Duration, r *router, up bool, why string) {
 	r.wants = up
 	if g.o.Protection != arbiter.ProtectVRRP {
 		if up {
-			log := s.log.Debug
-			if now >= g.logged.askedAt+askedPause {
-				g.logged.askedAt, log = now, s.log.Info
-			}
-			log("asks the ledger", "group", g.o.Name, "reason", why)
+			s.log.Debug("VRRP reports no active router; reading the ledger", "group", g.o.Name, "reason", why)
 			s.mailbox.Go(s.client.Refresh)
 		}
 		return
 	}
 	if up {
+		g.log.RouterWants(r.active.Name, why)
 		r.active = snapshot.Peer{}
 	}
 	if i := slices.IndexFunc(g.routers, func(r *router) bool { return !r.wants }); up && i >= 0 {

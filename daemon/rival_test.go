@@ -26,7 +26,7 @@ func TestAnotherClusterWithTheSameVRIDIsNamed(t *testing.T) {
 					}
 				}
 				named := func() bool {
-					const want = "group db: 10.0.0.77 is of another cluster and has virtual router 50 as well, for 10.0.0.170; each takes the other's adverts for its own, so give one of the two clusters another vrid, on all of its nodes"
+					const want = "group db: 10.0.0.77 belongs to another cluster and also uses virtual router 50, for 10.0.0.170; the clusters mistake each other's adverts for their own, so give one of them another vrid, on all of its nodes"
 					return slices.Contains(c.status("db1").Warnings, want)
 				}
 				c.start("db1")

@@ -142,7 +142,7 @@ func whyEnded(s *claim.Session) api.Problem {
 // renewed hands a committed beat or registration to every machine.
 func (s *stepper) renewed(now time.Duration, p claim.Proposed) {
 	if r, ok := p.Command.(arbiter.Register); ok {
-		s.log.Info("registered", "boot", r.Boot.String())
+		s.log.Info("registered with the cluster", "boot", r.Boot.String())
 	}
 	renewal := claim.Renewed{Sent: p.Sent, Record: p.Record}
 	s.session.TellHeirs(s.ledger.Failsafe().Renewed(renewal))
@@ -197,13 +197,17 @@ func (s *stepper) step(now time.Duration, g *group, events ...claim.Event) {
 		s.publisher.Hurry()
 		s.watchers.wake()
 	}
-	g.observe(cl, s.publisher)
+	ended := g.observe(cl, s.publisher)
 	if g.report(cl, s.workers.files, s.log) {
 		s.groups.changed = true
 		s.watchers.wake()
 		if len(g.o.Services) > 0 { // their report includes the addresses
 			s.publisher.Hurry()
 		}
+	}
+	g.log.Stepped(cl, &g.last, g.serves(now), ended)
+	for _, r := range g.routers {
+		r.logUnheard(cl, s.log)
 	}
 	if !s.stopping && !g.leftover { // a stopping daemon notifies only of its stop
 		s.notifier.Stepped(cl, g.o.Name, &g.last, g.unfit, func() []snapshot.Router { return g.routerSnapshots(now) })
@@ -237,8 +241,10 @@ func (s *stepper) assess(now time.Duration, g *group) {
 		if g.unfit.IsZero() {
 			return
 		}
+		if g.unfit.Code != problem.ReasonChecksPending {
+			s.log.Info("this node is eligible for the group again", "group", g.o.Name)
+		}
 		g.unfit, g.db.awaitsPartner = api.Problem{}, false
-		s.log.Info("this node may hold the group again", "group", g.o.Name)
 		s.step(now, g, g.rejoinEvents(now, !whyEnded(s.session).IsZero())...)
 		for _, r := range g.routers {
 			if !r.deaf && r.linkErr == nil {

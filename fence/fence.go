@@ -220,8 +220,9 @@ type Plan struct {
 	nextID int
 	// distrusted are the levels, by number, that were off while their node was running.
 	distrusted map[int]bool
-	obeyed     map[*lane]obeyed // see [Guesser]
-	early      *earlyOff        // nil after any command, and any reading that isn't off
+	obeyed     map[*lane]obeyed    // see [Guesser]
+	early      *earlyOff           // nil after any command, and any reading that isn't off
+	logged     map[int]failedLevel // the last failure of each level, by number
 }
 
 // level is a Level with its number for people, from 1.

@@ -71,19 +71,21 @@ func (r *runner) run(ctx context.Context) Result {
 		detail, err := r.level(ctx, l)
 		if err == nil {
 			res.Outcome, res.Detail, res.Steps, res.Commanded = Off, detail, r.steps, r.commanded
-			r.log.Info("node confirmed powered off", "method", res.Method, "detail", detail)
+			r.log.Info(r.shot.Target+" fenced: confirmed powered off", "method", res.Method, "detail", detail, "took", time.Since(r.began).Round(time.Millisecond))
 			return res
 		}
 		failed = append(failed, fmt.Errorf("level %d: %w", l.number, err))
 		causes = append(causes, l.cause(ctx, err))
-		if ctx.Err() != nil || errors.Is(err, ErrRevoked) {
+		if ctx.Err() != nil || errors.Is(err, ErrRevoked) || len(failed) == len(p.levels) {
 			break
 		}
-		r.log.Warn("fence level failed", "level", l.number, "devices", l.names(), "err", err)
+		r.logFailure(causes[len(causes)-1], slog.LevelWarn, "fence level failed; trying the next one", "level", l.number, "devices", l.names(), "err", err)
 	}
 	res.Err, res.Causes = errors.Join(failed...), problem.ListFenceCauses(causes...)
 	res.Outcome, res.Detail, res.Steps, res.Commanded = r.worst(), oneLine(failed), r.steps, r.commanded
-	r.log.Error("fencing failed", "outcome", res.Outcome, "detail", res.Detail)
+	if len(causes) > 0 {
+		r.logFailure(causes[len(causes)-1], slog.LevelError, "fencing failed", "outcome", res.Outcome, "detail", res.Detail)
+	}
 	return res
 }
 
@@ -344,9 +346,9 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 		return &deviceError{d.Name(), a, err}
 	case trustsAck(d.Device):
 		r.acked[d] = true
-		r.note(l, d, a, at, "acknowledged")
+		r.note(l, d, a, at, stepAcknowledged)
 	default:
-		r.note(l, d, a, at, "accepted")
+		r.note(l, d, a, at, stepAccepted)
 	}
 	return nil
 }
@@ -354,7 +356,7 @@ func (r *runner) command(ctx context.Context, l level, d *lane, a Action, do fun
 func (r *runner) note(l level, d *lane, a Action, at time.Time, what string) {
 	s := Step{Level: l.number, Device: d.Name(), Action: a, What: what, At: at.Sub(r.began), Took: time.Since(at)}
 	r.steps = append(r.steps, s)
-	r.log.Info("fence step", "level", s.Level, "device", s.Device, "action", string(a), "result", what, "took", s.Took)
+	r.logStep(s)
 }
 
 // worst is what is known when no level proved off: a device that reads on is not off.

@@ -58,7 +58,7 @@ func (c *cluster) repeat(times int, f lab.Fault, each func(move)) {
 	}
 }
 
-var takeLine = regexp.MustCompile(`(?m)^time=(\S+) .* action="propose take `)
+var takeLine = regexp.MustCompile(`(?m)^time=(\S+) .* msg="[^"]*; starting (failover|switchover|takeover)"`)
 
 // decided is when the new holder had watched the silence for long enough, by its log.
 func (c *cluster) decided(m move) time.Time {

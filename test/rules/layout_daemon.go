@@ -35,6 +35,10 @@ var daemonArea = area{
 			may: []string{"arbiter", "daemon/internal/snapshot", "health", "internal/proof", "internal/verdict", "vrrp"},
 			why: "it computes from a snapshot, and has no effects",
 		},
+		"daemon/internal/grouplog": {
+			may: []string{"arbiter", "claim", "daemon/internal/history", "daemon/internal/snapshot", "daemon/internal/status"},
+			why: "it logs for people, and no rule reads it",
+		},
 		"daemon/internal/history": {
 			may: []string{"api", "arbiter", "claim", "daemon/internal/snapshot", "internal/findings", "internal/lasterror", "internal/service", "internal/verdict"},
 			why: "it records for people, and no rule reads it",

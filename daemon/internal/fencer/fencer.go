@@ -229,7 +229,7 @@ func (f *Fencer) ReadAhead(cl *snapshot.Cluster, wouldFence func(arbiter.Boot) b
 		req := f.devices.Request(fence.Shot{Target: n.Name, Boot: silent.Boot.String(), Node: f.devices.Self}, cl.Record).SilentSince(silent.Beat)
 		f.mailbox.Go(func(ctx context.Context) {
 			if fence.ReadAhead(ctx, f.devices.Plans[req.Target], req) {
-				f.deviceLog.Info("the holder is not responding, and its fence device reports off; fencing will check again", "target", req.Target)
+				f.deviceLog.Debug("the holder is not responding, and its fence device reports off; fencing will check again", "target", req.Target)
 			}
 		})
 	}

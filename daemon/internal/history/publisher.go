@@ -40,10 +40,10 @@ func NewPublisher(every time.Duration, short bool, failures *Failures) *Publishe
 }
 
 // Observe advances the stopwatch of a group that has a ledger. serves says whether the group is up
-// on this node.
-func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, serves bool) {
+// on this node. It returns the change of holder that has just ended here, or nil.
+func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, serves bool) (ended *arbiter.Change) {
 	if !cl.Known || p.every == 0 {
-		return
+		return nil
 	}
 	in := cl.Record.Groups[group]
 	is := sighting{now: cl.Now, group: in, pulse: cl.Pulses[in.Holder.Node], suspectRuns: cl.Record.Current(in.Suspect)}
@@ -68,6 +68,7 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 	if c := w.see(is, max(cl.TTL, is.pulse.Node.TTL())); c != nil && mine {
 		c.At, c.Groups = time.Now().UnixMilli(), []string{group}
 		p.add(*c)
+		ended = c
 	}
 	if o := w.outage; o != nil && o.since == 0 {
 		o.since = time.Now().Add(o.began - cl.Now).UnixMilli()
@@ -75,6 +76,7 @@ func (p *Publisher) Observe(cl *snapshot.Cluster, w *Stopwatch, group string, se
 			o.since = min(o.since, in.At)
 		}
 	}
+	return ended
 }
 
 // ConcernsAll reports whether even groups with an unchanged entry must be observed after a record.

@@ -105,7 +105,7 @@ func (w *Stopwatch) start(is sighting) {
 		w.outage = &outage{began: is.now}
 		w.outage.change.From, w.outage.change.Partial = cmp.Or(g.Suspect.Node, g.Holder.Node, g.Previous), g.Epoch > 0
 		if g.Holder.IsZero() || !g.Suspect.IsZero() {
-			w.outage.change.Why = is.whyLeft(w.outage.change.From)
+			w.outage.change.Why = is.cause(w.outage.change.From)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (o *outage) advance(was, is sighting) {
 		o.fail(is.group.Previous, is)
 	case holder.IsZero() || holder == is.group.Holder && !taken:
 	case o.change.Why == "":
-		o.change.Why = is.whyLeft(holder.Node)
+		o.change.Why = is.cause(holder.Node)
 	default:
 		o.fail(holder.Node, is)
 	}
@@ -173,6 +173,14 @@ func (s sighting) released(node string) bool {
 		return g.Holder.IsZero() && s.formerRuns
 	}
 	return s.group.Holder.IsZero() && s.suspectRuns
+}
+
+// cause is why an outage began. A node's own reason for a release may not name that node.
+func (s sighting) cause(node string) string {
+	if to, _ := PlannedMove(s.group); node != "" && s.released(node) && to == "" && s.group.Why != "" {
+		return node + " stepped down: " + s.whyLeft(node)
+	}
+	return s.whyLeft(node)
 }
 
 // whyLeft is why a node is no longer the holder, and what failed when it stopped the group.

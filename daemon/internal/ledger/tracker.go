@@ -84,8 +84,10 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 		log.Warn("no quorum: this node can't take over, and keeps its VIPs only while all other members respond (failsafe mode)", "problem", is.WhyNoQuorum())
 	case was.Quorum && !is.Quorum:
 		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", is.WhyNoQuorum())
-	case is.Quorum && (!was.Quorum || was.Leader != is.Leader):
-		log.Info("quorum", "leader", is.Leader)
+	case is.Quorum && !was.Quorum:
+		log.Info("quorum reached", "leader", is.Leader)
+	case is.Quorum && was.Leader != is.Leader:
+		log.Info("the ledger has a new leader", "leader", is.Leader)
 	}
 }
 

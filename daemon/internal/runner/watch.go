@@ -169,7 +169,7 @@ func (r *Runner) carriesPrimary(from int) bool {
 
 func (r *Runner) giveUp(why string) {
 	r.gaveUp = why
-	r.o.Log.Error("releasing the group, because a service has failed", "group", r.o.Group, "reason", why)
+	r.o.Log.Debug("releasing the group, because a service has failed", "group", r.o.Group, "reason", why)
 }
 
 // startMissing starts the items below the addresses, and those that were stopped for a restart. It

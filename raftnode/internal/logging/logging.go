@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,11 +51,21 @@ func (l *Limiter) Allow(key string) bool {
 	return true
 }
 
+// Begins is like Allow, but allows a line again only after an interval in which it did not occur.
+func (l *Limiter) Begins(key string) bool {
+	begins := l.Allow(key)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last[key] = time.Now()
+	return begins
+}
+
 // ForRaft returns a logger for the Raft library. It lowers each line by one level, because Raft
-// logs a peer's ordinary restart as an error. The same line appears once per [RepeatEvery].
+// logs a peer's ordinary restart as an error. The same line appears once per [RepeatEvery], and a
+// peer that is down once per outage.
 func ForRaft(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Off, Output: io.Discard})
-	l.RegisterSink(&slogSink{log: log, repeats: NewLimiter(RepeatEvery)})
+	l.RegisterSink(&slogSink{log: log, repeats: NewLimiter(RepeatEvery), outages: NewLimiter(outageGap)})
 	return l
 }
 
@@ -62,13 +73,14 @@ func ForRaft(log *slog.Logger) hclog.Logger {
 type slogSink struct {
 	log     *slog.Logger
 	repeats *Limiter
+	outages *Limiter // by peer
 }
 
 // Accept implements hclog.SinkAdapter.
 func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch {
-	case closedHere(args):
+	case closedHere(args), slices.Contains(routine, msg):
 	case level >= hclog.Error:
 		to = slog.LevelWarn
 	case level == hclog.Warn:
@@ -93,7 +105,15 @@ func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...an
 		}
 		attrs = append(attrs, slog.String(k, text))
 	}
-	if to >= slog.LevelInfo && !s.repeats.Allow(key) {
+	switch peer := peerOf(args); {
+	case to < slog.LevelInfo:
+	case slices.Contains(unreachable, msg) && peer != "":
+		if s.outages.Begins(peer) {
+			msg = "can't replicate the ledger to a peer; retrying"
+		} else {
+			to = slog.LevelDebug
+		}
+	case !s.repeats.Allow(key):
 		return
 	}
 	s.log.LogAttrs(ctx, to, msg, attrs...)
@@ -108,4 +128,33 @@ func closedHere(args []any) bool {
 		}
 	}
 	return false
+}
+
+// routine are Raft's warnings and errors in any election, or after one. The daemon logs the outcome:
+// a new leader, or a lost quorum.
+var routine = []string{
+	"heartbeat timeout reached, starting election", "Election timeout reached, restarting election",
+	"failed to make requestVote RPC", "failed to contact", "new leader elected, stepping down",
+	"peer has newer term, stopping replication", "failed to get previous log", "appendEntries rejected, sending older logs",
+	"rejecting vote request since we have a leader", "rejecting pre-vote request since we have a leader",
+	"rejecting vote request since our last index is greater", "rejecting pre-vote request since our last index is greater",
+}
+
+// unreachable are the errors that a leader repeats for as long as a peer is down.
+var unreachable = []string{
+	"failed to heartbeat to", "failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
+}
+
+// outageGap is the time without such an error after which the next one is a new outage.
+const outageGap = 30 * time.Second
+
+// peerOf returns the address of the peer that a line is about, or "".
+func peerOf(args []any) string {
+	if len(args) < 2 || args[0] != "peer" {
+		return ""
+	}
+	if server, is := args[1].(raft.Server); is {
+		return string(server.Address)
+	}
+	return fmt.Sprint(args[1])
 }

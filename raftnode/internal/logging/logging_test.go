@@ -27,8 +27,29 @@ func TestRaftsLinesReachTheLogOnceInAWhile(t *testing.T) {
 		if len(lines) != 2 {
 			t.Errorf("10 s of two dead peers make %d lines:\n%s", len(lines), out.String())
 		}
-		if want := `level=WARN msg="failed to heartbeat to" from=raft peer=b/1 error="connection refused"`; !strings.Contains(lines[0], want) {
+		if want := `level=WARN msg="can't replicate the ledger to a peer; retrying" from=raft peer=b/1 error="connection refused"`; !strings.Contains(lines[0], want) {
 			t.Errorf("got %s\nwant %s", lines[0], want)
+		}
+	})
+}
+
+func TestAPeerThatIsDownIsLoggedOncePerOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		l := ForRaft(slog.New(slog.NewTextHandler(&out, nil)))
+		for range 2 {
+			for range 100 {
+				l.Warn("failed to contact", "server-id", "b/1")
+				l.Error("failed to heartbeat to", "peer", raft.ServerAddress("b"))
+				l.Error("failed to appendEntries to", "peer", raft.Server{ID: "b/1", Address: "b"})
+				time.Sleep(time.Second)
+			}
+			l.Error("failed to commit logs")
+			l.Error("failed to commit logs")
+			time.Sleep(outageGap)
+		}
+		if text := out.String(); strings.Count(text, "\n") != 4 || strings.Count(text, "peer=b") != 2 {
+			t.Errorf("two outages and two disk errors:\n%s", text)
 		}
 	})
 }

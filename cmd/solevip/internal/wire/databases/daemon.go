@@ -18,6 +18,7 @@ import (
 	"github.com/solevip/solevip/database/account"
 	"github.com/solevip/solevip/database/transfer"
 	"github.com/solevip/solevip/internal/dbdriver"
+	"github.com/solevip/solevip/internal/dbkind"
 	"github.com/solevip/solevip/internal/drift"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/vip"
@@ -54,8 +55,10 @@ func (b *Builder) ForGroup(g config.Group) (*daemon.Database, error) {
 		return nil, fmt.Errorf("database of %s: %w", g.Name, err)
 	}
 	b.env.OnStop("database of "+g.Name, func() error { s.Stop(); return nil })
+	kind, _ := dbkind.Lookup(c.Kind) // Driver has refused an unknown kind
 	db := &daemon.Database{
-		Server: s, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
+		Product: kind.Title,
+		Server:  s, Peers: serversOf(g), AloneAfter: c.Alone, Never: c.Never, DownAfter: c.DownAfter, CloseWithin: c.CloseWithin,
 		Guard: b.guardOf(g), Refuse: func() error { return b.kernel.Refuse(g.Name, c.Port) }, Rebuild: rebuildOf(c.RebuildCommand),
 	}
 	b.servers[g.Name] = server{s, db}

@@ -1,0 +1,120 @@
+package grouplog
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/history"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// takeover is one attempt to bring the group up on this node.
+type takeover struct {
+	kind    string // its name in the log, such as "failover"
+	from    string // the previous holder, if it is known
+	began   time.Duration
+	after   uint64 // the epoch that it replaces
+	leased  bool
+	suspect string // the node that is not confirmed stopped yet
+	retry   bool   // it follows a failed attempt, so its first stages are logged at debug level
+}
+
+func (t *takeover) underWay() bool { return t.kind != "" }
+
+// begin logs why this node requests the lease, once however often the request is repeated.
+func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
+	in := cl.Record.Groups[cmp.Or(take.From, take.Group)]
+	if l.takeover.underWay() && l.takeover.after == in.Epoch {
+		return
+	}
+	from := cmp.Or(in.Holder.Node, in.Suspect.Node, in.Previous)
+	t := takeover{kind: "failover", from: from, began: cl.Now, after: in.Epoch}
+	level, noticed, why := slog.LevelWarn, from+" released the group", in.Why
+	movedTo, _ := history.PlannedMove(in)
+	switch {
+	case from == "":
+		level, t.kind, noticed = slog.LevelInfo, "takeover", "the group has no holder yet"
+	case !in.Holder.IsZero():
+		p := cl.Pulses[from]
+		noticed, why = from+" stopped responding", fmt.Sprintf("no lease renewal seen for %v", rounded(cl.Now-max(p.At, p.PromisedAt)))
+	case !in.Suspect.IsZero():
+		noticed, why = from+" no longer holds the group, but is not confirmed stopped", in.Unclean.Of(from)
+	case in.Evidence != arbiter.Released:
+		noticed, why = from+" "+problem.EvidenceWords(string(in.Evidence)), ""
+	case movedTo == cl.Self:
+		level, t.kind, why = slog.LevelInfo, "switchover", ""
+	case movedTo != "":
+		t.kind, why = "takeover", movedTo+", the target of the switchover, did not take over"
+	case cl.Record.Nodes[from].Standby != "" || l.config.Reads != "":
+		level, t.kind = slog.LevelInfo, "switchover"
+	default:
+		level, t.retry = slog.LevelInfo, l.failed.recent(cl.Now)
+	}
+	if from == cl.Self {
+		t.kind = "takeover"
+	}
+	l.start(t, level, noticed, why)
+}
+
+func (l *Log) beginByVRRP(cl *snapshot.Cluster) {
+	t := takeover{kind: "takeover", from: l.vrrp.peer, began: cl.Now, retry: l.failed.recent(cl.Now)}
+	l.start(t, slog.LevelInfo, "this node won the VRRP election", l.vrrp.why)
+}
+
+func (l *Log) start(t takeover, level slog.Level, noticed, why string) {
+	l.takeover, l.leaving, l.followed = t, false, 0
+	l.write(unless(t.retry, level), noticed+"; starting "+t.kind, optional("reason", why))
+}
+
+// leased logs that this node has the lease, and then that the previous holder has stopped.
+func (l *Log) leased(cl *snapshot.Cluster, in arbiter.Group) {
+	t := &l.takeover
+	if !t.underWay() { // the ledger agreed to a request that this node had given up on
+		*t, l.leaving = takeover{kind: "takeover", from: in.Previous, began: cl.Now}, false
+	}
+	if !t.leased {
+		t.leased = true
+		l.write(unless(t.retry, slog.LevelInfo), "lease acquired", "epoch", in.Epoch)
+	}
+	if t.suspect != "" && in.Suspect.IsZero() && in.Evidence != arbiter.PowerOffVerified { // a fence logs itself
+		l.write(slog.LevelInfo, t.suspect+" "+problem.EvidenceWords(string(in.Evidence))+"; no fencing is needed", "epoch", in.Epoch)
+	}
+	t.suspect = in.Suspect.Node
+}
+
+func (l *Log) complete(cl *snapshot.Cluster, v *claim.View, ended *arbiter.Change) {
+	t := l.takeover
+	args := []any{"epoch", v.Group.Epoch, optional("from", t.from), "took", rounded(cl.Now - t.began)}
+	if ended != nil && ended.From != "" && !ended.Partial {
+		args = append(args, "downtime", time.Duration(ended.WaitMS+ended.FenceMS+ended.PromoteMS)*time.Millisecond)
+	}
+	l.write(slog.LevelInfo, t.kind+" complete", args...)
+	l.takeover, l.failed = takeover{}, failure{}
+}
+
+// follow logs that another node has the lease, once for each epoch.
+func (l *Log) follow(cl *snapshot.Cluster, v *claim.View) {
+	holder := v.Group.Holder.Node
+	if holder == "" || holder == cl.Self || v.Group.Epoch == l.followed || v.Up || cl.Silent(holder) {
+		return
+	}
+	text := holder + " has the lease"
+	if l.takeover.underWay() {
+		text = l.takeover.kind + " cancelled: " + text
+	}
+	l.takeover, l.followed = takeover{}, v.Group.Epoch
+	l.write(slog.LevelInfo, text, "epoch", v.Group.Epoch)
+}
+
+// unless lowers the level of a repeated line to debug.
+func unless(repeated bool, level slog.Level) slog.Level {
+	if repeated {
+		return slog.LevelDebug
+	}
+	return level
+}

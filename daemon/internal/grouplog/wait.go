@@ -1,0 +1,84 @@
+package grouplog
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/solevip/solevip/claim"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/daemon/internal/status"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// wait is the state in which the group's machine rests.
+type wait struct {
+	code   problem.Code
+	vacant bool // no node holds the group, or its holder is not responding
+	since  time.Duration
+	logged []string // the newest lines since the group was last in order, without numbers
+}
+
+// maxLogged bounds [wait.logged]. Retries alternate between a few states.
+const maxLogged = 4
+
+// explainWait logs why nothing happens. A state that is part of every takeover or release is logged
+// only if it lasts for a ttl.
+func (l *Log) explainWait(cl *snapshot.Cluster, v *claim.View) {
+	w, code := &l.wait, v.Cause.Code
+	if vacant := l.vacant(cl, v); code != w.code || vacant != w.vacant {
+		w.code, w.vacant, w.since = code, vacant, cl.Now
+	}
+	lasts := cl.Now >= w.since+cl.TTL
+	level, text, next := slog.LevelWarn, "", v.Cause.Advice()
+	switch code {
+	case problem.ReasonHolding, problem.ReasonHeldElsewhere, problem.ReasonVRRPBackup:
+		w.logged = nil
+		return
+	case problem.ReasonClaimedElsewhere, problem.ReasonBackingOff, problem.ReasonDaemonStopping, problem.ReasonReleasing, problem.NotProvedOff:
+		return // another line has the cause
+	case problem.ReasonHoldingInPart, problem.ReasonHoldingWithTrouble:
+		text, lasts = "this node holds the group, with a problem", lasts || code == problem.ReasonHoldingWithTrouble
+	case problem.DemoteFailed:
+		level, text, lasts = slog.LevelError, "could not stop the group on this node", true
+		next = "fix the error; solevip keeps retrying"
+	case problem.ReasonStopping:
+		level, text = slog.LevelInfo, "the group is still stopping on this node"
+	case problem.ReasonCheckingLink, problem.ReasonChecksPending, problem.ReasonStartDelay, problem.ReasonOutranked:
+		level, text = slog.LevelInfo, "waiting before any takeover"
+	case problem.ReasonSuspectMayRelease, problem.ReasonSuspectMayReconnect:
+		level, text, lasts = slog.LevelInfo, "waiting for the previous holder", true
+	default:
+		switch {
+		case l.takeover.underWay():
+			text, next = l.takeover.kind+" is delayed", cmp.Or(next, l.statusCommand())
+		case w.vacant && lasts:
+			text, next = "no node holds the group", cmp.Or(next, l.statusCommand())
+			if holder := v.Group.Holder.Node; holder != "" {
+				text = holder + " is not responding"
+			}
+			text += ", and this node can't take over"
+		default:
+			level, text, lasts = slog.LevelInfo, "this node can't hold the group now", lasts || v.Role == claim.Fault
+		}
+	}
+	if !lasts {
+		return
+	}
+	line := text + withoutNumbers(v.Cause.What)
+	if slices.Contains(w.logged, line) || l.takeover.underWay() && !status.Blocked(cl, v.Group).IsZero() { // package alert logs a block
+		return
+	}
+	w.logged = append(w.logged[max(0, len(w.logged)+1-maxLogged):], line)
+	l.write(level, text, "reason", v.Cause.What, "code", string(code), optional("next", next))
+}
+
+// vacant reports whether the group needs a new holder. A node without a quorum can't know that.
+func (l *Log) vacant(cl *snapshot.Cluster, v *claim.View) bool {
+	if !l.config.Protected() || v.Group.Epoch == 0 || !cl.Renews(cl.Self) {
+		return false
+	}
+	holder := v.Group.Holder.Node
+	return holder == "" || cl.Silent(holder) && !cl.Promised(holder)
+}
