@@ -25,20 +25,16 @@ func (c *cluster) trace(r lab.Result) {
 	fmt.Fprintln(c.out)
 }
 
-// left out of the demo's story: how Raft finds its leader, and states on the way that the decisions
-// beside them tell already. `solevip-lab logs` has everything.
-var leftOut = regexp.MustCompile(`from=raft|^(claiming|backup|ledger|registered|configuration|leadership (not )?handed over)\b|announce: permit`)
+// leftOut is how the nodes start and Raft finds its leader. `solevip-lab logs` has everything.
+var leftOut = regexp.MustCompile(`from=raft|Raft leadership|^(ledger|listening for Raft|registered|configuration)\b`)
 
 // rewritten makes a log's line shorter, in order.
 var rewritten = []struct {
 	from *regexp.Regexp
 	to   string
 }{
-	{regexp.MustCompile(`/[0-9a-z]{8}\.[0-9a-z]{8}`), ""},                     // a boot's ids, behind its node
-	{regexp.MustCompile(`(permit db epoch \d+) until [0-9hms.]+`), "$1"},      // a reading of that node's clock
-	{regexp.MustCompile(`^decided  group=db action="(.*?)" epoch=\d+`), "$1"}, // the lab has one group
-	{regexp.MustCompile(`^quorum  leader=(\w+)`), "the ledger is led by $1"},
-	{regexp.MustCompile(`took=(\d+)(?:\.\d+)?(m?s|µs)`), "in $1$2"}, // no nanoseconds
+	{regexp.MustCompile(`/[0-9a-z]{8}\.[0-9a-z]{8}`), ""}, // a boot's ids, behind its node
+	{regexp.MustCompile(`took=`), "in "},
 	{regexp.MustCompile(` (group=db|target=db\d|epoch=\d+)\b`), ""},
 }
 

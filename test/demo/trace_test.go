@@ -11,11 +11,10 @@ import (
 
 func TestStoryIsForNewcomers(t *testing.T) {
 	tests := []struct{ name, text, want string }{
-		{"a decision", `decided  group=db action="propose take db by db2/2b2b2bb9.5fd081d4 (fence) from db1/eb80a756.d88ff071 at epoch 1 beat 1" epoch=1`,
-			"propose take db by db2 (fence) from db1 at epoch 1 beat 1"},
-		{"a permit", `decided  group=db action="bind: permit db epoch 2 until 46m10.367179324s" epoch=2`, "bind: permit db epoch 2"},
+		{"a stage", `failover complete  group=db epoch=2 from=db1 took=1.52s`, "failover complete  from=db1 in 1.52s"},
+		{"a boot", `starting  boot=db2/2b2b2bb9.5fd081d4`, "starting  boot=db2"},
 		{"what the judge saw", "db2 answers for 10.77.0.50", "db2 answers for 10.77.0.50"},
-		{"a step on the way", `claiming  group=db epoch=2 reason=promoting`, ""},
+		{"a step on the way", `registered with the cluster  boot=db2`, ""},
 		{"Raft's own", `heartbeat timeout reached, starting election  from=raft last-leader-id=x`, ""},
 	}
 	for _, tt := range tests {

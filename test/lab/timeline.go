@@ -118,7 +118,7 @@ func parseLog(line string) (Event, bool) {
 			if value == "DEBUG" {
 				return e, false
 			}
-			if value != "INFO" {
+			if value == "WARN" || value == "ERROR" { // a fence has a level, too
 				rest = append([]string{value}, rest...)
 			}
 		case "component", "node":

@@ -93,6 +93,9 @@ func (l *Log) complete(cl *snapshot.Cluster, v *claim.View, ended *arbiter.Chang
 	if ended != nil && ended.From != "" && !ended.Partial {
 		args = append(args, "downtime", time.Duration(ended.WaitMS+ended.FenceMS+ended.PromoteMS)*time.Millisecond)
 	}
+	if data := v.Group.Data; data.Known() && !data.IsDetached() {
+		args = append(args, "sync_standby", cmp.Or(data.Partner, "none"))
+	}
 	l.write(slog.LevelInfo, t.kind+" complete", args...)
 	l.takeover, l.failed = takeover{}, failure{}
 }

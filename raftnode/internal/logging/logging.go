@@ -80,7 +80,7 @@ type slogSink struct {
 func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch {
-	case closedHere(args), slices.Contains(routine, msg):
+	case closedHere(args), slices.Contains(routine, msg), msg == "failed to decode incoming command" && connectionBroke(args):
 	case level >= hclog.Error:
 		to = slog.LevelWarn
 	case level == hclog.Warn:
@@ -128,6 +128,15 @@ func closedHere(args []any) bool {
 		}
 	}
 	return false
+}
+
+// connectionBroke reports whether a line's error comes from the network, as when a peer has died.
+func connectionBroke(args []any) bool {
+	return slices.ContainsFunc(args, func(arg any) bool {
+		err, _ := arg.(error)
+		_, is := errors.AsType[*net.OpError](err)
+		return is
+	})
 }
 
 // routine are Raft's warnings and errors in any election, or after one. The daemon logs the outcome:

@@ -56,9 +56,10 @@ func TestAPeerThatIsDownIsLoggedOncePerOutage(t *testing.T) {
 
 func TestAStopIsNoWarning(t *testing.T) {
 	for err, warns := range map[error]bool{
-		&net.OpError{Op: "read", Err: net.ErrClosed}: false,
-		raft.ErrTransportShutdown:                    false,
-		errors.New("unknown rpc type 9"):             true,
+		&net.OpError{Op: "read", Err: net.ErrClosed}:           false,
+		&net.OpError{Op: "read", Err: errors.New("timed out")}: false,
+		raft.ErrTransportShutdown:                              false,
+		errors.New("unknown rpc type 9"):                       true,
 	} {
 		var out bytes.Buffer
 		ForRaft(slog.New(slog.NewTextHandler(&out, nil))).Error("failed to decode incoming command", "error", err)
