@@ -140,7 +140,8 @@ packages: ## build a .deb, a .rpm and a tarball of the work tree, in dist
 release: ## build them for amd64 and arm64 from the last commit, always with the same bytes, in dist
 	packaging/packages.sh --release
 
-pictures: setup build ## make the manual's pictures from a failover in the lab (root)
+pictures: setup build packages ## make the manual's pictures in the lab (root)
+	test/setup-systemd.sh
 	test/pictures.sh
 
 clean: ## remove what was built

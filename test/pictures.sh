@@ -1,6 +1,7 @@
 #!/bin/bash
-# Makes the manual's pictures in docs/pictures, from a real failover in solevip-lab. Run it as root,
-# by "make pictures". The browser runs in the lab's network, from where it reaches nothing else.
+# Makes the manual's pictures in docs/pictures, from a real failover and a real PostgreSQL pair in
+# solevip-lab. Run it as root, by "make pictures". The browser runs in the lab's network, from where
+# it reaches nothing else.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 out=$PWD/docs/pictures name=pictures-$$
@@ -15,7 +16,8 @@ fi
 tmp=$(mktemp -d)
 lab() { solevip-lab --name $name --dir "$tmp/lab" "$@" >/dev/null; }
 on() { solevip "${@:2}" --run-dir "$tmp/lab/$1/run"; }
-trap 'jobs -p | xargs -r kill; lab down; rm -rf "$tmp"' EXIT
+pair() { solevip-lab --name pair-$$ "$@" </dev/null; }
+trap 'jobs -p | xargs -r kill; pair down &>/dev/null || true; lab down &>/dev/null || true; rm -rf "$tmp"' EXIT
 
 # await TEXT COMMAND... repeats a command until it prints the text.
 await() {
@@ -48,6 +50,18 @@ svg() {
 }
 
 mkdir -p "$out"
+pair up --systemd --database postgresql >/dev/null
+for node in db1 db2 arb; do
+	pair exec $node -- sed -i '/^  orders:/a\    database: postgresql' /etc/solevip/solevip.yaml
+	pair exec $node -- solevip reload >/dev/null
+done
+for node in db1 db2; do
+	pair exec $node -- solevip db init orders --yes >/dev/null
+done
+await "db2 can take over" pair exec db2 -- solevip db status
+{ prompt "db status" && pair exec db2 -- env TERM=xterm script -qec "solevip db status" /dev/null; } | svg >"$out/db-status.svg"
+pair down
+
 lab up
 await recorded on db1 fence test db2
 await recorded on db2 fence test db1
