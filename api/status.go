@@ -106,6 +106,9 @@ type Machine struct {
 	// group. Both are left out while it is silent or fenced, and so are a former boot's.
 	Findings *Findings         `json:"findings,omitempty"`
 	Unfit    map[string]string `json:"unfit,omitempty"`
+	// Managers has the groups of Unfit for which the node's server is a healthy replica, each with
+	// the program that could promote it, such as Patroni.
+	Managers map[string]string `json:"managers,omitempty"`
 }
 
 // Watchdog is a device that resets its node unless it is fed.
@@ -210,6 +213,17 @@ type Check struct {
 	State  string `json:"state"`            // good, bad, unknown
 	Weight int    `json:"weight"`           // 0: bad is a fault
 	Reason string `json:"reason,omitempty"` // the last bad answer
+	// Replica says that the check is for the primary, and is bad only because the server is a
+	// healthy replica.
+	Replica bool `json:"replica,omitempty"`
+}
+
+// StateText is the check's state for people.
+func (c Check) StateText() string {
+	if c.Replica {
+		return "replica"
+	}
+	return c.State
 }
 
 // Unknown reports whether this node can't know the holder: it hears no adverts of the group, and

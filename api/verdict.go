@@ -43,6 +43,8 @@ type Verdict struct {
 	UpOn string `json:"up_on,omitempty"`
 	// Successor can take over; it is set only in [StateReady].
 	Successor string `json:"successor,omitempty"`
+	// Manager is the program, such as Patroni, that must first promote the Successor's server.
+	Manager string `json:"manager,omitempty"`
 	// Cause is why the state is another one, with the next step. Its What does not name the group, so
 	// that many groups can share it.
 	Cause Problem `json:"cause,omitzero"`
@@ -56,6 +58,8 @@ type Verdict struct {
 func (v Verdict) Text(subject, verb string) string {
 	begin := subject + " " + verb
 	switch {
+	case v.State == StateReady && v.Manager != "":
+		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over if " + v.Manager + " promotes it"
 	case v.State == StateReady:
 		return begin + " up on " + v.UpOn + "; " + v.Successor + " can take over"
 	case v.State == StateNoFailover && v.Cause.Code == problem.HeldWithoutLedger:

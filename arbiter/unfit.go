@@ -65,7 +65,33 @@ func (n Node) AllUnfit() map[string]string {
 	why := map[string]string{}
 	for line := range strings.Lines(n.Unfit) {
 		name, reason, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-		why[name] = reason
+		if !strings.HasSuffix(name, replicaSuffix) {
+			why[name] = reason
+		}
 	}
 	return why
+}
+
+// replicaSuffix follows the group's name in a [Replica] line. No group's name has a slash, so older
+// releases store the line and never look it up.
+const replicaSuffix = "/replica"
+
+// Replica is a further line of [Node.Unfit]: the node can't take the group only because its server
+// is a healthy replica, which manager could promote. It shares a beat with the reason, so the two
+// never disagree.
+func Replica(group, manager string) string {
+	return group + replicaSuffix + "\t" + Brief(manager) + "\n"
+}
+
+// Managers returns the manager in each of the node's [Replica] lines, by group, or nil.
+func (n Node) Managers() (managers map[string]string) {
+	for line := range strings.Lines(n.Unfit) {
+		if group, manager, found := strings.Cut(strings.TrimSuffix(line, "\n"), replicaSuffix+"\t"); found {
+			if managers == nil {
+				managers = map[string]string{}
+			}
+			managers[group] = manager
+		}
+	}
+	return managers
 }

@@ -39,3 +39,13 @@ func TestANodeSaysWhatItCanNotTake(t *testing.T) {
 		t.Errorf("group-249: %q, %d bytes in all", got, len(n.Unfit))
 	}
 }
+
+func TestAReplicaStaysUnfit(t *testing.T) {
+	n := Node{Unfit: Unfit(map[string]string{"shop": "no primary", "web": "GET /replica\tfailed"}) + Replica("shop", "Patroni")}
+	if n.WhyUnfit("shop") != "no primary" || len(n.AllUnfit()) != 2 {
+		t.Errorf("the reasons are %q", n.AllUnfit())
+	}
+	if got := n.Managers(); len(got) != 1 || got["shop"] != "Patroni" {
+		t.Errorf("the managers are %q", got)
+	}
+}

@@ -5,12 +5,14 @@ import (
 	"iter"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/alert"
+	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/history"
 	"github.com/solevip/solevip/daemon/internal/kernelq"
 	"github.com/solevip/solevip/daemon/internal/operator"
@@ -184,9 +186,13 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 		}
 	}
 	unfit, served, probes := map[string]string{}, map[string]arbiter.Served{}, map[string]arbiter.Probe{}
+	var replicas strings.Builder
 	for _, g := range t.all {
 		if g.o.Member && !g.unfit.IsZero() {
 			unfit[g.o.Name] = g.unfit.What
+		}
+		if manager := fitness.Manager(g.unfit, g.fit.checks); manager != "" {
+			replicas.WriteString(arbiter.Replica(g.o.Name, manager))
 		}
 		if p := g.probe(); p != "" {
 			probes[g.o.Name] = p
@@ -203,7 +209,7 @@ func (t *groupTable) updateSession(cl *snapshot.Cluster, s *claim.Session) (news
 	}
 	news = s.TellServers(servers) || news
 	news = s.TellProbes(arbiter.Probes(probes)) || news
-	return s.TellUnfit(arbiter.Unfit(unfit)) || news
+	return s.TellUnfit(arbiter.Unfit(unfit)+replicas.String()) || news
 }
 
 // observeOthers advances the stopwatches of the groups that this node may not hold, because their

@@ -19,7 +19,7 @@ func (c check) Of() string { return listed(c.Groups) }
 
 // checks are those of all groups, bad ones first. One that answers alike for several is shown once.
 func checks(s api.Status) []check {
-	marks := map[string]mark{"good": yes, "bad": no}
+	marks := map[string]mark{"good": yes, "replica": yes, "bad": no}
 	var out []check
 	index := map[api.Check]int{}
 	for _, g := range s.Groups {
@@ -27,7 +27,7 @@ func checks(s api.Status) []check {
 			i, seen := index[c]
 			if !seen {
 				i, index[c] = len(out), len(out)
-				out = append(out, check{Check: c, mark: cmp.Or(marks[c.State], unknown)})
+				out = append(out, check{Check: c, mark: cmp.Or(marks[c.StateText()], unknown)})
 			}
 			out[i].Groups = append(out[i].Groups, g.Name)
 		}

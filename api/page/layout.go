@@ -230,7 +230,7 @@ func (w *writer) services(t ServiceTable) {
 
 func (w *writer) check(c check) {
 	w.item(c.mark, c.Name)
-	w.print(" %s <small>for %s", c.State, c.Of())
+	w.print(" %s <small>for %s", c.StateText(), c.Of())
 	w.optional(": %s", c.Reason)
 	w.print("</small></li>\n")
 }

@@ -52,7 +52,7 @@ func unfit(s api.Status) []string {
 			if n.Name == s.Node && g.Role == "fault" {
 				why = g.Reason
 			}
-			if why != "" && n.Standby == "" {
+			if why != "" && n.Standby == "" && n.Managers[g.Name] == "" {
 				groups[why] = append(groups[why], g.Name)
 			}
 		}

@@ -14,6 +14,7 @@ const (
 	NodeBarred      Code = "node-barred"
 	NodeOnStandby   Code = "node-on-standby"
 	NodeUnfit       Code = "node-unfit"
+	NotPromoted     Code = "not-promoted"
 	OtherFile       Code = "other-file"
 	NoFenceDevice   Code = "no-fence-device"
 	FencePathBroken Code = "fence-path-broken"

@@ -123,6 +123,14 @@ func unfitFor(group, why string, nodes ...string) problem.Problem {
 	}
 }
 
+// notPromoted is the cause for a healthy replica, where the VIP follows another program's primary.
+func notPromoted(group, node, manager string) Cause {
+	return Cause{Problem: problem.Problem{
+		Code: problem.NotPromoted, Group: group, Node: node, What: node + " is a replica, and only " + manager + " can promote it",
+		Remedy: "the VIP follows the primary, so check the cluster or switch over with " + manager,
+	}}
+}
+
 // unreleased is why the suspect's own node can't have a group.
 func unreleased(g *Group) Cause {
 	node := g.Suspect

@@ -40,6 +40,9 @@ type Node struct {
 	Barred    bool
 	Standby   string            // who took it out of service, and why
 	Unfit     map[string]string // why it can't hold a group, by group
+	// Managers has the groups of Unfit that it could hold once another program, such as Patroni,
+	// has promoted its healthy replica. The values name that program.
+	Managers map[string]string
 	// CanFence is its last check of each other member's fence devices. One that it has not checked is missing.
 	CanFence map[string]bool
 	// NoQuorumWithout are the nodes whose loss would leave it without a quorum.

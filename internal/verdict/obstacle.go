@@ -59,6 +59,8 @@ func (n Node) againstHolding(g *Group, m Member) obstacle {
 		return obstacle{stage: stageFitness, Cause: m.Service}
 	case m.Resting: // one cause, and the failure has the remedy
 		return failed(g, m)
+	case n.Managers[g.Name] != "" && !m.FitOnceAlone:
+		return obstacle{stage: stageFitness, Cause: notPromoted(g.Name, m.Name, n.Managers[g.Name])}
 	case unfit != "" && !m.FitOnceAlone:
 		return obstacle{stage: stageFitness, unfit: unfit, Cause: Cause{Problem: unfitFor(g.Name, unfit, m.Name)}}
 	case !m.Failure.IsZero():
@@ -74,6 +76,7 @@ func failed(g *Group, m Member) obstacle {
 
 // againstTakeOver is why a member would not get a group if its holder crashed now.
 func (c *Cluster) againstTakeOver(g *Group, m Member) obstacle {
+	m.FitOnceAlone = m.FitOnceAlone || c.Nodes[m.Name].Managers[g.Name] != ""
 	if o := c.Nodes[m.Name].againstHolding(g, m); !o.IsZero() || g.VRRP {
 		return o
 	}

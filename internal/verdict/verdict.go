@@ -55,7 +55,7 @@ func (c *Cluster) ofUp(g *Group) api.Verdict {
 		}
 		o := c.againstTakeOver(g, m)
 		if o.IsZero() {
-			return api.Verdict{State: api.StateReady, UpOn: g.Holder, Successor: m.Name}
+			return c.ready(g, m.Name)
 		}
 		obstacles = append(obstacles, o)
 	}
@@ -70,7 +70,9 @@ func (c *Cluster) ofUp(g *Group) api.Verdict {
 func (c *Cluster) ofVRRP(g *Group) api.Verdict {
 	self := slices.IndexFunc(g.Members, func(m Member) bool { return m.Name == c.Self })
 	var own obstacle
-	if self >= 0 {
+	if self >= 0 && g.Held {
+		own = c.againstTakeOver(g, g.Members[self])
+	} else if self >= 0 {
 		own = c.Nodes[c.Self].againstHolding(g, g.Members[self])
 	}
 	switch {
@@ -89,11 +91,15 @@ func (c *Cluster) ofVRRP(g *Group) api.Verdict {
 	case c.Quorum && c.Joined && c.Nodes[g.Holder].Presence == IsAlive:
 		return c.ofUp(g)
 	case g.Holder != c.Self && own.IsZero():
-		return api.Verdict{State: api.StateReady, UpOn: g.Holder, Successor: c.Self}
+		return c.ready(g, c.Self)
 	case g.Holder != c.Self && len(g.Members) <= 2:
 		return because(api.StateNoFailover, g.Holder, together([]obstacle{own}))
 	}
 	return because(api.StateUnknown, g.Holder, backupsUnheard())
+}
+
+func (c *Cluster) ready(g *Group, successor string) api.Verdict {
+	return api.Verdict{State: api.StateReady, UpOn: g.Holder, Successor: successor, Manager: c.Nodes[successor].Managers[g.Name]}
 }
 
 func because(state api.State, upOn string, cause Cause) api.Verdict {

@@ -8,6 +8,9 @@
 # List every Sentinel, as an IPv4 address or a host name, with :PORT if that isn't 26379. The
 # Sentinels must know Redis by an IP address of its machine. Redis's password, if it has one, is in
 # redis.pass beside this script. The Sentinels have the same password, or none.
+#
+# Exit status: 0 on the master; 10 on a healthy replica, which must listen on 127.0.0.1 at the
+# master's port; else 1. Give the check "follows: Sentinel", so that 10 is not reported as a fault.
 set -eu
 [ $# -ge 2 ] || { echo "usage: sentinel.sh MASTER-NAME SENTINEL..."; exit 2; }
 name=$1
@@ -37,7 +40,18 @@ read -r votes address port <<END
 $({ for sentinel; do vote "$sentinel" & done; wait; } | sort | uniq -c | sort -rn)
 END
 [ $((2 * ${votes:-0})) -gt $# ] || bad "only ${votes:-0} of $# Sentinels agree on a master for $name"
-[ -n "$(ip -o address show to "$address")" ] || bad "the master is $address"
+
+if [ -z "$(ip -o address show to "$address")" ]; then
+	info=$(timeout 1 redis-cli -p "$port" info replication 2>&1 | tr -d '\r')
+	has() { echo "$info" | grep -Eqx "$1"; }
+	has 'role:.*' || bad "Redis on port $port is not responding: $(echo "${info:-timeout}" | head -n 1)"
+	has role:slave || bad "Redis is not a replica, and the Sentinels name $address as the master"
+	! has slave_priority:0 || bad "Redis has replica-priority 0, so Sentinel never promotes it"
+	# The link is also down during every failover, so allow it a minute.
+	has 'master_link_status:up|master_link_down_since_seconds:[1-5]?[0-9]' || bad "Redis is not replicating from $address"
+	echo "the master is $address"
+	exit 10
+fi
 
 role=$(timeout 1 redis-cli -h "$address" -p "$port" role 2>&1 | head -n 1)
 [ "$role" = master ] || bad "the Sentinels name this node, but Redis answers: ${role:-nothing}"

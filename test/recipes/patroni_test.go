@@ -53,6 +53,7 @@ exec setpriv --reuid={owner} --regid={owner} --init-groups env -i PATH=/usr/bin:
 const patroniService = `install -d -o {owner} /srv/pg
 rm -f /srv/pg/data/postmaster.pid /srv/pg/.s.PGSQL.*
 patroni /srv/patroni.yml &
+echo $! >/srv/patroni.pid
 `
 
 func TestFollowPatronisPrimary(t *testing.T) {
@@ -77,10 +78,16 @@ func TestFollowPatronisPrimary(t *testing.T) {
 	second := lab.Other(first)
 	writesTo(first)
 	streams(second)
-	s.await("the status warns as the recipe says", s.prints("arb", command("status"), "no failover is possible"))
-	if out, err := s.sh(first, command("switchover shop")); err == nil {
-		t.Errorf("solevip agreed to move the VIP to a standby: %s", out)
-	}
+	s.followsManager("Patroni", first, second)
+
+	s.do(first, "patronictl -c /srv/patroni.yml pause --wait")
+	s.allReport("no failover is possible", "paused in Patroni")
+	s.do(first, "patronictl -c /srv/patroni.yml resume --wait")
+
+	s.do(second, "kill -STOP $(cat /srv/patroni.pid)")
+	s.allReport("no failover is possible", second, "no response within")
+	s.do(second, "kill -CONT $(cat /srv/patroni.pid)")
+	s.allReport(second + " can take over")
 	s.neverHeld(second, s.since)
 
 	s.await("Patroni switches over", func() error {
@@ -89,8 +96,10 @@ func TestFollowPatronisPrimary(t *testing.T) {
 	})
 	writesTo(second)
 	streams(first)
+	s.allReport(first + " can take over if Patroni promotes it")
 
 	s.must(s.PowerOff(second))
+	s.await("the status names the cause", s.prints("arb", command("status"), "shop is down: "+first+" is a replica, and only Patroni can promote it"))
 	writesTo(first)
 	back := time.Now()
 	s.must(s.PowerOn(second))

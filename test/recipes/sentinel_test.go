@@ -15,6 +15,7 @@ import (
 const redisPassword = "s3cret"
 
 const redisConf = `dir /srv
+pidfile /srv/redis.pid
 requirepass ` + redisPassword + `
 masterauth ` + redisPassword + `
 repl-diskless-sync-delay 0
@@ -53,6 +54,16 @@ func TestFollowSentinelsPrimary(t *testing.T) {
 	s.must(s.Up())
 	s.redisWritesTo("db1")
 	s.redisReplicates("db2")
+	s.followsManager("Sentinel", "db1", "db2")
+
+	t.Log("the replica may not be promoted, and then hangs")
+	s.do("db2", redisCLI+"config set replica-priority 0")
+	s.allReport("no failover is possible", "replica-priority 0")
+	s.do("db2", redisCLI+"config set replica-priority 100")
+	s.do("db2", "kill -STOP $(cat /srv/redis.pid)")
+	s.allReport("no failover is possible", "Redis on port 6379 is not responding")
+	s.do("db2", "kill -CONT $(cat /srv/redis.pid)")
+	s.allReport("db2 can take over")
 	s.neverHeld("db2", s.since)
 
 	t.Log("a planned failover")
@@ -80,6 +91,7 @@ func TestFollowSentinelsPrimary(t *testing.T) {
 	s.do("arb", cutRedis)
 	s.awaitHolder()
 	s.await("db1 knows why it is unfit", s.prints("db1", command("status"), "only 1 of 3 Sentinels agree"))
+	s.allReport("shop is down", "Sentinels agree")
 	s.do("arb", "nft delete table ip cut")
 	s.do("db1", "nft delete table ip cut")
 	s.redisReplicates("db1")

@@ -39,6 +39,10 @@ type Facts struct {
 
 // Assess returns why the local node must not hold a group. It is zero if the node is fit.
 func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
+	var replica problem.Problem // it comes last, because it says that nothing else is wrong
+	if f.Checks.Manager != "" {
+		replica, f.Checks.Fault = problem.Problem{Code: problem.NotPromoted, What: f.Checks.Fault}, ""
+	}
 	standby := Standby(cl.Record, cl.Self)
 	fault := cmp.Or(f.Configured, standby, f.Fault(cl.Now), f.Readers)
 	// The first match is the reason that people see.
@@ -61,7 +65,18 @@ func Assess(cl *snapshot.Cluster, f Facts) problem.Problem {
 	case f.Probing:
 		return problem.Problem{Code: problem.ReasonChecksPending, What: "the state of the services has not been checked yet"}
 	}
-	return problem.Problem{}
+	return replica
+}
+
+// Manager names the program, such as Patroni, that would make the local node fit by promoting its
+// replica. It is "" unless that is all that [Assess] has found.
+func Manager(unfit problem.Problem, checks []health.Standing) string {
+	for _, c := range checks {
+		if unfit.Code == problem.NotPromoted && c.Manager != "" {
+			return c.Manager
+		}
+	}
+	return ""
 }
 
 // Fault returns what is broken on this node: a check, the database server, a service or a link. It

@@ -16,6 +16,7 @@ import (
 
 func TestAssess(t *testing.T) {
 	pending, bad := health.Total{Wait: "unknown"}, health.Total{Fault: "no disk"}
+	replica := health.Total{Fault: "replica", Manager: "Patroni"}
 	cut := func(state vrrp.State, tolerated time.Duration) []snapshot.Router {
 		return []snapshot.Router{{VRID: 7, State: state, LinkErr: errors.New("gone"), DownInterval: tolerated}}
 	}
@@ -36,6 +37,9 @@ func TestAssess(t *testing.T) {
 		{"an active router has just lost it", Facts{Routers: cut(vrrp.Active, time.Second)}, "", "", ""},
 		{"and it does not come back", Facts{Routers: cut(vrrp.Active, 0)}, "", noLink, problem.NodeUnfit},
 		{"a standby comes before a check", Facts{Checks: bad}, "ann", "db1 is out of service (ann)", problem.NodeOnStandby},
+		{"a replica must not hold the group", Facts{Checks: replica, Started: true}, "", "replica", problem.NotPromoted},
+		{"a replica hides no fault", Facts{Checks: replica, Routers: cut(vrrp.Active, 0)}, "", noLink, problem.NodeUnfit},
+		{"a replica waits for its other checks", Facts{Checks: health.Total{Fault: "replica", Manager: "Patroni", Wait: "unknown"}}, "", "unknown", problem.ReasonChecksPending},
 		{"a hook hangs", Facts{StuckHook: "sh"}, "ann", "sh of a hook was killed, but hangs in the kernel", problem.ReasonHookHangs},
 		{"the next file drops it", Facts{Dropped: true, Checks: bad}, "", "db1 is not a member of the group in the new configuration", problem.ReasonNotAMember},
 		{"the file never had it", Facts{Leftover: true, Dropped: true}, "", "db1 is not a member of the group in the configuration", problem.ReasonNotAMember},

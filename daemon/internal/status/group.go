@@ -40,7 +40,7 @@ func Role(cl *snapshot.Cluster, member bool, is *claim.View, unfit api.Problem) 
 	case !member:
 		return string(claim.Backup), api.Problem{Code: problem.ReasonNotAMember, What: "this node is not a member of the group"}
 	case unfit.IsZero() || is.Role != claim.Backup && is.Role != claim.Fault:
-	case unfit.Code == problem.ReasonStartDelay:
+	case unfit.Code == problem.ReasonStartDelay, unfit.Code == problem.NotPromoted && is.Role == claim.Backup:
 		return string(claim.Backup), unfit
 	case is.Role == claim.Backup:
 		return string(claim.Fault), unfit
@@ -162,7 +162,7 @@ func Instances(routers []snapshot.Router) (out []api.Instance) {
 func checkStatus(g *snapshot.Group) []api.Check {
 	var out []api.Check
 	for _, s := range g.Checks {
-		c := api.Check{Name: s.Name, State: s.State.String(), Weight: s.Weight, Reason: s.Why}
+		c := api.Check{Name: s.Name, State: s.State.String(), Weight: s.Weight, Reason: s.Why, Replica: s.Manager != ""}
 		out = append(out, c)
 	}
 	return out

@@ -85,7 +85,7 @@ func nodeStatus(snap *snapshot.Snapshot, n snapshot.Node, own *claim.WatchdogVie
 		m.Silent = cl.Silent(n.Name) && !m.Failsafe
 		m.Boot = p.Node.Boot.Kernel + "/" + p.Node.Boot.Incarnation
 		if n.Name != cl.Self && !m.Silent && !m.Fenced && !m.Failsafe {
-			m.Findings, m.Unfit = findingsOf(snap, n.Name), p.Node.AllUnfit()
+			m.Findings, m.Unfit, m.Managers = findingsOf(snap, n.Name), p.Node.AllUnfit(), p.Node.Managers()
 		}
 	}
 	return m

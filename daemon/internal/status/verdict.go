@@ -6,6 +6,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/daemon/internal/confdiff"
+	"github.com/solevip/solevip/daemon/internal/fitness"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
 	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/verdict"
@@ -60,9 +61,10 @@ func (j *judge) addNode(n snapshot.Node) {
 	case n.Name == j.cl.Self:
 		out.CanFence, out.NoQuorumWithout, out.Unfit = canFence(j.cl), noQuorumWithout(j.cl), map[string]string{}
 		j.noteProblems(n.Name, slices.Concat(outOfReach(j.snap), groupProblems(j.snap, lackedAddresses, conflictProblems)))
+		out.Managers = map[string]string{}
 		for _, g := range j.snap.Groups {
 			if !g.Unfit.IsZero() {
-				out.Unfit[g.Name] = arbiter.Brief(g.Unfit.What)
+				out.Unfit[g.Name], out.Managers[g.Name] = arbiter.Brief(g.Unfit.What), fitness.Manager(g.Unfit, g.Checks)
 			}
 		}
 	case f != nil:
@@ -70,7 +72,7 @@ func (j *judge) addNode(n snapshot.Node) {
 		j.noteProblems(n.Name, f.Problems)
 		fallthrough
 	default:
-		out.Unfit = in.AllUnfit()
+		out.Unfit, out.Managers = in.AllUnfit(), in.Managers()
 	}
 	j.cluster.Nodes[n.Name] = out
 }
