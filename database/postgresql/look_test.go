@@ -98,6 +98,16 @@ func TestAStandbyThatDoesNotApply(t *testing.T) {
 	must(t, reader.Close(b.ctx()))
 	b.sees("it applies again", func(s database.State) bool { return s.Applying })
 
+	b.do("SELECT pg_wal_replay_pause()")
+	b.sees("a promotion would resume replay", func(s database.State) bool {
+		return strings.Contains(s.Replay.Blocked, "pg_wal_replay_pause()") && s.Replay.SmallBacklog
+	})
+	f, err := b.ask(b.ctx())
+	must(t, err)
+	if f.Settings["max_connections"] = "1"; b.limits().Suffice(b.ctx(), f.Settings) {
+		t.Error("a pause for a low limit counts as an operator's")
+	}
+
 	must(t, b.stop(b.ctx()))
 	must(t, b.autoconf().Configure(autoconf.Set("recovery_target_name", "here")))
 	must(t, b.Start(b.ctx(), database.Replica))

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // breakLog makes the next rotation of the binary log fail, and returns how to mend that. The server
@@ -108,10 +110,13 @@ func applierIsStopped(b *bed, writer, partner string) {
 	b.sameEpoch(writer, epoch)
 }
 
-// applierIsBlocked lasts as long as a backup on the partner holds its lock.
+// applierIsBlocked lasts as long as a backup on the partner holds its lock. A large backlog
+// prevents a prompt failover.
 func applierIsBlocked(b *bed, writer, partner string) {
-	release := b.begin(partner, blockApplier)
-	b.say(writer, meetBlock)
+	_, release := b.block(writer, partner)
+	b.growBacklog(writer)
+	b.heartbeats(writer, int(proof.CatchUpTime/heartbeat))
+	b.awaitVerdict(false, "the backlog is too large", "arb")
 	b.await("no machine says that a partner that applies nothing may take over", func() bool { return !b.saysYes(partner) })
 	b.noSwitchover(writer, partner, "to a partner that applies nothing")
 	b.stays(writer, "while the partner applies nothing")

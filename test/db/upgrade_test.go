@@ -58,12 +58,25 @@ func (fromRelease) prepare(b *bed) error {
 func (b *bed) upgrade(writer, partner string, order ...string) {
 	b.t.Helper()
 	epoch := b.epoch(writer)
+	b.reloadUpgraded(writer, partner, order...)
+	b.await("the partner has a heartbeat", func() bool { return b.lastHeartbeat(partner) > 0 })
+	b.relaySyncIsSettled(writer)
+	b.relaySyncIsSettled(partner)
+	b.keepsPairing(writer)
+	b.sameEpoch(writer, epoch)
+	b.isComplete(writer)
+}
+
+// reloadUpgraded upgrades some nodes, and checks after each that the status promises a failover.
+func (b *bed) reloadUpgraded(writer, partner string, order ...string) {
+	b.t.Helper()
 	b.must(os.Symlink(solevip, b.Binary+".new"))
 	b.must(os.Rename(b.Binary+".new", b.Binary))
-	for _, node := range order {
+	for i, node := range order {
 		b.mustAsk(node, "reload")
 		b.await(node+" has a quorum", func() bool { s, err := b.Status(b.t.Context(), node); return err == nil && s.Quorum })
 		b.stays(writer, "after the upgrade of "+node)
+		b.awaitVerdict(true, partner+" can take over", order[:i+1]...)
 		for range b.often(1, 8) { // in make test-db, longer than alone_after
 			b.more(500)
 			if d := b.standing(node); d.Partner != partner {
@@ -71,12 +84,6 @@ func (b *bed) upgrade(writer, partner string, order ...string) {
 			}
 		}
 	}
-	b.await("the partner has a heartbeat", func() bool { return b.lastHeartbeat(partner) > 0 })
-	b.relaySyncIsSettled(writer)
-	b.relaySyncIsSettled(partner)
-	b.keepsPairing(writer)
-	b.sameEpoch(writer, epoch)
-	b.isComplete(writer)
 }
 
 // relaySyncIsSettled checks what became of the released program's sync_relay_log = 1. A MariaDB that
@@ -104,6 +111,10 @@ func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	playOn(t, onAll, onMariaDB, fromRelease{}, scenario{name: "upgrade by reload, the writer last", befall: func(b *bed, writer, partner string) {
 		b.upgrade(writer, partner, "arb", partner, writer)
+		b.failsOver(writer, partner)
+	}})
+	playOn(t, onAll, 0, fromRelease{}, scenario{name: "failover halfway through an upgrade", befall: func(b *bed, writer, partner string) {
+		b.reloadUpgraded(writer, partner, "arb", partner)
 		b.failsOver(writer, partner)
 	}})
 	playOn(t, onAll, 0, fromRelease{}, scenario{name: "upgrade by reload, the writer first", befall: func(b *bed, writer, partner string) {

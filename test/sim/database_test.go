@@ -124,6 +124,9 @@ func (s *Server) state() database.State {
 		}
 	}
 	out.FullDisk, out.Commits = s.fullDisk(), fmt.Sprint(s.ended)
+	if s.queried {
+		out.Unsure, out.Replay.Blocked = "a query blocks replay", "a query blocks replay"
+	}
 	s.showAilments(&out)
 	s.showBlunders(&out)
 	return out
@@ -194,7 +197,7 @@ func (d *statements) Unpair(ctx context.Context) error {
 func (d *statements) Complete(ctx context.Context) (state database.State, err error) {
 	s := d.s
 	err = d.until(ctx, "complete", func() (bool, error) {
-		s.source, s.acknowledges = nil, false
+		s.source, s.acknowledges, s.queried = nil, false, false
 		if len(s.received) > 0 {
 			if s.n.w.now >= max(s.stuck, s.hangs) {
 				s.applyAll()

@@ -38,6 +38,7 @@ type Server struct {
 	received     []int
 	stuck        time.Duration // until this true instant it applies nothing
 	blocked      time.Duration // when a lock began to cause that, so that the server doesn't admit it; or 0
+	queried      bool          // a long query blocks replay; the server reports that, and a promotion ends it
 	watchedAt    time.Duration // when a planned move began to look at the partner; 0 once it closes
 
 	exits []func() // wake those who watch its process
@@ -257,7 +258,7 @@ func (s *Server) fetch() {
 // apply commits what was received.
 func (s *Server) apply(session, lives int) {
 	switch w := s.n.w; {
-	case !s.up || s.lives != lives || s.session != session:
+	case !s.up || s.lives != lives || s.session != session || s.queried:
 	case w.now < max(s.stuck, s.hangs):
 		w.after(max(s.stuck, s.hangs)-w.now, func() { s.apply(session, lives) })
 	default:

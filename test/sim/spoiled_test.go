@@ -20,6 +20,7 @@ var proofStories = []story{
 	{"a new copy is replaced by hand before the ledger trusts it", spoilable(), swappedCopy},
 	{"the writer's wait is switched off", spoilable(), spoiledThenDies(waitOff)},
 	{"a lock stops the partner's applier", spoilable(), spoiledThenDies(blocked)},
+	{"a long query blocks the standby's replay", spoilable(), longQuery},
 	{"a stranger acknowledges", spoilable(), spoiledThenDies(stranger)},
 	{"a stranger acknowledges, with alone_after: never", spoilable(never), spoiledThenDies(stranger)},
 	{"a client reads the log, and a stranger is silenced", spoilable(), harmless},
@@ -319,6 +320,24 @@ func partnerDeaf(w *World) {
 		w.runTo(w.now + 10*time.Second)
 		w.repaired()
 	}
+}
+
+// longQuery blocks replay for longer than a switchover allows. The status promises a failover
+// throughout, and that failover succeeds.
+func longQuery(w *World) {
+	primary, standby, ok := w.proved()
+	if !ok {
+		return
+	}
+	standby.queried = true
+	for range 20 {
+		w.runTo(w.now + time.Second)
+		if said := primary.says(standby.n.name); !said.MayTakeOver {
+			w.fail("promise", "a false alarm: %s", said.Why)
+		}
+	}
+	primary.n.halt("machine crashes")
+	w.awaits("the standby is promoted", standby.serves)
 }
 
 // proofMistakes are about the proof that a take-over loses nothing.
