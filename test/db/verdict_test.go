@@ -50,9 +50,8 @@ func (b *bed) growBacklog(primary string) {
 			"INSERT INTO shop.bulk (filler) VALUES (REPEAT('x', 5000000))", "DROP TABLE shop.bulk"})
 		return
 	}
-	for range 18 { // segments of 16 MB
-		b.mustDo(primary, "SELECT pg_switch_wal()")
-		b.more(20)
+	for range 65 {
+		b.mustDo(primary, "SELECT pg_logical_emit_message(true, 'filler', repeat('x', 4 << 20))")
 	}
 }
 
