@@ -101,7 +101,7 @@ func Issue(dir, node string, addresses ...string) (Files, error) {
 	if f.Cert == f.CA {
 		return Files{}, errors.New(`issue a certificate for "ca": that name is the authority's`)
 	}
-	ca, caKey, err := authority(dir)
+	ca, caKey, err := issuingAuthority(dir)
 	if err != nil {
 		return Files{}, fmt.Errorf("%s: %w", what, err)
 	}
@@ -172,19 +172,34 @@ func template(subject pkix.Name, life time.Duration) (*x509.Certificate, error) 
 	return &x509.Certificate{SerialNumber: serial, Subject: subject, NotBefore: now.Add(-backdate), NotAfter: now.Add(life)}, nil
 }
 
+// findAuthority doesn't suggest a new authority, because the existing nodes would reject its
+// certificates.
+const findAuthority = "set --dir to the directory with the cluster's ca.key, which solevip init wrote as CLUSTER/ca"
+
+var errNoAuthority = errors.New("no certificate authority")
+
+// issuingAuthority is authority for a node's first certificate, where the cluster may be new.
+func issuingAuthority(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
+	ca, key, err := authority(dir)
+	if errors.Is(err, errNoAuthority) {
+		err = fmt.Errorf("%w; only for a new cluster, make one first with solevip cert init", err)
+	}
+	return ca, key, err
+}
+
 // authority reads the authority that Init made.
 func authority(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	certPath, keyPath := filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey)
 	ca, err := readCertificate(certPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fmt.Errorf("no authority in %s: make one first with solevip cert init", dir)
+		return nil, nil, fmt.Errorf("%w in %s; %s", errNoAuthority, dir, findAuthority)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	der, err := readPEM(keyPath, "EC PRIVATE KEY")
 	if err != nil {
-		return nil, nil, fmt.Errorf("authority key (it stays on the machine that issues): %w", err)
+		return nil, nil, fmt.Errorf("read the certificate authority's key: %w; %s", err, findAuthority)
 	}
 	key, err := x509.ParseECPrivateKey(der)
 	if err != nil {

@@ -33,7 +33,7 @@ func Admit(dir, cluster, node string) (Files, error) {
 			return Files{}, fmt.Errorf("%s: a name has letters, digits, '.', '-' and '_' and at most 63 of them", what)
 		}
 	}
-	ca, caKey, err := authority(dir)
+	ca, caKey, err := issuingAuthority(dir)
 	if err != nil {
 		return Files{}, fmt.Errorf("%s: %w", what, err)
 	}

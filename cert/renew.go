@@ -14,6 +14,10 @@ import (
 func Renew(dir, cluster, node string, addresses ...string) (Files, error) {
 	f := filesOf(dir, cluster, node)
 	what := "renew the certificate of " + node
+	ca, caKey, err := authority(dir)
+	if err != nil {
+		return Files{}, fmt.Errorf("%s: %w", what, err)
+	}
 	old, err := readCertificate(f.Cert)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -22,10 +26,6 @@ func Renew(dir, cluster, node string, addresses ...string) (Files, error) {
 		return Files{}, fmt.Errorf("%s: %w", what, err)
 	case old.IsCA || old.Subject.CommonName != node:
 		return Files{}, fmt.Errorf("%s: %s belongs to %q", what, f.Cert, old.Subject.CommonName)
-	}
-	ca, caKey, err := authority(dir)
-	if err != nil {
-		return Files{}, fmt.Errorf("%s: %w", what, err)
 	}
 	tmpl, err := template(old.Subject, nodeLife)
 	if err != nil {

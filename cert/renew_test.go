@@ -74,7 +74,7 @@ func TestWhatCannotBeRenewed(t *testing.T) {
 			}
 		})
 	}
-	if _, err := RenewAuthority(t.TempDir()); err == nil || !strings.Contains(err.Error(), "solevip cert init") {
+	if _, err := RenewAuthority(t.TempDir()); err == nil || !strings.Contains(err.Error(), "set --dir") {
 		t.Errorf("an authority that was never made: %v", err)
 	}
 }

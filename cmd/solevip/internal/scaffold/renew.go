@@ -1,0 +1,110 @@
+package scaffold
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/solevip/solevip/cert"
+	"github.com/solevip/solevip/cmd/solevip/internal/app"
+	"github.com/solevip/solevip/internal/input"
+)
+
+// UpdateCopies replaces the copies that init made of a certificate that has just been renewed, so
+// that the nodes' directories can be deployed again. It returns the files that it replaced.
+// Without a Cert, renewed is the authority itself.
+func UpdateCopies(renewed cert.Files) (updated []string, err error) {
+	authority := readCertificate(renewed.CA)
+	source := cmp.Or(renewed.Cert, renewed.CA)
+	current := readCertificate(source)
+	for _, path := range possibleCopies(filepath.Dir(renewed.CA), filepath.Base(source)) {
+		if !supersedes(current, readCertificate(path), authority) {
+			continue
+		}
+		if renewed.Key != "" {
+			key := strings.TrimSuffix(path, ".crt") + ".key"
+			if readBlock(key) == nil { // An encrypted key must not be replaced by a plain one.
+				return updated, fmt.Errorf("%s is not a readable PEM file", key)
+			}
+			if err := overwrite(key, renewed.Key); err != nil {
+				return updated, err
+			}
+			updated = append(updated, key)
+		}
+		if err := overwrite(path, source); err != nil {
+			return updated, err
+		}
+		updated = append(updated, path)
+	}
+	return updated, nil
+}
+
+// possibleCopies lists where init puts an authority's certificate of that file name: in the nodes'
+// directories of the same cluster, and in those of the clusters that use it as shared arbiters.
+func possibleCopies(authority, name string) []string {
+	tenantName := ledgerCA
+	if name != cert.AuthorityCert {
+		tenantName = strings.ReplaceAll(ledgerCert, "{node}", strings.TrimSuffix(name, ".crt"))
+	}
+	if abs, err := filepath.Abs(authority); err != nil || filepath.Base(abs) != authorityDir {
+		return nil
+	}
+	cluster := filepath.Join(authority, "..")
+	paths := inNodeDirs(cluster, name)
+	entries, _ := os.ReadDir(authority)
+	for _, tenant := range entries {
+		if tenant.IsDir() {
+			paths = append(paths, inNodeDirs(filepath.Join(cluster, "..", tenant.Name()), tenantName)...)
+		}
+	}
+	return paths
+}
+
+// inNodeDirs returns a file's path in each subdirectory that has a configuration file.
+func inNodeDirs(cluster, name string) (paths []string) {
+	entries, _ := os.ReadDir(cluster)
+	for _, node := range entries {
+		dir := filepath.Join(cluster, node.Name())
+		if _, err := os.Stat(filepath.Join(dir, filepath.Base(app.DefaultConfig))); err == nil {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	return paths
+}
+
+// supersedes reports whether old is another certificate of the same authority for the same subject.
+func supersedes(current, old, authority *x509.Certificate) bool {
+	return current != nil && old != nil && authority != nil && !old.Equal(current) &&
+		old.Subject.String() == current.Subject.String() && fmt.Sprint(old.URIs) == fmt.Sprint(current.URIs) &&
+		old.CheckSignatureFrom(authority) == nil
+}
+
+// readCertificate returns nil unless the file holds exactly one certificate.
+func readCertificate(path string) *x509.Certificate {
+	c, _ := x509.ParseCertificate(readBlock(path))
+	return c
+}
+
+// readBlock returns nil unless the file holds exactly one PEM block.
+func readBlock(path string) []byte {
+	text, _ := input.PEM(path)
+	block, rest := pem.Decode(text)
+	if block == nil || len(bytes.TrimSpace(rest)) > 0 {
+		return nil
+	}
+	return block.Bytes
+}
+
+// overwrite writes in place, which keeps the owner and the mode that the playbook deploys.
+func overwrite(path, source string) error {
+	content, err := os.ReadFile(source)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, content, 0o600)
+}
