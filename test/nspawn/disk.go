@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -40,6 +41,18 @@ func (l *Lab) makeDisk(m Machine) error {
 	return errors.Join(errs...)
 }
 
+// Replace powers a machine off, and starts a newly installed one with the same name and address.
+func (l *Lab) Replace(name string) error {
+	if err := l.PowerOff(name); err != nil {
+		return err
+	}
+	m := Machines[slices.IndexFunc(Machines, func(m Machine) bool { return m.Name == name })]
+	if err := errors.Join(os.RemoveAll(l.path(name, "disk")), os.RemoveAll(l.path(name, "work")), l.makeDisk(m)); err != nil {
+		return err
+	}
+	return l.PowerOn(name)
+}
+
 func hostsFile() string {
 	hosts := "127.0.0.1 localhost\n"
 	for _, m := range Machines {
@@ -54,13 +67,17 @@ func (l *Lab) settings(m Machine) string {
 	if !m.Member && m.Name != Client && layer != Ansible {
 		layer = None
 	}
+	layers := system(string(layer))
+	for _, extra := range l.Extras {
+		layers += ":" + system(string(extra))
+	}
 	var text strings.Builder
 	for name, value := range map[string]string{
 		"switch": l.Namespace("switch"),
 		"netns":  l.Namespace(m.Name),
 		"cgroup": filepath.Join(l.Cgroup, m.Name),
 		"base":   system("base"),
-		"layer":  system(string(layer)),
+		"layer":  layers,
 		"mac":    fmt.Sprintf("02:00:00:00:00:%02x", m.host),
 	} {
 		fmt.Fprintf(&text, "%s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))

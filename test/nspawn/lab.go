@@ -54,6 +54,7 @@ var powerScript []byte
 type Lab struct {
 	Dir      string `json:"-"`
 	Database Database
+	Extras   []Database // further systems that every machine has, such as [Ansible]
 	// ID begins the names of the lab's namespaces. It is random, so nobody else has such a name.
 	ID     string
 	Cgroup string // the directory of the cgroup that has all machines; its name is the ID
@@ -81,7 +82,7 @@ func system(name string) string {
 
 // Up makes a lab in dir, which must be new or empty, and returns when all machines have booted.
 // If that fails, nothing is left.
-func Up(ctx context.Context, dir string, database Database) (*Lab, error) {
+func Up(ctx context.Context, dir string, database Database, extras ...Database) (*Lab, error) {
 	if err := Available(database); err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func Up(ctx context.Context, dir string, database Database) (*Lab, error) {
 		return nil, err
 	}
 	id := "svsd-" + strings.ToLower(rand.Text()[:10])
-	l := &Lab{Dir: dir, Database: database, ID: id, Cgroup: filepath.Join(parent, id)}
+	l := &Lab{Dir: dir, Database: database, Extras: extras, ID: id, Cgroup: filepath.Join(parent, id)}
 	if err := l.build(ctx); err != nil {
 		return nil, errors.Join(err, l.Down())
 	}

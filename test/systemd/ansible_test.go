@@ -147,7 +147,7 @@ func (s *site) deployWrongPassword() {
 	holder, backup := s.roles()
 	before := s.footprints()
 	s.run(nspawn.Client, "echo "+wrongPassword+" | tee orders/*/*.pass")
-	s.failingPlaybook(briefly, backup, "the fence devices of "+holder+" do not answer")
+	s.failingPlaybook(briefly, backup, "the fence devices of "+holder+" are not responding")
 	s.expectUntouched(before, "arb", holder)
 
 	s.await("no failover is possible", func() error {

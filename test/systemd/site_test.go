@@ -60,7 +60,7 @@ var builtPackage = sync.OnceValues(func() ([]byte, error) {
 // sites counts the labs of this process, to name their directories.
 var sites atomic.Int32
 
-func newSite(t *testing.T, e engine) *site {
+func newSite(t *testing.T, e engine, extras ...nspawn.Database) *site {
 	// The machines would outlive this process, so an interruption fails the step and cleans up.
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	t.Cleanup(stop)
@@ -71,7 +71,7 @@ func newSite(t *testing.T, e engine) *site {
 	s := &site{t: t, ctx: ctx, engine: e}
 	deb, err := builtPackage()
 	s.must(err)
-	s.lab, err = nspawn.Up(ctx, filepath.Join(nspawn.DefaultRoot, fmt.Sprintf("test-%d-%d", os.Getpid(), sites.Add(1))), e.kind)
+	s.lab, err = nspawn.Up(ctx, filepath.Join(nspawn.DefaultRoot, fmt.Sprintf("test-%d-%d", os.Getpid(), sites.Add(1))), e.kind, extras...)
 	s.must(err)
 	t.Cleanup(func() {
 		if s.client != nil {

@@ -1,4 +1,4 @@
-# Installs solevip, upgrades it, and applies a changed configuration, with the addresses up.
+# Installs solevip, upgrades it, and applies a changed configuration or renewed certificates, with the VIPs up.
 #
 #   ansible-playbook -i db1,db2,arb -u root -e solevip_files=orders solevip.yaml
 #
@@ -11,7 +11,7 @@
 #   solevip_overwrite  true replaces files that were edited on a node. A replaced file is always
 #                      kept beside the new one.
 #   solevip_force      true starts stopped daemons, and works on a cluster that is not healthy.
-#                      That may cost the addresses. It still stops at a node that makes things worse.
+#                      That may take the VIPs down. It still stops at a node that makes things worse.
 #
 # After a failure, correct the cause and run it again. Upgrade shared arbiters before the clusters
 # that they serve. The playbook does not downgrade, open firewalls, run "solevip db init", add or
@@ -53,7 +53,7 @@
           solevip_packages must have exactly one {{ pattern }}, for apt or dnf.
         quiet: true
 
-    - name: Ask the daemon
+    - name: Read the daemon's status
       ansible.builtin.command: /usr/sbin/solevip status -o json
       register: status
       check_mode: false
@@ -98,7 +98,7 @@
     - name: Refuse a daemon that was stopped
       ansible.builtin.assert:
         that: view | length > 0 or not state_directory.stat.exists or solevip_force | default(false) | bool
-        fail_msg: The daemon has run here, and does not answer now. Start it, or add -e solevip_force=true.
+        fail_msg: The daemon has run here, but is not responding now. Start it, or add -e solevip_force=true.
         quiet: true
 
     - name: Refuse to overwrite what was edited on the node
@@ -180,42 +180,55 @@
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
     voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, arbiter-unreachable, etcd-member-unreachable]
-    # What the node's latest status has against the cluster. A release that gives no verdicts
-    # does not publish its checks of fence devices either.
+    # 0.2.0 gives no verdicts, and publishes too little for those of 0.3.0, which then finds no failover
+    # possible. In both cases the playbook itself checks that the primary and its standby are up.
+    unreported: >-
+      {{ [] if not later_plans | selectattr('gives_no_verdicts') | list
+         else ['fence-path-unchecked'] if view.version | regex_replace('[~+]', '.') == plan.version
+         else ['fence-path-unchecked', 'database-unreported'] }}
+    # The faults of the cluster in the node's latest status.
     faults: "{{ fault_lines.splitlines() | map('trim') | select | unique | list }}"
     fault_lines: |
       {% if not view %}
-        the daemon does not answer
+        the daemon is not responding
       {% else %}
         {% if not view.groups or view.groups | rejectattr('protection', 'eq', 'vrrp') | list %}
           {{ '' if view.quorum else 'no quorum' }}
           {% for node in view.nodes %}
             {% if node.beat_age_ms < 0 or node.fenced or node.silent | default(false) %}
-              {{ node.name }} is away
+              {{ node.name }} is not responding, or is fenced
             {% endif %}
             {% if node.name in before.fenceable and not node.fence_path_ok %}
-              the fence devices of {{ node.name }} do not answer
+              the fence devices of {{ node.name }} are not responding
             {% endif %}
           {% endfor %}
         {% endif %}
         {% for problem in view.problems | default([]) if problem.code in voter_trouble %}
           {{ problem.code }} {{ problem.node | default('') }} {{ problem.device | default('') }}
         {% endfor %}
-        {% set excuses = harmless + (['fence-path-unchecked'] if later_plans | selectattr('gives_no_verdicts') | list else []) %}
         {% for group in view.groups if [group.protection, group.role] != ['vrrp', 'arbiter'] %}
           {% set state = group.verdict.state | default('ready') %}
-          {% set excused = group.verdict.cause.code | default('') in excuses %}
+          {% set cause = group.verdict.cause.code | default('') %}
+          {% set excused = cause in harmless + unreported %}
           {% if not group.held and group.name in before.held or not excused and (not group.held or state == 'down') %}
             {{ group.name }} is down
             {{ group.name }} can't fail over
           {% elif not excused and state != 'ready' %}
             {{ group.name }} can't fail over
+          {% elif ('verdict' not in group or cause in unreported) and group.database.writer | default('') %}
+            {% set up = group.database.nodes | selectattr('up') | map(attribute='node') | list %}
+            {% if group.database.writer not in up %}
+              {{ group.name }} is down
+              {{ group.name }} can't fail over
+            {% elif group.database.nodes | length > 1 and group.database.partner | default('') not in up %}
+              {{ group.name }} can't fail over
+            {% endif %}
           {% endif %}
         {% endfor %}
       {% endif %}
     new_faults: >-
-      {{ (['the daemon is not the one that was expected'] if view and not expected | bool else [])
-         + (faults | intersect(['the daemon does not answer', 'no quorum']) if plan.start and force | bool
+      {{ (['the daemon is not running the new version and configuration'] if view and not expected | bool else [])
+         + (faults | intersect(['the daemon is not responding', 'no quorum']) if plan.start and force | bool
             else faults | difference(before.faults)) }}
     expected: >-
       {{ view.version | regex_replace('[~+]', '.') == plan.version and view.configuration.in_force and 'refused' not in view.configuration
@@ -338,7 +351,7 @@
 
       rescue:
         # The daemon goes on with the former files. It needs them at its next start, too.
-        - name: Put the former files back
+        - name: Restore the previous files
           ansible.builtin.command:
             argv: [mv, "{{ item.1 }}", "{{ item.0 }}"]
           loop: "{{ replaced | map(attribute='dest') | zip(replaced | map(attribute='backup_file')) | list }}"
@@ -347,7 +360,7 @@
 
         - name: Stop at this node
           ansible.builtin.fail:
-            msg: The task above failed. This node has its former files, but may have the new package. No further node was changed.
+            msg: The task above failed. This node has its previous files, but may have the new package. No further node was changed.
 
       always:
         - name: Remove the scratch directory
@@ -398,7 +411,7 @@
       changed_when: false
       failed_when: false
 
-    - name: Stop if it does not
+    - name: Stop if the cluster is less healthy than before
       ansible.builtin.assert:
         that: not new_faults
         fail_msg: >-
@@ -406,7 +419,7 @@
           No further node was changed. Run solevip status here. Replaced files are kept in /etc/solevip.
         quiet: true
 
-    - name: Show what is left for the operator
+    - name: Show the remaining problems
       ansible.builtin.debug:
         msg: "{{ problems }}"
       when: problems | length > 0

@@ -1,0 +1,297 @@
+//go:build linux
+
+package systemd
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/test/manual"
+	"github.com/solevip/solevip/test/need"
+	"github.com/solevip/solevip/test/nspawn"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// release is a published version, whose package is built by its own script.
+type release struct {
+	commit string
+	deb    func() ([]byte, error)
+}
+
+var release020, release030 = newRelease("f0a0e30"), newRelease("c69005cf")
+
+func newRelease(commit string) release {
+	return release{commit, sync.OnceValues(func() ([]byte, error) {
+		dir, err := os.MkdirTemp("", "solevip-release")
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(dir)
+		const script = `git clone -q --shared --no-checkout ../.. "$0"; cd "$0"; git checkout -q "$1"
+			DIST=dist packaging/packages.sh; mv dist/solevip_*.deb built.deb`
+		if out, err := exec.Command("sh", "-ec", script, dir, commit).CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("package of %s: %w\n%s", commit, err, out)
+		}
+		return os.ReadFile(filepath.Join(dir, "built.deb"))
+	})}
+}
+
+// TestAnsibleUpgradesAPair begins with a database pair that a published release has set up. A client
+// writes throughout.
+func TestAnsibleUpgradesAPair(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for _, e := range engines {
+		for name, play := range map[string]func(*site){
+			"from 0.2.0": func(s *site) {
+				s.pairOfRelease(release020)
+				s.upgradeInOneRun()
+				for _, member := range members { // as the changelog says
+					s.confirm(member, "solevip db init orders")
+				}
+				s.switchOver()
+			},
+			"from 0.3.0": func(s *site) {
+				s.pairOfRelease(release030)
+				s.upgradeWithoutNewProblems()
+				withAddressUp((*site).renewCertificates)(s)
+				s.replaceMachine()
+				s.switchOver()
+			},
+			"with faults": func(s *site) {
+				s.pairOfRelease(release020)
+				s.upgradeWithBrokenStandby()
+			},
+		} {
+			t.Run(string(e.kind)+"/"+name, func(t *testing.T) {
+				need.Available(t, nspawn.Available(e.kind))
+				need.Available(t, nspawn.Available(nspawn.Ansible))
+				if exec.Command("git", "cat-file", "-e", release020.commit+"^{commit}").Run() != nil {
+					need.Missing(t, "needs commit %s; run git fetch --unshallow", release020.commit)
+				}
+				t.Parallel()
+				s, began := newSite(t, e, nspawn.Ansible), time.Now()
+				defer func() {
+					if t.Failed() {
+						s.report(began)
+					}
+				}()
+				play(s)
+			})
+		}
+	}
+}
+
+// share makes a release's package available on all machines as /mnt/solevip_test.deb.
+func (s *site) share(r release) {
+	deb, err := r.deb()
+	s.must(err)
+	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), "solevip_test.deb"), deb, 0o644))
+}
+
+// pairOfRelease sets a pair up by hand, with db1 as the primary. Then it gives the administrator's
+// machine the package under test, which has the playbook.
+func (s *site) pairOfRelease(r release) {
+	s.run(nspawn.Client, "cp /mnt/solevip_test.deb /tmp/new.deb")
+	s.share(r)
+	steps := manual.README(s.t, databaseFlag, " --database "+string(s.engine.kind))
+	if r.commit == release020.commit { // It has neither that flag nor a unit for arbiters.
+		steps = manual.README(s.t, databaseFlag, "", "solevip-arbiter", "solevip")
+		steps.Init += fmt.Sprintf("\nsed -i '/^  orders:/a\\%s' orders/*/solevip.yaml", databaseLine(s.t, s.engine.kind))
+	}
+	s.run("db1", s.engine.createShop)
+	s.initAndInstall(steps)
+	s.client = startClient(s.lab, s.engine)
+	for _, member := range members { // In 0.2.0 it must be repeated if the daemon restarts the server meanwhile.
+		s.await("db init succeeds", func() error { return s.onAll([]string{member}, "yes | solevip db init orders") })
+		s.awaitWrites()
+	}
+	s.awaitPair()
+	s.run("db1", "solevip fence test db2")
+	s.run("db2", "solevip fence test db1")
+	s.run(nspawn.Client, fmt.Sprintf(`apt-get install -y /tmp/new.deb; rm solevip_*.deb
+		mv /tmp/new.deb solevip_$(dpkg-deb --field /tmp/new.deb Version | tr "~+" ..)_%s.deb`, runtime.GOARCH))
+}
+
+// beforeInstall has apt run commands on a node just before it installs a package. At that moment the
+// playbook has finished with the earlier nodes, and has found the cluster healthy.
+func (s *site) beforeInstall(node, commands string) {
+	s.must(os.WriteFile(filepath.Join(s.lab.Shared(), node+".sh"), []byte(commands), 0o644))
+	s.run(node, fmt.Sprintf(`echo 'DPkg::Pre-Invoke {"sh /mnt/%s.sh || true";};' >/etc/apt/apt.conf.d/test`, node))
+}
+
+// upgradeInOneRun also reads the status on every node while the releases are mixed.
+func (s *site) upgradeInOneRun() {
+	before := s.awaitPair()
+	for _, member := range members {
+		s.beforeInstall(member, `for node in db1 db2 arb; do
+			ssh -n $node "solevip status -o json >/mnt/$(hostname)-$node.json; solevip version; solevip status; solevip db status"
+		done >/mnt/$(hostname).txt 2>&1`)
+	}
+	s.playbook("")
+	version := s.run(nspawn.Client, "dpkg-deb --field solevip_*.deb Version")
+	for member, upgraded := range map[string][]string{"db2": {"arb"}, "db1": {"arb", "db2"}} {
+		s.t.Logf("before the upgrade of %s:\n%s", member, s.run(member, "rm /etc/apt/apt.conf.d/test; cat /mnt/"+member+".txt"))
+		for _, node := range nodes {
+			var status api.Status
+			s.must(json.Unmarshal([]byte(s.run(node, "cat /mnt/"+member+"-"+node+".json")), &status))
+			g := status.Groups[0]
+			ready := g.Verdict.State == api.StateReady || g.Verdict.State == "" // 0.2.0 gives no verdict
+			if (status.Version == version) != slices.Contains(upgraded, node) || !g.Held || !ready || g.Database.Partner != before.partner {
+				s.t.Errorf("before the upgrade of %s, %s runs %s and reports %+v, %+v", member, node, status.Version, g.Verdict, g.Database)
+			}
+		}
+	}
+	s.expectUpgraded(before)
+}
+
+func (s *site) expectUpgraded(before pair) {
+	version := s.run(nspawn.Client, "dpkg-deb --field solevip_*.deb Version")
+	s.await("a failover is possible", func() error { return s.onAll(nodes, "solevip status --require-failover") })
+	for _, node := range nodes {
+		if got := s.statusAt(node).Version; got != version {
+			s.t.Errorf("%s runs %s, want %s", node, got, version)
+		}
+		s.t.Logf("%s after the upgrade:\n%s", node, s.run(node, "solevip status; solevip db status || true"))
+	}
+	if after := s.awaitPair(); after != before {
+		s.t.Errorf("the pair went from %+v to %+v", before, after)
+	}
+}
+
+func (s *site) upgradeWithoutNewProblems() {
+	s.await("a failover is possible", func() error { return s.onAll(nodes, "solevip status --require-failover") })
+	known := s.problems()
+	s.upgradeInOneRun()
+	time.Sleep(time.Minute) // The slowest checks of a database server run this often.
+	s.await("no new problem", func() error {
+		for key, text := range s.problems() {
+			if known[key] == "" {
+				return fmt.Errorf("%s: %s", key, text)
+			}
+		}
+		return nil
+	})
+}
+
+// problems has the text of everything that any node reports, by a key that doesn't depend on the words.
+func (s *site) problems() map[string]string {
+	all := map[string]string{}
+	for _, node := range nodes {
+		status := s.statusAt(node)
+		for _, p := range status.Problems {
+			all[fmt.Sprintf("%s about %s", p.Code, p.Node)] = p.What
+		}
+		for i, warning := range status.Configuration.Warnings {
+			all[fmt.Sprintf("configuration warning %d on %s", i, node)] = warning
+		}
+		if server := status.Groups[0].Database.Server; server != nil {
+			for _, p := range server.Problems {
+				all[fmt.Sprintf("%s about %s", p.Code, node)] = p.Text
+			}
+		}
+	}
+	return all
+}
+
+// upgradeWithBrokenStandby has the standby's server fail before the upgrade, and during it.
+func (s *site) upgradeWithBrokenStandby() {
+	const refusal = "orders can't fail over"
+	before := s.awaitPair()
+	fail := "systemctl mask --runtime --now " + s.engine.unit
+	repair := func() {
+		s.run("db2", fmt.Sprintf("rm -f /etc/apt/apt.conf.d/test; systemctl unmask --runtime %s; systemctl start %[1]s", s.engine.unit))
+		s.await("db2 is the synchronous standby", func() error { _, err := s.pairAt("db1"); return err })
+	}
+	s.run("db2", fail)
+	s.await("the primary has no standby", func() error { return s.onAll(nodes, `! solevip status -o json | grep '"partner":'`) })
+	s.playbookLeaves(nodes, func() { s.failingPlaybook("-e solevip_wait=2", "arb", "This node was not changed: "+refusal) })
+	repair()
+
+	// An earlier upgrade got no further than the arbiter, whose verdict counts 0.2.0 as a fault.
+	s.share(release030)
+	s.run("arb", "apt-get install -y /mnt/solevip_test.deb")
+	s.await("the arbiter's false alarm", func() error { return s.onAll([]string{"arb"}, "solevip status -o json | grep database-unreported") })
+	s.beforeInstall("db2", fail)
+	s.playbookLeaves([]string{"db1"}, func() { s.failingPlaybook("-e solevip_wait=30", "db2", "This node was changed, and now: "+refusal) })
+	repair()
+
+	s.playbook("")
+	s.expectUpgraded(before)
+}
+
+// playbookLeaves checks that a run neither installs the package on these nodes nor reloads them.
+func (s *site) playbookLeaves(untouched []string, run func()) {
+	state := func() (all []string) {
+		for _, node := range untouched {
+			all = append(all, s.run(node, "solevip version"), s.statusAt(node).Configuration.Since)
+		}
+		return all
+	}
+	before := state()
+	run()
+	if after := state(); !slices.Equal(before, after) {
+		s.t.Errorf("%v changed from %q to %q", untouched, before, after)
+	}
+}
+
+// renewCertificates renews the authority and all nodes, and deploys that in one run.
+func (s *site) renewCertificates() {
+	steps := manual.Blocks(s.t, "docs/operation.md", "Certificates", "sh", 2)
+	s.t.Log(s.run(nspawn.Client, steps[1]))
+	renewed := func(node string) string { return s.run(nspawn.Client, "cat orders/ca/"+node+".crt") }
+	for _, node := range nodes {
+		s.t.Log(s.run(nspawn.Client, strings.ReplaceAll(steps[0], "db1", node)))
+		if s.presentedCertificate(node) == renewed(node) {
+			s.t.Fatalf("the certificate of %s has not changed", node)
+		}
+	}
+	s.playbook("--diff")
+	for _, node := range nodes {
+		if s.presentedCertificate(node) != renewed(node) {
+			s.t.Errorf("%s doesn't present the renewed certificate", node)
+		}
+		if s.run(node, "cat /etc/solevip/ca.crt") != renewed("ca") {
+			s.t.Errorf("%s doesn't have the authority's renewed certificate", node)
+		}
+	}
+}
+
+// presentedCertificate returns, as PEM, the certificate on a daemon's cluster port.
+func (s *site) presentedCertificate(node string) string {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(s.run(nspawn.Client, "cat orders/ca/ca.crt")))
+	machine := nspawn.Machines[slices.IndexFunc(nspawn.Machines, func(m nspawn.Machine) bool { return m.Name == node })]
+	raw, err := dialerIn(s.lab.Namespace(nspawn.Client))(s.ctx, "tcp", machine.Address()+":7420")
+	s.must(err)
+	conn := tls.Client(raw, &tls.Config{RootCAs: roots, ServerName: node})
+	defer conn.Close()
+	s.must(conn.HandshakeContext(s.ctx))
+	return strings.TrimSpace(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: conn.ConnectionState().PeerCertificates[0].Raw})))
+}
+
+// replaceMachine follows the manual after the loss of the standby's machine.
+func (s *site) replaceMachine() {
+	before := s.awaitPair()
+	s.must(s.lab.Replace("db2"))
+	s.awaitBoot("db2")
+	s.playbook("--limit db2 -e solevip_force=true")
+	s.confirm(nspawn.Client, manual.Blocks(s.t, "docs/operation.md", "Replace a machine", "sh", 1)[0])
+	s.await("a failover is possible", func() error { return s.onAll(nodes, "solevip status --require-failover") })
+	if after := s.awaitPair(); after != before {
+		s.t.Errorf("the pair went from %+v to %+v", before, after)
+	}
+}
