@@ -224,7 +224,7 @@ INFO "lease released" epoch=1
 INFO stopped
 `)
 		log.want("db2", `
-INFO "db1 released the group; starting failover" reason="the daemon on db1 is stopping"
+INFO "db1 released the group; starting failover" reason="db1: the daemon on db1 is stopping"
 INFO "lease acquired" epoch=2
 ERROR "promote hook failed" epoch=2 stage=promote took=T error="no such disk"
 ERROR "failover failed" reason="the promote hook failed: no such disk" next="fix the cause; the members keep trying, see solevip status db"
@@ -272,7 +272,7 @@ INFO "this node can't hold the group now" reason="upper: the service has stopped
 INFO "db2 has the lease" epoch=2
 `)
 		log.want("db2", `
-INFO "db1 released the group; starting failover" reason="upper: the service has stopped"
+INFO "db1 released the group; starting failover" reason="db1: upper: the service has stopped"
 INFO "lease acquired" epoch=2
 INFO "service started" service=upper
 INFO "VIP is up" vip=10.0.0.100

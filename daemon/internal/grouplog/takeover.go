@@ -35,6 +35,9 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	from := cmp.Or(in.Holder.Node, in.Suspect.Node, in.Previous)
 	t := takeover{kind: "failover", from: from, began: cl.Now, after: in.Epoch}
 	level, noticed, why := slog.LevelWarn, from+" released the group", in.Why
+	if why != "" { // in that node's own words
+		why = from + ": " + why
+	}
 	movedTo, _ := history.PlannedMove(in)
 	switch {
 	case from == "":
