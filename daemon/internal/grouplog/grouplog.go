@@ -12,13 +12,12 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Log follows one group on a member. Only the event loop uses it.
 type Log struct {
-	log    *slog.Logger
-	group  string
-	config *snapshot.GroupConfig
+	*output
 
 	takeover takeover // zero unless this node is taking over
 	failed   failure  // of the last takeover; zero after one that succeeded
@@ -33,7 +32,8 @@ type Log struct {
 
 // New returns the log of a group.
 func New(log *slog.Logger, group string, config *snapshot.GroupConfig) *Log {
-	return &Log{log: log, group: group, config: config}
+	out := &output{log, group, config}
+	return &Log{output: out, wait: wait{output: out}}
 }
 
 // RouterWants notes why VRRP wants this node to be active, and which peer was active before.
@@ -71,7 +71,7 @@ func (l *Log) Stepped(cl *snapshot.Cluster, v *claim.View, serves bool, ended *a
 		l.complete(cl, v, ended)
 	}
 	l.follow(cl, v)
-	l.explainWait(cl, v)
+	l.wait.explain(cl, v, &l.takeover)
 }
 
 // advance logs the stages that have ended since the last call.
@@ -94,8 +94,17 @@ func (l *Log) advance(cl *snapshot.Cluster, v *claim.View) {
 	}
 }
 
-func (l *Log) write(level slog.Level, text string, args ...any) {
-	l.log.Log(context.Background(), level, text, append([]any{"group", l.group}, args...)...)
+// output writes the lines of one group.
+type output struct {
+	log    *slog.Logger
+	group  string
+	config *snapshot.GroupConfig
+}
+
+func (o *output) statusCommand() string { return problem.Solevip("status", o.group) }
+
+func (o *output) write(level slog.Level, text string, args ...any) {
+	o.log.Log(context.Background(), level, text, append([]any{"group", o.group}, args...)...)
 }
 
 // optional is an attribute that is left out if its value is empty.

@@ -12,8 +12,9 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// wait is the state in which the group's machine rests.
+// wait logs the state in which the group's machine rests.
 type wait struct {
+	*output
 	code   problem.Code
 	vacant bool // no node holds the group, or its holder is not responding
 	since  time.Duration
@@ -23,11 +24,11 @@ type wait struct {
 // maxLogged bounds [wait.logged]. Retries alternate between a few states.
 const maxLogged = 4
 
-// explainWait logs why nothing happens. A state that is part of every takeover or release is logged
+// explain logs why nothing happens. A state that is part of every takeover or release is logged
 // only if it lasts for a ttl.
-func (l *Log) explainWait(cl *snapshot.Cluster, v *claim.View) {
-	w, code := &l.wait, v.Cause.Code
-	if vacant := l.vacant(cl, v); code != w.code || vacant != w.vacant {
+func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
+	code := v.Cause.Code
+	if vacant := w.isVacant(cl, v); code != w.code || vacant != w.vacant {
 		w.code, w.vacant, w.since = code, vacant, cl.Now
 	}
 	lasts := cl.Now >= w.since+cl.TTL
@@ -51,10 +52,10 @@ func (l *Log) explainWait(cl *snapshot.Cluster, v *claim.View) {
 		level, text, lasts = slog.LevelInfo, "waiting for the previous holder", true
 	default:
 		switch {
-		case l.takeover.underWay():
-			text, next = l.takeover.kind+" is delayed", cmp.Or(next, l.statusCommand())
+		case t.underWay():
+			text, next = t.kind+" is delayed", cmp.Or(next, w.statusCommand())
 		case w.vacant && lasts:
-			text, next = "no node holds the group", cmp.Or(next, l.statusCommand())
+			text, next = "no node holds the group", cmp.Or(next, w.statusCommand())
 			if holder := v.Group.Holder.Node; holder != "" {
 				text = holder + " is not responding"
 			}
@@ -67,16 +68,16 @@ func (l *Log) explainWait(cl *snapshot.Cluster, v *claim.View) {
 		return
 	}
 	line := text + withoutNumbers(v.Cause.What)
-	if slices.Contains(w.logged, line) || l.takeover.underWay() && !status.Blocked(cl, v.Group).IsZero() { // package alert logs a block
+	if slices.Contains(w.logged, line) || t.underWay() && !status.Blocked(cl, v.Group).IsZero() { // package alert logs a block
 		return
 	}
 	w.logged = append(w.logged[max(0, len(w.logged)+1-maxLogged):], line)
-	l.write(level, text, "reason", v.Cause.What, "code", string(code), optional("next", next))
+	w.write(level, text, "reason", v.Cause.What, "code", string(code), optional("next", next))
 }
 
-// vacant reports whether the group needs a new holder. A node without a quorum can't know that.
-func (l *Log) vacant(cl *snapshot.Cluster, v *claim.View) bool {
-	if !l.config.Protected() || v.Group.Epoch == 0 || !cl.Renews(cl.Self) {
+// isVacant reports whether the group needs a new holder. A node without a quorum can't know that.
+func (w *wait) isVacant(cl *snapshot.Cluster, v *claim.View) bool {
+	if !w.config.Protected() || v.Group.Epoch == 0 || !cl.Renews(cl.Self) {
 		return false
 	}
 	holder := v.Group.Holder.Node
