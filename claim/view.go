@@ -44,7 +44,7 @@ func (m *Machine) View() View {
 		v.Role = Holder
 	case m.mine() && !m.leaves():
 		v.Role = Claiming
-	case !m.want && m.cfg.Protection != arbiter.ProtectVRRP:
+	case !m.want && m.cfg.Protection != arbiter.ProtectVRRP && m.why.code != problem.NotPromoted:
 		v.Role = Fault
 	case m.service == unclean:
 		v.Role = Fault

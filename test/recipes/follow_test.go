@@ -34,10 +34,9 @@ func (s *site) followsManager(manager, primary, replica string) {
 	for _, n := range s.Machines() {
 		s.await(n.Name+" shows no fault", func() error {
 			out, err := s.sh(n.Name, command("status --require-failover"))
-			s.t.Log(out)
 			for _, word := range []string{"fault", "bad", "can't", "not eligible"} {
 				if strings.Contains(out, word) {
-					return fmt.Errorf("the status has %q", word)
+					return fmt.Errorf("the status has %q:\n%s", word, out)
 				}
 			}
 			return err
@@ -50,7 +49,7 @@ func (s *site) followsManager(manager, primary, replica string) {
 			s.t.Errorf("%s must refuse, and name %s", args, manager)
 		}
 	}
-	out, _ := s.sh(primary, command("node standby "+primary))
+	out, _ := s.sh(primary, command("node standby --reason disks "+primary))
 	s.t.Log(out)
 	if !strings.Contains(out, "only "+manager+" can promote") {
 		s.t.Error("node standby gave no warning")
