@@ -123,6 +123,12 @@ type DatabaseNode struct {
 	// Received and Applied are the numbers of the newest heartbeats in its log, and in its data.
 	Received uint64 `json:"heartbeat_received,omitempty"`
 	Applied  uint64 `json:"heartbeat_applied,omitempty"`
+
+	// A daemon of an older release gives none of the following.
+	Address string        `json:"address,omitempty"` // of the server, with its port
+	Role    DatabaseRole  `json:"role,omitempty"`
+	State   DatabaseState `json:"state,omitempty"`
+	Replication
 }
 
 // DatabaseServer is the server of the node that was asked.

@@ -3,6 +3,8 @@ package api
 import (
 	"fmt"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Change says that groups came up on a node under a new epoch. Groups that moved together for the
@@ -44,6 +46,7 @@ func (c Change) Down() string {
 func (c Change) Cause() string { return withAttempts(c.Why, c.Failures, c.Failure) }
 
 func withAttempts(why string, failures int, last string) string {
+	why = problem.Reword(why)
 	switch failures {
 	case 0:
 		return why

@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/solevip/solevip/internal/lag"
 	"github.com/solevip/solevip/internal/private"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -141,6 +142,8 @@ type State struct {
 	// Commits changes whenever a write was committed, and never without one. It is "" where that
 	// isn't known.
 	Commits string
+	// Log is the position that db status shows. It is nil unless this look has read it.
+	Log *lag.Position
 }
 
 // Problem is something about a server that people should know.

@@ -20,7 +20,7 @@ func (k *Keeper) Served(obstacle string) arbiter.Served {
 	out := arbiter.Served{Life: k.report.Life, Copy: k.copyID, Committed: k.beating.committed}
 	if k.report.At != 0 {
 		f := k.facts(now)
-		f.Obstacle = arbiter.Brief(obstacle)
+		f.Obstacle, f.Replication = arbiter.Brief(obstacle), k.reportedReplication(now)
 		out.Facts, out.Gist = f.String(), f.Gist()
 	}
 	return out

@@ -133,6 +133,8 @@ type Keeper struct {
 	refusals refusals
 	quote    Quote  // of the last step that failed with one
 	gist     string // of the facts that were announced last
+
+	replication proof.Replication // as of the report's look
 }
 
 // NewKeeper is a keeper that has done nothing yet.

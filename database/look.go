@@ -28,14 +28,14 @@ func (k *Keeper) look(ctx context.Context) State {
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return s // the end of this process says nothing about the server
 	}
-	kill := k.killCommand(s)
+	kill, replication := k.killCommand(s), g.replication(s, read)
 	stop := k.stopped() // after the look: a stop is noted before the server ends
 	now := k.o.Clock()  // never with the lock: who stops a process there would stop all of it
 	k.mu.Lock()
 	was, yielded := k.report, k.yield.why
 	if serial > k.reported { // a slow look may be overtaken
 		k.report.State, k.report.Stop, k.report.At, k.reported = s, stop, now, serial
-		k.lookedAt, k.vitals.asked = g.Data.Serial, began
+		k.lookedAt, k.vitals.asked, k.replication = g.Data.Serial, began, replication
 		k.vitals.look(now, s)
 		k.noteProof(now, s, read)
 		k.waits.note(now, s, k.beating.underWay(now))

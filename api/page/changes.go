@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // change is something that happened: to some groups, or some times.
@@ -47,7 +48,7 @@ func changes(s api.Status, now time.Time) []change {
 		}
 	}
 	for _, f := range s.Fences {
-		all = append(all, change{newMoment(f.At, now), nil, f.Text(), max(f.Times, 1)})
+		all = append(all, change{newMoment(f.At, now), nil, problem.Reword(f.Text()), max(f.Times, 1)})
 	}
 	slices.SortStableFunc(all, func(a, b change) int { return b.At.Compare(a.At.Time) })
 	var out []change

@@ -32,7 +32,7 @@ func newTarget(s api.Status, n api.Machine) target {
 	t := target{Machine: n, mark: reach(s, n), Works: listed(checkedBy(s, n.Name, true)), Broken: listed(checkedBy(s, n.Name, false))}
 	if t.Failed = len(tasks.BlockedBy(s, n.Name)) > 0; t.Failed {
 		last, _ := s.LastFailed(n.Name)
-		t.Cause = brief(last.Cause())
+		t.Cause = brief(problem.Reword(last.Cause()))
 	}
 	switch t.mark {
 	case none:

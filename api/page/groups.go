@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // line is a verdict, and the groups that share it.
@@ -74,7 +75,7 @@ func lines(s api.Status, now time.Time) []line {
 			names = append(names, g.Name)
 		}
 		v := l.Groups[0].Verdict
-		out[i].answer = answer{mark: markOf(v.State), Text: v.Text(listed(names), plural(len(names), "is", "are"))}
+		out[i].answer = answer{mark: markOf(v.State), Text: problem.Reword(v.Text(listed(names), plural(len(names), "is", "are")))}
 	}
 	slices.SortStableFunc(out, func(a, b line) int { return rank(a.mark) - rank(b.mark) })
 	return out

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/dbstatus"
 )
 
 // render writes the whole page.
@@ -208,7 +209,13 @@ func (w *writer) served(s api.Served) {
 
 func (w *writer) database(d database) {
 	w.item(d.mark, d.Name)
-	w.print(" %s</li>\n", d.Data())
+	w.optional(" %s", dbstatus.Summary(d.Group))
+	cell := markup("<th>%s")
+	list(w, "\n<table tabindex=\"0\">\n", dbstatus.Table(d.Group), func(row []string) {
+		list(w, "<tr>", row, func(text string) { w.print(cell, text) }, "\n")
+		cell = "<td>%s"
+	}, "</table>")
+	w.print("</li>\n")
 }
 
 func (w *writer) services(t ServiceTable) {

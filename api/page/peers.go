@@ -52,7 +52,9 @@ func unfit(s api.Status) []string {
 			if n.Name == s.Node && g.Role == "fault" {
 				why = g.Reason
 			}
-			if why != "" && n.Standby == "" && n.Managers[g.Name] == "" {
+			cause := g.Verdict.Cause
+			shown := cause.Node == n.Name && !g.Verdict.Passing && cause.Code == problem.NodeUnfit
+			if why != "" && n.Standby == "" && n.Managers[g.Name] == "" && !shown {
 				groups[why] = append(groups[why], g.Name)
 			}
 		}

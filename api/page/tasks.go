@@ -11,7 +11,7 @@ import (
 
 // Task is a problem as it is shown.
 type Task struct {
-	Text    string // what is wrong, and the remedy; if there is a command, it leads up to that
+	Text    string // what is wrong, its code, and the remedy; if there is a command, it leads up to that
 	Command string // ready to paste; "" if no command does it
 	RunOn   string // the node on which to run it; "" for any
 	Passing bool   // it is expected to end by itself
@@ -47,6 +47,7 @@ func tasksOf(s api.Status) []Task {
 		case t.ReportedBy == "" && t.OnlyGroups:
 			text = listed(t.Groups) + ": " + text // a verdict's cause does not name its group
 		}
+		text = problem.Reword(text) + t.Code.Tag()
 		if t.Remedy != "" {
 			text += "; " + t.Remedy
 		}

@@ -18,7 +18,7 @@ func TestAnHeirDoesNotGuessWhetherTheHolderWrites(t *testing.T) {
 		},
 	}
 	var out strings.Builder
-	printDatabase(&out, "db2", g)
+	printDatabase(&out, api.Status{Node: "db2"}, g)
 	got := out.String() + g.Data()
 	if !strings.HasPrefix(got, "! orders is up, held without the ledger; no failover is possible") || strings.Contains(got, "writes") || strings.Contains(got, "last") {
 		t.Error(got)

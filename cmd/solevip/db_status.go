@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -14,14 +13,17 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/cli"
 	"github.com/solevip/solevip/cmd/solevip/internal/dbinit"
 	"github.com/solevip/solevip/cmd/solevip/internal/hint"
+	"github.com/solevip/solevip/internal/dbstatus"
 	"github.com/solevip/solevip/internal/problem"
 )
 
 func newDBStatus() *cobra.Command {
 	c := &cobra.Command{
 		Use: "status [GROUP]", Short: "show each member's role, state and lag, and whether it can take over", Args: cobra.MaximumNArgs(1),
-		Long: "status shows the primary, and the synchronous standby that can take over.\n" +
-			"Exit codes: 0 every database has both, 2 some database does not, 1 can't tell.",
+		Long: "status shows each member's role, state, replay lag and position, and whether it can take over.\n" +
+			"Only the synchronous standby can; a healthy further replica shows \"no (async)\". Run it on any node.\n" +
+			"Each member reports once a second, so the positions of a busy database differ even without lag.\n" +
+			"Exit codes: 0 every database has a primary and a sync standby, 2 some database does not, 1 can't tell.",
 	}
 	f := addClientFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -30,18 +32,19 @@ func newDBStatus() *cobra.Command {
 			complain(c.ErrOrStderr(), err)
 			return exit(api.ExitCantTell)
 		}
+		whole := s
 		if len(args) == 1 {
 			if s, err = only(s, args[0]); err != nil {
 				return cli.UsageError(err)
 			}
 		}
-		known := map[string]*api.Database{}
+		known := map[string]databaseJSON{}
 		result := 0
 		for _, g := range s.Groups {
 			if g.Database == nil {
 				continue
 			}
-			known[g.Name] = g.Database
+			known[g.Name] = databaseJSON{g.Database, g.Candidates}
 			if !g.Paired() {
 				result = api.ExitNotHeld
 			}
@@ -57,7 +60,7 @@ func newDBStatus() *cobra.Command {
 		}
 		for _, g := range s.Groups {
 			if g.Database != nil {
-				printDatabase(c.OutOrStdout(), s.Node, g)
+				printDatabase(c.OutOrStdout(), whole, g)
 			}
 		}
 		return code(result)
@@ -65,110 +68,68 @@ func newDBStatus() *cobra.Command {
 	return c
 }
 
-// printDatabase shows the data behind a group.
-func printDatabase(w io.Writer, self string, g api.Group) {
+// databaseJSON is a group's entry in the JSON of db status.
+type databaseJSON struct {
+	*api.Database
+	Candidates []api.Candidate `json:"candidates,omitempty"`
+}
+
+// printDatabase writes the verdict, the members, this node's server, and the problems.
+func printDatabase(w io.Writer, s api.Status, g api.Group) {
 	d := g.Database
-	fmt.Fprintln(w, databaseHeadline(g))
+	fmt.Fprintln(w, dbstatus.Headline(g))
 	if d.Unread { // the rest would be read from an empty ledger
 		return
 	}
-	if next := g.Verdict.Cause; next.Advice() != "" && !g.Verdict.Passing && !pointsHere(self, g) {
-		next.Command = page.Task{Command: next.Command, RunOn: next.RunOn}.CommandAt(self)
-		fmt.Fprintf(w, "  next: %s\n", next.Advice())
-	}
-	if g.Blocked != "" && g.Verdict.State != api.StateDown { // or it is the verdict's cause
-		fmt.Fprintf(w, "  blocked: %s\n", g.Blocked)
-	}
+	printMembers(w, g)
 	if d.Named {
 		fmt.Fprintf(w, "  %s was chosen as the primary by %s\n", d.Writer, d.Entrusted)
 	}
-	rows := [][]string{{"  NODE", "ROLE", "SERVER", "CAN TAKE OVER", ""}}
-	for _, n := range d.Nodes {
-		rows = append(rows, databaseRow(g, n))
+	problems := dbstatus.Problems(s, g)
+	if d.Server != nil {
+		printServer(w, s.Node, g, problems)
+	}
+	for _, p := range problems {
+		p.Command = page.Task{Command: p.Command, RunOn: p.RunOn}.CommandAt(s.Node)
+		advice := p.Advice()
+		if p.What == "" { // the first line has it
+			fmt.Fprintf(w, "  next%s: %s\n", p.Code.Tag(), advice)
+			continue
+		}
+		fmt.Fprintf(w, "  ! %s%s\n", problem.Reword(p.What), p.Code.Tag())
+		if advice != "" {
+			fmt.Fprintf(w, "    next: %s\n", advice)
+		}
+	}
+}
+
+func printMembers(w io.Writer, g api.Group) {
+	rows := dbstatus.Table(g)
+	for _, row := range rows {
+		row[0] = "  " + row[0]
 	}
 	_ = cli.Table(w, rows...)
-	if d.Server == nil {
-		return
+}
+
+// printServer writes what only the server's own node knows.
+func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) {
+	s := g.Database.Server
+	doing := dbstatus.Activity(g, problems)
+	if s.Up {
+		fmt.Fprintf(w, "  on %s: %s\n", self, joined(", ", "version "+s.Version, openWords(s), ownPosition(self, g.Database), doing))
+	} else if doing != "" {
+		fmt.Fprintf(w, "  on %s: %s\n", self, doing)
 	}
-	s := d.Server
-	fmt.Fprintf(w, "  on %s: %s\n", self, joined(", ", s.Version, openWords(s), lagWords(s), s.Doing, s.Failed))
 	if s.Copying.Phase != "" {
 		fmt.Fprintf(w, "  in progress: %s\n", dbinit.Progress(s.Copying))
-	}
-	if s.Extra != "" {
-		fmt.Fprintf(w, "  %s has errant transactions: %s\n", self, s.Extra)
 	}
 	if s.NotSetUp && len(s.Problems) > 0 {
 		fmt.Fprintf(w, "  this server is not set up yet; solevip db init %s changes the settings below for you\n", g.Name)
 	}
-	for _, p := range s.Problems {
-		fmt.Fprintf(w, "  ! %s\n", joined("; ", p.Text, p.Advice()))
-	}
-}
-
-// databaseHeadline is the verdict, and who has the writes. Scripts look for the latter in the first
-// line. A daemon of an older release gives no verdict.
-func databaseHeadline(g api.Group) string {
-	d, state := g.Database, g.Verdict.State
-	switch {
-	case state == "":
-		return g.Name + ": " + g.Data()
-	case d.Writer == "" || state == api.StateUnknown:
-		return g.Headline()
-	case state == api.StateReady || d.DetachedBy != "":
-		return fmt.Sprintf("%s (%s)", g.Headline(), g.Data())
-	case state == api.StateDown:
-		return fmt.Sprintf("%s (nobody writes; %s wrote last)", g.Headline(), d.Writer)
-	case g.Failsafe && !d.NoWrites.IsZero(): // only the holder sees its server
-		return g.Headline()
-	case d.Partner == "":
-		return fmt.Sprintf("%s (%s writes, alone)", g.Headline(), d.Writer)
-	case slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.Complete }):
-		return fmt.Sprintf("%s (%s writes; %s has every acknowledged write)", g.Headline(), d.Writer, d.Partner)
-	}
-	return fmt.Sprintf("%s (%s writes)", g.Headline(), d.Writer)
-}
-
-// pointsHere reports whether the verdict's next step is this very command on this node.
-func pointsHere(self string, g api.Group) bool {
-	cause := g.Verdict.Cause
-	return cmp.Or(cause.RunOn, self) == self && cause.Command == problem.Solevip("db", "status", g.Name)
-}
-
-// databaseRow is one member's line.
-func databaseRow(g api.Group, n api.DatabaseNode) []string {
-	d := g.Database
-	role, server, can := "replica", "down", "no"
-	switch {
-	case n.Off:
-		server = "off"
-	case n.Unknown:
-		server = "unknown"
-	case n.Up:
-		server = "up"
-	}
-	if n.MayTakeOver && g.Verdict.State != api.StateNoFailover {
-		can = "yes"
-	}
-	switch {
-	case d.Writer == "": // the first line says why
-		role, n.Why = "-", ""
-	case n.Detached:
-		role = "-"
-	case n.Node == d.Writer && (g.Held || g.UpInPart()) && n.Up && d.NoWrites.IsZero(), n.Node == d.Writer && g.Failsafe && n.Unknown:
-		role, can = "primary", "-"
-	case n.Node == d.Writer:
-		role, can = "last primary", "-"
-	case n.Node == d.Partner:
-		role = "sync standby"
-	}
-	return []string{"  " + n.Node, role, server, can, joined("; ", n.Why, n.Note)}
 }
 
 func openWords(s *api.DatabaseServer) string {
 	switch {
-	case !s.Up:
-		return "down"
 	case s.Writable && s.AnswersHeld:
 		return "writable, " + cli.Count(s.Waiting, "waiting commit") + ", replies to clients held back"
 	case s.Writable && s.Waiting > 0:
@@ -179,11 +140,16 @@ func openWords(s *api.DatabaseServer) string {
 	return "read-only"
 }
 
-func lagWords(s *api.DatabaseServer) string {
-	if s.Writable || s.LagMS < 0 || !s.Up {
+// ownPosition stands in for this node's row where that has no values, as without a quorum.
+func ownPosition(self string, d *api.Database) string {
+	s := d.Server
+	switch {
+	case s.Position == "" || slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == self && n.LSN+n.GTID != "" }):
 		return ""
+	case s.Writable || s.LagMS < 0:
+		return "at " + s.Position
 	}
-	return fmt.Sprintf("%d s behind", s.LagMS/1000)
+	return fmt.Sprintf("at %s, %d s behind", s.Position, s.LagMS/1000)
 }
 
 // joined joins what isn't empty.

@@ -10,7 +10,7 @@ import (
 func TestDBStatusSaysWhatBlocksTheGroup(t *testing.T) {
 	const why = "if no other copy of db1 runs: solevip fence confirm db1"
 	var out strings.Builder
-	printDatabase(&out, "arb", api.Group{Name: "orders", Blocked: why, Database: &api.Database{Writer: "db1"}})
+	printDatabase(&out, api.Status{Node: "arb"}, api.Group{Name: "orders", Blocked: why, Database: &api.Database{Writer: "db1"}})
 	if !strings.Contains(out.String(), why) {
 		t.Errorf("the command is missing:\n%s", &out)
 	}
@@ -49,23 +49,23 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		first, has string
 	}{
 		"well": {func(*api.Group) {},
-			"✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write, and may take over)", "db2 sync standby up yes"},
+			"✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write, and may take over)", "db2 unknown sync standby running unknown unknown yes"},
 		"the partner is off": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, off
 			g.Database.Partner, g.Database.Nodes[1] = "", api.DatabaseNode{Node: "db2", Off: true}
-		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone)", "next: switch it on NODE ROLE SERVER CAN TAKE OVER db1 primary up - db2 replica off no"},
+		}, "! orders is up on db1; no failover is possible: db2 is off (db1 writes, alone)", "NODE ADDRESS ROLE STATE LAG POSITION CAN TAKE OVER db1 unknown primary running - unknown - db2 unknown replica powered off unknown unknown no next: switch it on"},
 		"a command is for another node": {func(g *api.Group) {
 			g.Verdict.State, g.Verdict.Cause = api.StateNoFailover, api.Problem{What: "it was stopped", Remedy: "to start it", Command: "systemctl start mariadb", RunOn: "db2"}
 			g.Database.Partner = ""
-		}, "! orders is up on db1; no failover is possible: it was stopped (db1 writes, alone)", "next: to start it: systemctl start mariadb # on db2 NODE"},
+		}, "! orders is up on db1; no failover is possible: it was stopped (db1 writes, alone)", "next: to start it: systemctl start mariadb # on db2 END"},
 		"the writer's server is down": {func(g *api.Group) {
 			g.Verdict, g.Database.NoWrites, g.Database.Nodes[0].Up = api.Verdict{State: api.StateDown, Cause: crashed}, crashed, false
-		}, "✕ orders is down: db1's server is down (nobody writes; db1 wrote last)", "db1 last primary down -"},
+		}, "✕ orders is down: db1's server is down (nobody writes; db1 wrote last)", "db1 unknown last primary down -"},
 		"it is blocked": {func(g *api.Group) {
 			g.Verdict, g.Blocked = api.Verdict{State: api.StateDown, Cause: off}, off.String()
-		}, "✕ orders is down: db2 is off (nobody writes; db1 wrote last)", "next: switch it on NODE"},
+		}, "✕ orders is down: db2 is off (nobody writes; db1 wrote last)", "next: switch it on END"},
 		"an older daemon": {func(g *api.Group) { g.Verdict = api.Verdict{} },
-			"orders: db1 writes; db2 has every acknowledged write, and may take over", "db2 sync standby up yes"},
+			"orders: db1 writes; db2 has every acknowledged write, and may take over", "db2 unknown sync standby running unknown unknown yes"},
 	} {
 		nodes := []api.DatabaseNode{{Node: "db1", Up: true}, {Node: "db2", Up: true, MayTakeOver: true, Complete: true}}
 		g := api.Group{
@@ -74,9 +74,9 @@ func TestDBStatusBeginsWithTheVerdict(t *testing.T) {
 		}
 		row.change(&g)
 		var out strings.Builder
-		printDatabase(&out, "arb", g)
+		printDatabase(&out, api.Status{Node: "arb"}, g)
 		first, rest, _ := strings.Cut(out.String(), "\n")
-		if first != row.first || !strings.Contains(strings.Join(strings.Fields(rest), " "), row.has) || strings.Contains(rest, "uid 0") {
+		if first != row.first || !strings.Contains(strings.Join(strings.Fields(rest), " ")+" END", row.has) || strings.Contains(rest, "uid 0") {
 			t.Errorf("%s:\n%s", name, &out)
 		}
 	}

@@ -75,6 +75,7 @@ func (s *Server) look(ctx context.Context) database.State {
 		state.Unsure = "the server's state could not be read completely: " + err.Error()
 		state.Problems = append(state.Problems, database.Problem{Code: problem.Unconfirmed, Text: state.Unsure})
 	} else {
+		state.Log = s.logPosition(f)
 		s.watchApplier(ctx, &state, f, log)
 		state.Unsure = cmp.Or(state.Unsure, mysqlbase.BlockedApplier(f.threads))
 		state.Replay = mysqlbase.Replay(f.replica, f.threads, f.replica.paused())

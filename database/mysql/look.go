@@ -54,7 +54,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	stuck := s.progress.stuck(time.Now(), whole)
 	s.mu.Unlock()
 	state := whole.state()
-	state.Backup = whole.backup
+	state.Backup, state.Log = whole.backup, s.logPosition(whole)
 	if !stuck { // the connection of a replica whose machine lost its power stays for minutes
 		state.Answering = whole.answering
 	}

@@ -268,5 +268,6 @@ func (l *looks) late(s *Server, err error) (database.State, error) {
 	}
 	state := l.state
 	state.Problems, state.Unsure = slices.Clone(state.Problems), "the database server responds slowly"
+	state.Log = nil
 	return state, nil
 }

@@ -115,3 +115,22 @@ func Attestor(method string) string { return strings.TrimPrefix(method, Attested
 
 // AttestsFormer reports whether an attested fence's detail is about a former daemon alone.
 func AttestsFormer(detail string) bool { return strings.HasPrefix(detail, AttestedFormer) }
+
+// rewording pairs the stored sentences that must stay with the words in which people read them.
+var rewording = strings.NewReplacer(
+	NoteExtra, "the server has errant transactions",
+	NoteDetached, "the server was detached; solevip db init sets it up again",
+	AttestedFormer, "only the node's previous daemon: ",
+	RaftContradiction, "a voter's log entry differs from the leader's: one of the voters was restored from an older copy",
+	"power cycle, to end its former boot", "power cycle, to make sure that the previous boot has stopped",
+	"the node came back with a new boot before", "the node rebooted before",
+	"the fencer's daemon was restarted before", "the daemon of the fencing node was restarted before",
+)
+
+// Reword translates the stored sentences in a text that is shown to people.
+func Reword(text string) string {
+	if rest, planned := strings.CutPrefix(text, LegacyMovePrefix); planned {
+		text = "switchover to " + rest
+	}
+	return rewording.Replace(text)
+}

@@ -14,6 +14,14 @@ import (
 // keeps its meaning, whatever becomes of the words.
 type Code string
 
+// Tag is the code as it follows a problem's words: " [disk-full]". It is "" if there is no specific code.
+func (c Code) Tag() string {
+	if c == "" || c == Other {
+		return ""
+	}
+	return " [" + string(c) + "]"
+}
+
 // Problem is one thing that is wrong. It is an error, too, so that it can travel in one.
 type Problem struct {
 	Code Code `json:"code"`

@@ -180,7 +180,7 @@ func (c Case) successor() (node string, why cause) {
 	case data.IsDetached():
 		return "", cause{Problem: problem.Problem{
 			Code: problem.Detached, What: "the database is detached",
-			Remedy: "to protect it again, on " + data.Writer, Command: problem.Solevip("db", "init", c.Name), RunOn: data.Writer,
+			Remedy: "to protect it again, on the primary", Command: problem.Solevip("db", "init", c.Name), RunOn: data.Writer,
 		}}
 	case data.Partner == "":
 		return "", c.alone()

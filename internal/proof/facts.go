@@ -78,6 +78,9 @@ type Facts struct {
 
 	// Obstacle is why this node could not take the group from a silent writer, whatever its data.
 	Obstacle string `json:"obstacle,omitempty"`
+
+	// Replication is nil in the report of an older release.
+	Replication *Replication `json:"replication,omitempty"`
 }
 
 // String is the facts as a beat carries them: one line without tabs.
@@ -101,7 +104,7 @@ func Parse(text string) (Facts, bool) {
 // Gist is a word that changes when other nodes must learn of the facts at once. Numbers that grow
 // every second, and the wording of a reason, can wait for the next beat.
 func (f Facts) Gist() string {
-	f.Applied, f.Received, f.Position = min(f.Applied, 1), 0, ""
+	f.Applied, f.Received, f.Position, f.Replication = min(f.Applied, 1), 0, "", nil
 	for _, reason := range []*string{&f.Breaks, &f.Unsure, &f.Lacks, &f.Obstacle, &f.Hindrance} {
 		*reason = strconv.FormatBool(*reason != "")
 	}

@@ -125,10 +125,12 @@ func TestEveryFactButTheNumbersIsNews(t *testing.T) {
 			v.SetBool(true)
 		case reflect.String:
 			v.SetString("x")
+		case reflect.Pointer:
+			v.Set(reflect.New(field.Type.Elem()))
 		default:
 			v.SetUint(5)
 		}
-		routine := field.Name == "Applied" || field.Name == "Received" || field.Name == "Position"
+		routine := field.Name == "Applied" || field.Name == "Received" || field.Name == "Position" || field.Name == "Replication"
 		if news := changed.Gist() != base.Gist(); news == routine {
 			t.Errorf("%s: news is %v", field.Name, news)
 		}
@@ -142,6 +144,9 @@ func FuzzFacts(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		facts, ok := Parse(text)
 		again, _ := Parse(facts.String())
+		if again.String() == facts.String() {
+			again.Replication = facts.Replication // a pointer
+		}
 		if !ok && facts != (Facts{}) || again != facts || strings.ContainsAny(facts.String(), "\t\n") {
 			t.Errorf("%q is %+v, and then %+v", text, facts, again)
 		}

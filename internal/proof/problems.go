@@ -18,7 +18,7 @@ func (c Case) ofGroup(p problem.Problem) problem.Problem {
 
 // lookAt is a problem whose details only the server's own node has.
 func (c Case) lookAt(code problem.Code, node, what string) problem.Problem {
-	return problem.Problem{Code: code, Node: node, What: what, Remedy: "for details, on " + node, Command: problem.Solevip("db", "status", c.Name), RunOn: node}
+	return problem.Problem{Code: code, Node: node, What: what, Remedy: "for details", Command: problem.Solevip("db", "status", c.Name), RunOn: node}
 }
 
 func (c Case) serverDown(s Side) problem.Problem {
@@ -29,7 +29,7 @@ func (c Case) serverDown(s Side) problem.Problem {
 	if s.Runs {
 		p.What = c.noted(s, "%s's database server is down: the process is running but not responding")
 	}
-	p.Remedy = "read the database server's log; for details, on " + s.Node
+	p.Remedy = "read the database server's log; for details"
 	return p
 }
 
@@ -104,14 +104,14 @@ func (c Case) writerGone() problem.Problem {
 
 // NeedsCopy is the problem of a replica that db init must set up.
 func (c Case) NeedsCopy(node, what string) problem.Problem {
-	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "on " + node + ", run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
+	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "on that node, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
 }
 
 // HasExtra is the problem of a replica that can't follow the writer.
 func (c Case) HasExtra(node string) problem.Problem {
 	return problem.Problem{
 		Code: problem.ExtraTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
-		Remedy:  problem.Solevip("db", "rebuild", c.Name) + " discards them; to see them first, on " + node,
+		Remedy:  problem.Solevip("db", "rebuild", c.Name) + " discards them; to see them first, on that node",
 		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
 	}
 }

@@ -11,10 +11,18 @@ import (
 
 // stillDatabase is one without what every write changes.
 func stillDatabase(d *api.Database) *api.Database {
-	if d == nil || d.Server == nil {
-		return d
+	if d == nil {
+		return nil
 	}
-	still, server := *d, *d.Server
+	still := *d
+	still.Nodes = slices.Clone(d.Nodes)
+	for i := range still.Nodes {
+		still.Nodes[i].Replication = api.Replication{}
+	}
+	if d.Server == nil {
+		return &still
+	}
+	server := *d.Server
 	server.Position, server.Waiting, server.LagMS = "", 0, min(server.LagMS, 0)
 	server.OldestWaitMS = min(server.OldestWaitMS, 1)
 	server.Copying = api.Copying{Phase: server.Copying.Phase}

@@ -213,6 +213,7 @@ func commandFails(b *bed, writer, partner string) {
 		return s != nil && s.Copying.Bytes > 0 && s.Copying.BytesPerSecond > 0 && s.Copying.LeftMS > 0
 	})
 	b.tells(partner, "/s, ")
+	b.showsRows("arb", map[string]string{partner: ".* rebuilding .*"})
 	interrupt()
 	_ = slow.Wait() // it was killed
 	b.hasOldData(partner, mark)

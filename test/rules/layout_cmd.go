@@ -10,7 +10,7 @@ var cmdArea = area{
 	rows: map[string]row{
 		"cmd/solevip": {
 			may: []string{
-				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/dbdriver", "internal/drift", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/outage", "internal/printable", "internal/tasks",
+				"cmd/solevip/internal/...", "api/...", "arbiter/...", "balance/...", "ipvs", "cert", "claim", "config", "daemon", "database/...", "doctor", "fence/...", "health", "hook", "internal/dbdriver", "internal/dbstatus", "internal/drift", "internal/hardware", "keepalived", "metrics", "notify/...", "proc", "raftnode", "signals", "vip", "vrrp/...", "watchdog", "internal/input", "internal/limit", "internal/outage", "internal/printable", "internal/tasks",
 			},
 			why: "the product does not contain its tests",
 		},

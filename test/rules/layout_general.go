@@ -7,7 +7,7 @@ var generalArea = area{
 		"claim": {may: []string{"arbiter"}, why: "it is pure: the rule knows the ledger's words and nothing that acts"},
 
 		"api":      {may: []string{"internal/limit", "internal/printable"}, why: "everybody uses its types, so it knows no other part"},
-		"api/page": {may: []string{"api", "internal/limit", "internal/printable", "internal/tasks"}, why: "it shows the words of a status, and knows nothing of who found them"},
+		"api/page": {may: []string{"api", "internal/dbstatus", "internal/limit", "internal/printable", "internal/tasks"}, why: "it shows the words of a status, and knows nothing of who found them"},
 		"cert":     {may: []string{"internal/input"}, why: "it makes and reads certificates, and knows nothing of who uses them"},
 		"durable":  {why: leaf},
 		"proc":     {why: leaf},
@@ -15,6 +15,8 @@ var generalArea = area{
 
 		"internal/problem":   {why: "every part may import it, so it imports none"},
 		"internal/outage":    {may: []string{"api", "internal/verdict"}, why: "it is pure: what a command would do to the groups in a status"},
+		"internal/dbstatus":  {may: []string{"api", "internal/printable", "internal/tasks"}, why: "it is pure: the words for a database's status"},
+		"internal/lag":       {why: "it is pure: arithmetic on log positions"},
 		"internal/tasks":     {may: []string{"api", "internal/verdict"}, why: "it is pure: one list of problems from a status"},
 		"internal/hold":      {why: "it is pure: when answers to clients are held back"},
 		"internal/batch":     {why: leaf},
@@ -48,7 +50,7 @@ var generalArea = area{
 		"internal/verdict":   {may: []string{"api"}, why: "it is pure: whether a group would survive the next failure"},
 		"internal/findings":  {may: []string{"api", "arbiter", "internal/lasterror", "internal/service"}, why: "it is pure: how findings are kept in the ledger"},
 		"internal/lasterror": {may: []string{"internal/printable"}, why: "it packs values, and knows neither the ledger nor who reads them"},
-		"internal/proof":     {may: []string{"arbiter"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
+		"internal/proof":     {may: []string{"arbiter", "internal/lag"}, why: "it is pure: the verdict on a partner, from what the nodes report"},
 		"internal/drift":     {may: []string{"database", "internal/printable"}, why: "it compares settings, and knows no kind of server and no transport"},
 
 		"internal/sockdiag": {why: leaf},

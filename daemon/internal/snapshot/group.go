@@ -25,10 +25,11 @@ type GroupConfig struct {
 	Unique       string   // see [Unique]
 	StartDelay   time.Duration
 	Services     service.List
-	PromoteTime  time.Duration // how long the promote hook and the services may take to start
-	HandOverTime time.Duration // how long a planned move may take on the former holder
-	Database     bool          // this node has a server for the group
-	CopyIDs      bool          // that server identifies its copy of the data
+	PromoteTime  time.Duration     // how long the promote hook and the services may take to start
+	HandOverTime time.Duration     // how long a planned move may take on the former holder
+	Database     bool              // this node has a server for the group
+	CopyIDs      bool              // that server identifies its copy of the data
+	Servers      map[string]string // the address of each member's server
 	Reads        string
 	MaxLag       time.Duration
 }

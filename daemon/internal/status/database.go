@@ -67,6 +67,7 @@ func databaseStatus(cl *snapshot.Cluster, g *snapshot.Group, drift []database.Pr
 	for _, name := range slices.Sorted(maps.Keys(g.Config.Priority)) {
 		s.Nodes = append(s.Nodes, databaseNode(cl, g, name))
 	}
+	addReplication(cl, g, s)
 	if g.Server == nil {
 		return s
 	}

@@ -81,8 +81,8 @@ func TestAServersProblemHasANextStep(t *testing.T) {
 		{Code: problem.DiskFull, Text: "full", Remedy: "make room", Warns: true},
 	}
 	want := []string{
-		"db1: no answer; read the database server's log; for details, on db1: solevip db status db",
-		"db1: unread; for details, on db1: solevip db status db",
+		"db1: no answer; read the database server's log; for details: solevip db status db",
+		"db1: unread; for details: solevip db status db",
 		"db1: full; make room",
 	}
 	if got := problem.Texts(DatabaseWarnings(cl, g, r)); !slices.Equal(got, want) {

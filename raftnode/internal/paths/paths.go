@@ -200,7 +200,7 @@ func (f fault) explain(from []string, leader string) problem.Problem {
 	p := problem.Problem{
 		Code: problem.VoterUnreachable, Node: f.node, Device: f.address,
 		What:   fmt.Sprintf("%s is running, but can't be reached at %s from %s", f.node, f.address, strings.Join(from, " and ")),
-		Remedy: "check the firewalls, and the node's address in the configuration; for details, on " + from[0], Command: problem.Solevip("doctor"), RunOn: from[0],
+		Remedy: "check the firewalls, and the node's address in the configuration; for details", Command: problem.Solevip("doctor"), RunOn: from[0],
 	}
 	switch {
 	case f.former != "":

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"net/netip"
+
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/checks"
 	"github.com/solevip/solevip/cmd/solevip/internal/wire/databases"
@@ -31,7 +33,10 @@ func (b groupBuilder) build(g config.Group, arbiterNode bool) (daemon.Group, err
 		StartDelay: g.StartDelay, Reads: g.Reads, MaxLag: g.MaxLag, NamesDatabase: g.Database != nil, Fault: b.env.Excluded().Fault(g.Name),
 	}
 	if g.Database != nil {
-		out.CloseWithin = g.Database.CloseWithin
+		out.CloseWithin, out.Servers = g.Database.CloseWithin, map[string]string{}
+		for node, address := range g.Database.Addresses {
+			out.Servers[node] = netip.AddrPortFrom(address, g.Database.Port).String()
+		}
 	}
 	for _, m := range g.Members {
 		out.Priority[m] = g.Priority[m]

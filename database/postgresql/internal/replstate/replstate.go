@@ -40,6 +40,7 @@ const inConflict = "(wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN (
 const query = `SELECT pg_is_in_recovery() AS standby, pg_last_wal_receive_lsn() AS received,
 	CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END AS at,
 	CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS paused,
+	CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) END AS timeline,
 	EXTRACT(EPOCH FROM clock_timestamp() - pg_last_xact_replay_timestamp()) AS behind;
 SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'database', 'user', 'database user')
 	THEN coalesce((SELECT lower(f.setting) FROM pg_file_settings AS f WHERE lower(f.name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1), 'on')
@@ -49,7 +50,7 @@ SELECT name, CASE WHEN name = 'synchronous_commit' AND source IN ('global', 'dat
 	'recovery_min_apply_delay', 'wal_segment_size', 'listen_addresses', 'max_wal_senders', 'hba_file', 'hot_standby',
 	'wal_receiver_timeout', 'wal_retrieve_retry_interval', 'primary_slot_name', 'max_standby_streaming_delay', 'port', 'restore_command', 'archive_mode',
 	'max_connections', 'max_worker_processes', 'max_prepared_transactions', 'max_locks_per_transaction');
-SELECT status, conninfo FROM pg_stat_wal_receiver;
+SELECT status, conninfo, received_tli FROM pg_stat_wal_receiver;
 SELECT pid, backend_start AS since, application_name AS name, client_addr AS address, state, flush_lsn AS has FROM pg_stat_replication ORDER BY since;
 SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') AS waiting, max(wait_event) FILTER (WHERE backend_type = 'startup') AS startup,
 	count(*) FILTER (WHERE backend_type = 'client backend') + current_setting('superuser_reserved_connections')::int
@@ -80,7 +81,7 @@ func Read(ctx context.Context, c pgsql.Querier, dir datadir.Dir, torn *TornWatch
 func (f Facts) State() database.State {
 	out := database.State{
 		Up: true, Writable: !f.Standby(), Life: f.Note.Life, Position: f.Server["at"], Lag: -1,
-		Waits: f.Awaited() != nil && f.CommitsSync(), Version: f.Settings["server_version"],
+		Waits: f.Awaited() != nil && f.CommitsSync(), Version: f.Settings["server_version"], Log: f.logPosition(),
 	}
 	if !f.Standby() {
 		out.Waiting, _ = strconv.Atoi(f.Activity["waiting"])

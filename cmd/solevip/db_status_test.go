@@ -1,0 +1,90 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/internal/verdict"
+)
+
+func threeMembers() api.Group {
+	at := api.Replication{Timeline: 2, LSN: "0/5000060", LagMS: new(int64(0)), LagBytes: new(uint64(0))}
+	return api.Group{
+		Name: "orders", Held: true, Holder: "db1", Verdict: api.Verdict{State: api.StateReady, UpOn: "db1", Successor: "db2"},
+		Candidates: []api.Candidate{{Node: "db1"}, {Node: "db2", CanTakeOver: true}, {Node: "db3", Obstacle: verdict.Asynchronous("orders", "db3", "").Problem}},
+		Database: &api.Database{Writer: "db1", Partner: "db2", Nodes: []api.DatabaseNode{
+			{Node: "db1", Address: "10.0.0.1:5432", Up: true, State: api.DatabaseRunning, Replication: at},
+			{Node: "db2", Address: "10.0.0.2:5432", Up: true, State: api.DatabaseStreaming, Replication: at, MayTakeOver: true},
+			{Node: "db3", Address: "10.0.0.3:5432", Up: true, State: api.DatabaseStreaming, Why: "db3 may be missing writes"},
+		}},
+	}
+}
+
+func dbStatusOn(node string, g api.Group, problems ...api.Problem) string {
+	var out strings.Builder
+	printDatabase(&out, api.Status{Node: node, Groups: []api.Group{g}, Problems: problems}, g)
+	return out.String()
+}
+
+func TestDBStatusOfThreeHealthyMembers(t *testing.T) {
+	const want = `✓ orders is up on db1; db2 can take over (db1 writes; db2 has every acknowledged write, and may take over)
+  NODE  ADDRESS   ROLE          STATE      LAG        TL  LSN        CAN TAKE OVER
+  db1   10.0.0.1  primary       running    -          2   0/5000060  -
+  db2   10.0.0.2  sync standby  streaming  0 s, 0 kB  2   0/5000060  yes
+  db3   10.0.0.3  replica       streaming  unknown    ?   unknown    no (async)
+`
+	g := threeMembers()
+	if got := dbStatusOn("arb", g); got != want {
+		t.Errorf("got:\n%s", got)
+	}
+	g.Candidates[1].CanTakeOver = false
+	if got := dbStatusOn("arb", g); strings.Contains(got, "yes") {
+		t.Errorf("the table contradicts the forecast:\n%s", got)
+	}
+}
+
+func TestDBStatusPrintsAProblemOnce(t *testing.T) {
+	const text = "fsync is off"
+	cause := api.Problem{
+		Code: problem.UnsafeSetting, Group: "orders", Node: "db2", What: "db2: " + text,
+		Remedy: "for details", Command: "solevip db status orders", RunOn: "db2",
+	}
+	published := cause
+	published.What, published.ReportedBy = "database of orders: "+cause.What, "db2"
+	for asked, next := range map[string]string{"arb": "for details: solevip db status orders  # on db2", "db2": "turn it on"} {
+		g := threeMembers()
+		g.Verdict = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: cause}
+		g.Candidates[1] = api.Candidate{Node: "db2", Obstacle: cause}
+		g.Database.Nodes[1].Why, g.Database.Nodes[1].Note = cause.What, text
+		if asked == "db2" {
+			g.Database.Server = &api.DatabaseServer{Up: true, Failed: text, Doing: text, Problems: []api.DatabaseProblem{{Code: cause.Code, Text: text, Remedy: next}}}
+		}
+		got := dbStatusOn(asked, g, published)
+		if strings.Count(got, text) != 1 || strings.Count(got, "next") != 1 || !strings.HasSuffix(got, "  next ["+string(cause.Code)+"]: "+next+"\n") {
+			t.Errorf("on %s:\n%s", asked, got)
+		}
+	}
+}
+
+func TestDBStatusGivesOneNextStepForAFencedVoter(t *testing.T) {
+	g, fenced := threeMembers(), verdict.Fenced("db3", "")
+	cause := api.Problem{Code: problem.NoSpareVote, Node: "db3", What: fenced.What + ", so there is no spare vote", Remedy: fenced.Remedy}
+	g.Verdict = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: cause}
+	g.Candidates[2].Obstacle = fenced
+	if got := dbStatusOn("arb", g); strings.Count(got, fenced.Remedy) != 1 {
+		t.Error(got)
+	}
+}
+
+func TestStoredSentencesAreReworded(t *testing.T) {
+	g := threeMembers()
+	g.Database.Nodes[2].Note = problem.NoteExtra
+	if got := dbStatusOn("arb", g); !strings.Contains(got, "db3: the server has errant transactions") {
+		t.Error(got)
+	}
+	if got := (api.Change{Why: problem.LegacyMovePrefix + "db2"}).Cause(); got != "switchover to db2" {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,76 @@
+package status
+
+import (
+	"cmp"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+// addReplication adds each member's address, role, state, position and lag.
+func addReplication(cl *snapshot.Cluster, g *snapshot.Group, d *api.Database) {
+	c := DatabaseCase(cl, g)
+	known := c.Remembering()
+	current := func(s proof.Side) bool { return s.Fresh && c.Heard(s.Node) && !cl.Record.Nodes[s.Node].Fenced }
+	primary := known.Side(d.Writer)
+	for i := range d.Nodes {
+		n := &d.Nodes[i]
+		s := known.Side(n.Node)
+		n.Address, n.Role = g.Config.Servers[n.Node], d.RoleOf(*n)
+		n.State = serverState(*n, s, current(s), d.Writer)
+		r := s.Replication
+		if r == nil || !current(s) {
+			continue
+		}
+		n.Replication = api.Replication{Timeline: r.Timeline, LSN: r.LSN, GTID: r.GTID}
+		if current(primary) && primary.Open && s.Source == d.Writer && !s.Extra {
+			n.LagMS, n.LagBytes = r.LagMS, r.LagBytes
+		}
+	}
+}
+
+// serverState sums up a member's report. The first match wins, so a cause comes before its effects.
+func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string) api.DatabaseState {
+	switch r := cmp.Or(s.Replication, &proof.Replication{}); {
+	case n.Off:
+		return api.DatabasePoweredOff
+	case !s.Reports && n.Up: // an older release reports no more
+		return api.DatabaseRunning
+	case !current || !s.Reports || r.Stale:
+		return api.DatabaseUnknown
+	case r.Rebuilding && n.Node != primary:
+		return api.DatabaseRebuilding
+	case !s.Up:
+		return unavailableState(s, r.Starting)
+	case n.Role == "" || n.Node == primary && s.Open:
+		return api.DatabaseRunning
+	case n.Node == primary:
+		return api.DatabaseReadOnly
+	case s.NotSetUp:
+		return api.DatabaseNotSetUp
+	case s.Open:
+		return api.DatabaseWritable
+	case s.Extra:
+		return api.DatabaseDiverged
+	case !s.Receiving || s.Source != primary:
+		return api.DatabaseDisconnected
+	case !s.Applying:
+		return api.DatabaseNotReplaying
+	}
+	return api.DatabaseStreaming
+}
+
+func unavailableState(s proof.Side, starting bool) api.DatabaseState {
+	switch {
+	case s.Stopped:
+		return api.DatabaseStopped
+	case s.LockedOut:
+		return api.DatabaseLoginRefused
+	case starting:
+		return api.DatabaseStarting
+	case s.Runs:
+		return api.DatabaseNotResponding
+	}
+	return api.DatabaseDown
+}

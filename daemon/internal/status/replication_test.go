@@ -1,0 +1,34 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/proof"
+)
+
+func TestServerStateOfAReplica(t *testing.T) {
+	for want, facts := range map[api.DatabaseState]proof.Facts{
+		api.DatabaseStreaming:     {Up: true, Source: "db1", Receiving: true, Applying: true},
+		api.DatabaseNotReplaying:  {Up: true, Source: "db1", Receiving: true},
+		api.DatabaseDisconnected:  {Up: true, Source: "db3", Receiving: true, Applying: true},
+		api.DatabaseDiverged:      {Up: true, Extra: true},
+		api.DatabaseWritable:      {Up: true, Open: true},
+		api.DatabaseNotSetUp:      {Up: true, NotSetUp: true},
+		api.DatabaseRebuilding:    {Extra: true, Replication: &proof.Replication{Rebuilding: true}},
+		api.DatabaseStarting:      {Runs: true, Replication: &proof.Replication{Starting: true}},
+		api.DatabaseUnknown:       {Up: true, Replication: &proof.Replication{Stale: true}},
+		api.DatabaseStopped:       {Stopped: true},
+		api.DatabaseLoginRefused:  {Runs: true, LockedOut: true},
+		api.DatabaseNotResponding: {Runs: true},
+		api.DatabaseDown:          {},
+	} {
+		n, s := api.DatabaseNode{Node: "db2", Role: api.RoleReplica, Up: facts.Up}, proof.Side{Facts: facts, Reports: true}
+		if got := serverState(n, s, true, "db1"); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+		if got := serverState(n, s, false, "db1"); got != api.DatabaseUnknown {
+			t.Errorf("a stale report gives %s", got)
+		}
+	}
+}

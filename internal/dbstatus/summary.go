@@ -1,0 +1,45 @@
+package dbstatus
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+)
+
+// Headline is the first line of db status: the verdict, and the [Summary]. A daemon of an older
+// release gives no verdict.
+func Headline(g api.Group) string {
+	verdict, summary := problem.Reword(g.Headline()), Summary(g)
+	switch {
+	case g.Verdict.State == "":
+		return g.Name + ": " + summary
+	case summary == "":
+		return verdict
+	}
+	return verdict + " (" + summary + ")"
+}
+
+// Summary says which members have the writes, without the verdict's cause. It is "" if that is
+// unknown. Scripts look for these phrases, so they must not change.
+func Summary(g api.Group) string {
+	d, state := g.Database, g.Verdict.State
+	switch {
+	case state == "":
+		return g.Data()
+	case d.Writer == "" || state == api.StateUnknown:
+		return ""
+	case state == api.StateReady || d.DetachedBy != "":
+		return g.Data()
+	case state == api.StateDown:
+		return fmt.Sprintf("nobody writes; %s wrote last", d.Writer)
+	case g.Failsafe && !d.NoWrites.IsZero(): // only the holder sees its server
+		return ""
+	case d.Partner == "":
+		return d.Writer + " writes, alone"
+	case slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == d.Partner && n.Complete }):
+		return fmt.Sprintf("%s writes; %s has every acknowledged write", d.Writer, d.Partner)
+	}
+	return d.Writer + " writes"
+}
