@@ -218,6 +218,9 @@ func (k *Keeper) Report() Report {
 			}
 		}
 	}
+	if r.LockedOut { // its problem says why a step failed
+		r.Failed = ""
+	}
 	r.Copying = k.copying()
 	r.AnswersHeld, r.OldestWait = k.holder.holds(), k.oldestWait()
 	r.Serves, r.NotSetUp = k.serves != 0, r.NotSetUp && r.Failed != ""

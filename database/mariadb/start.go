@@ -51,7 +51,7 @@ func (s *Server) Start(ctx context.Context, role database.Role) error {
 		case err != nil && s.host.Gone(): // it was found in its shutdown
 			return true, errors.New("the database server exited; see its error log")
 		case err != nil:
-			return false, err
+			return mysqlbase.Rejected(err), err
 		}
 		defer c.Close()
 		err = s.settle(ctx, c)

@@ -25,7 +25,7 @@ func (s *Server) Start(ctx context.Context, _ database.Role) error {
 		if err != nil && s.host.Gone() {
 			return true, errors.New("the database server exited; see its error log")
 		}
-		return err == nil, err
+		return err == nil || mysqlbase.Rejected(err), err
 	})
 	if err != nil {
 		return err

@@ -167,7 +167,8 @@ func (s *Server) answers(ctx context.Context) error {
 		} else if !s.postmaster().Runs() {
 			return true, errors.New("the server exited during startup; see the PostgreSQL log")
 		}
-		return err == nil, err
+		_, rejected := errors.AsType[*database.LoginError](err)
+		return err == nil || rejected, err
 	})
 }
 

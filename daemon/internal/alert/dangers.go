@@ -55,7 +55,10 @@ const databaseKind = "at risk of losing writes"
 const strainedKind = "refusing or delaying clients"
 
 // strains are the problems of that kind.
-var strains = []problem.Code{problem.ConnectionsFull, problem.LoginsSlow, problem.LoginsRefused, problem.WritesHeldUp}
+var strains = []problem.Code{problem.ConnectionsFull, problem.LoginsSlow, problem.WritesHeldUp}
+
+// lockedOutKind is a database server that rejects solevip's login, and may well serve its clients.
+const lockedOutKind = "refusing solevip's database login"
 
 // serverDownKind is a database server on this node that doesn't answer.
 const serverDownKind = "without its database server"
@@ -105,7 +108,7 @@ const restartTime = 10 * time.Second
 // report. A server that fails while it serves clients counts at once.
 func ServerDownAt(previous, now time.Duration, r database.Report) time.Duration {
 	switch {
-	case r.At == 0 || r.Up:
+	case r.At == 0 || r.Up || r.LockedOut:
 		return sysclock.Never
 	case r.Serves && !r.Stop.Ordered:
 		return min(previous, now)
@@ -126,7 +129,9 @@ func databaseDangers(cl *snapshot.Cluster, g *snapshot.Group, r database.Report,
 	kind := databaseKind
 	var warnings []string
 	for _, p := range status.DatabaseWarnings(cl, g, r) {
-		if slices.Contains(strains, p.Code) {
+		if p.Code == problem.LoginsRefused {
+			out[danger{g.Name, lockedOutKind, p.String()}] = p.String()
+		} else if slices.Contains(strains, p.Code) {
 			out[danger{g.Name, strainedKind, p.String()}] = p.String()
 		} else {
 			warnings = append(warnings, p.String())
@@ -217,7 +222,7 @@ func (is dangers) report(was dangers, log *slog.Logger, n *Notifier) dangers {
 			continue
 		}
 		log.Warn(x.String(), x.target(why), "reason", cmp.Or(why, "see solevip db status"))
-		if why != "" && slices.Contains([]string{contestedKind, databaseKind, strainedKind, serverDownKind, unreachableKind}, x.kind) {
+		if why != "" && slices.Contains([]string{contestedKind, databaseKind, strainedKind, lockedOutKind, serverDownKind, unreachableKind}, x.kind) {
 			n.Alarm(x.group, x.String()+": "+why)
 		}
 	}

@@ -20,7 +20,7 @@ const (
 
 // accountErrors are the errors with which a server rejects an account.
 var accountErrors = []uint16{
-	errDenied, errDeniedWithoutPassword,
+	1045, 1698, // access denied
 	1130,       // no account for this host
 	1251, 1524, // unusable authentication plugin
 	1820, 1862, // expired password

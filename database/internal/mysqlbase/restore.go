@@ -11,11 +11,9 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/internal/backup"
-	"github.com/solevip/solevip/database/internal/gauge"
 	"github.com/solevip/solevip/database/local"
 )
 
@@ -162,22 +160,12 @@ func (h *Host) catchUp(ctx context.Context, b database.Backup, r Restoring) erro
 	return nil
 }
 
-// Numbers of the errors with which a server refuses an account.
-const errDenied, errDeniedWithoutPassword = 1045, 1698
-
-// startBackup doesn't wait for a server that refuses solevip's account.
+// startBackup starts the server with the restored data, and explains a failure.
 func (h *Host) startBackup(ctx context.Context, server database.Server) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer gauge.Watch(ctx, func() uint64 {
-		brief, end := Soon(ctx, time.Second)
-		defer end()
-		if _, err := h.rows(brief, "SELECT 1"); Is(err, errDenied) || Is(err, errDeniedWithoutPassword) {
-			cancel(fmt.Errorf("%w, or has an earlier password: the restored server refuses the account %s", database.ErrOtherDatabase, h.o.User))
-		}
-		return 0
-	})()
-	if err := server.Start(ctx, database.Replica); err != nil {
+	switch err := server.Start(ctx, database.Replica); {
+	case Rejected(err):
+		return fmt.Errorf("%w, or has an earlier password: the restored server refuses the account %s", database.ErrOtherDatabase, h.o.User)
+	case err != nil:
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("the server doesn't start with the backup: %w", err))
 	}
 	return nil

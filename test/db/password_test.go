@@ -1,0 +1,150 @@
+//go:build linux
+
+package db_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/solevip/solevip/api"
+	"github.com/solevip/solevip/internal/problem"
+	"github.com/solevip/solevip/test/lab"
+	"github.com/solevip/solevip/test/tier"
+)
+
+// TestRefusedLogins has a DBA change the accounts that solevip uses.
+func TestRefusedLogins(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "the daemon's password changes", befall: passwordChanges})
+	playOn(t, onAll, 0, builtIn{}, scenario{name: "a restart after a password change", befall: restartAfterPasswordChange})
+	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "CONNECT is revoked", befall: connectIsRevoked})
+}
+
+// changePassword gives the daemons an account with a password_file, and then changes the password
+// in the database only. The function that it returns follows the status's advice.
+func (b *bed) changePassword(primary, standby string) (repair func()) {
+	b.t.Helper()
+	b.load.eased.Store(true)
+	change := "ALTER USER manager@localhost IDENTIFIED BY 'second'"
+	if b.isPostgreSQL() {
+		change = "ALTER ROLE manager PASSWORD 'second'"
+		b.mustDo(primary, "CREATE ROLE manager LOGIN SUPERUSER PASSWORD 'first'")
+		for _, node := range b.servers {
+			path := b.file(node, "data/pg_hba.conf")
+			rules, err := os.ReadFile(path)
+			b.must(err)
+			b.must(os.WriteFile(path, []byte(strings.Replace(string(rules), "local all,", "local all manager md5\nlocal all,", 1)), 0o600))
+			b.mustDo(node, "SELECT pg_reload_conf()")
+		}
+	} else {
+		b.mustDo(primary, "CREATE USER manager@localhost IDENTIFIED BY 'first'", "GRANT ALL ON *.* TO manager@localhost WITH GRANT OPTION")
+	}
+	b.catchesUp(primary, standby)
+	file := filepath.Join(filepath.Dir(b.ConfigFile()), "database.pass")
+	b.must(os.WriteFile(file, []byte("first\n"), 0o600))
+	mapping := b.engine.mapping()
+	b.reconfigure(mapping, strings.TrimSuffix(mapping, ", username: postgres")+", username: manager, password_file: "+file)
+	b.needsNobody()
+	b.heartbeats(primary, 2)
+	b.mustDo(primary, change)
+	return func() {
+		b.must(os.WriteFile(file, []byte("second\n"), 0o600))
+		for _, node := range b.servers {
+			b.mustAsk(node, "reload")
+		}
+		b.needsNobody()
+		b.await("the warning ends", func() bool { return !strings.Contains(b.mustAsk(primary, "status"), "password_file") })
+	}
+}
+
+var claimsOutage = regexp.MustCompile(`(?m)is down|  down( |$)|nobody writes|kill -9|server is not responding`)
+
+// blamesLogin checks that each command names password_file, and reports no outage.
+func (b *bed) blamesLogin(node string) {
+	b.t.Helper()
+	for _, command := range [][]string{{"status"}, {"db", "status"}, {"doctor", "--config", b.ConfigFile(), "--node", node}} {
+		out, _ := b.ask(node, command...) // a problem sets the exit code
+		if b.t.Logf("solevip %v on %s:\n%s", command, node, out); !strings.Contains(out, "password_file") || claimsOutage.MatchString(out) {
+			b.t.Errorf("solevip %v on %s doesn't blame the login alone", command, node)
+		}
+	}
+}
+
+// awaitLoginVerdict waits until every node gives a verdict because of a refused login.
+func (b *bed) awaitLoginVerdict(state api.State) {
+	b.t.Helper()
+	for _, node := range b.clusterNodes() {
+		b.await(node+" has the verdict "+string(state), func() bool {
+			s, err := b.Status(b.t.Context(), node)
+			v := lab.GroupOf(s).Verdict
+			return err == nil && v.State == state && v.Cause.Code == problem.LoginsRefused
+		})
+	}
+}
+
+func passwordChanges(b *bed, primary, standby string) {
+	untouched := b.untouched(primary)
+	repair := b.changePassword(primary, standby)
+	changed := now()
+	b.tells(primary, primary+": solevip can't log in")
+	if took := now().Sub(changed); took > tier.Limit(time.Minute) {
+		b.t.Errorf("the warning came after %v", took)
+	}
+	b.needsNobody() // the kept connections still prove that
+	b.blamesLogin(primary)
+
+	b.mustAsk(primary, "reload")
+	b.awaitLoginVerdict(api.StateUnknown)
+	time.Sleep(pastDownAfter)
+	b.blamesLogin(primary)
+	if err := b.Switchover(b.t.Context(), standby); err == nil || !regexp.MustCompile("log ?in").MatchString(err.Error()) {
+		b.t.Errorf("a switchover without a login ends with: %v", err)
+	}
+	untouched("after a reload")
+
+	b.must(b.SignalDaemon(primary, syscall.SIGKILL))
+	b.await("the daemon has ended", func() bool { return !b.Runs(primary) })
+	b.must(b.Respawn(primary))
+	b.awaitLoginVerdict(api.StateUnknown)
+	time.Sleep(2 * ttl)
+	untouched("after a restart of the daemon")
+
+	repair()
+	untouched("after the repair")
+}
+
+func restartAfterPasswordChange(b *bed, primary, standby string) {
+	repair := b.changePassword(primary, standby)
+	b.succeeds(primary, "switchover", group, "--to", standby)
+	b.takenBy(standby)
+	b.must(b.up(primary))
+	untouched := b.untouched(standby)
+	if out := b.mustAsk(primary, "db", "leave", group, "--stopping"); strings.Contains(out, "killing") {
+		b.t.Errorf("the preparation of a stop killed the server:\n%s", out)
+	}
+	b.mustDo(primary, "SELECT 1")
+	b.stopServer(primary) // the daemon starts it again
+	b.awaitLoginVerdict(api.StateNoFailover)
+	b.blamesLogin(primary)
+	repair()
+	untouched("after the repair")
+}
+
+func connectIsRevoked(b *bed, primary, standby string) {
+	b.load.eased.Store(true)
+	b.mustDo(primary, "GRANT CONNECT ON DATABASE postgres TO app", "REVOKE CONNECT ON DATABASE postgres FROM PUBLIC")
+	b.switchover(standby)
+	b.whole()
+
+	primary, standby = standby, primary
+	b.mustDo(primary, "REVOKE CONNECT ON DATABASE postgres FROM solevip_replica") // earlier releases did not grant it
+	b.tells(primary, "no CONNECT privilege")
+	b.must(b.command(primary, "db", "init", group, "--yes"))
+	b.switchover(standby)
+}
