@@ -186,6 +186,6 @@ func (f *client) planForget(ctx context.Context, s api.Status, p *detachPlan) er
 		Text: fmt.Sprintf("forget the database of %s: every member may take the VIP, even one whose server is read-only", r.Group),
 		Do:   func(ctx context.Context) error { return f.api().Detach(ctx, r) },
 	}}
-	p.after = r.Group + " is a group without a database"
+	p.after = r.Group + " is a group without a database\nnext: check which members can take over: solevip status " + r.Group
 	return f.api().Detach(ctx, trial)
 }

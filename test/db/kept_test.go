@@ -131,7 +131,7 @@ func (b *bed) rebuildKeepsLostWrites(former, writer string) {
 	for _, a := range b.rows(writer).lost(b.ackedBy(former)) {
 		lost = append(lost, a.id)
 	}
-	b.mustAsk(former, "db", "rebuild", group)
+	b.prints(former, []string{"db", "rebuild", group, "--yes"}, "DISCARDED", `data-extra-\d{8}-\d{6}`, `next: .*db status \w+\s*$`)
 	if kept := b.keptRows(former, lost); len(lost) == 0 || len(kept) < len(lost) {
 		b.t.Errorf("%s kept %d of the %d acknowledged writes that only it had", former, len(kept), len(lost))
 	}

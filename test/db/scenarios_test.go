@@ -82,11 +82,12 @@ var scenarios = []scenario{
 		b.loneWriterDies(writer, partner)
 		b.must(b.PowerOn(partner))
 		b.refuses(partner, writer)
-		b.mustAsk(partner, "db", "accept-loss", group, "--to", partner, "--reason", "the test wants it")
+		b.acceptsLoss(writer, partner, `lost since: +(about \w+s before|unknown: \w+ was up to date)`, `position of \w+: +.*\d`)
 		b.takenBy(partner)
 		b.must(b.PowerOn(writer))
 		b.tells(writer, "rebuild")
 		b.mustAsk(writer, "db", "extra", group)
+		b.rehearsesRebuild(writer, partner, "kept as /.*/data-extra-")
 		b.rebuildKeepsLostWrites(writer, partner)
 	}},
 	{name: "09 partner behind, writer's power cut", befall: func(b *bed, writer, partner string) {

@@ -113,6 +113,7 @@ func TestUpgrade(t *testing.T) {
 		b.upgrade(writer, partner, "arb", partner, writer)
 		b.failsOver(writer, partner)
 	}})
+	playOn(t, onAll, 0, fromRelease{}, scenario{name: "dry runs before the reload", accepted: true, befall: lossWithOlderDaemons})
 	playOn(t, onAll, 0, fromRelease{}, scenario{name: "failover halfway through an upgrade", befall: func(b *bed, writer, partner string) {
 		b.reloadUpgraded(writer, partner, "arb", partner)
 		b.failsOver(writer, partner)

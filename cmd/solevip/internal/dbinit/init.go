@@ -90,7 +90,7 @@ func (i Init) Plan(ctx context.Context) (Plan, error) {
 			"nothing was changed; without --keep-data the server is rebuilt from the primary")
 	}
 	p.Replaced = !p.Data && !i.hasCopy(d) && !vouches
-	plan := Plan{Node: p.Node, Writer: d.Writer, group: p.Group, explains: -1}
+	plan := Plan{Node: p.Node, Writer: d.Writer, Next: nextStep(p, d), group: p.Group, explains: -1}
 	err = i.Runner.watch(ctx, "reading the server's settings: ", database.Step{Do: func(ctx context.Context) (err error) {
 		plan.steps, err = i.Server.Setup(ctx, p)
 		return err
@@ -158,7 +158,11 @@ func (i Init) Do(ctx context.Context, plan Plan) error {
 	if err != nil {
 		return hint.With(err, "nothing was changed; see solevip status, and run the command again")
 	}
-	return i.Runner.Run(ctx, plan.steps)
+	if err := i.Runner.Run(ctx, plan.steps); err != nil {
+		return err
+	}
+	fmt.Fprintf(i.Runner.Out, "%s: the database server on %s is set up\nnext: %s\n", plan.group, plan.Node, plan.Next)
+	return nil
 }
 
 // status returns the daemon's status, and the group in it. The group has a database with a server.

@@ -207,3 +207,17 @@ func TestPlanNamesWhatIsLost(t *testing.T) {
 		}
 	})
 }
+
+func TestInitEndsWithTheNextStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if _, out, err := new(node).init(t); err != nil || !strings.HasSuffix(out, "next: on db2, set up the replica: solevip db init orders\n") {
+			t.Errorf("%v: %s", err, out)
+		}
+	})
+	d := &api.Database{Nodes: []api.DatabaseNode{{Node: "db1"}, {Node: "db2"}, {Node: "db3", Untrusted: true}}}
+	for managed, want := range map[bool]string{false: "on db2 and db3,", true: "on db3,"} {
+		if got := nextStep(database.Plan{Group: "orders", Node: "db1", Managed: managed}, d); got != want+" set up the replica: solevip db init orders" {
+			t.Error(got)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Plan is what init will do, and what is at stake. Lists of databases are null where they aren't
@@ -21,6 +22,7 @@ type Plan struct {
 	WriterDatabases []database.Content `json:"writer_databases"`
 	Lost            []string           `json:"lost,omitempty"` // by the copy
 	Warnings        []string           `json:"warnings,omitempty"`
+	Next            string             `json:"next"` // the operator's step after the plan
 
 	group    string
 	steps    []database.Step
@@ -80,7 +82,7 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 // losses names what a copy takes out of the server. Extra are transactions that the writer is known to lack.
 func (p Plan) losses(extra string) (out []string) {
 	for _, c := range p.Databases {
-		text := fmt.Sprintf("database %s (%s)", c.Name, size(c.Bytes))
+		text := fmt.Sprintf("database %s (%s)", c.Name, Size(c.Bytes))
 		switch {
 		case p.WriterDatabases == nil:
 		case slices.ContainsFunc(p.WriterDatabases, func(w database.Content) bool { return w.Name == c.Name }):
@@ -96,10 +98,25 @@ func (p Plan) losses(extra string) (out []string) {
 	return append(out, "the accounts of this server, which are replaced by those of "+p.Writer)
 }
 
+// nextStep sends the operator to the members that still need db init, or else to the status.
+func nextStep(p database.Plan, d *api.Database) string {
+	var others []string
+	for _, n := range d.Nodes {
+		if n.Node != p.Node && n.Node != d.Writer && (!p.Managed || n.Untrusted || n.Detached) {
+			others = append(others, n.Node)
+		}
+	}
+	if len(others) > 0 {
+		return "on " + strings.Join(others, " and ") + ", set up the replica: " + problem.Solevip("db", "init", p.Group)
+	}
+	return "check that a standby can take over: " + problem.Solevip("db", "status", p.Group)
+}
+
 // Print shows the plan to a person.
 func (p Plan) Print(w io.Writer) {
 	if len(p.Steps) == 0 {
 		fmt.Fprintf(w, "%s: nothing is left to do on %s\n", p.group, p.Node)
+		defer fmt.Fprintf(w, "next: %s\n", p.Next)
 	} else {
 		fmt.Fprintf(w, "on %s:\n", p.Node)
 	}
@@ -119,17 +136,25 @@ func (p Plan) Print(w io.Writer) {
 }
 
 func printContents(w io.Writer, node string, all []database.Content) {
+	if all != nil {
+		fmt.Fprintf(w, "     %s has: %s\n", node, ListContents(all))
+	}
+}
+
+// ListContents names databases with their sizes. A nil list is unknown.
+func ListContents(all []database.Content) string {
 	if all == nil {
-		return
+		return "unknown"
 	}
 	names := []string{"no database"}
 	for n, c := range all {
-		names = append(names[:n], fmt.Sprintf("%s (%s)", c.Name, size(c.Bytes)))
+		names = append(names[:n], fmt.Sprintf("%s (%s)", c.Name, Size(c.Bytes)))
 	}
-	fmt.Fprintf(w, "     %s has: %s\n", node, strings.Join(names, ", "))
+	return strings.Join(names, ", ")
 }
 
-func size(bytes uint64) string {
+// Size formats a number of bytes.
+func Size(bytes uint64) string {
 	switch {
 	case bytes >= 1<<40:
 		return fmt.Sprintf("%.2f TB", float64(bytes)/(1<<40))

@@ -17,12 +17,12 @@ func Progress(c api.Copying) string {
 	var parts []string
 	switch {
 	case c.TotalBytes > 0:
-		parts = append(parts, fmt.Sprintf("%s of about %s (%d %%)", size(c.Bytes), size(c.TotalBytes), 100*c.Bytes/c.TotalBytes))
+		parts = append(parts, fmt.Sprintf("%s of about %s (%d %%)", Size(c.Bytes), Size(c.TotalBytes), 100*c.Bytes/c.TotalBytes))
 	case c.Bytes > 0:
-		parts = append(parts, size(c.Bytes))
+		parts = append(parts, Size(c.Bytes))
 	}
 	if c.BytesPerSecond > 0 {
-		parts = append(parts, size(c.BytesPerSecond)+"/s")
+		parts = append(parts, Size(c.BytesPerSecond)+"/s")
 	}
 	if c.LeftMS > 0 {
 		parts = append(parts, fmt.Sprintf("%v left", (time.Duration(c.LeftMS)*time.Millisecond).Round(time.Second)))
