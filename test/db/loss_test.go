@@ -65,9 +65,8 @@ func (b *bed) rehearsesRebuild(node, primary, oldData string) {
 	mark := b.file(node, "data", "only-in-the-old-data")
 	b.must(os.WriteFile(mark, nil, 0o644))
 	b.refusesAlike(primary, "is the primary", "db", "rebuild", group)
-	data := regexp.QuoteMeta(b.file(node, "data"))
 	b.prints(node, []string{"db", "rebuild", group, "--dry-run"},
-		data+`/? \(size [\d.]+ [MG]B`, "of the primary "+primary, "DISCARDED", "old data: +"+oldData, "nothing was changed")
+		`/srv/data \(size [\d.]+ [MG]B`, "of the primary "+primary, "DISCARDED", "old data: +"+oldData, "nothing was changed")
 	b.prints(node, []string{"db", "rebuild", group, "--dry-run", "-o", "json"}, `"from": "`+primary, `"dry_run": true`)
 	b.must(os.Remove(mark))
 }

@@ -64,6 +64,8 @@ func TestAPromotionNamesTheLossOrCallsItUnknown(t *testing.T) {
 		want     string
 	}{
 		{"the position", "db2", unchanged, "position of db2: 0-1-77"},
+		{"another node's position", "db3", func(c *Cluster) { c.Database.Nodes[2].GTID = "0-1-70" }, "position of db3: GTID 0-1-70"},
+		{"no position", "db3", unchanged, "position of db3: unknown"},
 		{"the time", "db2", unchanged, "about 42s before the last write that db1 reported"},
 		{"a replica behind", "db2", unchanged, "db3 afterwards: is behind db2"},
 		{"a better target", "db3", unchanged, "db2 is about 8s ahead of db3; consider --to db2"},
@@ -102,7 +104,7 @@ func TestARebuildNamesTheLossOrCallsItUnknown(t *testing.T) {
 		"shop does NOT exist on db1":            func(_ *Cluster, s *Servers) { s.Databases, s.PrimaryDatabases = shop, shop[:0] },
 		"needs about 11.0 GB":                   func(_ *Cluster, s *Servers) { s.PrimaryDatabases, s.FreeBytes = shop, new(uint64) },
 		"refused: db2 can't be rebuilt while":   func(_ *Cluster, s *Servers) { s.PrimaryErr = errors.New("timeout") },
-		"! the rebuild may fail":                func(c *Cluster, s *Servers) { c.Database.Nodes[0].Up, s.PrimaryErr = true, errors.New("timeout") },
+		"db1 could not be checked":              func(c *Cluster, s *Servers) { c.Database.Nodes[0].Up, s.PrimaryErr = true, errors.New("timeout") },
 		"db2 may have the only complete data":   func(c *Cluster, _ *Servers) { c.Unchecked, c.Database.Nodes[0].Outdated = true, true },
 	} {
 		c, s := cluster(), Servers{}

@@ -74,7 +74,12 @@ func PlanPromotion(c Cluster, r api.EntrustRequest) (Promotion, error) {
 }
 
 func (c Cluster) position(node string) string {
-	if node == c.Self && c.Database.Server != nil {
+	switch n := c.member(node); {
+	case n.LSN != "":
+		return fmt.Sprintf("LSN %s on timeline %d", n.LSN, n.Timeline)
+	case n.GTID != "":
+		return "GTID " + n.GTID
+	case node == c.Self && c.Database.Server != nil: // an older daemon knows only its own
 		return c.Database.Server.Position
 	}
 	return ""
@@ -106,7 +111,7 @@ func (p *Promotion) estimateLoss(c Cluster) {
 	case target.Up && target.Complete:
 		p.Loss, p.LostMS = "none: "+p.Primary+" is the synchronous standby, and has every acknowledged write", new(int64)
 	case has == 0 || newest == 0:
-		p.Since = fmt.Sprintf("unknown: %s reports no position that can be compared with that of %s", p.Primary, p.Previous)
+		p.Since = fmt.Sprintf("unknown: %s can't be compared with the last report from %s", p.Primary, p.Previous)
 	case has >= newest:
 		p.Since = fmt.Sprintf("unknown: %s was up to date at the last report from %s, which may have accepted writes afterwards", p.Primary, p.Previous)
 	default:
@@ -163,7 +168,11 @@ func (p Promotion) cautions(c Cluster) (out []string) {
 }
 
 func (p Promotion) String() string {
-	rows := [][2]string{{"position of " + p.Primary, cmp.Or(p.Position, "unknown")}, {"writes lost", p.Loss}}
+	position := "unknown"
+	if p.Position != "" {
+		position = p.Position + ", plus any transactions received but not yet replayed"
+	}
+	rows := [][2]string{{"position of " + p.Primary, position}, {"writes lost", p.Loss}}
 	if p.Since != "" {
 		rows = append(rows, [2]string{"lost since", p.Since})
 	}

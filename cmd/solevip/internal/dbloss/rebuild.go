@@ -45,7 +45,7 @@ func PlanRebuild(c Cluster, s Servers) (Rebuild, error) {
 	}
 	warn := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
 	if s.PrimaryErr != nil {
-		warn("the rebuild may fail, because the databases of %s could not be listed: %v", p.Primary, s.PrimaryErr)
+		warn("the primary %s could not be checked: %v", p.Primary, s.PrimaryErr)
 	}
 	if f := c.facts(p.Primary); f.Gap {
 		warn("the rebuild is refused while %s leaves writes out of its log: %s", p.Primary, f.Breaks)
