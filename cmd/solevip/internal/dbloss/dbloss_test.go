@@ -65,6 +65,7 @@ func TestAPromotionNamesTheLossOrCallsItUnknown(t *testing.T) {
 	}{
 		{"the position", "db2", unchanged, "position of db2: 0-1-77"},
 		{"another node's position", "db3", func(c *Cluster) { c.Database.Nodes[2].GTID = "0-1-70" }, "position of db3: GTID 0-1-70"},
+		{"no timeline", "db3", func(c *Cluster) { c.Database.Nodes[2].LSN = "0/A0" }, "LSN 0/A0, plus"},
 		{"no position", "db3", unchanged, "position of db3: unknown"},
 		{"the time", "db2", unchanged, "about 42s before the last write that db1 reported"},
 		{"a replica behind", "db2", unchanged, "db3 afterwards: is behind db2"},

@@ -75,6 +75,8 @@ func PlanPromotion(c Cluster, r api.EntrustRequest) (Promotion, error) {
 
 func (c Cluster) position(node string) string {
 	switch n := c.member(node); {
+	case n.LSN != "" && n.Timeline == 0:
+		return "LSN " + n.LSN
 	case n.LSN != "":
 		return fmt.Sprintf("LSN %s on timeline %d", n.LSN, n.Timeline)
 	case n.GTID != "":
