@@ -46,7 +46,10 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 // Activity is what the asked node's daemon does about its server, unless that repeats a problem.
 func Activity(g api.Group, shown []api.Problem) string {
 	s := g.Database.Server
-	repeats := func(p api.Problem) bool { return p.What != "" && overlap(p.What, s.Doing) }
+	repeats := func(p api.Problem) bool {
+		quoted := func(n api.DatabaseNode) bool { return n.Node == p.Node && n.Why != "" && overlap(n.Why, s.Doing) }
+		return p.What != "" && overlap(p.What, s.Doing) || slices.ContainsFunc(g.Database.Nodes, quoted)
+	}
 	if s.Stopped || repeats(g.Verdict.Cause) || slices.ContainsFunc(shown, repeats) {
 		return ""
 	}

@@ -137,7 +137,10 @@ func together(all []obstacle) Cause {
 		return first.Cause
 	}
 	var texts []string
-	for _, o := range slices.Concat([]obstacle{first}, all) {
+	for i, o := range slices.Concat([]obstacle{first}, all) {
+		if i > 0 && o.Code == problem.NodeFenced && o.Code == first.Code && o.Node == first.Node {
+			continue // another member's obstacle has named that node in other words
+		}
 		if text := o.amongAlike(all); len(texts) < mostNamed && !slices.Contains(texts, text) {
 			texts = append(texts, text)
 		}

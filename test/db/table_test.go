@@ -13,6 +13,7 @@ import (
 )
 
 // TestMemberTable compares the table of db status with what happens to three real servers.
+// An idle replica may be behind by one heartbeat write, which is shown as 1 kB.
 func TestMemberTable(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -29,8 +30,8 @@ func TestMemberTable(t *testing.T) {
 			for _, asked := range []string{"arb", primary, replica} {
 				b.showsRows(asked, map[string]string{
 					primary: "primary running - " + at + " -",
-					standby: "sync standby streaming 0 s, 0 kB " + at + " yes",
-					replica: "replica streaming 0 s, 0 kB " + at + ` no \(async\)`,
+					standby: "sync standby streaming 0 s, [01] kB " + at + " yes",
+					replica: "replica streaming 0 s, [01] kB " + at + ` no \(async\)`,
 				})
 			}
 			b.await("the healthy replica is named only in its row", func() bool {
@@ -48,7 +49,7 @@ func TestMemberTable(t *testing.T) {
 			b.showsRows("arb", map[string]string{
 				primary: `replica powered off unknown (\? )?unknown no`,
 				standby: "primary running - " + at + " -",
-				replica: "sync standby streaming 0 s, 0 kB " + at + " no", // two of four voters would be no quorum
+				replica: "sync standby streaming 0 s, [01] kB " + at + " no", // two of four voters would be no quorum
 			})
 			if kind == onPostgreSQL {
 				b.await("both are on a new timeline", func() bool {
@@ -59,6 +60,9 @@ func TestMemberTable(t *testing.T) {
 			b.insist(replica, b.engine.say(delayApplier))
 			for _, asked := range []string{"arb", standby, replica} {
 				b.showsRows(asked, map[string]string{replica: `replica [a-z ]+ ([3-9]|\d\d+) s, [1-9]\S* .B .* no.*`})
+				if out, _ := b.ask(asked, "db", "status"); strings.Count(out, "powered off") > 2 || strings.Count(out, "delayed") > 1 {
+					t.Errorf("%s repeats a problem:\n%s", asked, out)
+				}
 			}
 		})
 	}

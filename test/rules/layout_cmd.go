@@ -17,7 +17,7 @@ var cmdArea = area{
 		"cmd/solevip-lab":                  {may: []string{"test/bmc", "test/demo", "test/fleet", "test/guest", "test/lab", "test/nspawn", "test/sandbox"}, why: "the lab drives the built binary from outside, as a user does"},
 		parts + "app":                      {may: []string{"arbiter", parts + "hint", "config", "daemon", "internal/systemctl", "internal/hardware"}, why: part},
 		parts + "cli":                      {may: []string{parts + "hint", "config"}, why: part},
-		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database"}, why: part},
+		parts + "dbinit":                   {may: []string{"api", parts + "hint", "database", "internal/printable"}, why: part},
 		parts + "dbloss":                   {may: []string{"api", "arbiter", parts + "dbinit", "database", "database/local", "internal/printable", "internal/proof"}, why: part},
 		parts + "examine":                  {may: []string{"api", "arbiter", "arbiter/remote", parts + "app", parts + "cli", parts + "lineage", parts + "perm", parts + "reload", parts + "wire", parts + "wire/certs", parts + "wire/checks", parts + "wire/databases", parts + "wire/fencing", parts + "wire/ledgers", parts + "wire/network", parts + "wire/startup", "config", "daemon", "doctor", "fence", "internal/hardware", "internal/input", "raftnode", "vip", "vrrp", "vrrp/conn", "watchdog", parts + "wire/failsafe"}, why: part},
 		parts + "hint":                     {why: leaf},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
 )
 
@@ -82,7 +83,7 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 // losses names what a copy takes out of the server. Extra are transactions that the writer is known to lack.
 func (p Plan) losses(extra string) (out []string) {
 	for _, c := range p.Databases {
-		text := fmt.Sprintf("database %s (%s)", c.Name, Size(c.Bytes))
+		text := fmt.Sprintf("database %s (%s)", c.Name, printable.Size(c.Bytes))
 		switch {
 		case p.WriterDatabases == nil:
 		case slices.ContainsFunc(p.WriterDatabases, func(w database.Content) bool { return w.Name == c.Name }):
@@ -148,20 +149,7 @@ func ListContents(all []database.Content) string {
 	}
 	names := []string{"no database"}
 	for n, c := range all {
-		names = append(names[:n], fmt.Sprintf("%s (%s)", c.Name, Size(c.Bytes)))
+		names = append(names[:n], fmt.Sprintf("%s (%s)", c.Name, printable.Size(c.Bytes)))
 	}
 	return strings.Join(names, ", ")
-}
-
-// Size formats a number of bytes.
-func Size(bytes uint64) string {
-	switch {
-	case bytes >= 1<<40:
-		return fmt.Sprintf("%.2f TB", float64(bytes)/(1<<40))
-	case bytes >= 1<<30:
-		return fmt.Sprintf("%.1f GB", float64(bytes)/(1<<30))
-	case bytes >= 1<<20:
-		return fmt.Sprintf("%.1f MB", float64(bytes)/(1<<20))
-	}
-	return fmt.Sprintf("%d kB", (bytes+1023)>>10)
 }

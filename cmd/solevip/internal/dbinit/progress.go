@@ -10,6 +10,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/printable"
 )
 
 // Progress is one line about a copy or a rewind.
@@ -17,12 +18,12 @@ func Progress(c api.Copying) string {
 	var parts []string
 	switch {
 	case c.TotalBytes > 0:
-		parts = append(parts, fmt.Sprintf("%s of about %s (%d %%)", Size(c.Bytes), Size(c.TotalBytes), 100*c.Bytes/c.TotalBytes))
+		parts = append(parts, fmt.Sprintf("%s of about %s (%d %%)", printable.Size(c.Bytes), printable.Size(c.TotalBytes), 100*c.Bytes/c.TotalBytes))
 	case c.Bytes > 0:
-		parts = append(parts, Size(c.Bytes))
+		parts = append(parts, printable.Size(c.Bytes))
 	}
 	if c.BytesPerSecond > 0 {
-		parts = append(parts, Size(c.BytesPerSecond)+"/s")
+		parts = append(parts, printable.Size(c.BytesPerSecond)+"/s")
 	}
 	if c.LeftMS > 0 {
 		parts = append(parts, fmt.Sprintf("%v left", (time.Duration(c.LeftMS)*time.Millisecond).Round(time.Second)))

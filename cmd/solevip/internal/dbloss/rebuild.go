@@ -9,6 +9,7 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/dbinit"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/printable"
 )
 
 // Servers describes the two servers of a rebuild. A nil value is unknown.
@@ -55,7 +56,7 @@ func PlanRebuild(c Cluster, s Servers) (Rebuild, error) {
 		needed += db.Bytes
 	}
 	if s.FreeBytes != nil && *s.FreeBytes < needed+needed/10 {
-		warn("the disk may be too small: the new data needs about %s in addition to the old data", dbinit.Size(needed+needed/10))
+		warn("the disk may be too small: the new data needs about %s in addition to the old data", printable.Size(needed+needed/10))
 	}
 	for _, db := range s.Databases {
 		if s.PrimaryDatabases != nil && !slices.ContainsFunc(s.PrimaryDatabases, func(o database.Content) bool { return o.Name == db.Name }) {
@@ -133,7 +134,7 @@ func (p Rebuild) String() string {
 		if bytes == nil {
 			return "unknown"
 		}
-		return dbinit.Size(*bytes)
+		return printable.Size(*bytes)
 	}
 	return layout(fmt.Sprintf("%s: the rebuild replaces all data on %s", p.Group, p.Node), [][2]string{
 		{"data directory", fmt.Sprintf("%s (size %s, free space %s)", cmp.Or(p.DataDirectory, "unknown"), size(p.Bytes), size(p.FreeBytes))},
