@@ -121,6 +121,20 @@ INFO "switchover complete" epoch=2 from=db1 took=T downtime=T
 	})
 }
 
+func TestABackupThatIsCutOffLogsNoFailover(t *testing.T) {
+	story(t, func(t *testing.T, c *cluster) {
+		log := c.logged()
+		c.held()
+		log.skip()
+		c.machine["db2"].running.replica.set(silent)
+		c.kill("db1") // db2 hears no adverts either, and can't tell why
+		time.Sleep(time.Minute)
+		if got := log.fresh("db2"); strings.Contains(got, "failover") || !strings.Contains(got, "no quorum") {
+			t.Errorf("the log of db2:\n%s", got)
+		}
+	})
+}
+
 func TestTheLogOfALostLease(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		c.protection = arbiter.ProtectLease

@@ -43,7 +43,11 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 	case enrol:
 		err = k.enrol(ctx)
 	case mend:
-		log.Warn("fixing a problem on the database server")
+		if k.Report().problem(func(p Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) != "" {
+			log.Warn("fixing a problem on the database server")
+		} else { // routine, as after a switchover
+			log.Info("adjusting the database server")
+		}
 		err = k.mend(ctx)
 	case unpair:
 		log.Info("disabling synchronous replication")

@@ -181,6 +181,9 @@ func (t *Teller) Alarm(at time.Time, group, text string) Event {
 // Maintenance tells that shots are held back, or no longer.
 func (t *Teller) Maintenance(at time.Time, on bool, operator, reason string, length time.Duration) Event {
 	e := Event{Kind: Maintenance, On: on, Operator: operator, Reason: reason}
+	if operator == problem.MaintenanceExpired {
+		operator = "timeout"
+	}
 	if e.Text = "the maintenance is over (ended by " + operator + ")"; on {
 		e.Text = fmt.Sprintf("maintenance for %v by %s (%s): automatic fencing is paused", length, operator, reason)
 	}

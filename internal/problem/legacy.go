@@ -110,6 +110,9 @@ const (
 	AttestedFormer = "only its former daemon: " // begins the detail, if the machine runs
 )
 
+// MaintenanceExpired is stored as the operator of a maintenance that ended by itself.
+const MaintenanceExpired = "the end of its time"
+
 // Attestor is the operator in the method of an attested fence.
 func Attestor(method string) string { return strings.TrimPrefix(method, AttestedBy) }
 

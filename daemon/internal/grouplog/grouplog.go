@@ -19,10 +19,11 @@ import (
 type Log struct {
 	*output
 
-	takeover takeover // zero unless this node is taking over
-	failed   failure  // of the last takeover; zero after one that succeeded
-	wait     wait
-	vrrp     struct{ peer, why string } // see [Log.RouterWants]
+	takeover    takeover // zero unless this node is taking over
+	failed      failure  // of the last takeover; zero after one that succeeded
+	unconfirmed opening
+	wait        wait
+	vrrp        struct{ peer, why string } // see [Log.RouterWants]
 
 	vips     string // as logged when they came up; valid while up is set
 	up       bool

@@ -61,7 +61,18 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	if from == cl.Self {
 		t.kind = "takeover"
 	}
+	if !in.Holder.IsZero() && cl.CutOff() {
+		l.unconfirmed = opening{t, noticed, why}
+		return
+	}
 	l.start(t, level, noticed, why)
+}
+
+// opening is the first line of a failover. A node that is cut off itself withholds it until the
+// ledger grants the lease, because the holder may be healthy.
+type opening struct {
+	takeover
+	noticed, why string
 }
 
 func (l *Log) beginByVRRP(cl *snapshot.Cluster) {
@@ -77,6 +88,10 @@ func (l *Log) start(t takeover, level slog.Level, noticed, why string) {
 // leased logs that this node has the lease, and then that the previous holder has stopped.
 func (l *Log) leased(cl *snapshot.Cluster, in arbiter.Group) {
 	t := &l.takeover
+	if o := l.unconfirmed; !t.underWay() && o.underWay() && o.after+1 == in.Epoch {
+		l.start(o.takeover, slog.LevelWarn, o.noticed, o.why)
+	}
+	l.unconfirmed = opening{}
 	if !t.underWay() { // the ledger agreed to a request that this node had given up on
 		*t, l.leaving = takeover{kind: "takeover", from: in.Previous, began: cl.Now}, false
 	}

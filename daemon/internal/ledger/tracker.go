@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/claim"
 	"github.com/solevip/solevip/daemon/internal/snapshot"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // Tracker is what this node has seen of the ledger. Only the event loop uses it.
@@ -124,7 +125,7 @@ func (m *MaintenanceTimer) Expire(now time.Duration, self string) (end arbiter.M
 		return end, false
 	}
 	m.ending = true
-	return arbiter.Maintain{Node: self, Seen: m.state.Entry.Serial, Operator: "timeout"}, true
+	return arbiter.Maintain{Node: self, Seen: m.state.Entry.Serial, Operator: problem.MaintenanceExpired}, true
 }
 
 // Answered notes that the proposal of the end has finished, with whatever result.
