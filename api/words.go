@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // OtherFile is how a warning says that a node has not the file of the one that was asked.
@@ -29,7 +31,7 @@ func (s Status) Dangers() []string {
 			}
 		}
 		for _, s := range g.Contested {
-			out = append(out, fmt.Sprintf("group %s is contested: %s", g.Name, g.ContestedBy(s)))
+			out = append(out, problem.LegacyContested(g.Name, g.Up, s.Address, s.MAC, s.Interface))
 		}
 	}
 	slices.Sort(out)

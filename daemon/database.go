@@ -91,7 +91,7 @@ func (g *group) saveMissed(runDir string, sealed bool, log *slog.Logger) {
 		g.db.missed, err = missed, rundir.Missed(runDir, g.o.Name).Write(missed)
 	}
 	if err != nil {
-		log.Error("could not record that replicas are missing writes; after the ledger's move, run solevip db rebuild on each replica", "group", g.o.Name, "error", err)
+		log.Error("could not record that replicas are missing writes; after the ledger migration, run solevip db rebuild on each replica", "group", g.o.Name, "error", err)
 	}
 }
 

@@ -15,7 +15,11 @@ func TestContested(t *testing.T) {
 		{Name: "web", Protection: "vrrp", Up: true, Contested: []api.Stranger{old("10.0.0.100"), old("10.0.0.101")}},
 		{Name: "mail", Protection: "vrrp", Contested: []api.Stranger{{Address: "10.0.0.102", Interface: "eth0", MAC: "02:00:00:00:00:98"}}},
 	}}
-	s.Warnings = s.Dangers()
+	s.Warnings = []string{ // in the words of 0.2.0
+		"group web is contested: another machine has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), too, and clients reach one or the other; take the address away there",
+		"group web is contested: another machine has 10.0.0.101 (MAC address 02:00:00:00:00:99, on eth0), too, and clients reach one or the other; take the address away there",
+		"group mail is contested: another machine has 10.0.0.102 (MAC address 02:00:00:00:00:98, on eth0), so it is not claimed; take the address away there, or claim it nevertheless: solevip switchover mail --force",
+	}
 	says(t, Daemon(s, "1", nil),
 		"ok daemon: runs as db1",
 		"problem group web: another host has 10.0.0.100 (MAC address 02:00:00:00:00:99, on eth0), too, and clients reach one or the other; that host has 1 more of the cluster's VIPs; remove the VIP from that host",

@@ -162,7 +162,7 @@ var (
 	// ErrNotBelieved is a level that was off while its node was running; see [Plan.Distrust].
 	ErrNotBelieved = problem.Mark(problem.FenceFalseOff, errors.New("the fence device said off while its node was running, and still does: it controls another machine, or is faulty"))
 	// ErrBusy is the check of devices that a fence is using.
-	ErrBusy = problem.Mark(problem.FenceCalledOff, errors.New("the fence devices are busy with a fence"))
+	ErrBusy = problem.Mark(problem.FenceCalledOff, errors.New("the fence devices are busy, because fencing is in progress"))
 )
 
 // Level is devices that must all be off, say the two outlets of a machine with two supplies.

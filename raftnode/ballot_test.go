@@ -78,7 +78,7 @@ func take(r arbiter.Record, name string) arbiter.Take {
 }
 
 // mayBeACopy is the hint for whoever cloned a machine.
-const mayBeACopy = "If arb runs on another machine as well, stop the clone"
+const mayBeACopy = "If arb runs on another machine as well, the machine that reports this is the clone: stop it"
 
 // The arbiter alone knows, beside the holder, that the group was taken. With its disk put back it
 // would give the same epoch to the other node.

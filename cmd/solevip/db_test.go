@@ -8,7 +8,7 @@ import (
 )
 
 func TestDBStatusSaysWhatBlocksTheGroup(t *testing.T) {
-	const why = "if no other copy of db1 runs: solevip fence confirm db1"
+	const why = "if no other instance of db1 runs: solevip fence confirm db1"
 	var out strings.Builder
 	printDatabase(&out, api.Status{Node: "arb"}, api.Group{Name: "orders", Blocked: why, Database: &api.Database{Writer: "db1"}})
 	if !strings.Contains(out.String(), why) {

@@ -243,7 +243,7 @@ func (i *importer) intoOther(ctx context.Context, out io.Writer, r arbiter.Recor
 	refusal, refused := errors.AsType[*arbiter.Refusal](err)
 	switch {
 	case errors.Is(err, ledgers.ErrSameLedger):
-		return hint.With(err, "name the new configuration file with -c; to cancel the move: solevip ledger unseal")
+		return hint.With(err, "name the new configuration file with -c; to cancel the migration: solevip ledger unseal")
 	case refused:
 		return fmt.Errorf("nothing was imported into %v: %s", i.place, refusal.Detail)
 	case errors.Is(err, arbiter.ErrNotProposed):

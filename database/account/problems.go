@@ -73,7 +73,7 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 }
 
 // CertificateRemedy is what to do about a rule that asks members for a certificate.
-const CertificateRemedy = "set cert_file and key_file under database.replication_tls, and reload"
+const CertificateRemedy = "write cert_file and key_file under database.replication_tls, and reload"
 
 // Postponed is the caution of a setup that leaves the password in its table.
 func Postponed(why error) []database.Problem {

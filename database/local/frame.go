@@ -111,5 +111,10 @@ func ReadHeader(from io.Reader, h any) error {
 	return nil
 }
 
-// Receiving names the phase in which a stream arrives.
-const Receiving = "receiving the base backup"
+// ReceivingBackup names the phase in which a stream arrives.
+const ReceivingBackup = "receiving the base backup"
+
+// Receiving is the name of that phase in earlier releases.
+//
+// Deprecated: use [ReceivingBackup].
+const Receiving = "the copy arrives"

@@ -169,7 +169,7 @@ func receive(ctx context.Context, swap local.Exchange, from io.Reader) (h header
 	if err := swap.Prepare(local.Layout{Bytes: h.Bytes}); err != nil {
 		return h, err
 	}
-	return h, swap.Unpack(ctx, gauge.Reader(ctx, from, local.Receiving, h.Bytes), unpack, "-x", "-C", swap.Fresh())
+	return h, swap.Unpack(ctx, gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes), unpack, "-x", "-C", swap.Fresh())
 }
 
 // prepare makes a copy consistent.

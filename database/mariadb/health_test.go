@@ -234,7 +234,7 @@ func TestAWriterWithAFullDiskSaysSoAndCloses(t *testing.T) {
 	a.await("commits stand", func() bool {
 		was := last.Commits
 		time.Sleep(200 * time.Millisecond)
-		last = a.awaitStall(database.OnStorage, "free space on the disk of "+disk)
+		last = a.awaitStall(database.OnStorage, "no free space on the disk of "+disk)
 		return last.Commits == was
 	})
 	for range 2 * mysqlbase.Kept { // no look leaves a connection behind

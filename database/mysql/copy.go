@@ -131,7 +131,7 @@ func (s *Server) replaceData(ctx context.Context, from io.Reader, needless func(
 			return err
 		}
 		return swap.InFresh(func(dir *os.Root) error {
-			if err := unpack(gauge.Reader(ctx, from, local.Receiving, h.Bytes), dir); err != nil {
+			if err := unpack(gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes), dir); err != nil {
 				return fmt.Errorf("receive the base backup: %w", cmp.Or(context.Cause(ctx), err))
 			}
 			return s.prepareFirstStart(dir)

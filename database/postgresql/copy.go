@@ -68,9 +68,9 @@ func (s *Server) Send(ctx context.Context, to io.Writer) error {
 	case out.Err != nil:
 		return fmt.Errorf("send the base backup: %w", out.Err)
 	case err != nil:
-		return fmt.Errorf("copy the data: %w", err)
+		return fmt.Errorf("take the base backup: %w", err)
 	case result.Code != 0:
-		return fmt.Errorf("copy the data: pg_basebackup ended with status %d: %s", result.Code, mask.Secrets(result.LastLine(), []string{s.o.Password}))
+		return fmt.Errorf("take the base backup: pg_basebackup ended with status %d: %s", result.Code, mask.Secrets(result.LastLine(), []string{s.o.Password}))
 	}
 	return out.Close()
 }
@@ -86,7 +86,7 @@ func (s *Server) sendSpaces(ctx context.Context, version string, to io.Writer) e
 		err = basebackup.Send(ctx, conn, version, to)
 	}
 	if err != nil {
-		return fmt.Errorf("copy the data: %w", err)
+		return fmt.Errorf("take the base backup: %w", err)
 	}
 	return nil
 }

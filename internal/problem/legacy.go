@@ -94,6 +94,16 @@ func LegacyMove(why string) (to, unclean string) {
 	return to, unclean
 }
 
+// LegacyContested is the warning about an address conflict in the status of a daemon that gives no
+// codes. up says that the daemon has the VIP up.
+func LegacyContested(group string, up bool, address, mac, link string) string {
+	text := "group " + group + " is contested: another machine has " + address + " (MAC address " + mac + ", on " + link + ")"
+	if up {
+		return text + ", too, and clients reach one or the other; take the address away there"
+	}
+	return text + ", so it is not claimed; take the address away there, or claim it nevertheless: solevip switchover " + group + " --force"
+}
+
 // RaftContradiction is a voter's answer to a leader whose log differs from its own. Raft's transport
 // carries errors only as text, and older leaders look for these words, so the words must stay.
 const RaftContradiction = "this node's log entry differs from the leader's: one of the voters was put back to an older copy"
@@ -125,6 +135,7 @@ var rewording = strings.NewReplacer(
 	NoteDetached, "the server was detached; solevip db init sets it up again",
 	AttestedFormer, "only the node's previous daemon: ",
 	RaftContradiction, "a voter's log entry differs from the leader's: one of the voters was restored from an older copy",
+	"only its former boot: ", "only the node's previous boot: ",
 	"power cycle, to end its former boot", "power cycle, to make sure that the previous boot has stopped",
 	"the node came back with a new boot before", "the node rebooted before",
 	"the fencer's daemon was restarted before", "the daemon of the fencing node was restarted before",

@@ -138,8 +138,8 @@ func unreleased(g *Group) Cause {
 		return underWay(g, node, node+" has not released the VIP yet")
 	}
 	return Cause{Problem: problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted, but its previous instance may still be running with the VIP, as a VM on another host can",
-		Remedy: "start another member so that it can fence " + node + ", or, if no second instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
+		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted, but its previous boot may still be running with the VIP, as a VM on another host can",
+		Remedy: "start another member so that it can fence " + node + ", or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
 	}}
 }
 

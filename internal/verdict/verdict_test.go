@@ -128,7 +128,7 @@ var verdicts = []struct {
 	}}, problem.NotProvedOff, down + "db1 is not proved off"},
 	{[]change{is("db1", IsSilent), maintenance}, problem.Maintenance, down + "db1 may still have the VIP, and maintenance mode prevents fencing it"},
 	{[]change{is("db1", IsSilent), sealed}, problem.LedgerSealed, down + "it is sealed"},
-	{[]change{free, is("db2", IsSilent), func(w *world) { w.Suspect, w.FormerBoot = "db1", true }}, problem.NotProvedOff, down + "db1 has rebooted, but its previous instance may still be running with the VIP, as a VM on another host can; db2 is not responding"},
+	{[]change{free, is("db2", IsSilent), func(w *world) { w.Suspect, w.FormerBoot = "db1", true }}, problem.NotProvedOff, down + "db1 has rebooted, but its previous boot may still be running with the VIP, as a VM on another host can; db2 is not responding"},
 	{[]change{free, is("db2", IsSilent), unfit("db1", "a check fails"), stopFails}, problem.DemoteFailed, down + "the demote hook fails on db1 (exit status 1); db2 is not responding"},
 	{[]change{is("db1", IsSilent)}, problem.UnderWay, down + "db1 stopped responding; db2 is about to take over"},
 	{[]change{is("db1", IsSilent), takenByDB2}, problem.UnderWay, down + "db1 may still have the VIP; db2 takes over once db1 has released it or is confirmed stopped"},

@@ -234,7 +234,8 @@ func (c *Checker) Problems(self string, nodes []string, r arbiter.Record) (out [
 	return out
 }
 
-// otherFile makes one problem of all differences. It is zero if there are none.
+// otherFile makes one problem of all differences. It is zero if there are none. The sentence must
+// contain [api.OtherFile], because clients search the warnings for that.
 func otherFile(found []string, self, node string) api.Problem {
 	if len(found) == 0 {
 		return api.Problem{}
@@ -245,7 +246,7 @@ func otherFile(found []string, self, node string) api.Problem {
 	}
 	return api.Problem{
 		Code: problem.OtherFile, Node: node,
-		What:   fmt.Sprintf("the configuration of %s differs from that of %s: %s%s", node, self, strings.Join(found, "; "), more),
+		What:   fmt.Sprintf("configuration mismatch: %s was started with another file than %s: %s%s", node, self, strings.Join(found, "; "), more),
 		Remedy: "copy the same configuration file to every node, then run on each in turn", Command: problem.Solevip("reload"),
 	}
 }

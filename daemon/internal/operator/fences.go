@@ -73,7 +73,7 @@ func planOrder(cl *snapshot.Cluster, req api.FenceOffRequest, underWay []arbiter
 		return arbiter.Order{}, &api.Error{What: req.Node + " is being fenced by this node already, on an operator's order", Hint: "see solevip fence history"}
 	case n.Fenced && !req.Force:
 		return arbiter.Order{}, &api.Error{
-			What: fmt.Sprintf("%s has already been fenced", req.Node),
+			What: fmt.Sprintf("%s has already been fenced or confirmed dead", req.Node),
 			Hint: "if the node is still running: solevip fence off " + req.Node + " --force",
 		}
 	case well && !req.Force && len(held) > 0:

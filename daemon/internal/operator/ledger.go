@@ -94,7 +94,7 @@ func (q *Ledger) Seal(ctx context.Context, req api.SealRequest) (api.LedgerBacku
 	if err := q.Client.Agree(ctx, arbiter.Seal{Node: q.Self, ID: rand.Text(), Operator: req.Operator}); err != nil {
 		return api.LedgerBackup{}, ledger.Explain(err)
 	}
-	q.Log.Warn("the ledger was sealed for a move: no group changes its holder, and no node is fenced", "operator", req.Operator)
+	q.Log.Warn("the ledger was sealed for a migration: no group changes its holder, and no node is fenced", "operator", req.Operator)
 	return q.Export(ctx, true) // a stale record will do: the loop has seen the seal
 }
 
@@ -112,7 +112,7 @@ func (q *Ledger) Unseal(ctx context.Context, req api.SealRequest) error {
 	if err := q.Client.Agree(ctx, arbiter.Import{Node: q.Self, Record: next}); err != nil {
 		return ledger.Explain(err)
 	}
-	q.Log.Warn("the move of the ledger was cancelled", "operator", req.Operator)
+	q.Log.Warn("the ledger migration was cancelled", "operator", req.Operator)
 	return nil
 }
 
@@ -126,7 +126,7 @@ func (q *Ledger) stillHere(ctx context.Context) (arbiter.Record, error) {
 		case err != nil:
 			return r, ledger.Explain(fmt.Errorf("%w: %w", arbiter.ErrNotProposed, err))
 		case !r.Sealed():
-			return r, &api.Error{What: "the ledger is not sealed: there is no move to cancel"}
+			return r, &api.Error{What: "the ledger is not sealed: there is no migration to cancel"}
 		case !before.Sealed():
 			before = r
 		}
@@ -137,7 +137,7 @@ func (q *Ledger) stillHere(ctx context.Context) (arbiter.Record, error) {
 		if time.Now().After(until) {
 			return r, &api.Error{
 				What: fmt.Sprintf("%s doesn't renew its lease in this ledger, and may hold groups in the new one: the ledger stays sealed", gone[0]),
-				Hint: fmt.Sprintf("start %s with the previous configuration; if it has joined the new ledger, finish the move", gone[0]),
+				Hint: fmt.Sprintf("start %s with the previous configuration; if it has joined the new ledger, finish the migration", gone[0]),
 			}
 		}
 	}

@@ -280,7 +280,7 @@ func (q *Moves) claimContested(ctx context.Context, req api.SwitchoverRequest) (
 	began := time.Now()
 	r, err := q.waitMoved(ctx, req.Group, 0, limit, func(arbiter.Record) error { return nil })
 	if err != nil {
-		return a, true, &api.Error{What: fmt.Sprintf("%s was not claimed: %v", req.Group, err), Hint: "see the reason in solevip status " + req.Group}
+		return a, true, &api.Error{What: fmt.Sprintf("the takeover of %s did not finish: %v", req.Group, err), Hint: "see the reason in solevip status " + req.Group}
 	}
 	g := r.Groups[req.Group]
 	return api.SwitchoverAnswer{Group: req.Group, To: g.Holder.Node, Epoch: g.Epoch, TookMS: time.Since(began).Milliseconds()}, true, nil

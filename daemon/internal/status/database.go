@@ -163,7 +163,7 @@ func DatabaseWarnings(cl *snapshot.Cluster, g *snapshot.Group, r database.Report
 	case !in.Data.Known():
 		return []problem.Problem{c.Unnamed()}
 	case r.NotSetUp && !r.Stop.Ordered && in.Data.Writer != self:
-		return []problem.Problem{c.NeedsCopy(self, self+" has no copy of the data yet")}
+		return []problem.Problem{c.NeedsCopy(self, self+" is not set up as a replica yet")}
 	}
 	var out []problem.Problem
 	side := c.Side(self)

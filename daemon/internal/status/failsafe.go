@@ -99,10 +99,10 @@ func heirAwaited(cl *snapshot.Cluster, in arbiter.Group) api.Problem {
 	names := strings.Join(heirs, " or ")
 	p := api.Problem{
 		Code: problem.HeirAwaited, Node: node, Remedy: "start " + names,
-		What: fmt.Sprintf("%s has rebooted, but its previous instance may still have the VIP in failsafe mode, and only %s can rule that out", node, names),
+		What: fmt.Sprintf("%s has rebooted, but its previous boot may still have the VIP in failsafe mode, and only %s can rule that out", node, names),
 	}
 	if in.Accept.Takes(arbiter.OperatorAttested) {
-		p.Remedy, p.Command = p.Remedy+", or, if no second instance of "+node+" is running", problem.Solevip("fence", "confirm", node)
+		p.Remedy, p.Command = p.Remedy+", or, if no other instance of "+node+" is running", problem.Solevip("fence", "confirm", node)
 	}
 	return p
 }

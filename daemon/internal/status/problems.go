@@ -271,7 +271,7 @@ func watchdogProblems(w *claim.WatchdogView, node string, groups []*snapshot.Gro
 		return g.Config.Protected() && g.Config.Accept.Takes(arbiter.WatchdogAssumed)
 	}
 	if w.Open && !w.Device.Hard && slices.ContainsFunc(groups, counts) {
-		add(problem.WatchdogSoft, "("+w.Device.Name+") is a software watchdog, so it can't replace fencing", "use a hardware watchdog, or a fence device")
+		add(problem.WatchdogSoft, "("+w.Device.Name+") stops with the kernel or with the daemon, so it can't replace fencing", "use a hardware watchdog, or a fence device")
 	}
 	if w.Open && !w.Device.Stops {
 		add(problem.WatchdogUnstoppable, fmt.Sprintf("can't be stopped (nowayout): %v after the daemon ends it resets the machine", w.Device.Timeout), "load its driver with nowayout=0")

@@ -115,7 +115,7 @@ func TestWatchdogThatIsNoEvidenceIsNamed(t *testing.T) {
 	g := snapshottest.Group("db", arbiter.ProtectFence)
 	g.Config.Accept = arbiter.AcceptOf(arbiter.WatchdogAssumed)
 	got := strings.Join(problem.Texts(watchdogProblems(new(w.View()), "db1", []*snapshot.Group{g})), "\n")
-	for _, want := range []string{"(softdog) is a software watchdog", "can't be stopped (nowayout)"} {
+	for _, want := range []string{"(softdog) stops with the kernel or with the daemon", "can't be stopped (nowayout)"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no word of %q in %q", want, got)
 		}

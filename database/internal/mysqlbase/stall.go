@@ -121,15 +121,15 @@ func (s *stalls) judge(now time.Time, a Activity, log logSize) database.Stall {
 	case own == nil && !inQueue && failed == database.OnUnknown:
 		return database.Stall{}
 	case queues && find(a.Threads, awaitsPartner) != nil:
-		return database.Stall{On: database.OnPartner, Detail: "the synchronous standby's acknowledgement"}
+		return database.Stall{On: database.OnPartner, Detail: "no acknowledgement from the synchronous standby"}
 	case a.FullDisk != "" && (queues || lockOf(own) == "" && failed != database.OnLock):
-		return database.Stall{On: database.OnStorage, Detail: "free space on the disk of " + a.FullDisk}
+		return database.Stall{On: database.OnStorage, Detail: "no free space on the disk of " + a.FullDisk}
 	case queues && large:
-		return database.Stall{On: database.OnQueue, Detail: "a large commit ahead in the queue"}
+		return database.Stall{On: database.OnQueue, Detail: "a large commit is ahead in the queue"}
 	case queues || failed == database.OnStorage:
-		return database.Stall{On: database.OnStorage, Detail: "a write to the binary log or the redo log"}
+		return database.Stall{On: database.OnStorage, Detail: "a write to the binary log or the redo log has not finished"}
 	case lockOf(own) != "" || failed == database.OnLock:
-		return database.Stall{On: database.OnLock, Detail: "a lock held by " + cmp.Or(s.holder, "another session, such as a backup")}
+		return database.Stall{On: database.OnLock, Detail: "a lock is held by " + cmp.Or(s.holder, "another session, such as a backup")}
 	}
 	return database.Stall{On: database.OnServer, Detail: "no lock wait is visible in the server"}
 }

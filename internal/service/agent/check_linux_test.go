@@ -46,7 +46,7 @@ func TestCheck(t *testing.T) {
 		{"Dummy", options{"CRM_meta_timeout": "1"}, "is not an option"},
 		{"nginx", options{"client": "curl"}, "warning options.client: nginx does not document"},
 		{"nginx", options{"port": "http"}, "warning options.port"},
-		{"Filesystem", options{"device": "/dev/x", "directory": "/x", "fstype": "xfs", "force_unmount": "safe"}, "use a mount entry"},
+		{"Filesystem", options{"device": "/dev/x", "directory": "/x", "fstype": "xfs", "force_unmount": "safe"}, "use a mount item"},
 		{"Filesystem", options{"device": "/var/x", "directory": "/x", "fstype": "none", "options": "bind"}, "force_unmount: safe"},
 		{"Filesystem", options{"directory": "//"}, "error options.directory: the node itself needs"},
 		{"Filesystem", options{"device": "nas:/x", "directory": "/x", "fstype": "nfs"}, ""},

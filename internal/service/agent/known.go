@@ -16,7 +16,7 @@ func checkPurpose(a service.Agent) error {
 		return nil
 	}
 	return unusable(refusal("name", a.Type+" manages an address, which is solevip's own job",
-		`list the address in the group's instances, and write "- addresses" in place of this entry`))
+		`list the address in the group's instances, and write "- addresses" in place of this item`))
 }
 
 func insteadOfPromotable(a service.Agent) string {
@@ -53,7 +53,7 @@ func knownRisks(a service.Agent) []service.Finding {
 		f.Key, f.Remedy = "options.force_unmount", "leave the option out"
 		f.What = "without force_unmount, a shell in the directory makes the stop fail, which can get the node fenced"
 	case a.Type == "Filesystem" && strings.HasPrefix(a.Options["device"], "/dev/"):
-		f.Key, f.Remedy = "name", "use a mount entry, which checks the device"
+		f.Key, f.Remedy = "name", "use a mount item, which checks the device"
 		f.What = "Filesystem reports a disk as stopped while a container still has it mounted"
 	case a.Type == "Filesystem" && isBind(a.Options) && a.Options["force_unmount"] != "safe":
 		f.Key, f.Remedy = "options.force_unmount", "write force_unmount: safe"

@@ -29,7 +29,7 @@ func CheckName(name string) error {
 	case suffix == ".target":
 		return errors.New("a target doesn't show whether its units run; list those units instead")
 	case suffix == ".mount" || suffix == ".automount":
-		return errors.New("systemd can't unmount a busy file system; use a mount entry instead")
+		return errors.New("systemd can't unmount a busy file system; use a mount item instead")
 	case !slices.Contains([]string{".service", ".socket", ".timer", ".path"}, suffix):
 		return errors.New("only service, socket, timer and path units are supported")
 	}

@@ -281,7 +281,7 @@ func (j *Joiner) SetProblem(p problem.Problem) {
 	lasted := now.Sub(j.since)
 	j.mu.Unlock()
 	if !p.IsZero() && lasted >= 4*j.cfg.Heartbeat && j.logLimit.Allow("problem") {
-		j.cfg.Log.Warn("this node is not part of a quorum", "problem", p.String())
+		j.cfg.Log.Warn("this node can't take full part in Raft", "problem", p.String())
 	}
 }
 

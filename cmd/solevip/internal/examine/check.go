@@ -57,7 +57,7 @@ func OtherLedger(file, stateDir string, conf config.Config) config.Errors {
 	}
 	p := config.Problem{Code: problem.OtherLedger, File: file, Key: "ledger", Section: "ledger", What: doubt.What(), Hint: doubt.Remedy()}
 	if note.Seal != "" {
-		p.Hint = "finish the move: solevip ledger import with this configuration, then restart the daemons, holders last"
+		p.Hint = "finish the migration: solevip ledger import with this configuration, then restart the daemons, holders last"
 	}
 	return config.Errors{p}
 }

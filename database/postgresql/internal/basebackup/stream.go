@@ -69,7 +69,7 @@ func Unpack(ctx context.Context, swap local.Exchange, from io.Reader) error {
 	if err := swap.Prepare(h.Layout()); err != nil {
 		return err
 	}
-	from = gauge.Reader(ctx, from, local.Receiving, h.Bytes)
+	from = gauge.Reader(ctx, from, local.ReceivingBackup, h.Bytes)
 	into := func(dir string) error { return swap.Unpack(ctx, from, program, "-x", "-f", "-", "-C", dir) }
 	for len(h.Spaces) > 0 {
 		var id string

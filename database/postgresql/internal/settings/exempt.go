@@ -76,7 +76,7 @@ func (e *Exemptions) Problems(ctx context.Context, c pgsql.Querier, f replstate.
 		if !slices.Contains(replstate.SyncLevels, r["value"]) {
 			who := cmp.Or(r["who"], "all roles")
 			set = append(set, exemption{r["setrole"], r["setdatabase"], who})
-			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the synchronous standby: synchronous_commit", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})
+			out = append(out, database.Problem{Code: problem.CommitsDontWait, Text: "commits of " + who + " don't wait for the synchronous standby: synchronous_commit is overridden", Remedy: r["remedy"], Breaks: !f.Standby(), Warns: true})
 		}
 	}
 	for one, p := range e.update(all[0][0]["now"], set) {

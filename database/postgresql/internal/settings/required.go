@@ -44,8 +44,8 @@ const (
 )
 
 var rules = []rule{
-	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can ruin the data", effect: breaks},
-	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can ruin the data, and a previous primary can't rejoin without a rebuild", effect: warns},
+	{name: "fsync", fine: []string{"on"}, want: "on", why: "a power cut loses acknowledged writes, and can corrupt the data", effect: breaks},
+	{name: "full_page_writes", fine: []string{"on"}, want: "on", why: "a power cut can corrupt the data, and a previous primary can't rejoin without a rebuild", effect: warns},
 	{name: "synchronous_commit", fine: replstate.SyncLevels, want: "on", why: "commits don't wait until the synchronous standby has them on its disk", effect: breaksWriter, mendable: true},
 	{name: "wal_level", fine: []string{"replica", "logical"}, want: "replica", why: "nothing can be replicated", effect: breaks, restart: true},
 	{name: "hot_standby", fine: []string{"on"}, want: "on", why: "a standby accepts no connections", effect: warns, restart: true},
