@@ -69,7 +69,7 @@ func (f *lossCommand) planPromotion(ctx context.Context, r api.EntrustRequest) (
 		return none, err
 	}
 	if g := cluster.Record.Groups[r.Group]; cluster.Unchecked && g.Writes() && !isUnresponsive(s, g.Holder.Node) {
-		return none, hint.With(fmt.Errorf("%s is the primary of %s, and is running", g.Holder.Node, r.Group), "nothing was changed; see solevip db status")
+		return none, hint.With(fmt.Errorf("%s is still the primary of %s, and is not known to be down", g.Holder.Node, r.Group), "nothing was changed; see solevip db status")
 	}
 	return dbloss.PlanPromotion(cluster, r)
 }
