@@ -74,7 +74,7 @@ prompt watch >"$tmp/watch"
 solevip watch --run-dir "$tmp/lab/db2/run" >>"$tmp/watch" &
 await quorum cat "$tmp/watch"
 lab cut db1
-await "stopped responding" cat "$tmp/watch"
+await "moved from db1 to db2" cat "$tmp/watch"
 svg <"$tmp/watch" >"$out/watch.svg"
 
 sleep 5 # so that the ages in the pictures are not all zero
