@@ -117,7 +117,7 @@ func (c Case) HasExtra(node string) problem.Problem {
 }
 
 // FixLogin is the remedy for a rejected login. It leads up to solevip reload.
-const FixLogin = "allow that login again, or put the current password into the file named by database.password_file, then"
+const FixLogin = "allow that login again, or put the current password into the file named by database.password_file, then reload (don't restart) solevip"
 
 // LockedOut is the problem of a server whose state is unknown because it rejects solevip's login.
 func LockedOut(node string) problem.Problem {

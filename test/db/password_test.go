@@ -23,6 +23,7 @@ func TestRefusedLogins(t *testing.T) {
 	t.Parallel()
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "the daemon's password changes", befall: passwordChanges})
 	playOn(t, onAll, 0, builtIn{}, scenario{name: "a restart after a password change", befall: restartAfterPasswordChange})
+	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "a daemon without a login stops", befall: lockedOutDaemonStops})
 	playOn(t, onPostgreSQL, 0, builtIn{}, scenario{name: "CONNECT is revoked", befall: connectIsRevoked})
 }
 
@@ -63,7 +64,7 @@ func (b *bed) changePassword(primary, standby string) (repair func()) {
 	}
 }
 
-var claimsOutage = regexp.MustCompile(`(?m)is down|  down( |$)|nobody writes|kill -9|server is not responding`)
+var claimsOutage = regexp.MustCompile(`(?m)is down|: down,|  down( |$)|nobody writes|kill -9|server is not responding`)
 
 // blamesLogin checks that each command names password_file, and reports no outage.
 func (b *bed) blamesLogin(node string) {
@@ -134,6 +135,25 @@ func restartAfterPasswordChange(b *bed, primary, standby string) {
 	b.blamesLogin(primary)
 	repair()
 	untouched("after the repair")
+}
+
+func lockedOutDaemonStops(b *bed, primary, standby string) {
+	repair := b.changePassword(primary, standby)
+	b.mustAsk(primary, "reload")
+	b.awaitLoginVerdict(api.StateUnknown)
+	shutdowns := func() int {
+		log, err := os.ReadFile(b.file(primary, b.engine.logFile()))
+		b.must(err)
+		return strings.Count(string(log), "received fast shutdown request")
+	}
+	before := shutdowns()
+	b.halt(primary)
+	if b.takenBy(standby); shutdowns() == before {
+		b.t.Error("the server was killed, not shut down")
+	}
+	b.must(b.Respawn(primary))
+	b.awaitLoginVerdict(api.StateNoFailover)
+	repair()
 }
 
 func connectIsRevoked(b *bed, primary, standby string) {
