@@ -114,6 +114,7 @@ func (s *site) pairOfRelease(r release) {
 	}
 	s.run("db1", s.engine.createShop)
 	s.initAndInstall(steps)
+	s.await("a quorum", func() error { return s.onAll(nodes, `solevip status -o json | grep '"quorum": true'`) })
 	s.client = startClient(s.lab, s.engine)
 	for _, member := range members { // In 0.2.0 it must be repeated if the daemon restarts the server meanwhile.
 		s.await("db init succeeds", func() error { return s.onAll([]string{member}, "yes | solevip db init orders") })
@@ -211,15 +212,16 @@ func (s *site) problems() map[string]string {
 func (s *site) upgradeWithBrokenStandby() {
 	const refusal = "orders can't fail over"
 	before := s.awaitPair()
-	fail := "systemctl mask --runtime --now " + s.engine.unit
+	dropIn := "/etc/systemd/system/" + s.engine.unit + ".d/zz-broken.conf"
+	fail := fmt.Sprintf(`printf '[Service]\nExecStartPre=/bin/false\n' >%s; systemctl daemon-reload; systemctl kill --signal=KILL %s || true`, dropIn, s.engine.unit)
 	repair := func() {
-		s.run("db2", fmt.Sprintf("rm -f /etc/apt/apt.conf.d/test; systemctl unmask --runtime %s; systemctl start %[1]s", s.engine.unit))
+		s.run("db2", fmt.Sprintf("rm -f /etc/apt/apt.conf.d/test %s; systemctl daemon-reload; systemctl reset-failed; systemctl start --no-block %s", dropIn, s.engine.unit))
 		s.await("db2 is the synchronous standby", func() error { _, err := s.pairAt("db1"); return err })
 	}
 	s.run("db2", fail)
 	s.await("the primary has no standby", func() error { return s.onAll(nodes, `! solevip status -o json | grep '"partner":'`) })
 	s.playbookLeaves(nodes, func() { s.failingPlaybook("-e solevip_wait=2", "arb", "This node was not changed: "+refusal) })
-	repair()
+	repair() // 0.2.0 goes on reporting the failed start.
 
 	// An earlier upgrade got no further than the arbiter, whose verdict counts 0.2.0 as a fault.
 	s.share(release030)

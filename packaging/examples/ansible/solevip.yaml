@@ -112,6 +112,7 @@
     - name: Make the node's plan
       ansible.builtin.set_fact:
         solevip_plan:
+          node: "{{ inventory_hostname }}"
           folder: "{{ folder }}"
           files: "{{ differing }}"
           checksums: "{{ wanted }}"
@@ -180,12 +181,11 @@
     # These causes are the operator's choice, or last until every node has the new file.
     harmless: [only-member, vrrp-unknown, database-not-set-up, other-file, no-heir]
     voter_trouble: [voter-unreachable, node-joining, ledger-disk-new, ledger-disk-put-back, ledger-disk-failed, arbiter-unreachable, etcd-member-unreachable]
-    # 0.2.0 gives no verdicts, and publishes too little for those of 0.3.0, which then finds no failover
-    # possible. In both cases the playbook itself checks that the primary and its standby are up.
-    unreported: >-
-      {{ [] if not later_plans | selectattr('gives_no_verdicts') | list
-         else ['fence-path-unchecked'] if view.version | regex_replace('[~+]', '.') == plan.version
-         else ['fence-path-unchecked', 'database-unreported'] }}
+    # 0.2.0 gives no verdicts, publishes too little for those of 0.3.0, and goes on reporting a database
+    # error after the repair. In these cases the playbook itself checks that the primary and its standby
+    # are up. Each node is judged in full once it is upgraded.
+    old_nodes: "{{ later_plans | selectattr('gives_no_verdicts') | map(attribute='node') | list }}"
+    upgraded: "{{ view.version | regex_replace('[~+]', '.') == plan.version }}"
     # The faults of the cluster in the node's latest status.
     faults: "{{ fault_lines.splitlines() | map('trim') | select | unique | list }}"
     fault_lines: |
@@ -209,13 +209,16 @@
         {% for group in view.groups if [group.protection, group.role] != ['vrrp', 'arbiter'] %}
           {% set state = group.verdict.state | default('ready') %}
           {% set cause = group.verdict.cause.code | default('') %}
-          {% set excused = cause in harmless + unreported %}
+          {% set unreliable = old_nodes and (cause == 'fence-path-unchecked'
+               or cause == 'database-unreported' and not upgraded | bool
+               or cause == 'database-unconfirmed' and group.verdict.cause.node | default('') in old_nodes) %}
+          {% set excused = cause in harmless or unreliable %}
           {% if not group.held and group.name in before.held or not excused and (not group.held or state == 'down') %}
             {{ group.name }} is down
             {{ group.name }} can't fail over
           {% elif not excused and state != 'ready' %}
             {{ group.name }} can't fail over
-          {% elif ('verdict' not in group or cause in unreported) and group.database.writer | default('') %}
+          {% elif ('verdict' not in group or unreliable) and group.database.writer | default('') %}
             {% set up = group.database.nodes | selectattr('up') | map(attribute='node') | list %}
             {% if group.database.writer not in up %}
               {{ group.name }} is down
@@ -231,7 +234,7 @@
          + (faults | intersect(['the daemon is not responding', 'no quorum']) if plan.start and force | bool
             else faults | difference(before.faults)) }}
     expected: >-
-      {{ view.version | regex_replace('[~+]', '.') == plan.version and view.configuration.in_force and 'refused' not in view.configuration
+      {{ upgraded | bool and view.configuration.in_force and 'refused' not in view.configuration
          and (plan.start or view.configuration.since == (reload.stdout | from_json).since) }}
     problems: "{{ view.problems | default([]) | map(attribute='what') | list }}"
   tasks:
