@@ -177,7 +177,9 @@ func (j *judge) addData(m *verdict.Member, g *snapshot.Group, s *api.Group) {
 	if refusal != nil {
 		m.Data = verdict.MayNotOpen(g.Name, m.Name, refusal)
 	}
-	switch successor, why := dataSuccessor(j.cl, g); {
+	own := DatabaseCase(j.cl, g)
+	own.Members = []string{m.Name} // without a synchronous standby, each replica has its own reason
+	switch successor, why := g.Proof.Successor(j.cl.Now, own); {
 	case !s.Held:
 	case standby != "" && m.Name != standby:
 		m.Asynchronous = true

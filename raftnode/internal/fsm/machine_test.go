@@ -141,7 +141,7 @@ func TestAReplicaStopsWhereANewerVersionComesIntoForce(t *testing.T) {
 		t.Errorf("restored: %v, failures %v", err, failed)
 	}
 	if slices.ContainsFunc(failed, func(err error) bool {
-		return !strings.Contains(err.Error(), fmt.Sprintf("a knows version %d: upgrade it", arbiter.Version))
+		return !strings.Contains(err.Error(), fmt.Sprintf("a only supports version %d: upgrade that node", arbiter.Version))
 	}) {
 		t.Errorf("failures %v", failed)
 	}
