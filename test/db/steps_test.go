@@ -186,7 +186,7 @@ func (b *bed) switchover(to string) {
 	ctx, cancel := context.WithTimeoutCause(b.t.Context(), b.patience(), fmt.Errorf("a switchover took more than %v", b.patience()))
 	defer cancel()
 	err := b.Switchover(ctx, to)
-	for ; err != nil && (strings.Contains(err.Error(), to+" can't take over "+group) || strings.Contains(err.Error(), to+" has not replayed the latest")); err = b.Switchover(ctx, to) {
+	for ; err != nil && (strings.Contains(err.Error(), to+" can't take over "+group) || strings.Contains(err.Error(), " writes in time: ")); err = b.Switchover(ctx, to) {
 		b.t.Logf("refused: %v", err)
 		if !b.measured { // a longer pause would count as an outage
 			defer b.easeOff(0)()
