@@ -113,6 +113,9 @@ func (s *site) pairOfRelease(r release) {
 		steps.Init += fmt.Sprintf("\nsed -i '/^  orders:/a\\%s' orders/*/solevip.yaml", databaseLine(s.t, s.engine.kind))
 	}
 	s.run("db1", s.engine.createShop)
+	if r.commit == release020.commit && s.engine.kind == nspawn.MariaDB { // Its db init hangs with socket activation.
+		s.must(s.onAll(members, "systemctl stop mariadb.socket mariadb; systemctl mask mariadb.socket; systemctl start mariadb"))
+	}
 	s.initAndInstall(steps)
 	s.await("a quorum", func() error { return s.onAll(nodes, `solevip status -o json | grep '"quorum": true'`) })
 	s.client = startClient(s.lab, s.engine)
