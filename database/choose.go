@@ -140,7 +140,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case g.Data.IsDetached():
 		return chooseDetached(g, s)
 	case s.Up && s.Writable && !serves && g.adopts():
-		return nothing, "still writable as before db init; waiting to hold the group"
+		return nothing, "chosen as the primary by db init, and waiting for the lease"
 	case s.Up && s.Writable && !serves:
 		return shut, "the server is writable, but this node doesn't hold the group"
 	case s.Up && s.Writable && r.own.Lacks != "":
@@ -166,7 +166,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case !s.Up && serves && g.partnerIsComplete() && !g.side(g.Data.Partner).Up && g.side(g.Data.Partner).Reports && now-m.down < lateReport:
 		return nothing, "the server will be restarted unless " + g.Data.Partner + " becomes ready to take over"
 	case !s.Up:
-		return start, "the server is down, so solevip starts it"
+		return start, "the server is down and must be started"
 	case serves:
 		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:
@@ -241,7 +241,7 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 	case verdict.Level == proof.Silent || m.pauses(now):
 		return nothing, verdict.Why
 	case !paired && !r.Waits && o.Never && (m.last != rewait || unfit != ""): // a pairing sets the wait, too
-		return rewait, "alone_after is never, but commits are asynchronous"
+		return rewait, "commits are asynchronous, which the setting database.alone_after: never forbids"
 	case unfit == "" && (g.Data.Partner != candidate.Node || g.Data.Life != candidate.Life):
 		return pair, candidate.Node + " is connected and replicating"
 	case !paired && r.Waits && !o.Never && !g.CutOff:

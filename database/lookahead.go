@@ -181,7 +181,7 @@ func (h *handover) awaitPartner(ctx context.Context) error {
 			return errors.New(side.EndsBackup())
 		}
 		if !applied {
-			return h.whyBehind("the newest writes in time")
+			return h.whyBehind("the latest writes in time")
 		}
 		if time.Since(began) <= within {
 			return nil

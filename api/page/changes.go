@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -81,16 +82,16 @@ func passed(g api.Group) string {
 	text := fmt.Sprintf("moved from %s to %s", g.Previous, g.Holder)
 	switch {
 	case g.Suspect != "" && g.Holder != "":
-		return fmt.Sprintf("claimed by %s, while %s may still have the VIP", g.Holder, g.Suspect)
+		return fmt.Sprintf("is being taken over by %s, while %s may still have the VIP", g.Holder, g.Suspect)
 	case g.Suspect != "":
-		return fmt.Sprintf("without a holder, while %s may still have the VIP", g.Suspect)
+		return fmt.Sprintf("has no holder, while %s may still have the VIP", g.Suspect)
 	case g.Holder == "":
-		text = "without a holder"
+		text = "has no holder"
 	case g.Previous == "" || g.Previous == g.Holder:
-		text = "taken by " + g.Holder
+		text = "taken over by " + g.Holder
 	}
 	if g.Evidence != "" {
-		text += fmt.Sprintf(" (%s)", g.Evidence)
+		text += fmt.Sprintf(" (%s %s)", cmp.Or(g.Previous, "the previous holder"), problem.EvidenceWords(g.Evidence))
 	}
 	return text
 }

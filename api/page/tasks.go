@@ -42,6 +42,7 @@ func tasksOf(s api.Status) []Task {
 		text := t.What
 		switch {
 		case namesNode(t.Code) && t.Node != "" && t.Node == t.ReportedBy:
+		case t.ReportedBy != "" && (t.Code == problem.FenceUnverified || t.Code == problem.NotSetUp): // true on every node
 		case t.ReportedBy != "" && t.ReportedBy != s.Node:
 			text = "on " + listed(append([]string{t.ReportedBy}, without(others[t.String()], t.ReportedBy)...)) + ": " + text
 		case t.ReportedBy == "" && t.OnlyGroups:

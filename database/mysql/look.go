@@ -171,7 +171,7 @@ func (s *Server) blocked(f facts, err error) database.State {
 	state.Unsure = "the server's state could not be read completely: " + err.Error()
 	state.Problems = []database.Problem{{Code: problem.Unconfirmed, Text: state.Unsure}}
 	if state.Waits && !mysqlbase.Rejected(err) {
-		state.Problems[0].Remedy = blockedLogins
+		state.Problems[0].Remedy = "check the server's load, and whether a CREATE USER or GRANT is waiting for the synchronous standby, which blocks all logins"
 	}
 	state.Problems = append(state.Problems, s.host.LoginProblems(nil, nil, nil)...)
 	return state

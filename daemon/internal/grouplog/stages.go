@@ -54,7 +54,7 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	case movedTo != "":
 		t.kind, why = "takeover", movedTo+", the target of the switchover, did not take over"
 	case cl.Record.Nodes[from].Standby != "" || l.config.Reads != "":
-		level, t.kind = slog.LevelInfo, "switchover"
+		level, t.kind, why = slog.LevelInfo, "switchover", in.Why
 	default:
 		level, t.retry = slog.LevelInfo, l.failed.recent(cl.Now)
 	}

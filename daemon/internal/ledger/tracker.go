@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"time"
@@ -82,9 +83,9 @@ func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	t.state.Health = is
 	switch {
 	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
-		log.Warn("no quorum: this node can't take over, and keeps its VIPs only while all other members respond (failsafe mode)", "problem", is.WhyNoQuorum())
+		log.Warn("no quorum: this node can't take over, and keeps its VIPs only while all other members respond (failsafe mode)", "problem", cmp.Or(is.WhyNoQuorum(), "no leader is known"))
 	case was.Quorum && !is.Quorum:
-		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", is.WhyNoQuorum())
+		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", cmp.Or(is.WhyNoQuorum(), "no leader is known"))
 	case is.Quorum && !was.Quorum:
 		log.Info("quorum reached", "leader", is.Leader)
 	case is.Quorum && was.Leader != is.Leader:

@@ -109,7 +109,7 @@ func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...an
 	case to < slog.LevelInfo:
 	case slices.Contains(unreachable, msg) && peer != "":
 		if s.outages.Begins(peer) {
-			msg = "can't replicate the ledger to a peer; retrying"
+			msg = "can't reach a Raft peer; retrying"
 		} else {
 			to = slog.LevelDebug
 		}
@@ -146,6 +146,8 @@ var routine = []string{
 	"failed to make requestVote RPC", "failed to contact", "new leader elected, stepping down",
 	"peer has newer term, stopping replication", "failed to get previous log", "appendEntries rejected, sending older logs",
 	"rejecting vote request since we have a leader", "rejecting pre-vote request since we have a leader",
+	"rejecting vote request since our last term is greater", "rejecting pre-vote request since our last term is greater",
+	"no known peers, aborting election", "not part of stable configuration, aborting election",
 	"rejecting vote request since our last index is greater", "rejecting pre-vote request since our last index is greater",
 }
 

@@ -27,7 +27,7 @@ func TestRaftsLinesReachTheLogOnceInAWhile(t *testing.T) {
 		if len(lines) != 2 {
 			t.Errorf("10 s of two dead peers make %d lines:\n%s", len(lines), out.String())
 		}
-		if want := `level=WARN msg="can't replicate the ledger to a peer; retrying" from=raft peer=b/1 error="connection refused"`; !strings.Contains(lines[0], want) {
+		if want := `level=WARN msg="can't reach a Raft peer; retrying" from=raft peer=b/1 error="connection refused"`; !strings.Contains(lines[0], want) {
 			t.Errorf("got %s\nwant %s", lines[0], want)
 		}
 	})

@@ -144,7 +144,7 @@ func (j *Joiner) join(ledger string) error {
 	if !j.state.Lost() {
 		j.SetProblem(problem.Problem{})
 	}
-	j.cfg.Log.Info("joined the ledger", "ledger", ledger, "id", string(j.state.ID()))
+	j.cfg.Log.Info("joined the ledger's Raft cluster", "ledger", ledger, "id", string(j.state.ID()))
 	return nil
 }
 
@@ -193,7 +193,7 @@ func (j *Joiner) form(peers map[string]hello.Answer, errs map[string]error) erro
 		return err
 	}
 	j.SetProblem(problem.Problem{})
-	j.cfg.Log.Info("ledger formed", "ledger", ledger, "disks", mine)
+	j.cfg.Log.Info("created the ledger (the cluster state, kept in Raft)", "ledger", ledger, "disks", mine)
 	return nil
 }
 
@@ -281,7 +281,7 @@ func (j *Joiner) SetProblem(p problem.Problem) {
 	lasted := now.Sub(j.since)
 	j.mu.Unlock()
 	if !p.IsZero() && lasted >= 4*j.cfg.Heartbeat && j.logLimit.Allow("problem") {
-		j.cfg.Log.Warn("this node can't take full part in Raft", "problem", p.String())
+		j.cfg.Log.Warn("this node is not a working member of the Raft cluster", "problem", p.String())
 	}
 }
 

@@ -64,5 +64,5 @@ func (h *handshakes) logRefusal(log *slog.Logger, c net.Conn, why string) {
 	}
 	h.total++
 	h.logged[sender] = append(h.logged[sender], why)
-	log.Warn("ledger port: connection refused", "remote", c.RemoteAddr().String(), "err", why)
+	log.Warn("rejected a connection to the cluster port", "remote", c.RemoteAddr().String(), "err", why)
 }

@@ -38,7 +38,7 @@ func (r Runner) Run(ctx context.Context, steps []database.Step) error {
 		if ctx.Err() != nil {
 			return r.takeBack(ctx, steps[:n], settled, fmt.Errorf("before step %d: %w", n+1, context.Cause(ctx)))
 		}
-		fmt.Fprintf(r.Talk, "%3d. begins: %s\n", n+1, brief(s.Text))
+		fmt.Fprintf(r.Talk, "%3d. running: %s\n", n+1, brief(s.Text))
 		if err := r.watch(ctx, fmt.Sprintf("%3d. ", n+1), s); err != nil {
 			return r.takeBack(ctx, steps[:n+1], settled, fmt.Errorf("step %d: %w", n+1, err))
 		}

@@ -57,7 +57,7 @@ func TestRun(t *testing.T) {
 	}{
 		"a slow step has progress lines": {
 			steps: func(d *diary) []database.Step { return []database.Step{d.step("a", 12*time.Second, nil)} },
-			did:   "a", takes: 12 * time.Second, talk: "  1. begins: a\n  1. still running after 5s\n  1. still running after 10s\n",
+			did:   "a", takes: 12 * time.Second, talk: "  1. running: a\n  1. still running after 5s\n  1. still running after 10s\n",
 		},
 		"a step that hangs is ended, and taken back": {
 			steps: func(d *diary) []database.Step { return []database.Step{d.step("a", 0, nil), d.step("b", forever, nil)} },

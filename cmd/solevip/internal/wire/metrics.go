@@ -67,7 +67,7 @@ func (w *Wiring) ServeMetrics(n metrics.Node) {
 		}
 		return err
 	})
-	log.Info("metrics", "listen", w.listener.Addr().String())
+	log.Info("serving metrics and the status page", "listen", w.listener.Addr().String())
 }
 
 // localHostsOnly protects a port on the loopback interface from DNS rebinding, by which a web site

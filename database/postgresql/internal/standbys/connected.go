@@ -95,7 +95,7 @@ func (a Connected) Problems() (out []database.Problem) {
 		out = append(out, database.Problem{Code: problem.Stranger, Text: fmt.Sprintf("%v uses a synchronous standby's application_name, but is not a member; commits don't wait for it", one), Remedy: outsiderRemedy})
 	}
 	if len(a.Impostors) == 0 && !slices.Equal(a.ShouldAwait(), a.awaited) {
-		out = append(out, database.Problem{Code: problem.BeingMended, Text: "the synchronous standby is getting a new application_name, which its older backups don't have", Mendable: true})
+		out = append(out, database.Problem{Code: problem.BeingMended, Text: "changing the synchronous standby's application_name, so that a server restored from its backup can't acknowledge commits", Mendable: true})
 	}
 	return out
 }
