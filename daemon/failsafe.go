@@ -81,7 +81,8 @@ func (fs *failsafe) report(now time.Duration) {
 	case is.Holds && !was.Holds:
 		fs.log.Warn("failsafe mode: no quorum, but the VIPs stay up while all other members confirm; no failover is possible")
 	case !is.Asking && is.Missing != "" && (was.Asking || was.Missing == ""):
-		fs.log.Error("lease expired: no quorum, and a member gave no failsafe confirmation", "member", is.Missing)
+		fs.log.Error("lease expired: no quorum, and failsafe mode can't keep the VIPs up unless every member confirms", "member", is.Missing,
+			"next", "check that member and the network: solevip status")
 	case was.Holds && !is.Holds:
 		fs.log.Info("failsafe mode has ended")
 	}

@@ -72,7 +72,7 @@ func TestTheLogOfAFirstStartAndAFailover(t *testing.T) {
 INFO "quorum reached" leader=arb
 INFO "registered with the cluster" boot=db1/boot-1.i-db1
 INFO "waiting before any takeover" reason="no holder seen since this daemon started; checking whether another host has the VIP" code=checking-link
-INFO "the group has no holder yet; starting takeover"
+INFO "no node has the group's VIPs yet; starting takeover"
 INFO "lease acquired" epoch=1
 INFO "VIP is up" vip=10.0.0.100
 INFO "takeover complete" epoch=1 took=T
@@ -88,7 +88,7 @@ INFO "registered with the cluster" boot=db2/boot-1.i-db2
 WARN "db1 stopped responding; starting failover" reason="no lease renewal seen for T"
 INFO "lease acquired" epoch=2
 INFO "powering off db1" target=db1 epoch=2 level=1 device="bmc db1" action=off result=accepted took=T
-INFO "db1 fenced: confirmed powered off" target=db1 epoch=2 method="bmc db1" detail="off T after the command: read twice, T apart" took=T
+INFO "db1 fenced: confirmed powered off" target=db1 epoch=2 method="bmc db1" detail="off T after the command: power status read twice, T apart" took=T
 INFO "VIP is up" vip=10.0.0.100
 INFO "failover complete" epoch=2 from=db1 took=T downtime=T
 `)
@@ -147,7 +147,7 @@ func TestTheLogOfALostLease(t *testing.T) {
 WARN "no quorum: this node can't take over, and its VIPs go down when the lease expires" problem="no leader is known"
 ERROR "lease lost; stopping the group on this node" reason="the lease could not be renewed in time" next="check the network and the quorum: solevip status db"
 INFO "VIP is down" vip=10.0.0.100
-INFO "ledger update failed" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
+INFO "could not update the cluster state" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
 `)
 		log.want("db2", `
 WARN "db1 stopped responding; starting failover" reason="no lease renewal seen for T"
@@ -173,7 +173,7 @@ func TestTheLogOfAVRRPGroup(t *testing.T) {
 INFO "this node won the VRRP election; starting takeover" reason="master down: 10.0.0.1 at priority 200 was last heard T ago"
 INFO "VIP is up" vip=10.0.0.100
 INFO "takeover complete" epoch=1 from=db1 took=T
-INFO "giving up the group" reason="10.0.0.1 is active at priority 200"
+INFO "giving up the group and its VIPs, so that another node can take over" reason="10.0.0.1 is active at priority 200"
 INFO "VIP is down" vip=10.0.0.100
 `)
 	})
@@ -231,7 +231,7 @@ func TestRetriesOfAFailedFailoverLogOnlyTheirHooks(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		log.want("db1", `
 INFO stopping reason=terminated
-INFO "giving up the group" reason="the daemon on db1 is stopping"
+INFO "giving up the group and its VIPs, so that another node can take over" reason="the daemon on db1 is stopping"
 INFO "demote hook finished" epoch=1 stage=demote took=T
 INFO "VIP is down" vip=10.0.0.100
 INFO "lease released" epoch=1
@@ -260,7 +260,7 @@ func TestMissingAdvertsAreLoggedOnce(t *testing.T) {
 		c.machine["db2"].running.links[0].unplug()
 		time.Sleep(time.Minute)
 		log.want("db2", `
-WARN "the holder renews its lease, but its VRRP adverts don't arrive" vrid=50 reason="master down: 10.0.0.1 at priority 200 was last heard T ago" next="allow VRRP (IP protocol 112) between the nodes"
+WARN "the node that has the VIP is alive, but its VRRP adverts don't arrive; this causes no failover" vrid=50 reason="master down: 10.0.0.1 at priority 200 was last heard T ago" next="allow VRRP (IP protocol 112) between the nodes"
 `)
 	})
 }
@@ -277,12 +277,12 @@ func TestTheLogOfAServiceThatKeepsDying(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		log.want("db1", `
 ERROR "service is not running" service=upper reason="the service has stopped"
-WARN "giving up the group" reason="upper: the service has stopped"
+WARN "giving up the group and its VIPs, so that another node can take over" reason="upper: the service has stopped"
 INFO "service stopped" service=lower
 INFO "VIP is down" vip=10.0.0.100
 INFO "service stopped" service=upper
 INFO "lease released" epoch=1
-INFO "this node can't hold the group now" reason="upper: the service has stopped" code=node-unfit
+INFO "this node can't take over at the moment" reason="upper: the service has stopped" code=node-unfit
 INFO "db2 has the lease" epoch=2
 `)
 		log.want("db2", `

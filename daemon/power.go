@@ -39,9 +39,9 @@ func (pc *powerControl) tendCycles(now time.Duration) {
 	case claim.Propose:
 		pc.proposer.propose(a.Command, func(now time.Duration, p claim.Proposed) {
 			if p.Err == nil {
-				pc.log.Info("ledger updated", "command", p.Command.String())
+				pc.log.Info(describeRecorded(p.Command), "command", p.Command.String())
 			} else {
-				pc.log.Debug("ledger update failed", "command", p.Command.String(), "error", p.Err)
+				pc.log.Debug("could not update the cluster state", "command", p.Command.String(), "error", p.Err)
 			}
 			done(now, p)
 		})
@@ -86,4 +86,17 @@ func (pc *powerControl) closeForgotten(now time.Duration) {
 	for _, report := range pc.session.Forgotten(now, pursued) {
 		pc.proposer.propose(report, func(time.Duration, claim.Proposed) {})
 	}
+}
+
+// describeRecorded is the log message for a command of the cycler that the ledger has accepted.
+func describeRecorded(command arbiter.Command) string {
+	switch c := command.(type) {
+	case arbiter.Witness:
+		return "recorded in the cluster state that " + c.Target.Node + " is confirmed powered off"
+	case arbiter.Cycle:
+		return "recorded in the cluster state that " + c.Target.Node + " will be powered off and on again"
+	case arbiter.Cycled:
+		return "recorded the result of the power cycle of " + c.Target + " in the cluster state"
+	}
+	return "cluster state updated"
 }

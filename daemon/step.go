@@ -111,7 +111,7 @@ func (s *stepper) stepSession(now time.Duration, e claim.Event) {
 				s.o.Observer.Beat(outcomeOfBeat(p.Err), now-p.Sent)
 			}
 			if p.Err != nil {
-				s.log.Debug("ledger update failed", "command", p.Command, "error", p.Err)
+				s.log.Debug("could not update the cluster state", "command", p.Command, "error", p.Err)
 			} else {
 				s.renewed(now, p)
 			}

@@ -191,7 +191,7 @@ func (k *Keeper) beaten(h arbiter.Heartbeat, position, life string, err error) {
 	}
 	k.mu.Unlock()
 	if err != nil && first {
-		k.o.Log.Info("heartbeat write failed", "group", k.o.Group, "error", err)
+		k.o.Log.Info("solevip's periodic test write (heartbeat) failed on the primary", "group", k.o.Group, "error", err)
 	}
 	k.announce()
 }

@@ -144,10 +144,10 @@ func (h *holder) end() {
 	h.noteWaits(0, 0)
 	if h.guard.Holds() {
 		if err := h.guard.Discard(); err != nil {
-			h.log.Error("held replies to clients can't be discarded, and remain held", "error", err)
+			h.log.Error("can't reset the client connections whose replies are held back for the standby; these clients keep waiting", "error", err)
 			return
 		}
-		h.log.Warn("discarded the held replies to clients, and reset their connections")
+		h.log.Warn("reset the client connections whose replies were held back for the standby; their pending commits were not reported as successful")
 	}
 	h.held.Store(false)
 }
@@ -276,7 +276,7 @@ func (h *holder) apply(now time.Duration, v hold.Verdict) error {
 		if err := h.guard.Release(); err != nil {
 			return err
 		}
-		h.log.Info("released the held replies to clients", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
+		h.log.Info("no longer holding back replies to clients", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
 	}
 	h.held.Store(v == hold.Held)
 	return nil

@@ -46,7 +46,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		if k.Report().problem(func(p Problem) bool { return p.Mendable && (p.Breaks || p.Warns || p.Remedy != "") }) != "" {
 			log.Warn("fixing a problem on the database server")
 		} else { // routine, as after a switchover
-			log.Info("adjusting the database server")
+			log.Info("routine cleanup on the database server; no action is needed")
 		}
 		err = k.mend(ctx)
 	case unpair:
@@ -88,6 +88,30 @@ func (k *Keeper) start(ctx context.Context) error {
 	return k.o.Server.Start(ctx, Replica)
 }
 
+// goal describes a step for the log. The words follow "could not".
+func (s step) goal() string {
+	switch s {
+	case start:
+		return "start the database server"
+	case shut:
+		return "demote the database server"
+	case reopen:
+		return "promote the database server again"
+	case goAlone, unpair:
+		return "switch to asynchronous commits"
+	case pair, rewait:
+		return "enable synchronous replication"
+	case follow:
+		return "start replication from the primary"
+	case distrust, enrol:
+		return "update the cluster state"
+	case renew:
+		return "rebuild this replica"
+	default:
+		return "fix a problem on the database server"
+	}
+}
+
 // done notes how a step ended.
 func (k *Keeper) done(what step, err error, log *slog.Logger) {
 	stopped, now := k.stopped().Ordered, k.o.Clock()
@@ -101,7 +125,7 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 	k.memory.ended(now, what, err != nil && !(what == pair && errors.Is(err, ErrNotInForce)))
 	if what.isChore() { // its problem stays in the status
 		if err != nil && !errors.Is(err, context.Canceled) {
-			log.Warn("database step failed", "step", what.String(), "error", err)
+			log.Warn("could not "+what.goal(), "step", what.String(), "error", err)
 		}
 		return
 	}
@@ -111,7 +135,10 @@ func (k *Keeper) done(what step, err error, log *slog.Logger) {
 	}
 	k.report.NotSetUp = errors.Is(err, ErrNotSetUp)
 	if text := err.Error(); text != k.report.Failed {
-		log.Warn("database step failed", "step", what.String(), "error", err)
+		if extra != nil {
+			log = log.With("next", "on this node, list the transactions that the primary doesn't have: solevip db extra "+k.o.Group)
+		}
+		log.Warn("could not "+what.goal(), "step", what.String(), "error", err)
 		k.report.Failed = text
 	}
 }

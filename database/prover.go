@@ -56,5 +56,5 @@ type Expected struct {
 // Errors of [Prover.CommitHeartbeat].
 var (
 	ErrNotLogged   = errors.New("the heartbeat write was committed, but is not in the replication log")
-	ErrUnconfirmed = errors.New("the heartbeat write's wait was cancelled before the standby acknowledged it")
+	ErrUnconfirmed = errors.New("the synchronous standby did not acknowledge the commit before the wait was cancelled")
 )

@@ -34,7 +34,7 @@ func ReadOff(ctx context.Context, p *Plan, s Shot) Result {
 		res.Method = l.method()
 		if res.Err = r.readTwice(ctx, l); res.Err == nil {
 			res.Outcome, res.Steps = Off, r.steps
-			res.Detail = fmt.Sprintf("found off: read twice, %v apart", p.budgets.Confirm)
+			res.Detail = fmt.Sprintf("found off: power status read twice, %v apart", p.budgets.Confirm)
 			return res
 		}
 		cause = l.cause(ctx, res.Err)

@@ -141,13 +141,13 @@ func (r *runner) level(ctx context.Context, l level) (string, error) {
 		return "", &deviceError{device: l.names(), err: ErrNotBelieved}
 	}
 	if off && readBefore {
-		return fmt.Sprintf("already off: read twice, %v apart", apart), nil
+		return fmt.Sprintf("already off: power status read twice, %v apart", apart), nil
 	}
 	if off {
 		err := r.confirm(ctx, l)
 		switch {
 		case err == nil:
-			return fmt.Sprintf("already off: read twice, %v apart", r.plan.budgets.Confirm), nil
+			return fmt.Sprintf("already off: power status read twice, %v apart", r.plan.budgets.Confirm), nil
 		case !errors.Is(err, errOnAgain):
 			return "", err
 		}
@@ -299,7 +299,7 @@ func (r *runner) notOff(l level) string {
 
 // proof says what was seen, and what was merely told.
 func (r *runner) proof(l level, shot time.Time) string {
-	text := fmt.Sprintf("off %v after the command: read twice, %v apart", since(shot), r.plan.budgets.Confirm)
+	text := fmt.Sprintf("off %v after the command: power status read twice, %v apart", since(shot), r.plan.budgets.Confirm)
 	for _, d := range l.devices {
 		if r.acked[d] {
 			text += fmt.Sprintf("; %s acknowledged, not read back (trust_ack)", d.Name())

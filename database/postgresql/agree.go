@@ -38,7 +38,7 @@ func (s *Server) agree(ctx context.Context, writer database.Peer) error {
 	case err != nil:
 		return err
 	case theirs["standby"] != "f":
-		return fmt.Errorf("%s has not been promoted yet", writer.Node)
+		return fmt.Errorf("%s has not been promoted yet; solevip retries until it is", writer.Node)
 	case theirs["id"] != here["id"]:
 		return &database.Extra{Positions: "all", Detail: "the system identifier differs from the primary's, so this server needs a rebuild: solevip db rebuild"}
 	}
@@ -96,7 +96,7 @@ func (l logs) giveUp(ctx context.Context, t *waldump.Tail) error {
 	if err != nil {
 		return fmt.Errorf("the server has %d errant transactions, and isn't rewound until they can be saved beside the data directory: %w", len(t.Commits), err)
 	}
-	log.Warn("rewinding to the primary's timeline; errant transactions were saved", "commits", len(t.Commits), "kept", path)
+	log.Warn("rewinding to the primary's timeline; this removes commits that never reached the new primary, and a copy was saved for review", "commits", len(t.Commits), "kept", path)
 	return nil
 }
 

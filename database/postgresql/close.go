@@ -182,7 +182,7 @@ func (s *Server) barProblems() []database.Problem {
 	if !s.autoconf().Draining() {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip resets it afterwards", Mendable: true}}
+	return []database.Problem{{Code: problem.BeingMended, Text: "default_transaction_read_only is on for a switchover; solevip turns it off afterwards", Mendable: true}}
 }
 
 func (c *session) unbar(ctx context.Context) error {

@@ -32,7 +32,7 @@ func (l logs) mayDiscard(ctx context.Context, t *waldump.Tail, f replstate.Facts
 	case l.tookOverAt(ctx, t.From): // a standby doesn't know whom its source waited for
 		return nil
 	}
-	return errors.New("these commits may have been asynchronous, so clients may rely on them")
+	return errors.New("the primary doesn't have these commits, and clients may have seen them succeed")
 }
 
 // waitedForWriter says why a former writer's note doesn't cover its tail, or nil.
@@ -43,11 +43,11 @@ func (l logs) waitedForWriter(ctx context.Context, t *waldump.Tail, f replstate.
 	}
 	switch {
 	case !strings.Contains(f.Settings["synchronous_standby_names"], f.Note.With):
-		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the synchronous standby, clients rely on them")
+		return errors.New("synchronous_standby_names was changed; if commits didn't wait for the synchronous standby, clients saw them succeed")
 	case f.Note.With != writer.Life:
 		return errors.New("the current primary was not the synchronous standby for these commits")
 	case t.From < f.Note.Since:
-		return errors.New("some were committed before synchronous replication began, so clients may rely on them")
+		return errors.New("some were committed before synchronous replication began, so clients may have seen them succeed")
 	}
 	return nil
 }

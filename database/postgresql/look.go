@@ -71,7 +71,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	case s.crashed():
 		return s.down(errors.New("a server process has crashed"))
 	case s.kernel().Stopped():
-		return s.hangs("a signal has stopped the postmaster")
+		return s.hangs("the postmaster is suspended (kill -CONT resumes it)")
 	case s.logins.Hangs():
 		return s.hangs("the postmaster accepts no connections")
 	case s.kernel().Stopping():

@@ -48,7 +48,7 @@ const contestedKind = "contested"
 const unreachableKind = "unreachable for clients"
 
 // databaseKind is a danger to the data behind a group.
-const databaseKind = "at risk of losing writes"
+const databaseKind = "at risk of downtime or data loss"
 
 // strainedKind is a database server that turns clients away or keeps them waiting, and loses
 // nothing.
@@ -159,7 +159,7 @@ func (x danger) String() string {
 	case contestedKind:
 		return fmt.Sprintf("group %s has an address conflict", x.group)
 	case serverDownKind:
-		return fmt.Sprintf("this node's database server of group %s is down", x.group)
+		return fmt.Sprintf("group %s: the database server on this node is down", x.group)
 	}
 	return fmt.Sprintf("group %s is %s", x.group, x.kind)
 }
@@ -170,7 +170,7 @@ func (x danger) allClear() string {
 	case contestedKind:
 		return fmt.Sprintf("group %s no longer has an address conflict", x.group)
 	case serverDownKind:
-		return fmt.Sprintf("this node's database server of group %s is responding again", x.group)
+		return fmt.Sprintf("group %s: the database server on this node is responding again", x.group)
 	}
 	return fmt.Sprintf("group %s is no longer %s", x.group, x.kind)
 }

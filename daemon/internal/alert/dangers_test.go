@@ -54,13 +54,13 @@ func TestThereIsNoFalseAllClear(t *testing.T) {
 		is   dangers
 		want string // what the only line has, "" for none
 	}{
-		{"a risk begins", of(databaseKind, "a"), `WARN msg="group db is at risk of losing writes" reason=a`},
-		{"its reason changes", of(databaseKind, "b"), `WARN msg="group db is at risk of losing writes" reason=b`},
-		{"the server goes down", of(serverDownKind, "refused"), `WARN msg="this node's database server of group db is down" reason=refused`},
+		{"a risk begins", of(databaseKind, "a"), `WARN msg="group db is at risk of downtime or data loss" reason=a`},
+		{"its reason changes", of(databaseKind, "b"), `WARN msg="group db is at risk of downtime or data loss" reason=b`},
+		{"the server goes down", of(serverDownKind, "refused"), `WARN msg="group db: the database server on this node is down" reason=refused`},
 		{"its error changes", of(serverDownKind, "no socket"), ""},
 		{"it is back, and not mended", of(databaseKind, "b"), "is responding again"},
 		{"a second risk", of(databaseKind, "b", "c"), "reason=c"},
-		{"both are mended", nil, "no longer at risk of losing writes"},
+		{"both are mended", nil, "no longer at risk of downtime or data loss"},
 		{"one peer can't be fenced", dangers{db2: "x"}, "target=db2"},
 		{"two can't", dangers{db2: "x", db3: "x"}, "target=db3"},
 		{"one of them is mended", dangers{db3: "x"}, `is unprotected, but no longer because of db2" target=db2`},
@@ -117,7 +117,7 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		{"one node has the only copy", 0, alone, up, ""},
 		{"the partner may not take over", 0, restarted, up, ""},
 		{"the writer has booted again", 0, rebooted, up, ""},
-		{"it has a partner", 0, paired, up, "no longer at risk of losing writes"},
+		{"it has a partner", 0, paired, up, "no longer at risk of downtime or data loss"},
 		{"a restart begins", 0, paired, stopping, ""},
 		{"the server is down for it", 0, paired, down, ""},
 		{"and back", restartTime - 1, paired, up, ""},

@@ -41,7 +41,7 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 	movedTo, _ := history.PlannedMove(in)
 	switch {
 	case from == "":
-		level, t.kind, noticed = slog.LevelInfo, "takeover", "the group has no holder yet"
+		level, t.kind, noticed = slog.LevelInfo, "takeover", "no node has the group's VIPs yet"
 	case !in.Holder.IsZero():
 		p := cl.Pulses[from]
 		noticed, why = from+" stopped responding", fmt.Sprintf("no lease renewal seen for %v", rounded(cl.Now-max(p.At, p.PromisedAt)))
@@ -59,7 +59,7 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 		level, t.retry = slog.LevelInfo, l.failed.recent(cl.Now)
 	}
 	if from == cl.Self {
-		t.kind = "takeover"
+		t.kind, noticed = "takeover", "this node had the group last, and no other node has taken it"
 	}
 	if !in.Holder.IsZero() && cl.CutOff() {
 		l.unconfirmed = opening{t, noticed, why}
@@ -159,12 +159,12 @@ func (l *Log) leave(cl *snapshot.Cluster, v *claim.View, why claim.Leaving) {
 	}
 	t := l.takeover
 	l.leaving, l.takeover = true, takeover{}
-	level, text, next := slog.LevelWarn, "giving up the group", ""
+	level, text, next := slog.LevelWarn, "giving up the group and its VIPs, so that another node can take over", ""
 	switch {
 	case why.To != "":
 		level, text, why.Reason = slog.LevelInfo, "starting switchover to "+why.To, ""
 	case !l.up && !t.underWay():
-		level, text = slog.LevelInfo, "making sure that the group is stopped on this node"
+		level, text = slog.LevelInfo, "making sure that the group's VIPs are down and its services are demoted or stopped on this node"
 	case l.config.Protected() && cl.Now >= v.Deadline-cl.Margin:
 		level, text, next = slog.LevelError, "lease lost; stopping the group on this node", "check the network and the quorum: "+l.statusCommand()
 	case why.Code == problem.ReasonDaemonStopping, why.Code == problem.NodeOnStandby, why.Code == problem.ReasonNotAMember,

@@ -40,7 +40,7 @@ func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
 	case problem.ReasonClaimedElsewhere, problem.ReasonBackingOff, problem.ReasonDaemonStopping, problem.ReasonReleasing, problem.NotProvedOff:
 		return // another line has the cause
 	case problem.ReasonHoldingInPart, problem.ReasonHoldingWithTrouble:
-		text, lasts = "this node holds the group, with a problem", lasts || code == problem.ReasonHoldingWithTrouble
+		text, lasts = "the group stays on this node, but needs attention", lasts || code == problem.ReasonHoldingWithTrouble
 	case problem.DemoteFailed:
 		level, text, lasts = slog.LevelError, "could not stop the group on this node", true
 		next = "fix the error; solevip keeps retrying"
@@ -60,8 +60,10 @@ func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
 				text = holder + " is not responding"
 			}
 			text += ", and this node can't take over"
+		case code == problem.ReasonAsking:
+			level, text = slog.LevelInfo, "waiting for the cluster to answer this node's request for the lease"
 		default:
-			level, text, lasts = slog.LevelInfo, "this node can't hold the group now", lasts || v.Role == claim.Fault
+			level, text, lasts = slog.LevelInfo, "this node can't take over at the moment", lasts || v.Role == claim.Fault
 		}
 	}
 	if !lasts {

@@ -81,15 +81,18 @@ func (t *Tracker) Agreed(now, sent time.Duration, c claim.Connection) {
 func (t *Tracker) SetHealth(is snapshot.Health, log *slog.Logger) {
 	was := t.state.Health
 	t.state.Health = is
+	why := cmp.Or(is.WhyNoQuorum(), "no Raft leader is known")
 	switch {
+	case was.Quorum && !is.Quorum && t.state.Arbiter:
+		log.Warn("no quorum: this arbiter is not in contact with a majority of the nodes", "problem", why)
 	case was.Quorum && !is.Quorum && t.state.Record.Nodes[t.state.Self].Heirs != "":
-		log.Warn("no quorum: this node can't take over, and keeps its VIPs only while all other members respond (failsafe mode)", "problem", cmp.Or(is.WhyNoQuorum(), "no leader is known"))
+		log.Warn("no quorum: this node can't take over, and keeps its VIPs only while all other members respond (failsafe mode)", "problem", why)
 	case was.Quorum && !is.Quorum:
-		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", cmp.Or(is.WhyNoQuorum(), "no leader is known"))
+		log.Warn("no quorum: this node can't take over, and its VIPs go down when the lease expires", "problem", why)
 	case is.Quorum && !was.Quorum:
 		log.Info("quorum reached", "leader", is.Leader)
 	case is.Quorum && was.Leader != is.Leader:
-		log.Info("the ledger has a new leader", "leader", is.Leader)
+		log.Info("new Raft leader elected; this is not a failover", "leader", is.Leader)
 	}
 }
 

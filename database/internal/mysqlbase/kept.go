@@ -80,6 +80,9 @@ func (k *kept) take(ctx context.Context, l *lane) (*link, error) {
 		case k.life.Err() != nil:
 			return nil, errDisconnected
 		case ctx.Err() != nil && k.failed != nil && !k.loginLasts(): // or the server may hang since
+			if errors.Is(k.failed, context.Cause(ctx)) {
+				return nil, k.failed
+			}
 			return nil, fmt.Errorf("%w (%w)", k.failed, context.Cause(ctx))
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)

@@ -3,6 +3,7 @@ package poll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -25,6 +26,9 @@ func Until(ctx context.Context, is func() (bool, error)) error {
 		case <-ctx.Done():
 			if err == nil {
 				return context.Cause(ctx)
+			}
+			if errors.Is(err, context.Cause(ctx)) {
+				return err
 			}
 			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		case <-time.After(min(max(time.Since(began)/8, shortest), Longest)):

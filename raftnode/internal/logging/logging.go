@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -99,7 +100,13 @@ func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...an
 		if f, ok := v.(hclog.Format); ok && len(f) > 0 {
 			v = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
 		}
+		if server, is := v.(raft.Server); is {
+			v = server.Address
+		}
 		text := fmt.Sprint(v)
+		if to >= slog.LevelInfo && k == "error" {
+			text = decoderPrefix.ReplaceAllString(text, "$1")
+		}
 		if k == "peer" || k == "id" {
 			key += " " + text
 		}
@@ -118,6 +125,9 @@ func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...an
 	}
 	s.log.LogAttrs(ctx, to, msg, attrs...)
 }
+
+// decoderPrefix matches the words that make a failed read from the network look like corrupt data.
+var decoderPrefix = regexp.MustCompile(`^msgpack decode error \[pos \d+\]: (read tcp )`)
 
 // closedHere reports whether a line's error only means that this node closed its own connection or
 // transport. That happens at every stop.

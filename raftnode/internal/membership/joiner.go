@@ -144,7 +144,7 @@ func (j *Joiner) join(ledger string) error {
 	if !j.state.Lost() {
 		j.SetProblem(problem.Problem{})
 	}
-	j.cfg.Log.Info("joined the ledger's Raft cluster", "ledger", ledger, "id", string(j.state.ID()))
+	j.cfg.Log.Info("joined the Raft cluster", "ledger", ledger, "id", string(j.state.ID()))
 	return nil
 }
 
@@ -266,7 +266,7 @@ func (j *Joiner) noVote(other, progress string) problem.Problem {
 // NoteAdmitted records that this disk has its vote.
 func (j *Joiner) NoteAdmitted() {
 	j.state.SetAdmitted()
-	j.cfg.Log.Info("admitted to the ledger again", "id", string(j.state.ID()))
+	j.cfg.Log.Info("admitted to the Raft cluster again", "id", string(j.state.ID()))
 }
 
 // SetProblem records why this node can't take full part. The zero value clears the problem. A

@@ -114,7 +114,7 @@ func (m *Manager) add(ctx context.Context, r *raft.Raft, limit time.Duration, se
 	if err := m.engine.Commit(ctx, limit, func() raft.Future { return r.AddNonvoter(id, raft.ServerAddress(id), 0, limit) }); err != nil {
 		return changeAnswer{}, err
 	}
-	m.cfg.Log.Info("ledger membership: node added; it votes when it has caught up", "target", name, "id", joiner.ID)
+	m.cfg.Log.Info("Raft membership: node added; it votes when it has caught up", "target", name, "id", joiner.ID)
 	return changeAnswer{Changed: true, Voters: voters}, nil
 }
 
@@ -138,7 +138,7 @@ func (m *Manager) remove(ctx context.Context, r *raft.Raft, limit time.Duration,
 	if err := m.engine.Commit(ctx, limit, func() raft.Future { return r.RemoveServer(servers[at].ID, 0, limit) }); err != nil {
 		return changeAnswer{}, err
 	}
-	m.cfg.Log.Info("ledger membership: node removed", "target", name, "id", string(servers[at].ID))
+	m.cfg.Log.Info("Raft membership: node removed", "target", name, "id", string(servers[at].ID))
 	rest := slices.Delete(slices.Clone(servers), at, at+1)
 	gone := !slices.ContainsFunc(rest, func(s raft.Server) bool { return raftconf.NodeOf(s.ID) == name })
 	return changeAnswer{Done: gone, Changed: true, Voters: raftconf.VoterNames(rest)}, nil
@@ -231,7 +231,7 @@ func (m *Manager) HandleAdmit(ctx context.Context, peer string, body json.RawMes
 	if err := m.engine.Commit(ctx, limit, change); err != nil {
 		return nil, err
 	}
-	m.cfg.Log.Info("ledger membership: "+what, "target", peer, "id", ask.ID)
+	m.cfg.Log.Info("Raft membership: "+what, "target", peer, "id", ask.ID)
 	return answer, nil
 }
 

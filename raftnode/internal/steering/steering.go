@@ -132,7 +132,7 @@ func (s *Steerer) Run(ctx context.Context) {
 		last, notBefore = now, now.Add(wait+rand.N(wait/2))
 		wait = min(2*wait, maxBackoff)
 		err := s.Transfer(ctx, to)
-		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "a failover is faster if the Raft leader is not the holder of a group", "err", err)
+		s.cfg.Log.Info(handOverOutcome(err), "to", to, "reason", "a failover is faster if the Raft leader is not the node that has the VIP", "err", err)
 	}
 }
 

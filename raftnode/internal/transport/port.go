@@ -101,7 +101,7 @@ func (p *Port) AcceptOn(ctx context.Context, ln net.Listener, h Handlers) {
 				return
 			}
 			if p.logLimit.Allow("accept") {
-				p.cfg.Log.Warn("ledger port: accept failed", "err", err)
+				p.cfg.Log.Warn("can't accept a connection on the cluster port", "err", err)
 			}
 			select { // the process is most likely out of file descriptors
 			case <-time.After(50 * time.Millisecond):

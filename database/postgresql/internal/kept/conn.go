@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -72,11 +74,25 @@ func Spare(ctx context.Context, config *pgconn.Config) (*Conn, error) {
 // NoTimeouts is a statement, because older servers refuse a login that names these settings.
 const NoTimeouts = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('idle_session_timeout', 'transaction_timeout')"
 
+// loginError puts the driver's error on one line. The driver prints a line for each attempt, with
+// and without TLS, and they are often the same.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() error { return e.error }
+
+func (e loginError) Error() string {
+	head, attempts, several := strings.Cut(e.error.Error(), "\n\t")
+	if !several {
+		return head
+	}
+	return head + " " + strings.Join(slices.Compact(strings.Split(attempts, "\n\t")), "; ")
+}
+
 // Ordinary logs in as any client does.
 func Ordinary(ctx context.Context, config *pgconn.Config) (*Conn, error) {
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
-		return nil, err
+		return nil, loginError{err}
 	}
 	c := &Conn{PgConn: conn, Password: config.Password, born: time.Now()}
 	if _, err := c.Run(ctx, NoTimeouts); err != nil {

@@ -93,6 +93,9 @@ func (l *Lane) Take(ctx context.Context, login Login) (*Conn, error) {
 			}
 		}
 		if ctx.Err() != nil && err != nil {
+			if errors.Is(err, context.Cause(ctx)) {
+				return nil, err
+			}
 			return nil, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		} else if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
