@@ -51,7 +51,7 @@ func withAttempts(why string, failures int, last string) string {
 	case 0:
 		return why
 	case 1:
-		return fmt.Sprintf("%s; one attempt failed (%s)", why, last)
+		return fmt.Sprintf("%s; one attempt failed (on %s)", why, last)
 	}
 	return fmt.Sprintf("%s; %d attempts failed (the last on %s)", why, failures, last)
 }
@@ -62,7 +62,7 @@ func (c Change) Text() string {
 	case "":
 		return fmt.Sprintf("came up on %s: %s", c.To, c.Cause())
 	case c.To:
-		return fmt.Sprintf("came back up on %s, down for %s: %s", c.To, c.Down(), c.Cause())
+		return fmt.Sprintf("came back up on %s (the same node), down for %s; cause of the outage: %s", c.To, c.Down(), c.Cause())
 	}
 	return fmt.Sprintf("moved from %s to %s, down for %s: %s", c.From, c.To, c.Down(), c.Cause())
 }
@@ -89,7 +89,7 @@ func (o Outage) Cause() string { return withAttempts(o.Why, o.Failures, o.Failur
 // Text is an outage on one line, to follow the names of its groups.
 func (o Outage) Text() string {
 	if o.From == "" {
-		return "not up yet: " + o.Cause()
+		return "began waiting to come up: " + o.Cause()
 	}
 	return fmt.Sprintf("went down on %s, still down: %s", o.From, o.Cause())
 }

@@ -62,7 +62,7 @@ func (n Machine) registration() string {
 	case n.Failsafe:
 		return "in failsafe mode"
 	case n.Self && (n.Silent || n.BeatAgeMS < 0):
-		return "running, but not renewing its lease"
+		return "running, but not in contact with the cluster"
 	case n.Fenced:
 		return "fenced, off"
 	case n.Silent && n.Standby != "":

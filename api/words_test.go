@@ -5,12 +5,12 @@ import "testing"
 func TestANodesStateSaysOnlyWhatIsCurrent(t *testing.T) {
 	armed := &Watchdog{Armed: true, Evidence: true, TimeoutMS: 2000}
 	for want, n := range map[string]Machine{
-		"online, watchdog of 2s armed":        {Watchdog: armed},
-		"not responding":                      {Silent: true, Watchdog: armed},
-		"fenced, off":                         {Fenced: true, Watchdog: armed},
-		"not responding, out of service":      {Silent: true, Standby: "ann"},
-		"running, but not renewing its lease": {Self: true, Silent: true},
-		"running, but declared dead":          {Self: true, Fenced: true},
+		"online, watchdog of 2s armed":                 {Watchdog: armed},
+		"not responding":                               {Silent: true, Watchdog: armed},
+		"fenced, off":                                  {Fenced: true, Watchdog: armed},
+		"not responding, out of service":               {Silent: true, Standby: "ann"},
+		"running, but not in contact with the cluster": {Self: true, Silent: true},
+		"running, but declared dead":                   {Self: true, Fenced: true},
 	} {
 		if got := n.State(); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -95,7 +95,7 @@ func TestHistoryOfAFailedPromotion(t *testing.T) {
 		_, err := c.switchover("db1", "db2")
 		c.says(err, "did not take")
 		got := c.lastChange("db2", 2)
-		if text := got.Text(); !strings.HasPrefix(text, "came back up on db1") || !strings.Contains(text, "switchover to db2; one attempt failed (db2: the promote hook failed") {
+		if text := got.Text(); !strings.HasPrefix(text, "came back up on db1") || !strings.Contains(text, "switchover to db2; one attempt failed (on db2: the promote hook failed") {
 			t.Error(text)
 		}
 		c.about("down", got.DownMS, c.lastGap(), commits)

@@ -134,7 +134,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	m.takeOver.note(g)
 	switch {
 	case g.Data.Writer == "" && g.CutOff:
-		return nothing, "no action until there is a quorum"
+		return nothing, "solevip leaves the server as it is until there is a quorum"
 	case g.Data.Writer == "":
 		return nothing, "no primary has been chosen yet; on the node that has the data, run solevip db init " + o.Group
 	case g.Data.IsDetached():
@@ -301,7 +301,7 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 	case !known:
 		return complain, g.Data.Writer + " was the last primary, but isn't in this node's configuration"
 	case !g.Holds || !present || g.side(writer.Node).Lacks != "":
-		return nothing, "waiting for " + writer.Node + ", which was the last primary"
+		return nothing, "waiting for " + writer.Node + ", the last primary, to be available again, or for a failover"
 	case !follows:
 		return follow, "not replicating from " + writer.Node
 	case !s.Acknowledges && g.isPartner(s.Copy):

@@ -37,7 +37,7 @@ func Cluster(s api.Status, command string, told []string, others []Standing) []F
 	case s.Protected() && s.Leader == "": // etcd may keep that from its user
 		out[0].What += "; quorum"
 	case s.Protected():
-		out[0].What += fmt.Sprintf("; quorum, ledger led by %s", s.Leader)
+		out[0].What += fmt.Sprintf("; quorum, Raft leader %s", s.Leader)
 		if !mayHaveOtherFile(s, rest) {
 			out = append(out, passed("file", "no node is known to run with a different configuration"))
 		}

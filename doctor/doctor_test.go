@@ -393,7 +393,7 @@ func TestDaemon(t *testing.T) {
 	}
 	const path = "no fence path to db2 works (dead); repair it, then: solevip fence test db2"
 	s := api.Status{Node: "db1", Version: "1", Quorum: true, Leader: "arb", Groups: []api.Group{group("mysql")}}
-	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1; quorum, ledger led by arb", "ok file: no node is known to run with a different configuration")
+	says(t, Daemon(s, "1", nil), "ok daemon: runs as db1; quorum, Raft leader arb", "ok file: no node is known to run with a different configuration")
 
 	s.Groups = []api.Group{group("mysql", path), group("mail", path), {Name: "nfs", Protection: "fence", Blocked: "db2 is not proved off; mend it"}}
 	s.Certificates = []api.Certificate{{Section: "cluster.tls", Warning: "it ends; renew it"}}
@@ -402,7 +402,7 @@ func TestDaemon(t *testing.T) {
 		"db2 was started with another file than this node: ledger.ttl is 3s here and 4s on db2; use the same file",
 	}
 	says(t, Daemon(s, "2", []string{"of the file"}),
-		"ok daemon: runs as db1; quorum, ledger led by arb",
+		"ok daemon: runs as db1; quorum, Raft leader arb",
 		"warning daemon: is version 1, and this command 2; solevip reload, on one node after the other",
 		"problem group nfs: can't be taken over: db2 is not proved off; mend it",
 		"problem group mysql and 1 more: can't be taken over: no fence path to db2 works (dead); repair it, then: solevip fence test db2",

@@ -59,7 +59,8 @@ func tasksOf(s api.Status) []Task {
 
 // namesNode reports whether the words of such a problem say which node has it.
 func namesNode(c api.Code) bool {
-	return c.OfDatabase() || c.OfServices() || c == problem.PromoteFailed || c == problem.DemoteFailed || c == problem.FileRefused
+	return c.OfDatabase() || c.OfServices() || c == problem.PromoteFailed || c == problem.DemoteFailed || c == problem.FileRefused ||
+		c == problem.AdvertsUnheard
 }
 
 func without(names []string, name string) []string {
@@ -75,7 +76,7 @@ func (v view) human() answer {
 	case urgent > 1:
 		return answer{mark: todo, Text: fmt.Sprintf("%d problems need attention", urgent)}
 	case len(v.Tasks) > 0:
-		return answer{mark: todo, Text: "A failover, switchover or start is in progress; check again in a moment"}
+		return answer{mark: todo, Text: "Nothing to do yet: the state is still changing; check again in a few seconds"}
 	case flaw != "":
 		return answer{mark: none, Text: "No problem is reported, but " + flaw}
 	}

@@ -83,7 +83,7 @@ func printDatabase(w io.Writer, s api.Status, g api.Group) {
 	}
 	printMembers(w, g)
 	if d.Named {
-		fmt.Fprintf(w, "  %s was chosen as the primary by %s\n", d.Writer, d.Entrusted)
+		fmt.Fprintf(w, "  %s was chosen as the primary by an operator (%s)\n", d.Writer, d.Entrusted)
 	}
 	problems := dbstatus.Problems(s, g)
 	if d.Server != nil {
@@ -131,7 +131,7 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 func openWords(s *api.DatabaseServer) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
-		return "writable, " + cli.Count(s.Waiting, "waiting commit") + ", replies to clients held back"
+		return "writable, " + cli.Count(s.Waiting, "waiting commit") + ", replies to clients held back so that no unreplicated commit is acknowledged"
 	case s.Writable && s.Waiting > 0:
 		return "writable, " + cli.Count(s.Waiting, "waiting commit")
 	case s.Writable:

@@ -52,7 +52,7 @@ func TestDBStatusPrintsAProblemOnce(t *testing.T) {
 		Remedy: "for details", Command: "solevip db status orders", RunOn: "db2",
 	}
 	published := cause
-	published.What, published.ReportedBy = "database of orders: "+cause.What, "db2"
+	published.What, published.ReportedBy = "database group orders: "+cause.What, "db2"
 	for asked, next := range map[string]string{"arb": "for details: solevip db status orders  # on db2", "db2": "turn it on"} {
 		g := threeMembers()
 		g.Verdict = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: cause}

@@ -78,7 +78,7 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 		lines = append(lines, text)
 	}
 	want := []string{
-		"quorum, ledger led by arb",
+		"quorum, Raft leader arb",
 		"✕ mysql is down: db1 has claimed it",
 		"mysql: not held, holder db1 (not up), epoch 7; db1 is claiming: promoting",
 		"fence of db2 by db1 for mysql epoch 7: off, power-off-verified (ipmi)",

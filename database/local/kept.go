@@ -46,7 +46,7 @@ func (e Exchange) Kept() []database.Problem {
 	}
 	return []database.Problem{{
 		Code:   problem.WritesKept,
-		Text:   "solevip saved data that may be missing on the primary: " + strings.Join(names, ", "),
+		Text:   "before a rewind or rebuild of this replica, solevip saved data that may be missing on the primary: " + strings.Join(names, ", "),
 		Remedy: "check whether any of it is needed, apply that on the primary, then delete the saved files",
 		Kept:   true,
 	}}

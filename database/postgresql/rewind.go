@@ -25,7 +25,7 @@ var own = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 
 var errRuined = errors.New("pg_rewind was interrupted, so the server needs a rebuild: solevip db rebuild")
 
-var errRewinding = errors.New("pg_rewind is running")
+var errRewinding = errors.New("pg_rewind is running; solevip starts the server afterwards")
 
 var errNotRewound = errors.New("pg_rewind can't rewind the data, so the server needs a rebuild: solevip db rebuild")
 

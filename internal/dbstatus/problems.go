@@ -35,6 +35,9 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 		if cause.What != "" && (strings.HasSuffix(p.What, cause.What) || strings.Contains(cause.What, p.What)) {
 			p.What = ""
 		}
+		if p.Code == problem.DatabaseSettling && p.What != "" && p.Advice() == "" {
+			p.Remedy = "check again in a few seconds"
+		}
 		if cmp.Or(p.RunOn, s.Node) == s.Node && p.Command == problem.Solevip("db", "status", g.Name) { // the reader has just run that
 			p.Remedy, p.Command = "check the database server's log, and solevip's", problem.Command("journalctl", "-u", "solevip")
 			p.RunOn = cmp.Or(p.Node, p.RunOn)

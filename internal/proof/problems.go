@@ -104,14 +104,14 @@ func (c Case) writerGone() problem.Problem {
 
 // NeedsCopy is the problem of a replica that db init must set up.
 func (c Case) NeedsCopy(node, what string) problem.Problem {
-	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "on that node, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
+	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to set up replication on that node, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
 }
 
 // HasExtra is the problem of a replica that can't follow the writer.
 func (c Case) HasExtra(node string) problem.Problem {
 	return problem.Problem{
 		Code: problem.ExtraTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
-		Remedy:  problem.Solevip("db", "rebuild", c.Name) + " discards them; to see them first, on that node",
+		Remedy:  "review them, then discard them (" + problem.Solevip("db", "rebuild", c.Name) + "); to review them",
 		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
 	}
 }

@@ -119,7 +119,7 @@ func unfitFor(group, why string, nodes ...string) problem.Problem {
 	}
 	return problem.Problem{
 		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + verb + " not eligible: " + why,
-		Remedy: "fix that; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
+		Remedy: "the node can't take over until this is fixed; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
 }
 

@@ -46,11 +46,17 @@ func untaken(g *Group, able string) Cause {
 	if g.Next != "" {
 		return underWay(g, g.Next, "a switchover to "+g.Next+" is in progress")
 	}
-	return underWay(g, able, "no member has taken the VIP yet")
+	return underWay(g, able, "no member has taken the VIP yet; waiting for "+able)
 }
 
 func awaited(node string) Cause {
-	return Cause{Passing: true, Problem: problem.Problem{Code: problem.NotHeardYet, Node: node, What: "waiting for the first lease renewal from " + node, Remedy: "wait a few seconds"}}
+	return Cause{Passing: true, Problem: problem.Problem{Code: problem.NotHeardYet, Node: node, What: "waiting for a first sign of life from " + node, Remedy: "wait a few seconds"}}
+}
+
+func joining(self string) Cause {
+	c := awaited(self)
+	c.What = "solevip on " + self + " is still joining the cluster"
+	return c
 }
 
 func unchecked(holder, node string) Cause {

@@ -33,7 +33,7 @@ func (c *Cluster) ofAddresses(g *Group) api.Verdict {
 	case !c.Quorum:
 		return because(api.StateUnknown, "", noQuorum(c.Self))
 	case !c.Joined:
-		return because(api.StateUnknown, "", awaited(c.Self))
+		return because(api.StateUnknown, "", joining(c.Self))
 	case g.Held && holder == IsAwaited:
 		return because(api.StateUnknown, "", awaited(g.Holder))
 	case !g.Held || holder != IsAlive:

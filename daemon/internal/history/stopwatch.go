@@ -198,6 +198,10 @@ func (s sighting) whyLeft(node string) string {
 		why = node + " stopped responding"
 	case !g.Suspect.IsZero() || g.Evidence == arbiter.NewBoot:
 		why = node + " restarted"
+	case g.Evidence == arbiter.PowerOffVerified:
+		why = node + " was fenced (powered off)"
+	case g.Evidence == arbiter.OperatorAttested:
+		why = node + " was confirmed dead by an operator"
 	}
 	if unclean == "" || unclean == why {
 		return why

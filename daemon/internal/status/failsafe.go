@@ -114,7 +114,7 @@ func promiseMissed(cl *snapshot.Cluster) api.Problem {
 	}
 	return api.Problem{
 		Code: problem.PromiseMissed, Node: cl.Self,
-		What:   fmt.Sprintf("the lease of %s expired: the node lost the quorum, and not every member confirmed failsafe mode (%s)", cl.Self, cl.Renewal.Missing),
-		Remedy: "restore the quorum; until then " + cl.Self + " can't hold a protected group",
+		What:   fmt.Sprintf("the lease of %s expired: the node lost the quorum, and failsafe mode needs a confirmation from every other member (%s)", cl.Self, cl.Renewal.Missing),
+		Remedy: "restore the quorum; until then " + cl.Self + " can't bring up a VIP that needs a lease",
 	}
 }

@@ -152,7 +152,7 @@ func unidentified(cl *snapshot.Cluster) (out []api.Problem) {
 		if cl.Known && !away && slices.ContainsFunc(cl.Paths[n.Name].Checks, known) {
 			out = append(out, api.Problem{
 				Code: problem.FenceUnverified, Node: n.Name, What: fmt.Sprintf("the fence devices of %s have not been verified to control that machine", n.Name),
-				Remedy: "verify them once from another member", Command: problem.Solevip("fence", "test", n.Name), RunOn: cl.Self,
+				Remedy: "verify them once from another member (this powers nothing off)", Command: problem.Solevip("fence", "test", n.Name), RunOn: cl.Self,
 			})
 		}
 	}

@@ -26,7 +26,7 @@ func unheard(snap *snapshot.Snapshot) (out []api.Problem) {
 			if r.State == vrrp.Waiting {
 				out = append(out, api.Problem{
 					Code: problem.AdvertsUnheard, Group: g.Name, Node: cl.Self,
-					What:   fmt.Sprintf("group %s: %s renews its lease and keeps the VIP, but its VRRP adverts don't reach %s (%s)", g.Name, holder, cl.Self, r.Why),
+					What:   fmt.Sprintf("group %s: %s renews its lease and keeps the VIP, but its VRRP adverts don't reach %s", g.Name, holder, cl.Self),
 					Remedy: "allow VRRP (IP protocol 112) between the nodes",
 				})
 			}

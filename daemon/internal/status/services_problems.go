@@ -95,7 +95,7 @@ func (m memberServices) fault(item service.ItemReport) (p api.Problem) {
 		p.Remedy, p.Command, p.RunOn = "install the service or correct its settings, then", problem.Solevip("check"), m.node
 	case item.State == service.Unknown:
 		p = m.about(item, problem.ServiceUnknown, "the status check of %s fails on %s%s", item.Name, m.node, aside(item.Why))
-		return seeLog(p, item, "fix that; for details")
+		return seeLog(p, item, "fix the cause; for details")
 	}
 	return p
 }

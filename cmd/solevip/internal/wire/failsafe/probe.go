@@ -56,7 +56,7 @@ func probe(ctx context.Context, send func(context.Context, string) error, conf c
 	cause := wire.Explain(err)
 	p := api.Problem{
 		Code: problem.HeirUnreachable, Node: heir,
-		What:   fmt.Sprintf("%s can't reach %s at %v for failsafe mode (%s), so its groups would stop if the quorum were lost", node, heir, address(conf, heir), cause.What),
+		What:   fmt.Sprintf("%s can't reach %s at %v (%s), so failsafe mode could not keep the VIPs up if the quorum were lost", node, heir, address(conf, heir), cause.What),
 		Remedy: fmt.Sprintf("let TCP port %d through between the members", conf.Cluster.Port),
 	}
 	const sameKey = "give ledger.failsafe the same value on all members"
