@@ -191,11 +191,11 @@ func TestABackupOfAnEarlierReleasesPartner(t *testing.T) {
 	}
 	t.Log("while the partner's daemon is the old one, its name counts")
 	a.Expect(database.Expected{Partner: b.peer, Members: []database.Peer{b.peer}})
-	a.sees("the name should change", func(s database.State) bool { return named(s, "older backups").Mendable })
+	a.sees("the name should change", func(s database.State) bool { return named(s, "restored from its backup").Mendable })
 	must(t, a.Mend(a.ctx()))
 	orders.more(10)
 	a.sees("nothing else is to do", func(s database.State) bool {
-		return s.Waits && len(s.Answering) == 1 && s.Unsure == "" && named(s, "older backups").Text == ""
+		return s.Waits && len(s.Answering) == 1 && s.Unsure == "" && named(s, "restored from its backup").Text == ""
 	})
 
 	settles(a, b)

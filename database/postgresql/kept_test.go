@@ -108,7 +108,7 @@ func TestARewindKeepsWhatItRemoves(t *testing.T) {
 	third.rejoin(b)
 	for _, n := range []*node{a, third} {
 		rows := n.keptText("rows.txt")
-		for _, want := range []string{"3 transactions", "postgres.public.notes (early)", "(1001,a)", "(1100,a)", "public.orders, deleted at ctid (0,"} {
+		for _, want := range []string{"3 errant transactions", "postgres.public.notes (early)", "(1001,a)", "(1100,a)", "public.orders, deleted at ctid (0,"} {
 			if !strings.Contains(rows, want) {
 				t.Errorf("%s has kept no %q:\n%s", n.name, want, rows)
 			}
