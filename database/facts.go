@@ -70,7 +70,9 @@ func (k *Keeper) facts(now time.Duration) proof.Facts {
 		}
 		code, text := k.hindrance(now)
 		f.HindranceCode, f.Hindrance = code, arbiter.Brief(text)
-		f.Committing = !f.Beating && s.Writable && k.vitals.commitsEnd(now) && k.vitals.ended > b.at
+		// In failsafe mode replies can stay held for long. Commits then end only as clients give up.
+		stuck := g.Failsafe && k.holder.holds()
+		f.Committing = !f.Beating && s.Writable && !stuck && k.vitals.commitsEnd(now) && k.vitals.ended > b.at
 		f.Answered, f.Stranger = g.answered(s.Answering, k.prover != nil)
 		return f
 	}
