@@ -64,12 +64,21 @@ func (l *logs) want(node, want string) {
 	}
 }
 
+// wantStart is want for a daemon's first lines. The quorum and the first record are noticed at the
+// same instant, so the line about the quorum may stand anywhere.
+func (l *logs) wantStart(node, want string) {
+	l.t.Helper()
+	got := "\n" + l.fresh(node)
+	if before, after, found := strings.Cut(got, `INFO "quorum reached" leader=arb`+"\n"); !found || before+after != want {
+		l.t.Errorf("the log of %s:%swant a quorum, and:%s", node, got, want)
+	}
+}
+
 func TestTheLogOfAFirstStartAndAFailover(t *testing.T) {
 	story(t, func(t *testing.T, c *cluster) {
 		log := c.logged()
 		c.held()
-		log.want("db1", `
-INFO "quorum reached" leader=arb
+		log.wantStart("db1", `
 INFO "registered with the cluster" boot=db1/boot-1.i-db1
 INFO "waiting before any takeover" reason="no holder seen since this daemon started; checking whether another host has the VIP" code=checking-link
 INFO "no node has the group's VIPs yet; starting takeover"
@@ -77,8 +86,7 @@ INFO "lease acquired" epoch=1
 INFO "VIP is up" vip=10.0.0.100
 INFO "takeover complete" epoch=1 took=T
 `)
-		log.want("db2", `
-INFO "quorum reached" leader=arb
+		log.wantStart("db2", `
 INFO "db1 has the lease" epoch=1
 INFO "registered with the cluster" boot=db2/boot-1.i-db2
 `)

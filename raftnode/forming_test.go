@@ -358,7 +358,7 @@ func TestProblemsHaveCodesAndNameAPeerOnce(t *testing.T) {
 		if len(s.Problems) != 1 || s.Problems[0].Code != problem.NoQuorum || s.Problems[0].String() != s.Problem || s.Problems[0].Remedy == "" {
 			t.Fatalf("%#v", s.Problems)
 		}
-		if what := s.Problems[0].What; !strings.HasPrefix(what, "no quorum: the ledger has no leader (b: ") || strings.Contains(what, " to b") {
+		if what := s.Problems[0].What; !strings.HasPrefix(what, "no quorum: Raft has no leader (b: ") || strings.Contains(what, " to b") {
 			t.Error(what)
 		}
 	})

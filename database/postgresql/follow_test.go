@@ -94,7 +94,7 @@ func TestExtra(t *testing.T) {
 			must(a.t, a.Unpair(a.ctx()))
 			a.do("INSERT INTO public.orders VALUES (1000077, 'alone')")
 			must(a.t, a.Kill(a.ctx()))
-		}, "didn't wait"},
+		}, "the primary doesn't have these commits"},
 		{"by an administrator, later", func(a *node) {
 			must(a.t, a.Kill(a.ctx()))
 			bin, err := programs()

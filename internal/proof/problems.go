@@ -111,7 +111,7 @@ func (c Case) NeedsCopy(node, what string) problem.Problem {
 func (c Case) HasExtra(node string) problem.Problem {
 	return problem.Problem{
 		Code: problem.ExtraTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
-		Remedy:  "review them, then discard them (" + problem.Solevip("db", "rebuild", c.Name) + "); to review them",
+		Remedy:  "a rebuild (" + problem.Solevip("db", "rebuild", c.Name) + ") would discard them, so review them first",
 		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
 	}
 }

@@ -48,7 +48,7 @@ func (c *Client) Remove(ctx context.Context, name string) (Result, error) {
 // askChange repeats a request until the change is done or denied.
 func (c *Client) askChange(ctx context.Context, req changeRequest) (Result, error) {
 	var result Result
-	last := errors.New("no quorum: the ledger has no leader")
+	last := errors.New("no quorum: Raft has no leader")
 	for ctx.Err() == nil {
 		if err := c.state.Ended(); err != nil {
 			return result, fmt.Errorf("%s node %s: %w", req.Do, req.Node, err)

@@ -124,7 +124,7 @@ func (j *Joiner) Step(ctx context.Context, r *raft.Raft, peers map[string]hello.
 		return pace, nil
 	}
 	return pace, problem.Problem{
-		Code: problem.NoQuorum, What: "no quorum: the ledger has no leader" + hello.Explain(errs),
+		Code: problem.NoQuorum, What: "no quorum: Raft has no leader" + hello.Explain(errs),
 		Remedy: fmt.Sprintf("a majority of %s must be up and reach each other", strings.Join(j.cfg.Names(), ", ")),
 	}
 }
@@ -204,7 +204,7 @@ func ledgerID(cluster string, ids []string) string {
 }
 
 func notFormed(remedy, format string, args ...any) problem.Problem {
-	return problem.Problem{Code: problem.LedgerNotFormed, What: "no ledger yet: " + fmt.Sprintf(format, args...), Remedy: remedy}
+	return problem.Problem{Code: problem.LedgerNotFormed, What: "the cluster has not formed yet: " + fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 // seekAdmission asks the leader to admit this disk.
