@@ -70,7 +70,7 @@ func (n Machine) registration() string {
 	case n.Silent:
 		return "not responding"
 	case n.Standby != "":
-		return "out of service"
+		return "taken out of service by an operator"
 	case n.Barred:
 		return "waiting to be unfenced"
 	case n.BeatAgeMS < 0:

@@ -56,7 +56,7 @@ func confirm(words ...string) string { return "solevip fence confirm " + problem
 
 // The reasons that several rules give.
 var (
-	awaitingLedger = because(problem.ReasonAwaitingLedger, "waiting for the ledger")
+	awaitingLedger = because(problem.ReasonAwaitingLedger, "waiting for an answer from the quorum")
 	binding        = because(problem.ReasonBinding, "bringing up the VIP")
 	asking         = because(problem.ReasonAsking, "acquiring the lease")
 	checkingLink   = because(problem.ReasonCheckingLink, "no holder seen since this daemon started; checking whether another host has the VIP")

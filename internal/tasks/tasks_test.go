@@ -60,7 +60,7 @@ func TestComplete(t *testing.T) {
 			judge(s, 0, api.StateNoFailover, api.Problem{Code: problem.NoSpareVote, Node: "db2", What: "no majority", Remedy: "see why"})
 		}, []string{`voter-unreachable [] by "": arb is not reached`}},
 		"a ledger that is not formed is not also a missing quorum": {func(s *api.Status) {
-			s.Quorum, s.Problems = false, []api.Problem{{Code: problem.LedgerNotFormed, What: "the cluster has not formed yet"}}
+			s.Quorum, s.Problems = false, []api.Problem{{Code: problem.LedgerNotFormed, What: "no ledger yet"}}
 			judge(s, 0, api.StateUnknown, api.Problem{Code: problem.NoQuorum, Node: "db2", What: "no quorum", Remedy: "see why"})
 		}, []string{`ledger-not-formed [] by "": no ledger yet`}},
 		"without a quorum silence proves nothing": {func(s *api.Status) { s.Quorum, s.Nodes[0].Silent = false, true }, nil},

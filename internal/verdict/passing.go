@@ -46,11 +46,11 @@ func untaken(g *Group, able string) Cause {
 	if g.Next != "" {
 		return underWay(g, g.Next, "a switchover to "+g.Next+" is in progress")
 	}
-	return underWay(g, able, "no member has taken the VIP yet; waiting for "+able)
+	return underWay(g, able, "no member has taken the VIP yet; "+able+" is about to")
 }
 
 func awaited(node string) Cause {
-	return Cause{Passing: true, Problem: problem.Problem{Code: problem.NotHeardYet, Node: node, What: "waiting for a first sign of life from " + node, Remedy: "wait a few seconds"}}
+	return Cause{Passing: true, Problem: problem.Problem{Code: problem.NotHeardYet, Node: node, What: "solevip has just started, and is waiting for the first report from " + node, Remedy: "wait a few seconds"}}
 }
 
 func joining(self string) Cause {

@@ -98,7 +98,7 @@ var verdicts = []struct {
 
 	{[]change{is("db2", IsSilent)}, problem.NodeSilent, noFailover + "db2 is not responding"},
 	{[]change{node("db2", func(n *Node) { n.Presence, n.FencedFor = IsFenced, "its demote hook failed" })}, problem.NodeFenced, noFailover + "db2 was fenced (powered off) and has not rejoined (its demote hook failed)"},
-	{[]change{is("db2", IsAwaited)}, problem.NotHeardYet, noFailover + "waiting for a first sign of life from db2"},
+	{[]change{is("db2", IsAwaited)}, problem.NotHeardYet, noFailover + "solevip has just started, and is waiting for the first report from db2"},
 	{[]change{node("db2", func(n *Node) { n.Standby = "ann: patches" })}, problem.NodeOnStandby, noFailover + "db2 is out of service (ann: patches)"},
 	{[]change{node("db2", func(n *Node) { n.Barred = true })}, problem.NodeBarred, noFailover + "db2 has rejoined after being fenced, and needs an operator's approval to take over"},
 	{[]change{func(w *world) { w.Members[1].OtherFile = true }}, problem.OtherFile, noFailover + "db2 is not a member of the group in its own configuration"},
@@ -134,11 +134,11 @@ var verdicts = []struct {
 	{[]change{is("db1", IsSilent), takenByDB2}, problem.UnderWay, down + "db1 may still have the VIP; db2 takes over once db1 has released it or is confirmed stopped"},
 	{[]change{is("db1", IsSilent), takenByDB2, func(w *world) { w.Fencer = "db2" }}, problem.UnderWay, down + "db2 is fencing db1"},
 	{[]change{func(w *world) { w.Held, w.Next = false, "db2" }}, problem.UnderWay, down + "a switchover from db1 to db2 is in progress"},
-	{[]change{free, hookFails(0)}, problem.UnderWay, down + "no member has taken the VIP yet; waiting for db2"},
+	{[]change{free, hookFails(0)}, problem.UnderWay, down + "no member has taken the VIP yet; db2 is about to"},
 
 	{[]change{func(w *world) { w.Quorum = false }}, problem.NoQuorum, "? can't tell whether orders is up: arb has no quorum"},
 	{[]change{func(w *world) { w.Joined = false }}, problem.NotHeardYet, "? can't tell whether orders is up: solevip on arb is still joining the cluster"},
-	{[]change{is("db1", IsAwaited)}, problem.NotHeardYet, "? can't tell whether orders is up: waiting for a first sign of life from db1"},
+	{[]change{is("db1", IsAwaited)}, problem.NotHeardYet, "? can't tell whether orders is up: solevip has just started, and is waiting for the first report from db1"},
 
 	{[]change{vrrpOn("db2")}, "", ready},
 	{[]change{vrrpOn("db2"), unfit("db2", "check web is bad")}, problem.NodeUnfit, noFailover + "db2 is not eligible: check web is bad"},

@@ -154,7 +154,7 @@ func connectionBroke(args []any) bool {
 var routine = []string{
 	"heartbeat timeout reached, starting election", "Election timeout reached, restarting election",
 	"failed to make requestVote RPC", "failed to contact", "new leader elected, stepping down",
-	"peer has newer term, stopping replication", "failed to get previous log", "appendEntries rejected, sending older logs",
+	"peer has newer term, stopping replication", "failed to get previous log", "previous log term mis-match", "clearing log suffix", "appendEntries rejected, sending older logs",
 	"rejecting vote request since we have a leader", "rejecting pre-vote request since we have a leader",
 	"rejecting vote request since our last term is greater", "rejecting pre-vote request since our last term is greater",
 	"no known peers, aborting election", "not part of stable configuration, aborting election",
