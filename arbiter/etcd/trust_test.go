@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,6 +32,13 @@ func (e *members) backup(to string) {
 
 func (e *members) restore(from string) {
 	e.t.Helper()
+	// All stop first. A leader that outlives a member sends its heartbeats on new connections, and
+	// etcd panics if a wire delivers one after the restore.
+	for _, m := range e.members {
+		if m.process != nil {
+			e.signal(m, syscall.SIGSTOP)
+		}
+	}
 	for _, m := range e.members {
 		e.kill(m)
 		if err := os.RemoveAll(filepath.Join(e.dir, m.name)); err != nil {
