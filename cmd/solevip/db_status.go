@@ -131,7 +131,7 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 func openWords(s *api.DatabaseServer) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
-		return "writable, " + cli.Count(s.Waiting, "waiting commit") + ", all replies to clients held back (also for reads)"
+		return "writable, " + cli.Count(s.Waiting, "waiting commit") + ", replies to clients held back by solevip until the synchronous standby responds or is dropped"
 	case s.Writable && s.Waiting > 0:
 		return "writable, " + cli.Count(s.Waiting, "waiting commit")
 	case s.Writable:

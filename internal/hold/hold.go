@@ -54,7 +54,7 @@ const (
 func (v Verdict) String() string {
 	return [...]string{
 		"the synchronous standby has confirmed all commits",
-		"the primary has no synchronous standby",
+		"commits are asynchronous now, and wait for no standby",
 		"commits are waiting for the synchronous standby",
 	}[v]
 }
