@@ -60,7 +60,7 @@ func (m *Machine) whyNot(now time.Duration) reason {
 	case !m.seen:
 		return awaitingLedger
 	case !m.rec.Current(m.cfg.Self):
-		return because(problem.ReasonNotRegistered, "this node has not registered with the cluster since it booted, or was declared dead")
+		return because(problem.ReasonNotRegistered, "this node has not rejoined the cluster since its last reboot or fencing")
 	case m.rec.Sealed() && m.rec.Up(m.cfg.Group) && now < m.silentAt():
 		return because(problem.LedgerSealed, m.group.Holder.Node+" holds the group; this node can't take over while the ledger is sealed")
 	case m.rec.Sealed():

@@ -46,7 +46,7 @@ func (p *pursuit) next(now time.Duration, known *facts, owns, free bool) (Action
 	case !leased && now < known.heardBy():
 		return nil, becausef(problem.ReasonSuspectMayReconnect, "the ledger was unavailable until now; waiting to see whether %s renews its lease", suspect.Node)
 	case !leased && now < known.reconnectedBy():
-		return nil, becausef(problem.ReasonSuspectMayReconnect, "%s may still be reconnecting to the ledger, and will be fenced unless it responds", suspect.Node)
+		return nil, becausef(problem.ReasonSuspectMayReconnect, "%s is given time to reconnect to the cluster, and will be fenced unless it does", suspect.Node)
 	case known.sparesReturned(now).given():
 		return nil, known.sparesReturned(now)
 	case !p.may(now, known, owns) && now >= known.heldBack:

@@ -59,5 +59,5 @@ var (
 	awaitingLedger = because(problem.ReasonAwaitingLedger, "waiting for an answer from the quorum")
 	binding        = because(problem.ReasonBinding, "bringing up the VIP")
 	asking         = because(problem.ReasonAsking, "acquiring the lease")
-	checkingLink   = because(problem.ReasonCheckingLink, "no holder seen since this daemon started; checking whether another host has the VIP")
+	checkingLink   = because(problem.ReasonCheckingLink, "solevip has just started, and first checks that no other host has the VIP")
 )

@@ -80,7 +80,7 @@ func TestTheLogOfAFirstStartAndAFailover(t *testing.T) {
 		c.held()
 		log.wantStart("db1", `
 INFO "registered with the cluster" boot=db1/boot-1.i-db1
-INFO "waiting before any takeover" reason="no holder seen since this daemon started; checking whether another host has the VIP" code=checking-link
+INFO "waiting before this node may take the VIP" reason="solevip has just started, and first checks that no other host has the VIP" code=checking-link
 INFO "no node has the group's VIPs yet; starting takeover"
 INFO "lease acquired" epoch=1
 INFO "VIP is up" vip=10.0.0.100

@@ -39,7 +39,8 @@ func (pc *powerControl) tendCycles(now time.Duration) {
 	case claim.Propose:
 		pc.proposer.propose(a.Command, func(now time.Duration, p claim.Proposed) {
 			if p.Err == nil {
-				pc.log.Info(describeRecorded(p.Command), "command", p.Command.String())
+				pc.log.Info(describeRecorded(p.Command))
+				pc.log.Debug("cluster state updated", "command", p.Command.String())
 			} else {
 				pc.log.Debug("could not update the cluster state", "command", p.Command.String(), "error", p.Err)
 			}
@@ -96,7 +97,7 @@ func describeRecorded(command arbiter.Command) string {
 	case arbiter.Cycle:
 		return "recorded in the cluster state that " + c.Target.Node + " will be powered off and on again"
 	case arbiter.Cycled:
-		return "recorded the result of the power cycle of " + c.Target + " in the cluster state"
+		return "recorded in the cluster state that the power cycle of " + c.Target + " has ended, with the result: " + string(c.End)
 	}
 	return "cluster state updated"
 }

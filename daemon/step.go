@@ -242,7 +242,7 @@ func (s *stepper) assess(now time.Duration, g *group) {
 			return
 		}
 		if g.unfit.Code != problem.ReasonChecksPending {
-			s.log.Info("this node is eligible for the group again", "group", g.o.Name)
+			s.log.Info("this node is healthy again, and is no longer excluded from failover", "group", g.o.Name)
 		}
 		g.unfit, g.db.awaitsPartner = api.Problem{}, false
 		s.step(now, g, g.rejoinEvents(now, !whyEnded(s.session).IsZero())...)

@@ -134,7 +134,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	m.takeOver.note(g)
 	switch {
 	case g.Data.Writer == "" && g.CutOff:
-		return nothing, "solevip leaves the server as it is until there is a quorum"
+		return nothing, "solevip won't promote or demote this server until the cluster has a quorum"
 	case g.Data.Writer == "":
 		return nothing, "no primary has been chosen yet; on the node that has the data, run solevip db init " + o.Group
 	case g.Data.IsDetached():
@@ -166,7 +166,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case !s.Up && serves && g.partnerIsComplete() && !g.side(g.Data.Partner).Up && g.side(g.Data.Partner).Reports && now-m.down < lateReport:
 		return nothing, "the server will be restarted unless " + g.Data.Partner + " becomes ready to take over"
 	case !s.Up:
-		return start, "the server is down and must be started"
+		return start, "the database server is not running, so solevip starts it"
 	case serves:
 		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:
@@ -219,7 +219,7 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 	}
 	lonely := since(&m.lonely, now, silent)
 	candidate, answers := g.answering(r.Answering)
-	unfit := "no replica is acknowledging commits"
+	unfit := "no replica is ready to become one"
 	if answers {
 		unfit = g.whyNotPair(r.own, candidate)
 	}
@@ -246,8 +246,10 @@ func (m *memory) serve(now time.Duration, o *Options, g Standing, r Report) (ste
 		return pair, candidate.Node + " is connected and replicating"
 	case !paired && r.Waits && !o.Never && !g.CutOff:
 		return goAlone, "commits are waiting, but there is no synchronous standby"
+	case !paired && r.Waits:
+		return nothing, "commits wait, because there is no synchronous standby: " + unfit
 	case !paired:
-		return nothing, "no synchronous standby: " + unfit
+		return nothing, "commits are asynchronous, because there is no synchronous standby: " + unfit
 	case !verdict.Whole():
 		return nothing, verdict.Why
 	}
@@ -305,7 +307,7 @@ func (m *memory) replicate(now time.Duration, g Standing, s State) (step, string
 	case !follows:
 		return follow, "not replicating from " + writer.Node
 	case !s.Acknowledges && g.isPartner(s.Copy):
-		return follow, "not the synchronous standby of " + writer.Node + " yet"
+		return follow, "this replica is to become the synchronous standby of " + writer.Node
 	case s.Acknowledges != g.isPartner(s.Copy):
 		return follow, "another node is the synchronous standby now"
 	case lost >= patience && g.Data.Partner == g.Self && g.side(writer.Node).Ails():

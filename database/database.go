@@ -207,7 +207,7 @@ func (e *Extra) Error() string {
 
 // ErrNotSetUp says that a server has no account for replication. It gets one from db init: the
 // first server by a statement, the others with their copy.
-var ErrNotSetUp = errors.New("this server has no account for replication yet; every database node needs solevip db init once, the primary first")
+var ErrNotSetUp = errors.New("the replication account doesn't exist on this server yet; run solevip db init on the primary first, then on each replica")
 
 // ErrNotInForce says that [Server.Pair] has set the wait, and that the server hasn't applied it yet.
 // The wait stays set, so that a later Pair finds it in force.

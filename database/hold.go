@@ -147,7 +147,7 @@ func (h *holder) end() {
 			h.log.Error("can't reset the client connections whose replies are held back for the standby; these clients keep waiting", "error", err)
 			return
 		}
-		h.log.Warn("reset the client connections whose replies were held back for the standby; their pending commits were not reported as successful")
+		h.log.Warn("reset the client connections that were waiting for the synchronous standby; those clients get an error, not a successful commit")
 	}
 	h.held.Store(false)
 }

@@ -70,9 +70,9 @@ func fencing(s api.Status) (answer, []target) {
 	case len(of[none]) == len(all):
 		return answer{mark: todo, Text: "No member is running"}, all
 	case len(of[none]) == len(all)-1:
-		return answer{mark: todo, Text: "No other member is running that could fence " + listed(slices.Concat(of[yes], of[unknown]))}, all
+		return answer{mark: todo, Text: listed(slices.Concat(of[yes], of[unknown])) + " is the only member that is running: if it fails, no node can fence it and take over"}, all
 	case len(of[unknown]) > 0:
-		return answer{mark: unknown, Text: "Not known yet whether " + listed(of[unknown]) + " can be fenced"}, all
+		return answer{mark: unknown, Text: "Not known yet whether " + listed(of[unknown]) + " can be fenced: waiting for a check of the fence devices"}, all
 	}
 	return answer{mark: yes, Text: listed(of[yes]) + " can be fenced"}, all
 }

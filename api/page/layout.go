@@ -209,7 +209,7 @@ func (w *writer) served(s api.Served) {
 
 func (w *writer) database(d database) {
 	w.item(d.mark, d.Name)
-	w.optional(" %s", dbstatus.Summary(d.Group))
+	w.optional(" %s", dbstatus.Caption(d.Group))
 	cell := markup("<th>%s")
 	list(w, "\n<table tabindex=\"0\">\n", dbstatus.Table(d.Group), func(row []string) {
 		list(w, "<tr>", row, func(text string) { w.print(cell, text) }, "\n")

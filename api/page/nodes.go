@@ -55,7 +55,7 @@ func responding(s api.Status) string {
 		text += fmt.Sprintf("; %s %s not", listed(silent), plural(len(silent), "does", "do"))
 	}
 	if s.Leader != "" {
-		text += fmt.Sprintf(". %s leads the ledger", s.Leader)
+		text += fmt.Sprintf(". %s is the Raft leader", s.Leader)
 	}
 	return text + "."
 }

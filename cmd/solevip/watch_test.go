@@ -80,11 +80,11 @@ func TestWatchGoesOnWithTheNextDaemon(t *testing.T) {
 	want := []string{
 		"quorum, Raft leader arb",
 		"✕ mysql is down: db1 has claimed it",
-		"mysql: not held, holder db1 (not up), epoch 7; db1 is claiming: promoting",
+		"mysql: lease holder db1 (not up), epoch 7; state of db1: claiming (promoting)",
 		"fence of db2 by db1 for mysql epoch 7: off, power-off-verified (ipmi)",
 		"fence of db1 by db2 for mysql epoch 6: in progress",
 		"✓ mysql is up on db1; db2 can take over",
-		"mysql: held, holder db1, epoch 7; db1 is holder: holding",
+		"mysql: lease holder db1, epoch 7; state of db1: holder (holding)",
 		"mysql moved from db2 to db1, down for 4.0 s: db2 stopped responding",
 	}
 	if got := strings.Join(lines, "\n"); got != strings.Join(want, "\n") {

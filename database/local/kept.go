@@ -46,7 +46,7 @@ func (e Exchange) Kept() []database.Problem {
 	}
 	return []database.Problem{{
 		Code:   problem.WritesKept,
-		Text:   "before a rewind or rebuild of this replica, solevip saved data that may be missing on the primary: " + strings.Join(names, ", "),
+		Text:   "this replica had data that the current primary may not have; solevip saved it before a rewind or rebuild removed it: " + strings.Join(names, ", "),
 		Remedy: "check whether any of it is needed, apply that on the primary, then delete the saved files",
 		Kept:   true,
 	}}

@@ -66,7 +66,7 @@ func (s *Server) keepUncommitted(index string, fork position) error {
 func (s *Server) keep(log logfile.Log, tail logfile.Tail) (string, error) {
 	path, err := logfile.Keep(s.o.Data, log, tail)
 	if path != "" && err == nil {
-		s.o.Log.Info("saved the last transactions of the binary log, which may not have been replicated", "saved", path)
+		s.o.Log.Info("saved a copy of the last transactions in the binary log, in case they never reached the standby", "saved", path)
 	}
 	return path, err
 }

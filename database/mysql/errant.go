@@ -100,7 +100,7 @@ func (s *Server) errant(f facts) (unsure string, problems []database.Problem) {
 		return "", []database.Problem{{
 			Code:   problem.ExtraTransactions,
 			Text:   "the replica has errant transactions: " + last.extra,
-			Remedy: "review them, then discard them (solevip db rebuild); to review them", Verb: "extra", Breaks: true,
+			Remedy: "save any that you need, then discard them with solevip db rebuild; to list them", Verb: "extra", Breaks: true,
 		}}
 	case last.copy != f.copy || last.own != f.own():
 		s.comparing.Found(s.o.Log, stuckAfter, s.recompare)

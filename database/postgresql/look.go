@@ -56,7 +56,7 @@ func (s *Server) look(ctx context.Context) database.State {
 	if s.lingers() || s.ended(ctx) {
 		switch {
 		case s.rewinds.Load():
-			return s.down(errRewinding)
+			return database.State{Lag: -1, Process: s.process(), Problems: []database.Problem{rewinding}}
 		case s.data().RewindUnfinished():
 			return s.down(errRuined)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/solevip/solevip/database/postgresql/internal/standbys"
 	"github.com/solevip/solevip/database/postgresql/internal/tablespace"
 	"github.com/solevip/solevip/database/postgresql/internal/wal"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/proc"
 )
 
@@ -25,7 +26,10 @@ var own = []string{"*.conf", "*.crt", "*.key", "*.pem"}
 
 var errRuined = errors.New("pg_rewind was interrupted, so the server needs a rebuild: solevip db rebuild")
 
-var errRewinding = errors.New("pg_rewind is running; solevip starts the server afterwards")
+var rewinding = database.Problem{
+	Code: problem.ServerDown, Text: "PostgreSQL is stopped while pg_rewind runs", Warns: true,
+	Remedy: "wait; solevip starts the server as a replica afterwards",
+}
 
 var errNotRewound = errors.New("pg_rewind can't rewind the data, so the server needs a rebuild: solevip db rebuild")
 

@@ -8,10 +8,10 @@ import (
 	"github.com/solevip/solevip/internal/problem"
 )
 
-// Headline is the first line of db status: the verdict, and the [Summary]. A daemon of an older
+// Headline is the first line of db status: the verdict, and a summary. A daemon of an older
 // release gives no verdict.
 func Headline(g api.Group) string {
-	verdict, summary := problem.Reword(g.Headline()), Summary(g)
+	verdict, summary := problem.Reword(g.Headline()), summarize(g)
 	switch {
 	case g.Verdict.State == "":
 		return g.Name + ": " + summary
@@ -21,9 +21,24 @@ func Headline(g api.Group) string {
 	return verdict + " (" + summary + ")"
 }
 
-// Summary says which members have the writes, without the verdict's cause. It is "" if that is
+// Caption stands above the table of members in the status and on the page. It is "" if the roles
+// are unknown.
+func Caption(g api.Group) string {
+	d := g.Database
+	switch summary := summarize(g); {
+	case summary == "" || g.Verdict.State == "" || d.DetachedBy != "":
+		return summary
+	case g.Verdict.State == api.StateDown:
+		return "clients can't write; the last primary was " + d.Writer
+	case d.Partner == "":
+		return d.Writer + " is the primary, and has no synchronous standby"
+	}
+	return d.Writer + " is the primary, and " + d.Partner + " is the synchronous standby"
+}
+
+// summarize says which members have the writes, without the verdict's cause. It is "" if that is
 // unknown. Scripts look for these phrases, so they must not change.
-func Summary(g api.Group) string {
+func summarize(g api.Group) string {
 	d, state := g.Database, g.Verdict.State
 	switch {
 	case state == "":

@@ -26,6 +26,11 @@ func (c Case) serverDown(s Side) problem.Problem {
 		return LockedOut(s.Node)
 	}
 	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's database server is down"))
+	if s.Fresh && s.Replication != nil && s.Replication.Rebuilding {
+		p.What, p.Remedy = s.Node+"'s database server is down while solevip rewinds or rebuilds it", "wait until that has finished"
+		p.Command, p.RunOn = "", ""
+		return p
+	}
 	if s.Runs {
 		p.What = c.noted(s, "%s's database server is down: the process is running but not responding")
 	}
@@ -104,7 +109,7 @@ func (c Case) writerGone() problem.Problem {
 
 // NeedsCopy is the problem of a replica that db init must set up.
 func (c Case) NeedsCopy(node, what string) problem.Problem {
-	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to set up replication on that node, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
+	return problem.Problem{Code: problem.NeedsCopy, Node: node, What: what, Remedy: "to set up " + node + " as a replica, run", Command: problem.Solevip("db", "init", c.Name), RunOn: node}
 }
 
 // HasExtra is the problem of a replica that can't follow the writer.

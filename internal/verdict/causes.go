@@ -113,13 +113,9 @@ func onlyMember(g *Group) Cause {
 }
 
 func unfitFor(group, why string, nodes ...string) problem.Problem {
-	verb := " is"
-	if len(nodes) > 1 {
-		verb = " are"
-	}
 	return problem.Problem{
-		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + verb + " not eligible: " + why,
-		Remedy: "the node can't take over until this is fixed; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
+		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + " can't hold the VIP: " + why,
+		Remedy: "fix the fault on " + listed(nodes) + "; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
 }
 

@@ -104,7 +104,7 @@ var verdicts = []struct {
 	{[]change{func(w *world) { w.Members[1].OtherFile = true }}, problem.OtherFile, noFailover + "db2 is not a member of the group in its own configuration"},
 	{[]change{func(w *world) { w.Members[1].Data = behind }}, problem.NoPartner, noFailover + behind.What},
 	{[]change{func(w *world) { w.Members[1].Doubt = behind }}, problem.NoPartner, noFailover + behind.What},
-	{[]change{unfit("db2", "check pg is bad")}, problem.NodeUnfit, noFailover + "db2 is not eligible: check pg is bad"},
+	{[]change{unfit("db2", "check pg is bad")}, problem.NodeUnfit, noFailover + "db2 can't hold the VIP: check pg is bad"},
 	{[]change{hookFails(1)}, problem.PromoteFailed, noFailover + "the promote hook fails on db2 (exit status 1: no)"},
 	{[]change{is("arb", IsSilent)}, problem.NoSpareVote, noFailover + "arb is not responding, so without db1 there would be no quorum"},
 	{[]change{func(w *world) { w.Voters = []string{"db1", "db2"} }}, problem.NoSpareVote, noFailover + "without db1 there would be no quorum"},
@@ -119,8 +119,8 @@ var verdicts = []struct {
 
 	{[]change{free, hookFails(0), hookFails(1)}, problem.PromoteFailed, down + "the promote hook fails on db1 and db2 (exit status 1: no)"},
 	{[]change{hookFails(0), hookFails(1), func(w *world) { w.Held = false }}, problem.PromoteFailed, down + "the promote hook fails on db1 and db2 (exit status 1: no)"},
-	{[]change{free, unfit("db1", "check pg is bad"), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db1 and db2 are not eligible: check pg is bad"},
-	{[]change{free, is("db1", IsSilent), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db2 is not eligible: check pg is bad; db1 is not responding"},
+	{[]change{free, unfit("db1", "check pg is bad"), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db1 and db2 can't hold the VIP: check pg is bad"},
+	{[]change{free, is("db1", IsSilent), unfit("db2", "check pg is bad")}, problem.NodeUnfit, down + "db2 can't hold the VIP: check pg is bad; db1 is not responding"},
 	{[]change{func(w *world) { w.Broken = dead }}, problem.ServerDown, down + dead.What},
 	{[]change{free, func(w *world) { w.Broken = dead }}, problem.ServerDown, down + dead.What},
 	{[]change{takenByDB2, func(w *world) {
@@ -141,9 +141,9 @@ var verdicts = []struct {
 	{[]change{is("db1", IsAwaited)}, problem.NotHeardYet, "? can't tell whether orders is up: solevip has just started, and is waiting for the first report from db1"},
 
 	{[]change{vrrpOn("db2")}, "", ready},
-	{[]change{vrrpOn("db2"), unfit("db2", "check web is bad")}, problem.NodeUnfit, noFailover + "db2 is not eligible: check web is bad"},
+	{[]change{vrrpOn("db2"), unfit("db2", "check web is bad")}, problem.NodeUnfit, noFailover + "db2 can't hold the VIP: check web is bad"},
 	{[]change{vrrpOn("db1")}, problem.VRRPUnknown, "? orders is up on db1; VRRP does not show whether a backup is ready; run solevip status on a backup"},
-	{[]change{vrrpOn("db2"), free, unfit("db2", "check web is bad")}, problem.NodeUnfit, down + "db2 is not eligible: check web is bad"},
+	{[]change{vrrpOn("db2"), free, unfit("db2", "check web is bad")}, problem.NodeUnfit, down + "db2 can't hold the VIP: check web is bad"},
 	{[]change{vrrpOn("arb"), free, func(w *world) { w.Deaf = true }}, problem.VRRPUnknown, "? can't tell whether orders is up: arb receives no VRRP adverts for the group; run solevip status on a member"},
 	{[]change{noPath, is("arb", IsSilent), func(w *world) { w.VRRP, w.Self = true, "db1" }}, "", ready},
 }

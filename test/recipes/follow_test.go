@@ -34,7 +34,7 @@ func (s *site) followsManager(manager, primary, replica string) {
 	for _, n := range s.Machines() {
 		s.await(n.Name+" shows no fault", func() error {
 			out, err := s.sh(n.Name, command("status --require-failover"))
-			for _, word := range []string{"fault", "bad", "can't", "not eligible"} {
+			for _, word := range []string{"fault", "bad", "can't"} {
 				if strings.Contains(out, word) {
 					return fmt.Errorf("the status has %q:\n%s", word, out)
 				}

@@ -113,7 +113,7 @@ func TestTheLogOfADatabaseHasNoFalseAlarmAndNoFalseAllClear(t *testing.T) {
 		{"before db init", 0, arbiter.Group{}, up, "is not set up yet"},
 		{"db init restarts the server", 0, arbiter.Group{}, crashed, ""},
 		{"db init has run on the other node", 0, alone, unsafe, ""},
-		{"this server can't follow", 0, alone, fresh, "on that node, run: solevip db init db"},
+		{"this server can't follow", 0, alone, fresh, "as a replica, run: solevip db init db"},
 		{"one node has the only copy", 0, alone, up, ""},
 		{"the partner may not take over", 0, restarted, up, ""},
 		{"the writer has booted again", 0, rebooted, up, ""},

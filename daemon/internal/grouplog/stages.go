@@ -59,7 +59,7 @@ func (l *Log) begin(cl *snapshot.Cluster, take arbiter.Take) {
 		level, t.retry = slog.LevelInfo, l.failed.recent(cl.Now)
 	}
 	if from == cl.Self {
-		t.kind, noticed = "takeover", "this node had the group last, and no other node has taken it"
+		t.kind, noticed = "takeover", "no node has the VIP, and this node had it last"
 	}
 	if !in.Holder.IsZero() && cl.CutOff() {
 		l.unconfirmed = opening{t, noticed, why}

@@ -47,7 +47,7 @@ func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
 	case problem.ReasonStopping:
 		level, text = slog.LevelInfo, "the group is still stopping on this node"
 	case problem.ReasonCheckingLink, problem.ReasonChecksPending, problem.ReasonStartDelay, problem.ReasonOutranked:
-		level, text = slog.LevelInfo, "waiting before any takeover"
+		level, text = slog.LevelInfo, "waiting before this node may take the VIP"
 	case problem.ReasonSuspectMayRelease, problem.ReasonSuspectMayReconnect:
 		level, text, lasts = slog.LevelInfo, "waiting for the previous holder", true
 	default:

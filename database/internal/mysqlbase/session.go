@@ -90,6 +90,9 @@ func (c *Session) ended(ctx context.Context, text string, err error) error {
 // verb is the beginning of a statement, or the table of a query: the rest may be a secret.
 func verb(text string) string {
 	words := strings.Fields(text)
+	if comment := slices.Index(words, "/*"); comment > 0 {
+		words = words[:comment]
+	}
 	if from := slices.Index(words, "FROM"); from > 0 && from+1 < len(words) && words[0] == "SELECT" {
 		return "query of " + strings.Trim(words[from+1], "(),;")
 	}

@@ -98,5 +98,7 @@ func exists(path string) bool {
 
 // StartsAtBoot reports whether a socket unit is enabled. It runs no program, so a look may call it.
 func StartsAtBoot(socket string) bool {
-	return exists("/etc/systemd/system/sockets.target.wants/" + socket)
+	target, _ := os.Readlink("/etc/systemd/system/" + socket)
+	masked := target == os.DevNull
+	return !masked && exists("/etc/systemd/system/sockets.target.wants/"+socket)
 }
