@@ -16,7 +16,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 	// The most detailed source comes first, because the first words for a problem are kept.
 	l, cause := list(ownProblems(s.Node, g)), g.Verdict.Cause
 	for _, p := range tasks.For(s, g.Name) {
-		if p.Group == g.Name && p.Code.OfDatabase() && (p.ReportedBy != "" || !g.Verdict.Passing) {
+		if p.Group == g.Name && (p.Code.OfDatabase() || p.Code == problem.OtherRelease) && (p.ReportedBy != "" || !g.Verdict.Passing) {
 			l.add(p, p.Code == problem.ExtraTransactions || p.Code == problem.Behind)
 		}
 	}
@@ -28,6 +28,9 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 		if p := c.Obstacle; !p.IsZero() && p.Code != problem.MayLackWrites && !strings.Contains(cause.What, p.What) {
 			l.add(p, true)
 		}
+	}
+	if g.Verdict.UpOn != "" && g.Verdict.State != api.StateDown && !g.Verdict.Passing {
+		l.addStalled(g)
 	}
 	l.addUncoded(s.Node, g)
 	for i := range l {
@@ -125,4 +128,34 @@ func (l *list) addUncoded(self string, g api.Group) {
 			add(api.Problem{Code: problem.Other, Node: n.Node, What: n.Node + " can't take over: "}, n.Why)
 		}
 	}
+}
+
+// addStalled gives a problem to each replica that doesn't replicate and has none yet. The details
+// are often known only on its own node.
+func (l *list) addStalled(g api.Group) {
+	for _, n := range g.Database.Nodes {
+		p := api.Problem{Code: problem.NotReceiving, Node: n.Node, Remedy: "for details", Command: problem.Solevip("db", "status", g.Name), RunOn: n.Node}
+		switch {
+		case n.Node == g.Database.Partner || slices.ContainsFunc(*l, func(has api.Problem) bool { return has.Node == n.Node }):
+			continue
+		case n.State == api.DatabaseDisconnected:
+			p.What = n.Node + " is not replicating from " + g.Database.Writer
+		case n.State == api.DatabaseNotReplaying:
+			p.Code, p.What = problem.NotApplying, n.Node+" receives transactions, but is not replaying them"
+		default:
+			continue
+		}
+		*l = append(*l, p)
+	}
+}
+
+// Errant describes the errant transactions that a server is known to have, or is "". A MySQL replica
+// keeps replicating with them, so it reports them as a problem.
+func Errant(s *api.DatabaseServer) string {
+	for _, p := range s.Problems {
+		if p.Code == problem.ExtraTransactions {
+			return cmp.Or(s.Extra, p.Text)
+		}
+	}
+	return s.Extra
 }

@@ -112,3 +112,6 @@ func (f Facts) Gist() string {
 	h.Write([]byte(f.String()))
 	return strconv.FormatUint(uint64(h.Sum32()), 36)
 }
+
+// Diverged reports whether the server has errant transactions, even if it keeps replicating.
+func (f Facts) Diverged() bool { return f.Extra || f.BreaksCode == problem.ExtraTransactions }

@@ -51,7 +51,7 @@ func serverState(n api.DatabaseNode, s proof.Side, current bool, primary string)
 		return api.DatabaseNotSetUp
 	case s.Open:
 		return api.DatabaseWritable
-	case s.Extra:
+	case s.Diverged():
 		return api.DatabaseDiverged
 	case !s.Receiving || s.Source != primary:
 		return api.DatabaseDisconnected

@@ -9,6 +9,7 @@ import (
 
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/dbstatus"
 	"github.com/solevip/solevip/internal/printable"
 	"github.com/solevip/solevip/internal/problem"
 )
@@ -77,7 +78,7 @@ func (i Init) inspect(ctx context.Context, plan *Plan, p database.Plan, d *api.D
 	if i.ContentsOf != nil {
 		ask("the databases of "+d.Writer, list(&plan.WriterDatabases, func(ctx context.Context) ([]database.Content, error) { return i.ContentsOf(ctx, d.Writer) }))
 	}
-	plan.Lost = plan.losses(d.Server.Extra)
+	plan.Lost = plan.losses(dbstatus.Errant(d.Server))
 }
 
 // losses names what a copy takes out of the server. Extra are transactions that the writer is known to lack.

@@ -8,6 +8,7 @@ import (
 	"github.com/solevip/solevip/api"
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -46,6 +47,13 @@ func reports(node string, f proof.Facts) func(*Cluster) {
 	return func(c *Cluster) { c.report(node, f) }
 }
 
+func refusesLogin(member int) func(*Cluster) {
+	return func(c *Cluster) {
+		n := &c.Database.Nodes[member]
+		n.Off, n.Up, n.State = false, false, api.DatabaseLoginRefused
+	}
+}
+
 func expect(t *testing.T, name, plan string, err error, want string) {
 	t.Helper()
 	if err != nil {
@@ -74,6 +82,12 @@ func TestAPromotionNamesTheLossOrCallsItUnknown(t *testing.T) {
 		{"the last heartbeat proves nothing", "db2", reports("db2", proof.Facts{Data: "d", Applied: 100}), "lost since: unknown"},
 		{"another database", "db2", reports("db2", proof.Facts{Data: "e", Applied: 58}), "lost since: unknown"},
 		{"another history", "db2", reports("db2", proof.Facts{Data: "d", Applied: 58, Extra: true}), "lost since: unknown"},
+		{"an empty target", "db3", reports("db3", proof.Facts{NotSetUp: true}), "may have NONE of the data ! db2 is an intact replica of db1; consider --to db2"},
+		{"a target with a gap", "db3", reports("db3", proof.Facts{Data: "d", Applied: 99, Gap: true}), "replication to db3 has skipped writes"},
+		{"an untrusted target", "db3", func(c *Cluster) { c.Database.Nodes[2].Untrusted = true }, "not known to be a complete replica"},
+		{"a diverged target", "db3", reports("db3", proof.Facts{BreaksCode: problem.ExtraTransactions}), "db3 has errant transactions"},
+		{"the primary refuses the login", "db2", refusesLogin(0), "db1 may have newer data: the database server of db1 is running"},
+		{"the target refuses the login", "db2", refusesLogin(1), "database.password_file"},
 		{"a target that is down", "db1", unchanged, "orders stays down"},
 		{"the last primary again", "db1", unchanged, "db3 afterwards: needs a rebuild"},
 		{"the synchronous standby", "db2", func(c *Cluster) { c.Database.Nodes[1].Complete = true }, "writes lost: none"},
@@ -107,6 +121,11 @@ func TestARebuildNamesTheLossOrCallsItUnknown(t *testing.T) {
 		"refused: db2 can't be rebuilt while":   func(_ *Cluster, s *Servers) { s.PrimaryErr = errors.New("timeout") },
 		"db1 could not be checked":              func(c *Cluster, s *Servers) { c.Database.Nodes[0].Up, s.PrimaryErr = true, errors.New("timeout") },
 		"db2 may have the only complete data":   func(c *Cluster, _ *Servers) { c.Unchecked, c.Database.Nodes[0].Outdated = true, true },
+		"DISCARDED: found while replicating": func(c *Cluster, _ *Servers) {
+			c.Database.Server.Problems = []api.DatabaseProblem{{Code: problem.ExtraTransactions, Text: "found while replicating"}}
+		},
+		"refuses solevip's login; any are": func(c *Cluster, _ *Servers) { refusesLogin(1)(c) },
+		"database.password_file":           func(c *Cluster, s *Servers) { refusesLogin(0)(c); s.PrimaryErr = errors.New("denied") },
 	} {
 		c, s := cluster(), Servers{}
 		change(c, &s)

@@ -149,19 +149,47 @@ func (p Promotion) forecast(c Cluster, n api.DatabaseNode, after arbiter.Data) R
 	return Replica{n.Node, Replicates, "is behind " + p.Primary + ", and should catch up without a rebuild"}
 }
 
+// defect is why a replica's data may differ from the primary's by more than its lag, or "".
+func (c Cluster) defect(node string) string {
+	switch f := c.facts(node); {
+	case node == c.Database.Writer || c.Database.Writer == "":
+	case f.NotSetUp:
+		return node + " was never set up as a replica, and may have NONE of the data"
+	case f.Gap:
+		return "replication to " + node + " has skipped writes, so older writes may be missing as well"
+	case c.member(node).Untrusted:
+		return node + " needs a rebuild: its data is not known to be a complete replica, so older writes may be missing as well"
+	case f.Diverged():
+		return node + " has errant transactions, which become part of the primary's data"
+	}
+	return ""
+}
+
 // cautions point out a target that can't serve, and nodes with better data.
 func (p Promotion) cautions(c Cluster) (out []string) {
-	if !c.member(p.Primary).Up {
+	switch n := c.member(p.Primary); {
+	case n.State == api.DatabaseLoginRefused:
+		out = append(out, p.Group+" stays down, because "+proof.LockedOut(n.Node).String())
+	case !n.Up:
 		out = append(out, "the database server on "+p.Primary+" is not known to be up; "+p.Group+" stays down until that server runs")
+	}
+	defect := c.defect(p.Primary)
+	if defect != "" {
+		out = append(out, defect)
 	}
 	target := c.received(p.Primary)
 	for _, n := range c.Database.Nodes {
 		switch own := c.received(n.Node); {
-		case n.Node == p.Primary || !n.Up || n.Outdated:
+		case n.Node == p.Primary || n.Outdated:
+		case n.State == api.DatabaseLoginRefused:
+			out = append(out, n.Node+" may have newer data: "+proof.LockedOut(n.Node).String())
+		case !n.Up:
 		case n.Node == p.Previous:
 			out = append(out, "the previous primary "+n.Node+" is up, and may still have every write")
 		case n.Complete && n.Node == c.Database.Partner:
 			out = append(out, n.Node+" has every acknowledged write; consider --to "+n.Node)
+		case (defect != "" || target == 0 && p.Primary != p.Previous) && own > 0 && c.defect(n.Node) == "":
+			out = append(out, fmt.Sprintf("%s is an intact replica of %s; consider --to %[1]s", n.Node, p.Previous))
 		case target > 0 && own > target:
 			out = append(out, fmt.Sprintf("%s is about %v ahead of %s; consider --to %[1]s", n.Node, time.Duration(own-target)*proof.Every, p.Primary))
 		}

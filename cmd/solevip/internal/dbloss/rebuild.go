@@ -9,7 +9,9 @@ import (
 	"github.com/solevip/solevip/cmd/solevip/internal/dbinit"
 	"github.com/solevip/solevip/database"
 	"github.com/solevip/solevip/database/local"
+	"github.com/solevip/solevip/internal/dbstatus"
 	"github.com/solevip/solevip/internal/printable"
+	"github.com/solevip/solevip/internal/proof"
 )
 
 // Servers describes the two servers of a rebuild. A nil value is unknown.
@@ -75,6 +77,8 @@ func (c Cluster) checkRebuild(s Servers) error {
 		return c.refusal("no primary has been chosen yet for %s", c.Group)
 	case d.Writer == c.Self:
 		return c.refusal("%s is the primary, so it cannot be rebuilt", c.Self)
+	case s.PrimaryErr != nil && primary.State == api.DatabaseLoginRefused:
+		return c.refusal("%s can't be rebuilt now: %v", c.Self, proof.LockedOut(d.Writer))
 	case s.PrimaryErr != nil && !primary.Up:
 		return c.refusal("%s can't be rebuilt while the primary %s is not responding: %v", c.Self, d.Writer, s.PrimaryErr)
 	case !c.Unchecked:
@@ -90,8 +94,10 @@ func (c Cluster) checkRebuild(s Servers) error {
 
 func (c Cluster) errant() string {
 	switch d := c.Database; {
-	case d.Server.Extra != "":
-		return "DISCARDED: " + d.Server.Extra
+	case dbstatus.Errant(d.Server) != "":
+		return "DISCARDED: " + dbstatus.Errant(d.Server)
+	case c.member(c.Self).State == api.DatabaseLoginRefused:
+		return "unknown, because " + proof.LockedOut(c.Self).What + "; any are discarded"
 	case !d.Server.Up:
 		return "unknown, because the database server on " + c.Self + " is not responding; any are discarded"
 	case d.Server.LagMS < 0:
