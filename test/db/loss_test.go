@@ -71,6 +71,15 @@ func (b *bed) rehearsesRebuild(node, primary, oldData string) {
 	b.must(os.Remove(mark))
 }
 
+// errantWhileReplicating writes on a MySQL standby, which does not stop its replication.
+func errantWhileReplicating(b *bed, primary, standby string) {
+	_, err := b.do(standby, "SET GLOBAL super_read_only = 0", "INSERT INTO shop.odd VALUES (7)", "SET GLOBAL super_read_only = 1")
+	b.must(err)
+	b.tells(primary, "diverged")
+	b.prints(standby, []string{"db", "rebuild", group, "--dry-run"}, `errant transactions: +DISCARDED: .*:1\b`)
+	b.prints(standby, []string{"db", "rebuild", group}, "was rebuilt")
+}
+
 // lossWithOlderDaemons runs the new commands against daemons that know no dry run.
 func lossWithOlderDaemons(b *bed, primary, standby string) {
 	b.loneWriterDies(primary, standby)

@@ -108,6 +108,7 @@ func TestProof(t *testing.T) {
 		{"44 readers of the log, and host names", onAll, 0, options{names: true}, readersChangeNothing},
 		{"45 a filter on the partner", withBinaryLog, 0, options{}, filterOnPartner},
 		{"45 a filter on the partner, never alone", withBinaryLog, 0, options{alone: "never"}, filterWhileNeverAlone},
+		{"45 a standby keeps replicating with an errant transaction", onMySQL, 0, options{}, errantWhileReplicating},
 		{"46 commits aren't synced", onAll, 0, options{}, syncIsSwitchedOff},
 		{"47 writer returns with an older backup", onAll, 0, options{}, returnsWithBackup},
 		{"47 writer returns with an empty disk", onAll, 0, options{}, returnsEmpty},
