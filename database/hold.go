@@ -52,6 +52,9 @@ const (
 	progressWithin = 2 * time.Second
 	// quickRetries is how many polls fail before they pause: a server may log each refused login.
 	quickRetries = 3
+	// loginsRecover covers TCP's retransmission after a hold, and the time that a driver keeps
+	// its warning about slow logins.
+	loginsRecover = 20 * time.Second
 )
 
 // holder polls an open server, and has the guard do what package hold decides. Its methods do
@@ -66,6 +69,7 @@ type holder struct {
 	wake   signal
 	held   atomic.Bool // as the guard has it
 
+	releasedAt         atomic.Int64 // by clock; 0 if never
 	owed, clientWaited atomic.Int64 // [hold.Machine.Waited], as of the last step
 
 	turn    chan struct{} // guards the rest, and is kept while the guard is called
@@ -117,6 +121,15 @@ func (h *holder) owedFor() time.Duration {
 
 // holds reports whether answers are held back.
 func (h *holder) holds() bool { return h != nil && h.held.Load() }
+
+// delayedLogins reports whether a hold explains slow logins: it also holds the server's greeting.
+func (h *holder) delayedLogins() bool {
+	if h == nil {
+		return false
+	}
+	held, released := h.held.Load(), time.Duration(h.releasedAt.Load())
+	return held || released != 0 && h.clock() < released+loginsRecover
+}
 
 // begin starts to watch a server that is open. A hold that is in place goes on.
 func (h *holder) begin() {
@@ -276,6 +289,7 @@ func (h *holder) apply(now time.Duration, v hold.Verdict) error {
 		if err := h.guard.Release(); err != nil {
 			return err
 		}
+		h.releasedAt.Store(int64(now))
 		h.log.Info("no longer holding back replies to clients", "reason", v.String(), "after", (now - h.since).Round(time.Millisecond))
 	}
 	h.held.Store(v == hold.Held)

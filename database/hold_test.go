@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/solevip/solevip/arbiter"
+	"github.com/solevip/solevip/internal/problem"
 )
 
 // heldServer is a server with a meter, and its guard.
@@ -177,5 +178,27 @@ func TestADemotionDiscardsHeldAnswersOnceTheServerIsClosed(t *testing.T) {
 		if s.polls > 0 {
 			s.Errorf("a closed server was polled %d times", s.polls)
 		}
+	})
+}
+
+func TestAHoldRaisesNoWarningAboutSlowLogins(t *testing.T) {
+	playHold(t, false, func(s holdStory) {
+		s.k.mu.Lock()
+		s.k.report.Problems = []Problem{{Code: problem.LoginsSlow, Warns: true}}
+		s.k.mu.Unlock()
+		warns := func(when string, want bool) {
+			if got := s.k.Report().Problems; (len(got) > 0) != want {
+				s.Errorf("%s: %v", when, got)
+			}
+		}
+		warns("before the hold", true)
+		s.getsStuck()
+		warns("during the hold", false)
+		s.partnerIs("")
+		s.reports(Progress{})
+		s.within(5*time.Second, "guard: release")
+		warns("soon after the hold", false)
+		s.within(loginsRecover)
+		warns("long after the hold", true)
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/solevip/solevip/arbiter"
 	"github.com/solevip/solevip/database/internal/gauge"
+	"github.com/solevip/solevip/internal/problem"
 	"github.com/solevip/solevip/internal/proof"
 )
 
@@ -209,6 +210,9 @@ func (k *Keeper) Report() Report {
 	defer k.mu.Unlock()
 	r := k.report
 	r.Problems = append(slices.Clip(k.pointToQuotes(r.Problems)), k.vitalProblems(r.At)...)
+	if k.holder.delayedLogins() {
+		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p Problem) bool { return p.Code == problem.LoginsSlow })
+	}
 	r.Undecided = k.standing.undecided() && !k.starting && !k.opening && !k.standing.Aside
 	if g := k.standing; k.writerLacks { // nothing may advise a new copy
 		r.Failed, r.Extra, r.Doing = "", nil, "don't rebuild this node: "+g.Data.Writer+" may be missing writes that this node has"
