@@ -1,5 +1,7 @@
 package api
 
+import "slices"
+
 // Candidate is the forecast for one member of a group. The verdict, the tables, the dry runs and the
 // warnings of all commands come from the same forecast.
 type Candidate struct {
@@ -14,6 +16,11 @@ type Candidate struct {
 	Handover Handover `json:"handover"`
 	// HandoverObstacle is the reason, unless Handover is [HandoverPossible].
 	HandoverObstacle Problem `json:"handover_obstacle,omitzero"`
+}
+
+// CanTakeOver reports whether the forecast is that a member would take over if the holder failed.
+func (g Group) CanTakeOver(node string) bool {
+	return slices.ContainsFunc(g.Candidates, func(c Candidate) bool { return c.Node == node && c.CanTakeOver })
 }
 
 // Handover is the forecast for a planned move of a group to a member.

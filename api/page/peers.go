@@ -54,7 +54,7 @@ func unfit(s api.Status) []string {
 			}
 			cause := g.Verdict.Cause
 			shown := cause.Node == n.Name && !g.Verdict.Passing && cause.Code == problem.NodeUnfit
-			if why != "" && n.Standby == "" && n.Managers[g.Name] == "" && !shown {
+			if why != "" && n.Standby == "" && n.Managers[g.Name] == "" && !shown && !g.CanTakeOver(n.Name) {
 				groups[why] = append(groups[why], g.Name)
 			}
 		}

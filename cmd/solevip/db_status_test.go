@@ -68,6 +68,16 @@ func TestDBStatusPrintsAProblemOnce(t *testing.T) {
 	}
 }
 
+func TestDBStatusDoesNotRepeatOneOfSeveralCauses(t *testing.T) {
+	g, p := threeMembers(), api.Problem{Code: problem.Behind, Group: "orders", Node: "db3", Remedy: "remove the delay"}
+	p.What = "db3: the replica is delayed; db2 is not responding"
+	g.Verdict = api.Verdict{State: api.StateNoFailover, UpOn: "db1", Cause: p}
+	p.What, p.ReportedBy = problem.DatabaseSubject("orders")+": db3: the replica is delayed", "db3"
+	if got := dbStatusOn("arb", g, p); strings.Count(got, "delayed") != 1 || strings.Count(got, p.Remedy) != 1 {
+		t.Error(got)
+	}
+}
+
 func TestDBStatusGivesOneNextStepForAFencedVoter(t *testing.T) {
 	g, fenced := threeMembers(), verdict.Fenced("db3", "")
 	cause := api.Problem{Code: problem.NoSpareVote, Node: "db3", What: fenced.What + ", so there is no spare vote", Remedy: fenced.Remedy}

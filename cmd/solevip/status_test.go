@@ -38,3 +38,20 @@ func TestTheTableSaysWhyThisNodeHasNoVIP(t *testing.T) {
 		}
 	}
 }
+
+func TestTheStatusOfAReadOnlyVIPAgreesWithItsVerdict(t *testing.T) {
+	const why = "the VIP belongs on the standby"
+	s := api.Status{
+		Node: "db1", Quorum: true, Nodes: []api.Machine{{Name: "db1", Unfit: map[string]string{"readers": why}}, {Name: "db2"}},
+		Groups: []api.Group{{
+			Name: "readers", Protection: "lease", Held: true, Holder: "db2", Role: "fault", Reason: why,
+			Verdict:    api.Verdict{State: api.StateReady, UpOn: "db2", Successor: "db1"},
+			Candidates: []api.Candidate{{Node: "db1", CanTakeOver: true}, {Node: "db2"}},
+		}},
+	}
+	var out strings.Builder
+	err := printStatus(&out, s)
+	if got := out.String(); err != nil || !strings.Contains(got, "db1 can take over") || strings.Contains(got, "can't take over") || strings.Contains(got, "fault") {
+		t.Errorf("%v\n%s", err, got)
+	}
+}

@@ -17,6 +17,7 @@ func Problems(s api.Status, g api.Group) []api.Problem {
 	l, cause := list(ownProblems(s.Node, g)), g.Verdict.Cause
 	for _, p := range tasks.For(s, g.Name) {
 		if p.Group == g.Name && (p.Code.OfDatabase() || p.Code == problem.OtherRelease) && (p.ReportedBy != "" || !g.Verdict.Passing) {
+			p.What = strings.TrimPrefix(p.What, problem.DatabaseSubject(g.Name)+": ") // the first line names it
 			l.add(p, p.Code == problem.ExtraTransactions || p.Code == problem.Behind)
 		}
 	}

@@ -91,3 +91,7 @@ func FromTexts(texts ...string) []Problem {
 	}
 	return out
 }
+
+// DatabaseSubject names a group before a problem of its database, where problems of all groups are
+// listed together.
+func DatabaseSubject(group string) string { return "database group " + group }

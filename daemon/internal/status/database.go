@@ -136,7 +136,7 @@ func databaseProblems(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Proble
 		return nil
 	}
 	for _, p := range DatabaseWarnings(cl, g, g.Server.Report) {
-		out = append(out, OfGroup(g.Name, "database group "+g.Name, p))
+		out = append(out, OfGroup(g.Name, problem.DatabaseSubject(g.Name), p))
 	}
 	return out
 }
@@ -146,7 +146,7 @@ func databaseProblems(cl *snapshot.Cluster, g *snapshot.Group) (out []api.Proble
 func failoverWarnings(cl *snapshot.Cluster, g *snapshot.Group) []api.Problem {
 	if g.HasDatabase {
 		if p := DatabaseCase(cl, g).Warning(); !p.IsZero() {
-			return []api.Problem{OfGroup(g.Name, "database group "+g.Name, p)}
+			return []api.Problem{OfGroup(g.Name, problem.DatabaseSubject(g.Name), p)}
 		}
 	}
 	return nil
