@@ -91,7 +91,7 @@ func (d Data) mayWrite(group, node, life string) error {
 	switch {
 	case d.Writer == "" && d.Former != "":
 		return problem.Problem{
-			Code: problem.WriterUnknown, What: "the ledger was restored from a backup in which " + d.Former + " was the primary, but another node may have been promoted since",
+			Code: problem.WriterUnknown, What: "solevip's cluster state was restored from a backup in which " + d.Former + " was the primary, but another node may have been promoted since",
 			Remedy: "name the node with the newest data: solevip db accept-loss " + group + " --to NODE --reason TEXT",
 		}
 	case d.Writer == "":

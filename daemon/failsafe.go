@@ -81,7 +81,7 @@ func (fs *failsafe) report(now time.Duration) {
 	case is.Holds && !was.Holds:
 		fs.log.Warn("failsafe mode: no quorum, but the VIPs stay up while all other members confirm; no failover is possible")
 	case !is.Asking && is.Missing != "" && (was.Asking || was.Missing == ""):
-		fs.log.Error("lease expired: no quorum, and failsafe mode can't keep the VIPs up unless every member confirms", "member", is.Missing,
+		fs.log.Error("lease expired, so the VIPs go down: there is no quorum, and failsafe mode needs a response from every member", "member", is.Missing,
 			"next", "check that member and the network: solevip status")
 	case was.Holds && !is.Holds:
 		fs.log.Info("failsafe mode has ended")
@@ -98,7 +98,7 @@ func (fs *failsafe) reportPromise(now time.Duration, req claim.PromiseRequest) {
 		fs.loggedBeats = map[string]uint64{}
 	}
 	fs.loggedBeats[holder] = req.Beat
-	fs.log.Warn("a member is in failsafe mode, and needs this node's confirmations to keep its VIPs; leave this daemon running", "member", holder)
+	fs.log.Warn("another member has no quorum, and keeps its VIPs only while this node responds (failsafe mode); leave solevip running here", "member", holder)
 }
 
 // promise answers another holder's request.

@@ -127,7 +127,7 @@ func TestHistoryOfAnOutageOlderThanTheDaemon(t *testing.T) {
 		time.Sleep(time.Hour)
 		c.start("db2")
 		c.await("db2 binds db", 3*takeover)
-		if text := c.lastChange("db2", 2).Text(); !strings.Contains(text, "down for at least") || !strings.Contains(text, "the daemon on db1 is stopping") {
+		if text := c.lastChange("db2", 2).Text(); !strings.Contains(text, "down for at least") || !strings.Contains(text, "solevip on db1 is stopping") {
 			t.Error(text)
 		}
 	})

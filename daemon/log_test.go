@@ -155,7 +155,7 @@ func TestTheLogOfALostLease(t *testing.T) {
 WARN "no quorum: this node can't take over, and its VIPs go down when the lease expires" problem="no leader is known"
 ERROR "lease lost; stopping the group on this node" reason="the lease could not be renewed in time" next="check the network and the quorum: solevip status db"
 INFO "VIP is down" vip=10.0.0.100
-INFO "could not update the cluster state" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
+INFO "the VIP is down on this node, but the release of the lease could not be recorded yet; retrying" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
 `)
 		log.want("db2", `
 WARN "db1 stopped responding; starting failover" reason="no lease renewal seen for T"
@@ -239,14 +239,14 @@ func TestRetriesOfAFailedFailoverLogOnlyTheirHooks(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		log.want("db1", `
 INFO stopping reason=terminated
-INFO "giving up the group and its VIPs, so that another node can take over" reason="the daemon on db1 is stopping"
+INFO "giving up the group and its VIPs, so that another node can take over" reason="solevip on db1 is stopping"
 INFO "demote hook finished" epoch=1 stage=demote took=T
 INFO "VIP is down" vip=10.0.0.100
 INFO "lease released" epoch=1
 INFO stopped
 `)
 		log.want("db2", `
-INFO "db1 released the group; starting failover" reason="db1: the daemon on db1 is stopping"
+INFO "db1 released the group; starting failover" reason="db1: solevip on db1 is stopping"
 INFO "lease acquired" epoch=2
 ERROR "promote hook failed" epoch=2 stage=promote took=T error="no such disk"
 ERROR "failover failed" reason="the promote hook failed: no such disk" next="fix the cause; the members keep trying, see solevip status db"

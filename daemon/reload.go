@@ -242,7 +242,7 @@ func (rl *reload) leaveUp() error {
 			rl.log.Warn("could not write the reload state; hooks may run again", "error", err)
 		}
 	}
-	rl.log.Info("exiting, and leaving the VIPs and services up for the next daemon", "reason", rl.exit)
+	rl.log.Info("solevip is exiting, leaving the VIPs and services up for its next process", "reason", rl.exit)
 	return rl.exit
 }
 

@@ -98,7 +98,7 @@ func (s *stepper) stopGroups(now time.Duration) {
 	s.stopping = true
 	for _, g := range s.groups.all {
 		s.routeAll(now, g, vrrp.Stopped{})
-		s.step(now, g, claim.Wanted{Cause: problem.Problem{Code: problem.ReasonDaemonStopping, What: "the daemon on " + s.o.Node + " is stopping"}})
+		s.step(now, g, claim.Wanted{Cause: problem.Problem{Code: problem.ReasonDaemonStopping, What: "solevip on " + s.o.Node + " is stopping"}})
 	}
 }
 

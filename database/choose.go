@@ -158,7 +158,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case m.pauses(now) && !(serves && s.Writable && m.last != goAlone && g.Data.Partner != ""): // a partnership can always end
 		return nothing, ""
 	case g.Aside && !(s.Up && serves):
-		return nothing, "no action during maintenance"
+		return nothing, "solevip doesn't manage this server during maintenance"
 	case !s.Up && (!serves || g.CutOff) && g.undecided():
 		return nothing, "the server will be started once the next primary is known"
 	case !s.Up && s.Process == ProcessRuns && !(m.last == start && m.failed > 0):
@@ -170,7 +170,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case serves:
 		return m.serve(now, o, g, r)
 	case g.Data.Writer == g.Self:
-		return nothing, "this node was the last primary, and will be promoted once it holds the group"
+		return nothing, "this node was the last primary, and will be promoted again once it has the lease"
 	}
 	what, why := m.replicate(now, g, s)
 	if what == follow && m.last == follow && !g.Sealed && g.mayRenew(r) && g.Data.Writer == m.takeOver.writer && now >= m.renewals.next {

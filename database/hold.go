@@ -226,7 +226,7 @@ func (h *holder) adopt() (term uint64) {
 	if h.open && h.guard.Holds() {
 		h.machine, h.since = hold.Inherited(), now
 		h.held.Store(true)
-		h.log.Warn("replies to clients are still held back")
+		h.log.Warn("solevip has restarted, and keeps holding back replies to clients until the standby confirms their commits")
 	}
 	return h.term
 }

@@ -28,7 +28,7 @@ func (k *Keeper) perform(ctx context.Context, what step, why string) {
 		log.Info("promoting the database server again")
 		err = k.open(ctx, g.Epoch)
 	case goAlone:
-		log.Warn("synchronous standby lost; switching to asynchronous commits")
+		log.Warn("no usable synchronous standby; switching to asynchronous commits")
 		if err = k.couldWriteAlone(ctx, g); err == nil {
 			err = k.goAlone(ctx, g, false)
 		}

@@ -176,9 +176,9 @@ func (g Standing) lacksHeartbeat(row Heartbeat) string {
 	case !g.KnowsCopies || h.Number == 0:
 		return ""
 	case row.Data != h.Data:
-		return fmt.Sprintf("the data on %s are empty, or of another database", g.Self)
+		return fmt.Sprintf("the data on %s are empty, or belong to a different database cluster", g.Self)
 	case row.Number < h.Number:
-		return fmt.Sprintf("the data on %s are missing about %d s of writes", g.Self, h.Number-row.Number)
+		return fmt.Sprintf("the data on %s are missing about %d s of committed writes", g.Self, h.Number-row.Number)
 	}
 	return ""
 }

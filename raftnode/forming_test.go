@@ -182,7 +182,7 @@ func TestALostDiskIsReadmittedAndDoesNotVoteBefore(t *testing.T) {
 		c.start(lost)
 		time.Sleep(20 * time.Second)
 		s := c.nodes[lost].Status()
-		if s.State != Lost || s.Admitted || s.Quorum || !strings.Contains(s.Problem, "a different state directory") {
+		if s.State != Lost || s.Admitted || s.Quorum || !strings.Contains(s.Problem, "a new Raft state directory") {
 			t.Errorf("without a majority of the others: %+v", s)
 		}
 		if r, err := c.try(arbiter.Beat{Boot: boot(leader)}, time.Second); err == nil {

@@ -473,7 +473,7 @@ func (k *Kernel) Sweep(keep []string) error {
 		if keeps[g] && all && len(g.addrs) > 0 {
 			g.adoptedUntil, g.openUntil = now+open.Last, now+open.First
 			g.leaseUntil = g.adoptedUntil
-			k.log.Info("the VIPs stay up for the rest of the lease, and longer once it is renewed", "group", g.name, "for", open.First)
+			k.log.Info("solevip has restarted; the VIPs stay up while it renews the lease", "group", g.name, "for", open.First)
 			continue
 		}
 		rest = append(rest, g)

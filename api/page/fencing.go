@@ -62,11 +62,11 @@ func fencing(s api.Status) (answer, []target) {
 		return answer{mark: unknown, Text: "Without a quorum, " + s.Node + " can't fence any node"}, nil
 	case s.Maintenance != nil:
 		left := span(time.Duration(s.Maintenance.LeftMS) * time.Millisecond)
-		return answer{mark: todo, Text: "Fencing is paused for another " + left, More: "Maintenance is on. If a holder crashes now, its groups stay down."}, all
+		return answer{mark: todo, Text: "Maintenance mode: fencing is paused for another " + left, More: "Maintenance is on. If a holder crashes now, its groups stay down."}, all
 	case len(of[no]) > 0:
 		return answer{mark: no, Text: listed(of[no]) + " can't be fenced"}, all
 	case s.Failsafe():
-		return answer{mark: todo, Text: "A node in failsafe mode is not fenced, and can't fence other nodes"}, all
+		return answer{mark: todo, Text: "Fencing is suspended for a node that keeps its VIP without a quorum (failsafe mode)"}, all
 	case len(of[none]) == len(all):
 		return answer{mark: todo, Text: "No member is running"}, all
 	case len(of[none]) == len(all)-1:

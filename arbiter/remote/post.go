@@ -147,7 +147,7 @@ func (l *Ledger) heard(p *post, raw json.RawMessage, r *arbiter.Record) error {
 		return err
 	}
 	if b.Ledger == "" {
-		return errors.New("the arbiter has not joined a ledger yet")
+		return errors.New("the arbiter has not joined a Raft cluster yet")
 	}
 	if err := l.sameLedger(b.Ledger); err != nil {
 		return err

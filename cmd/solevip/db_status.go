@@ -131,9 +131,9 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 func openWords(s *api.DatabaseServer) string {
 	switch {
 	case s.Writable && s.AnswersHeld:
-		return "writable, " + cli.Count(s.Waiting, "waiting commit") + ", replies to clients held back by solevip until the synchronous standby responds or is dropped"
+		return "writable, but solevip holds back replies to clients until the synchronous standby responds or is dropped (" + cli.Count(s.Waiting, "waiting commit") + ")"
 	case s.Writable && s.Waiting > 0:
-		return "writable, " + cli.Count(s.Waiting, "waiting commit")
+		return "writable, " + cli.Count(s.Waiting, "commit") + " awaiting the standby's acknowledgement"
 	case s.Writable:
 		return "writable"
 	}
@@ -147,9 +147,9 @@ func ownPosition(self string, d *api.Database) string {
 	case s.Position == "" || slices.ContainsFunc(d.Nodes, func(n api.DatabaseNode) bool { return n.Node == self && n.LSN+n.GTID != "" }):
 		return ""
 	case s.Writable || s.LagMS < 0:
-		return "at " + s.Position
+		return "at position " + s.Position
 	}
-	return fmt.Sprintf("at %s, %d s behind", s.Position, s.LagMS/1000)
+	return fmt.Sprintf("at position %s, %d s behind", s.Position, s.LagMS/1000)
 }
 
 // joined joins what isn't empty.

@@ -65,7 +65,7 @@ func (s *Store) problems(is Standing, secret Secret) []database.Problem {
 			p.Remedy, p.Verb = "if this persists, create a new password", "init"
 		}
 	case is.Differs:
-		p.Text, p.Mendable = "the replication account doesn't match a member's current password, address or TLS requirement", true
+		p.Text, p.Mendable = "the replication account doesn't match a member's current password, address or TLS requirement; solevip updates the account", true
 	default:
 		return nil
 	}

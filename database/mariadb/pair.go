@@ -1,6 +1,7 @@
 package mariadb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,7 +101,7 @@ func (c *session) near(ctx context.Context, there *session, partner database.Pee
 			return err != nil || received.reaches(written), err
 		})
 		if err != nil && brief.Err() != nil {
-			return false, fmt.Errorf("standby %s is still far behind (received %s, primary at %s)", partner.Node, received, written)
+			return false, fmt.Errorf("standby %s is still far behind (received %s, primary at %s)", partner.Node, cmp.Or(fmt.Sprint(received), "nothing"), written)
 		}
 		return true, err
 	})

@@ -82,13 +82,13 @@ func (s *Server) replicaProblems(f facts) []database.Problem {
 		Remedy: "remove replicate_events_marked_for_skip from the server's option file" + rebuild, Breaks: true, Gap: true})
 	add(r["skip_counter"] != "0", database.Problem{
 		Code: problem.WritesLeftOut,
-		Text: "the replica skips writes: sql_slave_skip_counter is " + r["skip_counter"], Remedy: "solevip db rebuild", Breaks: true, Gap: true})
+		Text: "the replica skips writes: sql_slave_skip_counter is " + r["skip_counter"], Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true, Gap: true})
 	add(f.count("slave_skipped_errors") > 0 && f.set["slave_skip_errors"] != "OFF", database.Problem{
 		Code: problem.WritesLeftOut,
 		Text: "the replica has skipped transactions that failed to apply", Remedy: "remove slave_skip_errors from the server's option file" + rebuild, Breaks: true, Gap: true})
 	add(r["using_gtid"] == "No", database.Problem{
 		Code: problem.ReplicationByHand,
-		Text: "the replica doesn't use GTIDs, so its position can't be compared with the primary's", Remedy: "solevip db rebuild", Breaks: true})
+		Text: "the replica doesn't use GTIDs, so its position can't be compared with the primary's", Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true})
 	add(r["sql_delay"] != "0", database.Problem{
 		Code:   problem.Behind,
 		Text:   "the replica is delayed by " + r["sql_delay"] + " s (MASTER_DELAY), and a failover would take at least that long",

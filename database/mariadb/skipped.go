@@ -44,7 +44,7 @@ func (s *Server) watchApplier(ctx context.Context, out *database.State, f facts,
 	case a.skipped:
 		out.Problems = append(out.Problems, database.Problem{
 			Code: problem.WritesLeftOut,
-			Text: "the replica has skipped transactions of the primary", Remedy: "solevip db rebuild", Breaks: true, Gap: true,
+			Text: "the replica has skipped transactions of the primary", Remedy: "rebuild the replica: on that server, run solevip db rebuild", Breaks: true, Gap: true,
 		})
 	case a.searched != a.restarts:
 		out.Unsure = "the replication SQL thread was restarted; solevip is checking whether transactions were skipped"

@@ -167,7 +167,7 @@ func (c Case) waiting(writer Side) problem.Problem {
 		partner := c.group().Data.Partner
 		return c.lookAt(problem.CommitsWait, partner, fmt.Sprintf("commits on %s wait for %s, which is not responding", writer.Node, partner))
 	}
-	p.What = fmt.Sprintf("commits on %s wait for a synchronous standby, but %s", writer.Node, p.What)
+	p.What = fmt.Sprintf("commits on %s wait for a synchronous standby, and none is available: %s", writer.Node, p.What)
 	return p
 }
 

@@ -183,7 +183,7 @@ func (s Side) stale() Reason {
 
 // Untrusted is the reason for a copy that the ledger doesn't trust.
 func Untrusted(node string) string {
-	return node + " needs a rebuild: its data were not cloned by solevip, or may be missing writes"
+	return node + " needs a rebuild: its data can't be trusted to be a complete replica of the primary"
 }
 
 // breach is positive knowledge that a take-over could lose a write.
@@ -267,7 +267,7 @@ func (p Pair) unseen(s Side) Reason {
 	case !s.Up:
 		return s.notUp()
 	case s.Serial != p.Serial:
-		return because(problem.Unconfirmed, s.Node, "%s has not confirmed synchronous replication yet", s.Node)
+		return because(problem.Unconfirmed, s.Node, "%s has not reported yet that synchronous replication is active", s.Node)
 	case s.Unsure != "":
 		return because(problem.Unconfirmed, s.Node, "%s: %s", s.Node, s.Unsure)
 	}

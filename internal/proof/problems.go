@@ -27,7 +27,7 @@ func (c Case) serverDown(s Side) problem.Problem {
 	}
 	p := c.lookAt(problem.ServerDown, s.Node, c.noted(s, "%s's database server is down"))
 	if s.Fresh && s.Replication != nil && s.Replication.Rebuilding {
-		p.What, p.Remedy = s.Node+"'s database server is down while solevip rewinds or rebuilds it", "wait until that has finished"
+		p.What, p.Remedy = s.Node+"'s database server is down for a rewind or rebuild", "wait: solevip starts the server when the running rewind or rebuild has finished"
 		p.Command, p.RunOn = "", ""
 		return p
 	}
@@ -68,7 +68,7 @@ func (c Case) unreported(s Side) problem.Problem {
 func (c Case) Unnamed() problem.Problem {
 	if former := c.group().Data.Former; former != "" {
 		return problem.Problem{
-			Code: problem.WriterUnknown, What: fmt.Sprintf("the ledger was restored from a backup in which %s was the primary, but another node may have been promoted since", former),
+			Code: problem.WriterUnknown, What: fmt.Sprintf("solevip's cluster state was restored from a backup in which %s was the primary, but another node may have been promoted since", former),
 			Remedy: "choose the node with the newest data: " + c.acceptLoss(),
 		}
 	}
@@ -87,7 +87,7 @@ func (c Case) acceptLoss() string {
 // Outdated is the problem of a writer whose data lack acknowledged writes.
 func (c Case) Outdated(s Side) problem.Problem {
 	return problem.Problem{
-		Code: problem.DatabaseOutdated, Node: s.Node, What: s.Lacks + ", so that server is not promoted",
+		Code: problem.DatabaseOutdated, Node: s.Node, What: s.Lacks + ", so solevip refuses to make that server the primary",
 		Remedy: "restore the newest data, or choose the node with the best remaining data: " + c.acceptLoss(),
 	}
 }

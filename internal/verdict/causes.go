@@ -115,7 +115,7 @@ func onlyMember(g *Group) Cause {
 func unfitFor(group, why string, nodes ...string) problem.Problem {
 	return problem.Problem{
 		Code: problem.NodeUnfit, Group: group, Node: nodes[0], What: listed(nodes) + " can't hold the VIP: " + why,
-		Remedy: "fix the fault on " + listed(nodes) + "; for details", Command: problem.Solevip("status", group), RunOn: nodes[0],
+		Remedy: "to see the state and the health checks of " + nodes[0], Command: problem.Solevip("status", group), RunOn: nodes[0],
 	}
 }
 
@@ -134,7 +134,7 @@ func unreleased(g *Group) Cause {
 		return underWay(g, node, node+" has not released the VIP yet")
 	}
 	return Cause{Problem: problem.Problem{
-		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted, but its previous boot may still be running with the VIP, as a VM on another host can",
+		Code: problem.NotProvedOff, Node: node, What: node + " has rebooted; if it is a VM, its old instance could still run with the VIP on another hypervisor",
 		Remedy: "start another member so that it can fence " + node + ", or, if no other instance of " + node + " is running", Command: problem.Solevip("fence", "confirm", node),
 	}}
 }
@@ -162,7 +162,7 @@ func (c *Cluster) noSpareVote(holder string, missing []string) Cause {
 
 func tooFewReached(holder, node string) Cause {
 	return Cause{Problem: problem.Problem{
-		Code: problem.NoSpareVote, Node: node, What: fmt.Sprintf("without %s, %s would have no quorum", holder, node),
+		Code: problem.NoSpareVote, Node: node, What: fmt.Sprintf("if %s failed, too few voting nodes would remain for %s to have a quorum", holder, node),
 		Remedy: "start the missing voting node, or fix the connection to it; to see which one", Command: problem.Solevip("doctor"), RunOn: node,
 	}}
 }

@@ -58,7 +58,7 @@ func TestTheLedgerMoves(t *testing.T) {
 			b.must(b.Respawn(node))
 			b.succeeds("arb", "cluster", "add", node)
 		}
-		b.tells(writer, "the ledger was restored from a backup")
+		b.tells(writer, "cluster state was restored from a backup")
 		b.succeeds(writer, "db", "accept-loss", "db", "--to", writer, "--reason", "it wrote last")
 		b.whole()
 	}})

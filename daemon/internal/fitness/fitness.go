@@ -132,9 +132,11 @@ func ForReaders(cl *snapshot.Cluster, g, db *snapshot.Group) string {
 	case reader == "":
 		return fmt.Sprintf("no primary has been chosen for %s yet", g.Config.Reads)
 	case lags && g.Config.MaxLag > 0 && data.Partner == cl.Self:
-		return fmt.Sprintf("the standby is not ready, or more than %v behind (max_lag), so %s serves the read-only clients of %s", g.Config.MaxLag, reader, g.Config.Reads)
+		return fmt.Sprintf("the read-only VIP of %s belongs on the primary %s while the standby is not ready, or more than %v behind (max_lag)", g.Config.Reads, reader, g.Config.MaxLag)
+	case reader == data.Writer:
+		return fmt.Sprintf("the read-only VIP of %s belongs on the primary %s while no standby is ready", g.Config.Reads, reader)
 	}
-	return fmt.Sprintf("%s serves the read-only clients of %s", reader, g.Config.Reads)
+	return fmt.Sprintf("the read-only VIP of %s belongs on the synchronous standby %s", g.Config.Reads, reader)
 }
 
 // FailsReaders reports whether a replica is no good for readers, by its own word. A node that is cut

@@ -60,12 +60,12 @@ func TestReadersGoToThePartner(t *testing.T) {
 		want    map[string]string
 	}{
 		"nobody said": {want: map[string]string{"db1": "no primary has been chosen for orders yet", "db2": "no primary has been chosen for orders yet"}},
-		"paired":      {data: arbiter.Data{Writer: "db1", Partner: "db2"}, want: map[string]string{"db1": "db2 serves the read-only clients of orders", "db2": ""}},
-		"alone":       {data: arbiter.Data{Writer: "db1"}, want: map[string]string{"db1": "", "db2": "db1 serves the read-only clients of orders"}},
+		"paired":      {data: arbiter.Data{Writer: "db1", Partner: "db2"}, want: map[string]string{"db1": "the read-only VIP of orders belongs on the synchronous standby db2", "db2": ""}},
+		"alone":       {data: arbiter.Data{Writer: "db1"}, want: map[string]string{"db1": "", "db2": "the read-only VIP of orders belongs on the primary db1 while no standby is ready"}},
 		"its partner is out of service": {data: arbiter.Data{Writer: "db1", Partner: "db2"}, standby: "ann: new disks",
-			want: map[string]string{"db1": "", "db2": "db1 serves the read-only clients of orders"}},
+			want: map[string]string{"db1": "", "db2": "the read-only VIP of orders belongs on the primary db1 while no standby is ready"}},
 		"its partner is silent": {data: arbiter.Data{Writer: "db1", Partner: "db2"}, silent: true,
-			want: map[string]string{"db1": "", "db2": "db1 serves the read-only clients of orders"}},
+			want: map[string]string{"db1": "", "db2": "the read-only VIP of orders belongs on the primary db1 while no standby is ready"}},
 	} {
 		for node, want := range row.want {
 			record := arbiter.Record{Index: 1, Groups: map[string]arbiter.Group{"orders": {Data: row.data}}, Nodes: map[string]arbiter.Node{"db2": {Boot: arbiter.Boot{Node: "db2"}, Standby: row.standby}}}

@@ -40,12 +40,12 @@ func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
 	case problem.ReasonClaimedElsewhere, problem.ReasonBackingOff, problem.ReasonDaemonStopping, problem.ReasonReleasing, problem.NotProvedOff:
 		return // another line has the cause
 	case problem.ReasonHoldingInPart, problem.ReasonHoldingWithTrouble:
-		text, lasts = "the group stays on this node, but needs attention", lasts || code == problem.ReasonHoldingWithTrouble
+		text, lasts = "this node keeps the VIP, but an operation has failed or is incomplete", lasts || code == problem.ReasonHoldingWithTrouble
 	case problem.DemoteFailed:
 		level, text, lasts = slog.LevelError, "could not stop the group on this node", true
 		next = "fix the error; solevip keeps retrying"
 	case problem.ReasonStopping:
-		level, text = slog.LevelInfo, "the group is still stopping on this node"
+		level, text = slog.LevelInfo, "this node is still demoting or stopping the group's services before it releases the lease"
 	case problem.ReasonCheckingLink, problem.ReasonChecksPending, problem.ReasonStartDelay, problem.ReasonOutranked:
 		level, text = slog.LevelInfo, "waiting before this node may take the VIP"
 	case problem.ReasonSuspectMayRelease, problem.ReasonSuspectMayReconnect:

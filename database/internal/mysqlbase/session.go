@@ -96,6 +96,9 @@ func verb(text string) string {
 	if from := slices.Index(words, "FROM"); from > 0 && from+1 < len(words) && words[0] == "SELECT" {
 		return "query of " + strings.Trim(words[from+1], "(),;")
 	}
+	if strings.HasPrefix(text, "SELECT @@") {
+		return "query of the server's variables"
+	}
 	return strings.Trim(strings.Join(words[:min(len(words), 3)], " "), ";")
 }
 

@@ -81,6 +81,7 @@ type slogSink struct {
 func (s *slogSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch {
+	case msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)): // a snapshot is sent instead
 	case closedHere(args), slices.Contains(routine, msg), msg == "failed to decode incoming command" && connectionBroke(args):
 	case level >= hclog.Error:
 		to = slog.LevelWarn

@@ -253,13 +253,13 @@ func (j *Joiner) noVote(other, progress string) problem.Problem {
 			Remedy: "add the node", Command: problem.Solevip("cluster", "add", self),
 		}
 	}
-	known := "doesn't list " + self
+	known := "is not a Raft member yet"
 	if other != "" {
-		known = fmt.Sprintf("knows %s with a different state directory (%s)", self, other)
+		known = "has a new Raft state directory"
 	}
 	return problem.Problem{
 		Code: problem.LedgerDiskNew, Node: self, Remedy: "keep a majority of the existing voters up",
-		What: fmt.Sprintf("the ledger %s, so %s doesn't vote until the leader has admitted it: %s", known, j.state.ID(), progress),
+		What: fmt.Sprintf("%s %s, so it doesn't vote until the leader has admitted it, which is automatic: %s", self, known, progress),
 	}
 }
 
@@ -281,7 +281,7 @@ func (j *Joiner) SetProblem(p problem.Problem) {
 	lasted := now.Sub(j.since)
 	j.mu.Unlock()
 	if !p.IsZero() && lasted >= 4*j.cfg.Heartbeat && j.logLimit.Allow("problem") {
-		j.cfg.Log.Warn("this node is not a working member of the Raft cluster", "problem", p.String())
+		j.cfg.Log.Warn("this node is not part of a Raft quorum at the moment", "problem", p.String())
 	}
 }
 
