@@ -155,7 +155,7 @@ func TestTheLogOfALostLease(t *testing.T) {
 WARN "no quorum: this node can't take over, and its VIPs go down when the lease expires" problem="no leader is known"
 ERROR "lease lost; stopping the group on this node" reason="the lease could not be renewed in time" next="check the network and the quorum: solevip status db"
 INFO "VIP is down" vip=10.0.0.100
-INFO "the VIP is down on this node, but the release of the lease could not be recorded yet; retrying" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
+INFO "the VIP is down on this node, but the release of the lease was not recorded" command="release db by db1/boot-1.i-db1 epoch 1" error="the ledger did not respond within T"
 `)
 		log.want("db2", `
 WARN "db1 stopped responding; starting failover" reason="no lease renewal seen for T"

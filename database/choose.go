@@ -142,7 +142,7 @@ func (m *memory) choose(now time.Duration, o *Options, g Standing, r Report, ser
 	case s.Up && s.Writable && !serves && g.adopts():
 		return nothing, "chosen as the primary by db init, and waiting for the lease"
 	case s.Up && s.Writable && !serves:
-		return shut, "the server is writable, but this node doesn't hold the group"
+		return shut, "the server is writable, but this node doesn't have the lease"
 	case s.Up && s.Writable && r.own.Lacks != "":
 		return shut, r.own.Lacks
 	case s.Up && s.Writable && r.breached && g.Failsafe:

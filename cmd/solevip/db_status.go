@@ -116,7 +116,8 @@ func printServer(w io.Writer, self string, g api.Group, problems []api.Problem) 
 	s := g.Database.Server
 	doing := dbstatus.Activity(g, problems)
 	if s.Up {
-		fmt.Fprintf(w, "  on %s: %s\n", self, joined(", ", "version "+s.Version, openWords(s), ownPosition(self, g.Database), doing))
+		state := joined(", ", "version "+s.Version, openWords(s), ownPosition(self, g.Database))
+		fmt.Fprintf(w, "  on %s: %s\n", self, joined("; ", state, doing))
 	} else if doing != "" {
 		fmt.Fprintf(w, "  on %s: %s\n", self, doing)
 	}

@@ -140,7 +140,7 @@ func (s *Server) relay(ctx context.Context, password string, writer database.Pee
 		defer cancel()
 		there, err := s.login(ctx, password, writer)
 		if err != nil {
-			return nil, fmt.Errorf("server of %s at %s: %w", writer.Node, writer.Address, err)
+			return nil, fmt.Errorf("the database server on %s (%s): %w", writer.Node, writer.Address, err)
 		}
 		return there.Conn(), nil
 	})

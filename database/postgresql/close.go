@@ -71,7 +71,7 @@ func (s *Server) closePolitely(ctx context.Context, patient bool) error {
 		if r["partner"] == "t" {
 			stop.Partner = append(stop.Partner, s.kernel().Child(r["pid"]))
 		} else {
-			s.o.Log.Warn("demotion disconnects a backup or another WAL receiver", "name", r["name"])
+			s.o.Log.Warn("demoting the primary disconnects a backup tool or an asynchronous replica", "name", r["name"])
 		}
 	}
 	if err = stop.Run(ctx); err == nil && patient {

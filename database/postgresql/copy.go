@@ -140,7 +140,7 @@ func (s *Server) replace(ctx context.Context, fill func() error, start func(cont
 		}
 		return nil
 	}
-	gauge.Wait(ctx, "restoring the old data")
+	gauge.Wait(ctx, "the rebuild did not finish; putting the previous data directory back")
 	return errors.Join(err, s.takeBack(context.WithoutCancel(ctx), swap, ruined))
 }
 

@@ -18,14 +18,14 @@ import (
 // the archive: see [autoconf.NoArchive].
 func (s *Server) OverrideLimits(ctx context.Context) error {
 	if err := s.isolateStart(ctx); err != nil {
-		s.o.Log.Warn("the server may read from its archive before it is compared with the primary", "err", err)
+		s.o.Log.Warn("could not turn restore_command off for this start; the server may replay archived WAL before solevip has checked its timeline", "err", err)
 	}
 	if err := s.limits().Write(nil); err != nil { // a start that failed may have left some
 		return err
 	}
 	short, err := s.limits().Shortfalls(ctx)
 	if err != nil {
-		s.o.Log.Warn("limits not compared with the control file; the server starts with its own", "err", err)
+		s.o.Log.Warn("could not read the primary's max_connections and similar limits from pg_control; starting with the configured values", "err", err)
 	}
 	for _, f := range short {
 		s.o.Log.Warn("a standby needs a higher value, so the server starts with that", "setting", f.Name, "configured", f.Configured, "needed", f.Needed)

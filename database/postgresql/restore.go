@@ -72,7 +72,7 @@ func (s *Server) archivePaused(f replstate.Facts) []database.Problem {
 	if f.Settings["restore_command"] != autoconf.NoArchive || !s.data().ReloadsRestoreCommand() || f.Standby() && f.Receiver["status"] != "streaming" {
 		return nil
 	}
-	return []database.Problem{{Code: problem.BeingMended, Text: "restore_command is still off; solevip switches it on again", Mendable: true}}
+	return []database.Problem{{Code: problem.BeingMended, Text: "solevip turned restore_command off while this standby rejoined, and turns it on again", Mendable: true}}
 }
 
 // restoreCommand is the operator's, whether it is in force or not.
@@ -166,7 +166,7 @@ func (l logs) skipTimelines(ctx context.Context) (fill func() error, err error) 
 		brief, cancel := context.WithTimeout(ctx, replstate.RestoreTime)
 		text := archive.Fetch(brief, id.HistoryFile())
 		if text == nil && brief.Err() != nil {
-			l.s.o.Log.Warn("restore_command is too slow, so the new timeline isn't compared with the archive")
+			l.s.o.Log.Warn("restore_command is too slow; promoting without checking the archive for newer timelines")
 		}
 		if cancel(); len(text) == 0 {
 			break

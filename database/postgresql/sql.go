@@ -90,7 +90,7 @@ func (s *Server) visit(ctx context.Context, password string, peer database.Peer)
 		return there.Conn(), nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("server of %s at %s: %w", peer.Node, peer.Address, err)
+		return nil, fmt.Errorf("the database server on %s (%s): %w", peer.Node, peer.Address, err)
 	}
 	return &session{Session: pgsql.Remote(conn)}, nil
 }

@@ -116,7 +116,7 @@ func (c Case) NeedsCopy(node, what string) problem.Problem {
 func (c Case) HasExtra(node string) problem.Problem {
 	return problem.Problem{
 		Code: problem.ExtraTransactions, Node: node, What: node + " has errant transactions, so it can't replicate from the primary",
-		Remedy:  "a rebuild (" + problem.Solevip("db", "rebuild", c.Name) + ") would discard them, so review them first",
+		Remedy:  "a rebuild (" + problem.Solevip("db", "rebuild", c.Name) + ") would discard the errant transactions, so list and review them first",
 		Command: problem.Solevip("db", "extra", c.Name), RunOn: node,
 	}
 }

@@ -53,7 +53,7 @@ func superuserTakesAllConnections(b *bed, writer, partner string) {
 	epoch := b.epoch(writer)
 	release := b.takeAllConnections(writer)
 	defer release()
-	b.tells(writer, "all connections for clients are in use")
+	b.tells(writer, "all connections for clients are in use (max_connections)")
 	b.must(b.PowerOff(partner))
 	b.unpaired(writer, "while its connections are used up")
 	b.stays(writer, "alone")

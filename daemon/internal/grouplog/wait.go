@@ -49,7 +49,7 @@ func (w *wait) explain(cl *snapshot.Cluster, v *claim.View, t *takeover) {
 	case problem.ReasonCheckingLink, problem.ReasonChecksPending, problem.ReasonStartDelay, problem.ReasonOutranked:
 		level, text = slog.LevelInfo, "waiting before this node may take the VIP"
 	case problem.ReasonSuspectMayRelease, problem.ReasonSuspectMayReconnect:
-		level, text, lasts = slog.LevelInfo, "waiting for the previous holder", true
+		level, text, lasts = slog.LevelInfo, "waiting for the node that had the VIP", true
 	default:
 		switch {
 		case t.underWay():

@@ -221,7 +221,7 @@ func (h *Host) RemoteAs(ctx context.Context, user, password string, peer databas
 	config.TLS, config.AllowFallbackToPlaintext = tls, !h.accounts.TLS().Required()
 	there, err := h.reach(ctx, peer, config)
 	if err != nil {
-		return nil, fmt.Errorf("server of %s at %s: connect to %s: %w", peer.Node, peer.Address, h.kind.Name, err)
+		return nil, fmt.Errorf("the database server on %s (%s): connect to %s: %w", peer.Node, peer.Address, h.kind.Name, err)
 	}
 	return there, nil
 }

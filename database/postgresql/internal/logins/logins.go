@@ -152,7 +152,7 @@ func (p *Probe) Problems(full bool) (out []database.Problem) {
 	}
 	if time.Since(p.fullAt) < fullLasts {
 		out = append(out, database.Problem{
-			Code: problem.ConnectionsFull, Text: "all connections for clients are in use; existing sessions still work",
+			Code: problem.ConnectionsFull, Text: "all connections for clients are in use (max_connections); existing sessions still work",
 			Remedy: "make the clients' pools smaller, or raise max_connections", Warns: true,
 		})
 	}

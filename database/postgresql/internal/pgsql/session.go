@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -94,10 +95,15 @@ func (c *Session) All(ctx context.Context, queries string) ([][]Row, error) {
 	return out, nil
 }
 
-// verb returns the first words of a statement for an error message. The rest may be a secret.
+// verb returns the first words of a statement, or the system view of a query, for an error message.
+// The rest may be a secret.
 func verb(text string) string {
-	words := strings.Fields(text)
-	return strings.Trim(strings.Join(words[:min(len(words), 4)], " "), ";")
+	first, _, _ := strings.Cut(text, ";")
+	words := strings.Fields(first)
+	if from := slices.Index(words, "FROM"); from > 0 && from+1 < len(words) && words[0] == "SELECT" && strings.HasPrefix(words[from+1], "pg_") {
+		return "query of " + words[from+1]
+	}
+	return strings.Join(words[:min(len(words), 4)], " ")
 }
 
 // because prefers the cause of a context that has ended to the driver's error for it.
