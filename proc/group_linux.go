@@ -69,7 +69,11 @@ func scheduled(start func() error) error {
 	if err != nil || own.Policy == unix.SCHED_NORMAL {
 		return start()
 	}
-	if err := unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}, 0); err != nil {
+	normal := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL}
+	if priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil { // 20 minus the nice value
+		normal.Nice = int32(max(20-priority, 0)) // lowering it would need CAP_SYS_NICE
+	}
+	if err := unix.SchedSetAttr(0, &normal, 0); err != nil {
 		return fmt.Errorf("leave real-time scheduling: %w", err)
 	}
 	defer func() {

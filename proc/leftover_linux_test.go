@@ -127,6 +127,9 @@ func TestThreadThatMayNotReturnToRealTimeEnds(t *testing.T) {
 		if unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 1}, 0) != nil {
 			return
 		}
+		if err := unix.Setpriority(unix.PRIO_PROCESS, 0, 19); err != nil { // as under nice(1)
+			t.Error(err)
+		}
 		version, own := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
 		if err := unix.Capget(&version, &own[0]); err != nil {
 			t.Error(err)
@@ -139,7 +142,8 @@ func TestThreadThatMayNotReturnToRealTimeEnds(t *testing.T) {
 			t.Error(err)
 		}
 		if unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 1}, 0) == nil {
-			return // RLIMIT_RTPRIO allows it
+			runtime.LockOSThread() // no other test may get this thread
+			return                 // RLIMIT_RTPRIO allows it
 		}
 		began <- unix.Gettid()
 	}
